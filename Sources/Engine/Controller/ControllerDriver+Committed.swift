@@ -49,22 +49,13 @@ extension ControllerDriver {
   /// Takes the state from a snapshot: this node's own after a start, or the leader's where records are no longer there.
   func load(snapshotAt end: Offset, _ epoch: LeaderEpoch, _ state: inout State, _ aftermath: inout Aftermath) {
     guard state.failure == nil, end > state.position else { return }
-    var changes: [MetadataChange] = []
+    let records: [ByteBuffer]
+    do throws(MetadataLogError) { records = try self.quorum.snapshotRecords(endOffset: end, epoch: epoch) } catch {
+      return self.fail(.log(error), &state, &aftermath)
+    }
     let image: MetadataImage
-    do throws(MetadataLogReadError<ControllerLoadError>) {
-      try self.quorum.readSnapshot(endOffset: end, epoch: epoch) { (value) throws(ControllerLoadError) in
-        do throws(MetadataRecordError) { changes.append(try MetadataChange(decoding: value)) } catch {
-          throw .snapshotRecord(number: changes.count, of: end, error)
-        }
-      }
-      do throws(ReplayError) {
-        image = try MetadataImage(clusterID: state.image.clusterID, snapshot: changes, offset: end + -1)
-      } catch { throw .reader(.snapshotReplay(of: end, error)) }
-    } catch {
-      switch error {
-      case .log(let error): return self.fail(.log(error), &state, &aftermath)
-      case .reader(let error): return self.fail(error, &state, &aftermath)
-      }
+    do throws(ControllerLoadError) { image = try .decoding(snapshot: records, end: end, clusterID: state.image.clusterID) } catch {
+      return self.fail(error, &state, &aftermath)
     }
     if let error = Self.unsupportedVersion(of: image) { return self.fail(error, &state, &aftermath) }
     let before = state.image
@@ -107,6 +98,25 @@ extension ControllerDriver {
       self.listener.controllerEvent(.loaded(recordCount: recordCount, image: image))
       self.publish(image, MetadataDelta(everythingIn: image))
       loaded?(.success(image))
+    }
+  }
+}
+
+extension MetadataImage {
+  /// The image that a snapshot stands for (KIP-630).
+  ///
+  /// - Parameters:
+  ///   - records: the values of its metadata records, in order.
+  ///   - end: the offset behind the last record of the log that it replaces.
+  static func decoding(snapshot records: [ByteBuffer], end: Offset, clusterID: String) throws(ControllerLoadError) -> MetadataImage {
+    var changes: [MetadataChange] = []
+    for value in records {
+      do throws(MetadataRecordError) { changes.append(try MetadataChange(decoding: value)) } catch {
+        throw .snapshotRecord(number: changes.count, of: end, error)
+      }
+    }
+    do throws(ReplayError) { return try MetadataImage(clusterID: clusterID, snapshot: changes, offset: end + -1) } catch {
+      throw .snapshotReplay(of: end, error)
     }
   }
 }

@@ -2,6 +2,7 @@ import Base
 import Environment
 import Metadata
 import Model
+import NIOCore
 import Raft
 import Storage
 import Synchronization
@@ -162,6 +163,7 @@ public final class ControllerDriver<Env: Environment>: Sendable {
     switch event {
     case .committed(let end): self.step { self.takeCommitted(upTo: end, &$0, &$1) }
     case .loadSnapshot(let end, let epoch): self.step { self.load(snapshotAt: end, epoch, &$0, &$1) }
+    case .snapshotRefused(let end, let reason): self.listener.controllerEvent(.snapshotRefused(endOffset: end, reason: reason))
     case .becameLeader(let epoch):
       self.step { state, aftermath in
         state.leading = (epoch, self.quorum.logEndOffset, self.environment.now())
@@ -258,5 +260,13 @@ private final class QuorumRelay: QuorumListener {
   func quorumEvent(_ event: QuorumEvent) {
     let handle = self.target.withLock { $0.handle }
     handle?(event)
+  }
+
+  func objection(toSnapshot records: [ByteBuffer], endOffset: Offset) -> String? {
+    // The image is not kept, and no record names the cluster.
+    do throws(ControllerLoadError) { _ = try MetadataImage.decoding(snapshot: records, end: endOffset, clusterID: "") } catch {
+      return error.description
+    }
+    return nil
   }
 }

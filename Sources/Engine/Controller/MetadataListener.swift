@@ -31,6 +31,8 @@ public enum ControllerEvent: Sendable {
   case loaded(recordCount: Int, image: MetadataImage)
   /// The metadata was taken from the leader's snapshot, as records before its end are not there any more.
   case snapshotLoaded(endOffset: Offset)
+  /// The leader's snapshot is malformed. The log stays as it was, and behind, until a leader has a better one.
+  case snapshotRefused(endOffset: Offset, reason: String)
   case snapshotTaken(endOffset: Offset, took: Duration)
   /// There is none, and the log grows until one succeeds.
   case snapshotFailed(MetadataLogError)
@@ -70,6 +72,9 @@ extension ControllerEvent: CustomStringConvertible {
     case .loaded(let recordCount, let image):
       "metadata loaded: \(recordCount) records, \(image.topicCount) topics, \(image.partitionCount) partitions, offset \(image.offset)"
     case .snapshotLoaded(let end): "metadata taken from the leader's snapshot up to offset \(end)"
+    case .snapshotRefused(let end, let reason):
+      "the active controller's snapshot up to offset \(end) is refused: \(reason). This node stays behind until there is a newer "
+        + "snapshot or another active controller"
     case .snapshotTaken(let end, let took): "snapshot of the metadata up to offset \(end) written in \(took.wholeMilliseconds) ms"
     case .snapshotFailed(let error): "no snapshot of the metadata could be written: \(error)"
     case .cleanUpFailed(let error): "what snapshots of the metadata replaced could not be removed: \(error)"

@@ -252,6 +252,23 @@ import VirtualWorld
     #expect(Set(cluster.nodes.values.map(\.image.offset)).count == 1)
   }
 
+  /// Its checksums are right, so that only its records tell.
+  @Test func aMalformedSnapshotOfTheLeaderIsRefusedAndLeavesTheLogAlone() throws {
+    let (cluster, active, late) = try self.farBehind(seed: 32)
+    try cluster.ask(CreateTopics([.init("last")]))
+    active.controller.quorum.takeSnapshot(endOffset: active.image.offset + 1, records: { [ByteBuffer(bytes: [1, 99, 0])] }) { _ in }
+    cluster.world.run(for: .seconds(1))
+    let node = try cluster.start(late)
+    let end = node.controller.quorum.logEndOffset
+    cluster.world.run(for: .seconds(2))
+    let complaints = node.journal.entries.filter { $0.hasPrefix("snapshot refused") || $0.hasPrefix("failed") }
+    #expect(complaints.count == 1 && complaints.allSatisfy { $0.hasPrefix("snapshot refused: record 0 ") }, "\(complaints)")
+    #expect(node.controller.quorum.logStartOffset == .zero && node.controller.quorum.logEndOffset == end)
+    // The next leader has a sound one.
+    cluster.kill(active.id)
+    try cluster.wait { node.image.topicCount == 151 }
+  }
+
   /// Found by reading: either node ended over it.
   @Test func aSnapshotArrivesThoughDescriptorsRunOut() throws {
     let (cluster, active, late) = try self.farBehind(seed: 33)

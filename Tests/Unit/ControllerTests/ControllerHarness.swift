@@ -39,6 +39,7 @@ final class Journal: MetadataListener {
     case .snapshotTaken(let end, _): self.note("snapshot \(end)")
     case .snapshotFailed(let error): self.note("snapshot failed: \(error)")
     case .snapshotLoaded(let end): self.note("snapshot loaded \(end)")
+    case .snapshotRefused(_, let reason): self.note("snapshot refused: \(reason)")
     case .commitDelayed(let error): self.note("commit delayed: \(error)")
     case .failed(let error): self.note("failed: \(error)")
     case .brokerFenced(let id, _, let cause): self.note("fenced \(id) \(cause.map { "\($0)" } ?? "itself")")
@@ -140,6 +141,7 @@ final class Answer<Value: Sendable>: Sendable {
 final class RawLog: QuorumListener {
   private let epoch = Mutex<LeaderEpoch?>(nil)
   func quorumEvent(_ event: QuorumEvent) { if case .becameLeader(let epoch) = event { self.epoch.withLock { $0 = epoch } } }
+  func objection(toSnapshot records: [ByteBuffer], endOffset: Offset) -> String? { nil }
 
   /// A disk with the metadata log of node 1 that holds a leader change at offset 0 and `records` behind it.
   static func disk(_ records: [ByteBuffer]) throws -> MemoryDisk {

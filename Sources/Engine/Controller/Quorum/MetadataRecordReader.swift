@@ -4,6 +4,19 @@ import Records
 
 /// Reads the values of metadata records out of batches, of the log or of a snapshot.
 enum MetadataRecordReader {
+  /// Those of a whole snapshot.
+  static func values(in bytes: ByteBuffer) throws(MetadataLogError) -> [ByteBuffer] {
+    var values: [ByteBuffer] = []
+    do throws(MetadataLogReadError<MetadataLogError>) {
+      try Self.read(bytes, from: .zero, RecordWorkspace()) { (_, value) throws(MetadataLogError) in values.append(value) }
+    } catch {
+      switch error {
+      case .log(let error), .reader(let error): throw error
+      }
+    }
+    return values
+  }
+
   /// Hands every record at or after `offset` to `body`. Control records concern the log, not what it says, and are left out.
   static func read<E: Error>(
     _ bytes: ByteBuffer, from offset: Offset, _ workspace: RecordWorkspace, _ body: (Offset, ByteBuffer) throws(E) -> Void

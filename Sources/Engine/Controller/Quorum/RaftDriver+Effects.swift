@@ -294,17 +294,22 @@ extension RaftDriver {
   private func install(_ info: SnapshotInfo, _ token: PersistToken) {
     self.environment.submit(to: .metadata) {
       let summary: SnapshotSummary
-      do throws(SnapshotFileError) { summary = try self.snapshots.install(info) } catch {
+      let end = Offset(info.id.index.rawValue)
+      do throws(SnapshotFileError) {
+        summary = try self.snapshots.install(info) { self.listener.objection(toSnapshot: $0, endOffset: end) }
+      } catch {
         switch error {
         case .disk(let error) where !error.isTransient: return self.fail(MetadataLogError("\(error)"))
-        case .disk, .unusable: return self.step(.snapshotUnusable(token))
+        case .disk: break
+        case .unusable(let reason): self.tellOfRefusal(info.id, reason)
         }
+        return self.step(.snapshotUnusable(token))
       }
       self.work.add {
         let aftermath = self.state.withLock { state -> Aftermath in
           var aftermath: Aftermath = []
           do throws(StorageError) {
-            try state.log.truncateFully(to: Offset(info.id.index.rawValue), now: self.environment.wallClock())
+            try state.log.truncateFully(to: end, now: self.environment.wallClock())
             state.unsynced = []
             self.take(.snapshotInstalled(token, summary), &state, &aftermath)
           } catch {
@@ -315,6 +320,16 @@ extension RaftDriver {
         for action in aftermath { action() }
       }
     }
+  }
+
+  /// Once for each snapshot: the leader offers the same until it has another.
+  private func tellOfRefusal(_ snapshot: LogEnd, _ reason: String) {
+    let isNews = self.state.withLock { state in
+      defer { state.refusedSnapshot = snapshot }
+      return state.refusedSnapshot != snapshot
+    }
+    guard isNews else { return }
+    self.work.add { self.listener.quorumEvent(.snapshotRefused(endOffset: Offset(snapshot.index.rawValue), reason: reason)) }
   }
 
   private func dropPrefix(to snapshot: LogEnd, _ state: inout State, _ aftermath: inout Aftermath) throws(MetadataLogError) {

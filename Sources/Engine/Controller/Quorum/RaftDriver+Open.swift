@@ -144,15 +144,13 @@ extension RaftDriver {
     }
   }
 
-  /// Hands the values of a snapshot's records to `body`, in order.
-  public func readSnapshot<E: Error>(
-    endOffset: Offset, epoch: LeaderEpoch, _ body: (ByteBuffer) throws(E) -> Void
-  ) throws(MetadataLogReadError<E>) {
+  /// The values of a snapshot's records, in order. Blocks.
+  public func snapshotRecords(endOffset: Offset, epoch: LeaderEpoch) throws(MetadataLogError) -> [ByteBuffer] {
     let contents: ByteBuffer
     do throws(DiskError) {
       contents = try self.snapshots.contents(of: LogEnd(term: Term(epoch.rawValue), index: LogIndex(endOffset.rawValue)))
-    } catch { throw .log(MetadataLogError("\(error)")) }
-    try MetadataRecordReader.read(contents, from: .zero, RecordWorkspace()) { (_, value) throws(E) in try body(value) }
+    } catch { throw MetadataLogError("\(error)") }
+    return try MetadataRecordReader.values(in: contents)
   }
 
   // MARK: - The end

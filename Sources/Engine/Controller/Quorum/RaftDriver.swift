@@ -59,6 +59,8 @@ public final class RaftDriver<Env: Environment>: Sendable {
     var isFlushDelayed = false
     var bytesSinceCheckpoint = 0
     var hasCaughtUp = false
+    /// The leader's snapshot that was last found unusable.
+    var refusedSnapshot: LogEnd?
 
     var peers: [PeerKey: Peer<Env>] = [:]
     var timer: Env.Timer?

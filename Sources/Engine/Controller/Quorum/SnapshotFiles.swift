@@ -69,13 +69,20 @@ struct SnapshotFiles<Disk: DiskPort>: Sendable {
   }
 
   /// Checks a whole download, makes it durable under its name, and says what it says of the quorum. Blocks.
-  func install(_ info: SnapshotInfo) throws(SnapshotFileError) -> SnapshotSummary {
+  ///
+  /// - Parameter objection: why the values of its records make no state; nil if they do.
+  func install(_ info: SnapshotInfo, unless objection: ([ByteBuffer]) -> String?) throws(SnapshotFileError) -> SnapshotSummary {
     let summary: SnapshotSummary
     do throws(SnapshotFileError) {
-      summary = try self.summary(info.id, at: self.partPath(info.id))
+      let path = self.partPath(info.id)
+      let bytes = try onDisk { () throws(DiskError) in try self.contents(at: path) }
+      summary = try self.summary(info.id, bytes, at: path)
       guard summary.info == info else {
         throw .unusable(reason: "it has \(summary.info.byteCount) bytes, not \(info.byteCount)")
       }
+      let records: [ByteBuffer]
+      do throws(MetadataLogError) { records = try MetadataRecordReader.values(in: bytes) } catch { throw .unusable(reason: "\(error)") }
+      if let reason = objection(records) { throw .unusable(reason: reason) }
     } catch {
       if case .disk(let cause) = error, cause.kind == .notFound { throw .unusable(reason: "nothing of it was kept") }
       if case .unusable = error { try onDisk { () throws(DiskError) in try self.discardDownload(of: info.id) } }
@@ -106,29 +113,28 @@ struct SnapshotFiles<Disk: DiskPort>: Sendable {
   }
 
   /// Everything in a snapshot.
-  func contents(of id: LogEnd) throws(DiskError) -> ByteBuffer {
-    guard let bytes = try SmallFile.read(self.path(id), on: self.disk, byteCountMax: .max) else {
-      throw DiskError(.notFound, operation: "read", path: self.path(id))
+  func contents(of id: LogEnd) throws(DiskError) -> ByteBuffer { try self.contents(at: self.path(id)) }
+
+  private func contents(at path: String) throws(DiskError) -> ByteBuffer {
+    guard let bytes = try SmallFile.read(path, on: self.disk, byteCountMax: .max) else {
+      throw DiskError(.notFound, operation: "read", path: path)
     }
     return ByteBuffer(bytes: bytes)
   }
 
   /// What a snapshot says of the quorum. Every batch of it is checked.
-  func summary(of id: LogEnd) throws(SnapshotFileError) -> SnapshotSummary { try self.summary(id, at: self.path(id)) }
+  func summary(of id: LogEnd) throws(SnapshotFileError) -> SnapshotSummary {
+    let bytes = try onDisk { () throws(DiskError) in try self.contents(of: id) }
+    return try self.summary(id, bytes, at: self.path(id))
+  }
 
-  private func summary(_ id: LogEnd, at path: String) throws(SnapshotFileError) -> SnapshotSummary {
-    let bytes = try onDisk { () throws(DiskError) -> [UInt8] in
-      guard let bytes = try SmallFile.read(path, on: self.disk, byteCountMax: .max) else {
-        throw DiskError(.notFound, operation: "read", path: path)
-      }
-      return bytes
-    }
+  private func summary(_ id: LogEnd, _ bytes: ByteBuffer, at path: String) throws(SnapshotFileError) -> SnapshotSummary {
     var voters: VoterSet?
     var version = KRaftVersion.staticVoters
     var hasHeader = false
     var hasFooter = false
     do {
-      var batches = BatchSequence(ByteBuffer(bytes: bytes))
+      var batches = BatchSequence(bytes)
       while let batch = try batches.next() {
         if hasFooter { throw QuorumMessageError("records follow its footer") }
         guard batch.header.attributes.isControl else { continue }
@@ -146,7 +152,7 @@ struct SnapshotFiles<Disk: DiskPort>: Sendable {
       if batches.remainingByteCount > 0 { throw QuorumMessageError("\(batches.remainingByteCount) bytes are left at its end") }
     } catch { throw .unusable(reason: "\(path): \(error)") }
     guard hasHeader, hasFooter else { throw .unusable(reason: "\(path): it has no \(hasHeader ? "footer" : "header")") }
-    return SnapshotSummary(info: SnapshotInfo(id: id, byteCount: Int64(bytes.count)), voters: voters, version: version)
+    return SnapshotSummary(info: SnapshotInfo(id: id, byteCount: Int64(bytes.readableBytes)), voters: voters, version: version)
   }
 
   func byteCount(of id: LogEnd) throws(DiskError) -> Int64 { try self.disk.byteCount(of: self.path(id)) }

@@ -123,7 +123,8 @@ struct NodeEvents: BrokerEvents {
     case .readFailed(_, _, cause: .corrupt), .damageFound, .damageRemains:
       return self.node.hasRotted || self.node.hadDiskTrouble(self.life) ? nil : (.process, "without any trouble of its disk: \(event)")
     case .partitionOffline, .logDirectoryFailed, .checkpointFailed, .backgroundWorkFailed, .flushDeferred, .appendRefused, .readFailed,
-      .rewritingFailed, .metadataCloseFailed, .controller(.failed), .controller(.commitDelayed), .controller(.snapshotFailed):
+      .rewritingFailed, .metadataCloseFailed, .controller(.failed), .controller(.commitDelayed), .controller(.snapshotFailed),
+      .controller(.snapshotRefused):
       return self.node.hadDiskTrouble(self.life) ? nil : (.process, "without any trouble of its disk: \(event)")
     case .failed(.membership(.registrationTimedOut)): return nil
     case .failed: return self.node.hadDiskTrouble(self.life) ? nil : (.process, "without any trouble of its disk: \(event)")

@@ -94,7 +94,7 @@ final class QuorumNode: QuorumListener {
         state.leading = nil
         state.proposed = [:]
       }
-    case .caughtUp, .delayed: break
+    case .caughtUp, .delayed, .snapshotRefused: break
     case .leaderChanged(_, let leader): self.state.withLock { $0.leader = leader }
     case .failed(let error): self.state.withLock { $0.failure = error }
     case .cleanUpFailed(let error): self.observer.failed("node \(self.id) cannot clean up: \(error)")
@@ -103,6 +103,8 @@ final class QuorumNode: QuorumListener {
     case .trace(let trace): self.observer.traced(trace, by: self.id)
     }
   }
+
+  func objection(toSnapshot records: [ByteBuffer], endOffset: Offset) -> String? { nil }
 
   private func commit(upTo end: Offset) {
     let from = self.state.withLock { state in

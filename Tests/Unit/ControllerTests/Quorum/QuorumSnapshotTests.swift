@@ -52,9 +52,8 @@ import VirtualWorld
     let latest = try #require(again.driver.machine.log.latestSnapshot)
     #expect(latest.id.index.rawValue == end.rawValue)
     #expect(again.driver.logStartOffset == end)
-    var values: [String] = []
-    try again.driver.readSnapshot(endOffset: end, epoch: LeaderEpoch(latest.id.term.rawValue)) { values.append(String(buffer: $0)) }
-    #expect(values == ["a", "b"])
+    let values = try again.driver.snapshotRecords(endOffset: end, epoch: LeaderEpoch(latest.id.term.rawValue))
+    #expect(values.map { String(buffer: $0) } == ["a", "b"])
     #expect(again.state.withLock { $0.committed } > end + 1, "what was behind the snapshot is committed again")
     #expect(problems.all.withLock { $0 } == [])
   }
@@ -83,7 +82,7 @@ import VirtualWorld
     let info = SnapshotInfo(id: LogEnd(term: Term(3), index: LogIndex(12)), byteCount: 7)
     for contents in ["garbage", "", "gar"] {
       try files.write(ByteBuffer(string: contents), at: 0, of: info.id)
-      #expect { try files.install(info) } throws: { error in
+      #expect { try files.install(info) { _ in nil } } throws: { error in
         if case SnapshotFileError.unusable = error { true } else { false }
       }
       #expect(try disk.list("log").isEmpty)

@@ -200,7 +200,7 @@ struct BrokerEventLog: BrokerEvents {
       self.log.info("\(event)")
     case .partitionChanged, .quorum: self.log.debug("\(event)")
     case .steppedDown, .brokerFenced, .cleanUpFailed, .uncleanElectionGaveUp: self.log.warning("\(event)")
-    case .snapshotFailed, .commitDelayed, .failed: self.log.error("\(event)")
+    case .snapshotFailed, .snapshotRefused, .commitDelayed, .failed: self.log.error("\(event)")
     }
   }
 

@@ -263,7 +263,8 @@ private final class QuorumRelay: QuorumListener {
   }
 
   func objection(toSnapshot records: [ByteBuffer], endOffset: Offset) -> String? {
-    // The image is not kept, and no record names the cluster.
+    // The image is not kept, and no record names the cluster. A `metadata.version` that is too new is no fault of the snapshot: the node
+    // ends over it, and a newer Apus starts from it.
     do throws(ControllerLoadError) { _ = try MetadataImage.decoding(snapshot: records, end: endOffset, clusterID: "") } catch {
       return error.description
     }

@@ -3,6 +3,7 @@ import Environment
 import Metadata
 import Model
 import NIOCore
+import Raft
 import Synchronization
 import Testing
 import VirtualWorld
@@ -264,6 +265,8 @@ import VirtualWorld
     let complaints = node.journal.entries.filter { $0.hasPrefix("snapshot refused") || $0.hasPrefix("failed") }
     #expect(complaints.count == 1 && complaints.allSatisfy { $0.hasPrefix("snapshot refused: record 0 ") }, "\(complaints)")
     #expect(node.controller.quorum.logStartOffset == .zero && node.controller.quorum.logEndOffset == end)
+    let refusals = node.journal.events.count { if case .quorum(.snapshotDownloadAbandoned) = $0 { true } else { false } }
+    #expect(refusals == 1, "after the second download it rests")
     // The next leader has a sound one.
     cluster.kill(active.id)
     try cluster.wait { node.image.topicCount == 151 }

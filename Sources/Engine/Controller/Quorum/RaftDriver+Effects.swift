@@ -300,10 +300,9 @@ extension RaftDriver {
       } catch {
         switch error {
         case .disk(let error) where !error.isTransient: return self.fail(MetadataLogError("\(error)"))
-        case .disk: break
-        case .unusable(let reason): self.tellOfRefusal(info.id, reason)
+        case .disk: return self.step(.snapshotUnusable(token))
+        case .unusable(let reason): return self.refuse(info.id, reason, token)
         }
-        return self.step(.snapshotUnusable(token))
       }
       self.work.add {
         let aftermath = self.state.withLock { state -> Aftermath in
@@ -322,13 +321,20 @@ extension RaftDriver {
     }
   }
 
-  /// Once for each snapshot: the leader offers the same until it has another.
-  private func tellOfRefusal(_ snapshot: LogEnd, _ reason: String) {
+  /// Before a snapshot is fetched again that was refused twice. The replica votes meanwhile.
+  private static var refusalPause: Duration { .seconds(5) }
+
+  /// The first time it may have been damaged on its way. After that it is the leader's, who offers the same until it has another.
+  private func refuse(_ snapshot: LogEnd, _ reason: String, _ token: PersistToken) {
     let isNews = self.state.withLock { state in
       defer { state.refusedSnapshot = snapshot }
       return state.refusedSnapshot != snapshot
     }
-    guard isNews else { return }
+    guard isNews else {
+      _ = self.environment.schedule(after: Self.refusalPause) { self.step(.snapshotUnusable(token)) }
+      return
+    }
+    self.step(.snapshotUnusable(token))
     self.work.add { self.listener.quorumEvent(.snapshotRefused(endOffset: Offset(snapshot.index.rawValue), reason: reason)) }
   }
 

@@ -93,6 +93,8 @@ SEEDS = [
     (8_730_954, 3, 75, "mixed", NEW_DISK),
     # A replica whose disk had been full was proposed for the ISR half a minute after there was room.
     (8_742_785, 3, 75, "mixed", NEW_DISK),
+    # With min.insync.replicas=1 the ISR shrank to a broker whose disk was gone, and no operator came to elect another.
+    (9_002_853, 3, 75, "mixed", NEW_DISK),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
 ]

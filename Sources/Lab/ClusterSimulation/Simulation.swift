@@ -79,7 +79,11 @@ public struct Simulation {
     // Reads whole logs.
     guard (self.world.now - .origin).wholeMilliseconds % Self.diskInterval.wholeMilliseconds < Self.step.wholeMilliseconds else { return }
     self.cluster.quorumCheck.look(at: self.cluster.nodes)
-    if let image = self.cluster.metadataCheck.newest { ReplicaCheck(cluster: self.cluster).checkInSync(image) }
+    guard let image = self.cluster.metadataCheck.newest else { return }
+    ReplicaCheck(cluster: self.cluster).checkInSync(image)
+    // The operator waits until all replicas can be asked for their logs.
+    let isTroubleOver = self.world.now - .origin > self.cluster.plan.calm + self.cluster.plan.trouble
+    if isTroubleOver, self.board.coverage[.newDisk] > 0, self.idleNodes.isEmpty { self.cluster.admin.electForOrphans(in: image) }
   }
 
   private static var diskInterval: Duration { .milliseconds(500) }

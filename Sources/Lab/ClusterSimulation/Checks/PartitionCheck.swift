@@ -15,6 +15,16 @@ enum PartitionCheck {
     }
   }
 
+  /// Partitions that nobody may lead any more, as the last replica that was in sync has lost its disk.
+  static func orphans(in image: MetadataImage) -> [TopicPartition] {
+    image.topicsByName.flatMap { topic in
+      topic.partitions.enumerated().compactMap { index, partition -> TopicPartition? in
+        let heirs = partition.inSyncReplicas + partition.eligibleLeaderReplicas + partition.lastKnownEligibleLeaderReplicas
+        return heirs.isEmpty ? TopicPartition(topic.name, PartitionID(Int32(index))) : nil
+      }
+    }
+  }
+
   /// Whether the replica's broker lives and has its log directory. Where that is not known, it is taken to be fine.
   private static func isThere(_ node: NodeID, _ partition: PartitionImage, _ image: MetadataImage) -> Bool {
     guard let broker = image.broker(node), broker.isActive else { return false }

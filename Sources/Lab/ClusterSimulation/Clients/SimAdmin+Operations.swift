@@ -82,6 +82,20 @@ extension SimAdmin {
     }
   }
 
+  /// What the runbook says to do where a replaced disk had the only replica in sync: `apus cluster elect --unclean`. The audit still
+  /// wants every acknowledged record. With `min.insync.replicas` above 1 it must not come to that, and nobody helps.
+  func electForOrphans(in image: MetadataImage) {
+    let orphans = PartitionCheck.orphans(in: image).filter { orphan in
+      let configs = [ConfigResource.topic(orphan.topic), .defaultBroker].map { image.configs(of: $0) }
+      return configs.compactMap { $0["min.insync.replicas"] }.first == "1" && configs[0]["unclean.leader.election.enable"] != "true"
+    }
+    if orphans.isEmpty { return }
+    self.client.board.record(.note("asks for an unclean election of \(orphans)"), self.client.subject)
+    let request = ElectLeadersRequest(
+      electionType: 1, topicPartitions: orphans.byTopic.map { .init(topic: $0.topic, partitions: $0.partitions) }, timeoutMs: 2_000)
+    self.ask(request) { self.expect($0.errorCode, "an unclean election") }
+  }
+
   /// Creates a topic, lets one grow, or deletes one.
   func changeTopics(_ choice: UInt64) {
     let (name, what) = self.side.withLock { side -> (String, UInt64) in

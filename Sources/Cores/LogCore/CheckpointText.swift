@@ -1,3 +1,4 @@
+import Base
 import Model
 
 /// Kafka's checkpoint files: a line with the version (0), a line with the number of entries, then one entry per line. Behind the last entry
@@ -5,12 +6,12 @@ import Model
 public enum CheckpointText {
   /// The entries as words, or nil if the text is not a checkpoint of version 0 whose every row has `columnCount` words.
   public static func rows(of text: String, columnCount: Int) -> [[Substring]]? {
-    guard let lines = BlankChecksum.checked(text)?.split(separator: "\n", omittingEmptySubsequences: false) else { return nil }
+    guard let lines = BlankChecksum.checked(text)?.fields(separatedBy: "\n", omittingEmpty: false) else { return nil }
     guard lines.count >= 2, lines[0] == "0", let count = Int(lines[1]), count == lines.count - 2 else { return nil }
     var rows: [[Substring]] = []
     rows.reserveCapacity(count)
     for line in lines[2...] {
-      let words = line.split(separator: " ")
+      let words = line.fields(separatedBy: " ")
       guard words.count == columnCount else { return nil }
       rows.append(words)
     }

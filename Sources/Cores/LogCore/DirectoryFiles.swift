@@ -1,3 +1,4 @@
+import Base
 import Model
 
 /// `partition.metadata` in a partition's directory: which topic, by id, the partition belongs to.
@@ -7,8 +8,8 @@ public enum PartitionMetadataFile {
   /// The topic id; nil if the text is not of version 0 with a valid id.
   public static func topicID(of text: String) -> KafkaUUID? {
     var (version, id): (Substring?, KafkaUUID?) = (nil, nil)
-    for line in text.split(separator: "\n") {
-      let words = line.split(separator: " ")
+    for line in text.fields(separatedBy: "\n") {
+      let words = line.fields(separatedBy: " ")
       guard words.count == 2 else { return nil }
       if words[0] == "version:" { version = words[1] } else if words[0] == "topic_id:" { id = KafkaUUID(words[1]) }
     }

@@ -54,8 +54,8 @@ public enum LogFileName {
       (offset, count) = (sum, count + 1)
     }
     guard isNumber, count == self.digitCount else { return nil }
-    let index = name.utf8.index(name.utf8.startIndex, offsetBy: self.digitCount)
-    return Kind(rawValue: String(name[index...])).map { (Offset(offset), $0) }
+    let suffixByteCount = name.utf8.count - self.digitCount
+    return Kind.allCases.first { $0.rawValue.utf8.count == suffixByteCount && name.hasSuffix($0.rawValue) }.map { (Offset(offset), $0) }
   }
 
   /// `00000000000000000042-00000000000000000977.swap`: the segments of these offsets, the last exclusive, are being replaced by one.

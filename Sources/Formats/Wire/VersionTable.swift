@@ -5,6 +5,7 @@ public struct VersionTable: Sendable, Hashable {
   public init() {}
 
   public init(_ response: ApiVersionsResponse) {
+    self.ranges.reserveCapacity(min(response.apiKeys.count, Int(Int16.max)))
     for entry in response.apiKeys where entry.minVersion <= entry.maxVersion {
       self.ranges[entry.apiKey] = entry.minVersion...entry.maxVersion
     }

@@ -83,6 +83,11 @@ extension WireReader {
 
   /// Seven bits a byte, the least significant first, the top bit set on all but the last byte; at most five bytes.
   public mutating func readUnsignedVarint(_ field: StaticString) throws(WireError) -> UInt32 {
+    // Nearly all are lengths and counts of one byte.
+    if let byte = self.buffer.withUnsafeReadableBytes({ $0.first }), byte < 0x80 {
+      self.buffer.moveReaderIndex(forwardBy: 1)
+      return UInt32(byte)
+    }
     let value = try self.readVarint(field, bits: 32)
     return UInt32(truncatingIfNeeded: value)
   }
@@ -132,7 +137,11 @@ extension WireReader {
     guard try self.checkLength(length, field, nullable: nullable) else { return nil }
     if length > self.stringByteCountMax { throw .invalidLength(self.place(field), length: length) }
     if length == 0 { return "" }
-    let text = self.buffer.withUnsafeReadableBytes { String(validating: UnsafeRawBufferPointer(rebasing: $0[..<length]), as: UTF8.self) }
+    let text = self.buffer.withUnsafeReadableBytes { all -> String? in
+      let bytes = UnsafeRawBufferPointer(rebasing: all[..<length])
+      // Names are ASCII as a rule, and `String(validating:)` is not specialized: it looks up types at every call.
+      return bytes.reduce(0, |) < 0x80 ? String(decoding: bytes, as: UTF8.self) : String(validating: bytes, as: UTF8.self)
+    }
     guard let text else { throw .invalidUTF8(self.place(field)) }
     self.buffer.moveReaderIndex(forwardBy: length)
     return text

@@ -18,7 +18,11 @@ public struct WireWriter: Sendable {
   /// In the order of their positions.
   public var splices: [Splice] = []
 
-  public init(_ buffer: ByteBuffer = ByteBuffer()) { self.buffer = buffer }
+  public init(_ buffer: ByteBuffer = ByteBuffer()) {
+    self.buffer = buffer
+    // From nothing it would grow six times for the smallest request.
+    if buffer.capacity == 0 { self.buffer.reserveCapacity(128) }
+  }
 
   /// The bytes of the message, those spliced in later included.
   public var byteCount: Int { self.splices.reduce(self.buffer.writerIndex) { $0 + $1.byteCount } }
@@ -27,10 +31,17 @@ public struct WireWriter: Sendable {
 // MARK: - Numbers
 
 extension WireWriter {
-  public mutating func writeInteger(_ value: some FixedWidthInteger) { self.buffer.writeInteger(value) }
-  public mutating func writeDouble(_ value: Double) { self.buffer.writeInteger(value.bitPattern) }
-  public mutating func writeBool(_ value: Bool) { self.buffer.writeInteger(value ? 1 : 0, as: UInt8.self) }
-  public mutating func writeErrorCode(_ value: ErrorCode) { self.buffer.writeInteger(value.rawValue) }
+  public mutating func writeInteger<T: FixedWidthInteger>(_ value: T) {
+    let (size, place) = (MemoryLayout<T>.size, self.buffer.writerIndex)
+    // Where there is room one store does it: `ByteBuffer`'s own way is three calls, the last of them to `memmove`.
+    if self.buffer.writableBytes < size { self.buffer.reserveCapacity(minimumWritableBytes: size) }
+    self.buffer.withVeryUnsafeMutableBytes { $0.storeBytes(of: value.bigEndian, toByteOffset: place, as: T.self) }
+    self.buffer.moveWriterIndex(to: place + size)
+  }
+
+  public mutating func writeDouble(_ value: Double) { self.writeInteger(value.bitPattern) }
+  public mutating func writeBool(_ value: Bool) { self.writeInteger(UInt8(value ? 1 : 0)) }
+  public mutating func writeErrorCode(_ value: ErrorCode) { self.writeInteger(value.rawValue) }
   public mutating func writeUUID(_ value: KafkaUUID) { self.buffer.writeMultipleIntegers(value.high, value.low) }
 
   public mutating func writeUnsignedVarint(_ value: UInt32) { self.writeVarint(bits: UInt64(value)) }
@@ -40,10 +51,10 @@ extension WireWriter {
   private mutating func writeVarint(bits: UInt64) {
     var rest = bits
     while rest > 0x7F {
-      self.buffer.writeInteger(UInt8(truncatingIfNeeded: rest) | 0x80)
+      self.writeInteger(UInt8(truncatingIfNeeded: rest) | 0x80)
       rest >>= 7
     }
-    self.buffer.writeInteger(UInt8(truncatingIfNeeded: rest))
+    self.writeInteger(UInt8(truncatingIfNeeded: rest))
   }
 
   /// How many bytes `writeUnsignedVarint` takes.
@@ -59,7 +70,7 @@ extension WireWriter {
       self.writeUnsignedVarint(UInt32(length + 1))
       self.buffer.writeString(value)
     } else if length <= Int(Int16.max) {
-      self.buffer.writeInteger(Int16(length))
+      self.writeInteger(Int16(length))
       self.buffer.writeString(value)
     } else {
       self.writeCut(value)
@@ -79,7 +90,7 @@ extension WireWriter {
     } else if flexible {
       self.writeUnsignedVarint(nullable ? 0 : 1)
     } else {
-      self.buffer.writeInteger(nullable ? -1 : 0, as: Int16.self)
+      self.writeInteger(Int16(nullable ? -1 : 0))
     }
   }
 
@@ -108,12 +119,12 @@ extension WireWriter {
 
   /// The length of bytes or the count of an array: 32 bits, or compact.
   private mutating func writeCount(_ count: Int, flexible: Bool) {
-    if flexible { self.writeUnsignedVarint(UInt32(count + 1)) } else { self.buffer.writeInteger(Int32(count)) }
+    if flexible { self.writeUnsignedVarint(UInt32(count + 1)) } else { self.writeInteger(Int32(count)) }
   }
 
   /// Null, or empty where null is not allowed.
   private mutating func writeNull(flexible: Bool, nullable: Bool) {
-    if flexible { self.writeUnsignedVarint(nullable ? 0 : 1) } else { self.buffer.writeInteger(nullable ? -1 : 0, as: Int32.self) }
+    if flexible { self.writeUnsignedVarint(nullable ? 0 : 1) } else { self.writeInteger(Int32(nullable ? -1 : 0)) }
   }
 }
 
@@ -135,7 +146,7 @@ extension WireWriter {
 
   public mutating func writeIntegers(_ elements: [some FixedWidthInteger], flexible: Bool) {
     self.writeCount(elements.count, flexible: flexible)
-    for element in elements { self.buffer.writeInteger(element) }
+    for element in elements { self.writeInteger(element) }
   }
 
   public mutating func writeNullableIntegers(_ elements: [some FixedWidthInteger]?, flexible: Bool, nullable: Bool = true) {
@@ -174,7 +185,7 @@ extension WireWriter {
   /// Begins a tagged field (KIP-482) whose size is known only at its end, and returns the place to give to `endTaggedField`.
   public mutating func beginTaggedField(_ tag: UInt32) -> Int {
     self.writeUnsignedVarint(tag)
-    self.buffer.writeInteger(0, as: UInt8.self)
+    self.writeInteger(UInt8(0))
     return self.buffer.writerIndex
   }
 

@@ -10,7 +10,7 @@ where RawValue: FixedWidthInteger & Sendable {
 extension Newtype {
   public init(_ rawValue: RawValue) { self.init(rawValue: rawValue) }
   public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
-  public var description: String { String(describing: self.rawValue) }
+  public var description: String { self.rawValue.description }
 }
 
 /// Kafka's `node.id` (a broker, a controller, or both).

@@ -1,3 +1,5 @@
+import Base
+
 /// Typed readings of a config's text, by Kafka's rules: surrounding white space does not count, booleans ignore case, lists are
 /// separated by commas.
 extension ConfigDefinition {
@@ -83,7 +85,7 @@ extension ConfigDefinition {
 public func configList(_ text: String) -> [String] {
   let whole = trimmed(text)
   if whole.isEmpty { return [] }
-  return whole.split(separator: ",", omittingEmptySubsequences: false).map { trimmed($0) }
+  return whole.fields(separatedBy: ",", omittingEmpty: false).map { trimmed($0) }
 }
 
 /// `text` without leading and trailing white space and control characters (Java's `trim`).

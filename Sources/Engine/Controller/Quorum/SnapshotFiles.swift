@@ -35,7 +35,7 @@ struct SnapshotFiles<Disk: DiskPort>: Sendable {
   static func parse(_ name: String) -> LogEnd? {
     guard name.hasSuffix(Self.suffix) else { return nil }
     let stem = name.dropLast(Self.suffix.count)
-    let parts = stem.split(separator: "-", omittingEmptySubsequences: false)
+    let parts = stem.fields(separatedBy: "-", omittingEmpty: false)
     guard parts.count == 2, parts[0].utf8.count == 20, parts[1].utf8.count == 10, let index = Int64(parts[0]), let term = Int32(parts[1]),
       index >= 0, term >= 0
     else { return nil }

@@ -29,10 +29,10 @@ struct RecordID: Hashable, Sendable, CustomStringConvertible {
     value.writeInteger(self.producer)
     value.writeInteger(self.number)
     value.writeInteger(UInt32(byteCountMax))
-    var written = 0
-    while written < count {
-      value.writeInteger(generator.next())
-      written += 8
+    let wordCount = (count + 7) / 8
+    value.writeWithUnsafeMutableBytes(minimumWritableBytes: wordCount * 8) { room in
+      for word in 0..<wordCount { room.storeBytes(of: generator.next().bigEndian, toByteOffset: word * 8, as: UInt64.self) }
+      return wordCount * 8
     }
     return value
   }

@@ -52,7 +52,7 @@ public final class FaultyDisk: DiskPort {
   }
 
   /// Forgets everything, for good: nobody uses it any more.
-  public func erase() { self.state.withLock { $0.system = VirtualFileSystem() } }
+  public func erase() { self.state.withLock { $0.system = $0.system.successor } }
 
   /// The process is killed (`kill -9`) and another takes its place: what was written is there, locks are free.
   public func killProcess() { self.state.withLock { $0.restart() } }
@@ -264,7 +264,7 @@ public final class FaultyDisk: DiskPort {
   fileprivate func syncFileSystem(of path: String) throws(DiskError) {
     try self.locked { state throws(DiskError) in
       // A sync of much is no single moment: the power may go after any part of it.
-      for node in state.system.nodes.keys.sorted() {
+      for node in state.system.nodes.indices {
         guard state.system.isUnsynced(node) else { continue }
         do throws(DiskError) { try state.check(.sync, path, changes: true) } catch {
           if !state.isOff { state.system.sync(node, failing: true) }

@@ -72,15 +72,16 @@ struct VirtualFileSystem: Sendable {
   enum Node: Sendable { case file(FileNode), directory(DirectoryNode) }
 
   private static let root = 0
-  private(set) var nodes: [Int: Node] = [0: .directory(DirectoryNode())]
-  private var nextNode = 1
+  /// By their numbers, of which none is used twice; nil: it is gone.
+  private(set) var nodes: [Node?] = [.directory(DirectoryNode())]
   private var lastEdition: UInt64 = 0
   var usedByteCount = 0
 
   /// An empty one, of which no file can be taken for one of this.
   var successor: VirtualFileSystem {
     var new = VirtualFileSystem()
-    (new.nextNode, new.lastEdition) = (self.nextNode, self.lastEdition)
+    new.nodes += repeatElement(nil, count: self.nodes.count - 1)
+    new.lastEdition = self.lastEdition
     return new
   }
 
@@ -151,9 +152,8 @@ struct VirtualFileSystem: Sendable {
   mutating func addDirectory(_ name: String, in parent: Int) -> Int { self.add(.directory(DirectoryNode()), name, in: parent) }
 
   private mutating func add(_ node: Node, _ name: String, in parent: Int) -> Int {
-    let number = self.nextNode
-    self.nextNode += 1
-    self.nodes[number] = node
+    let number = self.nodes.count
+    self.nodes.append(node)
     self.changeNames(of: parent, .set(name, number))
     return number
   }
@@ -232,7 +232,7 @@ struct VirtualFileSystem: Sendable {
   /// Flips a bit of one write in each log and index that has any which was not synced. Other files are replaced as a whole, synced before
   /// their names are changed.
   mutating func flipBits(_ generator: inout SeededGenerator) {
-    let names = self.nodes.keys.sorted().flatMap { node in (self.directory(node)?.names ?? [:]).sorted { $0.key < $1.key } }
+    let names = self.nodes.indices.flatMap { node in (self.directory(node)?.names ?? [:]).sorted { $0.key < $1.key } }
     for (name, number) in names where [".log", "index", ".snapshot"].contains(where: name.hasSuffix) {
       guard case .file(var file)? = self.nodes[number], let index = file.pending.indices.randomElement(using: &generator),
         case .write(let position, var bytes) = file.pending[index], position + bytes.count > file.durable.count
@@ -260,13 +260,14 @@ struct VirtualFileSystem: Sendable {
 
   /// What was not synced is lost, in part or whole, as the generator has it.
   mutating func losePower(_ generator: inout SeededGenerator, modes: [LossMode]) {
-    for number in self.nodes.keys.sorted() {
-      switch self.nodes[number]! {
-      case .file(var file):
+    for number in self.nodes.indices {
+      switch self.nodes[number] {
+      case nil: break
+      case .file(var file)?:
         let mode = modes.randomElement(using: &generator)!
         Self.applySurvivors(of: file.pending, to: &file.durable, mode, &generator)
         self.nodes[number] = .file(self.newFile(file.durable))
-      case .directory(var directory):
+      case .directory(var directory)?:
         // File systems keep the order of changes to names (they log them), but not how many of them reached the disk.
         let kept =
           modes == [.all] ? 0 : modes == [.none] ? directory.pending.count : Int.random(in: 0...directory.pending.count, using: &generator)
@@ -319,9 +320,9 @@ struct VirtualFileSystem: Sendable {
       guard reachable.insert(node).inserted else { continue }
       if case .directory(let directory)? = self.nodes[node] { open += directory.names.values }
     }
-    self.nodes = self.nodes.filter { reachable.contains($0.key) }
-    self.usedByteCount = self.nodes.values.reduce(0) { sum, node in
-      if case .file(let file) = node { sum + file.contents.count } else { sum }
+    for node in self.nodes.indices where self.nodes[node] != nil && !reachable.contains(node) { self.nodes[node] = nil }
+    self.usedByteCount = self.nodes.reduce(0) { sum, node in
+      if case .file(let file)? = node { sum + file.contents.count } else { sum }
     }
   }
 }

@@ -28,6 +28,11 @@ def names(partitions):
     return sorted(f"{each.topic}-{each.partition}" for each in partitions)
 
 
+def subscription(topic):
+    """As the two libraries in Python take it."""
+    return {"pattern": topic} if topic.startswith("^") else {"topics": [topic]}
+
+
 def librdkafka(member, bootstrap, group, topic, options):
     from confluent_kafka import Consumer, KafkaException
 
@@ -69,7 +74,7 @@ def kafka_python(member, bootstrap, group, topic, options):
     consumer = KafkaConsumer(
         bootstrap_servers=bootstrap.split(","), group_id=group, auto_offset_reset="earliest", enable_auto_commit=False,
         metadata_max_age_ms=1000, **options)
-    consumer.subscribe([topic], listener=Listener())
+    consumer.subscribe(**subscription(topic), listener=Listener())
     while not stopping.is_set():
         records = [each for batch in consumer.poll(100).values() for each in batch]
         if not records:
@@ -95,7 +100,7 @@ async def aiokafka(member, bootstrap, group, topic, options):
     consumer = AIOKafkaConsumer(
         bootstrap_servers=bootstrap, group_id=group, auto_offset_reset="earliest", enable_auto_commit=False, metadata_max_age_ms=1000,
         **options)
-    consumer.subscribe([topic], listener=Listener())
+    consumer.subscribe(**subscription(topic), listener=Listener())
     await consumer.start()
     try:
         while not stopping.is_set():

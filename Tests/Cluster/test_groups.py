@@ -165,8 +165,9 @@ def test_members_of_all_libraries_come_and_go(group, brokers):
     everybody.drain()
 
 
-def test_fifty_members(group):
-    everybody = group(1, partitions=60)
+@pytest.mark.parametrize("brokers", [1, 3])
+def test_fifty_members(group, brokers):
+    everybody = group(brokers, partitions=60)
     everybody.produce(3)
     first = everybody.join("librdkafka", 20)
     everybody.settle()
@@ -179,24 +180,29 @@ def test_fifty_members(group):
     everybody.drain()
 
 
-def test_a_static_member_starts_again_unnoticed(group):
-    everybody = group(1)
+@pytest.mark.parametrize("brokers", [1, 3])
+@pytest.mark.parametrize("library", LIBRARIES)
+def test_a_static_member_starts_again_unnoticed(group, library, brokers):
+    everybody = group(brokers)
     others = everybody.join("librdkafka", 2, **{"group.instance.id": "other-%d", "session.timeout.ms": 30_000})
     static = {"group.instance.id": "static", "session.timeout.ms": 30_000}
-    one = everybody.join("librdkafka", **static)
+    if library != "librdkafka":
+        static = {key.replace(".", "_"): value for key, value in static.items()}
+    one = everybody.join(library, **static)
     everybody.settle()
     before, owned = list(others.history), set(one.owned[0])
     one.kill()
     everybody.members.remove(one)
-    again = everybody.join("librdkafka", **static)
+    again = everybody.join(library, **static)
     everybody.settle()
     assert set(again.owned[0]) == owned and others.history == before
     everybody.produce(5)
     everybody.drain()
 
 
-def test_cooperative_members_keep_what_they_have(group):
-    everybody = group(1)
+@pytest.mark.parametrize("brokers", [1, 3])
+def test_cooperative_members_keep_what_they_have(group, brokers):
+    everybody = group(brokers)
     cooperative = {"partition.assignment.strategy": "cooperative-sticky"}
     one = everybody.join("librdkafka", **cooperative)
     everybody.settle()
@@ -212,10 +218,12 @@ def test_cooperative_members_keep_what_they_have(group):
     assert len(three.owned[0]) == 4
 
 
-@pytest.mark.parametrize("protocol", ["classic", "consumer"])
-def test_topics_by_regular_expression(group, protocol):
-    everybody = group(1, partitions=2)
-    everybody.join("librdkafka", topic=f"^{everybody.topic}.*", **{"group.protocol": protocol})
+@pytest.mark.parametrize("brokers", [1, 3])
+@pytest.mark.parametrize(("library", "options"), [*((each, {}) for each in LIBRARIES), ("librdkafka", {"group.protocol": "consumer"})],
+                         ids=[*LIBRARIES, "consumer-protocol"])
+def test_topics_by_regular_expression(group, library, options, brokers):
+    everybody = group(brokers, partitions=2)
+    everybody.join(library, topic=f"^{everybody.topic}.*", **options)
     everybody.settle()
     more = f"{everybody.topic}-more"
     everybody.nodes.apus("topic", "create", more, "--partitions", 2)

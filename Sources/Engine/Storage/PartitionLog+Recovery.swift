@@ -128,7 +128,6 @@ struct SegmentScanner<Disk: DiskPort> {
   private var window: [UInt8] = []
   private var windowStart: Int64 = 0
   private var windowCount = 0
-  private var windowFile: ObjectIdentifier?
 
   init(isCredulous: Bool) { self.isCredulous = isCredulous }
 
@@ -142,6 +141,8 @@ struct SegmentScanner<Disk: DiskPort> {
     var scan = try Self.start(in: &segment, recoveryPoint: recoveryPoint, gapsEnd: gapsEnd, report: &report)
     segment.trustedFrom = min(segment.trustedFrom, scan.validEnd)
     let file = try onDisk { () throws(DiskError) in try segment.log.open() }
+    // What the window holds is of the segment before.
+    self.windowCount = 0
     // Of thousands of logs most have next to nothing to be checked.
     let needed = min(Int(segment.byteCount - scan.validEnd), Self.windowByteCount)
     if self.window.count < needed { self.window = [UInt8](repeating: 0, count: needed) }
@@ -235,8 +236,8 @@ struct SegmentScanner<Disk: DiskPort> {
     var late: (position: Int64, header: BatchHeader)?
     var position = damage + 1
     while end - position >= Int64(BatchHeader.byteCount) {
-      if !self.covers(position, BatchHeader.byteCount, file) { try self.fill(from: position, of: file) }
-      guard self.covers(position, BatchHeader.byteCount, file) else { return late }
+      if !self.covers(position, BatchHeader.byteCount) { try self.fill(from: position, of: file) }
+      guard self.covers(position, BatchHeader.byteCount) else { return late }
       let candidates = Int(position - self.windowStart)...(self.windowCount - BatchHeader.byteCount)
       guard let candidate = candidates.first(where: { self.window[$0 + BatchHeader.magicPosition] == 2 }) else {
         position = self.windowStart + Int64(candidates.upperBound) + 1
@@ -275,7 +276,7 @@ struct SegmentScanner<Disk: DiskPort> {
   // MARK: Reading
 
   private mutating func fill(from position: Int64, of file: Disk.File) throws(StorageError) {
-    (self.windowStart, self.windowFile) = (position, ObjectIdentifier(file))
+    self.windowStart = position
     var failure: DiskError?
     self.windowCount = self.window.withUnsafeMutableBytes { buffer in
       do throws(DiskError) { return try file.read(into: buffer, at: position) } catch {
@@ -286,15 +287,14 @@ struct SegmentScanner<Disk: DiskPort> {
     if let failure { throw .disk(failure) }
   }
 
-  private func covers(_ position: Int64, _ count: Int, _ file: Disk.File) -> Bool {
-    self.windowFile == ObjectIdentifier(file) && position >= self.windowStart
-      && position + Int64(count) <= self.windowStart + Int64(self.windowCount)
+  private func covers(_ position: Int64, _ count: Int) -> Bool {
+    position >= self.windowStart && position + Int64(count) <= self.windowStart + Int64(self.windowCount)
   }
 
   private mutating func header(at position: Int64, of file: Disk.File, end: Int64) throws(StorageError) -> BatchHeader? {
     guard end - position >= Int64(BatchHeader.byteCount) else { return nil }
-    if !self.covers(position, BatchHeader.byteCount, file) { try self.fill(from: position, of: file) }
-    guard self.covers(position, BatchHeader.byteCount, file) else { return nil }
+    if !self.covers(position, BatchHeader.byteCount) { try self.fill(from: position, of: file) }
+    guard self.covers(position, BatchHeader.byteCount) else { return nil }
     let offset = Int(position - self.windowStart)
     return self.window.withUnsafeBytes { BatchHeader(reading: UnsafeRawBufferPointer(rebasing: $0[offset...])) }
   }
@@ -304,7 +304,7 @@ struct SegmentScanner<Disk: DiskPort> {
     var (crc, done) = (UInt32(0), position + Int64(BatchHeader.crcCoverageStart))
     let end = position + byteCount
     while done < end {
-      if !self.covers(done, Int(min(end - done, Int64(Self.windowByteCount))), file) { try self.fill(from: done, of: file) }
+      if !self.covers(done, Int(min(end - done, Int64(Self.windowByteCount)))) { try self.fill(from: done, of: file) }
       let offset = Int(done - self.windowStart)
       let count = min(self.windowCount - offset, Int(end - done))
       // The file ended in the middle: it is shorter than it was a moment ago.

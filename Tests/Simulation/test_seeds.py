@@ -95,6 +95,10 @@ SEEDS = [
     (8_742_785, 3, 75, "mixed", NEW_DISK),
     # With min.insync.replicas=1 the ISR shrank to a broker whose disk was gone, and no operator came to elect another.
     (9_002_853, 3, 75, "mixed", NEW_DISK),
+    # Short of descriptors, recovery took the bytes of one segment for those of the next, and cut what was committed: half a transaction.
+    (9_010_832, 3, 75, "mixed", NEW_DISK),
+    # A checker did not hear of a smaller ISR that came with a new leader a moment before all lost power.
+    (9_011_237, 5, 75, "mixed", NEW_DISK),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
 ]

@@ -39,6 +39,10 @@ struct NodeEvents: BrokerEvents {
     case .becameLeader(let partition, let epoch, _, _):
       self.node.board.count(.partitionLeader)
       self.node.ledger.leads(partition, in: epoch, self.node.id, now: self.node.world.now)
+      // The ISR that it begins with: the controller that decided it may have ended before it told, and all may end before the next look.
+      if let known = self.node.life?.broker?.controller.image.topic(partition.topic)?[partition.partition] {
+        self.node.ledger.isInSync(partition, in: known.partitionEpoch, known.inSyncReplicas)
+      }
     case .partitionOffline: self.node.board.count(.offlinePartition)
     case .controller(let event): self.count(event)
     case .replica(let partition, .inSyncReplicasChanged(let replicas, let epoch)):

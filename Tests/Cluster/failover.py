@@ -194,6 +194,8 @@ def run_round(setting, probe, fault, number):
     probe.wait_recovered(time.monotonic())
     time.sleep(1)
     repair = time.monotonic()
+    # Counting holds the clients back for half a second. Without an acknowledgement in between, that gap would be taken for the fault's.
+    probe.wait_recovered(repair)
     resent.append(probe.resent())
     repaired = time.monotonic()
     fault.undo(setting, node)

@@ -193,6 +193,8 @@ class Probe:
 
         That is more than what was refused or went unanswered: when a partition moves, librdkafka takes back what waits to be sent.
         """
+        if any(each.resent is None for each in self.clients):
+            return None
         self.holding.set()
         deadline = time.monotonic() + timeout
         # A tick may be under way.
@@ -202,7 +204,7 @@ class Probe:
                 raise AssertionError(f"records are neither acknowledged nor refused after {timeout} s")
             time.sleep(0.01)
         time.sleep(2.5 * STATISTICS_MS / 1000)
-        count = None if any(each.resent is None for each in self.clients) else sum(each.resent for each in self.clients)
+        count = sum(each.resent for each in self.clients)
         self.holding.clear()
         # A probe that was stopped writes nothing more.
         if not self.stopping.is_set():
@@ -231,7 +233,7 @@ def read_all(bootstrap, topic, partition, timeout=60):
     records, deadline = [], time.monotonic() + timeout
     try:
         while True:
-            for message in consumer.consume(10_000, 1.0):
+            for message in consumer.consume(10_000, 0.05):
                 if message.error() is None:
                     records.append((message.offset(), int(message.value())))
                 elif message.error().code() == -191:  # the end of the partition

@@ -2,11 +2,12 @@
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help demo test sim mutants elections run cluster cluster-down failover bench bench-reference micro build image up down tidy fuzz clean
+.PHONY: help demo test sim sweep mutants elections run cluster cluster-down failover bench bench-reference micro build image up down tidy fuzz clean
 
 # With cross-module optimization the engine is compiled for the server's own files, timers and connections instead of for any `Environment`:
 # a third less processor time for a replicated record (508 and 338 us, three brokers). Only public declarations take part in it.
-RELEASE := swift build -c release --static-swift-stdlib --product apus -Xswiftc -cross-module-optimization
+OPTIMIZED := swift build -c release --static-swift-stdlib -Xswiftc -cross-module-optimization
+RELEASE := $(OPTIMIZED) --product apus
 APUS := .build/release/apus
 PYTEST := .build/venv/bin/python -m pytest -c Tests/pytest.ini
 
@@ -19,6 +20,7 @@ DOCKER ?= docker
 LIVE := ^((KafkaClientTests|NIONetworkTests|NIOServerTests|ApusTests|ConsoleTests|ObservabilityTests)\.|BrokerTests\.FetcherChurnTests)
 
 SIM_SEEDS ?= 10000
+SWEEP_MINUTES ?= 60
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):[^#]*## (.*)/  make \1|\2/' | column -ts'|'
@@ -43,6 +45,12 @@ test: ## install what the tests need, and run every test
 
 sim: build ## SIM_SEEDS (default 10,000) whole clusters in virtual time, half of them of five nodes; a failure prints its story and its seed
 	for nodes in 3 5; do $(APUS) sim run --nodes $$nodes --seeds $$(( $(SIM_SEEDS) / 2 )) --seconds 75 --load mixed; done
+
+sweep: ## the long run of the simulation goes on for SWEEP_MINUTES (default 60), in a build of its own; see Docs/simulation.md
+	@.ci/setup build
+	for target in NIOCore Collections; do $(OPTIMIZED) --target $$target; done
+	python3 Tests/Sweep/build.py
+	python3 Tests/Sweep/sweep.py run --minutes $(SWEEP_MINUTES)
 
 mutants: ## deliberate bugs, one after the other: the simulation of whole clusters has to find each within its seeds
 	@.ci/setup build

@@ -1,0 +1,63 @@
+"""The long run's bookkeeping, with a worker that fails where it is told to: no failure may get lost, and no seed be counted twice."""
+
+import subprocess
+import sys
+
+import pytest
+
+from apus_process import ROOT
+from test_seeds import SEEDS
+
+SWEEP = ROOT / "Tests/Sweep"
+WORKER = f"""#!{sys.executable}
+import sys
+first, count = (int(sys.argv[sys.argv.index(name) + 1]) for name in ("--seed", "--seeds"))
+for seed in range(first, first + count):
+    if seed in (9_000_007, 9_000_049):
+        sys.exit("an invariant is broken")
+    print(seed, 1, {{9_000_003: 61.5, 9_000_210: 4}}.get(seed, 63), "a record is lost" * (seed == 9_000_210), sep="\\t")
+"""
+
+
+@pytest.fixture
+def sweep(tmp_path):
+    worker = tmp_path / "worker"
+    worker.write_text(WORKER)
+    worker.chmod(0o755)
+    (tmp_path / "commit").write_text("abc")
+    command = [sys.executable, SWEEP / "sweep.py", "--worker", worker, "--tally", tmp_path / "tally.tsv"]
+    return lambda *arguments: subprocess.run([*command, *arguments], capture_output=True, text=True)
+
+
+def test_failures_are_told_and_kept_and_the_next_run_goes_on(sweep, tmp_path):
+    first = sweep("run", "--seeds", "250")
+    assert first.returncode == 1
+    assert "seed 9000007: the process ended (1): an invariant is broken" in first.stdout
+    assert "a record is lost\nagain: apus sim run --seeds 1 --seed 9000210 --seconds 75 --load mixed --nodes 5" in first.stdout
+    second = sweep("run", "--seeds", "100")
+    assert second.returncode == 0 and "100 seeds from 9000250" in second.stdout
+    assert sweep("status").stdout == "in all: 350 seeds, of which failed: 9000007, 9000049, 9000210\n"
+    assert (tmp_path / "tally.tsv").read_text().splitlines()[1].split("\t")[3] == "61.5"
+
+
+def test_a_worker_that_never_works_counts_for_nothing(sweep, tmp_path):
+    (tmp_path / "worker").write_text("#!/bin/sh\nexit 3\n")
+    done = sweep("run")
+    assert done.returncode == 1 and "fails in every seed" in done.stderr and not (tmp_path / "tally.tsv").exists()
+
+
+def test_nothing_is_begun_when_the_time_is_over(sweep):
+    assert sweep("run", "--minutes", "0").stdout.startswith("0 seeds")
+
+
+def test_builds_that_differ_are_found_out(sweep, tmp_path):
+    apus = tmp_path / "apus"
+    apus.write_text("""#!/bin/sh\ncase "$*" in *9000050*) echo '{"digest": "2"}';; *) echo '{"digest": "1"}';; esac\n""")
+    apus.chmod(0o755)
+    done = sweep("compare", "--apus", apus)
+    assert (done.returncode, done.stdout) == (1, "the builds differ in seeds [9000050]\n")
+
+
+def test_every_seed_that_ever_failed_is_pinned():
+    rows = [line.split("\t") for line in (SWEEP / "tally.tsv").read_text().splitlines()[1:]]
+    assert {int(seed) for row in rows for seed in row[-1].split()} <= {seed for seed, *_ in SEEDS}

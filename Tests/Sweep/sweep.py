@@ -1,0 +1,152 @@
+#!/usr/bin/env python3
+"""The long run of the simulation, which goes on where it was: see Docs/simulation.md.
+
+  sweep.py run --minutes 60     the next seeds; what came of them is added to tally.tsv
+  sweep.py status               the sums of the tally
+  sweep.py compare              whether the worker and the release build make the same of some seeds
+
+Exit codes: 0 all is well; 1 a promise was broken in this run, or the two builds differ; 130 interrupted, and the tally is right.
+"""
+
+import argparse
+import csv
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections import namedtuple
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parent.parent
+FIRST_SEED = 9_000_000
+# Seeds of one process, and of one kind of cluster.
+CHUNK = 50
+COLUMNS = ["first_seed", "seeds", "commit", "least_virtual_seconds", "failed"]
+
+Outcome = namedtuple("Outcome", "seed digest virtual_seconds violation")
+
+
+def options_of(seed):
+    """Of ten chunks one has five nodes, and one has controllers apart from its brokers."""
+    cluster = {4: ["--nodes", "5"], 9: ["--roles", "separate"]}.get(seed // CHUNK % 10, [])
+    return ["--seed", str(seed), "--seconds", "75", "--load", "mixed", *cluster]
+
+
+def run_seeds(worker, first, count):
+    """A seed in which the worker ends has failed; another worker goes on behind it."""
+    outcomes = []
+    while len(outcomes) < count:
+        command = [worker, *options_of(first + len(outcomes)), "--seeds", str(count - len(outcomes))]
+        done = subprocess.run(command, capture_output=True, text=True, errors="replace")
+        if -done.returncode in (signal.SIGINT, signal.SIGTERM):
+            raise KeyboardInterrupt
+        for line in done.stdout.splitlines():
+            seed, digest, seconds, violation = line.split("\t", 3)
+            outcomes.append(Outcome(int(seed), digest, float(seconds), violation))
+        if len(outcomes) < count:
+            outcomes.append(Outcome(first + len(outcomes), "", 0, f"the process ended ({done.returncode}): {done.stderr[:500].strip()}"))
+    return outcomes
+
+
+def read_tally(path):
+    return list(csv.DictReader(path.read_text().splitlines(), delimiter="\t")) if path.exists() else []
+
+
+def next_seed(rows):
+    return int(rows[-1]["first_seed"]) + int(rows[-1]["seeds"]) if rows else FIRST_SEED
+
+
+def add_to_tally(path, commit, outcomes):
+    """Seeds in a row on one commit share a line."""
+    rows = read_tally(path)
+    if outcomes[0].seed != next_seed(rows):
+        sys.exit(f"sweep.py: {path} was changed meanwhile; is another run under way?")
+    if not rows or rows[-1]["commit"] != commit:
+        rows.append(dict(zip(COLUMNS, [outcomes[0].seed, 0, commit, "inf", ""])))
+    row = rows[-1]
+    row["seeds"] = int(row["seeds"]) + len(outcomes)
+    lengths = [each.virtual_seconds for each in outcomes if not each.violation]
+    row["least_virtual_seconds"] = min([float(row["least_virtual_seconds"]), *lengths])
+    row["failed"] = " ".join([*row["failed"].split(), *(str(each.seed) for each in outcomes if each.violation)])
+    new = path.with_suffix(".new")
+    new.write_text("".join("\t".join(map(str, line)) + "\n" for line in [COLUMNS, *(each.values() for each in rows)]))
+    new.replace(path)
+
+
+def run(options):
+    rows, commit = read_tally(options.tally), options.worker.with_name("commit").read_text()
+    first = next_seed(rows)
+    began, count, is_good = time.monotonic(), 0, True
+    with tempfile.TemporaryDirectory(dir=options.worker.parent) as folder, ThreadPoolExecutor(options.jobs) as pool:
+        # So that a build meanwhile does not change what the tally speaks of.
+        worker = shutil.copy(options.worker, folder)
+
+        def run_chunk(seed):
+            return run_seeds(worker, seed, CHUNK) if time.monotonic() < began + options.minutes * 60 else []
+
+        for outcomes in pool.map(run_chunk, range(first, first + options.seeds, CHUNK)):
+            if not outcomes:
+                break
+            if all(each.violation for each in outcomes):
+                pool.shutdown(cancel_futures=True)
+                sys.exit(f"sweep.py: the worker fails in every seed, which is not counted: {outcomes[0].violation}")
+            add_to_tally(options.tally, commit, outcomes)
+            count += len(outcomes)
+            for each in (each for each in outcomes if each.violation):
+                is_good = False
+                print(f"seed {each.seed}: {each.violation}\nagain: apus sim run --seeds 1 {' '.join(options_of(each.seed))}", flush=True)
+    print(f"{count} seeds from {first}: {count / (time.monotonic() - began):.2f} seeds/s")
+    return status(options) and is_good
+
+
+def status(options):
+    rows = read_tally(options.tally)
+    failed = [seed for row in rows for seed in row["failed"].split()]
+    print(f"in all: {sum(int(row['seeds']) for row in rows)} seeds, of which failed: {', '.join(failed) or 'none'}")
+    return True
+
+
+def compare(options):
+    """A digest covers every event of a run and every byte that was sent."""
+    def released(seed):
+        done = subprocess.run([options.apus, "sim", "run", "--json", "--seeds", "1", *options_of(seed)], capture_output=True, text=True)
+        return json.loads(done.stdout.splitlines()[0])["digest"] if done.stdout else None, done.returncode == 0
+
+    # Every kind of cluster, and several seeds in one process.
+    outcomes = [each for chunk in range(10) for each in run_seeds(options.worker, FIRST_SEED + chunk * CHUNK, 4)]
+    different = [each.seed for each in outcomes if (each.digest, not each.violation) != released(each.seed)]
+    print(f"the builds differ in seeds {different}" if different else f"the builds agree in all of {len(outcomes)} seeds")
+    return not different
+
+
+def main():
+    commands = {each.__name__: each for each in [run, status, compare]}
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("command", choices=commands)
+    parser.add_argument("--minutes", type=float, default=60, help=f"after which no more chunks of {CHUNK} seeds are begun")
+    parser.add_argument("--seeds", type=int, default=100_000, help="at most, rounded up to whole chunks")
+    parser.add_argument("--jobs", type=int, default=os.cpu_count())
+    parser.add_argument("--tally", type=Path, default=HERE / "tally.tsv")
+    parser.add_argument("--worker", type=Path, default=ROOT / ".build/sweep/worker")
+    parser.add_argument("--apus", type=Path, default=ROOT / ".build/release/apus")
+    options = parser.parse_args()
+    if options.jobs < 1:
+        parser.error("--jobs is at least 1")
+    if options.command != "status" and not options.worker.with_name("commit").exists():
+        parser.error(f"{options.worker} is not built to its end: `make sweep` builds it")
+    if options.command == "compare" and not options.apus.exists():
+        parser.error(f"there is no {options.apus}: `make build` builds it")
+    try:
+        sys.exit(0 if commands[options.command](options) else 1)
+    except KeyboardInterrupt:
+        sys.exit(130)
+
+
+if __name__ == "__main__":
+    main()

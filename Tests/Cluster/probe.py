@@ -25,12 +25,14 @@ CLIENTS = {
         "socket.timeout.ms": 300, "topic.metadata.refresh.interval.ms": 250,
     },
 }
-# The same of kafka-python, by its own names. After a cut it tries for 10 s to connect to the node that is gone, whatever it is told.
+# The same of kafka-python, by its own names. After a cut it asks the node that is gone who leads, since no request waits there, and by
+# default tries for 10 s and more to connect, again and again.
 PYTHON_CLIENTS = {
     "python": {"acks": "all", "enable_idempotence": True, "retry_backoff_ms": 20},
     "python-tuned": {
         "acks": "all", "enable_idempotence": True, "retry_backoff_ms": 5, "reconnect_backoff_ms": 5, "reconnect_backoff_max_ms": 50,
         "request_timeout_ms": 300, "metadata_max_age_ms": 250,
+        "socket_connection_setup_timeout_ms": 200, "socket_connection_setup_timeout_max_ms": 200,
     },
 }
 

@@ -2,8 +2,10 @@
 
 import threading
 import time
+from unittest.mock import patch
 
 from kafka import KafkaProducer
+from kafka.net.manager import KafkaConnectionManager
 
 
 class PythonClient:
@@ -13,8 +15,11 @@ class PythonClient:
     resent = None
 
     def __init__(self, bootstrap, settings):
-        self.producer = KafkaProducer(**{
-            "bootstrap_servers": bootstrap.split(","), "linger_ms": 0, "delivery_timeout_ms": 120_000, "max_block_ms": 60_000, **settings})
+        settings = {"linger_ms": 0, "delivery_timeout_ms": 120_000, "max_block_ms": 60_000, **settings}
+        # The producer does not take these, though its connections have them.
+        connecting = {key: settings.pop(key) for key in list(settings) if key.startswith("socket_connection_setup_")}
+        with patch.dict(KafkaConnectionManager.DEFAULT_CONFIG, connecting):
+            self.producer = KafkaProducer(**{"bootstrap_servers": bootstrap.split(","), **settings})
         self.lock = threading.Lock()
         self.open_count = 0
 

@@ -99,6 +99,8 @@ SEEDS = [
     (9_010_832, 3, 75, "mixed", NEW_DISK),
     # A checker did not hear of a smaller ISR that came with a new leader a moment before all lost power.
     (9_011_237, 5, 75, "mixed", NEW_DISK),
+    # After one failed write while a segment was sealed, nothing of that log was repaired until the next start.
+    (9_013_228, 5, 75, "mixed", NEW_DISK),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
 ]

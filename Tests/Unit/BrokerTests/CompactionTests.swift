@@ -75,6 +75,18 @@ struct CompactionTests {
     #expect(!names.isEmpty && !names.contains { $0.hasSuffix(".swap") || $0.hasSuffix(".cleaned") })
   }
 
+  @Test("A replacement that an I/O error ends before it counts is taken back, or it would stand in the way of repairs")
+  func failedReplacement() throws {
+    let node = try TestNode()
+    try node.createTopic("table", configs: Self.configs)
+    node.disk.inject(DiskFault(.open, .io, pathSuffix: ".swap"))
+    for round in 0..<60 { try self.send(node, (0..<5).map { ("key-\($0)", "value-\(round)") }) }
+    node.environment.advance(by: .seconds(120))
+    #expect(node.events.contains { if case .rewritingFailed = $0 { true } else { false } })
+    #expect(try self.read(node).count == 300)
+    #expect(!node.disk.names(in: "data/table-0").contains { $0.hasSuffix(".swap") || $0.hasSuffix(".cleaned") })
+  }
+
   @Test("Of each key the last value stays, and a tombstone for delete.retention.ms")
   func compaction() throws {
     let node = try TestNode()

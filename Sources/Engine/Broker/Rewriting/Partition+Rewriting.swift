@@ -39,9 +39,10 @@ extension Partition {
     let isCommitted: Bool
     do throws(StorageError) { isCommitted = try replacement.commit() } catch {
       // The marker may be there or not. Taken back, if the disk lets that happen; else the next start finds out, and until then nothing
-      // more is rewritten here.
-      if self.state.withLock({ $0.log.hasFailedSync }) { self.fail(error) }
-      if error.canPass, (try? replacement.abandon()) != nil { self.state.withLock { $0.log.endReplacement() } }
+      // more is rewritten here, nor repaired. So a log that stays in service tries, whatever the error was.
+      let hasFailedSync = self.state.withLock { $0.log.hasFailedSync }
+      if hasFailedSync { self.fail(error) }
+      if error.canPass || !hasFailedSync, (try? replacement.abandon()) != nil { self.state.withLock { $0.log.endReplacement() } }
       throw error
     }
     var removal: SegmentRemoval<Env.Disk>?

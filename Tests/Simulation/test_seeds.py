@@ -101,6 +101,8 @@ SEEDS = [
     (9_011_237, 5, 75, "mixed", NEW_DISK),
     # After one failed write while a segment was sealed, nothing of that log was repaired until the next start.
     (9_013_228, 5, 75, "mixed", NEW_DISK),
+    # A follower could not write down that it copies a log with gaps, took it for written the next time, and cut the log after a crash.
+    (9_014_356, 3, 75, "mixed", NEW_DISK),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
 ]

@@ -22,6 +22,8 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
     var compactedEnds = Table()
     /// Up to where logs may have gaps that they were copied with.
     var gapsEnds = Table()
+    /// What of them a crash is certain to leave: this process has written it, and no write has been begun since.
+    var durableGapsEnds: [TopicPartition: Offset] = [:]
     /// A file could not be understood that says below which offsets a log may have gaps.
     var mayMissGaps = false
     /// The ends of logs that were closed: their recovery points once all is synced.
@@ -107,8 +109,11 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
   /// - Parameter foreseen: where more will end that come soon, so that this is not written again for each.
   func allowGaps(below end: Offset, foreseen: Offset, in partition: TopicPartition) throws(StorageError) {
     let isNew = self.tables.withLock { tables in
-      guard tables.gapsEnds.offsets[partition] ?? .zero < end else { return false }
-      tables.gapsEnds.set(max(end, foreseen), of: partition)
+      let noted = tables.gapsEnds.offsets[partition] ?? .zero
+      // That it is noted is not enough: the write may have failed.
+      guard min(noted, tables.durableGapsEnds[partition] ?? .zero) < end else { return false }
+      tables.gapsEnds.offsets[partition] = max(noted, end, foreseen)
+      tables.gapsEnds.isChanged = true
       return true
     }
     if isNew { try self.write() }
@@ -204,6 +209,7 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
           // From here on a crash may bring back the old file or the new one, so that `lower` and `forget` have to reckon with both.
           if let recovery = taken.0 { tables.writtenRecoveryPoints.merge(recovery) { max($0, $1) } }
           if let starts = taken.1 { tables.writtenLogStartOffsets.merge(starts) { max($0, $1) } }
+          if taken.4 != nil { tables.durableGapsEnds = [:] }
           return taken
         }
         do throws(DiskError) {
@@ -226,6 +232,7 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
         self.tables.withLock { tables in
           if let recovery { tables.writtenRecoveryPoints = recovery }
           if let starts { tables.writtenLogStartOffsets = starts }
+          if let gaps { tables.durableGapsEnds = gaps }
           if recovery != nil, starts != nil { tables.isInDoubt = false }
         }
       }

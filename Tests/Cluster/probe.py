@@ -195,8 +195,6 @@ class Probe:
 
         That is more than what was refused or went unanswered: when a partition moves, librdkafka takes back what waits to be sent.
         """
-        if any(each.resent is None for each in self.clients):
-            return None
         self.holding.set()
         deadline = time.monotonic() + timeout
         # A tick may be under way.
@@ -206,7 +204,7 @@ class Probe:
                 raise AssertionError(f"records are neither acknowledged nor refused after {timeout} s")
             time.sleep(0.01)
         time.sleep(2.5 * STATISTICS_MS / 1000)
-        count = sum(each.resent for each in self.clients)
+        count = None if any(each.resent is None for each in self.clients) else sum(each.resent for each in self.clients)
         self.holding.clear()
         # A probe that was stopped writes nothing more.
         if not self.stopping.is_set():

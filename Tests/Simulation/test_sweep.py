@@ -46,6 +46,12 @@ def test_a_worker_that_never_works_counts_for_nothing(sweep, tmp_path):
     assert done.returncode == 1 and "fails in every seed" in done.stderr and not (tmp_path / "tally.tsv").exists()
 
 
+def test_nothing_is_begun_or_counted_after_an_interruption(sweep, tmp_path):
+    (tmp_path / "worker").write_text(f"#!/bin/sh\necho begun >> {tmp_path}/starts\nkill -TERM $$\n")
+    assert sweep("run", "--jobs", "1").returncode == 130
+    assert (tmp_path / "starts").read_text() == "begun\n" and not (tmp_path / "tally.tsv").exists()
+
+
 def test_nothing_is_begun_when_the_time_is_over(sweep):
     assert sweep("run", "--minutes", "0").stdout.startswith("0 seeds")
 

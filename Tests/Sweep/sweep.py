@@ -88,7 +88,12 @@ def run(options):
         worker = shutil.copy(options.worker, folder)
 
         def run_chunk(seed):
-            return run_seeds(worker, seed, CHUNK) if time.monotonic() < began + options.minutes * 60 else []
+            try:
+                return run_seeds(worker, seed, CHUNK) if time.monotonic() < began + options.minutes * 60 else []
+            except KeyboardInterrupt:
+                # This thread would begin its next chunk before the pool hears of the end.
+                options.minutes = 0
+                raise
 
         for outcomes in pool.map(run_chunk, range(first, first + options.seeds, CHUNK)):
             if not outcomes:

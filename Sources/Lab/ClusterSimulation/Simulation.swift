@@ -79,6 +79,7 @@ public struct Simulation {
     // Reads whole logs.
     guard (self.world.now - .origin).wholeMilliseconds % Self.diskInterval.wholeMilliseconds < Self.step.wholeMilliseconds else { return }
     self.cluster.quorumCheck.look(at: self.cluster.nodes)
+    for node in self.cluster.nodes { node.lookAtPartitions() }
     guard let image = self.cluster.metadataCheck.newest else { return }
     ReplicaCheck(cluster: self.cluster).checkInSync(image)
     // The operator waits until all replicas can be asked for their logs.

@@ -15,6 +15,7 @@ public struct BrokerMeasures: Sendable {
     public var replicaCount: Int
     public var isUnderMinInSync: Bool
     public var logStartOffset: Offset
+    public var highWatermark: Offset
     public var logEndOffset: Offset
     public var byteCount: Int64
     /// On the disk, where sealed segments are smaller.
@@ -42,10 +43,12 @@ public struct BrokerMeasures: Sendable {
 }
 
 extension Broker {
+  /// Those of `measures` for which no disk is asked.
+  public var partitionMeasures: [BrokerMeasures.Partition] { self.catalog.hostedPartitions.map { $0.measures } }
+
   public var measures: BrokerMeasures {
-    let catalog = self.catalog
-    return BrokerMeasures(
-      partitions: catalog.hostedPartitions.map { $0.measures }, offlineCount: catalog.offlinePartitionCount,
+    BrokerMeasures(
+      partitions: self.partitionMeasures, offlineCount: self.catalog.offlinePartitionCount,
       directories: self.directories.forPartitions.map { $0.measures }, traffic: self.traffic.measures,
       waitingFetchCount: self.waitingFetchCount)
   }
@@ -58,8 +61,8 @@ extension Partition {
       return BrokerMeasures.Partition(
         name: self.topicPartition, isLeader: leads, inSyncCount: leads ? state.leader.inSyncCount : 0,
         replicaCount: state.leader.replicaCount, isUnderMinInSync: leads && state.leader.isUnderMinInSync,
-        logStartOffset: state.log.logStartOffset, logEndOffset: state.log.logEndOffset, byteCount: state.log.byteCount,
-        storedByteCount: state.log.storedByteCount)
+        logStartOffset: state.log.logStartOffset, highWatermark: state.highWatermark, logEndOffset: state.log.logEndOffset,
+        byteCount: state.log.byteCount, storedByteCount: state.log.storedByteCount)
     }
   }
 }

@@ -50,6 +50,7 @@ final class SimNode: Sendable {
   let ledger: Ledger
   let quorumCheck: QuorumCheck
   let leaseCheck: LeaseCheck
+  let recoveryCheck: RecoveryCheck
   private let staticConfig: StaticConfig
   private let clock: ClockError
   private let usualLatency: WorkLatency
@@ -65,6 +66,7 @@ final class SimNode: Sendable {
     self.ledger = ledger
     self.quorumCheck = quorumCheck
     self.leaseCheck = leaseCheck
+    self.recoveryCheck = RecoveryCheck(of: settings.id, settings.plan, board: board)
     self.machine = world.addMachine()
     self.disk = FaultyDisk(seed: seed &+ UInt64(settings.id.rawValue) &* 0x9E37_79B9_7F4A_7C15)
     self.logs = DiskLogReader(self.disk)
@@ -97,6 +99,12 @@ final class SimNode: Sendable {
 
   var hasRotted: Bool { self.state.withLock { $0.hasRotted } }
   var isDiskNew: Bool { self.state.withLock { $0.isDiskNew } }
+
+  /// Notes what the process holds as committed, unless it has died in this moment and its memory is ahead of its disk.
+  func lookAtPartitions() {
+    guard let life = self.life, life.environment.isAlive, let broker = life.broker else { return }
+    self.recoveryCheck.look(at: broker.partitionMeasures)
+  }
 
   // MARK: - Beginning
 
@@ -215,6 +223,7 @@ final class SimNode: Sendable {
     self.state.withLock { $0.isDiskNew = true }
     self.end(losingPower: false)
     self.disk.replace()
+    self.recoveryCheck.forgetAll()
   }
 
   /// The process ends, or all of the machine, during the `count`-th change of the disk from now. If none comes, nothing happens.
@@ -235,6 +244,7 @@ final class SimNode: Sendable {
   }
 
   private func end(losingPower: Bool, flippingBits: Bool = false) {
+    self.lookAtPartitions()
     // Released at the end, as its end may run code.
     let (life, onStopped) = self.state.withLock { state -> (Life?, (@Sendable () -> Void)?) in
       defer { (state.life, state.onStopped) = (nil, nil) }

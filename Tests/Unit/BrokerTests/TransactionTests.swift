@@ -247,4 +247,35 @@ struct TransactionTests {
     #expect(try end(3) == .transactionCoordinatorFenced)
     #expect(try self.latest(node, isolationLevel: 1) == 2)
   }
+
+  @Test("The next transaction may come before the marker of the last")
+  func backToBack() throws {
+    let node = try self.node()
+    var producer = try Producer(node)
+    #expect(try producer.produce("a", version: 12) == .none)
+    let end = EndTxnRequest(transactionalId: "tx", producerId: producer.id, producerEpoch: producer.epoch, committed: true)
+    _ = node.send(end, version: 5, settling: false)
+    (producer.epoch, producer.sequence) = (producer.epoch + 1, 0)
+    #expect(try producer.produce("b", version: 12) == .none)
+  }
+
+  @Test("A partition that changes while the coordinator is asked about another is tried again")
+  func changedMeanwhile() throws {
+    let node = try self.node()
+    var producer = try Producer(node)
+    #expect(try producer.produce("a", version: 12) == .none)
+    let (id, epoch) = (producer.id, producer.epoch)
+    var request = produceRequest("t", try batch(["b"], producer: id, epoch: epoch, sequence: 1, isTransactional: true))
+    let other = try batch(["c"], producer: id, epoch: epoch, sequence: 0, isTransactional: true)
+    request.topicData[0].partitionData.append(.init(index: 1, records: .bytes(other)))
+    request.transactionalId = "tx"
+    let pending = node.send(request, version: 12, settling: false)
+    let abort = WriteTxnMarkersRequest(markers: [
+      .init(
+        producerId: id, producerEpoch: epoch, transactionResult: false, topics: [.init(name: "t", partitionIndexes: [0])],
+        coordinatorEpoch: 0)
+    ])
+    _ = try node.ask(abort, version: 1)
+    #expect(try pending.response()?.responses[0].partitionResponses[0].errorCode == .notLeaderOrFollower)
+  }
 }

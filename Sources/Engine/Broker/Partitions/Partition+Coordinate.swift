@@ -57,10 +57,7 @@ extension Partition {
           let appended = try state.log.append(
             header, batch: batch, leaderEpoch: state.leader.epoch, origin: .coordinator, now: self.environment.wallClock())
           didRoll = didRoll || appended.didRoll
-          if header.attributes.isTransactional {
-            isTransactional = true
-            state.verifications.end(header.producerID)
-          }
+          if header.attributes.isTransactional { isTransactional = true }
         }
       } catch {
         refusal = error.errorCode

@@ -77,12 +77,14 @@ extension Partition {
     if try state.log.producerTable()[producer]?.hasOpenTransaction(in: epoch) == true { return nil }
     switch proof {
     case .waived: return nil
-    case .none: return self.environment.makes(.trustsTransactions) ? nil : .invalidTxnState
+    case .none: return .invalidTxnState
+    // Something came between the look and the append: a marker, or another leader who may have written one. That is not the client's
+    // fault. It sends again, and then the coordinator is asked.
+    case .unasked: return self.environment.makes(.trustsTransactions) ? nil : .notLeaderOrFollower
     case .verified(let verification):
-      // Another leader was here meanwhile, and may have written the marker. The client asks again.
       if verification.leaderEpoch != state.leader.epoch { return .notLeaderOrFollower }
       if !state.verifications.stands(verification.number, for: producer), !self.environment.makes(.trustsTransactions) {
-        return .invalidTxnState
+        return .notLeaderOrFollower
       }
       state.verifications.end(producer)
       return nil
@@ -106,6 +108,8 @@ extension Partition {
   /// Appends the marker. Returns the offset behind it, up to which it has to be committed, and what is to be carried out as with `write`.
   func end(_ marker: TransactionMarker) -> (Result<WrittenEnd, ErrorCode.Refusal>, Effects) {
     self.write([marker.batch(timestamp: self.environment.wallClock())]) { state throws(StorageError) in
+      // Where its higher epoch keeps late batches out, the question that stands is of the next transaction, which waits for this marker.
+      if marker.transactionVersion < 2 { state.verifications.end(marker.producerID) }
       guard marker.transactionVersion >= 2, let producer = try state.log.producerTable()[marker.producerID],
         producer.transactionFirstOffset != nil, producer.epoch == marker.producerEpoch
       else { return nil }

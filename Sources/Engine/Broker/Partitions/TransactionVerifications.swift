@@ -3,8 +3,10 @@ import Model
 
 /// Why a batch of a transaction may begin the transaction here.
 enum TransactionProof: Hashable, Sendable {
-  /// There is none: the batch is let in only where the transaction is open already.
+  /// The request names no transaction: the batch is let in only where the transaction is open already.
   case none
+  /// There was nothing to ask when the request came: the transaction was open here, or another led.
+  case unasked
   /// Nobody asks (`transaction.partition.verification.enable`).
   case waived
   /// The coordinator knows that the partition is part of the transaction.

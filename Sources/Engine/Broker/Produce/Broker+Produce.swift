@@ -83,7 +83,7 @@ extension Broker {
       return
     }
     var proof = TransactionProof.none
-    if batch.header.attributes.isTransactional {
+    if batch.header.attributes.isTransactional, request.transactionalId != nil {
       switch admission[partition.topicPartition] {
       case .success(let found): proof = found
       case .failure(let refusal):

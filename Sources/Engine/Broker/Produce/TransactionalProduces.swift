@@ -44,7 +44,7 @@ struct TransactionAdmission: Sendable {
   static let none = TransactionAdmission()
 
   subscript(_ partition: TopicPartition) -> Result<TransactionProof, ErrorCode.Refusal> {
-    get { self.verdicts[partition] ?? .success(.none) }
+    get { self.verdicts[partition] ?? .success(.unasked) }
     set { self.verdicts[partition] = newValue }
   }
 }

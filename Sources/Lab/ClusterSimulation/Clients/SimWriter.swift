@@ -204,6 +204,8 @@ final class SimWriter: Sendable {
   private func failed(_ process: Process, _ id: TransactionBook.ID, _ code: ErrorCode) {
     switch code {
     case .producerFenced, .invalidProducerEpoch, .invalidProducerIdMapping: self.fenced(process)
+    // Without an epoch for each, a late copy of one transaction's EndTxn can end the next. With it there is no excuse.
+    case _ where self.isNew: self.client.board.violate(.transactions, "\(self.name) did nothing wrong, and is refused with \(code)")
     default: self.end(process, id, isCommit: false, goesOn: true)
     }
   }
@@ -271,7 +273,7 @@ final class SimWriter: Sendable {
       if code == .none {
         self.book.ended(id, isCommitted: isCommit)
         if self.isNew { self.take(process, response.producerId, response.producerEpoch) }
-        return goesOn && !self.isNew ? self.begin(process, goesOn: true) : self.rest(process)
+        return goesOn ? self.begin(process, goesOn: true) : self.rest(process)
       }
       // An error ends what an error began: the transaction had no partition yet.
       if goesOn, code == .invalidTxnState { return self.begin(process, goesOn: true) }

@@ -42,7 +42,7 @@ extension Broker {
     // The group's partition takes part in the transaction, and is verified as any is.
     guard let id = self.offsetsPartition(of: request.groupId), let partition = self.groups[id]?.partition,
       let verification = partition.verification(of: claim.producerID, claim.epoch)
-    else { return commit(.none) }
+    else { return commit(.unasked) }
     let adds = exchange.version >= 5
     if !adds, !self.config.transactions.verifiesPartitions { return commit(.waived) }
     self.verify(claim, [partition.topicPartition], adds: adds) { error, missing in

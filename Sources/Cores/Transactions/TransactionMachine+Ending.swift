@@ -92,7 +92,8 @@ extension TransactionMachine {
     guard let stored = self.entries[id]?.stored, stored.state == .ongoing, self.mutant != .ignoresTimeouts else { return }
     self.entries[id]!.timeout = nil
     self.tell(.timedOut(transactionalID: id, producerID: stored.producerID, epoch: stored.epoch, after: stored.timeout))
-    self.abort(id, lastEpoch: .none)
+    // With an epoch for each transaction this is the producer's own abort, done for it: it may ask for it, and go on (KIP-890).
+    self.abort(id, lastEpoch: stored.clientVersion >= 2 && !stored.epoch.isLast ? stored.epoch : .none)
   }
 
   /// All partitions know of it.

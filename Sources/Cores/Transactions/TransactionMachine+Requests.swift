@@ -99,6 +99,8 @@ extension TransactionMachine {
     guard self.entries[claim.transactionalID] != nil else { return .invalidProducerIdMapping }
     let present = self.identity(claim.transactionalID)
     if present.producerID != claim.producerID { return .invalidProducerIdMapping }
+    // No marker could have a higher one.
+    if claim.epoch > .last { return .producerFenced }
     return present.epoch == claim.epoch || self.mutant == .forgetsToFence ? nil : .producerFenced
   }
 

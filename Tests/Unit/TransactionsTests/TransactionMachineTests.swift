@@ -243,4 +243,26 @@ struct TransactionMachineTests {
     story.pass(.seconds(120))
     #expect(story.stored.keys.sorted() == ["t"] && story.events == [.expired(count: 1)])
   }
+
+  @Test("A producer with an epoch for each transaction goes on after a timeout")
+  func abortAfterTimeout() throws {
+    let story = TransactionStory()
+    let claim = try story.producer()
+    _ = story.add(claim, 0, version: 2)
+    story.pass(.seconds(61))
+    #expect(story.error(story.end(claim, bumpsEpoch: true)) == .invalidTxnState)
+    let next = try story.claim(story.end(claim, isCommit: false, bumpsEpoch: true))
+    #expect(story.error(story.add(next, 0, version: 2)) == ErrorCode.none)
+  }
+
+  @Test("No transaction begins in the epoch that only markers have")
+  func markersEpoch() throws {
+    let story = TransactionStory()
+    var claim = try story.producer()
+    while claim.epoch < ProducerEpoch(Int16.max - 1) { claim = try story.claim(story.begin(from: claim)) }
+    _ = story.add(claim, 0, version: 2)
+    story.pass(.seconds(61))
+    claim.epoch = ProducerEpoch(Int16.max)
+    #expect(story.error(story.add(claim, 0, version: 2)) == .producerFenced)
+  }
 }

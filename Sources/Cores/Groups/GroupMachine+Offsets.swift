@@ -12,7 +12,7 @@ extension GroupMachine {
     let expireTime = request.retention.map { Timestamp(self.desk.time.rawValue + $0.wholeMilliseconds) } ?? .none
     var answer: [TopicOffsets<PartitionError>] = []
     for topic in request.topics {
-      let topicID = self.desk.topics[topic.topic]?.id ?? .zero
+      let topicID = topic.topicID ?? self.desk.topics[topic.topic]?.id ?? .zero
       var errors: [PartitionError] = []
       for each in topic.partitions {
         let isTooLarge = each.metadata.map { $0.utf8.count > self.desk.settings.offsetMetadataByteCountMax } ?? false
@@ -65,6 +65,8 @@ extension GroupMachine {
         return FetchedOffset(partition: partition, error: .unstableOffsetCommit)
       }
       guard let offset = offsets?[topic, partition] else { return FetchedOffset(partition: partition) }
+      // Those of a deleted topic go only when the log can be written to.
+      if let id = self.desk.topics[topic]?.id, offset.isStray(from: id, wasDeleted: false) { return FetchedOffset(partition: partition) }
       return FetchedOffset(partition: partition, offset: offset.offset, leaderEpoch: offset.leaderEpoch, metadata: offset.metadata)
     }
     let topics = request.topics ?? (offsets?.all ?? []).map { TopicOffsets(topic: $0.topic, partitions: $0.partitions.map(\.partition)) }

@@ -47,7 +47,9 @@ public struct GroupMachine<Token: Sendable>: Sendable {
     case .consumerGroup(let group, nil): self.consumerGroups[group] = nil
     case .consumerGroup(let group, let epoch?):
       self.consumerGroups[group, default: ConsumerGroup(id: group)].replay(epoch: epoch, writtenAt: time)
-    case .consumerTargetEpoch(let group, let epoch): self.consumerGroups[group]?.replay(assignmentEpoch: epoch ?? 0)
+    case .consumerTargetEpoch(let group, let epoch):
+      if epoch != nil, self.consumerGroups[group] == nil { self.consumerGroups[group] = ConsumerGroup(id: group) }
+      self.consumerGroups[group]?.replay(assignmentEpoch: epoch ?? 0)
     case .consumerMember(let group, let member, let subscription):
       // A group begins with its first member.
       if subscription != nil, self.consumerGroups[group] == nil { self.consumerGroups[group] = ConsumerGroup(id: group) }

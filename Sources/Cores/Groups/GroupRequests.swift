@@ -82,8 +82,12 @@ public struct LeavingMember: Hashable, Sendable {
 /// Offsets of one topic in a request or an answer.
 public struct TopicOffsets<Element: Sendable>: Sendable {
   public var topic: String
+  /// Of the topic that had the name when the request came; it may be deleted before the request has its turn. Nil: whichever has it then.
+  public var topicID: KafkaUUID?
   public var partitions: [Element]
-  public init(topic: String, partitions: [Element]) { (self.topic, self.partitions) = (topic, partitions) }
+  public init(topic: String, topicID: KafkaUUID? = nil, partitions: [Element]) {
+    (self.topic, self.topicID, self.partitions) = (topic, topicID, partitions)
+  }
 }
 
 /// An offset that is to be committed.

@@ -259,4 +259,19 @@ import Testing
     story.pass(.seconds(11))
     #expect(story.describe()?.state == "Dead")
   }
+
+  @Test("A static member that was out and is back is not fenced by the next coordinator")
+  func staticMemberThatWasOut() throws {
+    let story = GroupStory()
+    let (first, second) = (story.send(story.joining(instance: "i1")), story.send(story.joining(instance: "i2")))
+    story.pass(.milliseconds(1))
+    let (one, two) = (try #require(story.join(first)), try #require(story.join(second)))
+    _ = story.syncs(one.member, 1, [(one.member, [1]), (two.member, [2])])
+    story.send(.leave(group: "g", [LeavingMember(member: "", instance: "i1")]))
+    let again = story.send(story.joining(instance: "i1"))
+    story.send(story.joining(two.member, instance: "i2"))
+    let returned = try #require(story.join(again))
+    story.failOver()
+    #expect(story.heartbeat(returned.member, 2, instance: "i1") == .rebalanceInProgress)
+  }
 }

@@ -188,4 +188,16 @@ import Testing
     #expect(groups.map(\.id) == ["a", "g"] && groups.map(\.state) == ["Empty", "Stable"])
     #expect(groups.map(\.protocolType) == ["", "consumer"])
   }
+
+  @Test("A commit that the deletion of its topic overtakes does not count for the next topic of that name")
+  func deletionOvertakes() {
+    let story = GroupStory()
+    story.deleteTopics(["t"])
+    let offset = OffsetToCommit(partition: PartitionID(0), offset: Offset(5))
+    let topic = TopicOffsets(topic: "t", topicID: SomeTopics.id(9), partitions: [offset])
+    story.send(.commit(CommitOffsets(id: GroupMemberID(group: "g", member: "", generation: -1), topics: [topic])))
+    #expect(story.offsets()["t-0"] == 5)
+    story.machine.topicsChanged(SomeTopics(counts: [("t", 1)], edition: 1))
+    #expect(story.offsets()["t-0"] == -1)
+  }
 }

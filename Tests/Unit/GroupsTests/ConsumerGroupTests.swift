@@ -419,4 +419,12 @@ private final class Consumers {
     #expect(!pattern.matches(String(repeating: "a", count: 249)))
     #expect(throws: TopicPattern.Malformed.self) { _ = try TopicPattern(String(repeating: "(", count: 10_000)) }
   }
+
+  @Test("After compaction the epoch of the assignment may be a group's first record")
+  func targetEpochFirst() {
+    let story = GroupStory()
+    story.records = [(.consumerTargetEpoch("g", epoch: 7), story.time), (.consumerGroup("g", epoch: 8), story.time)]
+    story.failOver()
+    #expect(story.machine.consumerGroups["g"]?.assignmentEpoch == 7)
+  }
 }

@@ -299,4 +299,31 @@ private final class MixedGroup {
     try group.beat()
     #expect(group.counts == [3, 3] && group.type == "consumer")
   }
+
+  @Test("Members keep what they read when the group becomes classic before a new coordinator has assigned")
+  func downgradeAfterFailover() throws {
+    let group = MixedGroup()
+    for id in ["a", "b"] { try group.addConsumer(id) }
+    try group.addClassic()
+    try group.beat()
+    try group.removeConsumer()
+    group.failOver()
+    try group.removeConsumer()
+    try group.addConsumer("c")
+    try group.beat()
+    #expect(group.counts == [3, 3])
+  }
+
+  @Test("A member is asked to join again if the group became classic, with another protocol, before its SyncGroup")
+  func syncAcrossDowngrade() throws {
+    let group = MixedGroup()
+    let story = group.story
+    try group.addConsumer("a")
+    _ = try story.enter(protocols: ["sticky"])
+    let entered = try story.enter(protocols: ["range", "sticky"])
+    let joined = try #require(story.join(entered.join))
+    try group.removeConsumer()
+    let sync = story.syncs(entered.id, joined.generation)
+    #expect(story.sync(sync)?.error == .rebalanceInProgress)
+  }
 }

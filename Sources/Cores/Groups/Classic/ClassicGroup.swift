@@ -61,7 +61,7 @@ struct ClassicGroup<Token: Sendable>: Sendable {
   private(set) var joiningCount = 0
   /// Who has not asked for its assignment yet.
   var pendingSyncs: Set<String> = []
-  /// A static member has another id than the one in the log.
+  /// A static member has another id than the one in the log, or is out and may come back with another.
   var hasUnwrittenReplacement = false
   /// How many members know each protocol.
   private var protocolCounts: [String: Int] = [:]
@@ -124,7 +124,10 @@ struct ClassicGroup<Token: Sendable>: Sendable {
     member.session.stop(&desk)
     self.count(member, -1)
     if member.join != nil { self.joiningCount -= 1 }
-    if let instance = member.instance, self.staticMembers[instance] == id { self.staticMembers[instance] = nil }
+    if let instance = member.instance, self.staticMembers[instance] == id {
+      self.staticMembers[instance] = nil
+      self.hasUnwrittenReplacement = true
+    }
     self.pendingSyncs.remove(id)
     if self.leader == id { self.leader = self.members.keys.first }
     return member

@@ -18,6 +18,8 @@ struct ConsumerGroup: Sendable {
   /// The topics that are read, as they were when that was last looked at.
   private(set) var readTopics: [String: GroupTopic] = [:]
   private var topicsEdition: Int64?
+  /// The assignment that was found in the log is not one of `readTopics`.
+  private var isAssignmentStale = false
   /// When the last member left. The group's epoch is written then, and nothing after that.
   private(set) var emptySince: Timestamp?
 
@@ -175,13 +177,15 @@ struct ConsumerGroup: Sendable {
   private mutating func refresh<Token>(_ desk: inout GroupDesk<Token>) {
     let before = self.readTopics
     self.look(at: desk.topics)
-    if self.readTopics == before { return }
+    if self.readTopics == before, !self.isAssignmentStale { return }
+    self.isAssignmentStale = false
     // What made this necessary may have done so already.
     if self.epoch == self.assignmentEpoch { self.bump(&desk) }
   }
 
   /// Whether there are others than the last assignment knows, without taking note of them.
   mutating func hasNewTopics<Token>(_ desk: GroupDesk<Token>) -> Bool {
+    if self.isAssignmentStale { return true }
     if self.topicsEdition == desk.topics.edition { return false }
     let before = self.readTopics
     self.look(at: desk.topics)
@@ -382,7 +386,7 @@ struct ConsumerGroup: Sendable {
     let all = self.readTopics.values.sorted { $0.id < $1.id }.flatMap { topic in
       (0..<topic.partitionCount).map { TopicIDPartition(topic.id, PartitionID($0)) }
     }
-    if targets != Set(all) { (self.readTopics, self.topicsEdition) = ([:], nil) }
+    if targets != Set(all) { (self.isAssignmentStale, self.topicsEdition) = (true, nil) }
   }
 
   /// Requests could not be heard for a while: nobody is silent, or late with giving up what others are to have.

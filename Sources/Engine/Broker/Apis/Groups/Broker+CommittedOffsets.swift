@@ -24,7 +24,7 @@ extension Broker {
     let known = zip(request.topics, topics).compactMap { asked, topic -> TopicOffsets<OffsetToCommit>? in
       guard let topic else { return nil }
       return TopicOffsets(
-        topic: topic.name,
+        topic: topic.name, topicID: topic.id,
         partitions: asked.partitions.filter { exists($0.partitionIndex, topic) }.map { partition in
           OffsetToCommit(
             partition: PartitionID(partition.partitionIndex), offset: Offset(partition.committedOffset),

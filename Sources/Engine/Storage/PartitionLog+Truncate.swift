@@ -27,8 +27,10 @@ extension PartitionLog {
     self.leaderEpochsChanged = true
     try self.store.checkpoints.lower(self.topicPartition, recoveryPoint: end, logStartOffset: self.logStartOffset)
     do {
-      // Before the directory is synced: a snapshot that comes back would tell of batches that are gone.
-      try self.removeSnapshots { $0 > end }
+      // Before the directory is synced: a snapshot that comes back would tell of batches that are gone. One that an unfinished
+      // checkpoint has written would vouch for a list of aborted transactions that is cut back below; the next writes it again.
+      let pending = self.pendingSnapshots.map { $0.offset }
+      try self.removeSnapshots { $0 > end || pending.contains($0) }
       try self.removeSegments(after: index)
       try self.cutActive(to: position)
     } catch {

@@ -74,6 +74,20 @@ struct TransactionTests {
     #expect(AbortedTransaction.isWhole([0, 0] + expected, at: 0))
   }
 
+  @Test("What was aborted stays so after a cut in the middle of a checkpoint, and a crash")
+  func cutDuringCheckpoint() throws {
+    var faulty = try FaultyLog()
+    try self.send(&faulty.log, 7, 0)
+    try self.end(&faulty.log, 7, isCommit: false)
+    try faulty.log.flush()
+    try faulty.log.beginCheckpoint()?.run()
+    try self.send(&faulty.log, 7, 1)
+    try faulty.log.truncate(to: Offset(2), now: Timestamp(1))
+    faulty.disk.killProcess()
+    try faulty.reopen()
+    #expect(try faulty.log.abortedTransactions(from: .zero, upTo: Offset(2)).count == 1)
+  }
+
   /// Three segments, each of them with transactions that were aborted, some of which began in the one before it.
   private func abortedLog() throws -> FaultyLog {
     var faulty = try FaultyLog(LogConfig(segmentBytes: 900, indexIntervalBytes: 200))

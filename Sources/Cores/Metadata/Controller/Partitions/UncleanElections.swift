@@ -187,6 +187,8 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
   /// One that came back after an unclean stop with the longest log of its kind, if a majority of the replicas answered, all others of its
   /// kind that are there among them, and none knows of anything committed that it lacks. So it takes more than one disk that is not what it
   /// was to be misled.
+  ///
+  /// That a witness's log ends later proves nothing: records of an earlier epoch can be committed over it (figure 8 of the Raft paper).
   private func confirmed(_ plan: PartitionPlan) -> NodeID? {
     let ends = plan.assignedReplicas.filter(plan.mayLead).compactMap { replica in self.logEnds.first { $0.replica == replica } }
     guard plan.partition.isMajority(ends.map(\.replica)) else { return nil }

@@ -112,6 +112,12 @@ public enum LogFileName {
     return partition.topic.prefix(255 - suffix.utf8.count) + suffix
   }
 
+  /// The name of a directory that is set aside, as it is no partition's of this broker: `<topic>-<partition>.<16 hex digits>-stray`.
+  public static func strayDirectory(_ partition: TopicPartition, id: UInt64) -> String {
+    let suffix = "-\(partition.partition).\(Self.hex(id))-stray"
+    return partition.topic.prefix(255 - suffix.utf8.count) + suffix
+  }
+
   /// The name under which a partition's directory is made in another log directory: `<topic>-<partition>.<32 hex digits>-future`.
   public static func futureDirectory(_ partition: TopicPartition, id: KafkaUUID) -> String {
     let suffix = "-\(partition.partition).\(Self.hex(id.high))\(Self.hex(id.low))\(self.futureDirectorySuffix)"

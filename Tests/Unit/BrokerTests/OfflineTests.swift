@@ -130,4 +130,16 @@ struct OfflineTests {
     #expect(try node.produce("t", ["new"]).baseOffset == 0)
     #expect(try node.killedAndRestarted().consume("t") == ["new"])
   }
+
+  @Test("What is set aside has a name that file systems allow")
+  func longStray() throws {
+    let (node, name) = (try TestNode(), String(repeating: "t", count: 249))
+    try node.createTopic(name)
+    #expect(try node.produce(name, ["old"]).errorCode == .none)
+    node.disk.inject(DiskFault(.rename, .permissionDenied, pathSuffix: "/\(name)-0"))
+    #expect(try node.ask(DeleteTopicsRequest(topics: [.init(name: name)])).responses[0].errorCode == .none)
+    try node.createTopic(name)
+    let stray = try #require(try node.disk.list("/data").first { $0.name.hasSuffix("-stray") })
+    #expect(stray.name.utf8.count <= 255)
+  }
 }

@@ -397,7 +397,7 @@ extension Broker {
   /// Renames a partition's directory so that nothing is written into it any more. Blocks.
   func setAside(_ partition: TopicPartition, in directory: ServedDirectory<Env>, reason: String) throws(DiskError) {
     let path = directory.store.directory(of: partition)
-    let aside = "\(path).\(String(self.environment.entropy(), radix: 16))-stray"
+    let aside = directory.store.path + "/" + LogFileName.strayDirectory(partition, id: self.environment.entropy())
     try self.environment.disk.rename(path, to: aside)
     self.events.record(.strayPartition(path: aside, reason: reason))
     try directory.store.syncNames()

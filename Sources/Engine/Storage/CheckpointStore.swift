@@ -28,9 +28,10 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
     var mayMissGaps = false
     /// The ends of logs that were closed: their recovery points once all is synced.
     var closed: [TopicPartition: Offset] = [:]
-    /// Both as the files have them, which a crash would bring back.
+    /// As the files have them, which a crash would bring back.
     var writtenRecoveryPoints: [TopicPartition: Offset] = [:]
     var writtenLogStartOffsets: [TopicPartition: Offset] = [:]
+    var writtenHighWatermarks: [TopicPartition: Offset] = [:]
     /// The files were found after an unclean stop: a crash may bring back others, until they are written once.
     var isInDoubt: Bool
   }
@@ -51,12 +52,14 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
     tables.compactedEnds = try Self.read(LogDirectoryFile.compactedEnds, disk, directory, &notices)
     tables.gapsEnds = try Self.read(LogDirectoryFile.gapsEnds, disk, directory, &notices)
     tables.mayMissGaps = tables.recoveryPoints.isChanged || tables.compactedEnds.isChanged || tables.gapsEnds.isChanged
-    if try onDisk({ () throws(DiskError) in try disk.kind(of: directory + "/" + LogDirectoryFile.gapsEnds) }) == nil {
-      // Logs that another broker has written, Apache Kafka perhaps, may have gaps as far as they go.
+    let gapsFile = try onDisk { () throws(DiskError) in try disk.kind(of: directory + "/" + LogDirectoryFile.gapsEnds) }
+    if gapsFile == nil || tables.gapsEnds.isChanged {
+      // Another broker has written these logs, Apache Kafka perhaps, or the file is damaged: they may have gaps as far as they go.
       tables.gapsEnds = Table(offsets: tables.recoveryPoints.offsets, isChanged: true)
     }
     tables.writtenRecoveryPoints = tables.recoveryPoints.offsets
     tables.writtenLogStartOffsets = tables.logStartOffsets.offsets
+    tables.writtenHighWatermarks = tables.highWatermarks.offsets
     if isInDoubt {
       for table in [\Tables.recoveryPoints, \.logStartOffsets, \.highWatermarks] { tables[keyPath: table].isChanged = true }
     }
@@ -188,6 +191,7 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
       tables.gapsEnds.set(nil, of: partition)
       tables.closed[partition] = nil
       return tables.isInDoubt || tables.writtenRecoveryPoints[partition] != nil || tables.writtenLogStartOffsets[partition] != nil
+        || tables.writtenHighWatermarks[partition] ?? .zero > .zero
     }
     if mustWrite { try self.write() }
   }
@@ -209,6 +213,7 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
           // From here on a crash may bring back the old file or the new one, so that `lower` and `forget` have to reckon with both.
           if let recovery = taken.0 { tables.writtenRecoveryPoints.merge(recovery) { max($0, $1) } }
           if let starts = taken.1 { tables.writtenLogStartOffsets.merge(starts) { max($0, $1) } }
+          if let marks = taken.2 { tables.writtenHighWatermarks.merge(marks) { max($0, $1) } }
           if taken.4 != nil { tables.durableGapsEnds = [:] }
           return taken
         }
@@ -232,6 +237,7 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
         self.tables.withLock { tables in
           if let recovery { tables.writtenRecoveryPoints = recovery }
           if let starts { tables.writtenLogStartOffsets = starts }
+          if let marks { tables.writtenHighWatermarks = marks }
           if let gaps { tables.durableGapsEnds = gaps }
           if recovery != nil, starts != nil { tables.isInDoubt = false }
         }

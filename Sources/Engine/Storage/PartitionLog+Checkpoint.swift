@@ -27,17 +27,10 @@ public struct CheckpointTicket<Disk: DiskPort>: Sendable {
   /// Blocks: on the background lane. An error leaves the recovery point where it is, and the next checkpoint tries again; but where a sync
   /// failed there is none: it would return, and what it stands for be lost. See `PartitionLog.hasFailedSync`.
   public func run() throws(DiskError) {
-    try self.orFailed { () throws(DiskError) in for file in self.files { try file.sync() } }
+    try self.gate.syncing { () throws(DiskError) in for file in self.files { try file.sync() } }
     // These are written anew by whoever tries again.
     try self.gate.pass(self.generation) { () throws(DiskError) in try self.writeFiles() }
-    try self.orFailed { () throws(DiskError) in try self.disk.syncDirectory(self.directory) }
-  }
-
-  private func orFailed(_ sync: () throws(DiskError) -> Void) throws(DiskError) {
-    do throws(DiskError) { try sync() } catch {
-      if !error.isTransient { self.gate.noteFailedSync() }
-      throw error
-    }
+    try self.gate.syncing { () throws(DiskError) in try self.disk.syncDirectory(self.directory) }
   }
 
   private func writeFiles() throws(DiskError) {

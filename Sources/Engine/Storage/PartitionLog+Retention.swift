@@ -16,7 +16,13 @@ public struct SegmentRemoval<Disk: DiskPort>: Sendable {
 
   /// Renames the files to `.deleted`, oldest first. By the log's owner, before anybody can make the same paths anew.
   public func mark() throws(DiskError) {
-    for path in self.paths where try self.disk.kind(of: path) != nil { try self.disk.rename(path, to: path + LogFileName.deletedSuffix) }
+    for path in self.paths where try self.disk.kind(of: path) != nil {
+      do throws(DiskError) { try self.disk.rename(path, to: path + LogFileName.deletedSuffix) } catch {
+        // A longer name may need room, and this is what makes room.
+        guard error.kind == .noSpace else { throw error }
+        try self.disk.removeFile(path)
+      }
+    }
   }
 
   /// Removes the renamed files. A stop of the process in between is made up for when the log is opened again.
@@ -41,7 +47,7 @@ public struct RetentionTicket<Disk: DiskPort>: Sendable {
       try self.checkpoint?.run()
       return true
     } catch {
-      guard error.kind == .noSpace else { throw error }
+      guard error.kind == .noSpace, self.checkpoint?.gate.hasFailedSync != true else { throw error }
       return false
     }
   }

@@ -1,3 +1,4 @@
+import Environment
 import Synchronization
 
 /// Keeps a checkpoint that was begun before a truncation from leaving files behind that tell of what was cut off.
@@ -14,8 +15,15 @@ final class SnapshotGate: Sendable {
   func close() { self.passing.withLock { _ in _ = self.current.add(1, ordering: .acquiringAndReleasing) } }
 
   /// A ticket could not sync: the log is not to go on.
-  func noteFailedSync() { self.failed.store(true, ordering: .releasing) }
   var hasFailedSync: Bool { self.failed.load(ordering: .acquiring) }
+
+  /// Runs a sync and notes its failure: what was to be synced is in doubt, and whoever syncs next would be told that all is well.
+  func syncing(_ sync: () throws(DiskError) -> Void) throws(DiskError) {
+    do throws(DiskError) { try sync() } catch {
+      if !error.isTransient { self.failed.store(true, ordering: .releasing) }
+      throw error
+    }
+  }
 
   /// Runs `body` unless the generation has moved on. Truncations wait for it.
   func pass<Failure: Error>(_ generation: UInt64, _ body: () throws(Failure) -> Void) throws(Failure) {

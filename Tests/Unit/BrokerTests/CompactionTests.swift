@@ -75,15 +75,16 @@ struct CompactionTests {
     #expect(!names.isEmpty && !names.contains { $0.hasSuffix(".swap") || $0.hasSuffix(".cleaned") })
   }
 
-  @Test("A replacement that an I/O error ends before it counts is taken back, or it would stand in the way of repairs")
-  func failedReplacement() throws {
+  @Test("A replacement that an I/O error ends is taken back, or it would stand in the way of the next", arguments: 0...2)
+  func failedReplacement(refusals: Int) throws {
     let node = try TestNode()
     try node.createTopic("table", configs: Self.configs)
     node.disk.inject(DiskFault(.open, .io, pathSuffix: ".swap"))
+    for _ in 0..<refusals { node.disk.inject(DiskFault(.remove, .tooManyOpenFiles, pathSuffix: ".log.cleaned")) }
     for round in 0..<60 { try self.send(node, (0..<5).map { ("key-\($0)", "value-\(round)") }) }
-    node.environment.advance(by: .seconds(120))
+    node.environment.advance(by: .seconds(600))
     #expect(node.events.contains { if case .rewritingFailed = $0 { true } else { false } })
-    #expect(try self.read(node).count == 300)
+    #expect(try self.read(node).count < 80)
     #expect(!node.disk.names(in: "data/table-0").contains { $0.hasSuffix(".swap") || $0.hasSuffix(".cleaned") })
   }
 

@@ -61,9 +61,7 @@ extension Broker {
 
   /// Writes the directory's checkpoint files: high watermarks, log starts, recovery points, as far as they changed.
   func writeCheckpoints() {
-    for partition in self.catalog.hostedPartitions {
-      partition.surroundings.directory.store.noteHighWatermark(partition.highWatermark, of: partition.topicPartition)
-    }
+    for partition in self.catalog.hostedPartitions { partition.noteHighWatermark() }
     for directory in self.directories.all where !directory.health.hasFailed {
       do throws(StorageError) { try directory.store.writeCheckpoints() } catch {
         self.events.record(.checkpointFailed(logDirectory: directory.path, cause: error))

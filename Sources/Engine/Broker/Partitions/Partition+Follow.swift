@@ -148,10 +148,12 @@ extension Partition {
     if !state.isInSync, self.surroundings.directory.reserve.isShort { return .appendFailed(.kafkaStorageError) }
     let now = self.environment.wallClock()
     do throws(StorageError) {
-      let start = state.log.logStartOffset
-      if start == state.log.logEndOffset, let range = Self.range(of: records), range.lowerBound < start {
+      var start = state.log.logStartOffset
+      if start == state.log.logEndOffset, let range = Self.range(of: records) {
         // The leader deleted records up to the middle of this batch, and our log is to begin there as well.
-        try state.log.truncateFully(to: range.lowerBound, now: now)
+        if range.lowerBound < start { try state.log.truncateFully(to: range.lowerBound, now: now) }
+        // An attempt before this one may have come that far.
+        start = max(start, state.follower?.log.logStartOffset ?? start)
       }
       let appended = try state.log.appendAsFollower(records, leaderEnd: leaderEnd, now: now)
       if state.log.logStartOffset < start { try state.log.advanceLogStart(to: min(start, state.log.logEndOffset)) }
@@ -198,7 +200,7 @@ extension Partition {
         }
       } catch {
         // A log that is still in service is as before: the leader says again what is to go.
-        if state.log.state == .online {
+        if state.log.state == .online, !state.log.hasFailedSync {
           self.handle(Follower.Input.appendFailed(error.errorCode), &state, &effects)
         } else {
           effects.failure = error

@@ -67,7 +67,12 @@ extension Partition {
         let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed)
         self.noteLogStart(&state, &effects)
         // Under the lock, as a deletion is: files are renamed by their paths, and a topic that is made anew has the same ones.
-        do throws(DiskError) { try removal?.mark() } catch { throw .disk(error) }
+        do throws(DiskError) { try removal?.mark() } catch {
+          // The log has to be opened anew: files that it does not know would stay for ever, and mislead a recovery.
+          state.log.takeOffline("segments that retention no longer keeps could not be removed: \(error)")
+          effects.failure = .disk(error)
+          throw .disk(error)
+        }
         return .success(removal)
       } catch {
         return .failure(error)
@@ -103,6 +108,13 @@ extension Partition {
   var hasUnflushedRecords: Bool { self.state.withLock { $0.log.flushedOffset < $0.log.logEndOffset } }
 
   var highWatermark: Offset { self.state.withLock { $0.highWatermark } }
+
+  /// For the directory's next checkpoints. Under the lock, as a deletion is: after that the name may be another topic's.
+  func noteHighWatermark() {
+    self.state.withLock { state in
+      if state.log.state != .deleted { self.surroundings.directory.store.noteHighWatermark(state.highWatermark, of: self.topicPartition) }
+    }
+  }
 
   /// Forgets idempotent producers that were silent for long. On the background lane.
   func expireProducers(now: Timestamp) { self.state.withLock { state in _ = state.log.expireProducers(now: now) } }

@@ -38,7 +38,7 @@ final class LogRewriter<Env: Environment>: Sendable {
   /// on at 16 MB/s, and catches up when they pause.
   private static var patience: Duration { .milliseconds(250) }
   private static var patienceInterval: Duration { .milliseconds(2) }
-  /// How long a log is left alone for whose rewriting the disk had no room or no descriptor.
+  /// How long a log is left alone whose rewriting the disk has refused.
   private static var refusalInterval: Duration { .seconds(60) }
   /// How often one that takes long tells how far it is.
   private static var reportInterval: Duration { .seconds(30) }
@@ -185,7 +185,7 @@ final class LogRewriter<Env: Environment>: Sendable {
     // A log that is out of service has said why.
     if partition.hasFailed { return }
     self.state.withLock { _ = $0.failed.insert(partition.key) }
-    if error.canPass {
+    if case .disk = error, error.damagedFile == nil {
       // What the disk refuses now, for want of room perhaps, it may grant later. Until then the other logs have their turn.
       _ = self.environment.schedule(after: Self.refusalInterval) { [weak self] in self?.forgive(partition.key) }
       if error.isTransient { return }

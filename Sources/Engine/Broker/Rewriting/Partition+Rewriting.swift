@@ -38,11 +38,7 @@ extension Partition {
     }
     let isCommitted: Bool
     do throws(StorageError) { isCommitted = try replacement.commit() } catch {
-      // The marker may be there or not. Taken back, if the disk lets that happen; else the next start finds out, and until then nothing
-      // more is rewritten here, nor repaired. So a log that stays in service tries, whatever the error was.
-      let hasFailedSync = self.state.withLock { $0.log.hasFailedSync }
-      if hasFailedSync { self.fail(error) }
-      if error.canPass || !hasFailedSync, (try? replacement.abandon()) != nil { self.state.withLock { $0.log.endReplacement() } }
+      if self.state.withLock({ $0.log.hasFailedSync }) { self.fail(error) } else { self.conclude(replacement, isInPlace: false) }
       throw error
     }
     var removal: SegmentRemoval<Env.Disk>?
@@ -55,26 +51,26 @@ extension Partition {
       }
       removal = try outcome.get()
     }
-    if removal != nil {
-      self.settle(replacement)
-    } else {
-      do throws(DiskError) { try replacement.abandon() } catch { throw .disk(error) }
-      self.state.withLock { $0.log.endReplacement() }
-    }
+    self.conclude(replacement, isInPlace: removal != nil)
     return removal
   }
 
-  /// The segment is in its place. Until its names are durable and the marker is gone, nothing more is rewritten here.
-  private func settle(_ replacement: SegmentReplacement<Env.Disk>) {
-    guard self.state.withLock({ $0.log.isBeingReplaced(replacement) }) else { return }
+  /// Makes a replacement durable, or takes it back. Until its marker is gone nothing more is rewritten here, nor repaired: so this is
+  /// tried for as long as the log is in service.
+  private func conclude(_ replacement: SegmentReplacement<Env.Disk>, isInPlace: Bool, isRetry: Bool = false) {
+    // After a truncation the names may be those of the next replacement.
+    if isInPlace || isRetry, !self.state.withLock({ $0.log.isBeingReplaced(replacement) }) { return }
     do throws(DiskError) {
-      try replacement.settle()
+      if isInPlace { try replacement.settle() } else { try replacement.abandon() }
       self.state.withLock { $0.log.endReplacement() }
     } catch {
-      if !StorageError.disk(error).canPass { return self.fail(.disk(error)) }
+      let (isOnline, hasFailedSync) = self.state.withLock { ($0.log.state == .online, $0.log.hasFailedSync) }
+      // The directory of a log that was deleted or moved is gone, which says nothing of the disk.
+      guard isOnline else { return }
+      if hasFailedSync || !StorageError.disk(error).canPass { return self.fail(.disk(error)) }
       _ = self.environment.schedule(after: .seconds(1)) { [weak self] in
         guard let self else { return }
-        self.environment.submit(to: .background) { self.settle(replacement) }
+        self.environment.submit(to: .background) { self.conclude(replacement, isInPlace: isInPlace, isRetry: true) }
       }
     }
   }

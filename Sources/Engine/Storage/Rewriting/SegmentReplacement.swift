@@ -35,29 +35,28 @@ public struct SegmentReplacement<Disk: DiskPort>: Sendable {
     do throws(DiskError) {
       try self.gate.pass(self.generation) { () throws(DiskError) in
         _ = try self.store.disk.open(self.markerPath, .create)
-        do throws(DiskError) { try self.store.syncDirectory(self.directory) } catch {
-          // Names of the log's that were to be synced with it are in doubt: whoever syncs next would be told that all is well.
-          if !error.isTransient { self.gate.noteFailedSync() }
-          throw error
-        }
+        try self.syncNames()
         isCommitted = true
       }
     } catch { throw .disk(error) }
     return isCommitted
   }
 
+  private func syncNames() throws(DiskError) {
+    try self.gate.syncing { () throws(DiskError) in try self.store.syncDirectory(self.directory) }
+  }
+
   /// Makes the new names durable, after which the marker is not needed. Blocks, without the owner's lock.
   public func settle() throws(DiskError) {
-    try self.store.syncDirectory(self.directory)
+    try self.syncNames()
     try Self.remove(self.markerPath, self.store.disk)
   }
 
   /// Removes what was written, and the marker if there is one. Blocks.
   public func abandon() throws(DiskError) {
-    if try self.store.disk.kind(of: self.markerPath) != nil {
-      try Self.remove(self.markerPath, self.store.disk)
-      try self.store.syncDirectory(self.directory)
-    }
+    try Self.remove(self.markerPath, self.store.disk)
+    // Also if it was gone: an attempt before this one may have come that far.
+    try self.syncNames()
     try self.discard()
   }
 
@@ -162,9 +161,9 @@ extension PartitionLog {
     guard let marker = self.replacementMarker else { return }
     try onDisk { () throws(DiskError) in
       // First whatever of it is in place.
-      try self.store.syncDirectory(self.directory)
+      try self.gate.syncing { () throws(DiskError) in try self.store.syncDirectory(self.directory) }
       try SegmentReplacement.remove(marker, self.store.disk)
-      try self.store.syncDirectory(self.directory)
+      try self.gate.syncing { () throws(DiskError) in try self.store.syncDirectory(self.directory) }
     }
     self.replacementMarker = nil
   }

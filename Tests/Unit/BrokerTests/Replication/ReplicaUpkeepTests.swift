@@ -1,11 +1,13 @@
 import Base
-import Broker
+import Environment
 import Metadata
 import Model
 import Replication
 import Testing
 import VirtualWorld
 import Wire
+
+@testable import Broker
 
 /// What else replicas do: reads by rack, deletions, moves.
 @Suite("Replicas: reads by rack, deletions, moves")
@@ -168,5 +170,51 @@ struct ReplicaUpkeepTests {
     let began = cluster.world.now
     for index in [0, 29] as [Int32] { #expect(try cluster.produce(["x"], to: 2, partition: index)?.errorCode == ErrorCode.none) }
     #expect(cluster.world.now - began < .milliseconds(50), "\(cluster.world.now - began)")
+  }
+
+  @Test("A topic that is made anew does not inherit a high watermark", arguments: [false, true])
+  func inheritedWatermark(checkpointsMeanwhile: Bool) throws {
+    let cluster = try TestCluster()
+    let old = try cluster.createTopic()
+    cluster.run(.milliseconds(50))
+    #expect(try cluster.produce(["a", "b"])?.errorCode == ErrorCode.none)
+    let broker = cluster[1].broker
+    broker.writeCheckpoints()
+    if checkpointsMeanwhile { cluster[1].events.onRecord { if case .partitionCreated = $0 { broker.writeCheckpoints() } } }
+    try cluster.controller.commit([.removeTopic(id: old)])
+    try cluster.createTopic(number: 2)
+    cluster.run(.milliseconds(50))
+    for id in [2, 3] as [Int32] { cluster.kill(id) }
+    #expect(try cluster.produce(["uncommitted"], acks: 1)?.errorCode == ErrorCode.none)
+    cluster.run(.milliseconds(50))
+    cluster.kill(1)
+    try cluster.elect(2, inSync: [2, 3], number: 2)
+    for id in [2, 3] as [Int32] { try cluster.restart(id) }
+    #expect(try cluster.produce(["y"], to: 2)?.errorCode == ErrorCode.none)
+    try cluster.restart(1)
+    cluster.run(.seconds(5))
+    #expect(try cluster.consume(from: 1).values == ["y"])
+    #expect(cluster.partition(number: 2)?.inSyncReplicas.count == 3)
+  }
+
+  @Test("A log start within a batch outlasts an append that failed")
+  func startWithinBatchAfterFailure() throws {
+    let cluster = try TestCluster()
+    try cluster.createTopic()
+    cluster.run(.milliseconds(50))
+    #expect(try cluster.produce(["a"])?.errorCode == ErrorCode.none)
+    cluster.kill(3)
+    try cluster.commit([.fenceBroker(NodeID(3), epoch: cluster[3].epoch)])
+    try cluster.elect(1, inSync: [1, 2])
+    for values in [["b"], ["c", "d"]] { #expect(try cluster.produce(values)?.errorCode == ErrorCode.none) }
+    let request = DeleteRecordsRequest(topics: [.init(name: "t", partitions: [.init(partitionIndex: 0, offset: 3)])], timeoutMs: 5000)
+    #expect(try cluster.wait(cluster[1].send(request))?.topics[0].partitions[0].lowWatermark == 3)
+    try cluster.restart(3)
+    cluster.disk(3).inject(DiskFault(.write, .noSpace, pathSuffix: "t-0/00000000000000000002.log"))
+    cluster.run(.seconds(5))
+    #expect(cluster[3].events.contains { if case .appendRefused = $0 { true } else { false } })
+    try cluster.elect(3)
+    cluster.run(.milliseconds(100))
+    #expect(try cluster.consume(from: 3, offset: 2).data.errorCode == .offsetOutOfRange)
   }
 }

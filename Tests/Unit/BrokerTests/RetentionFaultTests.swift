@@ -1,0 +1,37 @@
+import Broker
+import Environment
+import Model
+import Testing
+import VirtualWorld
+import Wire
+
+@Suite("Retention on a disk that refuses")
+struct RetentionFaultTests {
+  private static let segment = "00000000000000000000.log"
+
+  /// One whose only segment has expired, with `fault` in the way of its removal.
+  private func node(_ fault: DiskFault) throws -> TestNode {
+    let node = try TestNode()
+    try node.createTopic("t", configs: ["retention.ms": "200000"])
+    #expect(try node.produce("t", ["old"]).errorCode == .none)
+    node.environment.advance(by: .seconds(150))
+    try #require(node.disk.names(in: "data/t-0").contains(Self.segment))
+    node.disk.inject(fault)
+    node.environment.advance(by: .seconds(900))
+    return node
+  }
+
+  @Test("It makes room also where there is none to rename a file")
+  func full() throws {
+    let node = try self.node(DiskFault(.rename, .noSpace, pathSuffix: Self.segment))
+    #expect(!node.disk.names(in: "data/t-0").contains { $0.hasPrefix(Self.segment) })
+    #expect(try node.produce("t", ["new"]).errorCode == .none)
+  }
+
+  @Test("A log that cannot go on says so, and others may lead", arguments: [
+    DiskFault(.rename, .io, pathSuffix: segment), DiskFault(.sync, .noSpace, pathSuffix: "index"),
+  ])
+  func failed(fault: DiskFault) throws {
+    #expect(try self.node(fault).events.contains { if case .logDirectoryFailed = $0 { true } else { false } })
+  }
+}

@@ -43,6 +43,8 @@ struct CompactionRound<Disk: DiskPort>: ~Copyable {
   private var groups: [Range<Int>] = []
   private var writer: SegmentWriter<Disk>?
   private var transactions = CompactedTransactions()
+  /// Of the batch before the one that is written.
+  private var lastEpoch: LeaderEpoch?
   private let workspace = RecordWorkspace()
 
   /// - Parameters:
@@ -193,6 +195,7 @@ struct CompactionRound<Disk: DiskPort>: ~Copyable {
     let (header, now) = (batch.header, self.plan.now)
     let isControl = header.attributes.isControl
     let isDone = header.producerID.rawValue >= 0 && self.isAborted(batch)
+    defer { self.lastEpoch = header.partitionLeaderEpoch }
     if header.baseOffset >= self.endOffset { return batch.bytes }
     let hasExpired = batch.deleteHorizon.map { now.rawValue &- $0.rawValue >= self.deletionGrace.wholeMilliseconds } ?? false
     // A marker with nothing to mark stays as long as a tombstone.
@@ -212,10 +215,18 @@ struct CompactionRound<Disk: DiskPort>: ~Copyable {
     case .whole: return batch.bytes
     case .part(let bytes): return bytes
     case .nothing:
-      // Of each producer the log tells the last sequence numbers, and of what was compacted where it ends.
-      if header.nextOffset != self.endOffset, !self.isLastOfProducer(header) { return nil }
+      guard self.isNeededWithoutRecords(header) else { return nil }
       return header.recordCount == 0 ? batch.bytes : batch.emptied()
     }
+  }
+
+  private func isNeededWithoutRecords(_ header: BatchHeader) -> Bool {
+    // A replica that copies the log learns from the batches where leader epochs begin, and will judge by that whose log diverges.
+    if let last = self.lastEpoch, last != header.partitionLeaderEpoch { return true }
+    // It begins a segment where its log ends, and the next batch must lie within the 31 bits that a segment has for offsets.
+    if let group = self.groups.last, header.nextOffset == self.segments[group.upperBound].baseOffset { return true }
+    // Of what was compacted the log tells where it ends, and of each producer the last sequence numbers.
+    return header.nextOffset == self.endOffset || self.isLastOfProducer(header)
   }
 
   private func isLastOfProducer(_ header: BatchHeader) -> Bool {

@@ -217,4 +217,32 @@ struct ReplicaUpkeepTests {
     cluster.run(.milliseconds(100))
     #expect(try cluster.consume(from: 3, offset: 2).data.errorCode == .offsetOutOfRange)
   }
+
+  @Test("A replica that copied a compacted log knows all its epochs, and takes nobody's committed records for diverging")
+  func compactedEpochs() throws {
+    let cluster = try TestCluster()
+    for node in cluster.nodes { node.broker.startBackgroundWork() }
+    try cluster.createTopic(configs: [
+      "cleanup.policy": "compact", "segment.bytes": "500", "min.cleanable.dirty.ratio": "0.1", "min.insync.replicas": "1",
+    ])
+    cluster.run(.milliseconds(50))
+    #expect(try cluster.produce(["a"])?.errorCode == ErrorCode.none)
+    cluster.kill(2)
+    try cluster.elect(1, inSync: [1, 3])
+    #expect(try cluster.produce(["b"])?.errorCode == ErrorCode.none)
+    // Until 3 has written its high watermark down.
+    cluster.run(.seconds(70))
+    cluster.kill(3)
+    try cluster.elect(1, inSync: [1])
+    for index in 0..<30 { #expect(try cluster.produce(["c\(index)"])?.errorCode == ErrorCode.none) }
+    cluster.run(.seconds(140))
+    try #require(try !cluster.consume(from: 1).values.contains("b"))
+    try cluster.restart(2)
+    cluster.run(.seconds(5))
+    try #require(cluster.inSync.contains(2))
+    try cluster.elect(2)
+    try cluster.restart(3)
+    cluster.run(.seconds(5))
+    #expect(cluster.inSync.contains(3))
+  }
 }

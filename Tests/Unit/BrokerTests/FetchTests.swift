@@ -215,6 +215,12 @@ struct FetchTests {
     try node.stop()
     #expect(waiting.isAnswered)
   }
+
+  @Test("A fetch does not wait while there is more than it can take")
+  func backlog() throws {
+    let node = try self.filled([["a"], ["b"], ["c"], ["d"], ["e"]])
+    #expect(node.send(fetchRequest("t", from: 0, maxWaitMs: 500, minBytes: 200, partitionMaxBytes: 200), version: 12).isAnswered)
+  }
 }
 
 @Suite("Waiting requests")

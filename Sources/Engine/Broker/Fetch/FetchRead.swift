@@ -19,6 +19,8 @@ struct FetchRead<File: DiskFile>: Sendable {
   var divergence: (epoch: LeaderEpoch, endOffset: Offset)?
   /// The log is out of service, and has no more for anybody.
   var isLast = false
+  /// For a consumer: there is more than this answer can take, so that waiting would add nothing to it.
+  var hasMore = false
   /// Whole batches, as they lie in one segment.
   var slice: RecordSlice<File>?
   /// There are records that would have to be waited for: see `Broker.warm`.
@@ -34,7 +36,7 @@ struct FetchRead<File: DiskFile>: Sendable {
 
   var byteCount: Int { self.slice?.byteCount ?? 0 }
   /// Whether the answer must go out now, whatever it is waiting for.
-  var isUrgent: Bool { self.error != .none || self.isLast || self.divergence != nil || self.preferredReadReplica != nil }
+  var isUrgent: Bool { self.error != .none || self.isLast || self.hasMore || self.divergence != nil || self.preferredReadReplica != nil }
   /// Whether a follower has to hear of it.
   var hasNews: Bool { self.isUrgent || self.owesOffsets || self.slice != nil }
 

@@ -57,6 +57,7 @@ extension Partition {
         }
         if state.isRefusingReads, slice.cold == nil { state.isRefusingReads = false }
         read.take(slice)
+        read.hasMore = !slice.isEmpty && slice.nextOffset < read.readableEnd
         // Nothing more will come: who waited for it would be woken at once, again and again.
         if state.hasFailed, read.cold == nil {
           let isAtEnd = takesOversizedBatch || interest.fetchOffset >= read.readableEnd

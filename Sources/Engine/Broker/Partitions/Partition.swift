@@ -391,8 +391,10 @@ final class Partition<Env: Environment>: Sendable {
   func awaitFetch(_ waiter: Waiter<Env>, from offset: Offset, isReadCommitted: Bool) {
     self.step { state, effects in
       if state.follower != nil {
-        // A follower's reader of committed records waits for a marker, which comes with the watermark.
-        let offset = isReadCommitted ? max(offset, state.highWatermark) : offset
+        // A follower's reader of committed records waits for a marker, which comes with the watermark; unless more has become stable
+        // since it read.
+        var offset = offset
+        if isReadCommitted, offset >= (try? Self.lastStableOffset(&state)) ?? offset { offset = max(offset, state.highWatermark) }
         self.handle(Follower.Input.awaitFetch(waiter, from: offset), &state, &effects)
       } else {
         if isReadCommitted { self.noteTransactions(&state, &effects) }

@@ -185,4 +185,28 @@ import Testing
       try harness.machine.replay(.clearEligibleLeaderReplicas(topicName: "x"), at: harness.nextOffset, into: &delta)
     }
   }
+
+  @Test func theUnconfirmedDoNotComeToBeInSync() throws {
+    var harness = MachineHarness()
+    for id in 1...3 as ClosedRange<Int32> { try harness.addBroker(id) }
+    let id = try harness.createTopic("t", [1, 2, 3], minInSync: 2)
+    for node in [3, 2, 1] as [Int32] { try harness.fence(node) }
+    var request = MachineHarness.registration(2, incarnation: 2)
+    request.syncedEpoch = try #require(harness.image.broker(NodeID(2))).epoch
+    try harness.run(request)
+    try harness.unfence(2)
+    #expect(harness.image.partition(id)?.unconfirmedReplicas == nodes(2))
+    #expect(try self.code(harness, [Update(self.eligible, 0, 2)]) == .invalidUpdateVersion)
+  }
+
+  @Test func withoutEligibleWhoStoppedInOrderLeadsAgain() throws {
+    var harness = MachineHarness()
+    let epoch = try harness.addBroker(1)
+    try harness.addBroker(2)
+    let id = try harness.createTopic("t", [1, 2], minInSync: 2)
+    for node in [2, 1] as [Int32] { try harness.fence(node) }
+    try harness.run(UpdateFeatures([Update(self.eligible, 0, 2)]))
+    try harness.addBroker(1, incarnation: 2, previousEpoch: epoch)
+    #expect(harness.image.partition(id)?.leader == NodeID(1))
+  }
 }

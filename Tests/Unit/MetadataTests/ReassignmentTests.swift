@@ -295,4 +295,28 @@ import Testing
     #expect(some.answer(from: harness.machine).map(\.topic) == ["b"])
     #expect(ListPartitionReassignments([]).answer(from: harness.machine).isEmpty)
   }
+
+  @Test func aLeaderThatIsAwayDoesNotGoForDeadOnes() throws {
+    var harness = try self.cluster()
+    let id = try harness.createTopic("t", [1, 2], minInSync: 2)
+    #expect(try self.move(&harness, nodes(3, 4)) == .none)
+    #expect(try harness.alter(id, [1, 2, 3]) == .none)
+    for node in [4, 2, 1, 3] as [Int32] { try harness.fence(node) }
+    try harness.run(GiveUpReassignmentTargets(nodes(4)))
+    try harness.unfence(3)
+    #expect(harness.image.partition(id)?.leader == NodeID(3))
+  }
+
+  @Test func whoCatchesUpIsWaitedFor() throws {
+    var harness = try self.cluster()
+    let id = try harness.createTopic("t", [1, 2], minInSync: 2)
+    #expect(try self.move(&harness, nodes(3, 4)) == .none)
+    #expect(try harness.alter(id, [1, 2, 3]) == .none)
+    for node in [4, 2, 1] as [Int32] { try harness.fence(node) }
+    try harness.addBroker(1, incarnation: 2)
+    try harness.run(GiveUpReassignmentTargets(nodes(4)))
+    #expect(try harness.alter(id, [3, 1]) == .none)
+    try harness.run(GiveUpReassignmentTargets(nodes(4)))
+    #expect(harness.image.partition(id)?.assignedReplicas == nodes(1, 2))
+  }
 }

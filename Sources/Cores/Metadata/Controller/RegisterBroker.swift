@@ -119,6 +119,8 @@ public struct RegisterBroker: ControllerRequest {
       }
     }
     var planner = PartitionPlanner(state)
+    // Where nobody leads it has missed nothing, and no ELR would remember it.
+    if isClean, !state.keepsEligible { others.removeAll { state.image.partition($0)?.hasLeader == false } }
     if isClean { return records + planner.remove(self.nodeID, from: others, .brokerRestarted) }
     others += state.index.eligible(self.nodeID)
     let isSynced = self.syncedEpoch == existing.epoch && state.keepsEligible

@@ -45,6 +45,9 @@ public struct UpdateFeatures: ControllerRequest {
         for record in self.safetyRecords(state) { try records.append(record) }
         try records.append(.featureLevel(name: update.name, level: update.level))
       case EligibleLeaderReplicasVersion.feature:
+        if state.index.leaderless.contains(where: { state.image.partition($0)?.unconfirmedReplicas.isEmpty == false }) {
+          throw Self.refusal(update, "Partitions without a leader wait for their logs to be compared. Elect their leaders first.")
+        }
         eligible = self.withoutEligible(state)
         try records.append(.featureLevel(name: update.name, level: update.level))
       default: try records.append(.featureLevel(name: update.name, level: update.level))

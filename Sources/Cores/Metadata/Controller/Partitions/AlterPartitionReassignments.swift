@@ -146,7 +146,9 @@ extension PartitionPlan {
     let eligible = self.partition.eligibleLeaderReplicas.filter {
       original.contains($0) && !self.partition.unconfirmedReplicas.contains($0)
     }
-    let leaderGoes = self.partition.hasLeader && !original.contains(self.partition.leader)
+    // Where nobody leads, it is whoever of these comes back first.
+    let heirs = (self.inSyncReplicas + self.partition.eligibleLeaderReplicas).filter { $0 != self.uncleanReplica }
+    let leaderGoes = (self.partition.hasLeader ? [self.partition.leader] : heirs).contains { !original.contains($0) }
     let isClean = (inSync + eligible).contains { !leaderGoes || self.mayLead($0) }
     self.assignedReplicas = original
     self.addingReplicas = []
@@ -163,7 +165,7 @@ extension PartitionPlan {
       if reverted.revert() || (self.hasNothingElsewhere(than: reverted.assignedReplicas) && !reverted.isReassigning) {
         self = reverted
       } else if self.isAwaitingOriginal || (!self.partition.hasLeader && self.uncleanReplica == nil) {
-        // One of the old replicas has everything and is only away: with it the move can be taken back. Or nobody leads, and it may be the
+        // One of the old replicas has everything or will have: with it the move can be taken back. Or nobody leads, and it may be the
         // new ones that have everything. This is asked for again until then; who is unregistered by hand does not come back.
         return
       } else {
@@ -182,6 +184,8 @@ extension PartitionPlan {
 
   private var isAwaitingOriginal: Bool {
     let original = self.original
+    // It is catching up.
+    if self.partition.hasLeader, original.contains(where: self.mayLead) { return true }
     return self.partition.eligibleLeaderReplicas.contains {
       original.contains($0) && !self.partition.unconfirmedReplicas.contains($0) && !self.mayLead($0)
     }

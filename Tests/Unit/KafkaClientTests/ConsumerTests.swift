@@ -322,4 +322,20 @@ import Wire
     await consumer.close()
     await cluster.stop()
   }
+
+  @Test func aDeleteHorizonIsNoTimeOfARecord() async throws {
+    let cluster = try await FakeCluster()
+    let batch = try Self.batch(["a"], timestamp: 1000)
+    var (bytes, header) = (batch.bytes, batch.header)
+    header.attributes.hasDeleteHorizon = true
+    header.baseTimestamp = Timestamp(9000)
+    bytes.withUnsafeMutableReadableBytes { header.write(to: $0) }
+    let compacted = try RecordBatchView(frontOf: bytes)
+    cluster.state.withLock { $0.append(compacted) }
+    let admin = KafkaAdmin(cluster.configuration)
+    let partition = KafkaClient.TopicPartition(topic: "t", partition: 0)
+    #expect(try await admin.timestamps(at: [partition: 0]) == [partition: 1000])
+    await admin.close()
+    await cluster.stop()
+  }
 }

@@ -510,4 +510,25 @@ import Wire
     offsets.succeeded(unanswered)
     #expect(offsets.takeCommit(of: nil).offsets == [partition: 200], "committed in an earlier stay only")
   }
+
+  @Test func nothingIsHandedOutOfWhatIsRevoked() async throws {
+    let target = Mutex<[Int32]?>([0])
+    let cluster = try await self.assigningCluster { target.withLock { $0 } }
+    self.committed(0, in: cluster)
+    var group = GroupConfiguration("g")
+    group.commitInterval = nil
+    let batch = try ConsumerTests.batch(["a"])
+    let consumer = KafkaGroupConsumer(
+      ConsumerConfiguration(cluster.configuration), group: group, topics: ["t"],
+      onRevocation: { consumer, _ in
+        cluster.state.withLock { $0.append(batch) }
+        try? await Task.sleep(for: .milliseconds(300))
+        await consumer.close()
+      })
+    while let event = try await consumer.next() {
+      target.withLock { $0 = [] }
+      if case .batch = event { Issue.record("handed out after its revocation") }
+    }
+    await cluster.stop()
+  }
 }

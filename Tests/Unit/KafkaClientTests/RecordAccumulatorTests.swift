@@ -326,4 +326,35 @@ import Testing
     #expect(view.header.producerEpoch.rawValue == 20)
     #expect(view.header.baseSequence == 30)
   }
+
+  @Test func whatWasSentBehindAnExpiredBatchKeepsItsNumbers() {
+    var accumulator = self.make(linger: .zero)
+    var flight: [ProducerBatch<Int>] = []
+    for now in [0, 5000] as [Int64] {
+      self.append(&accumulator, "a", at: now)
+      flight += self.drain(&accumulator, at: now)
+    }
+    for batch in flight { _ = accumulator.complete(batch, .refused(KafkaError(.requestTimedOut), promptly: true), now: self.at(6000)) }
+    var reports: [DeliveryReport<Int>] = []
+    accumulator.expire(now: self.at(10000), reason: "", into: &reports)
+    if accumulator.needsIdentity { accumulator.identity = ProducerIdentity(producerID: 8, producerEpoch: 0) }
+    let again = self.drain(&accumulator, at: 10000)
+    #expect(again.map { $0.identity?.producerID } == [7])
+    #expect(again.map(\.baseSequence) == [1])
+  }
+
+  @Test func aTransactionOutlivesAGapThatIsFilled() {
+    var accumulator = Accumulator(limits: ProducerLimits(linger: .zero, isTransactional: true))
+    accumulator.identity = ProducerIdentity(producerID: 7, producerEpoch: 0)
+    _ = self.ready(&accumulator)
+    var flight: [ProducerBatch<Int>] = []
+    for text in ["a", "b"] {
+      self.append(&accumulator, text)
+      flight += self.drain(&accumulator, at: 0)
+    }
+    for (batch, error) in zip(flight, [self.notLeader, KafkaError(.outOfOrderSequenceNumber)]) {
+      #expect(accumulator.complete(batch, .refused(error, promptly: true), now: self.at(1)) == nil)
+    }
+    #expect((0..<2).flatMap { _ in self.drain(&accumulator, at: 1) }.map(\.baseSequence) == [0, 1])
+  }
 }

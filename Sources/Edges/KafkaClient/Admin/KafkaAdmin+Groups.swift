@@ -174,7 +174,8 @@ extension KafkaAdmin {
       else { continue }
       // Of a batch that begins before it, the time of the last record is near enough.
       let header = batch.header
-      timestamps[partition] = (header.baseOffset.rawValue >= offset ? header.baseTimestamp : header.maxTimestamp).rawValue
+      let isRecordTime = !header.attributes.hasDeleteHorizon && !header.attributes.isLogAppendTime
+      timestamps[partition] = (header.baseOffset.rawValue >= offset && isRecordTime ? header.baseTimestamp : header.maxTimestamp).rawValue
     }
     return timestamps
   }

@@ -19,6 +19,7 @@ public struct ConsumerState: Sendable {
     var position: Int64 = -1
     var isBusy = false
     var isFailed = false
+    var isPaused = false
     var notBefore = Instant.origin
     var backoff: Backoff
     var queuedByteCount = 0
@@ -113,6 +114,15 @@ public struct ConsumerState: Sendable {
     return true
   }
 
+  /// Nothing of a paused partition is fetched or handed out. It goes on behind what was taken.
+  mutating func setPaused(_ isPaused: Bool, _ partitions: Set<TopicPartition>) {
+    for partition in partitions {
+      guard let reading = self.readings[partition], reading.isPaused != isPaused else { continue }
+      _ = self.seek(partition, to: reading.position >= 0 ? .offset(reading.position) : reading.start ?? .earliest)
+      self.readings[partition]?.isPaused = isPaused
+    }
+  }
+
   /// The offset of the next record that will be handed out. Nil if the partition is not assigned or its start is still being looked up.
   public func position(of partition: TopicPartition) -> Int64? {
     guard let reading = self.readings[partition], reading.position >= 0 else { return nil }
@@ -167,7 +177,7 @@ public struct ConsumerState: Sendable {
   }
 
   private static func isFree(_ reading: Reading, _ now: Instant) -> Bool {
-    !reading.isBusy && !reading.isFailed && reading.notBefore <= now
+    !reading.isBusy && !reading.isFailed && !reading.isPaused && reading.notBefore <= now
   }
 
   /// When to look again, if nothing else happens before: a wait after a failure is over. It may lie in the past: a wait counts as over

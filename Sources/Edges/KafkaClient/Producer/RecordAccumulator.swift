@@ -263,7 +263,9 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
   /// Decides between another attempt (nil) and the end.
   private mutating func refuse(_ batch: ProducerBatch<Waiter>, _ error: KafkaError, now: Instant) -> DeliveryReport<Waiter>? {
     let index = batch.slot
-    if self.limits.isTransactional, Self.isSequenceError(error) { return self.report(batch, .failure(error)) }
+    // The gap is that of a batch before it, which is sent again.
+    let followsRefused = error.code == .outOfOrderSequenceNumber && self.slots[index].isRecovering
+    if self.limits.isTransactional, Self.isSequenceError(error), !followsRefused { return self.report(batch, .failure(error)) }
     let lostSequence = self.limits.isIdempotent && Self.isSequenceError(error)
     if lostSequence, !self.slots[index].isRecovering { self.abandonIdentity(of: index, batch) }
     self.slots[index].isRecovering = true
@@ -273,11 +275,10 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
       return nil
     }
     if let identity = batch.identity, identity == self.slots[index].identity {
-      let end = Self.sequence(batch.baseSequence, plus: batch.recordCount)
-      if batch.attempts == 1, !error.isRetriable, end == self.slots[index].nextSequence {
+      if batch.attempts == 1, !error.isRetriable, self.isNumberedLast(batch) {
         // Refused for good, and nothing was numbered after it: the numbers are free again.
         self.slots[index].nextSequence = batch.baseSequence
-      } else {
+      } else if !error.isRetriable || self.isNumberedLast(batch) {
         self.abandonIdentity(of: index, batch)
       }
     }
@@ -286,6 +287,11 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
       return self.report(batch, .failure(KafkaError(.timeout, text)))
     }
     return self.report(batch, .failure(error))
+  }
+
+  /// Those behind a batch that is given up may be in the log too, so they keep their numbers until the broker tells of a gap.
+  private func isNumberedLast(_ batch: ProducerBatch<Waiter>) -> Bool {
+    Self.sequence(batch.baseSequence, plus: batch.recordCount) == self.slots[batch.slot].nextSequence
   }
 
   private static func isSequenceError(_ error: KafkaError) -> Bool {
@@ -327,8 +333,8 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
     for index in self.active {
       while let head = self.slots[index].queue.first, head.createdAt + self.limits.deliveryTimeout <= now {
         self.slots[index].queue.removeFirst()
-        // A batch that was sent may be in the log: its numbers cannot be used again, nor can those after them.
-        if head.attempts > 0 { self.abandonIdentity(of: index, head) }
+        // A batch that was sent may be in the log: its numbers cannot be used again.
+        if head.attempts > 0, self.isNumberedLast(head) { self.abandonIdentity(of: index, head) }
         let error = KafkaError(.timeout, "not delivered within \(self.limits.deliveryTimeout) (delivery.timeout.ms): \(reason)")
         reports.append(self.report(head, .failure(error)))
       }

@@ -198,7 +198,8 @@ struct RecordPrinter {
   mutating func print(_ batch: ConsumedBatch, to output: inout StandardOutput) throws {
     let isLogAppendTime = batch.view.header.attributes.isLogAppendTime
     let (format, topic, limit) = (self.format, self.topic, self.limit)
-    var (count, nextOffset) = (self.count, self.nextOffset)
+    // Compaction may have left no record of it.
+    var (count, nextOffset) = (self.count, batch.lastOffset + 1)
     var result: Result<Void, KafkaError> = .success(())
     output.append { output in
       do throws(KafkaError) {

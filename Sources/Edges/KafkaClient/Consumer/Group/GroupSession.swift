@@ -109,6 +109,10 @@ struct GroupSession: Sendable {
   /// on to hear of this member meanwhile (KIP-848).
   private mutating func giveUp(_ partitions: Set<TopicPartition>, _ consumer: KafkaGroupConsumer) async throws(KafkaError) {
     self.owned.subtract(consumer.abandonStarts(of: partitions))
+    // What was handed out behind the last commit would be read twice. After a failure they may stay this member's.
+    consumer.setPaused(true, partitions)
+    var isGivenUp = false
+    defer { if !isGivenUp { consumer.setPaused(false, partitions) } }
     let reporting = Task { [session = self] in await session.keepReporting(consumer) }
     await consumer.revoke(partitions)
     var failure: KafkaError?
@@ -118,6 +122,7 @@ struct GroupSession: Sendable {
     reporting.cancel()
     self.epoch = try await reporting.value.get()
     if let failure { throw failure }
+    isGivenUp = true
   }
 
   /// Reports until the task is cancelled, and returns the epoch that the member has by then. Fails if it is a member no more. What it is

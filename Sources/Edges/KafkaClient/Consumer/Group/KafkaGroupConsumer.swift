@@ -204,6 +204,8 @@ public final class KafkaGroupConsumer: Sendable {
     if !news.isEmpty { await Self.$isRevoking.withValue(true) { await onRevocation(self, news) } }
   }
 
+  func setPaused(_ isPaused: Bool, _ partitions: Set<TopicPartition>) { self.consumer.change { $0.setPaused(isPaused, partitions) } }
+
   /// Looks no longer for the starts of these partitions. Returns those that are not read yet, and now never will be.
   func abandonStarts(of partitions: Set<TopicPartition>) -> Set<TopicPartition> { self.searches.withLock { $0.remove(partitions) } }
 

@@ -68,7 +68,7 @@ final class SimCluster: Sendable {
         seed: seed &* 31 &+ UInt64(number), board: board)
     }
     self.admin = SimAdmin(
-      client("admin", 0), plan.topics + (plan.ledger.map { [$0] } ?? []), beginsStatic: plan.isRaised, self.metadataCheck)
+      client("admin", 0), plan.clientTopics, beginsStatic: plan.isRaised, self.metadataCheck)
     self.producers = plan.producers.enumerated().map { index, producer in
       SimProducer(producer, client("producer-\(producer.number)", index + 1), ledger, seed: seed &* 17 &+ UInt64(index))
     }

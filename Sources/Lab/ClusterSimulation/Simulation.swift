@@ -131,16 +131,17 @@ public struct Simulation {
   /// Without a leader, or without some of their replicas in sync.
   private var unhealedPartitions: [String] {
     guard let image = self.cluster.metadataCheck.newest else { return ["the metadata"] }
-    return self.cluster.plan.topics.flatMap { topic -> [String] in
-      guard let registered = image.topic(topic.name) else { return [topic.name] }
+    let topics = self.cluster.plan.clientTopics.map(\.name) + SimulationPlan.internalTopics.filter { image.topic($0) != nil }
+    return topics.flatMap { topic -> [String] in
+      guard let registered = image.topic(topic) else { return [topic] }
       return registered.partitions.enumerated().compactMap { index, partition in
         let isMoving = !partition.addingReplicas.isEmpty || !partition.removingReplicas.isEmpty
         if partition.leader != .none, partition.inSyncReplicas.count == partition.assignedReplicas.count, !isMoving { return nil }
         let ends = partition.assignedReplicas.compactMap { self.cluster.node($0) }.map { node in
-          let log = node.logs.read(TopicPartition(topic.name, PartitionID(Int32(index))), durable: false)
+          let log = node.logs.read(TopicPartition(topic, PartitionID(Int32(index))), durable: false)
           return "\(log.endOffset) of epoch \(log.batches.map(\.epoch).max() ?? .unknown)"
         }
-        return "\(topic.name)-\(index) (leader \(partition.leader) in epoch \(partition.leaderEpoch), in sync "
+        return "\(topic)-\(index) (leader \(partition.leader) in epoch \(partition.leaderEpoch), in sync "
           + "\(partition.inSyncReplicas) of \(partition.assignedReplicas), whose logs end at \(ends))"
       }
     }

@@ -47,6 +47,8 @@ struct SimulationPlan: Sendable {
   /// always wait.
   var restMax: Int64 = 0
   var ledger: Topic?
+  var clientTopics: [Topic] { self.topics + (self.ledger.map { [$0] } ?? []) }
+  static let internalTopics = ["__consumer_offsets", "__transaction_state"]
   /// Nodes that are brokers alone. None where every controller is a broker as well.
   var brokerCount = 0
   /// Of all nodes, the controllers first.

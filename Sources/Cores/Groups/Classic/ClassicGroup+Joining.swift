@@ -245,7 +245,7 @@ extension ClassicGroup {
     if let error = self.objection(to: request.id) { return error }
     if request.id.generation != self.generation { return .illegalGeneration }
     // It may have been told another protocol before the group became a classic one.
-    if self.state == .preparingRebalance { return .rebalanceInProgress }
+    if self.state == .preparingRebalance { return nil }
     func isOther(_ said: String?, _ own: String?) -> Bool { said != nil && own != nil && said != own }
     return isOther(request.protocolType, self.protocolType) || isOther(request.protocolName, self.protocolName)
       ? .inconsistentGroupProtocol : nil

@@ -14,8 +14,8 @@ final class RecoveryCheck: Sendable {
   private let highWatermarks = Mutex<[TopicPartition: Offset]>([:])
 
   init(of node: NodeID, _ plan: SimulationPlan, board: Board) {
-    let durable = (plan.topics + (plan.ledger.map { [$0] } ?? [])).filter { $0.flushPolicy == "fsync" && !$0.isUnclean }
-    (self.node, self.board, self.topics) = (node, board, Set(durable.map(\.name) + ["__consumer_offsets", "__transaction_state"]))
+    let durable = plan.clientTopics.filter { $0.flushPolicy == "fsync" && !$0.isUnclean }
+    (self.node, self.board, self.topics) = (node, board, Set(durable.map(\.name) + SimulationPlan.internalTopics))
   }
 
   func look(at partitions: [BrokerMeasures.Partition]) {
@@ -32,9 +32,11 @@ final class RecoveryCheck: Sendable {
       .replica(let partition, .truncated(_, let end, _)):
       guard let known = self.highWatermarks.withLock({ $0[partition] }), end < known else { return }
       self.board.violate(.durability, "\(partition) ends at \(end) on node \(self.node), which held it as committed below \(known)")
+    // Of a deletion nothing is told if the process ends in it.
     case .partitionCreated(let partition, _), .partitionDeleted(let partition, _), .replica(let partition, .restarted):
       self.highWatermarks.withLock { $0[partition] = nil }
-    case .strayPartition: self.forgetAll()
+    case .strayPartition(let path, _):
+      self.highWatermarks.withLock { $0 = $0.filter { !path.hasPrefix("\(NodeSettings.dataDirectory)/\($0.key).") } }
     default: break
     }
   }

@@ -85,7 +85,10 @@ final class SimMember: Sendable {
     switch error {
     case nil, .notCoordinator, .coordinatorNotAvailable: self.state.withLock { $0.coordinator = nil }
     case .coordinatorLoadInProgress, .rebalanceInProgress: break
-    default: self.beginAnew(keeping: error == .illegalGeneration || error == .fencedMemberEpoch)
+    case .illegalGeneration, .fencedMemberEpoch: self.beginAnew(keeping: true)
+    // The last: the group has become a classic one while this member was out.
+    case .unknownMemberId, .groupIdNotFound: self.beginAnew(keeping: false)
+    case let code?: self.client.board.violate(.process, "\(self.client.name) did nothing wrong, and is refused with \(code)")
     }
     self.again()
   }

@@ -18,10 +18,10 @@ extension Broker {
       case .success(let id):
         if let transactionalID = request.transactionalId { return self.begin(transactionalID, request, id, exchange) }
         exchange.respond(InitProducerIdResponse(producerId: id.rawValue, producerEpoch: 0))
-      case .failure(let error):
-        // The client tries again on this code, as it does while Kafka's brokers wait for a block.
-        let code: ErrorCode = error.code == .requestTimedOut ? .coordinatorLoadInProgress : error.code
-        exchange.respond(InitProducerIdResponse(errorCode: code, producerEpoch: -1))
+      case .failure:
+        // What the controller has against this broker is nothing to the client. It tries again on this code, as it does while Kafka's
+        // brokers wait for a block.
+        exchange.respond(InitProducerIdResponse(errorCode: .coordinatorLoadInProgress, producerEpoch: -1))
       }
     }
   }

@@ -91,6 +91,16 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
     }
   }
 
+  /// Up to this offset a segment may end in front of the next one. Gaps that were copied do not count: a segment is begun where the log
+  /// ends, so that they lie within one.
+  func shortSegmentsEnd(of partition: TopicPartition) -> Offset {
+    let settled = self.tables.withLock { tables -> Offset in
+      if tables.mayMissGaps { return Offset(.max) }
+      return [tables.recoveryPoints, tables.compactedEnds, tables.logStartOffsets].map { $0.offsets[partition] ?? .zero }.max() ?? .zero
+    }
+    return min(settled, self.gapsEnd(of: partition))
+  }
+
   /// From here on the log has no gap. Unlike `gapsEnd` this says nothing of what a recovery may find.
   func wholeFrom(_ partition: TopicPartition) -> Offset {
     self.tables.withLock { tables in

@@ -11,6 +11,7 @@ extension PartitionLog {
     let point = rebuildingEpochs ? self.segments[0].baseOffset : report.recoveryPoint
     self.recoveryPoint = min(report.recoveryPoint, point)
     let gapsEnd = self.store.checkpoints.gapsEnd(of: self.topicPartition)
+    let shortSegmentsEnd = self.store.checkpoints.shortSegmentsEnd(of: self.topicPartition)
     var first = self.segmentIndex(for: point)
     // What a failed write left at the end of a segment was cut off, and the cut may be lost where the next segment was begun after it.
     if first > 0, self.segments[first].baseOffset == point { first -= 1 }
@@ -41,7 +42,7 @@ extension PartitionLog {
         if index == self.activeIndex || self.segments[index + 1].baseOffset != scan.nextOffset {
           try self.dropSegments(after: index, reason: "the one before it is cut short", report: &report)
         }
-      } else if index + 1 < self.segments.count, self.segments[index + 1].baseOffset > gapsEnd,
+      } else if index + 1 < self.segments.count, self.segments[index + 1].baseOffset > shortSegmentsEnd,
         self.segments[index + 1].baseOffset != scan.nextOffset
       {
         // Whole batches at the end of a file can be lost without a trace in it. Below a known end compaction has left gaps.

@@ -1,4 +1,5 @@
 import Compression
+import Environment
 import LogCore
 import Model
 import NIOCore
@@ -82,5 +83,45 @@ struct CompactionTests {
       }
       #expect(change > 200, "the life of seed \(seed) changes too little to tell anything")
     }
+  }
+
+  @Test("What a loss of power took from the end of a copied segment is no gap of the leader's")
+  func lostTail() throws {
+    var faulty = try FaultyLog()
+    func follow(_ offset: Int64) throws {
+      _ = try faulty.log.appendAsFollower(makeBatch(values: [[1]], baseOffset: offset), leaderEnd: Offset(100), now: Timestamp(0))
+    }
+    try follow(7)
+    try faulty.log.flush()
+    try follow(8)
+    try faulty.log.roll(now: Timestamp(0))
+    // The name of the new segment reaches the disk, and the end of the old one does not.
+    try faulty.disk.syncDirectory("/data/t-0")
+    faulty.disk.losePower(modes: [.all])
+    try faulty.reopen()
+    #expect(faulty.log.logEndOffset == Offset(8))
+  }
+
+  @Test("A copy of a compacted log knows where its first epoch begins, however many rounds there were")
+  func firstEpoch() throws {
+    var faulty = try FaultyLog(LogConfig(compaction: CompactionConfig()))
+    func append(epoch: Int32) throws {
+      var builder = RecordBatchBuilder()
+      try builder.append(timestamp: Timestamp(1), key: ByteBuffer(string: "k"), value: ByteBuffer(string: "v"))
+      try faulty.log.append(try builder.finish(using: Compressor()), leaderEpoch: epoch)
+    }
+    try append(epoch: 0)
+    for _ in 0..<2 {
+      for _ in 0..<5 { try append(epoch: 1) }
+      try faulty.log.roll(now: Timestamp(0))
+      try faulty.log.flush()
+      try faulty.log.checkpoint()
+      let candidate = try #require(try faulty.log.compactionCandidate(highWatermark: faulty.log.logEndOffset, now: Timestamp(0)))
+      let rewrite = try #require(try faulty.log.beginCompaction(candidate, memory: 1 << 16, loadFactor: 0.9, now: Timestamp(0)))
+      _ = try faulty.log.complete(rewrite)
+    }
+    var copy = try FaultyLog()
+    _ = try copy.log.appendAsFollower(ByteBuffer(bytes: try faulty.log.readAll()), now: Timestamp(0))
+    #expect(copy.log.endOffset(for: LeaderEpoch(0))?.endOffset == Offset(1))
   }
 }

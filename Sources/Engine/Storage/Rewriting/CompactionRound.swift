@@ -43,8 +43,8 @@ struct CompactionRound<Disk: DiskPort>: ~Copyable {
   private var groups: [Range<Int>] = []
   private var writer: SegmentWriter<Disk>?
   private var transactions = CompactedTransactions()
-  /// Of the batch before the one that is written.
-  private var lastEpoch: LeaderEpoch?
+  /// Of the batch before the one that is written. Where epoch 0 begins nobody asks: no replica has records of an earlier one.
+  private var lastEpoch = LeaderEpoch(0)
   private let workspace = RecordWorkspace()
 
   /// - Parameters:
@@ -222,7 +222,7 @@ struct CompactionRound<Disk: DiskPort>: ~Copyable {
 
   private func isNeededWithoutRecords(_ header: BatchHeader) -> Bool {
     // A replica that copies the log learns from the batches where leader epochs begin, and will judge by that whose log diverges.
-    if let last = self.lastEpoch, last != header.partitionLeaderEpoch { return true }
+    if header.partitionLeaderEpoch > self.lastEpoch { return true }
     // It begins a segment where its log ends, and the next batch must lie within the 31 bits that a segment has for offsets.
     if let group = self.groups.last, header.nextOffset == self.segments[group.upperBound].baseOffset { return true }
     // Of what was compacted the log tells where it ends, and of each producer the last sequence numbers.

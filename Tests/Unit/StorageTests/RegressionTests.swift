@@ -278,4 +278,20 @@ import VirtualWorld
     try faulty.reopen()
     #expect(faulty.report.recoveryPoint == .zero && faulty.log.logEndOffset == Offset(3))
   }
+
+  @Test func aRepairThatCouldNotWriteAsksNoOtherReplica() throws {
+    var faulty = try FaultyLog()
+    try faulty.log.append(makeBatch(values: [[UInt8](repeating: 1, count: 1 << 20)]))
+    try faulty.log.append(self.batch())
+    let whole = ByteBuffer(bytes: try faulty.log.readAll())
+    try faulty.log.roll(now: Timestamp(0))
+    try faulty.log.flush()
+    try faulty.log.checkpoint()
+    faulty.disk.corrupt(faulty.path(FaultyLog.segment), at: 500)
+    let repair = try #require(try faulty.log.beginRepair(of: .zero, highWatermark: Offset(4), now: Timestamp(0)))
+    guard case .lacks = try repair.step(byteCount: 4 << 20) else { throw CancellationError() }
+    faulty.disk.inject(DiskFault(.write, .noSpace))
+    #expect(throws: StorageError.self) { _ = try repair.supply(whole) }
+    #expect(throws: StorageError.self) { _ = try repair.step(byteCount: 4 << 20) }
+  }
 }

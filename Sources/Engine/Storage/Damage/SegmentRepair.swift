@@ -32,6 +32,8 @@ public final class SegmentRepair<Disk: DiskPort>: Sendable {
     var nextOffset = Offset.zero
     /// What came of it, where that is not written before all of it is there.
     var received = ByteBuffer()
+    /// Why the writer is of no more use: it counts batches that it has not written.
+    var failure: StorageError?
   }
   private let plan: RewritePlan<Disk>
   private let index: Int
@@ -58,6 +60,7 @@ public final class SegmentRepair<Disk: DiskPort>: Sendable {
   }
 
   private func step(_ state: inout State, _ byteCount: Int64) throws(StorageError) -> Outcome {
+    if let failure = state.failure { throw failure }
     let target = state.scan.position + max(byteCount, 1)
     while state.scan.position < target {
       if let missing = state.missing { return .lacks(state.nextOffset..<missing.offsets.upperBound) }
@@ -75,7 +78,12 @@ public final class SegmentRepair<Disk: DiskPort>: Sendable {
   ///
   /// Throws `.invalidBatch` if they are not what was here: another replica may have them.
   public func supply(_ records: ByteBuffer) throws(StorageError) -> Offset? {
-    try self.state.withLock { state in Result { () throws(StorageError) in try self.supply(records, &state) } }.get()
+    let result = self.state.withLock { state in Result { () throws(StorageError) in try self.supply(records, &state) } }
+    switch result {
+    case .success, .failure(.invalidBatch): break
+    case .failure(let error): self.state.withLock { $0.failure = error }
+    }
+    return try result.get()
   }
 
   private func supply(_ records: ByteBuffer, _ state: inout State) throws(StorageError) -> Offset? {

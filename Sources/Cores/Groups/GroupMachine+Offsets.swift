@@ -15,7 +15,8 @@ extension GroupMachine {
       let topicID = topic.topicID ?? self.desk.topics[topic.topic]?.id ?? .zero
       var errors: [PartitionError] = []
       for each in topic.partitions {
-        let isTooLarge = each.metadata.map { $0.utf8.count > self.desk.settings.offsetMetadataByteCountMax } ?? false
+        // Kafka counts Java's characters, whatever the setting is called.
+        let isTooLarge = each.metadata.map { $0.utf16.count > self.desk.settings.offsetMetadataByteCountMax } ?? false
         errors.append(PartitionError(partition: each.partition, error: isTooLarge ? .offsetMetadataTooLarge : .none))
         if isTooLarge { continue }
         let record = GroupRecord.offset(

@@ -93,7 +93,8 @@ extension TransactionMachine {
     self.entries[id]!.timeout = nil
     self.tell(.timedOut(transactionalID: id, producerID: stored.producerID, epoch: stored.epoch, after: stored.timeout))
     // With an epoch for each transaction this is the producer's own abort, done for it: it may ask for it, and go on (KIP-890).
-    self.abort(id, lastEpoch: stored.clientVersion >= 2 && !stored.epoch.isLast ? stored.epoch : .none)
+    // Any other may ask for a new epoch, as nobody has taken its place (KIP-588).
+    self.abort(id, lastEpoch: stored.epoch.isLast ? .none : stored.epoch)
   }
 
   /// All partitions know of it.

@@ -200,4 +200,10 @@ import Testing
     story.machine.topicsChanged(SomeTopics(counts: [("t", 1)], edition: 1))
     #expect(story.offsets()["t-0"] == -1)
   }
+
+  @Test("The limit of metadata counts characters, as Kafka's does")
+  func metadataInCharacters() {
+    let story = GroupStory { $0.offsetMetadataByteCountMax = 4 }
+    #expect(story.commit(1, metadata: "123\u{E4}") == ErrorCode.none)
+  }
 }

@@ -383,6 +383,16 @@ private final class Consumers {
     }
     #expect(numbers(1, 0) == [0, 1, 2] && numbers(1, 1) == [0, 1, 2] && numbers(0, 0) == [3, 4] && numbers(0, 1) == [3, 4])
   }
+
+  @Test("A static member that comes back without a pattern does not read by the one that it had")
+  func patternOfEarlierProcess() throws {
+    let consumers = Consumers([("t", 1), ("u", 1)])
+    try consumers.join("a", topics: [], pattern: "u.*", instance: "i")
+    let id = GroupMemberID(group: "g", member: "a", instance: "i", generation: -2)
+    _ = consumers.send(ConsumerHeartbeat(id: id, clientID: "c", clientHost: "/h"))
+    let answer = try consumers.join("b", topics: ["t"], instance: "i")
+    #expect(answer.assigned == [TopicIDPartition(SomeTopics.id(0), PartitionID(0))])
+  }
 }
 
 @Suite("Patterns of topic names") struct TopicPatternTests {
@@ -426,5 +436,11 @@ private final class Consumers {
     story.records = [(.consumerTargetEpoch("g", epoch: 7), story.time), (.consumerGroup("g", epoch: 8), story.time)]
     story.failOver()
     #expect(story.machine.consumerGroups["g"]?.assignmentEpoch == 7)
+  }
+
+  @Test("The ends of a range may be escaped", arguments: [#"[a-z\.-_]+"#, #"[\x30-\x39a-z]+"#, #"[0-9a-\x7a]+"#])
+  func escapedRange(text: String) throws {
+    let pattern = try TopicPattern(text)
+    #expect(pattern.matches("orders5") && !pattern.matches("a-b"))
   }
 }

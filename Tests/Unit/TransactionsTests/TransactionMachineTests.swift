@@ -265,4 +265,18 @@ struct TransactionMachineTests {
     claim.epoch = ProducerEpoch(Int16.max)
     #expect(story.error(story.add(claim, 0, version: 2)) == .producerFenced)
   }
+
+  @Test("A producer that keeps its epoch gets a new one after a timeout, until another has taken its place")
+  func beginAfterTimeout() throws {
+    let story = TransactionStory()
+    let claim = try story.producer()
+    _ = story.add(claim, 0)
+    story.pass(.seconds(61))
+    #expect(story.error(story.end(claim)) == .producerFenced)
+    let next = try story.claim(story.begin(from: claim))
+    #expect(story.error(story.add(next, 0)) == ErrorCode.none)
+    story.pass(.seconds(61))
+    _ = try story.producer()
+    #expect(story.error(story.begin(from: next)) == .producerFenced)
+  }
 }

@@ -150,6 +150,8 @@ struct ConsumerGroup: Sendable {
     (new.clientID, new.clientHost) = (request.clientID, request.clientHost)
     if let rack = request.rack { new.rack = rack }
     if let timeout = request.rebalanceTimeout { new.rebalanceTimeout = timeout }
+    // Who joins says all that it wants, and cannot take back what a static member has said before it.
+    if request.id.generation == 0 { (new.topics, new.pattern, new.assignor) = ([], nil, nil) }
     if let topics = request.topics { new.topics = topics.sorted() }
     if let pattern = request.pattern { new.pattern = pattern.isEmpty ? nil : pattern }
     if let assignor = request.assignor { new.assignor = assignor }

@@ -199,6 +199,19 @@ struct TopicPatternParser {
     return String(String.UnicodeScalarView(self.text[self.position..<self.position + count]))
   }
 
+  /// What comes next between brackets. Only a single character has a value, and can begin or end a range.
+  private mutating func classMember() throws(Malformed) -> (set: AsciiSet, value: UInt32?) {
+    let character = self.text[self.position]
+    self.position += 1
+    guard character == "\\" else { return (AsciiSet(character), character.value) }
+    let isClass = self.next.map { "dDsSwWpP".unicodeScalars.contains($0) } ?? false
+    let set = try self.escaped()
+    if isClass { return (set, nil) }
+    // To a name all beyond ASCII are the same.
+    let value: UInt8 = (0..<128).first { set.contains($0) } ?? 128
+    return (set, UInt32(value))
+  }
+
   private mutating func characterClass() throws(Malformed) -> Node {
     let isInverted = self.take("^")
     var set = AsciiSet()
@@ -213,19 +226,12 @@ struct TopicPatternParser {
         set.formUnion(isNot ? named.inverted : named)
         continue
       }
+      let (own, first) = try self.classMember()
+      set.formUnion(own)
+      guard let first, self.next == "-", self.position + 1 < self.text.count, self.text[self.position + 1] != "]" else { continue }
       self.position += 1
-      if next == "\\" {
-        set.formUnion(try self.escaped())
-        continue
-      }
-      if self.next == "-", self.position + 1 < self.text.count, self.text[self.position + 1] != "]" {
-        let last = self.text[self.position + 1]
-        self.position += 2
-        guard next <= last else { throw Malformed(reason: "the range \(next)-\(last) is empty") }
-        if next.value < 128 { for value in next.value...min(last.value, 127) { set.insert(value) } }
-      } else {
-        set.insert(next.value)
-      }
+      guard let last = try self.classMember().value, first <= last else { throw Malformed(reason: "a bad range at \(self.position)") }
+      if first < 128 { for value in first...min(last, 127) { set.insert(value) } }
     }
     guard self.take("]") else { throw Malformed(reason: "a missing ]") }
     if self.ignoresCase { set = set.ignoringCase }

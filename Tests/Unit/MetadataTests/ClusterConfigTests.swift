@@ -125,4 +125,11 @@ import Testing
     let error = try #require(throws: (any Error).self) { try self.config(text) }
     #expect("\(error)".contains(words), "\(error)")
   }
+
+  @Test(arguments: ["", "0.0.0.0", "[::]"]) func aVoterOnAllInterfacesIsReachedWhereTheVotersSay(host: String) throws {
+    let text = Self.combined + "node.id=3\nlisteners=PLAINTEXT://c:9092,CONTROLLER://\(host):9093\n"
+    #expect(try self.config(text).cluster.advertisedControllerListeners.map(\.description) == ["CONTROLLER://c:9293"])
+    let told = try self.config(text + "advertised.listeners=PLAINTEXT://c:9092,CONTROLLER://d:1")
+    #expect(told.cluster.advertisedControllerListeners.map(\.description) == ["CONTROLLER://d:1"])
+  }
 }

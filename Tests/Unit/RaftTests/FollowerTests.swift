@@ -263,4 +263,23 @@ struct FollowerTests {
     #expect(replica.traces == [.requestRefused(.beginQuorum, error, why)])
     #expect(replica.machine == before)
   }
+
+  @Test("What is asked for at once comes over a link of 100 Mbit/s before the leader is given up")
+  func slowLink() {
+    let config = Replica.config(1)
+    for byteCount in [config.fetchBytesMax, config.snapshotChunkBytesMax] {
+      var replica = FollowerTests.follower { ($0.fetchTimeout, $0.electionTimeout) = (.milliseconds(350), .milliseconds(200)) }
+      replica.live(.nanoseconds(Int64(byteCount) * 80))
+      #expect(replica.machine.role == .follower)
+    }
+  }
+
+  @Test("An observer follows a leader that its configuration does not name: the quorum may have become a dynamic one")
+  func addedLeader() {
+    var replica = Replica(9, version: .staticVoters) { $0.isController = false }
+    replica.take(.timerFired)
+    let status = QuorumStatus(error: .fencedLeaderEpoch, term: Term(8), leader: NodeID(4), leaderAddress: Replica.address(4))
+    replica.reply(from: 1, .fetch, status)
+    #expect(replica.hasCall(.fetch, to: 4))
+  }
 }

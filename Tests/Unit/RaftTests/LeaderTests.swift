@@ -244,4 +244,26 @@ struct LeaderTests {
     #expect(replica.traces.contains(.progressWentBack(Replica.key(2), from: LogIndex(3), to: LogIndex(1))))
     #expect(replica.machine.highWatermark == LogIndex(3))
   }
+
+  @Test("An observer that fetches no more is described no more, even if no other comes")
+  func goneObserver() {
+    var replica = LeaderTests.leader()
+    replica.ask(.fetch(Replica.fetch(7, 1, (0, 0))))
+    #expect(replica.machine.describe(at: replica.now + .seconds(299))?.observers.count == 1)
+    #expect(replica.machine.describe(at: replica.now + .seconds(301))?.observers.count == 0)
+  }
+
+  @Test("A voter that was removed during an announcement and added again is told who leads when it falls silent")
+  func announcedAgain() {
+    var replica = VoterChangeTests.leader()
+    replica.ask(.fetch(Replica.fetch(3, 1, (1, 3))))
+    replica.ask(VoterChangeTests.remove(3))
+    replica.fail(.beginQuorum, to: 3)
+    for node in [2, 3] as [Int32] { replica.ask(.fetch(Replica.fetch(node, 1, (1, 4)))) }
+    replica.ask(VoterChangeTests.add(3))
+    replica.reply(from: 3, .versions, QuorumStatus(term: .zero), .versions(VoterChangeTests.versions))
+    #expect(replica.machine.log.voters == Replica.voters([1, 2, 3]))
+    replica.live(.milliseconds(1100))
+    #expect(replica.hasCall(.beginQuorum, to: 3))
+  }
 }

@@ -68,8 +68,14 @@ public struct ClusterConfig: Sendable, Hashable {
     (self.isBroker, self.isController) = (roles.contains("broker"), roles.contains("controller"))
     self.controllerListenerNames = listeners.controllerNames
     self.controllerListeners = listeners.controllers
-    self.advertisedControllerListeners = listeners.advertisedControllers
     self.quorumVoters = try reader.quorumVoters()
+    let own = self.quorumVoters.first { $0.node == nodeID }?.address
+    self.advertisedControllerListeners = listeners.advertisedControllers.map { listener in
+      guard let own, listener.name == listeners.controllerNames.first, ["", "0.0.0.0", "::"].contains(listener.host), listener.port != 0
+      else { return listener }
+      // Followers fetch from where the leader says it is, and the name of this machine may mean nothing to them.
+      return Listener(name: listener.name, host: own.host, port: own.port, securityProtocol: listener.securityProtocol)
+    }
     self.bootstrapServers = try reader.bootstrapServers()
     self.joinsAutomatically = try reader.boolean("controller.quorum.auto.join.enable")
     self.electionTimeout = try reader.duration("controller.quorum.election.timeout.ms")

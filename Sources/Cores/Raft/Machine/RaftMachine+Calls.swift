@@ -66,7 +66,8 @@ extension RaftMachine {
     if status.term < self.term { return ignore(status.error == .none ? .staleTerm : .error(status.error)) }
     if status.term >= .max { return ignore(.malformed) }
     if leader == self.config.local.node, status.term > self.term || self.hardState.leader != leader { return ignore(.conflictingLeader) }
-    if self.isStatic, let leader, !self.log.voters.contains(node: leader) { return ignore(.malformed) }
+    // An observer may have missed that the quorum became a dynamic one, and learns that only from its leader.
+    if self.isStatic, self.isVoter, let leader, !self.log.voters.contains(node: leader) { return ignore(.malformed) }
     if status.term == self.term, let leader, let known = self.hardState.leader, known != leader { return ignore(.conflictingLeader) }
     guard let leader, leader != self.config.local.node, !self.hasEnded(status.term) else {
       if status.term == self.term { return true }

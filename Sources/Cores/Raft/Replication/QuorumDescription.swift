@@ -22,8 +22,10 @@ extension RaftMachine {
       own.lastCaughtUp = now
       voters.append(own)
     }
+    // Those that are gone leave the list only when another comes.
+    let observers = self.leading.observers.filter { now < $0.lastHeard + self.config.observerSession }
     return QuorumDescription(
       term: self.term, leader: self.config.local.node, highWatermark: self.highWatermark,
-      voters: voters.sorted { $0.replica < $1.replica }, observers: self.leading.observers.sorted { $0.replica < $1.replica })
+      voters: voters.sorted { $0.replica < $1.replica }, observers: observers.sorted { $0.replica < $1.replica })
   }
 }

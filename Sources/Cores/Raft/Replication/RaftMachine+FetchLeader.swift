@@ -22,6 +22,11 @@ extension RaftMachine {
     self.leading.observers = known.filter { progress in
       progress.hasFetched && !voters.contains { $0.key.covers(progress.replica) }
     }
+    // Answers are noted of voters only: one that is added again would have these calls under way for ever.
+    for place in self.leading.observers.indices {
+      self.leading.observers[place].announceCall = nil
+      self.leading.observers[place].confirmCall = nil
+    }
   }
 
   /// Notes that `replica` fetched. A `position` that agrees with the log says what it has on disk.

@@ -47,10 +47,10 @@ public struct RaftConfig: Hashable, Sendable {
   public var retryBackoff: Duration = .milliseconds(20)
   /// How long a leader may let a fetch wait for something to tell.
   public var fetchWaitMax: Duration = .milliseconds(500)
-  /// Bytes of entries asked for in one fetch.
-  public var fetchBytesMax: Int32 = 8 << 20
+  /// Bytes of entries asked for in one fetch. Few: an answer that takes longer than `fetchTimeout` is thrown away, every time.
+  public var fetchBytesMax: Int32 = 1 << 20
   /// Bytes asked for in one FetchSnapshot.
-  public var snapshotChunkBytesMax: Int32 = 8 << 20
+  public var snapshotChunkBytesMax: Int32 = 1 << 20
   /// How long a leader remembers an observer that fetches no more.
   public var observerSession: Duration = .seconds(300)
 

@@ -563,4 +563,20 @@ import Testing
     #expect(harness.image.partition(id)?.reason == .election)
     #expect(try harness.run(ElectOfflineLeaders()) == 0)
   }
+
+  /// Found by reading: it led for one heartbeat, and was the only eligible replica from then on.
+  @Test func whatFailedWhileABrokerWasFencedIsNotElected() throws {
+    var (harness, epochs) = try self.cluster(2)
+    let id = try harness.createTopic("t", [1, 2])
+    var change = BrokerRegistrationChange(NodeID(1), epoch: epochs[1]!)
+    change.logDirectories = [MachineHarness.directory(1), KafkaUUID(high: 9, low: 9)]
+    harness.commit([.brokerRegistrationChange(change)])
+    _ = harness.session(.timeAdvanced, after: .seconds(9))
+    try harness.fence(1)
+    #expect(harness.image.partition(id)?.eligibleLeaderReplicas == nodes(1, 2))
+    for _ in 0..<2 { try harness.heartbeat(1, epochs[1]!, offline: [MachineHarness.directory(1)]) }
+    #expect(harness.image.broker(NodeID(1))?.isFenced == false)
+    try harness.heartbeat(2, epochs[2]!)
+    #expect(harness.image.partition(id)?.leader == NodeID(2))
+  }
 }

@@ -355,4 +355,13 @@ struct BrokerLifecycleTests {
       }
     }
   }
+
+  @Test("A broker that has left does not register anew over a late answer")
+  func answerAfterLeaving() {
+    var story = Story.serving()
+    #expect(story.at(140, .timerFired) == [Self.beat(5, 7)])
+    _ = story.at(141, .shutDown(isControlled: false))
+    #expect(story.at(142, .heartbeatEnded(5, .refused(.staleBrokerEpoch))) == [.leaseChanged(.none, isRevived: false)])
+    #expect(story.machine.phase == .left)
+  }
 }

@@ -243,6 +243,11 @@ public struct BrokerLifecycleMachine: Sendable {
     _ beat: Beat, _ outcome: BeatOutcome, _ now: Instant, into effects: inout [BrokerLifecycleEffect]
   ) {
     switch outcome {
+    // The end comes once, and nothing begins after it; only what is left of the lease can still be taken away.
+    case .answered(let answer) where self.isOver:
+      if answer.isFenced { self.endLease(into: &effects) }
+    case .refused(let error) where self.isOver:
+      if error == .staleBrokerEpoch || error == .brokerIdNotRegistered { self.endLease(into: &effects) }
     case .noAnswer, .refused(.notController):
       // There is another controller, or there will be one; it may be known already.
       if self.beatAt != nil { self.beatAt = min(self.beatAt!, now + self.backoff(self.beatFailures)) }

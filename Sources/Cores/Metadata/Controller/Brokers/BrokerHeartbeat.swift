@@ -55,6 +55,9 @@ public struct BrokerHeartbeat: ControllerRequest {
         // The partitions of which it has the only replica were left to it when it registered.
         var planner = PartitionPlanner(state)
         records = planner.remove(self.nodeID, from: state.index.inSyncOrLed(self.nodeID), .controlledShutdown)
+      } else if !failed.isEmpty && !hasNone {
+        // Before it is unfenced: elected for what lies there, it would take the others' places in the ELR away.
+        records = self.offline(broker, failed, on: state, without: [])
       } else if !self.wantsFence && !hasNone && (isCaughtUp || mutates(state.mutant, .unfencedWithoutMetadata)) {
         records = unfencing(broker, on: state)
         answer.isFenced = false
@@ -105,7 +108,7 @@ public struct BrokerHeartbeat: ControllerRequest {
   private func offline(
     _ broker: BrokerRegistration, _ failed: [KafkaUUID], on state: ControllerMachine, without planned: [MetadataChange]
   ) -> [MetadataChange] {
-    // A broker that was unfenced just now is asked again at its next heartbeat.
+    // A broker whose partitions move just now is asked again at its next heartbeat.
     if failed.isEmpty || !planned.isEmpty { return [] }
     let affected = state.index.inSyncOrLed(self.nodeID).filter { id in
       state.image.partition(id).map { failed.contains($0.directory(of: self.nodeID)) } ?? false

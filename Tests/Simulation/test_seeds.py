@@ -103,6 +103,8 @@ SEEDS = [
     (9_013_228, 5, 75, "mixed", NEW_DISK),
     # A follower could not write down that it copies a log with gaps, took it for written the next time, and cut the log after a crash.
     (9_014_356, 3, 75, "mixed", NEW_DISK),
+    # The simulation's: it let records rot that only one replica had, and expected their repair.
+    (9_015_972, "separate", 75, "mixed", NEW_DISK),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
 ]
@@ -127,8 +129,8 @@ def sim(*arguments):
 
 @pytest.mark.parametrize(("seed", "nodes", "seconds", "load", "faults"), SEEDS, ids=[str(seed) for seed, *_ in SEEDS])
 def test_what_was_found_is_not_found_again(seed, nodes, seconds, load, faults):
-    done = sim(
-        "--seeds", 1, "--seed", seed, "--nodes", nodes, "--seconds", seconds, "--load", load, "--faults", ",".join(faults), "--json")
+    cluster = ["--roles" if nodes == "separate" else "--nodes", nodes]
+    done = sim("--seeds", 1, "--seed", seed, *cluster, "--seconds", seconds, "--load", load, "--faults", ",".join(faults), "--json")
     assert done.stdout, done.stderr
     report = json.loads(done.stdout.splitlines()[0])
     story = "\n".join([*report["trace"][-150:], report["world"], *report["violations"], "again: " + report["replay"]])

@@ -102,6 +102,11 @@ final class DiskLogReader: Sendable {
     }
   }
 
+  /// Of a segment, as `read` has found it last.
+  func lastBatch(readAt path: String) -> DiskLog.Batch? {
+    self.state.withLock { $0.segments[Place(path: path, isDurable: false)]?.batches.last }
+  }
+
   /// The partition's segments and how long each is, for a report.
   func describe(_ partition: TopicPartition, durable: Bool) -> String {
     self.state.withLock { state in

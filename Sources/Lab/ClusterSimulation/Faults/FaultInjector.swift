@@ -71,7 +71,7 @@ struct FaultInjector: Sendable {
     case .rot:
       let first = self.cluster.plan.faults.events.first { $0.kind == .rot }!
       let brokers = self.cluster.brokers
-      brokers[Int(first.choice % UInt64(brokers.count))].rot(event.choice >> 16)
+      brokers[Int(first.choice % UInt64(brokers.count))].rot(event.choice >> 16, among: brokers)
     case .newDisk: self.replaceDisk(of: node, before: self.world.now + event.length)
     case .elect: self.cluster.admin.electPreferred()
     case .topics: self.cluster.admin.changeTopics(event.choice >> 16)

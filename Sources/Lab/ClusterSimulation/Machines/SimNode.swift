@@ -309,8 +309,9 @@ final class SimNode: Sendable {
     self.disk.setCapacity(byteCount.map { self.disk.usedByteCount + $0 } ?? .max)
   }
 
-  /// Changes one bit of a sealed segment of what clients write, if there is one.
-  func rot(_ choice: UInt64) {
+  /// Changes one bit of a sealed segment of what clients write, if there is one, and one of `brokers` has its records too: with
+  /// `min.insync.replicas=1` they may be only here, and then nothing is promised.
+  func rot(_ choice: UInt64, among brokers: [SimNode]) {
     let data = NodeSettings.dataDirectory
     let files = self.disk.names(in: data).sorted().filter { !$0.hasPrefix("_") }.flatMap { directory in
       self.disk.names(in: data + "/" + directory).sorted().filter { $0.hasSuffix(".log.zst") }.map { data + "/" + directory + "/" + $0 }
@@ -320,6 +321,9 @@ final class SimNode: Sendable {
     // Checks go on with what was there.
     if let partition = LogFileName.partition(ofDirectory: String(path.split(separator: "/")[1])) {
       for isDurable in [true, false] { _ = self.logs.read(partition, durable: isDurable) }
+      guard let last = self.logs.lastBatch(readAt: path),
+        brokers.contains(where: { $0 !== self && $0.logs.read(partition, durable: true).batches.contains(last) })
+      else { return }
     }
     guard let byteCount = self.disk.contents(of: path)?.count, byteCount > 0 else { return }
     self.state.withLock { $0.hasRotted = true }

@@ -18,6 +18,7 @@ public enum LogFileName {
   public static let deletedSuffix = ".deleted"
   /// Added to a partition's directory that is to be removed after a while.
   public static let deletedDirectorySuffix = "-delete"
+  public static let strayDirectorySuffix = "-stray"
   /// Ends the name of a directory into which a partition is being copied from another log directory.
   public static let futureDirectorySuffix = "-future"
   public static let temporarySuffix = ".tmp"
@@ -114,7 +115,7 @@ public enum LogFileName {
 
   /// The name of a directory that is set aside, as it is no partition's of this broker: `<topic>-<partition>.<16 hex digits>-stray`.
   public static func strayDirectory(_ partition: TopicPartition, id: UInt64) -> String {
-    let suffix = "-\(partition.partition).\(Self.hex(id))-stray"
+    let suffix = "-\(partition.partition).\(Self.hex(id))\(self.strayDirectorySuffix)"
     return partition.topic.prefix(255 - suffix.utf8.count) + suffix
   }
 

@@ -288,6 +288,8 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
           listing.deleted.append("\(self.path)/\(entry.name)")
         } else if let partition = LogFileName.partition(ofDirectory: entry.name) {
           listing.partitions.append(partition)
+        } else if entry.name.hasSuffix(LogFileName.strayDirectorySuffix) {
+          listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "it was set aside; remove it to free its room"))
         } else if entry.name != "lost+found" {
           listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "its name is not <topic>-<partition>"))
         }

@@ -139,7 +139,7 @@ struct SegmentScanner<Disk: DiskPort> {
     _ segment: inout Segment<Disk>, recoveryPoint: Offset, syncedEnd: Offset, gapsEnd: Offset, epochs: inout LeaderEpochCache,
     interval: Int, report: inout RecoveryReport
   ) throws(StorageError) -> RecoveryScan {
-    var scan = try Self.start(in: &segment, recoveryPoint: recoveryPoint, gapsEnd: gapsEnd, report: &report)
+    var scan = try Self.start(in: &segment, recoveryPoint: recoveryPoint, gapsEnd: gapsEnd, interval: interval, report: &report)
     segment.trustedFrom = min(segment.trustedFrom, scan.validEnd)
     let file = try onDisk { () throws(DiskError) in try segment.log.open() }
     // What the window holds is of the segment before.
@@ -182,7 +182,7 @@ struct SegmentScanner<Disk: DiskPort> {
 
   /// Where the scan begins: the indexes keep their entries up to there, if they can be trusted, and lose the others.
   private static func start(
-    in segment: inout Segment<Disk>, recoveryPoint: Offset, gapsEnd: Offset, report: inout RecoveryReport
+    in segment: inout Segment<Disk>, recoveryPoint: Offset, gapsEnd: Offset, interval: Int, report: inout RecoveryReport
   ) throws(StorageError) -> RecoveryScan {
     let fromStart = RecoveryScan(
       segmentBaseOffset: segment.baseOffset, position: 0, nextOffset: segment.baseOffset, wholeFrom: gapsEnd)
@@ -215,7 +215,8 @@ struct SegmentScanner<Disk: DiskPort> {
         segmentBaseOffset: segment.baseOffset, position: last.position, nextOffset: header.baseOffset, wholeFrom: gapsEnd)
     } catch {
       guard let (path, reason) = error.damage else { throw error }
-      report.notices.append(.indexRebuilt(path: path, reason: reason))
+      // An index gets its file with its first entry, and a smaller segment has none.
+      if segment.byteCount > interval { report.notices.append(.indexRebuilt(path: path, reason: reason)) }
       segment.offsetIndex.reset()
       segment.timeIndex.reset()
       segment.resetTimes()

@@ -294,4 +294,15 @@ import VirtualWorld
     #expect(throws: StorageError.self) { _ = try repair.supply(whole) }
     #expect(throws: StorageError.self) { _ = try repair.step(byteCount: 4 << 20) }
   }
+
+  @Test func aSmallLogIsRecoveredWithoutAWarning() throws {
+    var faulty = try FaultyLog()
+    try faulty.log.append(self.batch())
+    try faulty.log.flush()
+    try faulty.log.checkpoint()
+    try faulty.store.writeCheckpoints()
+    faulty.disk.killProcess()
+    try faulty.reopen()
+    #expect(faulty.report.recoveryPoint > .zero && faulty.report.notices.isEmpty)
+  }
 }

@@ -95,7 +95,8 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
   /// ends, so that they lie within one.
   func shortSegmentsEnd(of partition: TopicPartition) -> Offset {
     let settled = self.tables.withLock { tables -> Offset in
-      if tables.mayMissGaps { return Offset(.max) }
+      // A log with gaps has a recovery point. Where that is lost, any of them may lie between two segments.
+      if tables.mayMissGaps || tables.recoveryPoints.offsets[partition] == nil { return Offset(.max) }
       return [tables.recoveryPoints, tables.compactedEnds, tables.logStartOffsets].map { $0.offsets[partition] ?? .zero }.max() ?? .zero
     }
     return min(settled, self.gapsEnd(of: partition))
@@ -125,6 +126,8 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
       let noted = tables.gapsEnds.offsets[partition] ?? .zero
       // That it is noted is not enough: the write may have failed.
       guard min(noted, tables.durableGapsEnds[partition] ?? .zero) < end else { return false }
+      // So that `shortSegmentsEnd` does not take it for lost.
+      if tables.recoveryPoints.offsets[partition] == nil { tables.recoveryPoints.set(Offset.zero, of: partition) }
       tables.gapsEnds.offsets[partition] = max(noted, end, foreseen)
       tables.gapsEnds.isChanged = true
       return true

@@ -124,4 +124,44 @@ struct CompactionTests {
     _ = try copy.log.appendAsFollower(ByteBuffer(bytes: try faulty.log.readAll()), now: Timestamp(0))
     #expect(copy.log.endOffset(for: LeaderEpoch(0))?.endOffset == Offset(1))
   }
+
+  @Test("Batches stay without their records only where a gap would be too wide for a segment", arguments: [10, 1_200_000_000] as [Int64])
+  func wideGaps(step: Int64) throws {
+    var faulty = try FaultyLog(LogConfig(segmentBytes: 100, compaction: CompactionConfig()))
+    for offset in [step, 2 * step, 3 * step] {
+      var builder = RecordBatchBuilder()
+      try builder.append(timestamp: Timestamp(1), key: ByteBuffer(string: "k"), value: ByteBuffer(string: "v"))
+      var batch = try builder.finish(using: Compressor())
+      // The checksum covers neither the offset nor the leader epoch.
+      batch.setInteger(offset, at: batch.readerIndex)
+      batch.setInteger(Int32(0), at: batch.readerIndex + 12)
+      _ = try faulty.log.appendAsFollower(batch, now: Timestamp(0))
+    }
+    try faulty.log.roll(now: Timestamp(0))
+    try faulty.log.flush()
+    try faulty.log.checkpoint()
+    let candidate = try #require(try faulty.log.compactionCandidate(highWatermark: faulty.log.logEndOffset, now: Timestamp(0)))
+    let rewrite = try #require(try faulty.log.beginCompaction(candidate, memory: 1 << 16, loadFactor: 0.9, now: Timestamp(0)))
+    _ = try faulty.log.complete(rewrite)
+    var (sequence, counts) = (BatchSequence(ByteBuffer(bytes: try faulty.log.readAll())), [Int]())
+    while let batch = try sequence.next() { counts.append(Int(batch.header.recordCount)) }
+    #expect(counts == (step == 10 ? [1] : [0, 0, 1]))
+  }
+
+  @Test("A segment that ends before the next is not taken for torn because the recovery point is lost")
+  func lostRecoveryPoint() throws {
+    var faulty = try FaultyLog()
+    _ = try faulty.log.appendAsFollower(makeBatch(values: [[1]], baseOffset: 0), now: Timestamp(0))
+    try faulty.log.roll(now: Timestamp(0))
+    _ = try faulty.log.appendAsFollower(makeBatch(values: [[1]], baseOffset: 7), now: Timestamp(0))
+    try faulty.log.flush()
+    try faulty.log.checkpoint()
+    try faulty.store.writeCheckpoints()
+    faulty.disk.killProcess()
+    // Kafka's followers name a segment after its first batch.
+    try faulty.disk.rename(faulty.path("00000000000000000001.log"), to: faulty.path("00000000000000000007.log"))
+    try faulty.disk.removeFile("/data/" + LogDirectoryFile.recoveryPoints)
+    try faulty.reopen()
+    #expect(faulty.log.logEndOffset == Offset(8))
+  }
 }

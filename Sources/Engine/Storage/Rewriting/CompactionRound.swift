@@ -45,6 +45,8 @@ struct CompactionRound<Disk: DiskPort>: ~Copyable {
   private var transactions = CompactedTransactions()
   /// Of the batch before the one that is written. Where epoch 0 begins nobody asks: no replica has records of an earlier one.
   private var lastEpoch = LeaderEpoch(0)
+  /// Where the last batch ends that was written.
+  private var writtenEnd: Offset?
   private let workspace = RecordWorkspace()
 
   /// - Parameters:
@@ -187,6 +189,7 @@ struct CompactionRound<Disk: DiskPort>: ~Copyable {
     self.report.writtenRecordCount += Int64(header.recordCount)
     self.report.writtenByteCount += Int64(left.readableBytes)
     try self.writer!.append(left, header)
+    self.writtenEnd = header.nextOffset
     return true
   }
 
@@ -220,11 +223,13 @@ struct CompactionRound<Disk: DiskPort>: ~Copyable {
     }
   }
 
+  /// As few as can be: librdkafka reports an error once several fetches have brought nothing else.
   private func isNeededWithoutRecords(_ header: BatchHeader) -> Bool {
     // A replica that copies the log learns from the batches where leader epochs begin, and will judge by that whose log diverges.
     if header.partitionLeaderEpoch > self.lastEpoch { return true }
     // It begins a segment where its log ends, and the next batch must lie within the 31 bits that a segment has for offsets.
-    if let group = self.groups.last, header.nextOffset == self.segments[group.upperBound].baseOffset { return true }
+    let mayGape = self.endOffset - (self.writtenEnd ?? self.segments[0].baseOffset) > Int64(Int32.max)
+    if mayGape, let group = self.groups.last, header.nextOffset == self.segments[group.upperBound].baseOffset { return true }
     // Of what was compacted the log tells where it ends, and of each producer the last sequence numbers.
     return header.nextOffset == self.endOffset || self.isLastOfProducer(header)
   }

@@ -105,6 +105,10 @@ SEEDS = [
     (9_014_356, 3, 75, "mixed", NEW_DISK),
     # The simulation's: it let records rot that only one replica had, and expected their repair.
     (9_015_972, "separate", 75, "mixed", NEW_DISK),
+    # One wrong bit in a seek table made its reader take gigabytes of memory.
+    (9_016_935, 3, 75, "mixed", NEW_DISK),
+    # A cut at the start of a segment wrote the whole sealed one before it anew, and went offline over damage in that.
+    (9_018_328, 3, 75, "mixed", NEW_DISK),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
 ]

@@ -34,6 +34,7 @@ public struct SealedLogInfo: Hashable, Sendable {
   public init?(decoding bytes: [UInt8]) {
     guard bytes.count == Self.encodedByteCount else { return nil }
     self.byteCount = bytes.suffix(8).reversed().reduce(0) { $0 << 8 | Int64($1) }
-    guard self.byteCount >= 0, self.encoded == bytes else { return nil }
+    // Indexes have 32 bits for a position.
+    guard (0...Int64(UInt32.max)).contains(self.byteCount), self.encoded == bytes else { return nil }
   }
 }

@@ -17,8 +17,8 @@ extension PartitionLog {
     var cursor = try self.segments[index].cursor(from: position)
     // Where the log will end, or beyond it, if compaction left a gap there.
     let end = min(offset, try cursor.peek()?.baseOffset ?? offset)
-    if position == 0, index > 0 {
-      // The segment would be empty: the one before it becomes the active one, whole.
+    if position == 0, index > 0, self.segments[index - 1].sealed == nil {
+      // The segment would be empty: the one before it becomes the active one, whole. A sealed one would have to be written anew for that.
       index -= 1
       position = self.segments[index].byteCount
     }

@@ -145,6 +145,10 @@ public final class SeekableFrames {
   ) throws(CompressionError) {
     if self.decompressor == nil { self.decompressor = ZSTD_createDCtx() }
     guard let context = self.decompressor else { throw .failed(.zstd, reason: "no memory for a context") }
+    // Before the memory is taken: one wrong bit in a seek table asks for gigabytes.
+    guard ZSTD_getFrameContentSize(frame.baseAddress, frame.count) == UInt64(byteCount) else {
+      throw .corrupt(.zstd, reason: "the frame does not say that it has \(byteCount) bytes")
+    }
     try output.append(byteCount: byteCount) { (room) throws(CompressionError) -> Int in
       let count = ZSTD_decompressDCtx(context, room.baseAddress, room.count, frame.baseAddress, frame.count)
       if ZSTD_isError(count) != 0 { throw .corrupt(.zstd, reason: String(cString: ZSTD_getErrorName(count))) }

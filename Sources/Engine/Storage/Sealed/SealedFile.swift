@@ -74,8 +74,12 @@ final class SealedFile<Disk: DiskPort>: Sendable {
   func table() throws(StorageError) -> SeekTable {
     let key = FrameCache.Key(id: self.id, frame: nil)
     if case .table(let table)? = self.cache[key] { return table }
-    let table: SeekTable
-    do throws(StorageError) { table = try self.storedTable() } catch {
+    var table: SeekTable
+    do throws(StorageError) {
+      table = try self.storedTable()
+      // Nothing else vouches for its sizes, and a reader takes as much memory as they say.
+      if let info = try? self.info(), info.byteCount != table.byteCount { table = try self.rebuiltTable() ?? table }
+    } catch {
       guard error.damagedFile != nil, let rebuilt = try self.rebuiltTable() else { throw error }
       table = rebuilt
     }

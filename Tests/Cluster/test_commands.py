@@ -250,6 +250,92 @@ def test_a_cancelled_move_loses_its_throttle(cluster, topic, tmp_path):
     assert bad.returncode == 1 and "literal '*' or a list of replicas" in bad.stderr
 
 
+def plan_of(directory, topic, partition, replicas):
+    plan = directory / f"plan-{partition}.json"
+    plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": topic, "partition": partition, "replicas": replicas}]}))
+    return plan
+
+
+def slow_move(three, topic, directory):
+    """Begins a move that takes minutes. Returns its plan and the broker that it leaves."""
+    three.apus("topic", "create", topic, "--partitions", 1, "--replication-factor", 1)
+    three.apus("produce", topic, input="".join(f"{number:05d}" + "x" * 1019 + "\n" for number in range(8_000)))
+    source = three.leader(topic, 0)
+    plan = plan_of(directory, topic, 0, [source % 3 + 1])
+    three.apus("cluster", "reassign", "apply", plan, "--throttle", "10KB")
+    return plan, source
+
+
+def stuck_plans(three, topic, directory):
+    """Plans of two partitions that go to a broker which is down."""
+    three.nodes[3].stop()
+    three.wait_healthy()
+    three.apus("topic", "create", topic, "--partitions", 2, "--replication-factor", 2)
+    three.wait_replicated(topic)
+    return [plan_of(directory, topic, partition, [1, 3]) for partition in range(2)]
+
+
+@pytest.mark.parametrize("command", ["drain", "apply"])
+def test_a_move_under_way_is_taken_up(cluster, topic, tmp_path, command):
+    three = cluster()
+    plan, source = slow_move(three, topic, tmp_path)
+    arguments = ("drain", source) if command == "drain" else ("reassign", "apply", plan, "--wait")
+    three.apus("cluster", *arguments, "--throttle", "100MB")
+    assert "no reassignment" in three.apus("cluster", "reassign", "status").stdout
+
+
+def test_waiting_for_a_move_that_is_cancelled_fails(cluster, topic, tmp_path):
+    three = cluster()
+    plan, _ = stuck_plans(three, topic, tmp_path)
+    command = [str(BINARY), "cluster", "reassign", "apply", str(plan), "--wait", "--json", "--bootstrap", three.bootstrap]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as waiting:
+        try:
+            three.wait_until(lambda: 3 in three.partitions(topic)[0]["replicas"], "the move has begun")
+            three.apus("cluster", "reassign", "cancel", plan)
+            told = json.loads(waiting.communicate(timeout=60)[0])
+        finally:
+            waiting.kill()
+    assert waiting.returncode == 1 and told[0]["outcome"] == "refused"
+
+
+def test_a_move_keeps_its_throttle_while_another_comes_and_goes(cluster, topic, tmp_path):
+    three = cluster()
+    first, second = stuck_plans(three, topic, tmp_path)
+    admin = AdminClient({"bootstrap.servers": three.others(3)})
+    resource = ConfigResource(ConfigResource.Type.TOPIC, topic)
+    for step in [("apply", first, "--throttle", "1MB"), ("apply", second, "--throttle", "1MB"), ("cancel", second)]:
+        three.apus("cluster", "reassign", *step)
+        assert "0:3" in admin.describe_configs([resource])[resource].result(30)["follower.replication.throttled.replicas"].value, step
+
+
+def test_a_plan_that_is_cancelled_too_late_loses_its_throttle(cluster, topic, tmp_path):
+    three = cluster()
+    fill(three, topic, partitions=1, replicas=1)
+    target = [three.leader(topic, 0) % 3 + 1]
+    plan = plan_of(tmp_path, topic, 0, target)
+    three.apus("cluster", "reassign", "apply", plan, "--throttle", "10MB")
+    three.wait_until(lambda: three.partitions(topic)[0]["replicas"] == target, "it has moved")
+    three.apus("cluster", "reassign", "cancel", plan)
+    three.wait_until(lambda: throttles(three, topic) == {}, "no throttle is left", timeout=5)
+
+
+def test_a_drain_minds_the_rack_of_a_broker_that_is_down(topic, tmp_path):
+    with Cluster(tmp_path / "four", 4, per_node={node: {"broker.rack": rack} for node, rack in enumerate("abba", 1)}) as four:
+        fill(four, topic, partitions=1, replicas=2)
+        four.apus("cluster", "reassign", "apply", plan_of(tmp_path, topic, 0, [1, 2]), "--wait")
+        four.nodes[2].stop()
+        four.wait_until(lambda: any(each["fenced"] for each in four.status().get("brokers", [])), "broker 2 is fenced")
+        told = json.loads(four.apus("cluster", "drain", 1, "--preview", "--json").stdout)
+        assert [sorted(each["to"]) for each in told["moves"]] == [[2, 4]]
+
+
+def test_progress_is_measured_against_the_replica_that_goes(cluster, topic, tmp_path):
+    three = cluster()
+    slow_move(three, topic, tmp_path)
+    [move] = json.loads(three.apus("cluster", "reassign", "status", "--json").stdout)["underWay"]
+    assert move["percent"] is not None and move["percent"] < 100
+
+
 def test_a_broker_is_drained(cluster, topic):
     four = cluster(4)
     fill(four, topic, partitions=6)

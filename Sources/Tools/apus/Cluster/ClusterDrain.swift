@@ -40,9 +40,11 @@ struct ClusterDrain: AsyncParsableCommand {
     if !isDone { throw ExitCode.failure }
   }
 
-  private func begin(_ moves: ReassignmentMoves) throws -> Bool {
+  private func begin(_ moves: ReassignmentMoves, isResumed: Bool = false) throws -> Bool {
     for line in moves.summary { StandardError.line(line) }
     if self.preview || moves.moves.isEmpty { return false }
+    // The file of the first run also has what has moved since.
+    if isResumed { return true }
     if let rollback { try ReassignmentFile(Dictionary(uniqueKeysWithValues: moves.moves.map { ($0.id, $0.from) })).write(rollback) }
     return true
   }
@@ -51,20 +53,23 @@ struct ClusterDrain: AsyncParsableCommand {
     let targets = try ReassignmentRun.targets(cluster, without: [self.node])
     let survey = try await ReplicaSurvey.take(admin)
     let concerned = survey.assignments.filter { $0.value.contains(self.node) }
+    let all = cluster.brokers.map { ReassignmentPlanner.Broker($0.id, rack: $0.rack) }
     let plan: [TopicPartition: [Int32]]
     do throws(ReassignmentPlanner.Failure) {
       // What the broker does not hold counts for the balance and stays where it is.
-      plan = try ReassignmentPlanner.replacing(self.node, in: survey.assignments, targets: targets)
+      plan = try ReassignmentPlanner.replacing(self.node, in: survey.assignments, targets: targets, among: all)
     } catch { throw CommandFailure("\(error)") }
-    let moves = ReassignmentMoves(
-      from: concerned, to: plan.filter { concerned[$0.key] != nil }, byteCounts: survey.byteCountsByPartition)
-    guard try self.begin(moves) else {
+    let leaving = survey.moving.filter { $0.value.removing.contains(self.node) }
+    let moves = survey.moves(to: plan.filter { concerned[$0.key] != nil || leaving[$0.key] != nil })
+    guard try self.begin(moves, isResumed: concerned.isEmpty) else {
       self.tell(moves, "planned")
       return true
     }
     let run = ReassignmentRun(admin: admin)
-    let refused = try await run.start(moves, throttle: self.throttle?.byteCount)
+    var refused = try await run.start(moves, throttle: self.throttle?.byteCount)
     try await run.wait(for: moves.moves.map(\.id))
+    let missed = try await run.missed(moves.moves.filter { refused[$0.id] == nil })
+    refused.merge(missed) { first, _ in first }
     let isClear = self.throttle == nil ? true : await run.clearThrottle(moves)
     let left = try await admin.describePartitions().compactMap { try? $0.get() }.reduce(0) { count, topic in
       count + topic.partitions.count { $0.replicas.contains(self.node) }
@@ -131,7 +136,10 @@ struct LeaderDrain {
       for partition in topic.partitions {
         let id = TopicPartition(topic: topic.name, partition: partition.partition)
         let replicas = moving[id]?.target ?? partition.replicas
-        guard replicas.contains(node) else { continue }
+        guard replicas.contains(node) else {
+          if partition.leader == node { self.stuck.append((id, "it is being moved away, and is led from here until that is done")) }
+          continue
+        }
         let others = replicas.filter { $0 != node }
         let isLed = partition.leader == node
         if others.isEmpty {

@@ -240,4 +240,11 @@ import Testing
     #expect(try ReassignmentRun.targets(cluster, without: [4]).map(\.id) == [1])
     #expect(throws: CommandFailure.self) { try ReassignmentRun.targets(cluster, only: [1, 2]) }
   }
+
+  @Test func aLeaderOnItsWayOutIsNotDrainedYet() {
+    let partition = ClusterStatusTests.partition(0, leader: 1, [2, 3, 1], inSync: [1, 2])
+    let topic = TopicDescription(name: "t", id: nil, isInternal: false, partitions: [partition])
+    let drain = LeaderDrain(1, [topic], moving: [self.id(0): Reassignment(replicas: [2, 3, 1], adding: [3], removing: [1])])
+    #expect(drain.stuck.map(\.0) == [self.id(0)])
+  }
 }

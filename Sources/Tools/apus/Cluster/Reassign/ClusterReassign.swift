@@ -151,13 +151,15 @@ struct ReassignApply: AsyncParsableCommand {
       for id in plan.assignments.keys.sorted() where survey.assignments[id] == nil {
         throw CommandFailure("\(id) is in the plan and not in the cluster")
       }
-      let moves = ReassignmentMoves(from: survey.assignments, to: plan.assignments, byteCounts: survey.byteCountsByPartition)
+      let moves = survey.moves(to: plan.assignments)
       for line in moves.summary { StandardError.line(line) }
       let run = ReassignmentRun(admin: admin)
-      let refused = moves.moves.isEmpty ? [:] : try await run.start(moves, throttle: self.throttle?.byteCount)
+      var refused = moves.moves.isEmpty ? [:] : try await run.start(moves, throttle: self.throttle?.byteCount)
       var isClear = true
       if self.wait, !moves.moves.isEmpty {
         try await run.wait(for: moves.moves.map(\.id))
+        let missed = try await run.missed(moves.moves.filter { refused[$0.id] == nil })
+        refused.merge(missed) { first, _ in first }
         if self.throttle != nil { isClear = await run.clearThrottle(moves) }
       }
       if self.json { ClusterText.print(moves.json(self.wait ? "moved" : "begun", refused: refused)) }
@@ -249,19 +251,22 @@ struct ReassignCancel: AsyncParsableCommand {
     let plan = try self.file.map { try ReassignmentFile.read($0) }
     let isDone = try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { admin in
       let under = try await admin.listReassignments(plan.map { $0.assignments.keys.sorted() })
-      if under.isEmpty {
+      if under.isEmpty, plan == nil {
         if self.json { ClusterText.print(.array([])) } else { ClusterText.print("no reassignment is under way") }
         return true
       }
-      let refused = ReassignmentRun.report(try await admin.alterReassignments(under.mapValues { _ in nil }))
+      let refused = under.isEmpty ? [:] : ReassignmentRun.report(try await admin.alterReassignments(under.mapValues { _ in nil }))
       if self.json {
         let moves = ReassignmentMoves(from: under.mapValues(\.target), to: under.mapValues(\.original), byteCounts: [:])
         ClusterText.print(moves.json("cancelled", refused: refused))
       } else if refused.isEmpty {
-        ClusterText.print("\(under.count) cancelled")
+        ClusterText.print(under.isEmpty ? "no reassignment is under way" : "\(under.count) cancelled")
       }
-      let problems = await ReplicationThrottle.clear(
-        topics: Set(under.keys.map(\.topic)).sorted(), brokers: Set(under.values.flatMap(\.replicas)).sorted(), admin)
+      // What of the plan has ended by itself was throttled too.
+      let names = Set((plan?.assignments ?? [:]).keys.map(\.topic)).union(under.keys.map(\.topic)).sorted()
+      let topics = try await admin.describePartitions(names).compactMap { try? $0.get().name }
+      let brokers = try await admin.describeCluster().brokers.map(\.id) + under.values.flatMap(\.replicas)
+      let problems = await ReplicationThrottle.clearUnused(topics: topics, brokers: brokers, admin)
       for problem in problems { StandardError.line("Warning: \(problem)") }
       return refused.isEmpty && problems.isEmpty
     }

@@ -18,7 +18,7 @@ struct ReassignmentPlanner {
     var description: String
   }
 
-  private let racks: [Int32: String]
+  private var racks: [Int32: String]
   private let targets: [Int32]
   private var assignments: [TopicPartition: [Int32]]
   /// In the order in which they are looked at.
@@ -51,9 +51,11 @@ struct ReassignmentPlanner {
 
   /// Only gives the replicas of one broker to others: nothing else moves. The preferred leader stays, unless it is that broker.
   static func replacing(
-    _ broker: Int32, in current: [TopicPartition: [Int32]], targets: [Broker]
+    _ broker: Int32, in current: [TopicPartition: [Int32]], targets: [Broker], among all: [Broker] = []
   ) throws(Failure) -> [TopicPartition: [Int32]] {
     var planner = ReassignmentPlanner(current, targets, [:])
+    // A broker that is down is no target, but keeps its replicas in its rack.
+    for other in all { planner.racks[other.id] = other.rack }
     var led: [Int32: Int] = [:]
     for replicas in current.values { if let first = replicas.first { led[first, default: 0] += 1 } }
     for id in planner.partitions {

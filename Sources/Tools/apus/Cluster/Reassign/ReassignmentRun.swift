@@ -44,8 +44,24 @@ struct ReassignmentRun {
     }
   }
 
+  /// Of moves that have ended, says and returns those that did not arrive: one that is cancelled or given up ends too.
+  func missed(_ moves: [ReassignmentMoves.Move]) async throws -> [TopicPartition: KafkaError] {
+    var left = Dictionary(uniqueKeysWithValues: moves.map { ($0.id, $0.to) })
+    // A broker hears of the end a moment after the controller.
+    for attempt in 0..<10 where !left.isEmpty {
+      if attempt > 0 { try await Task.sleep(for: Self.interval) }
+      for case .success(let topic) in try await self.admin.describePartitions(Set(left.keys.map(\.topic)).sorted()) {
+        for partition in topic.partitions {
+          let id = TopicPartition(topic: topic.name, partition: partition.partition)
+          if left[id] == partition.replicas { left[id] = nil }
+        }
+      }
+    }
+    return Self.report(left.mapValues { KafkaError(.cancelled, "its move to \(ClusterText.list($0)) was taken back or changed") })
+  }
+
   func clearThrottle(_ moves: ReassignmentMoves) async -> Bool {
-    let problems = await ReplicationThrottle.clear(
+    let problems = await ReplicationThrottle.clearUnused(
       topics: Set(moves.moves.map(\.id.topic)).sorted(), brokers: Set(moves.moves.flatMap { $0.from + $0.to }).sorted(), self.admin)
     for problem in problems { StandardError.line("Warning: \(problem)") }
     return problems.isEmpty

@@ -114,6 +114,7 @@ struct ReplicaSurvey {
   /// Replicas by partition, the preferred leader first. Of one that is being reassigned those that it is to have: with the old ones beside
   /// them a plan would keep both.
   var assignments: [TopicPartition: [Int32]] = [:]
+  var moving: [TopicPartition: Reassignment] = [:]
   var leaders: [TopicPartition: Int32] = [:]
   /// Bytes by broker and partition, as far as the brokers tell.
   var byteCounts: [Int32: [TopicPartition: Int64]] = [:]
@@ -129,11 +130,14 @@ struct ReplicaSurvey {
       for partition in topic.partitions {
         let id = TopicPartition(topic: topic.name, partition: partition.partition)
         survey.assignments[id] = moving[id]?.target ?? partition.replicas
+        survey.moving[id] = moving[id]
         survey.leaders[id] = partition.leader
       }
     }
     let partitions = topics == nil ? nil : survey.assignments.keys.sorted()
-    for broker in Set(survey.assignments.values.flatMap { $0 }).sorted() {
+    // Those that are to go may be the only ones that know the whole size.
+    let leaving = survey.moving.values.flatMap(\.removing)
+    for broker in Set(survey.assignments.values.flatMap { $0 }).union(leaving).sorted() {
       do throws(KafkaError) {
         for directory in try await admin.describeLogDirectories(brokers: [broker], topics: partitions) {
           for replica in directory.replicas { survey.byteCounts[broker, default: [:]][replica.partition] = replica.byteCount }
@@ -144,6 +148,13 @@ struct ReplicaSurvey {
       }
     }
     return survey
+  }
+
+  /// What is left to do of a plan. What is on its way already counts: it is still to be throttled and waited for.
+  func moves(to plan: [TopicPartition: [Int32]]) -> ReassignmentMoves {
+    var from = self.assignments
+    for (id, reassignment) in self.moving where reassignment.target == plan[id] { from[id] = reassignment.original }
+    return ReassignmentMoves(from: from, to: plan, byteCounts: self.byteCountsByPartition)
   }
 
   /// Whether the topic was found.

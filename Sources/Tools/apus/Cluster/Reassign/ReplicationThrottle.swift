@@ -27,9 +27,27 @@ enum ReplicationThrottle {
       try await admin.alterConfigs(
         .broker(broker), Dictionary(uniqueKeysWithValues: Self.rates.map { ($0, .set("\(bytesPerSecond)")) }))
     }
-    for (topic, configs) in Self.topicConfigs(moves).sorted(by: { $0.key < $1.key }) {
+    // A topic has one list, in which what is under way has to stay.
+    let topics = Set(moves.moves.map(\.id.topic))
+    let under = try await admin.listReassignments().filter { topics.contains($0.key.topic) }
+    var (from, to) = (under.mapValues(\.original), under.mapValues(\.target))
+    for move in moves.moves { (from[move.id], to[move.id]) = (under[move.id]?.original ?? move.from, move.to) }
+    let all = ReassignmentMoves(from: from, to: to, byteCounts: [:])
+    for (topic, configs) in Self.topicConfigs(all).sorted(by: { $0.key < $1.key }) {
       try await admin.alterConfigs(.topic(topic), configs)
     }
+  }
+
+  /// As `clear`, but for the topics and brokers of moves that go on: those would copy at full speed.
+  static func clearUnused(topics: [String], brokers: [Int32], _ admin: KafkaAdmin) async -> [String] {
+    let under: [TopicPartition: Reassignment]
+    do throws(KafkaError) { under = try await admin.listReassignments() } catch { return ["the throttle is still set: \(error)"] }
+    let freeTopics = Set(topics).subtracting(under.keys.map(\.topic))
+    let freeBrokers = Set(brokers).subtracting(under.values.flatMap(\.replicas))
+    if freeTopics != Set(topics) || freeBrokers != Set(brokers) {
+      StandardError.line("Note: a throttle stays where other moves go on; `apus cluster reassign unthrottle` takes it off")
+    }
+    return await Self.clear(topics: freeTopics.sorted(), brokers: freeBrokers.sorted(), admin)
   }
 
   /// - Returns: what could not be cleared, with the reason.

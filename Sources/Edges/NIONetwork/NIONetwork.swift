@@ -13,7 +13,7 @@ public struct NIONetwork: NetworkPort {
   private let names = NameCache()
 
   /// - Parameters:
-  ///   - frameByteCountMax: a larger answer ends the connection (`socket.request.max.bytes` of this node, in bytes).
+  ///   - frameByteCountMax: a larger answer ends the connection.
   ///   - connectTimeout: after it a host that says nothing counts as unreachable.
   public init(
     controlGroup: any EventLoopGroup, dataGroup: any EventLoopGroup, frameByteCountMax: Int = 100 << 20,

@@ -102,6 +102,11 @@ final class QuorumChannel<Env: Environment>: ControllerChannel {
       }
     switch self.way(line) {
     case .none(let error): complete(.failure(error))
+    case .there(let peer) where line == .forwards:
+      // A peer's timeout ends its connection, and what other clients wait for there would be sent, and done, again.
+      let once = FirstOutcome<Result<Request.Response, PeerError>, Env.Timer>(complete)
+      once.setTimer(self.environment.schedule(after: timeout) { once.end(.failure(.timedOut)) })
+      peer.call(request, timeout: max(timeout, Broker<Env>.forwardTimeout)) { once.end($0) }
     case .there(let peer): peer.call(request, timeout: timeout, complete)
     case .here: self.ask(request, timeout, complete)
     }

@@ -25,6 +25,8 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
     /// Nil while the leader's address is not known.
     var peer: Peer<Env>?
     var place: LeaderPlace?
+    /// For as long as partitions ask there where the leader's logs begin and end.
+    var offsetPeers: [LeaderPlace: (peer: Peer<Env>, userCount: Int)] = [:]
     var brokerEpoch: BrokerEpoch
     var outbox: [Replication.FetchPlan<TopicIDPartition>] = []
     var isSending = false
@@ -310,23 +312,37 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
 
   // MARK: - Where the leader's log begins and ends
 
-  /// Over a connection of its own, for on the other a fetch may wait for long. Rare.
+  /// Over a connection of its own, for on the other a fetch may wait for long. All who ask at a time share it: on a new disk that is
+  /// every partition of which retention has taken something.
   func askOffsets(for partition: Partition<Env>, _ epoch: LeaderEpoch) {
-    guard let address = self.state.withLock({ $0.isClosed ? nil : $0.place?.address }) else {
+    guard let place = self.state.withLock({ $0.isClosed ? nil : $0.place }) else {
       return partition.leaderOffsetsLearned(Self.offsets(epoch, .networkException))
     }
-    let peer = Peer(address, for: .data, clientID: "broker-\(self.node)-offsets", environment: self.environment)
+    let peer = self.state.withLock { state -> Peer<Env> in
+      let known = state.offsetPeers[place]
+      let peer = known?.peer ?? Peer(place.address, for: .data, clientID: "broker-\(self.node)-offsets", environment: self.environment)
+      state.offsetPeers[place] = (peer, (known?.userCount ?? 0) + 1)
+      return peer
+    }
     self.ask(-2, partition, epoch, peer) { earliest in
       guard case .success(let start) = earliest else {
-        peer.close()
+        self.releaseOffsetPeer(at: place)
         return partition.leaderOffsetsLearned(Self.offsets(epoch, earliest.code))
       }
       self.ask(-1, partition, epoch, peer) { latest in
-        peer.close()
+        self.releaseOffsetPeer(at: place)
         guard case .success(let end) = latest else { return partition.leaderOffsetsLearned(Self.offsets(epoch, latest.code)) }
         partition.leaderOffsetsLearned(LeaderOffsets(leaderEpoch: epoch, logStartOffset: start, logEndOffset: end))
       }
     }
+  }
+
+  private func releaseOffsetPeer(at place: LeaderPlace) {
+    let unused = self.state.withLock { state -> Peer<Env>? in
+      state.offsetPeers[place]?.userCount -= 1
+      return state.offsetPeers[place]?.userCount == 0 ? state.offsetPeers.removeValue(forKey: place)?.peer : nil
+    }
+    unused?.close()
   }
 
   private static func offsets(_ epoch: LeaderEpoch, _ error: ErrorCode) -> LeaderOffsets {

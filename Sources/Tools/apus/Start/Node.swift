@@ -88,8 +88,9 @@ struct Node {
     }
     let endpoints = AdvertisedListeners(config.broker, bound: bound, hostName: { Process.resolvableHostName })
     for warning in endpoints.warnings { log.warning("\(warning)") }
-    let network = NIONetwork(
-      controlGroup: server.controlGroup, dataGroup: server.dataGroup, frameByteCountMax: config.broker.requestBytesMax)
+    // An answer that is refused is asked for again and again: there is room for any batch, a full fetch, and what stands around them.
+    let answerBytesMax = max(config.broker.requestBytesMax, config.broker.replicaFetchResponseBytesMax) + (100 << 20)
+    let network = NIONetwork(controlGroup: server.controlGroup, dataGroup: server.dataGroup, frameByteCountMax: answerBytesMax)
     let broker: NodeBroker
     do throws(BrokerStartError) {
       broker = try NodeBroker.open(

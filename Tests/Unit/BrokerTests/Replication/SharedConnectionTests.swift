@@ -1,0 +1,89 @@
+import Base
+import Controller
+import Environment
+import Metadata
+import Model
+import NIOCore
+import Peers
+import Synchronization
+import Testing
+import VirtualWorld
+import Wire
+
+@testable import Broker
+
+@Suite("Connections to other nodes that many requests share")
+struct SharedConnectionTests {
+  /// Another node, which takes two seconds for an envelope.
+  private final class SlowNode: Sendable {
+    let connectionCount = Atomic(0)
+    let envelopeCount = Atomic(0)
+    private let node: WorldNode
+
+    init(in world: World) {
+      self.node = WorldNode(world.addMachine(), host: "far", disk: FaultyDisk(seed: 9), in: world)
+      self.node.network.listen(9092) { [self] link in
+        self.connectionCount.add(1, ordering: .relaxed)
+        return { event in if case .received(let body) = event { self.answer(body, link) } }
+      }
+    }
+
+    private func answer(_ body: ByteBuffer, _ link: WorldLink) {
+      var reader = WireReader(body)
+      guard let header = try? RequestHeader(from: &reader) else { return }
+      if header.apiKey == ApiKey.apiVersions.rawValue {
+        let response = ApiVersionsResponse(apiKeys: [.init(apiKey: ApiKey.envelope.rawValue, minVersion: 0, maxVersion: 0)])
+        return link.send(Frame.response(response, version: header.apiVersion, correlationId: header.correlationId).buffer)
+      }
+      self.envelopeCount.add(1, ordering: .relaxed)
+      let frame = Frame.response(EnvelopeResponse(errorCode: .none), version: 0, correlationId: header.correlationId).buffer
+      _ = self.node.schedule(after: .seconds(2)) { link.send(frame) }
+    }
+  }
+
+  @Test("A forwarded request that runs out of time has no other one sent twice")
+  func impatientClient() {
+    let world = World(seed: 1)
+    let near = WorldNode(world.addMachine(), host: "near", disk: FaultyDisk(seed: 1), in: world)
+    let far = SlowNode(in: world)
+    let channel = QuorumChannel<WorldNode>(
+      node: NodeID(1), environment: near, address: { _ in NodeAddress(host: "far", port: 9092) }, serve: { _, _ in })
+    _ = channel.leaderChanged(QuorumLeader(node: NodeID(2), epoch: LeaderEpoch(1)))
+    let envelope = EnvelopeRequest(requestData: ByteBuffer(), requestPrincipal: ByteBuffer(), clientHostAddress: ByteBuffer())
+    let outcomes = Mutex<[String]>([])
+    for seconds in [30, 1] {
+      RepeatedCall<WorldNode, EnvelopeRequest>(
+        envelope, timeout: .seconds(seconds), channel: channel, environment: near, isUndecided: { _ in false },
+        answer: { result in
+          let outcome = (try? result.get()) == nil ? "failed" : "answered"
+          outcomes.withLock { $0.append("\(seconds) \(outcome)") }
+        }
+      ).start()
+    }
+    world.run(for: .seconds(5))
+    let (told, sentCount) = (outcomes.withLock { $0 }, far.envelopeCount.load(ordering: .relaxed))
+    #expect(told == ["1 failed", "30 answered"])
+    #expect(sentCount == 2)
+    channel.close()
+  }
+
+  @Test("Partitions that ask one leader for the bounds of their logs do not take a connection each")
+  func manyOutOfRange() throws {
+    let cluster = try TestCluster([[:]])
+    try cluster.createTopic(partitions: 50, replicas: [1])
+    cluster.run(.milliseconds(50))
+    let far = SlowNode(in: cluster.world)
+    let broker = cluster[1].broker
+    let leader = BrokerRegistration(
+      nodeID: NodeID(7), incarnationID: KafkaUUID(high: 1, low: 7), epoch: BrokerEpoch(7),
+      endpoints: [Listener(name: "PLAINTEXT", host: "far", port: 9092)], rack: nil, isFenced: false)
+    broker.fetchers.update([leader], listener: "PLAINTEXT")
+    let topic = try #require(broker.catalog.topic(.name("t")))
+    for index in 0..<Int32(50) {
+      broker.fetchers.askOffsets(for: try topic.partition(PartitionID(index)).get(), leader: NodeID(7), LeaderEpoch(0), notBefore: nil)
+    }
+    cluster.run(.milliseconds(50))
+    let connectionCount = far.connectionCount.load(ordering: .relaxed)
+    #expect(connectionCount == 1)
+  }
+}

@@ -150,7 +150,7 @@ let package = Package(
       path: "Tests/Unit/ControllerTests", swiftSettings: common),
     .testTarget(name: "BrokerTests",
       dependencies: ["Base", "Model", "Compression", "Records", "Wire", "Raft", "Metadata", "Replication", "LogCore", "Environment", "Peers",
-        "Storage", "Controller", "Broker", "VirtualWorld", nioCore],
+        "Storage", "Controller", "Broker", "Groups", "VirtualWorld", nioCore],
       path: "Tests/Unit/BrokerTests", swiftSettings: common),
     .testTarget(name: "NIOServerTests",
       dependencies: ["Base", "Model", "Wire", "Environment", "Broker", "NIOServer", "VirtualWorld", nioCore, nioPosix],

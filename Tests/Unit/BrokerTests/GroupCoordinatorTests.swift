@@ -1,5 +1,6 @@
 import Base
 import Environment
+import Groups
 import Model
 import NIOCore
 import Replication
@@ -213,5 +214,16 @@ struct GroupCoordinatorTests {
     #expect(long.sink.closeReason?.contains("DescribeGroupsRequest.groups") == true)
     let many = node.send(raw: TestNode.frame(DescribeGroupsRequest(groups: Array(repeating: "", count: 20_000))))
     #expect(many.sink.closeReason?.contains("20000 groups") == true)
+  }
+
+  @Test("A member that is no classic one is read and written as Kafka has it: with a tagged null")
+  func memberRecord() throws {
+    let key = ByteBuffer(bytes: [0, 5, 0, 1, 0x67, 0, 1, 0x6D])
+    let fields: [UInt8] = [0, 0, 0, 0, 2, 0x63, 2, 0x68, 2, 2, 0x74, 0, 0, 0, 0x03, 0xE8, 0]
+    let (kafkas, untagged) = (ByteBuffer(bytes: fields + [1, 0, 1, 0]), ByteBuffer(bytes: fields + [0]))
+    for value in [untagged, kafkas] {
+      let record = try GroupRecord(key: key, value: value)
+      #expect(record?.stored.value == kafkas)
+    }
   }
 }

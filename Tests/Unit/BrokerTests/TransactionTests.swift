@@ -1,12 +1,14 @@
 import Base
-import Broker
 import Environment
 import Model
 import NIOCore
 import Records
+import Replication
 import Testing
 import VirtualWorld
 import Wire
+
+@testable import Broker
 
 @Suite("Transactions")
 struct TransactionTests {
@@ -277,5 +279,13 @@ struct TransactionTests {
     ])
     _ = try node.ask(abort, version: 1)
     #expect(try pending.response()?.responses[0].partitionResponses[0].errorCode == .notLeaderOrFollower)
+  }
+
+  @Test("A coordinator without a lease does not say that it has no transactions")
+  func listWithoutLease() throws {
+    let node = try self.node()
+    #expect(try Producer(node).add() == ErrorCode.none)
+    node.broker.lease.update { $0.revoke() }
+    #expect(try node.ask(ListTransactionsRequest()).errorCode == .coordinatorNotAvailable)
   }
 }

@@ -206,4 +206,17 @@ import Testing
     let story = GroupStory { $0.offsetMetadataByteCountMax = 4 }
     #expect(story.commit(1, metadata: "123\u{E4}") == ErrorCode.none)
   }
+
+  @Test("The late word of a topic's deletion leaves what an open transaction has committed for the next one", arguments: [true, false])
+  func deletionMeetsTransaction(isCommitted: Bool) {
+    let story = GroupStory()
+    story.machine.topicsChanged(SomeTopics(counts: [("t", 1)], edition: 1))
+    #expect(story.commit(100) == ErrorCode.none)
+    story.machine.topicsChanged(SomeTopics(counts: [("other", 1), ("t", 1)], edition: 2))
+    #expect(story.commit(5, producer: 9) == ErrorCode.none)
+    story.deleteTopics(["t"])
+    story.machine.transactionEnded(ProducerID(9), isCommitted: isCommitted)
+    let offset = story.offsets()["t-0"] ?? -1
+    #expect(offset == (isCommitted ? 5 : -1))
+  }
 }

@@ -38,7 +38,12 @@ struct OffsetStore: Sendable {
     for (group, offsets) in self.committed {
       for partition in offsets.strays(from: id, deleted: deleted) { strays.insert(Place(group: group, partition: partition)) }
     }
-    return strays.sorted().map { ($0.group, $0.partition) }
+    // A tombstone would take along what an open transaction has committed for the new topic. The stray is told by its id meanwhile.
+    func isSpared(_ place: Place) -> Bool {
+      guard let last = self.pending[place]?.last, last.offset.topicID == id(place.partition.topic) else { return false }
+      return self.committed[place.group]?[place.partition.topic, place.partition.partition]?.topicID != KafkaUUID.zero
+    }
+    return strays.sorted().filter { !isSpared($0) }.map { ($0.group, $0.partition) }
   }
 
   /// Sets or deletes an offset. What was committed before in transactions that are open counts no more.

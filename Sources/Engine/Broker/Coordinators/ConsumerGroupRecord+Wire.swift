@@ -16,7 +16,7 @@ extension GroupRecord {
       let value = epoch.map { ConsumerGroupTargetAssignmentMetadataValue(assignmentEpoch: $0).encodedVersionPrefixed(version: 0).buffer }
       return (ConsumerGroupTargetAssignmentMetadataKey(groupId: group).encodedVersionPrefixed(version: 6).buffer, value)
     case .consumerMember(let group, let member, let subscription):
-      let value = subscription.map { ConsumerGroupMemberMetadataValue($0).encodedVersionPrefixed(version: 0).buffer }
+      let value = subscription.map { ConsumerGroupMemberMetadataValue($0).stored }
       return (ConsumerGroupMemberMetadataKey(groupId: group, memberId: member).encodedVersionPrefixed(version: 5).buffer, value)
     case .consumerTarget(let group, let member, let partitions):
       let value = partitions.map { partitions in
@@ -48,7 +48,7 @@ extension GroupRecord {
     case 5:
       let key = try ConsumerGroupMemberMetadataKey(decodingVersionPrefixed: key)
       var subscription: ConsumerSubscriptionRecord?
-      if let value { subscription = .init(try ConsumerGroupMemberMetadataValue(decodingVersionPrefixed: value)) }
+      if let value { subscription = .init(try ConsumerGroupMemberMetadataValue.read(value)) }
       self = .consumerMember(group: key.groupId, key.memberId, subscription)
     case 6:
       let group = try ConsumerGroupTargetAssignmentMetadataKey(decodingVersionPrefixed: key).groupId
@@ -80,6 +80,24 @@ extension GroupRecord {
 }
 
 extension ConsumerGroupMemberMetadataValue {
+  /// The tagged fields of a member that is no classic one: one, of tag 0 and one byte, which says null. Without it Kafka takes the member
+  /// for a classic one; and schemas here know no null of a tagged structure.
+  private static var notClassic: [UInt8] { [1, 0, 1, 0] }
+
+  fileprivate var stored: ByteBuffer {
+    let bytes = self.encodedVersionPrefixed(version: 0).buffer
+    if self.classicMemberMetadata.presence == 1 { return bytes }
+    return ByteBuffer(bytes: Array(bytes.readableBytesView.dropLast()) + Self.notClassic)
+  }
+
+  fileprivate static func read(_ stored: ByteBuffer) throws(WireError) -> Self {
+    do throws(WireError) { return try Self(decodingVersionPrefixed: stored) } catch {
+      let (bytes, count) = (stored.readableBytesView, Self.notClassic.count)
+      guard bytes.suffix(count).elementsEqual(Self.notClassic) else { throw error }
+      return try Self(decodingVersionPrefixed: ByteBuffer(bytes: Array(bytes.dropLast(count)) + [0]))
+    }
+  }
+
   fileprivate init(_ subscription: ConsumerSubscriptionRecord) {
     self.init(
       instanceId: subscription.instance, rackId: subscription.rack, clientId: subscription.clientID, clientHost: subscription.clientHost,

@@ -66,8 +66,9 @@ extension Broker {
     for (place, coordinator) in coordinators.enumerated() {
       coordinator.handle(.list) { answer in
         guard case .list(let error, let transactions) = answer else { return }
-        // One that does not lead any longer has no transactions.
-        gathering.note((error == .notCoordinator ? .none : error, transactions), at: place)
+        // One that does not lead any longer has no transactions; one that may not speak now has some.
+        let isGone = error == .notCoordinator && !coordinator.isLeading
+        gathering.note((isGone ? .none : error == .notCoordinator ? .coordinatorNotAvailable : error, transactions), at: place)
       }
     }
   }

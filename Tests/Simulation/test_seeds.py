@@ -109,6 +109,8 @@ SEEDS = [
     (9_016_935, 3, 75, "mixed", NEW_DISK),
     # A cut at the start of a segment wrote the whole sealed one before it anew, and went offline over damage in that.
     (9_018_328, 3, 75, "mixed", NEW_DISK),
+    # A broker that crashed again between its registration and its note of that was eligible no more, and it was the last.
+    (9_020_015, 3, 75, "mixed", NEW_DISK),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
 ]

@@ -579,4 +579,20 @@ import Testing
     try harness.heartbeat(2, epochs[2]!)
     #expect(harness.image.partition(id)?.leader == NodeID(2))
   }
+
+  @Test func aSecondCrashDuringTheStartTakesNoEligibility() throws {
+    var (harness, epochs) = try self.cluster(3)
+    let id = try harness.createTopic("t", [1, 2, 3], minInSync: 2)
+    for node in [3, 2, 1] as [Int32] { try harness.fence(node) }
+    func register(_ request: RegisterBroker, synced: BrokerEpoch) throws -> Bool? {
+      var request = request
+      request.syncedEpoch = synced
+      harness.outlive()
+      try harness.run(request)
+      return harness.image.partition(id)?.unconfirmedReplicas.contains(NodeID(2))
+    }
+    #expect(try register(MachineHarness.registration(2, incarnation: 2), synced: epochs[2]!) == true)
+    #expect(try register(MachineHarness.registration(2, incarnation: 3), synced: epochs[2]!) == true)
+    #expect(try register(MachineHarness.registration(2, incarnation: 4), synced: .unknown) == false)
+  }
 }

@@ -126,7 +126,9 @@ public struct RegisterBroker: ControllerRequest {
     let isSynced = self.syncedEpoch == existing.epoch && state.keepsEligible
     var (whole, torn): ([TopicIDPartition], [TopicIDPartition]) = ([], [])
     for id in others {
-      if isSynced && self.syncs(id.topicID, on: state) { whole.append(id) } else { torn.append(id) }
+      // One that waits for a comparison has not been in sync since it vouched last. It may have died before it could note its new epoch.
+      let hasVouched = self.syncedEpoch != .unknown && state.image.partition(id)?.unconfirmedReplicas.contains(self.nodeID) == true
+      if (isSynced || hasVouched) && self.syncs(id.topicID, on: state) { whole.append(id) } else { torn.append(id) }
     }
     return records + planner.remove([self.nodeID], from: whole, .uncleanShutdown, unconfirmed: self.nodeID)
       + planner.remove(self.nodeID, from: torn, .uncleanShutdown, isUnclean: true)

@@ -61,6 +61,8 @@ struct SimulationPlan: Sendable {
   var checkpointInterval: Int64
   /// `replica.lag.time.max.ms`
   var replicaLag: Int64
+  /// `reassignment.target.timeout.ms`
+  var targetTimeout: Int64 = 600_000
   /// `broker.heartbeat.interval.ms`
   var heartbeat: Int64 = 100
   /// Milliseconds that a client waits at most before it tries again.
@@ -137,6 +139,8 @@ struct SimulationPlan: Sendable {
       if Bool.random(using: &generator) { self.addGroups(using: &generator) } else { self.addMigratingGroup(using: &generator) }
       self.addWriters(options, using: &generator)
       self.restMax = 500 << Int64.random(in: 0...4, using: &generator)
+      // Of three nodes each has every partition already.
+      if self.movesPartitions, self.clocks.count > 3 { self.targetTimeout = 250 << Int64.random(in: 0...4, using: &generator) }
     }
   }
 

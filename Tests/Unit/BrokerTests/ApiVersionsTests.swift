@@ -34,7 +34,8 @@ struct ApiVersionsTests {
     }
     // The level 0 of a feature was not foreseen before version 4.
     let features = ["eligible.leader.replicas.version", "metadata.version", "transaction.version"]
-    #expect(response.supportedFeatures.map(\.name) == (version >= 4 ? features : version == 3 ? ["metadata.version"] : []))
+    let supported = features + ["kraft.version"]
+    #expect(response.supportedFeatures.map(\.name) == (version >= 4 ? supported : version == 3 ? ["metadata.version"] : []))
     #expect(response.finalizedFeatures.map(\.name) == (version >= 3 ? features : []))
   }
 

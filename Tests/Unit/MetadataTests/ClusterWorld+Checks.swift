@@ -123,7 +123,8 @@ extension ClusterWorld {
       }
     case .unspecified, .created, .brokerUnfenced, .controlledShutdown, .logDirectoryFailed, .isrShrink, .isrExpand, .leaderRecovered,
       .preferredElection, .election, .lastKnownLeaderElection, .uncleanElection, .reassignmentStarted, .reassignmentCompleted,
-      .reassignmentCancelled, .minInSyncReplicasChanged, .eligibleLeaderReplicasDisabled, .directoryAssigned, .diskFull, .logsCompared:
+      .reassignmentCancelled, .minInSyncReplicasChanged, .eligibleLeaderReplicasDisabled, .directoryAssigned, .diskFull, .logsCompared,
+      .reassignmentReplanned:
       break
     }
   }

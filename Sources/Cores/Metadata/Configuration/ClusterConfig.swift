@@ -31,6 +31,7 @@ public struct ClusterConfig: Sendable, Hashable {
   /// Nil: preferred leaders get nothing back of themselves.
   public var balanceInterval: Duration?
   public var uncleanElectionInterval: Duration
+  public var reassignmentTargetTimeout: Duration
 
   public var snapshotBytes: Int64
   /// Nil: no snapshot for its age alone.
@@ -92,6 +93,7 @@ public struct ClusterConfig: Sendable, Hashable {
     let balanceSeconds = try reader.int("leader.imbalance.check.interval.seconds")
     self.balanceInterval = balances ? .seconds(balanceSeconds) : nil
     self.uncleanElectionInterval = try reader.duration("unclean.leader.election.interval.ms")
+    self.reassignmentTargetTimeout = try reader.duration("reassignment.target.timeout.ms")
     self.snapshotBytes = Int64(try reader.int("metadata.log.max.record.bytes.between.snapshots"))
     let snapshotInterval = try reader.duration("metadata.log.max.snapshot.interval.ms")
     self.snapshotInterval = snapshotInterval == .zero ? nil : snapshotInterval

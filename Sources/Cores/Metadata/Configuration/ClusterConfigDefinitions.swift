@@ -37,6 +37,9 @@ let clusterConfigs: [ConfigDefinition] = [
     "How often that is looked for, in seconds."),
   .broker("unclean.leader.election.interval.ms", .long, "300000", .atLeast(1),
     "How often partitions are looked for that only a replica that is not in sync could lead, in milliseconds."),
+  .broker("reassignment.target.timeout.ms", .int, "600000", .atLeast(100),
+    "How long a reassignment waits for a new replica's broker that is gone, in milliseconds. Then it goes to another broker of that rack, "
+      + "or is taken back. An own config of Apus; Kafka waits for ever."),
   .broker("metadata.log.max.record.bytes.between.snapshots", .long, "20971520", .atLeast(1),
     "Bytes of metadata records after which a snapshot is written."),
   .broker("metadata.log.max.snapshot.interval.ms", .long, "3600000", .atLeast(0),

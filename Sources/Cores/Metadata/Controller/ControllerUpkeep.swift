@@ -21,7 +21,7 @@ public struct ControllerUpkeep: Sendable {
     public var uncleanInterval: Duration = .seconds(300)
     /// How many partitions are asked about at once.
     public var uncleanCountMax = 1_000
-    /// For how long a reassignment waits for a target that is gone.
+    /// `reassignment.target.timeout.ms`.
     public var targetTimeout: Duration = .seconds(600)
     public init() {}
   }

@@ -46,6 +46,8 @@ public enum PartitionChangeReason: Int8, Sendable, Hashable, CaseIterable {
   case diskFull = 22
   /// After an unclean stop of all, a replica whose log had all that the others, a majority with it, know to be committed.
   case logsCompared = 23
+  /// A reassignment goes to another broker, since the one that it was to go to has stayed away.
+  case reassignmentReplanned = 24
 }
 
 /// A change of one partition as it was replayed: what an operator is told when asking why a leader or an ISR is what it is.

@@ -28,8 +28,7 @@ extension Broker {
     if error != .none { return response }
     let image = self.catalog.image
     // Clients of the versions before 4 do not take a range that begins at 0.
-    let all = role == .controller ? SupportedFeatures.all + [KRaftVersion.supported] : SupportedFeatures.all
-    let features = all.filter { version >= 4 || $0.versions.lowerBound > 0 }
+    let features = (SupportedFeatures.all + [KRaftVersion.supported]).filter { version >= 4 || $0.versions.lowerBound > 0 }
     response.supportedFeatures = features.map {
       .init(name: $0.name, minVersion: $0.versions.lowerBound, maxVersion: $0.versions.upperBound)
     }

@@ -52,6 +52,7 @@ extension ControllerSetup {
     self.session = cluster.session
     self.upkeep.balanceInterval = cluster.balanceInterval
     self.upkeep.uncleanInterval = cluster.uncleanElectionInterval
+    self.upkeep.targetTimeout = cluster.reassignmentTargetTimeout
     self.snapshots.bytes = cluster.snapshotBytes
     self.snapshots.interval = cluster.snapshotInterval
     self.history = MetadataHistory(bytes: cluster.metadataRetentionBytes, age: cluster.metadataRetention)

@@ -84,6 +84,7 @@ struct NodeEvents: BrokerEvents {
         }
       }
       if change.reason == .preferredElection { self.node.board.count(.preferredElection) }
+      if change.reason == .reassignmentReplanned { self.node.board.count(.replanned) }
       if change.reason == .uncleanElection { self.node.board.count(.uncleanLeader) }
     default: break
     }

@@ -55,6 +55,7 @@ struct NodeSettings: Sendable {
       "auto.create.topics.enable=false",
       "replica.lag.time.max.ms=\(self.plan.replicaLag)",
       "broker.heartbeat.interval.ms=\(self.plan.heartbeat)",
+      "reassignment.target.timeout.ms=\(self.plan.targetTimeout)",
       "num.recovery.threads.per.data.dir=2",
       "log.flush.offset.checkpoint.interval.ms=\(self.plan.checkpointInterval * 2)",
       "log.flush.start.offset.checkpoint.interval.ms=\(self.plan.checkpointInterval * 4)",

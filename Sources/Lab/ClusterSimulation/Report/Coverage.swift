@@ -8,7 +8,7 @@ public struct Coverage: Sendable, Hashable {
     // What came of it.
     case start, failedStart, cleanStop, recovery, tornTail, lostSyncedData, quorumLeader, partitionLeader, fenced, inSyncShrank, inSyncGrew
     case uncleanLeader, truncation, snapshotLoaded, offlinePartition, quorumFailed, retried, restartedByOperator, leaseEnded, underMinInSync
-    case preferredElection, logCompacted, segmentSealed, damageFound, damageRepaired
+    case preferredElection, logCompacted, segmentSealed, damageFound, damageRepaired, replanned
     // What the clients saw.
     case sent, resent, acknowledged, acknowledgedByLeader, refused, disconnected, duplicateAnswer, staleAnswer, followedHint
     case read, readAgain, latestAsked, latestRefused, lostUnacknowledged, lostLeaderAcknowledged, keptTwice, sequenceGap

@@ -68,7 +68,7 @@ struct ClusterDrain: AsyncParsableCommand {
     let run = ReassignmentRun(admin: admin)
     var refused = try await run.start(moves, throttle: self.throttle?.byteCount)
     try await run.wait(for: moves.moves.map(\.id))
-    let missed = try await run.missed(moves.moves.filter { refused[$0.id] == nil })
+    let missed = try await run.missed(moves.moves.filter { refused[$0.id] == nil }, leaving: self.node)
     refused.merge(missed) { first, _ in first }
     let isClear = self.throttle == nil ? true : await run.clearThrottle(moves)
     let left = try await admin.describePartitions().compactMap { try? $0.get() }.reduce(0) { count, topic in

@@ -58,23 +58,3 @@ public struct UnregisterBroker: ControllerRequest {
     return Decision(records + [.unregisterBroker(self.nodeID, epoch: broker.epoch)], (), isDivisible: true)
   }
 }
-
-/// Goes on with reassignments whose targets have been gone for so long that they are not waited for any more.
-public struct GiveUpReassignmentTargets: ControllerRequest {
-  public var brokers: [NodeID]
-  public init(_ brokers: [NodeID]) { self.brokers = brokers }
-  public typealias Response = Void
-
-  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Void> {
-    let gone = self.brokers.filter { !state.image.isActive($0) }
-    var planner = PartitionPlanner(state)
-    var records: [MetadataChange] = []
-    for id in state.index.reassigning {
-      guard var plan = planner.plan(id, .reassignmentCancelled) else { continue }
-      if !plan.addingReplicas.contains(where: { gone.contains($0) }) { continue }
-      plan.giveUp(gone)
-      if let change = plan.change() { records.append(.partitionChange(id, change)) }
-    }
-    return Decision(records, (), isDivisible: true)
-  }
-}

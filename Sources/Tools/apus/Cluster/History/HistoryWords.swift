@@ -47,6 +47,7 @@ enum HistoryWords {
     case .reassignmentStarted: return "its reassignment began"
     case .reassignmentCompleted: return "its reassignment is complete"
     case .reassignmentCancelled: return "its reassignment was cancelled"
+    case .reassignmentReplanned: return "a target of its reassignment stayed away, and another broker takes its place"
     case .minInSyncReplicasChanged: return "min.insync.replicas changed"
     case .eligibleLeaderReplicasDisabled: return "eligible leader replicas were turned off"
     case .directoryAssigned: return "a replica was given a log directory"

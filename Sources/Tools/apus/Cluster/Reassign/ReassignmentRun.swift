@@ -45,7 +45,9 @@ struct ReassignmentRun {
   }
 
   /// Of moves that have ended, says and returns those that did not arrive: one that is cancelled or given up ends too.
-  func missed(_ moves: [ReassignmentMoves.Move]) async throws -> [TopicPartition: KafkaError] {
+  ///
+  /// - Parameter drained: a broker that they are only to leave, wherever the controller has sent them in the end.
+  func missed(_ moves: [ReassignmentMoves.Move], leaving drained: Int32? = nil) async throws -> [TopicPartition: KafkaError] {
     var left = Dictionary(uniqueKeysWithValues: moves.map { ($0.id, $0.to) })
     // A broker hears of the end a moment after the controller.
     for attempt in 0..<10 where !left.isEmpty {
@@ -53,7 +55,7 @@ struct ReassignmentRun {
       for case .success(let topic) in try await self.admin.describePartitions(Set(left.keys.map(\.topic)).sorted()) {
         for partition in topic.partitions {
           let id = TopicPartition(topic: topic.name, partition: partition.partition)
-          if left[id] == partition.replicas { left[id] = nil }
+          if drained.map({ !partition.replicas.contains($0) }) ?? (left[id] == partition.replicas) { left[id] = nil }
         }
       }
     }

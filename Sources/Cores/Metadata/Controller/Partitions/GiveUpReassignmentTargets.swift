@@ -1,0 +1,67 @@
+import Model
+
+/// Goes on with reassignments whose targets have been gone for `reassignment.target.timeout.ms`. In Kafka they wait for ever.
+///
+/// A move goes to another broker in place of each that is gone. Where there is none, it is taken back (`PartitionPlan.giveUp`).
+public struct GiveUpReassignmentTargets: ControllerRequest {
+  public var brokers: [NodeID]
+  public init(_ brokers: [NodeID]) { self.brokers = brokers }
+  public typealias Response = Void
+
+  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Void> {
+    let gone = self.brokers.filter { !state.image.isActive($0) }
+    var planner = PartitionPlanner(state)
+    var substitutes = Substitutes(state)
+    var records: [MetadataChange] = []
+    for id in state.index.reassigning {
+      guard let partition = state.image.partition(id) else { continue }
+      let lost = partition.addingReplicas.filter { gone.contains($0) }
+      if lost.isEmpty { continue }
+      let chosen = substitutes.choose(for: lost, in: partition)
+      guard var plan = planner.plan(id, chosen == nil ? .reassignmentCancelled : .reassignmentReplanned) else { continue }
+      if let chosen {
+        plan.assignedReplicas = plan.assignedReplicas.map { chosen[$0] ?? $0 }
+        plan.addingReplicas = plan.addingReplicas.map { chosen[$0] ?? $0 }
+      } else {
+        plan.giveUp(gone)
+      }
+      if let change = plan.change() { records.append(.partitionChange(id, change)) }
+    }
+    return Decision(records, (), isDivisible: true)
+  }
+}
+
+/// The brokers that may be given what was meant for another.
+///
+/// The controller does not know what an operator wanted of a plan, so it undoes nothing that a plan may be for: a broker that is empty, or
+/// gives replicas away, may be about to be switched off, and racks stay as they were planned.
+private struct Substitutes {
+  private let image: MetadataImage
+  private var replicaCounts: [NodeID: Int] = [:]
+
+  init(_ state: ControllerMachine) {
+    self.image = state.image
+    let giving = Set(state.index.reassigning.flatMap { state.image.partition($0)?.removingReplicas ?? [] })
+    for node in state.image.brokers.map(\.nodeID) where state.image.isActive(node) && !giving.contains(node) {
+      let count = state.index.assignedCount(node)
+      if count > 0 { self.replicaCounts[node] = count }
+    }
+  }
+
+  /// For each of `lost` the broker of its rack that has the fewest replicas; nil unless there is one for each.
+  mutating func choose(for lost: [NodeID], in partition: PartitionImage) -> [NodeID: NodeID]? {
+    // Unless somebody else leads, one of them may be the only one that has every record.
+    guard partition.hasLeader, !lost.contains(partition.leader) else { return nil }
+    var chosen: [NodeID: NodeID] = [:]
+    for node in lost {
+      let rack = self.image.broker(node)?.rack
+      let free = self.replicaCounts.filter { other, _ in
+        !partition.isReplica(other) && !chosen.values.contains(other) && self.image.broker(other)?.rack == rack
+      }
+      guard let least = free.min(by: { ($0.value, $0.key) < ($1.value, $1.key) }) else { return nil }
+      chosen[node] = least.key
+    }
+    for node in chosen.values { self.replicaCounts[node, default: 0] += 1 }
+    return chosen
+  }
+}

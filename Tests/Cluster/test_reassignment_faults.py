@@ -240,3 +240,33 @@ def test_nothing_was_lost(undisturbed):
     totals = check(moves.load, moves.cluster.bootstrap, moves.topic, once=True)
     print(totals)
     assert not moves.load.errors() and totals["acknowledged"] == totals["sent"]
+
+
+def test_a_drain_goes_elsewhere_when_its_target_stays_dead(cluster, topic):
+    three = cluster(3, {"reassignment.target.timeout.ms": 1000})
+    # A partition on each, so that none is taken for drained.
+    three.apus("topic", "create", topic, "--partitions", 3, "--replication-factor", 1)
+    (number,) = [number for number, each in three.partitions(topic).items() if each["replicas"] == [1]]
+    producer = Producer({"bootstrap.servers": three.bootstrap, "acks": "all", "batch.size": 10_000})
+    for value in range(BALLAST * 10):
+        producer.produce(topic, b"%01000d" % value, partition=number)
+    assert producer.flush(60) == 0
+
+    def targets():
+        return set(three.partitions(topic)[number]["replicas"]) - {1}
+
+    command = [BINARY, "cluster", "drain", "1", "--throttle", THROTTLE, "--bootstrap", three.bootstrap]
+    drain = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
+    try:
+        three.wait_until(targets, "the move begins")
+        (dead,) = targets()
+        three.nodes[dead].kill()
+        three.wait_until(lambda: targets() == {2, 3} - {dead}, "the move goes to the other")
+        three.apus("cluster", "reassign", "unthrottle")
+        _, errors = drain.communicate(timeout=60)
+        assert drain.returncode == 0, errors
+    finally:
+        drain.kill()
+    assert "another broker takes its place" in three.apus("cluster", "explain", topic, number).stdout
+    read = three.apus("consume", topic, "--partition", number, "--from-beginning", "--exit-at-end").stdout
+    assert list(map(int, read.split())) == list(range(BALLAST * 10))

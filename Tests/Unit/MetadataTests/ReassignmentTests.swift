@@ -127,6 +127,7 @@ import Testing
   /// Found by reading: the only one with everything was given up as a target that does not come, while nobody led.
   @Test func whoMayHaveEverythingIsNotGivenUp() throws {
     var harness = try self.cluster()
+    _ = try harness.createTopic("other", [5])
     let id = try harness.createTopic("t", [1, 2])
     #expect(try self.move(&harness, nodes(3, 4)) == .none)
     #expect(try harness.alter(id, [1, 3]) == .none)
@@ -317,6 +318,46 @@ import Testing
     try harness.run(GiveUpReassignmentTargets(nodes(4)))
     #expect(try harness.alter(id, [3, 1]) == .none)
     try harness.run(GiveUpReassignmentTargets(nodes(4)))
+    #expect(harness.image.partition(id)?.assignedReplicas == nodes(1, 2))
+  }
+
+  @Test func movesGoToOtherBrokersEvenly() throws {
+    var harness = try self.cluster()
+    _ = try harness.createTopic("other", [4, 5])
+    let ids = [try harness.createTopic("a", [1, 2]), try harness.createTopic("b", [1, 2])]
+    for topic in ["a", "b"] { #expect(try self.move(&harness, nodes(3, 2), topic) == .none) }
+    try harness.fence(3)
+    try harness.run(GiveUpReassignmentTargets(nodes(3)))
+    for id in ids {
+      let partition = try #require(harness.image.partition(id))
+      #expect(partition.reason == .reassignmentReplanned && partition.leader == NodeID(1))
+      try harness.alter(id, [1, 2] + partition.addingReplicas.map(\.rawValue))
+    }
+    #expect(Set(ids.map { harness.image.partition($0)?.assignedReplicas }) == [nodes(4, 2), nodes(5, 2)])
+  }
+
+  @Test(arguments: ["fit", "in another rack", "empty", "giving replicas away", "fenced"])
+  func whoMayTakeThePlaceOfATarget(_ spare: String) throws {
+    var harness = try self.cluster(2)
+    try harness.addBroker(3, rack: "a")
+    try harness.addBroker(4, rack: spare == "in another rack" ? "b" : "a")
+    if spare != "empty" { _ = try harness.createTopic("other", [4]) }
+    if spare == "giving replicas away" { #expect(try self.move(&harness, nodes(2), "other") == .none) }
+    if spare == "fenced" { try harness.fence(4) }
+    let id = try harness.createTopic("t", [1])
+    #expect(try self.move(&harness, nodes(3)) == .none)
+    try harness.fence(3)
+    try harness.run(GiveUpReassignmentTargets(nodes(3)))
+    #expect(harness.image.partition(id)?.assignedReplicas == (spare == "fit" ? nodes(4, 1) : nodes(1)))
+  }
+
+  @Test func oneBrokerDoesNotTakeThePlaceOfTwo() throws {
+    var harness = try self.cluster()
+    _ = try harness.createTopic("other", [5])
+    let id = try harness.createTopic("t", [1, 2])
+    #expect(try self.move(&harness, nodes(3, 4)) == .none)
+    for node in [3, 4] as [Int32] { try harness.fence(node) }
+    try harness.run(GiveUpReassignmentTargets(nodes(3, 4)))
     #expect(harness.image.partition(id)?.assignedReplicas == nodes(1, 2))
   }
 }

@@ -62,4 +62,15 @@ import Testing
     #expect(throws: ApiError.self) { try self.place(self.brokers([nil], fenced: [0]), count: 1, factor: 1) }
     #expect(throws: ApiError.self) { try self.place([], count: 1, factor: 1) }
   }
+
+  @Test func aRackThatIsAwayIsNotLeftOut() throws {
+    for replicas in try self.place(self.brokers(["a", "a", "b"], fenced: [2]), count: 8, factor: 2) { #expect(replicas[1] == NodeID(2)) }
+    for replicas in try self.place(self.brokers(["a", "b", "c"], fenced: [2]), count: 8, factor: 2) { #expect(replicas[1] != NodeID(2)) }
+  }
+
+  @Test(arguments: [[nil, nil, nil, nil], ["a", "b", "c", "d"]] as [[String?]], [2, 3])
+  func whatOneLeadsGoesToAllOthers(_ racks: [String?], _ factor: Int) throws {
+    let placed = try self.place(self.brokers(racks), count: 12, factor: factor)
+    #expect(Set(placed.map { $0.prefix(2) }).count == 12)
+  }
 }

@@ -5,7 +5,8 @@ import Model
 ///
 /// - The leaders of consecutive partitions are in consecutive racks, and within a rack on consecutive brokers.
 /// - A partition's replicas are in as many racks as there are, before any rack gets a second one.
-/// - Fenced brokers get replicas only when the others do not suffice, and never lead.
+/// - Fenced brokers get replicas only when the others do not suffice for that, and never lead.
+/// - The partitions of one leader have different second replicas, so that its load is shared when it fails.
 struct ReplicaPlacer {
   private struct Rack {
     var name: String?
@@ -62,20 +63,28 @@ struct ReplicaPlacer {
     let first = (self.start + partition) % leading
     // Where the stripe has come round to the same rack, it goes on with the rack's next broker.
     let turn = partition / leading
-    var replicas: [NodeID] = []
-    replicas.reserveCapacity(count)
-    for kind in [\Rack.active, \Rack.fenced] {
-      var round = 0
-      let deepest = self.racks.map { $0[keyPath: kind].count }.max() ?? 0
-      while replicas.count < count && round < deepest {
-        for step in self.racks.indices where replicas.count < count {
-          let brokers = self.racks[(first + step) % self.racks.count][keyPath: kind]
-          if round < brokers.count { replicas.append(brokers[(turn + round) % brokers.count]) }
+    // And where it has come round to the same broker, with other followers.
+    let lap = partition / self.racks.reduce(0) { $0 + $1.active.count }
+    let racks = Self.stripe(Array(self.racks[..<leading]), from: first, lap) + self.racks[leading...]
+    let active = racks.map { Self.stripe($0.active, from: turn, lap) }
+    let fenced = racks.map { Self.stripe($0.fenced, from: turn, lap) }
+    var replicas = zip(active, fenced).prefix(count).compactMap { $0.first ?? $1.first }
+    for lists in [active, fenced] {
+      for round in 0..<count {
+        for brokers in lists where replicas.count < count && round < brokers.count && !replicas.contains(brokers[round]) {
+          replicas.append(brokers[round])
         }
-        round += 1
       }
     }
     return replicas
+  }
+
+  /// The element at `first`, then all others in a ring that begins one further on in each lap.
+  private static func stripe<Element>(_ all: [Element], from first: Int, _ lap: Int) -> [Element] {
+    all.indices.map { step in
+      let distance = step == 0 ? 0 : 1 + (step - 1 + lap) % (all.count - 1)
+      return all[(first + distance) % all.count]
+    }
   }
 }
 

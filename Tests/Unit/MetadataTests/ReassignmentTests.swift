@@ -360,4 +360,20 @@ import Testing
     try harness.run(GiveUpReassignmentTargets(nodes(3, 4)))
     #expect(harness.image.partition(id)?.assignedReplicas == nodes(1, 2))
   }
+
+  @Test(arguments: [false, true]) func aTargetThatIsFullOrUnregisteredIsReplaced(_ isFull: Bool) throws {
+    var harness = try self.cluster(3)
+    _ = try harness.createTopic("other", [3])
+    let id = try harness.createTopic("t", [1])
+    #expect(try self.move(&harness, nodes(2)) == .none)
+    if isFull {
+      harness.activate()
+      try harness.heartbeat(2, harness.image.broker(NodeID(2))!.epoch, full: [MachineHarness.directory(2)])
+      try harness.run(GiveUpReassignmentTargets(nodes(2)))
+    } else {
+      try harness.fence(2)
+      try harness.run(UnregisterBroker(nodeID: NodeID(2)))
+    }
+    #expect(harness.image.partition(id)?.addingReplicas == nodes(3))
+  }
 }

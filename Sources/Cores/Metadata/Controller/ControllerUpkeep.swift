@@ -106,7 +106,7 @@ public struct ControllerUpkeep: Sendable {
     var absent: Set<NodeID> = []
     for id in state.index.reassigning {
       guard let partition = state.image.partition(id) else { continue }
-      absent.formUnion(partition.addingReplicas.filter { !state.image.isActive($0) })
+      absent.formUnion(partition.addingReplicas.filter { !state.canTake(partition, $0) })
     }
     var since: [NodeID: Instant] = [:]
     for node in absent.sorted() { since[node] = self.goneSince[node] ?? now }

@@ -47,12 +47,14 @@ public struct UnregisterBroker: ControllerRequest {
     var planner = PartitionPlanner(state)
     let isThere = planner.mayLead
     planner.mayLead = { $0 != self.nodeID && isThere($0) }
+    var substitutes = Substitutes(state)
     var records: [MetadataChange] = []
     for id in state.index.assigned(self.nodeID) {
       guard var plan = planner.plan(id, .brokerUnregistered) else { continue }
       plan.uncleanReplica = self.nodeID
       plan.inSyncReplicas.removeAll { $0 == self.nodeID }
-      plan.giveUp([self.nodeID])
+      let chosen = plan.addingReplicas.contains(self.nodeID) ? substitutes.choose(for: [self.nodeID], in: plan.partition) : nil
+      if let chosen { plan.replaceTargets(chosen) } else { plan.giveUp([self.nodeID]) }
       if let change = plan.change() { records.append(.partitionChange(id, change)) }
     }
     return Decision(records + [.unregisterBroker(self.nodeID, epoch: broker.epoch)], (), isDivisible: true)

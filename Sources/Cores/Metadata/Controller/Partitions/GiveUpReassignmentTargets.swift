@@ -1,6 +1,6 @@
 import Model
 
-/// Goes on with reassignments whose targets have been gone for `reassignment.target.timeout.ms`. In Kafka they wait for ever.
+/// Goes on with reassignments whose targets have been gone, or without a disk to write to, for `reassignment.target.timeout.ms`.
 ///
 /// A move goes to another broker in place of each that is gone. Where there is none, it is taken back (`PartitionPlan.giveUp`).
 public struct GiveUpReassignmentTargets: ControllerRequest {
@@ -9,25 +9,36 @@ public struct GiveUpReassignmentTargets: ControllerRequest {
   public typealias Response = Void
 
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Void> {
-    let gone = self.brokers.filter { !state.image.isActive($0) }
     var planner = PartitionPlanner(state)
     var substitutes = Substitutes(state)
     var records: [MetadataChange] = []
     for id in state.index.reassigning {
       guard let partition = state.image.partition(id) else { continue }
+      let gone = self.brokers.filter { !state.canTake(partition, $0) }
       let lost = partition.addingReplicas.filter { gone.contains($0) }
       if lost.isEmpty { continue }
       let chosen = substitutes.choose(for: lost, in: partition)
       guard var plan = planner.plan(id, chosen == nil ? .reassignmentCancelled : .reassignmentReplanned) else { continue }
-      if let chosen {
-        plan.assignedReplicas = plan.assignedReplicas.map { chosen[$0] ?? $0 }
-        plan.addingReplicas = plan.addingReplicas.map { chosen[$0] ?? $0 }
-      } else {
-        plan.giveUp(gone)
-      }
+      if let chosen { plan.replaceTargets(chosen) } else { plan.giveUp(gone) }
       if let change = plan.change() { records.append(.partitionChange(id, change)) }
     }
     return Decision(records, (), isDivisible: true)
+  }
+}
+
+extension ControllerMachine {
+  /// Whether the broker is there and, if it has yet to copy the partition, has a disk that works and has room.
+  func canTake(_ partition: PartitionImage, _ node: NodeID) -> Bool {
+    guard self.image.isActive(node) else { return false }
+    guard partition.addingReplicas.contains(node), !partition.inSyncReplicas.contains(node) else { return true }
+    return self.image.hasOnline(partition.directory(of: node), node) && self.hasRoom(partition, on: node)
+  }
+}
+
+extension PartitionPlan {
+  mutating func replaceTargets(_ substitutes: [NodeID: NodeID]) {
+    self.assignedReplicas = self.assignedReplicas.map { substitutes[$0] ?? $0 }
+    self.addingReplicas = self.addingReplicas.map { substitutes[$0] ?? $0 }
   }
 }
 
@@ -35,16 +46,17 @@ public struct GiveUpReassignmentTargets: ControllerRequest {
 ///
 /// The controller does not know what an operator wanted of a plan, so it undoes nothing that a plan may be for: a broker that is empty, or
 /// gives replicas away, may be about to be switched off, and racks stay as they were planned.
-private struct Substitutes {
+struct Substitutes {
   private let image: MetadataImage
   private var replicaCounts: [NodeID: Int] = [:]
 
   init(_ state: ControllerMachine) {
     self.image = state.image
     let giving = Set(state.index.reassigning.flatMap { state.image.partition($0)?.removingReplicas ?? [] })
-    for node in state.image.brokers.map(\.nodeID) where state.image.isActive(node) && !giving.contains(node) {
-      let count = state.index.assignedCount(node)
-      if count > 0 { self.replicaCounts[node] = count }
+    for broker in state.image.brokers where broker.isActive && !giving.contains(broker.nodeID) {
+      let count = state.index.assignedCount(broker.nodeID)
+      let hasRoom = broker.logDirectories.contains { !state.sessions.isFull($0, of: broker.nodeID) }
+      if count > 0, hasRoom { self.replicaCounts[broker.nodeID] = count }
     }
   }
 

@@ -328,6 +328,17 @@ def test_the_leader_answers_as_kafka_does(facts):
     check(facts, facts.leader, TO_LEADER)
 
 
+def test_the_leader_of_another_cluster_is_told_of_once_and_by_its_name(facts):
+    """Meanwhile the true leader sends the same request, and is not refused."""
+    before = len(told(facts.cluster))
+    with facts.controller(facts.other) as connection:
+        for _ in range(20):
+            ask(connection, "BeginQuorumEpoch", facts.begin(facts.other, ClusterId=OTHER_CLUSTER, LeaderId=4711))
+            time.sleep(0.05)
+    (line,) = [each for each in told(facts.cluster)[before:] if "BeginQuorumEpoch" in each]
+    assert "4711" in line
+
+
 def test_a_flood_is_told_once(facts):
     """The same refusals again and again, two in turn, and each for a node of another name."""
     before = len(told(facts.cluster))

@@ -46,6 +46,7 @@ extension ClusterWorld {
     let previous = self.image.broker(id)
     let isClean = previous != nil && broker.cleanEpoch == previous!.epoch
     let isSynced = previous != nil && broker.syncedEpoch == previous!.epoch
+    let vouched = self.partitions.filter { $0.image.unconfirmedReplicas.contains(id) }.map(\.id)
     var registration = MachineHarness.registration(
       id.rawValue, incarnation: broker.incarnation, rack: ["x", "y"][Int(id.rawValue) % 2], previousEpoch: broker.cleanEpoch)
     registration.syncedEpoch = broker.syncedEpoch
@@ -60,7 +61,7 @@ extension ClusterWorld {
       self.count(isClean ? "clean registration" : "unclean registration")
       let eligible = self.partitions.filter { $0.image.eligibleLeaderReplicas.contains(id) }.map(\.id)
       if !isClean && !eligible.isEmpty { self.count("eligible after a crash") }
-      if !isClean, !eligible.allSatisfy({ isSynced && self.isSynced(id, $0) }) {
+      if !isClean, !eligible.allSatisfy({ (isSynced || vouched.contains($0)) && self.isSynced(id, $0) }) {
         self.fail("\(id) came back without proof and is in an ELR")
       }
     case .failure(let error):

@@ -376,4 +376,15 @@ import Testing
     }
     #expect(harness.image.partition(id)?.addingReplicas == nodes(3))
   }
+
+  @Test func anyNumberOfPartitionsGetTheirNewLeadersAtOnce() throws {
+    var harness = try self.cluster(2)
+    let partitions = (0..<5_001).map { PartitionID(Int32($0)) }
+    for topic in ["a", "b"] {
+      #expect(try harness.create(.init(topic, assignments: partitions.map { .init(partition: $0, replicas: nodes(1, 2)) })) == .none)
+      try harness.run(AlterPartitionReassignments(partitions.map { .init(topic, $0, nodes(2, 1)) }))
+    }
+    try harness.run(ElectLeaders(electionType: 0, nil))
+    #expect(harness.machine.index.ledCount(NodeID(2)) == 10_002)
+  }
 }

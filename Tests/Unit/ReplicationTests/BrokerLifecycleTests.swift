@@ -364,4 +364,12 @@ struct BrokerLifecycleTests {
     #expect(story.at(142, .heartbeatEnded(5, .refused(.staleBrokerEpoch))) == [.leaseChanged(.none, isRevived: false)])
     #expect(story.machine.phase == .left)
   }
+
+  @Test("Heartbeats come often enough for the controller's session, whatever the broker's own is")
+  func shorterSession() {
+    var story = Story.serving()
+    _ = story.at(130, .timerFired)
+    _ = story.at(131, .heartbeatEnded(5, .answered(.init(isFenced: false, session: .milliseconds(80)))))
+    #expect(story.at(150, .timerFired) == [Self.beat(6, 7)])
+  }
 }

@@ -276,6 +276,10 @@ public struct BrokerLifecycleMachine: Sendable {
   private mutating func note(
     _ answer: HeartbeatAnswer, of beat: Beat, _ now: Instant, into effects: inout [BrokerLifecycleEffect]
   ) {
+    // The interval was held against this node's own session only. With a shorter one it would be fenced after each heartbeat.
+    if let session = answer.session, self.settings.heartbeatInterval * 2 >= session, let due = self.beatAt {
+      self.beatAt = min(due, max(now, beat.sentAt + session / 4))
+    }
     if answer.isFenced {
       self.endLease(into: &effects)
       if !self.isFenced { effects.append(.event(.fenced)) }

@@ -81,20 +81,23 @@ extension Broker {
       }
     case .vote:
       let request = try VoteRequest(from: &reader, version: version)
+      let sender = request.topics.first?.partitions.first?.replicaId ?? -1
       quorum.serve(request) { response in
-        self.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, request.voterId, exchange)
+        self.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, sender, exchange)
         exchange.respond(response)
       }
     case .beginQuorumEpoch:
       let request = try BeginQuorumEpochRequest(from: &reader, version: version)
+      let sender = request.topics.first?.partitions.first?.leaderId ?? -1
       quorum.serve(request) { response in
-        self.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, request.voterId, exchange)
+        self.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, sender, exchange)
         exchange.respond(response)
       }
     case .endQuorumEpoch:
       let request = try EndQuorumEpochRequest(from: &reader, version: version)
+      let sender = request.topics.first?.partitions.first?.leaderId ?? -1
       quorum.serve(request) { response in
-        self.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, -1, exchange)
+        self.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, sender, exchange)
         exchange.respond(response)
       }
     case .fetchSnapshot:

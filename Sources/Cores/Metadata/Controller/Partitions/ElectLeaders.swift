@@ -35,7 +35,7 @@ public struct ElectLeaders: ControllerRequest {
       throw ApiError(.invalidRequest, "There is no election type \(self.electionType): 0 is preferred, 1 is unclean.")
     }
     var planner = PartitionPlanner(state)
-    var records = BoundedRecords()
+    var records: [MetadataChange] = []
     var results: [PartitionResult] = []
     var elected: Set<TopicIDPartition> = []
     let topics = self.topics ?? state.image.topicsByName.map { topic in
@@ -47,19 +47,18 @@ public struct ElectLeaders: ControllerRequest {
         do throws(ApiError) {
           outcome = try self.elect(topic.name, partition, type, state, &planner, &records, &elected)
         } catch {
-          if error == BoundedRecords.tooMany { throw error }
           if self.topics == nil && error.code == .electionNotNeeded { continue }
           outcome = .refused(error)
         }
         results.append(PartitionResult(topic: topic.name, partition: partition, outcome: outcome))
       }
     }
-    return Decision(records.records, results, isDivisible: true)
+    return Decision(records, results, isDivisible: true)
   }
 
   private func elect(
     _ topic: String, _ number: PartitionID, _ type: ElectionType, _ state: ControllerMachine, _ planner: inout PartitionPlanner,
-    _ records: inout BoundedRecords, _ elected: inout Set<TopicIDPartition>
+    _ records: inout [MetadataChange], _ elected: inout Set<TopicIDPartition>
   ) throws(ApiError) -> PartitionResult.Outcome {
     guard let topicID = state.image.topicID(topic) else { throw ApiError(.unknownTopicOrPartition, "There is no topic named \(topic).") }
     let id = TopicIDPartition(topicID, number)
@@ -73,7 +72,7 @@ public struct ElectLeaders: ControllerRequest {
       var plan = planner.plan(id, .preferredElection)
       plan?.election = .preferred
       guard let change = plan?.change() else { throw ApiError(.preferredLeaderNotAvailable) }
-      try records.append(.partitionChange(id, change))
+      records.append(.partitionChange(id, change))
     case .unclean:
       if partition.hasLeader { throw ApiError(.electionNotNeeded) }
       let plan = planner.plan(id, .election)
@@ -83,7 +82,7 @@ public struct ElectLeaders: ControllerRequest {
         }
         return .needsLogEnds(question)
       }
-      try records.append(.partitionChange(id, change))
+      records.append(.partitionChange(id, change))
     }
     elected.insert(id)
     return .elected

@@ -208,6 +208,7 @@ public struct GroupMachine<Token: Sendable>: Sendable {
       guard consumers.isEmpty else {
         return self.desk.answer(token, .join(self.consumerGroups[group]!.join(request, &self.desk)))
       }
+      guard request.id.member.isEmpty else { return self.desk.answer(token, .join(.refusal(.unknownMemberId, member: request.id.member))) }
       self.deleteConsumers(group)
       // Generations go on where epochs were, so that nobody who was silent meanwhile speaks in a later one of the same number.
       var classic = ClassicGroup<Token>(id: group, time: self.desk.time)
@@ -239,7 +240,7 @@ public struct GroupMachine<Token: Sendable>: Sendable {
 
   /// A group is of one kind while anybody is in it.
   private mutating func heartbeat(_ request: ConsumerHeartbeat) -> Result<ConsumerHeartbeatAnswer, ApiError> {
-    if let objection = request.objection { return .failure(objection) }
+    if let objection = request.objection(under: self.desk.settings) { return .failure(objection) }
     let group = request.id.group
     if let classic = self.classicGroups[group] {
       let isMember = classic.members[request.id.member] != nil || request.id.instance.map { classic.staticMembers[$0] != nil } ?? false
@@ -300,7 +301,7 @@ public struct GroupMachine<Token: Sendable>: Sendable {
   }
 
   private func describeConsumers(_ group: String) -> DescribedConsumerGroup {
-    if let consumers = self.consumerGroups[group] { return consumers.described }
+    if let consumers = self.consumerGroups[group] { return consumers.described(under: self.desk.settings) }
     let message = self.exists(group) ? "Group \(group) is not a consumer group." : "Group \(group) not found."
     return DescribedConsumerGroup(id: group, error: .groupIdNotFound, message: message)
   }

@@ -21,6 +21,8 @@ public struct GroupSettings: Hashable, Sendable {
   public var consumerSession = Duration.seconds(45)
   /// `group.consumer.max.size`.
   public var consumersMax = Int(Int32.max)
+  /// `group.consumer.assignors`: the first is for groups whose members name none.
+  public var assignors = Assignor.allCases
   /// `group.consumer.migration.policy`: whether a group may change its protocol while consumers are in it.
   public var migration = GroupMigration.bidirectional
   /// `offset.metadata.max.bytes`: what may be stored beside an offset.

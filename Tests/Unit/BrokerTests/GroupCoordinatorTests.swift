@@ -31,8 +31,8 @@ struct GroupCoordinatorTests {
       protocols: [.init(name: "range", metadata: ByteBuffer(bytes: [0, 0, 0, 0, 0, 0]))])
   }
 
-  /// A group of one member, which is assigned `[1]`.
-  private func member(_ node: TestNode) throws -> String {
+  /// A group of one member.
+  private func member(_ node: TestNode, assignment: [UInt8] = [1]) throws -> String {
     let id = try node.ask(self.joining("")).memberId
     let join = node.send(self.joining(id))
     node.environment.advance(by: .milliseconds(1))
@@ -40,8 +40,8 @@ struct GroupCoordinatorTests {
     #expect(joined.errorCode == .none && joined.generationId == 1 && joined.leader == id && joined.members.map(\.memberId) == [id])
     let sync = SyncGroupRequest(
       groupId: "g", generationId: 1, memberId: id, protocolType: "consumer", protocolName: "range",
-      assignments: [.init(memberId: id, assignment: ByteBuffer(bytes: [1]))])
-    #expect(try node.ask(sync).assignment == ByteBuffer(bytes: [1]))
+      assignments: [.init(memberId: id, assignment: ByteBuffer(bytes: assignment))])
+    #expect(try node.ask(sync).assignment == ByteBuffer(bytes: assignment))
     return id
   }
 
@@ -225,5 +225,81 @@ struct GroupCoordinatorTests {
       let record = try GroupRecord(key: key, value: value)
       #expect(record?.stored.value == kafkas)
     }
+  }
+
+  @Test("What one turn writes may be more than a segment")
+  func manyTombstones() throws {
+    let node = try self.node(["offsets.topic.segment.bytes": "2000"])
+    try node.createTopic("wide", partitions: 200)
+    var commit = self.commit(1, topic: "wide")
+    for number in 0..<200 as Range<Int32> {
+      commit.topics[0].partitions[0].partitionIndex = number
+      try #require(try node.ask(commit, version: 9).topics[0].partitions[0].errorCode == ErrorCode.none)
+    }
+    #expect(try node.ask(DeleteGroupsRequest(groupsNames: ["g"])).results.map(\.errorCode) == [ErrorCode.none])
+  }
+
+  private func entering(assignor: String? = nil) -> ConsumerGroupHeartbeatRequest {
+    ConsumerGroupHeartbeatRequest(
+      groupId: "g", memberId: "m", memberEpoch: 0, rebalanceTimeoutMs: 1_000, subscribedTopicNames: ["t"], serverAssignor: assignor,
+      topicPartitions: [])
+  }
+
+  @Test("The broker's configuration says which assignors there are")
+  func assignors() throws {
+    let node = try self.node(["group.consumer.assignors": "range"])
+    #expect(try node.ask(self.entering(assignor: "uniform")).errorCode == .unsupportedAssignor)
+    #expect(try node.ask(self.entering()).errorCode == ErrorCode.none)
+    #expect(try node.ask(ConsumerGroupDescribeRequest(groupIds: ["g"])).groups[0].assignorName == "range")
+  }
+
+  @Test("A group whose assignments are more than partitions stays classic", arguments: [[1], [0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 7]])
+  func ownAssignor(assignment: [UInt8]) throws {
+    let node = try self.node()
+    _ = try self.member(node, assignment: assignment)
+    #expect(try node.ask(self.entering()).errorCode == .groupIdNotFound)
+  }
+
+  @Test("Groups are listed by state and type; a stranger's join changes neither")
+  func filters() throws {
+    let node = try self.node()
+    _ = try node.ask(self.entering())
+    _ = try node.ask(ConsumerGroupHeartbeatRequest(groupId: "g", memberId: "m", memberEpoch: -1))
+    #expect(try node.ask(self.joining("stranger")).errorCode == .unknownMemberId)
+    for (state, type, count) in [("Empty", "consumer", 1), ("EMPTY", "Consumer", 1), ("Stable", "consumer", 0), ("Empty", "classic", 0)] {
+      #expect(try node.ask(ListGroupsRequest(statesFilter: [state], typesFilter: [type])).groups.count == count)
+    }
+  }
+
+  @Test("Metadata and assignments that could not be stored are refused; those of a member that joins again count once")
+  func oversized() throws {
+    let node = try self.node(["offsets.topic.segment.bytes": "20000"])
+    let id = try self.member(node)
+    func join(_ byteCount: Int) throws -> JoinGroupResponse {
+      var request = self.joining(id)
+      request.protocols[0].metadata = ByteBuffer(repeating: 0, count: byteCount)
+      return try node.ask(request)
+    }
+    #expect(try join(10_001).errorCode == .messageTooLarge)
+    #expect(try node.ask(HeartbeatRequest(groupId: "g", generationId: 1, memberId: id)).errorCode == ErrorCode.none)
+    #expect(try join(6_000).errorCode == ErrorCode.none)
+    let sync = SyncGroupRequest(
+      groupId: "g", generationId: try join(6_001).generationId, memberId: id, protocolType: "consumer", protocolName: "range",
+      assignments: [.init(memberId: id, assignment: ByteBuffer(repeating: 0, count: 6_000))])
+    #expect(try node.ask(sync).errorCode == .messageTooLarge)
+  }
+
+  @Test("Offsets go when they are deleted, or after offsets.retention.minutes")
+  func expiry() throws {
+    let node = try self.node(["offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "1000"])
+    _ = try node.ask(self.commit(3), version: 9)
+    let deletion = OffsetDeleteRequest(groupId: "g", topics: [.init(name: "t", partitions: [.init(partitionIndex: 0)])])
+    #expect(try node.ask(deletion).topics[0].partitions[0].errorCode == ErrorCode.none)
+    #expect(try self.fetched(node) == -1)
+    _ = try node.ask(self.commit(4), version: 9)
+    node.environment.advance(by: .seconds(58))
+    #expect(try self.fetched(node) == 4)
+    node.environment.advance(by: .seconds(4))
+    #expect(try self.fetched(node) == -1)
   }
 }

@@ -15,7 +15,9 @@ extension ClassicGroup {
       return desk.answer(token, .join(.refusal(.inconsistentGroupProtocol, member: id)))
     }
     let byteCount = request.protocols.reduce(0) { $0 + $1.metadata.count }
-    guard self.byteCount + byteCount <= desk.settings.groupByteCountMax else {
+    let known = self.members[request.id.instance.flatMap { self.staticMembers[$0] } ?? id]
+    let replacedByteCount = known?.protocols.reduce(0) { $0 + $1.metadata.count } ?? 0
+    guard self.byteCount - replacedByteCount + byteCount <= desk.settings.groupByteCountMax else {
       return desk.answer(token, .join(.refusal(.messageTooLarge, member: id)))
     }
     if id.isEmpty { self.joinAnew(request, token, &desk) } else { self.joinAgain(request, id, token, &desk) }

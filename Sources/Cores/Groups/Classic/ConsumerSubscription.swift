@@ -28,6 +28,13 @@ enum ConsumerAssignment {
     return reader.integer(2) == nil ? [] : reader.partitions() ?? []
   }
 
+  /// Whether it is partitions and nothing else. What an assignor adds, as that of Kafka Streams does, a coordinator could not give.
+  static func isPlain(_ bytes: [UInt8]) -> Bool {
+    var reader = ByteReader(bytes)
+    guard reader.integer(2) != nil, reader.partitions() != nil, let userByteCount = reader.integer(4) else { return bytes.isEmpty }
+    return userByteCount == 0 || userByteCount == 0xFFFF_FFFF
+  }
+
   /// - Parameter partitions: in their order.
   static func write(_ partitions: [TopicPartition]) -> [UInt8] {
     let topics = partitions.byTopic

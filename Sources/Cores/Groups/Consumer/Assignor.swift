@@ -1,7 +1,7 @@
 import Model
 
 /// How a group's partitions are given to its members by the coordinator (KIP-848's server-side assignors).
-enum Assignor: String, CaseIterable, Sendable {
+public enum Assignor: String, CaseIterable, Sendable {
   /// Everyone as much as the others, and everyone what it has, as far as that goes.
   case uniform
   /// Of each topic a range to everyone who reads it, in the same order: equal numbers of topics read alike come together.

@@ -120,10 +120,11 @@ extension ConsumerGroup {
 
 extension GroupMachine {
   /// A consumer that wants its coordinator to assign comes into a group whose members do that by themselves: from now on the coordinator
-  /// does, for all of them. False: they are no consumers, or it is switched off.
+  /// does, for all of them. False: they are no consumers, their assignor tells them more than partitions, or it is switched off.
   mutating func upgrade(_ group: String) -> Bool {
     guard self.desk.settings.migration.allowsUpgrade, let classic = self.classicGroups[group],
-      classic.protocolType == ConsumerSubscription.protocolType, classic.subscribedTopics != nil || classic.protocolName == nil
+      classic.protocolType == ConsumerSubscription.protocolType, classic.subscribedTopics != nil || classic.protocolName == nil,
+      classic.members.values.allSatisfy({ ConsumerAssignment.isPlain($0.assignment) })
     else { return false }
     func ids(_ partitions: [TopicPartition]) -> Set<TopicIDPartition> {
       Set(partitions.compactMap { partition in self.desk.topics[partition.topic].map { TopicIDPartition($0.id, partition.partition) } })

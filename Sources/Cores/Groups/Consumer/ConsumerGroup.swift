@@ -223,7 +223,7 @@ struct ConsumerGroup: Sendable {
       }
       return Assignor.Member(id: id, instance: member.subscription.instance, reads: reads, partitions: member.target)
     }
-    var shares = self.assignor.assign(self.readTopics.values.sorted { $0.id < $1.id }, to: members)
+    var shares = self.assignor(of: desk.settings.assignors).assign(self.readTopics.values.sorted { $0.id < $1.id }, to: members)
     if desk.mutant == .assignsToAll {
       let all = Set(shares.joined())
       shares = shares.map { _ in all }
@@ -236,10 +236,10 @@ struct ConsumerGroup: Sendable {
     desk.write(.consumerTargetEpoch(self.id, epoch: self.epoch))
   }
 
-  /// What most members want; of equals the first that Kafka names.
-  var assignor: Assignor {
+  /// What most members want; of equals the first that is allowed.
+  private func assignor(of allowed: [Assignor]) -> Assignor {
     let votes = self.members.values.compactMap { $0.subscription.assignor.flatMap { Assignor(rawValue: $0) } }
-    return Assignor.allCases.max { a, b in votes.count { $0 == a } < votes.count { $0 == b } } ?? .uniform
+    return allowed.max { a, b in votes.count { $0 == a } < votes.count { $0 == b } } ?? .uniform
   }
 
   private mutating func reconcile<Token>(_ id: String, _ owned: Set<TopicIDPartition>?, _ desk: inout GroupDesk<Token>) {
@@ -401,10 +401,10 @@ struct ConsumerGroup: Sendable {
     }
   }
 
-  var described: DescribedConsumerGroup {
+  func described(under settings: GroupSettings) -> DescribedConsumerGroup {
     var described = DescribedConsumerGroup(id: self.id, error: .none)
     (described.state, described.epoch, described.assignmentEpoch) = (self.state, self.epoch, self.assignmentEpoch)
-    described.assignor = self.assignor.rawValue
+    described.assignor = self.assignor(of: settings.assignors).rawValue
     described.members = self.members.map { id, member in
       .init(
         id: id, subscription: member.subscription, epoch: member.current.epoch, assigned: member.current.assigned, target: member.target)

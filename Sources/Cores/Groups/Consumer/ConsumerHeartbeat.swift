@@ -30,7 +30,7 @@ public struct ConsumerHeartbeat: Sendable {
   /// All of it is kept, and stored with every change.
   static var subscriptionByteCountMax: Int { 1 << 20 }
 
-  var objection: ApiError? {
+  func objection(under settings: GroupSettings) -> ApiError? {
     func invalid(_ message: String) -> ApiError { ApiError(.invalidRequest, message) }
     if self.id.group.isEmpty { return invalid("GroupId can't be empty.") }
     if self.id.instance == "" { return invalid("InstanceId can't be empty.") }
@@ -51,8 +51,8 @@ public struct ConsumerHeartbeat: Sendable {
     if names.reduce(self.rack?.utf8.count ?? 0, { $0 + $1.utf8.count + 2 }) > Self.subscriptionByteCountMax {
       return invalid("The subscription is longer than \(Self.subscriptionByteCountMax) bytes.")
     }
-    if let assignor = self.assignor, Assignor(rawValue: assignor) == nil {
-      let known = Assignor.allCases.map(\.rawValue).joined(separator: ", ")
+    if let assignor = self.assignor, !settings.assignors.contains(where: { $0.rawValue == assignor }) {
+      let known = settings.assignors.map(\.rawValue).joined(separator: ", ")
       return ApiError(.unsupportedAssignor, "ServerAssignor \(assignor) is not supported. Supported assignors: \(known).")
     }
     if let pattern = self.pattern, !pattern.isEmpty {

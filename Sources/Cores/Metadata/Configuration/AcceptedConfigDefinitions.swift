@@ -95,7 +95,6 @@ private let acceptedGroups = [
     zookeeper.ssl.truststore.type string
     """),
   AcceptedGroup(.accepted("it is about what groups of this version do not do, or do in their own way"), """
-    group.consumer.assignors list uniform,range
     group.consumer.max.heartbeat.interval.ms int 15000
     group.consumer.max.session.timeout.ms int 60000
     group.consumer.min.heartbeat.interval.ms int 1000

@@ -8,6 +8,8 @@ public struct GroupConfig: Hashable, Sendable {
   public var consumerSession: Duration
   public var consumerHeartbeatInterval: Duration
   public var consumersMax: Int
+  /// The first is for groups whose members name none.
+  public var assignors: [String]
   /// In lower case: disabled, upgrade, downgrade or bidirectional.
   public var migrationPolicy: String
   public var offsetMetadataBytesMax: Int
@@ -37,6 +39,9 @@ public struct GroupConfig: Hashable, Sendable {
         "it must be less than group.consumer.session.timeout.ms")
     }
     self.consumersMax = try reader.int("group.consumer.max.size")
+    // Kafka also takes the names of their classes.
+    self.assignors = configList(reader.text("group.consumer.assignors") ?? "").map { assignorClasses[$0] ?? $0 }
+    if self.assignors.isEmpty { throw .invalid("group.consumer.assignors", "", "it must name at least one") }
     self.migrationPolicy = (reader.text("group.consumer.migration.policy") ?? "").lowercased()
     self.offsetMetadataBytesMax = try reader.int("offset.metadata.max.bytes")
     self.offsetRetention = .seconds(60 * (try reader.int("offsets.retention.minutes")))
@@ -47,6 +52,11 @@ public struct GroupConfig: Hashable, Sendable {
     self.offsetsLoadBufferBytes = try reader.int("offsets.load.buffer.size")
   }
 }
+
+private let assignorClasses = [
+  "org.apache.kafka.coordinator.group.assignor.UniformAssignor": "uniform",
+  "org.apache.kafka.coordinator.group.assignor.RangeAssignor": "range",
+]
 
 let groupConfigs: [ConfigDefinition] = [
   .broker("group.initial.rebalance.delay.ms", .int, "3000", .atLeast(0),
@@ -60,6 +70,8 @@ let groupConfigs: [ConfigDefinition] = [
   .broker("group.consumer.heartbeat.interval.ms", .int, "1000", .atLeast(1),
     "How often such a member is to send heartbeats, in milliseconds. Default in Apus: 1000."),
   .broker("group.consumer.max.size", .int, "2147483647", .atLeast(1), "Members that such a group may have."),
+  .broker("group.consumer.assignors", .list, "uniform,range", .elements(["uniform", "range"] + assignorClasses.keys.sorted()),
+    "The assignors that its members may name. The first is for groups whose members name none."),
   .broker("group.consumer.migration.policy", .string, "bidirectional",
     .oneOf(["disabled", "upgrade", "downgrade", "bidirectional", "DISABLED", "UPGRADE", "DOWNGRADE", "BIDIRECTIONAL"]),
     "Whether a group may change its protocol while consumers are in it: to group.protocol=consumer (upgrade), back (downgrade), or both."),

@@ -357,10 +357,12 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
     }
     var builder = RecordBatchBuilder(attributes, capacity: 1_024)
     var batches: [ByteBuffer] = []
+    let limit = min(Self.batchByteCountMax, self.partition.segmentBytes)
     do {
       for (key, value) in records {
+        let byteCount = RecordBatchBuilder.maximumByteCount(keyByteCount: key.readableBytes, valueByteCount: value?.readableBytes ?? 0)
+        if !builder.isEmpty, builder.uncompressedByteCount + byteCount > limit { batches.append(try builder.finish(using: compressor)) }
         try builder.append(timestamp: time, key: key, value: value)
-        if builder.uncompressedByteCount >= Self.batchByteCountMax { batches.append(try builder.finish(using: compressor)) }
       }
       if !builder.isEmpty { batches.append(try builder.finish(using: compressor)) }
     } catch {

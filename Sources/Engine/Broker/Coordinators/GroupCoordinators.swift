@@ -57,6 +57,7 @@ extension GroupSettings {
     self.sessionTimeouts = config.sessionTimeoutMin...config.sessionTimeoutMax
     self.membersMax = config.membersMax
     (self.consumerSession, self.consumersMax) = (config.consumerSession, config.consumersMax)
+    self.assignors = config.assignors.compactMap { Assignor(rawValue: $0) }
     self.migration = GroupMigration(rawValue: config.migrationPolicy) ?? .bidirectional
     self.offsetMetadataByteCountMax = config.offsetMetadataBytesMax
     self.offsetRetention = config.offsetRetention

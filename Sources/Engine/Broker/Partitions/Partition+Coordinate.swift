@@ -17,6 +17,9 @@ final class CommitWait: Sendable {
 
 // What coordinators do with the partitions of their own topics: read all of them, and write.
 extension Partition {
+  /// No batch may be larger.
+  var segmentBytes: Int { self.state.withLock { $0.log.config.segmentBytes } }
+
   /// The epoch in which this broker leads the partition; nil: it does not, or the disk has failed.
   var ledEpoch: LeaderEpoch? {
     self.state.withLock { $0.follower == nil && $0.isInService ? $0.leader.epoch : nil }

@@ -99,8 +99,7 @@ def test_each_record_counts_once(cluster, applications, library, brokers):
     assert committed(nodes.bootstrap, "target", lambda values: len(values) >= 100)
     for number in range(8):
         produce(100)
-        victims = ["application"] if number % 2 else ["__transaction_state", "__consumer_offsets", "target"]
-        victim = chance.choice(victims)
+        victim = "application" if number % 2 else ["__transaction_state", "__consumer_offsets", "target"][number // 2 % 3]
         if victim == "application":
             place = chance.randrange(len(group.processes))
             group.kill(place)

@@ -35,6 +35,8 @@ extension TransactionMachine {
 
   /// Whether the producer has not heard of the epoch that it got for ending its transaction.
   private static func isRepeated(_ claim: ProducerClaim, _ stored: StoredTransaction) -> Bool {
+    // After a timeout in the last epoch there is none to give: InitProducerId brings a new id.
+    if stored.epoch > ProducerEpoch.last, stored.nextProducerID == .none { return false }
     guard stored.lastEpoch == claim.epoch, stored.epoch != claim.epoch else { return false }
     return claim.producerID == stored.producerID || (claim.epoch.isLast && claim.producerID == stored.previousProducerID)
   }
@@ -94,7 +96,7 @@ extension TransactionMachine {
     self.tell(.timedOut(transactionalID: id, producerID: stored.producerID, epoch: stored.epoch, after: stored.timeout))
     // With an epoch for each transaction this is the producer's own abort, done for it: it may ask for it, and go on (KIP-890).
     // Any other may ask for a new epoch, as nobody has taken its place (KIP-588).
-    self.abort(id, lastEpoch: stored.epoch.isLast ? .none : stored.epoch)
+    self.abort(id, lastEpoch: stored.epoch)
   }
 
   /// All partitions know of it.

@@ -248,6 +248,9 @@ struct TransactionTests {
     #expect(try end(4) == ErrorCode.none)
     #expect(try end(3) == .transactionCoordinatorFenced)
     #expect(try self.latest(node, isolationLevel: 1) == 2)
+    // So is the coordinator's own marker, and what is not marked is not complete.
+    _ = try producer.end()
+    #expect(try listed(ListTransactionsRequest(stateFilters: ["PrepareCommit"])) == ["tx"])
   }
 
   @Test("The next transaction may come before the marker of the last")

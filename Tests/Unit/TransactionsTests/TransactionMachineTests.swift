@@ -262,8 +262,10 @@ struct TransactionMachineTests {
     while claim.epoch < ProducerEpoch(Int16.max - 1) { claim = try story.claim(story.begin(from: claim)) }
     _ = story.add(claim, 0, version: 2)
     story.pass(.seconds(61))
+    let last = claim
     claim.epoch = ProducerEpoch(Int16.max)
     #expect(story.error(story.add(claim, 0, version: 2)) == .producerFenced)
+    #expect(try story.claim(story.begin(from: last)).epoch == ProducerEpoch(0))
   }
 
   @Test("A producer that keeps its epoch gets a new one after a timeout, until another has taken its place")

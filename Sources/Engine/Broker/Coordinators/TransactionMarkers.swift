@@ -114,8 +114,13 @@ final class TransactionMarkers<Env: Environment>: Sendable {
     var (done, again): ([Order], [Order]) = ([], [])
     for (order, code) in zip(orders, codes) {
       switch code {
-      // The next two: the partition knows of a later epoch, and so of the end of this one's transaction. The last: it can have none.
-      case .none, .invalidProducerEpoch, .transactionCoordinatorFenced, .invalidTopicException: done.append(order)
+      // The second: the partition knows of a later epoch, and so of the end of this one's transaction. The last: it can have none.
+      case .none, .invalidProducerEpoch, .invalidTopicException: done.append(order)
+      // That says nothing of this transaction: the later coordinator epoch may be an operator's mistake. Who is deposed stops in `pump`.
+      case .transactionCoordinatorFenced:
+        var order = order
+        if let epoch = broker.coordinator(of: order.outcome)?.partition.ledEpoch { order.marker.coordinatorEpoch = epoch.rawValue }
+        again.append(order)
       default: again.append(order)
       }
     }

@@ -95,6 +95,40 @@ import Wire
     #expect(began.withLock { $0 } == [.began([read.partition]), .ended([read.partition])])
   }
 
+  @Test func whoIsBackInItsGroupCannotCommitWhatItReadBefore() async throws {
+    let cluster = try await self.cluster([.consumerGroupHeartbeat: 0...0])
+    let (batch, topicID) = (try ConsumerTests.batch(["a"]), KafkaUUID(high: 1, low: 7))
+    let epoch = Mutex<Int32>(1)
+    cluster.state.withLock { state in
+      state.append(batch)
+      state.topicID = topicID
+      state.answers[.consumerGroupHeartbeat] = { reader, version, _ in
+        let (request, present) = (try ConsumerGroupHeartbeatRequest(from: &reader, version: version), epoch.withLock { $0 })
+        if ![0, present].contains(request.memberEpoch) { return ConsumerGroupHeartbeatResponse(errorCode: .groupIdNotFound) }
+        return ConsumerGroupHeartbeatResponse(
+          memberId: request.memberId, memberEpoch: present, heartbeatIntervalMs: 10,
+          assignment: .init(topicPartitions: [.init(topicId: topicID, partitions: [0])]))
+      }
+      state.answers[.offsetFetch] = { _, _, _ in
+        OffsetFetchResponse(groups: [.init(groupId: "g", topics: [.init(name: "t", partitions: [.init(committedOffset: 0)])])])
+      }
+    }
+    var group = GroupConfiguration("g")
+    group.commitInterval = nil
+    let changeCount = Mutex(0)
+    let consumer = KafkaGroupConsumer(
+      ConsumerConfiguration(cluster.configuration), group: group, topics: ["t"], onAssignment: { _ in changeCount.withLock { $0 += 1 } })
+    _ = try await consumer.next()
+    #expect(consumer.membership.epoch == 1)
+    epoch.withLock { $0 = 5 }
+    while changeCount.withLock({ $0 }) < 3 { try await Task.sleep(for: .milliseconds(5)) }
+    #expect(consumer.membership.epoch == 0)
+    _ = try await consumer.next()
+    #expect(consumer.membership.epoch == 5)
+    await consumer.close()
+    await cluster.stop()
+  }
+
   /// Whoever cannot commit what it loses may give up there and then.
   @Test func aConsumerCanBeClosedWhenItLosesPartitions() async throws {
     let cluster = try await self.cluster([.consumerGroupHeartbeat: 0...0, .offsetCommit: 9...9])

@@ -61,7 +61,9 @@ struct GroupSession: Sendable {
       case .fencedMemberEpoch, .unknownMemberId, .illegalGeneration, .staleMemberEpoch:
         self.beginAnew(consumer, keepsMember: error.code != .unknownMemberId)
         return .zero
-      case .rebalanceInProgress:
+      // The second: the group was deleted, or has become a classic one, while this member was silent.
+      case .rebalanceInProgress,
+        .groupIdNotFound where self.epoch > 0:
         self.beginAnew(consumer, keepsMember: true)
         return .zero
       default:

@@ -26,9 +26,16 @@ public final class KafkaGroupConsumer: Sendable {
   private struct State: Sendable {
     var offsets = ReadOffsets()
     var membership: GroupMembership
+    /// The partition of what `next` has handed out last, and whether it has gone to others since.
+    var held: (partition: TopicPartition, isLost: Bool)?
     var loop: Task<Void, Never>?
     var startFailure: KafkaError?
     var failure: KafkaError?
+
+    mutating func handOut(_ partition: TopicPartition, upTo offset: Int64) {
+      self.offsets.handOut(partition, upTo: offset)
+      self.held = (partition, !self.offsets.reads(partition))
+    }
   }
 
   public let group: GroupConfiguration
@@ -74,7 +81,18 @@ public final class KafkaGroupConsumer: Sendable {
   /// What this member reads now. A partition that it was given comes later if it is not known yet where to begin with it.
   public var assignment: [TopicPartition] { self.consumer.assignment }
   /// Who it is in its group, for `KafkaProducer.sendOffsets`.
-  public var membership: GroupMembership { self.state.withLock { $0.membership } }
+  ///
+  /// If the partition of what `next` has handed out last was lost since, the epoch is 0, which the coordinator refuses (KIP-447): others
+  /// may have read the same records, though this member is back. A transaction over several events must be aborted on
+  /// `AssignmentChange.ended`.
+  public var membership: GroupMembership {
+    self.state.withLock { state in
+      var membership = state.membership
+      if state.held?.isLost == true { membership.epoch = 0 }
+      return membership
+    }
+  }
+  private var epoch: Int32 { self.state.withLock { $0.membership.epoch } }
   func note(member: String, epoch: Int32) { self.state.withLock { ($0.membership.member, $0.membership.epoch) = (member, epoch) } }
 
   /// The next batch or end of a partition. What came before counts as read. See `KafkaConsumer.next`.
@@ -85,9 +103,9 @@ public final class KafkaGroupConsumer: Sendable {
     if event == nil, let failure = self.state.withLock({ $0.failure }) { throw failure }
     switch event {
     case .batch(let batch)?:
-      self.state.withLock { $0.offsets.handOut(batch.partition, upTo: batch.view.header.nextOffset.rawValue) }
+      self.state.withLock { $0.handOut(batch.partition, upTo: batch.view.header.nextOffset.rawValue) }
     // Behind the last record there may be what nobody is handed, such as the end of a transaction.
-    case .endOfPartition(let partition, let offset)?: self.state.withLock { $0.offsets.handOut(partition, upTo: offset) }
+    case .endOfPartition(let partition, let offset)?: self.state.withLock { $0.handOut(partition, upTo: offset) }
     case nil: break
     }
     return event
@@ -122,7 +140,7 @@ public final class KafkaGroupConsumer: Sendable {
     readOf partitions: Set<TopicPartition>?, isPatient: Bool = true, takesMissing: Bool = false
   ) async throws(KafkaError) {
     while self.state.withLock({ $0.offsets.hasNews(of: partitions) }) {
-      let epoch = self.membership.epoch
+      let epoch = self.epoch
       do throws(KafkaError) {
         let result = try await self.cluster.withCoordinator(of: self.group.name, "commit offsets of") {
           node throws(KafkaError) -> Result<Void, KafkaError> in
@@ -145,7 +163,7 @@ public final class KafkaGroupConsumer: Sendable {
   /// Waits for another epoch than this one, for a second.
   private func hasEpoch(after old: Int32) async -> Bool {
     for _ in 0..<100 {
-      let present = self.membership.epoch
+      let present = self.epoch
       if present != old { return present > 0 }
       do { try await Task.sleep(for: .milliseconds(10)) } catch { return false }
     }
@@ -214,7 +232,10 @@ public final class KafkaGroupConsumer: Sendable {
     self.searches.withLock { searches in
       _ = searches.remove(partitions)
       self.consumer.change { $0.remove(partitions) }
-      let ended = self.state.withLock { $0.offsets.end(partitions) }
+      let ended = self.state.withLock { state in
+        if let held = state.held, partitions.contains(held.partition) { state.held?.isLost = true }
+        return state.offsets.end(partitions)
+      }
       if !ended.isEmpty { self.onAssignment?(.ended(ended)) }
     }
   }

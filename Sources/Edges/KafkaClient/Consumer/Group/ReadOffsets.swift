@@ -52,6 +52,8 @@ struct ReadOffsets: Sendable {
 
   // MARK: Reading
 
+  func reads(_ partition: TopicPartition) -> Bool { self.partitions[partition] != nil }
+
   mutating func handOut(_ partition: TopicPartition, upTo offset: Int64) {
     if self.partitions[partition] != nil { self.handedOut[partition] = offset }
   }

@@ -61,8 +61,8 @@ struct SimulationPlan: Sendable {
   var checkpointInterval: Int64
   /// `replica.lag.time.max.ms`
   var replicaLag: Int64
-  /// `reassignment.target.timeout.ms`
-  var targetTimeout: Int64 = 600_000
+  /// Lines of `server.properties`, for `FaultKind.upkeep`.
+  var upkeep: [String] = []
   /// `broker.heartbeat.interval.ms`
   var heartbeat: Int64 = 100
   /// Milliseconds that a client waits at most before it tries again.
@@ -139,8 +139,15 @@ struct SimulationPlan: Sendable {
       if Bool.random(using: &generator) { self.addGroups(using: &generator) } else { self.addMigratingGroup(using: &generator) }
       self.addWriters(options, using: &generator)
       self.restMax = 500 << Int64.random(in: 0...4, using: &generator)
-      // Of three nodes each has every partition already.
-      if self.movesPartitions, self.clocks.count > 3 { self.targetTimeout = 250 << Int64.random(in: 0...4, using: &generator) }
+    }
+    if self.faults.kinds.contains(.upkeep) {
+      self.upkeep = [
+        "reassignment.target.timeout.ms=\(250 << Int.random(in: 0...4, using: &generator))",
+        "leader.imbalance.check.interval.seconds=\(Int.random(in: 1...8, using: &generator))",
+        "metadata.log.max.snapshot.interval.ms=\(Int.random(in: 1_000...20_000, using: &generator))",
+        "metadata.max.retention.bytes=\(1 << Int.random(in: 8...15, using: &generator))",
+        "metadata.log.segment.bytes=\(1 << Int.random(in: 12...14, using: &generator))",
+      ]
     }
   }
 

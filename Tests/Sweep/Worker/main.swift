@@ -28,8 +28,8 @@ func runSeeds() {
     load: option("--load") { ClientLoad(rawValue: $0) } ?? .busy)
   options.roles = option("--roles") { NodeRoles(rawValue: $0) } ?? .combined
   options.faults = option("--faults") { text in
-    let kinds = text.split(separator: ",").filter { $0 != "none" }.map { FaultKind(rawValue: String($0)) }
-    return kinds.contains(nil) ? nil : Set(kinds.compactMap { $0 })
+    let kinds = text.split(separator: ",").map { FaultKind.named(String($0)) }
+    return kinds.contains(nil) ? nil : Set(kinds.flatMap { $0 ?? [] })
   }
   _ = option("--mutant") { options.setMutant($0) ? $0 : nil }
   options.isVerbose = arguments.contains("--verbose")

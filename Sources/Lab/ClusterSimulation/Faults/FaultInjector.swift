@@ -75,7 +75,7 @@ struct FaultInjector: Sendable {
     case .newDisk: self.replaceDisk(of: node, before: self.world.now + event.length)
     case .elect: self.cluster.admin.electPreferred()
     case .topics: self.cluster.admin.changeTopics(event.choice >> 16)
-    case .clock, .unclean, .slowOpening: break
+    case .clock, .unclean, .slowOpening, .upkeep: break
     }
   }
 

@@ -56,7 +56,13 @@ public enum FaultKind: String, Sendable, Hashable, CaseIterable {
   case newDisk = "new-disk"
   /// Nodes take long to open their logs, as where there is much to recover, while the metadata go on.
   case slowOpening = "slow-opening"
+  /// Controllers do within seconds what they do after minutes or days: balance leaders, give up the targets of moves, and delete the
+  /// metadata log behind their snapshots.
+  case upkeep
 
   /// What may happen where nothing is named. Later kinds are not in it, so that these seeds, too, stay what they were.
-  public static let usual = Set(Self.allCases).subtracting([.slowOpening])
+  public static let usual = Set(Self.allCases).subtracting([.slowOpening, .upkeep])
+
+  /// What one name on the command line stands for: a kind, `all` or `none`.
+  public static func named(_ name: String) -> [FaultKind]? { ["all": Self.allCases, "none": []][name] ?? Self(rawValue: name).map { [$0] } }
 }

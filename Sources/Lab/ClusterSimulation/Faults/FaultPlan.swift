@@ -60,7 +60,7 @@ struct FaultPlan: Sendable {
       case .reassignKill: 20...5_000
       // How long it is waited for such a moment.
       case .newDisk: 1_000...10_000
-      case .diskError, .reset, .clock, .reassign, .elect, .topics, .voters, .unclean, .upgrade, .rot, .slowOpening: 0...0
+      case .diskError, .reset, .clock, .reassign, .elect, .topics, .voters, .unclean, .upgrade, .rot, .slowOpening, .upkeep: 0...0
       }
     // Short ones are as likely as long ones.
     let upper = Int64.random(in: milliseconds, using: &generator)
@@ -70,5 +70,5 @@ struct FaultPlan: Sendable {
 
 extension FaultKind {
   /// Whether it comes again and again. The others are there all the time.
-  var happens: Bool { self != .clock && self != .unclean && self != .slowOpening }
+  var happens: Bool { self != .clock && self != .unclean && self != .slowOpening && self != .upkeep }
 }

@@ -55,7 +55,6 @@ struct NodeSettings: Sendable {
       "auto.create.topics.enable=false",
       "replica.lag.time.max.ms=\(self.plan.replicaLag)",
       "broker.heartbeat.interval.ms=\(self.plan.heartbeat)",
-      "reassignment.target.timeout.ms=\(self.plan.targetTimeout)",
       "num.recovery.threads.per.data.dir=2",
       "log.flush.offset.checkpoint.interval.ms=\(self.plan.checkpointInterval * 2)",
       "log.flush.start.offset.checkpoint.interval.ms=\(self.plan.checkpointInterval * 4)",
@@ -73,7 +72,7 @@ struct NodeSettings: Sendable {
       "log.scrub.interval.ms=7000",
       "metadata.log.max.record.bytes.between.snapshots=\(self.plan.snapshotBytes)",
     ]
-    return (lines + self.quorum).joined(separator: "\n") + "\n"
+    return (lines + self.quorum + self.plan.upkeep).joined(separator: "\n") + "\n"
   }
 
   func parse() throws(StaticConfigError) -> StaticConfig { try StaticConfig(file: (name: "server.properties", text: self.text)) }

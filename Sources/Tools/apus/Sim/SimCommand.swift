@@ -38,7 +38,8 @@ struct SimRunCommand: AsyncParsableCommand {
   var seconds: Int64 = 60
   @Option(
     name: .long,
-    help: ArgumentHelp("What may go wrong, by commas; of these each seed has a part. Default: all but slow-opening.", valueName: "names"))
+    help: ArgumentHelp(
+      "What may go wrong, by commas, or all; of these each seed has a part. Default: all but slow-opening and upkeep.", valueName: "names"))
   var faults: String?
   @Option(
     name: .long,
@@ -74,11 +75,11 @@ struct SimRunCommand: AsyncParsableCommand {
   func faultKinds() throws -> Set<FaultKind>? {
     guard let faults else { return nil }
     var kinds: Set<FaultKind> = []
-    for name in faults.split(separator: ",").map(String.init) where name != "none" {
-      guard let kind = FaultKind(rawValue: name) else {
+    for name in faults.split(separator: ",").map(String.init) {
+      guard let named = FaultKind.named(name) else {
         throw ValidationError("'\(name)' is no fault: there are \(FaultKind.allCases.map(\.rawValue).joined(separator: ", ")), and none")
       }
-      kinds.insert(kind)
+      kinds.formUnion(named)
     }
     return kinds
   }

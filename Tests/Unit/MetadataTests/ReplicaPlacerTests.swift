@@ -42,6 +42,7 @@ import Testing
   @Test func leadersTakeTurnsWithinARack() throws {
     let placed = try self.place(self.brokers(["a", "a", "b", "b"]), count: 8, factor: 2)
     for id in 0..<4 as Range<Int32> { #expect(placed.count { $0[0] == NodeID(id) } == 2) }
+    #expect(Set(placed).count == 8)
   }
 
   @Test func fencedBrokersComeLastAndNeverLead() throws {

@@ -66,7 +66,7 @@ struct ReplicaPlacer {
     // And where it has come round to the same broker, with other followers.
     let lap = partition / self.racks.reduce(0) { $0 + $1.active.count }
     let racks = Self.stripe(Array(self.racks[..<leading]), from: first, lap) + self.racks[leading...]
-    let active = racks.map { Self.stripe($0.active, from: turn, lap) }
+    let active = racks.enumerated().map { Self.stripe($1.active, from: $0 == 0 ? turn : turn + lap, lap) }
     let fenced = racks.map { Self.stripe($0.fenced, from: turn, lap) }
     var replicas = zip(active, fenced).prefix(count).compactMap { $0.first ?? $1.first }
     for lists in [active, fenced] {

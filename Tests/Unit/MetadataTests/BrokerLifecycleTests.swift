@@ -583,7 +583,8 @@ import Testing
   @Test func aSecondCrashDuringTheStartTakesNoEligibility() throws {
     var (harness, epochs) = try self.cluster(3)
     let id = try harness.createTopic("t", [1, 2, 3], minInSync: 2)
-    for node in [3, 2, 1] as [Int32] { try harness.fence(node) }
+    harness.outlive()
+    try harness.fence(1)
     func register(_ request: RegisterBroker, synced: BrokerEpoch) throws -> Bool? {
       var request = request
       request.syncedEpoch = synced

@@ -67,12 +67,14 @@ struct Substitutes {
     var chosen: [NodeID: NodeID] = [:]
     for node in lost {
       let rack = self.image.broker(node)?.rack
+      // The same in any order: of equals the lowest id is taken.
       let free = self.replicaCounts.filter { other, _ in
         !partition.isReplica(other) && !chosen.values.contains(other) && self.image.broker(other)?.rack == rack
       }
       guard let least = free.min(by: { ($0.value, $0.key) < ($1.value, $1.key) }) else { return nil }
       chosen[node] = least.key
     }
+    // Counted in any order.
     for node in chosen.values { self.replicaCounts[node, default: 0] += 1 }
     return chosen
   }

@@ -213,6 +213,11 @@ final class SimWriter: Sendable {
   /// One or two batches to each partition.
   private func write(_ process: Process, _ id: TransactionBook.ID, _ partitions: ArraySlice<TopicPartition>, place: Int = 0) {
     guard let partition = partitions.first else { return self.commitOffset(process, id) }
+    // The request names the topic by its id, and is sent again as it is.
+    if self.isNew, self.client.view.topics[SimWriter.topic] == nil {
+      self.client.askForMetadata()
+      return self.plan(after: self.client.random(10...200)) { if !process.isDead { self.write(process, id, partitions, place: place) } }
+    }
     let count = Int(self.client.random(1...3))
     let (producer, epoch, sequence) = process.state.withLock { ($0.id, $0.epoch, $0.sequences[partition] ?? 0) }
     var builder = RecordBatchBuilder(

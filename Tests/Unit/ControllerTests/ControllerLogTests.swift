@@ -136,6 +136,28 @@ import Wire
     #expect(survivor.journal.entries.last { $0.hasPrefix("behind") } == "behind ok")
   }
 
+  /// Seed 9025995: the segment stayed while later ones went, and a recovery that came by it cut the log there.
+  @Test func aSegmentThatCannotBeRemovedLeavesNoHole() throws {
+    let disk = MemoryDisk()
+    let node = try LoneController(disk) { setup in
+      setup.snapshots.bytes = 2_000
+      setup.history = MetadataHistory(bytes: 0)
+      setup.broker.metadataSegmentBytes = 1_000
+    }
+    try node.addBroker()
+    disk.failRename(of: LoneController.segment)
+    for index in 0..<100 {
+      node.run(CreateTopics([.init("t\(index)")]), "t\(index)")
+      node.environment.runAll()
+    }
+    #expect(node.journal.entries.contains { $0.hasPrefix("failed: ") && $0.contains("cannot rename \(LoneController.segment)") })
+    let created = node.journal.entries.count { $0.hasPrefix("t") && $0.hasSuffix(" ok") }
+    #expect(created > 10)
+    let survivor = try LoneController(disk.afterPowerLoss(), seed: 7)
+    #expect(survivor.controller.quorum.machine.log.endIndex.rawValue >= node.controller.image.offset.rawValue)
+    #expect(survivor.controller.image.topicCount == created)
+  }
+
   private static func manyTopics(_ disk: MemoryDisk, _ history: MetadataHistory) throws -> LoneController {
     let node = try LoneController(disk) { setup in
       setup.snapshots.bytes = 2_000

@@ -20,6 +20,8 @@ final class MemoryDisk: DiskPort {
     var durableDirectories: Set<String> = [""]
     var failsWrites = false
     var failsSyncs = false
+    /// The next rename of this file fails.
+    var stuckPath: String?
     var syncCount = 0
   }
   private let state = Mutex(State())
@@ -27,6 +29,7 @@ final class MemoryDisk: DiskPort {
   var syncCount: Int { self.state.withLock { $0.syncCount } }
   func failWrites(_ fails: Bool) { self.state.withLock { $0.failsWrites = fails } }
   func failSyncs(_ fails: Bool) { self.state.withLock { $0.failsSyncs = fails } }
+  func failRename(of path: String) { self.state.withLock { $0.stuckPath = path } }
   func content(of path: String) -> [UInt8]? { self.state.withLock { $0.files[path] }?.content.withLock { $0.written } }
   func overwrite(_ path: String, _ change: (inout [UInt8]) -> Void) {
     self.state.withLock { $0.files[path] }?.content.withLock { content in
@@ -86,6 +89,7 @@ final class MemoryDisk: DiskPort {
   }
   func createDirectory(_ path: String) throws(DiskError) { self.state.withLock { _ = $0.directories.insert(path) } }
   func rename(_ from: String, to: String) throws(DiskError) {
+    if self.state.withLock({ $0.stuckPath == from && $0.stuckPath.take() != nil }) { throw DiskError(.io, operation: "rename", path: from) }
     let isThere = self.state.withLock { state -> Bool in
       guard let node = state.files.removeValue(forKey: from) else { return false }
       state.files[to] = node

@@ -346,8 +346,8 @@ extension RaftDriver {
     aftermath.append { self.environment.submit(to: .background) { self.removeExpendable(below: snapshot) } }
   }
 
-  /// Removes snapshots and segments that nobody needs any more. On the background lane. What cannot be removed costs room and nothing
-  /// else, and is told: the next time takes it along.
+  /// Removes snapshots and segments that nobody needs any more. On the background lane. What cannot be removed costs room, and is
+  /// told. But a segment that cannot be taken out of the log ends this replica, as a failed write does.
   func removeExpendable(below snapshot: LogEnd) {
     do {
       try self.snapshots.removeOlder(than: snapshot)
@@ -357,12 +357,20 @@ extension RaftDriver {
       }
       guard let ticket else { return }
       let isCheckpointed = try ticket.run()
+      var hole: MetadataLogError?
       let removal = try self.state.withLock { state throws(StorageError) -> SegmentRemoval<Env.Disk>? in
         let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed)
         // Under the lock: nobody may make the same paths anew before.
-        do throws(DiskError) { try removal?.mark() } catch { throw .disk(error) }
+        do throws(DiskError) { try removal?.mark() } catch {
+          // The log has forgotten these segments. Were later ones removed, the next recovery would cut it where they are missing.
+          let failure = MetadataLogError("segments that a snapshot replaced could not be removed: \(error)")
+          state.log.takeOffline(failure.reason)
+          hole = failure
+          return nil
+        }
         return removal
       }
+      if let hole { return self.fail(hole) }
       try removal?.remove()
     } catch {
       let failure = MetadataLogError("\(error)")

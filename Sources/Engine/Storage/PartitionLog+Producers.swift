@@ -149,7 +149,7 @@ extension PartitionLog {
     return ends
   }
 
-  private func batch(at position: Int64, _ header: BatchHeader, in index: Int) throws(StorageError) -> ByteBuffer {
+  func batch(at position: Int64, _ header: BatchHeader, in index: Int) throws(StorageError) -> ByteBuffer {
     try self.segments[index].content().buffer(at: position, count: header.totalByteCount)
   }
 }

@@ -70,9 +70,32 @@ extension PartitionLog {
     if offset <= self.segments[index].baseOffset { return try self.segments[index].transactionIndex.truncate(toCount: 0) }
     do { try self.cutTransactionIndex(of: index, before: offset) } catch {
       guard let reason = error.damage?.reason else { throw error }
-      try self.replaceTransactionIndex(of: index, with: try self.markedTransactions(of: index), reason: reason)
+      let transactions: [AbortedTransaction]
+      do throws(StorageError) { transactions = try self.markedTransactions(of: index) } catch {
+        // Records that are needed for it are damaged too, and only a log that is open gets them repaired.
+        guard error.damagedFile != nil, let whole = try self.wholeTransactions(of: index, before: offset) else { throw error }
+        transactions = whole
+      }
+      try self.replaceTransactionIndex(of: index, with: transactions, reason: reason)
       try self.cutTransactionIndex(of: index, before: offset)
     }
+  }
+
+  /// What a damaged index says of the time before `offset`, if the segment's markers show that none of it is missing. So it is where a loss
+  /// of power has torn the entries that came since.
+  private mutating func wholeTransactions(of index: Int, before offset: Offset) throws(StorageError) -> [AbortedTransaction]? {
+    var whole: [AbortedTransaction] = []
+    while whole.count < (try self.segments[index].transactionIndex.count()),
+      let next = try? self.segments[index].transactionIndex.entry(at: whole.count), next.lastOffset < offset
+    {
+      whole.append(next)
+    }
+    var batches = try SurvivingBatches(of: self.segments[index], passesDamage: false)
+    while let (header, place) = try batches.next(of: &self.segments[index]), header.baseOffset < offset {
+      guard header.attributes.isControl, header.baseOffset > whole.last?.lastOffset ?? .unknown else { continue }
+      if TransactionEnd(header, batch: try self.batch(at: place, header, in: index))?.isCommitted != true { return nil }
+    }
+    return whole
   }
 
   private mutating func cutTransactionIndex(of index: Int, before offset: Offset) throws(StorageError) {

@@ -150,6 +150,35 @@ struct TransactionTests {
       #expect(faulty.disk.contents(of: path) == written)
     }
   }
+
+  /// Seed 9027195. The list has an entry from before the newest snapshot and one from after it.
+  @Test("A list whose end is torn needs no earlier segment, which may have rotted; any other does", arguments: [true, false])
+  func damagedListBehindDamagedRecords(isEndTorn: Bool) throws {
+    var faulty = try FaultyLog(LogConfig(sealing: SealingConfig(lag: .zero, segmentByteCountMin: 1)))
+    for sequence in Int32(0)..<20 { try self.send(&faulty.log, 7, sequence) }
+    try faulty.log.roll(now: Timestamp(0))
+    try self.end(&faulty.log, 7, isCommit: false)
+    try self.send(&faulty.log, 8, 0)
+    try self.end(&faulty.log, 8, isCommit: true)
+    try faulty.checkpointAll()
+    let isSealed = try faulty.log.sealNext(now: Timestamp(1 << 50))
+    try #require(isSealed)
+    try self.send(&faulty.log, 9, 0)
+    try self.end(&faulty.log, 9, isCommit: false)
+    try faulty.closeCleanly()
+    let expected = try faulty.log.abortedTransactions(from: .zero, upTo: faulty.log.logEndOffset)
+    #expect(expected.map(\.firstOffset) == [Offset(0), Offset(23)])
+    faulty.disk.killProcess()
+    for offset in [20, 25] as [Int64] { try faulty.disk.removeFile(faulty.path(LogFileName.name(Offset(offset), .producerSnapshot))) }
+    faulty.disk.corrupt(faulty.path(LogFileName.name(.zero, .sealedLog)), at: 30)
+    faulty.disk.corrupt(faulty.path(LogFileName.name(Offset(20), .transactionIndex)), at: isEndTorn ? 54 : 20)
+    if isEndTorn {
+      try faulty.reopen()
+      #expect(try faulty.log.abortedTransactions(from: .zero, upTo: faulty.log.logEndOffset) == expected)
+    } else {
+      #expect(throws: StorageError.self) { try faulty.reopen() }
+    }
+  }
 }
 
 extension FaultyLog {

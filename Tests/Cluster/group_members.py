@@ -62,6 +62,7 @@ def librdkafka(member, bootstrap, group, topic, options):
 
 def kafka_python(member, bootstrap, group, topic, options):
     from kafka import ConsumerRebalanceListener, KafkaConsumer
+    from kafka.coordinator.assignors.cooperative_sticky import CooperativeStickyAssignor
     from kafka.errors import KafkaError
 
     class Listener(ConsumerRebalanceListener):
@@ -71,6 +72,9 @@ def kafka_python(member, bootstrap, group, topic, options):
         def on_partitions_revoked(self, partitions):
             tell(member, "revoked", names(partitions))
 
+    options = dict(options)
+    if options.pop("partition.assignment.strategy", None) == "cooperative-sticky":
+        options["partition_assignment_strategy"] = [CooperativeStickyAssignor]
     consumer = KafkaConsumer(
         bootstrap_servers=bootstrap.split(","), group_id=group, auto_offset_reset="earliest", enable_auto_commit=False,
         metadata_max_age_ms=1000, **options)

@@ -23,6 +23,9 @@ SESSION = {
     "kafka-python": {"session_timeout_ms": 3000, "heartbeat_interval_ms": 300},
     "aiokafka": {"session_timeout_ms": 3000, "heartbeat_interval_ms": 300},
 }
+EVERY_KIND = pytest.mark.parametrize(
+    ("library", "options"), [*((each, {}) for each in LIBRARIES), ("librdkafka", {"group.protocol": "consumer"})],
+    ids=[*LIBRARIES, "consumer-protocol"])
 
 
 class Members:
@@ -171,9 +174,10 @@ def test_fifty_members(group, brokers):
     everybody.produce(3)
     first = everybody.join("librdkafka", 20)
     everybody.settle()
-    second = everybody.join("librdkafka", 30)
+    for library in LIBRARIES:
+        everybody.join(library, 10)
     everybody.settle()
-    assert all(each in (1, 2) for members in (first, second) for each in [len(owned) for owned in members.owned.values()])
+    assert all(each in (1, 2) for members in everybody.members for each in [len(owned) for owned in members.owned.values()])
     first.kill()
     everybody.settle()
     everybody.produce(3)
@@ -201,16 +205,18 @@ def test_a_static_member_starts_again_unnoticed(group, library, brokers):
 
 
 @pytest.mark.parametrize("brokers", [1, 3])
-def test_cooperative_members_keep_what_they_have(group, brokers):
+@pytest.mark.parametrize("library", ["librdkafka", "kafka-python"])
+def test_cooperative_members_keep_what_they_have(group, library, brokers):
+    """aiokafka has no such assignor."""
     everybody = group(brokers)
     cooperative = {"partition.assignment.strategy": "cooperative-sticky"}
-    one = everybody.join("librdkafka", **cooperative)
+    one = everybody.join(library, **cooperative)
     everybody.settle()
-    two = everybody.join("librdkafka", **cooperative)
+    two = everybody.join(library, **cooperative)
     everybody.settle()
     revoked = {partition for _, event, partitions in one.history if event == "revoked" for partition in partitions}
     assert len(revoked) == 6 and revoked == set(two.owned[0])
-    three = everybody.join("librdkafka", **cooperative)
+    three = everybody.join(library, **cooperative)
     everybody.settle()
     for each in (one, two):
         lost = [partition for _, event, partitions in each.history if event == "revoked" for partition in partitions]
@@ -219,8 +225,7 @@ def test_cooperative_members_keep_what_they_have(group, brokers):
 
 
 @pytest.mark.parametrize("brokers", [1, 3])
-@pytest.mark.parametrize(("library", "options"), [*((each, {}) for each in LIBRARIES), ("librdkafka", {"group.protocol": "consumer"})],
-                         ids=[*LIBRARIES, "consumer-protocol"])
+@EVERY_KIND
 def test_topics_by_regular_expression(group, library, options, brokers):
     everybody = group(brokers, partitions=2)
     everybody.join(library, topic=f"^{everybody.topic}.*", **options)
@@ -281,12 +286,11 @@ def test_a_group_changes_its_protocol_member_by_member(group):
         old = new
 
 
-@pytest.mark.parametrize("protocol", ["classic", "consumer"])
-def test_a_group_goes_on_when_its_coordinator_dies(group, protocol):
+@EVERY_KIND
+def test_a_group_goes_on_when_its_coordinator_dies(group, library, options):
     """Twice, with `kill -9`: committed offsets are there, and what was committed is read by nobody again."""
     everybody = group(3)
-    options = {"group.protocol": protocol}
-    everybody.join("librdkafka", 3, **options)
+    everybody.join(library, 3, **options)
     everybody.settle()
     for _ in range(2):
         everybody.produce(10)
@@ -301,7 +305,7 @@ def test_a_group_goes_on_when_its_coordinator_dies(group, protocol):
         everybody.settle()
     # Whoever comes next begins where they were.
     everybody.members[0].leave()
-    late = everybody.join("librdkafka", 1, **options)
+    late = everybody.join(library, 1, **options)
     everybody.settle()
     everybody.produce(1)
     everybody.drain()

@@ -14,7 +14,8 @@ def pytest_sessionstart(session):
 @pytest.fixture(scope="session")
 def broker(tmp_path_factory):
     """One broker with default settings, except that large records are let in, shared by the tests that only need topics of their own."""
-    settings = {"message.max.bytes": 32 << 20, "socket.request.max.bytes": 128 << 20}
+    # Without HTTP: it would keep the default port for the whole run, and the tests of `make cluster` would be skipped.
+    settings = {"message.max.bytes": 32 << 20, "socket.request.max.bytes": 128 << 20, "http.listener": ""}
     with Apus(tmp_path_factory.mktemp("broker") / "data", settings) as running:
         yield running
         assert running.process.poll() is None, f"the broker died during the tests:\n{running.log_text()}"

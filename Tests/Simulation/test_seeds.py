@@ -21,7 +21,14 @@ SECOND = [*ALL, "blackout", "bit-flip", "reassign-kill", "voters", "unclean"]
 UPGRADE = [*SECOND, "upgrade"]
 ROT = [*UPGRADE, "rot"]
 NEW_DISK = [*ROT, "new-disk"]
+UPKEEP = [*NEW_DISK, "slow-opening", "upkeep"]
 FEW = ["kill", "power", "restart", "isolate", "cut", "voters", "upgrade"]
+
+
+def swept(*seeds):
+    """As the long run has them since it has all faults: the seed says which kind of cluster it is."""
+    return [(seed, {4: 5, 9: "separate"}.get(seed // 50 % 10, 3), 75, "mixed", UPKEEP) for seed in seeds]
+
 
 SEEDS = [
     # A leader without a lease showed consumers an older high watermark.
@@ -111,6 +118,13 @@ SEEDS = [
     (9_018_328, 3, 75, "mixed", NEW_DISK),
     # A broker that crashed again between its registration and its note of that was eligible no more, and it was the last.
     (9_020_015, 3, 75, "mixed", NEW_DISK),
+    # After one failed rename a segment of the metadata log stayed while later ones went. Recovery cut the log at that hole.
+    *swept(9_025_995, 9_026_033, 9_026_796, 9_027_954, 9_028_222, 9_028_272, 9_028_435, 9_028_963, 9_029_993, 9_030_959, 9_032_137),
+    # A torn list of aborted transactions was to be made anew from records that had rotted, and the log stayed offline.
+    *swept(9_027_195),
+    # The simulation's: a writer built its request before it knew the topic's id, and sent that for ever.
+    *swept(9_025_359, 9_025_427, 9_027_244, 9_027_359, 9_027_860, 9_028_681, 9_028_989, 9_028_993, 9_029_227, 9_029_558, 9_029_679,
+           9_030_455, 9_030_622, 9_030_660, 9_031_026, 9_031_203, 9_031_248, 9_031_741, 9_032_000, 9_032_319),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
 ]
@@ -150,9 +164,17 @@ def test_there_was_every_kind_of_trouble():
         pytest.skip("not all seeds were run, or not all are good")
     total = sum((Counter(each) for each in coverage.values()), Counter())
     assert [kind for kind, sign in SIGNS.items() if not total[sign]] == []
-    # Whoever adds a kind gives it a sign. One is there only where it is asked for.
+    # Whoever adds a kind gives it a sign. Two are there only where they are asked for.
     kinds = re.search("there are (.*), and none", sim("--faults", "hail").stderr, re.DOTALL)[1]
-    assert set(re.split(r",\s+", kinds)) == {*SIGNS, "slow-opening"}
+    assert set(re.split(r",\s+", kinds)) == {*SIGNS, "slow-opening", "upkeep"}
+
+
+def test_with_upkeep_leaders_are_balanced_unasked():
+    def elections(faults):
+        lines = sim("--seeds", 12, "--seed", 1, "--load", "varied", "--faults", faults, "--json").stdout.splitlines()[:12]
+        return sum(json.loads(line)["coverage"].get("preferred-election", 0) for line in lines)
+
+    assert elections("kill") == 0 < elections("kill,upkeep")
 
 
 def test_a_run_without_trouble_can_be_shown_again():

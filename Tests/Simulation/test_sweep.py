@@ -40,6 +40,13 @@ def test_failures_are_told_and_kept_and_the_next_run_goes_on(sweep, tmp_path):
     assert (tmp_path / "tally.tsv").read_text().splitlines()[1].split("\t")[3] == "61.5"
 
 
+def test_later_seeds_have_all_faults(sweep, tmp_path):
+    (tmp_path / "worker").write_text(WORKER.replace("9_000_007", "9_025_299, 9_025_300"))
+    (tmp_path / "tally.tsv").write_text("first_seed\tseeds\tcommit\tleast_virtual_seconds\tfailed\n9025250\t0\tabc\t63\t\n")
+    told = sweep("run", "--seeds", "100").stdout
+    assert "--seed 9025299 --seconds 75 --load mixed\n" in told and "--seed 9025300 --seconds 75 --load mixed --faults all\n" in told
+
+
 def test_a_worker_that_never_works_counts_for_nothing(sweep, tmp_path):
     (tmp_path / "worker").write_text("#!/bin/sh\nexit 3\n")
     done = sweep("run")
@@ -58,10 +65,10 @@ def test_nothing_is_begun_when_the_time_is_over(sweep):
 
 def test_builds_that_differ_are_found_out(sweep, tmp_path):
     apus = tmp_path / "apus"
-    apus.write_text("""#!/bin/sh\ncase "$*" in *9000050*) echo '{"digest": "2"}';; *) echo '{"digest": "1"}';; esac\n""")
+    apus.write_text("""#!/bin/sh\ncase "$*" in *9025350*) echo '{"digest": "2"}';; *) echo '{"digest": "1"}';; esac\n""")
     apus.chmod(0o755)
     done = sweep("compare", "--apus", apus)
-    assert (done.returncode, done.stdout) == (1, "the builds differ in seeds [9000050]\n")
+    assert (done.returncode, done.stdout) == (1, "the builds differ in seeds [9025350]\n")
 
 
 def test_every_seed_that_ever_failed_is_pinned():

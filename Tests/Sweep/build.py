@@ -59,7 +59,7 @@ def write_target(target, files, all_targets):
 def simulated_commit():
     """The last that changed the sources of the simulation, with `+` if more has changed since."""
     def git(*arguments):
-        paths = ["--", "Sources", ":!Sources/Edges", ":!Sources/Tools/apus"]
+        paths = ["--", "Sources", ":!Sources/Edges", ":!Sources/Tools/apus", ":!*/MutantCase.swift"]
         return subprocess.run(["git", *arguments, *paths], cwd=ROOT, capture_output=True, text=True).stdout.strip()
 
     return (git("log", "-1", "--format=%h", "--abbrev=8") or "unknown") + ("+" if git("status", "--porcelain") else "")

@@ -25,6 +25,8 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 FIRST_SEED = 9_000_000
+# Earlier seeds had the usual faults only, and are shown again with those.
+FIRST_WITH_ALL_FAULTS = 9_025_300
 # Seeds of one process, and of one kind of cluster.
 CHUNK = 50
 COLUMNS = ["first_seed", "seeds", "commit", "least_virtual_seconds", "failed"]
@@ -35,7 +37,8 @@ Outcome = namedtuple("Outcome", "seed digest virtual_seconds violation")
 def options_of(seed):
     """Of ten chunks one has five nodes, and one has controllers apart from its brokers."""
     cluster = {4: ["--nodes", "5"], 9: ["--roles", "separate"]}.get(seed // CHUNK % 10, [])
-    return ["--seed", str(seed), "--seconds", "75", "--load", "mixed", *cluster]
+    faults = ["--faults", "all"] if seed >= FIRST_WITH_ALL_FAULTS else []
+    return ["--seed", str(seed), "--seconds", "75", "--load", "mixed", *cluster, *faults]
 
 
 def run_seeds(worker, first, count):
@@ -124,7 +127,7 @@ def compare(options):
         return json.loads(done.stdout.splitlines()[0])["digest"] if done.stdout else None, done.returncode == 0
 
     # Every kind of cluster, and several seeds in one process.
-    outcomes = [each for chunk in range(10) for each in run_seeds(options.worker, FIRST_SEED + chunk * CHUNK, 4)]
+    outcomes = [each for chunk in range(10) for each in run_seeds(options.worker, FIRST_WITH_ALL_FAULTS + chunk * CHUNK, 4)]
     different = [each.seed for each in outcomes if (each.digest, not each.violation) != released(each.seed)]
     print(f"the builds differ in seeds {different}" if different else f"the builds agree in all of {len(outcomes)} seeds")
     return not different

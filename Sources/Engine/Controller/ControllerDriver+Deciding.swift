@@ -310,7 +310,8 @@ extension ControllerDriver {
     for id in delta.changedControllers {
       if let controller = new.controller(id) { events.append(.controllerRegistered(id, incarnationID: controller.incarnationID)) }
     }
-    for transition in delta.transitions where transition.leaderChanged || transition.inSyncReplicasChanged {
+    for transition in delta.transitions {
+      guard transition.leaderChanged || transition.inSyncReplicasChanged || transition.reason == .reassignmentReplanned else { continue }
       guard let topic = new.topic(transition.partition.topicID) else { continue }
       events.append(.partitionChanged(TopicPartition(topic.name, transition.partition.partition), transition))
     }

@@ -55,7 +55,7 @@ public enum ControllerEvent: Sendable {
   case brokerUnfenced(NodeID, BrokerEpoch)
   case brokerShutsDown(NodeID, BrokerEpoch)
   case brokerUnregistered(NodeID)
-  /// The leader or the ISR of a partition changed, or it is new.
+  /// The leader or the ISR of a partition changed, it is new, or its move was sent to another broker.
   case partitionChanged(TopicPartition, PartitionTransition)
   /// Nobody of those who might lead the partition, though not without loss, answered.
   case uncleanElectionGaveUp(TopicIDPartition)

@@ -125,6 +125,8 @@ SEEDS = [
     # The simulation's: a writer built its request before it knew the topic's id, and sent that for ever.
     *swept(9_025_359, 9_025_427, 9_027_244, 9_027_359, 9_027_860, 9_028_681, 9_028_989, 9_028_993, 9_029_227, 9_029_558, 9_029_679,
            9_030_455, 9_030_622, 9_030_660, 9_031_026, 9_031_203, 9_031_248, 9_031_741, 9_032_000, 9_032_319),
+    # A snapshot's failed sync of the directory lost the name of a new segment of the metadata log, and with it what was committed.
+    *swept(9_044_902),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
 ]

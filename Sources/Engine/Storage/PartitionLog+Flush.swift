@@ -55,6 +55,8 @@ extension PartitionLog {
   public mutating func completeFlush(_ ticket: FlushTicket<Disk>) -> Offset {
     // What was truncated since may have been written anew, and of that the ticket knows nothing.
     guard ticket.generation == self.gate.generation, case .online = self.state else { return self.flushedOffset }
+    // Another thread's sync of the directory has failed: it may have lost the name of a new segment, and the ticket was not told.
+    if self.hasFailedSync { return self.flushedOffset }
     for mark in ticket.marks {
       let index = self.segmentIndex(for: mark.segment)
       guard self.segments[index].baseOffset == mark.segment else { continue }

@@ -158,6 +158,24 @@ import Wire
     #expect(survivor.controller.image.topicCount == created)
   }
 
+  /// Seed 9044902: that sync lost the name of a new segment, and what was committed in it went with the power.
+  @Test(arguments: [DiskError.Kind.io, .tooManyOpenFiles])
+  func nothingIsCommittedAfterASnapshotCouldNotSyncTheDirectory(_ kind: DiskError.Kind) throws {
+    let disk = MemoryDisk()
+    let node = try LoneController(disk) { $0.snapshots.bytes = 2_000 }
+    try node.addBroker()
+    disk.failDirectorySync(kind)
+    for index in 0..<30 {
+      node.run(CreateTopics([.init("t\(index)")]), "t\(index)")
+      node.environment.runAll()
+    }
+    let later = node.journal.entries.drop { !$0.contains("cannot sync") }
+    #expect(!later.isEmpty)
+    // For want of a descriptor nothing was begun, and so nothing lost.
+    #expect(later.contains { $0.hasSuffix(" ok") } == (kind == .tooManyOpenFiles))
+    #expect(later.contains { $0.hasPrefix("failed: ") } == (kind == .io))
+  }
+
   private static func manyTopics(_ disk: MemoryDisk, _ history: MetadataHistory) throws -> LoneController {
     let node = try LoneController(disk) { setup in
       setup.snapshots.bytes = 2_000

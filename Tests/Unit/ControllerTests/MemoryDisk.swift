@@ -22,6 +22,8 @@ final class MemoryDisk: DiskPort {
     var failsSyncs = false
     /// The next rename of this file fails.
     var stuckPath: String?
+    /// How the next sync of a directory fails.
+    var directoryFailure: DiskError.Kind?
     var syncCount = 0
   }
   private let state = Mutex(State())
@@ -30,6 +32,7 @@ final class MemoryDisk: DiskPort {
   func failWrites(_ fails: Bool) { self.state.withLock { $0.failsWrites = fails } }
   func failSyncs(_ fails: Bool) { self.state.withLock { $0.failsSyncs = fails } }
   func failRename(of path: String) { self.state.withLock { $0.stuckPath = path } }
+  func failDirectorySync(_ kind: DiskError.Kind) { self.state.withLock { $0.directoryFailure = kind } }
   func content(of path: String) -> [UInt8]? { self.state.withLock { $0.files[path] }?.content.withLock { $0.written } }
   func overwrite(_ path: String, _ change: (inout [UInt8]) -> Void) {
     self.state.withLock { $0.files[path] }?.content.withLock { content in
@@ -105,6 +108,7 @@ final class MemoryDisk: DiskPort {
     }
   }
   func syncDirectory(_ path: String) throws(DiskError) {
+    if let kind = self.state.withLock({ $0.directoryFailure.take() }) { throw DiskError(kind, operation: "sync", path: path) }
     self.state.withLock { state in
       func isIn(_ name: String) -> Bool { name.hasPrefix(path + "/") && !name.dropFirst(path.count + 1).contains("/") }
       state.durableFiles = state.durableFiles.filter { !isIn($0.key) }

@@ -240,6 +240,22 @@ import VirtualWorld
     try deletion.mark()
   }
 
+  /// The flush's own sync of the directory goes well: the system tells of a failure once.
+  @Test func aFlushDoesNotCountIfACheckpointCouldNotSyncMeanwhile() throws {
+    var faulty = try FaultyLog()
+    try faulty.log.append(self.batch())
+    try faulty.log.flush()
+    let checkpoint = try #require(try faulty.log.beginCheckpoint())
+    try faulty.log.roll(now: Timestamp(0))
+    let flushed = faulty.log.flushedOffset
+    try faulty.log.append(self.batch())
+    let flush = try #require(try faulty.log.beginFlush())
+    faulty.disk.inject(DiskFault(.syncDirectory, .io))
+    #expect(throws: DiskError.self) { try checkpoint.run() }
+    try flush.run()
+    #expect(faulty.log.completeFlush(flush) == flushed)
+  }
+
   /// Segments that were decided on are left alone if the log is cut meanwhile.
   @Test func aRetentionFromBeforeATruncationRemovesNothing() throws {
     var faulty = try FaultyLog(LogConfig(retentionBytes: 1))

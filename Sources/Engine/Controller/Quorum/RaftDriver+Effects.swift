@@ -374,6 +374,7 @@ extension RaftDriver {
       try removal?.remove()
     } catch {
       let failure = MetadataLogError("\(error)")
+      if self.state.withLock({ $0.log.hasFailedSync }) { return self.fail(failure) }
       self.work.add { self.listener.quorumEvent(.cleanUpFailed(failure)) }
     }
   }

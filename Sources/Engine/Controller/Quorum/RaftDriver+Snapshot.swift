@@ -34,12 +34,25 @@ extension RaftDriver {
         do {
           let contents = try self.snapshotContents(plan.id, plan.voters, plan.version, records())
           let info = try self.snapshots.write(contents, as: plan.id)
+          try self.syncDirectory()
           self.work.add { self.addSnapshot(info) }
           completion(nil)
         } catch {
           completion(error as? MetadataLogError ?? MetadataLogError("\(error)"))
         }
       }
+    }
+  }
+
+  /// The directory is the log's, too. A sync that fails may have lost the name of a new segment, and the log's own would not be told.
+  private func syncDirectory() throws(DiskError) {
+    do throws(DiskError) { try self.snapshots.disk.syncDirectory(self.snapshots.directory) } catch {
+      if !error.isTransient {
+        // At once, so that no flush that is under way counts.
+        self.state.withLock { $0.log.takeOffline("\(error)") }
+        self.fail(MetadataLogError("\(error)"))
+      }
+      throw error
     }
   }
 

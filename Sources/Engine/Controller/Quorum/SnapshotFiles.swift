@@ -98,10 +98,9 @@ struct SnapshotFiles<Disk: DiskPort>: Sendable {
 
   // MARK: - Whole ones
 
-  /// Writes a snapshot made here; durable when it returns. Blocks.
+  /// Writes a snapshot made here; durable once the directory is synced. Blocks.
   func write(_ contents: ByteBuffer, as id: LogEnd) throws(DiskError) -> SnapshotInfo {
     try SmallFile.replace(self.path(id), with: Array(contents.readableBytesView), on: self.disk)
-    try self.disk.syncDirectory(self.directory)
     return SnapshotInfo(id: id, byteCount: Int64(contents.readableBytes))
   }
 

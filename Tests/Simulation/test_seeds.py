@@ -129,6 +129,8 @@ SEEDS = [
     *swept(9_044_902),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
+    # Nor this one: a move that is sent to another broker.
+    (20, 5, 50, "mixed", ["kill", "reassign", "upkeep"]),
 ]
 
 
@@ -139,7 +141,7 @@ SIGNS = {
     "isolate": "isolation", "cut": "cut-wire", "slow-wire": "slow-wire", "reset": "reset", "reassign": "reassignment",
     "elect": "election-asked", "topics": "topic-deleted", "clock": "clock-error", "blackout": "blackout", "bit-flip": "bit-flip",
     "reassign-kill": "reassign-kill", "voters": "voter-change", "unclean": "unclean-topic", "upgrade": "quorum-raised", "rot": "rot",
-    "new-disk": "new-disk",
+    "new-disk": "new-disk", "upkeep": "replanned",
 }
 # What all seeds of this file went through, by seed.
 coverage = {}
@@ -166,9 +168,9 @@ def test_there_was_every_kind_of_trouble():
         pytest.skip("not all seeds were run, or not all are good")
     total = sum((Counter(each) for each in coverage.values()), Counter())
     assert [kind for kind, sign in SIGNS.items() if not total[sign]] == []
-    # Whoever adds a kind gives it a sign. Two are there only where they are asked for.
+    # Whoever adds a kind gives it a sign. One is there only where it is asked for.
     kinds = re.search("there are (.*), and none", sim("--faults", "hail").stderr, re.DOTALL)[1]
-    assert set(re.split(r",\s+", kinds)) == {*SIGNS, "slow-opening", "upkeep"}
+    assert set(re.split(r",\s+", kinds)) == {*SIGNS, "slow-opening"}
 
 
 def test_with_upkeep_leaders_are_balanced_unasked():

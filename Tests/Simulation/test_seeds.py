@@ -127,6 +127,8 @@ SEEDS = [
            9_030_455, 9_030_622, 9_030_660, 9_031_026, 9_031_203, 9_031_248, 9_031_741, 9_032_000, 9_032_319),
     # A snapshot's failed sync of the directory lost the name of a new segment of the metadata log, and with it what was committed.
     *swept(9_044_902),
+    # A checker took two removals of a replica in one moment for one.
+    *swept(9_051_203),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.

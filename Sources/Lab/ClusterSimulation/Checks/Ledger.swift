@@ -57,7 +57,13 @@ final class Ledger: Sendable {
     /// Since when a broker has known that another leads, and in which epoch.
     var followings: [TopicPartition: [NodeID: (epoch: LeaderEpoch, time: Instant)]] = [:]
     /// When a node last gave up its replica.
-    var removals: [TopicIDPartition: [NodeID: Instant]] = [:]
+    var removals: [TopicIDPartition: [NodeID: Removal]] = [:]
+  }
+
+  struct Removal: Sendable, Equatable {
+    var time: Instant
+    /// Tells those of one moment apart.
+    var number: Int
   }
 
   private let board: Board
@@ -160,10 +166,11 @@ final class Ledger: Sendable {
 
   /// The node deletes what it has of the partition.
   func removed(_ partition: TopicIDPartition, from node: NodeID, now: Instant) {
-    self.state.withLock { $0.removals[partition, default: [:]][node] = now }
+    let removal = Removal(time: now, number: (self.lastRemoval(of: partition, from: node)?.number ?? 0) + 1)
+    self.state.withLock { $0.removals[partition, default: [:]][node] = removal }
   }
 
-  func lastRemoval(of partition: TopicIDPartition, from node: NodeID) -> Instant? {
+  func lastRemoval(of partition: TopicIDPartition, from node: NodeID) -> Removal? {
     self.state.withLock { $0.removals[partition]?[node] }
   }
 

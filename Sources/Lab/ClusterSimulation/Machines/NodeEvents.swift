@@ -97,7 +97,7 @@ struct NodeEvents: BrokerEvents {
       node.ledger.lastRemoval(of: partition, from: node.id) == removal
         && node.life?.broker?.controller.image.partition(partition)?.isReplica(node.id) != true
     }
-    guard removal == node.world.now, isStray() else { return }
+    guard removal?.time == node.world.now, isStray() else { return }
     // Changes that were put off may still be on their way.
     node.world.after(.seconds(5)) {
       guard node.isCurrent(life), isStray() else { return }

@@ -129,6 +129,8 @@ SEEDS = [
     *swept(9_044_902),
     # A checker took two removals of a replica in one moment for one.
     *swept(9_051_203),
+    # A controller lost its power and was elected again. A broker waited ten seconds for an answer from its former process.
+    *swept(9_064_225),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.

@@ -13,6 +13,7 @@ final class QuorumChannel<Env: Environment>: ControllerChannel {
   /// Answers leave in the order of requests: what may take long must not stand before what must not.
   private enum Line: Hashable, CaseIterable { case heartbeats, changes, forwards }
   private struct State: Sendable {
+    /// The last that was known, and its epoch.
     var leader = QuorumLeader(node: nil, epoch: .unknown)
     var peers: [Line: Peer<Env>] = [:]
     var isClosed = false
@@ -40,14 +41,12 @@ final class QuorumChannel<Env: Environment>: ControllerChannel {
     let (old, former) = self.state.withLock { state -> ([Peer<Env>], NodeID?) in
       let known = state.leader.node == self.node ? nil : state.leader.node
       // Nobody known is no reason to give up a connection that works.
-      guard let node = leader.node else {
-        state.leader.epoch = leader.epoch
-        return ([], known)
-      }
+      guard let node = leader.node else { return ([], known) }
       defer { state.leader = leader }
-      if node == state.leader.node { return ([], nil) }
+      // In another epoch the same node may be another process: a machine that loses its power closes no connection.
+      if node == state.leader.node, leader.epoch == state.leader.epoch { return ([], nil) }
       defer { state.peers = [:] }
-      return (state.orderedPeers, known)
+      return (state.orderedPeers, node == known ? nil : known)
     }
     // What waits there would wait in vain; whoever asked asks again.
     for peer in old { peer.close() }

@@ -67,6 +67,27 @@ struct SharedConnectionTests {
     channel.close()
   }
 
+  /// Seed 9064225.
+  @Test("Nothing waits for a controller that was elected again; one that was only lost from sight answers", arguments: [1, 2] as [Int32])
+  func sameController(epoch: Int32) {
+    let world = World(seed: 1)
+    let near = WorldNode(world.addMachine(), host: "near", disk: FaultyDisk(seed: 1), in: world)
+    _ = SlowNode(in: world)
+    let channel = QuorumChannel<WorldNode>(
+      node: NodeID(1), environment: near, address: { _ in NodeAddress(host: "far", port: 9092) }, serve: { _, _ in })
+    _ = channel.leaderChanged(QuorumLeader(node: NodeID(2), epoch: LeaderEpoch(1)))
+    let envelope = EnvelopeRequest(requestData: ByteBuffer(), requestPrincipal: ByteBuffer(), clientHostAddress: ByteBuffer())
+    let isAnswered = Mutex<Bool?>(nil)
+    channel.call(envelope, timeout: .seconds(10)) { result in isAnswered.withLock { $0 = (try? result.get()) != nil } }
+    world.run(for: .milliseconds(100))
+    _ = channel.leaderChanged(QuorumLeader(node: nil, epoch: LeaderEpoch(epoch)))
+    let former = channel.leaderChanged(QuorumLeader(node: NodeID(2), epoch: LeaderEpoch(epoch)))
+    world.run(for: .seconds(3))
+    let outcome = isAnswered.withLock { $0 }
+    #expect(former == nil && outcome == (epoch == 1))
+    channel.close()
+  }
+
   @Test("Partitions that ask one leader for the bounds of their logs do not take a connection each")
   func manyOutOfRange() throws {
     let cluster = try TestCluster([[:]])

@@ -54,7 +54,7 @@
       // Leaders that are relieved and go on running.
       MutantCase("servesWhenDeposed", 1..<5, faults: [.restart, .elect]),
       // A loss of power while syncs take long.
-      MutantCase("checkpointsUnflushed", 270..<285, seconds: 60, faults: [.slowDisk, .power, .powerAtWrite]),
+      MutantCase("checkpointsUnflushed", 1040..<1060, nodes: 1, seconds: 60, faults: [.slowDisk, .power, .powerAtWrite]),
       // A node that came back from a loss of power, and is told to stop while it is cut off and has not opened its logs.
       MutantCase("closesUnchecked", 20..<35, seconds: 60, faults: [.bitFlip, .isolate, .restart, .slowDisk]),
       // Partitions that move away from a node while it opens its logs.

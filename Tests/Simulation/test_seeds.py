@@ -131,10 +131,17 @@ SEEDS = [
     *swept(9_051_203),
     # A controller lost its power and was elected again. A broker waited ten seconds for an answer from its former process.
     *swept(9_064_225),
+    # A checker did not know that bits flip in a loss of power, which may leave of a new log only records that were never synced.
+    *swept(9_065_384),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.
     (20, 5, 50, "mixed", ["kill", "reassign", "upkeep"]),
+]
+# These fail still. Whoever mends one moves it up.
+OPEN = [
+    # An idempotent producer sends a batch again, and is told that it is out of order.
+    *swept(9_064_772),
 ]
 
 
@@ -164,6 +171,12 @@ def test_what_was_found_is_not_found_again(seed, nodes, seconds, load, faults):
     story = "\n".join([*report["trace"][-150:], report["world"], *report["violations"], "again: " + report["replay"]])
     assert done.returncode == 0 and report["good"], story
     coverage[seed] = report["coverage"]
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="found, and not mended yet")
+@pytest.mark.parametrize("case", OPEN, ids=[str(seed) for seed, *_ in OPEN])
+def test_what_is_open(case):
+    test_what_was_found_is_not_found_again(*case)
 
 
 def test_there_was_every_kind_of_trouble():

@@ -220,7 +220,7 @@ struct SimulationPlan: Sendable {
   /// Whether operators may raise `kraft.version`.
   var isRaised: Bool { self.faults.kinds.contains(.upgrade) }
 
-  var losesPower: Bool { !Set(self.faults.kinds).isDisjoint(with: [.power, .powerAtWrite, .blackout]) }
+  var losesPower: Bool { !Set(self.faults.kinds).isDisjoint(with: [.power, .powerAtWrite, .blackout, .bitFlip]) }
 
   /// Whether partitions may leave nodes that do not run.
   var movesPartitions: Bool { !Set(self.faults.kinds).isDisjoint(with: [.reassign, .reassignKill, .topics]) }

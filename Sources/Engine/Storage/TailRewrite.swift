@@ -25,8 +25,6 @@ struct TailRewrite<Disk: DiskPort> {
     var named = entries.compactMap { entry in LogFileName.parse(entry.name).map { (offset: $0.offset, kind: $0.kind, name: entry.name) } }
     let bases = named.lazy.filter { $0.kind == .log || $0.kind == .sealedLog }.map { $0.offset }
     let first = bases.filter { $0 <= recoveryPoint }.max() ?? bases.min() ?? .zero
-    // A name is as much in doubt as the bytes behind it.
-    var mustTouch = bases.max().map { $0 >= recoveryPoint } ?? true
     // Of a log of many segments, few are behind the point.
     named.removeAll { $0.offset < min(first, recoveryPoint) }
     for (offset, kind, name) in named.ordered(by: { $0.name < $1.name }) {
@@ -34,10 +32,9 @@ struct TailRewrite<Disk: DiskPort> {
       switch kind {
       case .log:
         let start = offset < recoveryPoint ? try self.position(of: recoveryPoint, in: offset, directory) : 0
-        if try self.rewrite(path, from: start, synced: synced) > 0 { mustTouch = true }
+        try self.rewrite(path, from: start, synced: synced)
       case .producerSnapshot where offset >= recoveryPoint:
-        _ = try self.rewrite(path, from: 0, synced: synced)
-        mustTouch = true
+        try self.rewrite(path, from: 0, synced: synced)
       case .offsetIndex, .timeIndex:
         // Entries above the point are made anew from the log, but a cut must not be undone.
         try self.rewrite(path, from: .max, synced: synced)
@@ -48,7 +45,7 @@ struct TailRewrite<Disk: DiskPort> {
     if recoveryPoint == .zero, entries.contains(where: { $0.name == LogFileName.partitionMetadata }) {
       try self.rewrite(directory + "/" + LogFileName.partitionMetadata, from: 0, synced: synced)
     }
-    guard mustTouch else { return }
+    // Names are as much in doubt as bytes. Also where nothing is above the point: a truncation's removals leave no trace to go by.
     try onDisk { () throws(DiskError) in
       try Self.touch(directory, on: self.disk)
       if synced { try self.disk.syncDirectory(directory) }
@@ -63,9 +60,8 @@ struct TailRewrite<Disk: DiskPort> {
     try disk.removeFile(path)
   }
 
-  /// Returns how many bytes it rewrote. The size is set once more too: the cut that made it may be lost.
-  @discardableResult
-  private mutating func rewrite(_ path: String, from start: Int64, synced: Bool) throws(StorageError) -> Int64 {
+  /// The size is set once more too: the cut that made it may be lost.
+  private mutating func rewrite(_ path: String, from start: Int64, synced: Bool) throws(StorageError) {
     do throws(DiskError) {
       let file = try self.disk.open(path, .readWrite)
       let end = try file.byteCount()
@@ -81,7 +77,6 @@ struct TailRewrite<Disk: DiskPort> {
       }
       try file.truncate(to: end)
       if synced { try file.sync() }
-      return max(0, end - start)
     } catch { throw .disk(error) }
   }
 

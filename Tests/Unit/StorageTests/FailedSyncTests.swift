@@ -86,6 +86,26 @@ import VirtualWorld
     #expect(try faulty.log.readAll() == all)
   }
 
+  /// Seed 9064772: nothing is above the recovery point after the cut, and the snapshot would pass for one of what has taken its place.
+  @Test func aSnapshotThatATruncationRemovedDoesNotComeBack() throws {
+    var faulty = try FaultyLog()
+    try faulty.log.append(self.batch(1, sequence: 0))
+    try faulty.log.append(self.batch(2, sequence: 0))
+    try faulty.log.flush()
+    try faulty.log.checkpoint()
+    faulty.disk.inject(DiskFault(.syncDirectory, .io, pathSuffix: "t-0"))
+    #expect(throws: StorageError.self) { try faulty.log.truncate(to: Offset(3), now: Timestamp(0)) }
+    faulty.disk.killProcess()
+    try faulty.reopen()
+    try faulty.log.append(self.batch(1, sequence: 3))
+    try faulty.log.flush()
+    faulty.disk.losePower(modes: [.all])
+    try faulty.reopen()
+    #expect(faulty.log.logEndOffset == Offset(6))
+    #expect(try faulty.log.append(self.batch(1, sequence: 3)).isDuplicate)
+    #expect(try !faulty.log.append(self.batch(2, sequence: 0)).isDuplicate)
+  }
+
   @Test func aTopicIDWhoseSyncFailedIsDurableAfterARestart() throws {
     var faulty = try FaultyLog()
     let partition = TopicPartition("u", PartitionID(0))

@@ -95,6 +95,11 @@ public struct PartitionCopy<Disk: DiskPort>: Sendable {
     }
   }
 
+  /// Takes back what `finish` did: the log goes on where it was. Blocks.
+  public func withdraw() throws(StorageError) {
+    try onDisk { () throws(DiskError) in try self.target.disk.rename(self.target.directory(of: self.partition), to: self.path) }
+  }
+
   /// Removes what was copied. Blocks.
   public func abandon() throws(DiskError) {
     if try self.target.disk.kind(of: self.path) != nil { try self.target.disk.removeTree(self.path) }

@@ -78,6 +78,15 @@ public struct DirectoryRemoval<Disk: DiskPort>: Sendable {
     return nil
   }
 
+  /// Makes the mark durable. An error means that the disk has failed. Blocks.
+  public func sync() throws(StorageError) {
+    do throws(DiskError) { try self.store.syncNames() } catch {
+      guard error.isTransient else { throw .disk(error) }
+      // This needs no descriptor.
+      try self.store.syncEverything()
+    }
+  }
+
   /// Removes the directory and what is in it. On the background lane.
   public func run() throws(DiskError) { try self.store.disk.removeTree(self.path) }
 }

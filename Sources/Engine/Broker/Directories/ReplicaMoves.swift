@@ -148,10 +148,7 @@ struct ReplicaMove<Env: Environment>: Sendable {
       (next.hasRolled, next.rounds) = (false, self.rounds + 1)
       return next.goOn()
     }
-    let outcome = self.broker.relocate(self.partition, to: self.target) { () throws(StorageError) in
-      if self.wasCut { throw .offline(path: self.partition.topicPartition.description, reason: "it was cut while it was moved") }
-      try self.copy.finish()
-    }
+    let outcome = self.broker.relocate(self.partition, to: self.target, self.copy) { self.wasCut }
     if case .failure(let error) = outcome { return self.abandon(error) }
     self.broker.moves.end(self.partition.key, self.number)
     self.broker.rewriter.release(self.partition.key)
@@ -171,9 +168,9 @@ struct ReplicaMove<Env: Environment>: Sendable {
 }
 
 extension Broker {
-  /// Closes a partition, has `finish` complete its copy, and opens it there; where it was, if that fails. Blocks: on the background lane.
+  /// Closes a partition, completes its copy, and opens it there; where it was, if that fails. Blocks: on the background lane.
   func relocate(
-    _ partition: Partition<Env>, to target: ServedDirectory<Env>, _ finish: () throws(StorageError) -> Void
+    _ partition: Partition<Env>, to target: ServedDirectory<Env>, _ copy: PartitionCopy<Env.Disk>, wasCut: () -> Bool
   ) -> Result<Void, StorageError> {
     let name = partition.topicPartition
     var diskFailure: StorageError?
@@ -195,12 +192,21 @@ extension Broker {
         defer { self.offlineRetries.ended(partition.key, partition.ending) }
         try partition.close(isToMove: true)
         old.noteHighWatermark(highWatermark, of: name)
-        try finish()
-        self.directories.settle(name, in: target)
+        if wasCut() { throw .offline(path: name.description, reason: "it was cut while it was moved") }
+        try copy.finish()
+        // Of two logs a start takes the one that the controller knows of. That is the old one until it is told, so that has to be gone for
+        // good before anything is written to the new one.
         let removal = old.removal(of: name, id: self.randomID(), delay: hosted.config.fileDeleteDelay)
-        if let error = try removal.mark() {
-          self.events.record(.backgroundWorkFailed(what: "forgetting the checkpoints of \(name)", cause: error))
+        do throws(StorageError) {
+          if let error = try removal.mark() {
+            self.events.record(.backgroundWorkFailed(what: "forgetting the checkpoints of \(name)", cause: error))
+          }
+        } catch {
+          try copy.withdraw()
+          throw error
         }
+        self.directories.settle(name, in: target)
+        do throws(StorageError) { try removal.sync() } catch { diskFailure = error }
         self.remove(removal)
         return .success(())
       } catch {

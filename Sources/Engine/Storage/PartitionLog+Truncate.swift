@@ -133,7 +133,11 @@ extension PartitionLog {
     }
     self.pendingSnapshots.removeAll { $0.offset > end }
     do {
-      try self.removeSnapshots { $0 > end }
+      // Where compaction left a gap, the log ends before the place of the cut.
+      if self.snapshots.contains(where: { $0 > end }) {
+        try self.removeSnapshots { $0 > end }
+        try onDisk { () throws(DiskError) in try self.store.disk.syncDirectory(self.directory) }
+      }
       self.producers = .loaded(try self.rebuildProducers())
     } catch {
       // In service, it would pass for a log that was not cut.

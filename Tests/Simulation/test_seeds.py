@@ -133,16 +133,15 @@ SEEDS = [
     *swept(9_064_225),
     # A checker did not know that bits flip in a loss of power, which may leave of a new log only records that were never synced.
     *swept(9_065_384),
+    # A producer snapshot that a truncation had removed came back: its sync of the directory had failed, and the next start made none.
+    *swept(9_064_772),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.
     (20, 5, 50, "mixed", ["kill", "reassign", "upkeep"]),
 ]
 # These fail still. Whoever mends one moves it up.
-OPEN = [
-    # An idempotent producer sends a batch again, and is told that it is out of order.
-    *swept(9_064_772),
-]
+OPEN = []
 
 
 # By what a run's coverage shows that there was such trouble.

@@ -3,6 +3,7 @@ import Controller
 import Environment
 import Metadata
 import Model
+import Synchronization
 import Testing
 import VirtualWorld
 import Wire
@@ -131,20 +132,46 @@ struct LogDirectoryTests {
     #expect(try node.produce("u", ["b"]).errorCode == .none)
   }
 
-  @Test("A replica whose log cannot be closed for its move stays where it is, and goes on")
-  func unclosedMove() throws {
+  /// A node with a record in a partition that is about to move from `/one` to `/two`.
+  private func moving(_ prepare: (TestNode, _ directory: String) -> Void) throws -> (node: TestNode, partition: Int32) {
     let node = try TestNode(settings: Self.settings)
     try node.createTopic("t", partitions: 3)
     let partition = try #require(try self.places(node)["/one"]?.first)
     #expect(try node.produce("t", partition: partition, ["a"]).errorCode == .none)
-    node.disk.inject(DiskFault(.open, .noSpace, pathSuffix: "/one/t-\(partition)/leader-epoch-checkpoint.tmp"))
+    prepare(node, "/one/t-\(partition)")
     let request = AlterReplicaLogDirsRequest(dirs: [.init(path: "/two", topics: [.init(name: "t", partitions: [partition])])])
     #expect(try node.ask(request).results[0].partitions.map(\.errorCode) == [.none])
     node.environment.advance(by: .seconds(4))
+    return (node, partition)
+  }
+
+  @Test("A replica whose log cannot be closed for its move, or taken away, stays where it is and goes on", arguments: [true, false])
+  func failedMove(closes: Bool) throws {
+    let (node, partition) = try self.moving { node, directory in
+      node.disk.inject(
+        closes
+          ? DiskFault(.rename, .noSpace, pathSuffix: directory)
+          : DiskFault(.open, .noSpace, pathSuffix: directory + "/leader-epoch-checkpoint.tmp"))
+    }
     #expect(node.events.all.contains { if case .backgroundWorkFailed = $0 { true } else { false } })
     #expect(try self.places(node)["/one"]?.contains(partition) == true)
+    #expect(!node.disk.names(in: "/two").contains { $0.hasPrefix("t-\(partition)") })
     #expect(try node.produce("t", partition: partition, ["c"]).errorCode == .none)
     #expect(try node.consume("t", partition: partition) == ["a", "c"])
+  }
+
+  /// Until the controller has heard of the move, a start would take the old log for the true one.
+  @Test("No loss of power brings back the old log of a replica that has moved")
+  func oldLogIsGone() throws {
+    let survivors = Mutex<[Bool]>([])
+    _ = try self.moving { node, directory in
+      let (disk, path) = (node.disk, directory + "/partition.metadata")
+      #expect(disk.durableContents(of: path) != nil)
+      node.events.onRecord { event in
+        if case .replicaMoved = event { survivors.withLock { $0.append(disk.durableContents(of: path) != nil) } }
+      }
+    }
+    #expect(survivors.withLock { $0 } == [false])
   }
 
   @Test("A replica moves to another directory while it is written to, and is nowhere else afterwards")

@@ -102,6 +102,23 @@ struct CompactionTests {
     #expect(faulty.log.logEndOffset == Offset(8))
   }
 
+  @Test("A snapshot in a gap that a cut leaves at the end does not come back")
+  func snapshotInGap() throws {
+    var faulty = try FaultyLog()
+    for offset in [0, 20] as [Int64] {
+      _ = try faulty.log.appendAsFollower(makeBatch(values: [[1]], baseOffset: offset), leaderEnd: Offset(100), now: Timestamp(0))
+    }
+    // Of the time before compaction made the gap.
+    let name = LogFileName.name(Offset(10), .producerSnapshot)
+    try SmallFile.replace(faulty.path(name), with: ProducerSnapshot.encode(ProducerTable()), on: faulty.disk)
+    try faulty.closeCleanly()
+    try faulty.reopen()
+    try faulty.log.truncate(to: Offset(20), now: Timestamp(0))
+    #expect(faulty.log.logEndOffset == Offset(1))
+    faulty.disk.losePower(modes: [.all])
+    #expect(!faulty.disk.names(in: "/data/t-0").contains(name))
+  }
+
   @Test("A copy of a compacted log knows where its first epoch begins, however many rounds there were")
   func firstEpoch() throws {
     var faulty = try FaultyLog(LogConfig(compaction: CompactionConfig()))

@@ -93,6 +93,7 @@ import VirtualWorld
     try faulty.log.append(self.batch(2, sequence: 0))
     try faulty.log.flush()
     try faulty.log.checkpoint()
+    try faulty.store.writeCheckpoints()
     faulty.disk.inject(DiskFault(.syncDirectory, .io, pathSuffix: "t-0"))
     #expect(throws: StorageError.self) { try faulty.log.truncate(to: Offset(3), now: Timestamp(0)) }
     faulty.disk.killProcess()

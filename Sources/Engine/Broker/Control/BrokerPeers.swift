@@ -33,6 +33,16 @@ final class BrokerPeers<Env: Environment>: Sendable {
     return peer
   }
 
+  /// Ends the connections to those of `brokers` that were fenced, or are another process now. What waits on one fails, and can go to
+  /// whoever leads instead: a machine that has lost its power closes nothing.
+  func follow(_ brokers: some Sequence<NodeID>, from old: MetadataImage, to image: MetadataImage) {
+    for id in brokers {
+      let (before, after) = (old.broker(id), image.broker(id))
+      guard before?.epoch != after?.epoch || before?.isFenced == false && after?.isFenced == true else { continue }
+      self.peers.withLock { $0.removeValue(forKey: id) }?.close()
+    }
+  }
+
   func close() {
     let peers = self.peers.withLock { peers in
       defer { peers = [:] }

@@ -14,11 +14,13 @@ extension Broker {
   /// - Returns: whether it was done.
   @discardableResult
   public func apply(_ image: MetadataImage, _ delta: MetadataDelta, mayWait: Bool = true) -> Bool {
+    let old = self.catalog.image
     if mayWait {
       self.changing.withLock { _ in self.change(to: image, delta) }
     } else if self.changing.withLockIfAvailable({ _ in self.change(to: image, delta) }) == nil {
       return false
     }
+    for peers in [self.markerPeers, self.verificationPeers] { peers.follow(delta.changedBrokers, from: old, to: image) }
     self.handoverChanged()
     self.retryOfflinePartitions()
     return true

@@ -135,6 +135,8 @@ SEEDS = [
     *swept(9_065_384),
     # A producer snapshot that a truncation had removed came back: its sync of the directory had failed, and the next start made none.
     *swept(9_064_772),
+    # A transaction's marker waited ten seconds for the former process of a leader that had lost its power.
+    *swept(9_078_960),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.

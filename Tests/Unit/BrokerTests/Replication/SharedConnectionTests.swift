@@ -88,6 +88,31 @@ struct SharedConnectionTests {
     channel.close()
   }
 
+  /// Seed 9078960.
+  @Test("No marker or verification waits for a broker that was fenced, or is another process now", arguments: [true, false])
+  func goneBroker(isFenced: Bool) throws {
+    let cluster = try TestCluster()
+    let broker = cluster[1].broker
+    let outcomes = Mutex<[Bool]>([])
+    func ask() throws {
+      for peers in [broker.markerPeers, broker.verificationPeers] {
+        let peer = try #require(peers.peer(to: NodeID(2), broker.catalog.image))
+        peer.call(ApiVersionsRequest(), timeout: .seconds(10)) { result in outcomes.withLock { $0.append((try? result.get()) != nil) } }
+      }
+      cluster.run(.milliseconds(100))
+    }
+    try ask()
+    cluster.kill(2, losingPower: true)
+    try ask()
+    try cluster.commit([.fenceBroker(NodeID(3), epoch: cluster[3].epoch)])
+    #expect(outcomes.withLock { $0 } == [true, true])
+    if isFenced { try cluster.commit([.fenceBroker(NodeID(2), epoch: cluster[2].epoch)]) } else { try cluster.restart(2) }
+    #expect(outcomes.withLock { $0 } == [true, true, false, false])
+    if isFenced { try cluster.restart(2) }
+    try ask()
+    #expect(outcomes.withLock { $0 } == [true, true, false, false, true, true])
+  }
+
   @Test("Partitions that ask one leader for the bounds of their logs do not take a connection each")
   func manyOutOfRange() throws {
     let cluster = try TestCluster([[:]])

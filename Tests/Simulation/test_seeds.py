@@ -137,6 +137,8 @@ SEEDS = [
     *swept(9_064_772),
     # A transaction's marker waited ten seconds for the former process of a leader that had lost its power.
     *swept(9_078_960),
+    # The same message; it passes since.
+    *swept(9_081_002),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.

@@ -303,9 +303,10 @@ OF_VOTERS = [
 ]
 
 
-def told(cluster):
-    """Lines of warnings and worse, of all nodes."""
-    return [line for node in cluster.nodes.values() for line in node.log if re.search(r"Z (WARN|ERROR|CRIT)", line)]
+def listen(cluster):
+    """A function that gives the lines of warnings and worse, of all nodes, from now on."""
+    marks = [(node, len(node.log)) for node in cluster.nodes.values()]
+    return lambda: [line for node, mark in marks for line in node.log[mark:] if re.search(r"Z (WARN|ERROR|CRIT)", line)]
 
 
 def check(facts, node, cases):
@@ -330,18 +331,18 @@ def test_the_leader_answers_as_kafka_does(facts):
 
 def test_the_leader_of_another_cluster_is_told_of_once_and_by_its_name(facts):
     """Meanwhile the true leader sends the same request, and is not refused."""
-    before = len(told(facts.cluster))
+    told = listen(facts.cluster)
     with facts.controller(facts.other) as connection:
         for _ in range(20):
             ask(connection, "BeginQuorumEpoch", facts.begin(facts.other, ClusterId=OTHER_CLUSTER, LeaderId=4711))
             time.sleep(0.05)
-    (line,) = [each for each in told(facts.cluster)[before:] if "BeginQuorumEpoch" in each]
+    (line,) = [each for each in told() if "BeginQuorumEpoch" in each]
     assert "4711" in line
 
 
 def test_a_flood_is_told_once(facts):
     """The same refusals again and again, two in turn, and each for a node of another name."""
-    before = len(told(facts.cluster))
+    told = listen(facts.cluster)
     with facts.controller(facts.leader) as connection:
         for number in range(200):
             ask(connection, "BrokerHeartbeat", facts.heartbeat(NOBODY))
@@ -349,12 +350,12 @@ def test_a_flood_is_told_once(facts):
             ask(connection, "BrokerRegistration", facts.registration(Listeners=[]))
             ask(connection, "Fetch", facts.fetch(ClusterId=OTHER_CLUSTER))
         time.sleep(0.1)
-        lines = told(facts.cluster)[before:]
+        lines = told()
         assert len(lines) <= 4, "".join(lines)
         for number in range(1_000, 3_000):
             ask(connection, "BrokerHeartbeat", facts.heartbeat(number))
     time.sleep(0.1)
-    lines = told(facts.cluster)[before:]
+    lines = told()
     assert len(lines) <= 150, f"{len(lines)} lines, such as\n" + "".join(lines[-3:])
 
 
@@ -366,7 +367,7 @@ def test_bodies_that_are_cut_short_close_the_connection(facts):
         "BrokerHeartbeat": facts.heartbeat(facts.other), "AlterPartition": facts.alteration(),
     }
     generator = random.Random(7)
-    before = len(told(facts.cluster))
+    told = listen(facts.cluster)
     for api, value in values.items():
         whole, begin = request(api, value), len(header(api))
         for length in sorted({begin, len(whole) - 1, *(generator.randrange(begin, len(whole)) for _ in range(4))}):
@@ -379,7 +380,7 @@ def test_bodies_that_are_cut_short_close_the_connection(facts):
             connection.send(header(api) + b"\xff" * 40)
             assert connection.is_closed_by_peer(), api
     time.sleep(0.1)
-    lines = told(facts.cluster)[before:]
+    lines = told()
     assert 1 <= len(lines) <= 2 * len(values), f"{len(lines)} lines:\n" + "".join(lines)
 
 

@@ -65,7 +65,7 @@
       MutantCase("showsOpenTransactions", 20..<24, load: .transactions, quick: true),
       MutantCase("forgetsAborted", 20..<24, load: .transactions),
       MutantCase("trustsTransactions", 20..<24, load: .transactions),
-      MutantCase("countsMarkersEarly", 65..<121, seconds: 60, faults: [.isolate, .pause], load: .transactions),
+      MutantCase("countsMarkersEarly", 28..<68, seconds: 60, faults: [.powerAtWrite, .crashAtWrite], load: .transactions),
       MutantCase("forgetsMarkers", 20..<24, load: .transactions),
       // Groups'.
       MutantCase("countsOpenOffsets", 24..<30, load: .transactions),

@@ -7,6 +7,7 @@ import NIOCore
 import Peers
 import Synchronization
 import Testing
+import Transactions
 import VirtualWorld
 import Wire
 
@@ -111,6 +112,34 @@ struct SharedConnectionTests {
     if isFenced { try cluster.restart(2) }
     try ask()
     #expect(outcomes.withLock { $0 } == [true, true, false, false, true, true])
+  }
+
+  @Test("Markers that stand in line for a leader that has fallen silent go to the next as soon as it is elected")
+  func markersInLine() throws {
+    let cluster = try TestCluster()
+    try cluster.createTopic(replicas: [2, 3])
+    try cluster.createTopic("__transaction_state", number: 2, replicas: [1])
+    cluster.run(.milliseconds(100))
+    let (node, count) = (cluster[1], 6)
+    var ends: [EndTxnRequest] = []
+    for id in 0..<Int64(count) {
+      let name = "tx-\(id)"
+      // This cluster's controller gives out no producer ids.
+      let begin = BeginProducer(transactionalID: name, timeout: .seconds(60), expected: nil, freshID: ProducerID(id))
+      node.broker.askTransactions(name, .begin(begin)) { _ in }
+      cluster.run(.milliseconds(100))
+      let request = AddPartitionsToTxnRequest(
+        v3AndBelowTransactionalId: name, v3AndBelowProducerId: id, v3AndBelowProducerEpoch: 0,
+        v3AndBelowTopics: [.init(name: "t", partitions: [0])])
+      _ = try cluster.wait(node.send(request, version: 3))
+      ends.append(EndTxnRequest(transactionalId: name, producerId: id, producerEpoch: 0, committed: true))
+    }
+    cluster.kill(2, losingPower: true)
+    for end in ends { #expect(try cluster.wait(node.send(end, version: 4))?.errorCode == ErrorCode.none) }
+    try cluster.elect(3, inSync: [3])
+    try cluster.commit([.fenceBroker(NodeID(2), epoch: cluster[2].epoch)])
+    cluster.run(.milliseconds(200))
+    #expect(try cluster.consume(from: 3).data.highWatermark == Int64(count))
   }
 
   @Test("Partitions that ask one leader for the bounds of their logs do not take a connection each")

@@ -36,7 +36,10 @@ def test_failures_are_told_and_kept_and_the_next_run_goes_on(sweep, tmp_path):
     assert "a record is lost\nagain: apus sim run --seeds 1 --seed 9000210 --seconds 75 --load mixed --nodes 5" in first.stdout
     second = sweep("run", "--seeds", "100")
     assert second.returncode == 0 and "100 seeds from 9000250" in second.stdout
-    assert sweep("status").stdout == "in all: 350 seeds, of which failed: 9000007, 9000049, 9000210\nsince the last failure: 139 seeds\n"
+    (tmp_path / "commit").write_text("def")
+    assert sweep("run", "--seeds", "50").returncode == 0
+    assert sweep("status").stdout.splitlines() == [
+        "in all: 400 seeds, of which failed: 9000007, 9000049, 9000210", "on def: 50 seeds, of which failed: none"]
     assert (tmp_path / "tally.tsv").read_text().splitlines()[1].split("\t")[3] == "61.5"
 
 

@@ -117,8 +117,10 @@ def status(options):
     rows = read_tally(options.tally)
     failed = [seed for row in rows for seed in row["failed"].split()]
     print(f"in all: {sum(int(row['seeds']) for row in rows)} seeds, of which failed: {', '.join(failed) or 'none'}")
-    if failed:
-        print(f"since the last failure: {next_seed(rows) - int(failed[-1]) - 1} seeds")
+    if rows:
+        # Earlier lines say nothing of the code as it is.
+        last = rows[-1]
+        print(f"on {last['commit']}: {last['seeds']} seeds, of which failed: {', '.join(last['failed'].split()) or 'none'}")
     return True
 
 

@@ -139,6 +139,8 @@ SEEDS = [
     *swept(9_078_960),
     # The same message; it passes since.
     *swept(9_081_002),
+    # The simulation's: with flush.policy=os a leader lost its disk while both followers were killed, and no operator chose another.
+    *swept(9_110_922),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.

@@ -193,20 +193,27 @@ extension ControllerDriver {
     do throws(ApiError) {
       let decision = try request.decide(on: machine, nextOffset: self.quorum.logEndOffset)
       let response = decision.response
-      let batches = decision.batches
-      for (number, batch) in batches.enumerated() {
-        let isLast = number == batches.count - 1
+      var (batches, writtenCount) = (decision.batches, 0)
+      while !batches.isEmpty {
+        let batch = batches.removeFirst()
+        let isLast = batches.isEmpty
         do throws(MetadataLogError) {
           // Every batch but the last is published on its own: nobody waits for it alone.
           try self.append(batch, &state, &aftermath) { error in
             if isLast { completion(error.map { .failure($0) } ?? .success(response)) }
           }
+          writtenCount += batch.count
         } catch {
-          let reason = "The change could not be written\(number > 0 ? " to its end" : ""): \(error.reason)"
+          // Segments may be small. Asked for again, a fencing would be refused again, and its partitions stay without a leader.
+          if error.code == .recordListTooLarge, let parts = decision.divide(writtenCount..<writtenCount + batch.count) {
+            batches = parts + batches
+            continue
+          }
+          let reason = "The change could not be written\(writtenCount > 0 ? " to its end" : ""): \(error.reason)"
           throw ApiError(error.code == .notLeaderOrFollower ? .notController : error.code, reason)
         }
       }
-      if batches.isEmpty { self.answer(&state, &aftermath) { completion($0.map { .failure($0) } ?? .success(response)) } }
+      if decision.records.isEmpty { self.answer(&state, &aftermath) { completion($0.map { .failure($0) } ?? .success(response)) } }
     } catch {
       if let registration = request as? RegisterBroker, error.code == .duplicateBrokerRegistration {
         self.tell(.duplicateRegistered(registration.nodeID), &state, &aftermath)

@@ -180,6 +180,13 @@ public struct Decision<Response: Sendable>: Sendable {
     if self.atomicTail > 0 { batches.append(Array(self.records[head...])) }
     return batches
   }
+
+  /// Two batches in place of the one with these `records`, for a log that does not take so many bytes at once; nil if it has to stay whole.
+  public func divide(_ range: Range<Int>) -> [[MetadataChange]]? {
+    let cut = min(range.lowerBound + range.count / 2, self.records.count - self.atomicTail)
+    guard self.isDivisible, cut > range.lowerBound else { return nil }
+    return [Array(self.records[range.lowerBound..<cut]), Array(self.records[cut..<range.upperBound])]
+  }
 }
 
 /// The names of configs that decide over partitions.

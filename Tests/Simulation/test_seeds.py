@@ -141,6 +141,8 @@ SEEDS = [
     *swept(9_081_002),
     # The simulation's: with flush.policy=os a leader lost its disk while both followers were killed, and no operator chose another.
     *swept(9_110_922),
+    # Where a broker's replicas lie on its new disk was more than a segment of the metadata log holds, and was refused for ever.
+    *swept(9_113_073),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.

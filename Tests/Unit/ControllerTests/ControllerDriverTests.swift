@@ -52,6 +52,22 @@ import Testing
     #expect(node.environment.disk.syncCount == syncs + 1)
   }
 
+  /// Seed 9113073.
+  @Test func whatIsLargerThanASegmentIsDividedIfItMayBe() throws {
+    let node = try LoneController { $0.broker.metadataSegmentBytes = 2_000 }
+    try node.addBroker()
+    for number in 0..<20 { node.run(CreateTopics([.init("t\(number)", numPartitions: 10)]), "create") }
+    node.environment.runAll()
+    node.journal.clear()
+    node.run(CreateTopics([.init("large", numPartitions: 200)]), "create")
+    node.environment.runAll()
+    #expect(node.journal.entries == ["create \(ErrorCode.recordListTooLarge)"] && node.controller.image.topic("large") == nil)
+    // After an unclean stop each of its partitions begins a leader epoch, once.
+    try node.addBroker(incarnation: 2)
+    let epochs = node.controller.image.topicsByName.flatMap { $0.partitions.map(\.leaderEpoch) }
+    #expect(epochs == Array(repeating: LeaderEpoch(1), count: 200))
+  }
+
   @Test func refusalsThatRestOnTheUncommittedWaitForIt() throws {
     let node = try self.started()
     node.run(AllocateProducerIDs(nodeID: NodeID(1), epoch: BrokerEpoch(77)), "at once")

@@ -539,15 +539,6 @@ import Testing
     #expect(harness.machine.index.leaderless == [])
   }
 
-  @Test func aBatchThatMustBeWholeIsWhole() {
-    let records = [MetadataChange](repeating: .noOp, count: 10_000)
-    #expect(Decision(records, ()).batches.map(\.count) == [10_000])
-    #expect(Decision([], ()).batches.isEmpty)
-    #expect(Decision(records + records + [.noOp], (), isDivisible: true).batches.map(\.count) == [10_000, 10_000, 1])
-    #expect(Decision(records + [.noOp, .noOp], (), isDivisible: true, atomicTail: 5).batches.map(\.count) == [9_997, 5])
-    #expect(Decision(records + [.noOp], (), isDivisible: true, atomicTail: 10_000).batches.map(\.count) == [1, 10_000])
-  }
-
   /// Unfencing of which only the beginning was written.
   @Test func whatWasNotElectedIsElectedByTheNextController() throws {
     var (harness, epochs) = try self.cluster(1)

@@ -193,6 +193,10 @@ extension ControllerDriver {
     do throws(ApiError) {
       let decision = try request.decide(on: machine, nextOffset: self.quorum.logEndOffset)
       let response = decision.response
+      // What prepares for records that can never follow is not written either.
+      if !decision.tail.isEmpty, let excess = self.quorum.excess(of: decision.tail.map(\.encoded)) {
+        throw ApiError(excess.code, "The change could not be written: \(excess.reason)")
+      }
       var (batches, writtenCount) = (decision.batches, 0)
       while !batches.isEmpty {
         let batch = batches.removeFirst()

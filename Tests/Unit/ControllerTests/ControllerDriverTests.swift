@@ -1,10 +1,10 @@
-import Metadata
 import Model
 import NIOCore
 import Records
 import Testing
 
 @testable import Controller
+@testable import Metadata
 
 /// A controller that is a quorum by itself: it decides as soon as its log is read.
 @Suite struct ControllerDriverTests {
@@ -66,6 +66,21 @@ import Testing
     try node.addBroker(incarnation: 2)
     let epochs = node.controller.image.topicsByName.flatMap { $0.partitions.map(\.leaderEpoch) }
     #expect(epochs == Array(repeating: LeaderEpoch(1), count: 200))
+  }
+
+  @Test(arguments: [10, 190]) func nothingIsWrittenBeforeATailThatDoesNotFit(tail: Int) throws {
+    struct Large: ControllerRequest {
+      var tail: Int
+      func decide(on state: ControllerMachine, nextOffset: Offset) -> Decision<Bool> {
+        Decision(Array(repeating: .noOp, count: 200), true, isDivisible: true, atomicTail: self.tail)
+      }
+    }
+    let node = try LoneController { $0.broker.metadataSegmentBytes = 2_000 }
+    let before = node.controller.image.offset
+    node.run(Large(tail: tail), "large")
+    node.environment.runAll()
+    #expect(node.journal.entries.filter { $0.hasPrefix("large") } == [tail == 10 ? "large ok" : "large \(ErrorCode.recordListTooLarge)"])
+    #expect(node.controller.image.offset == before + (tail == 10 ? 200 : 0))
   }
 
   @Test func refusalsThatRestOnTheUncommittedWaitForIt() throws {

@@ -181,6 +181,9 @@ public struct Decision<Response: Sendable>: Sendable {
     return batches
   }
 
+  /// The last records of a divisible decision, where they have to be one batch.
+  public var tail: ArraySlice<MetadataChange> { self.records.suffix(self.isDivisible ? self.atomicTail : 0) }
+
   /// Two batches in place of the one with these `records`, for a log that does not take so many bytes at once; nil if it has to stay whole.
   public func divide(_ range: Range<Int>) -> [[MetadataChange]]? {
     let cut = min(range.lowerBound + range.count / 2, self.records.count - self.atomicTail)

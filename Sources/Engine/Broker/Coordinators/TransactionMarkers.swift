@@ -89,7 +89,7 @@ final class TransactionMarkers<Env: Environment>: Sendable {
 
   private func call(_ leader: NodeID, _ orders: [Order], _ broker: Broker<Env>) {
     let image = broker.catalog.image
-    // One that was fenced while these stood in line leads nothing, and a new connection to it may never be answered.
+    // One that was fenced while these stood in line serves nothing, and a new connection to it may never be answered.
     guard !orders.isEmpty, image.broker(leader)?.isFenced == false, let peer = broker.markerPeers.peer(to: leader, image) else {
       return self.answered(orders, orders.map { _ in .networkException }, by: leader, broker)
     }

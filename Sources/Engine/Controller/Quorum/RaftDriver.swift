@@ -204,6 +204,18 @@ public final class RaftDriver<Env: Environment>: Sendable {
   /// A larger batch might not fit into an answer that other nodes take, and then nothing behind it would ever be committed.
   private static var proposalByteCountMax: Int { 32 << 20 }
 
+  /// Why the records are too large to be proposed as one batch; nil if they are not.
+  func excess(of records: [ByteBuffer]) -> MetadataLogError? { self.state.withLock { Self.excess(of: records, $0) } }
+
+  private static func excess(of records: [ByteBuffer], _ state: borrowing State) -> MetadataLogError? {
+    // The length and the fields before a record's value take a few bytes.
+    let byteCount = records.reduce(BatchHeader.byteCount) { $0 + $1.readableBytes + 20 }
+    let limit = min(Self.proposalByteCountMax, state.log.config.segmentBytes)
+    if byteCount <= limit { return nil }
+    let reason = "\(records.count) records of \(byteCount) bytes do not fit into one batch of \(limit) bytes"
+    return MetadataLogError(reason, code: .recordListTooLarge)
+  }
+
   /// Appends the records as one batch at the log's end, if this node leads in `epoch`. On the control line only, so that the end is known
   /// beforehand. Throws why not; that the records are committed is an event.
   ///
@@ -212,13 +224,7 @@ public final class RaftDriver<Env: Environment>: Sendable {
     let (result, aftermath) = self.state.withLock { state -> (Result<Offset, MetadataLogError>, Aftermath) in
       var aftermath: Aftermath = []
       if state.hasFailed || state.isClosed { return (.failure(MetadataLogError("the metadata log is closed", code: .notController)), []) }
-      // The length and the fields before a record's value take a few bytes.
-      let byteCount = records.reduce(BatchHeader.byteCount) { $0 + $1.readableBytes + 20 }
-      let limit = min(Self.proposalByteCountMax, state.log.config.segmentBytes)
-      if byteCount > limit {
-        let reason = "\(records.count) records of \(byteCount) bytes do not fit into one batch of \(limit) bytes"
-        return (.failure(MetadataLogError(reason, code: .recordListTooLarge)), [])
-      }
+      if let excess = Self.excess(of: records, state) { return (.failure(excess), []) }
       let start = state.log.logEndOffset
       let payload = Self.keep(.records(records), &state)
       state.refusal = nil

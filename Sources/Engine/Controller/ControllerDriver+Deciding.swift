@@ -194,7 +194,7 @@ extension ControllerDriver {
       let decision = try request.decide(on: machine, nextOffset: self.quorum.logEndOffset)
       let response = decision.response
       // What prepares for records that can never follow is not written either.
-      if !decision.tail.isEmpty, let excess = self.quorum.excess(of: decision.tail.map(\.encoded)) {
+      if !decision.tail.isEmpty, let excess = self.quorum.excess(of: decision.tail.map { $0.encoded }) {
         throw ApiError(excess.code, "The change could not be written: \(excess.reason)")
       }
       var (batches, writtenCount) = (decision.batches, 0)

@@ -36,6 +36,8 @@ def test_failures_are_told_and_kept_and_the_next_run_goes_on(sweep, tmp_path):
     assert "a record is lost\nagain: apus sim run --seeds 1 --seed 9000210 --seconds 75 --load mixed --nodes 5" in first.stdout
     second = sweep("run", "--seeds", "100")
     assert second.returncode == 0 and "100 seeds from 9000250" in second.stdout
+    counted = "350 seeds, of which failed: 9000007, 9000049, 9000210"
+    assert sweep("status").stdout == f"in all: {counted}\non abc: {counted}\n"
     (tmp_path / "commit").write_text("def")
     assert sweep("run", "--seeds", "50").returncode == 0
     assert sweep("status").stdout.splitlines() == [

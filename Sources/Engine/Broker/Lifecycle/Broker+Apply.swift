@@ -168,8 +168,8 @@ extension Broker {
         self.tellDirectory(of: hosted, partition)
         return nil
       }
-      // Reassigned to others, who have all of it: nobody needs what is here.
-      self.delete(hosted)
+      // Reassigned to others, who have all of it: nobody needs what is here. The partition goes on, and so do its clients.
+      self.delete(hosted, telling: .notLeaderOrFollower)
       return .elsewhere
     case .offline:
       if isHere { return nil }
@@ -285,8 +285,10 @@ extension Broker {
     }
   }
 
-  func delete(_ partition: Partition<Env>) {
-    self.delete(partition.topicPartition, partition.topicID) { () throws(StorageError) in try partition.delete(id: self.randomID()) }
+  func delete(_ partition: Partition<Env>, telling code: ErrorCode = .unknownTopicOrPartition) {
+    self.delete(partition.topicPartition, partition.topicID) { () throws(StorageError) in
+      try partition.delete(id: self.randomID(), telling: code)
+    }
   }
 
   /// Deletes a partition whose log could not be opened, if what lies there is the topic's.

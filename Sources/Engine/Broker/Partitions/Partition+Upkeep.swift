@@ -123,8 +123,10 @@ extension Partition {
   func takeNotices() -> [StorageNotice] { self.state.withLock { $0.log.takeNotices() } }
 
   /// Ends the partition's service and removes its log. The directory is renamed when this returns. Blocks, without the partition's lock.
-  func delete(id: KafkaUUID) throws(StorageError) -> DirectoryRemoval<Env.Disk> {
-    self.resign(.unknownTopicOrPartition)
+  ///
+  /// - Parameter code: what those are told who wait for it.
+  func delete(id: KafkaUUID, telling code: ErrorCode) throws(StorageError) -> DirectoryRemoval<Env.Disk> {
+    self.resign(code)
     let removal = try self.state.withLock { state throws(StorageError) in try state.log.delete(id: id) }
     if let error = try removal.mark() {
       self.events.record(.backgroundWorkFailed(what: "forgetting the checkpoints of \(self.topicPartition)", cause: error))

@@ -220,9 +220,9 @@ private final class RelayedProduce<Env: Environment>: Sendable {
     guard answers.count == places.count else { return }
     for (place, answer) in zip(places, answers) where answer.index == place.partition.rawValue {
       switch answer.errorCode {
-      // What was written there may be committed yet. Sent again it would be there twice, unless its producer numbers it.
-      case .notLeaderOrFollower where answer.logStartOffset >= 0 && !self.isNumbered(place): break
-      case .notLeaderOrFollower, .unknownTopicOrPartition, .unknownTopicId, .leaderNotAvailable: state.again.append(place)
+      case .notLeaderOrFollower, .unknownTopicOrPartition, .unknownTopicId, .leaderNotAvailable:
+        // What was written there may be committed yet. Sent again it would be there twice, unless its producer numbers it.
+        if answer.logStartOffset < 0 || self.isNumbered(place) { state.again.append(place) }
       default: break
       }
       var own = answer

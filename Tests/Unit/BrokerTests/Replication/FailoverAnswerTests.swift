@@ -216,6 +216,42 @@ struct FailoverAnswerTests {
     #expect(try cluster.wait(pending)?.responses[0].partitionResponses[0].errorCode == .notLeaderOrFollower)
   }
 
+  /// A batch without sequence numbers that broker 1 has sent on to broker 2, which has written it and waits for broker 3.
+  private func relayAndWait(_ cluster: TestCluster) throws -> Pending<ProduceResponse> {
+    self.begin(cluster)
+    cluster.setDeaf(3, true)
+    try cluster.elect(2, inSync: [2, 3])
+    let pending = cluster[1].send(produceRequest("t", try batch(["a"])), version: 12)
+    cluster.run(.milliseconds(20))
+    #expect(!pending.isAnswered)
+    return pending
+  }
+
+  @Test("What the new leader has written is not sent once more when the partition is moved away from it (seed 9125715)")
+  func newLeaderLosesItsReplica() throws {
+    let cluster = try self.cluster()
+    let pending = try self.relayAndWait(cluster)
+    var change = PartitionChange()
+    (change.leader, change.assignedReplicas, change.inSyncReplicas) = (NodeID(3), [NodeID(3), NodeID(1)], [NodeID(3), NodeID(1)])
+    change.directories = [.zero, .zero]
+    try cluster.commit([.partitionChange(TopicIDPartition(TestCluster.topicID(), PartitionID(0)), change)])
+    cluster.setDeaf(3, false)
+    // As Kafka says it: the topic is still there.
+    #expect(try cluster.wait(pending)?.responses[0].partitionResponses[0].errorCode == .notLeaderOrFollower)
+    #expect(try cluster.produce(["b"], to: 3)?.errorCode == ErrorCode.none)
+    #expect(try cluster.consume(from: 3).values == ["b"])
+  }
+
+  @Test("Nor is it, whatever the error: it does not get into another topic of the same name")
+  func newLeaderLosesTheTopic() throws {
+    let cluster = try self.cluster()
+    let pending = try self.relayAndWait(cluster)
+    try cluster.commit([.removeTopic(id: TestCluster.topicID())])
+    try cluster.createTopic(number: 2, replicas: [2])
+    #expect(try cluster.wait(pending)?.responses[0].partitionResponses[0].errorCode == .unknownTopicOrPartition)
+    #expect(try cluster.consume(from: 2).values == [])
+  }
+
   @Test("What nobody takes over is served here in the end, and everything is once the handover is over")
   func nobodyTakesOver() throws {
     let cluster = try self.cluster()

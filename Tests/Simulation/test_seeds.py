@@ -143,6 +143,10 @@ SEEDS = [
     *swept(9_110_922),
     # Where a broker's replicas lie on its new disk was more than a segment of the metadata log holds, and was refused for ever.
     *swept(9_113_073),
+    # A broker that shut down sent a batch on a second time: the leader that had written it was moved away, and said "unknown topic".
+    *swept(9_125_715),
+    # A checker did not hear that a leader was relieved for its full disk: the next controller committed that.
+    *swept(9_127_199),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.

@@ -201,6 +201,16 @@ final class Ledger: Sendable {
     self.state.withLock { $0.reliefs[partition, default: [:]][node] = now }
   }
 
+  /// The same for the last leader before `epoch`, if nobody has told of it: a controller tells only what it has decided itself.
+  func relievesLeader(before epoch: LeaderEpoch, of partition: TopicPartition, unlessAmong inSync: [NodeID], now: Instant) {
+    self.state.withLock { state in
+      let earlier = state.leaders[partition, default: [:]].filter { $0.key < epoch }
+      guard let last = earlier.max(by: { $0.key < $1.key })?.value, !inSync.contains(last.node) else { return }
+      if let told = state.reliefs[partition]?[last.node], told >= last.time { return }
+      state.reliefs[partition, default: [:]][last.node] = now
+    }
+  }
+
   /// Whether the node may take itself for the leader because it has not heard yet that others go on without it.
   func mayBeUnaware(_ node: NodeID, of partition: TopicPartition, now: Instant) -> Bool {
     self.state.withLock { state in state.reliefs[partition]?[node].map { now < $0 + Self.newsMax } ?? false }

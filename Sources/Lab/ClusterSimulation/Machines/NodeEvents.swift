@@ -43,6 +43,9 @@ struct NodeEvents: BrokerEvents {
       // The ISR that it begins with: the controller that decided it may have ended before it told, and all may end before the next look.
       if let known = self.node.life?.broker?.controller.image.topic(partition.topic)?[partition.partition] {
         self.node.ledger.isInSync(partition, in: known.partitionEpoch, known.inSyncReplicas)
+        if known.leaderEpoch == epoch, Self.relievesTheLiving(known.reason) {
+          self.node.ledger.relievesLeader(before: epoch, of: partition, unlessAmong: known.inSyncReplicas, now: self.node.world.now)
+        }
       }
     case .partitionOffline: self.node.board.count(.offlinePartition)
     case .controller(let event): self.count(event)

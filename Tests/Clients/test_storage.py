@@ -14,6 +14,7 @@ from kafka import KafkaConsumer
 from kafka.structs import TopicPartition as KafkaPythonPartition
 
 from apus_process import Apus, apus
+from damage import damage_the_middle
 from test_librdkafka import admin_for, create, producer_for, read, send
 
 # So that a test does not wait for what a broker does at its leisure.
@@ -254,9 +255,7 @@ def test_logs_are_sealed_compacted_and_verified_while_no_broker_runs(tmp_path):
         assert broker.stop() == 0
 
     damaged = sorted((data / "orders-0").glob("*.log.zst"))[1]
-    content = bytearray(damaged.read_bytes())
-    content[len(content) // 2] ^= 4
-    damaged.write_bytes(content)
+    damage_the_middle(damaged)
     found = apus("log", "verify", "--json", data, check=False)
     assert found.returncode == 1
     (place, summary) = map(json.loads, found.stdout.splitlines())

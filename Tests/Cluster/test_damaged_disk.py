@@ -2,13 +2,7 @@
 
 import pytest
 
-
-def flip(path, position):
-    with open(path, "r+b") as file:
-        file.seek(position)
-        byte = file.read(1)[0]
-        file.seek(position)
-        file.write(bytes([byte ^ 16]))
+from damage import damage_the_middle
 
 
 @pytest.mark.parametrize("compression", ["none", "zstd"])
@@ -28,7 +22,7 @@ def test_damaged_records_come_back_from_another_replica(cluster, topic, compress
         three.wait_until(lambda: len(segments()) > 3, "closed segments")
         path = segments()[1]
         sound = path.read_bytes()
-        flip(path, len(sound) // 2)
+        damage_the_middle(path)
         three.wait_until(lambda: "damaged records repaired" in node.log_text(), "the repair")
         assert "stored records are damaged" in node.log_text()
         assert path.read_bytes() == sound

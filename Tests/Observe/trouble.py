@@ -4,6 +4,8 @@ import socket
 
 from confluent_kafka import Producer
 
+from damage import damage_the_middle
+
 
 def make_trouble(cluster, wait_for_prometheus):
     topic = "orders"
@@ -42,11 +44,7 @@ def damage_a_record(cluster, topic):
     node = cluster.nodes[cluster.leader(topic, 0)]
     sealed = lambda: sorted((node.data / f"{topic}-0").glob("0*.log.zst"))
     cluster.wait_until(lambda: len(sealed()) > 3, "compressed segments")
-    with open(sealed()[3], "r+b") as file:
-        file.seek(sealed()[3].stat().st_size // 2)
-        byte = file.read(1)[0]
-        file.seek(-1, 1)
-        file.write(bytes([byte ^ 16]))
+    damage_the_middle(sealed()[3])
     cluster.apus("consume", topic, "--from-beginning", "--exit-at-end", check=False)
     cluster.wait_until(lambda: "damaged records repaired" in node.log_text(), "the repair", timeout=20)
 

@@ -79,8 +79,11 @@ def kafka_python(member, bootstrap, group, topic, options):
         bootstrap_servers=bootstrap.split(","), group_id=group, auto_offset_reset="earliest", enable_auto_commit=False,
         metadata_max_age_ms=1000, **options)
     consumer.subscribe(**subscription(topic), listener=Listener())
+    # Where new topics are the reason, kafka-python 3.0 forgets a join that succeeds after `poll` has returned, and is silent for ever.
+    # With a pattern it waits up to 100 ms for metadata first.
+    patience = 2_000 if "pattern" in subscription(topic) else 100
     while not stopping.is_set():
-        records = [each for batch in consumer.poll(100).values() for each in batch]
+        records = [each for batch in consumer.poll(patience).values() for each in batch]
         if not records:
             continue
         for each in records:

@@ -180,8 +180,8 @@ let package = Package(
       path: "Tests/Unit/ElectionLabTests", swiftSettings: common),
     .testTarget(name: "RaftSimulation", dependencies: ["Base", "Model", "Election", "Raft"], path: "Tests/Simulation/Raft",
       swiftSettings: common + mutants),
-    .testTarget(name: "ClusterSimulationTests", dependencies: ["Base", "Model", "Metadata", "ClusterSimulation"], path: "Tests/Simulation/Cluster",
-      swiftSettings: common + mutants),
+    .testTarget(name: "ClusterSimulationTests", dependencies: ["Base", "Model", "Metadata", "VirtualWorld", "ClusterSimulation"],
+      path: "Tests/Simulation/Cluster", swiftSettings: common + mutants),
     .testTarget(name: "Tidy", path: "Tests/Tidy", swiftSettings: common),
   ],
   swiftLanguageModes: [.v6]

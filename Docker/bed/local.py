@@ -55,10 +55,14 @@ class Node:
 
     @property
     def state(self):
-        if not self.process:
+        if not (pid := self.process):
             return "stopped"
-        # The state stands behind the name, which is in brackets.
-        letter = Path(f"/proc/{self.process}/stat").read_text().rsplit(") ", 1)[1][0]
+        try:
+            # The state stands behind the name, which is in brackets.
+            letter = Path(f"/proc/{pid}/stat").read_text().rsplit(") ", 1)[1][0]
+        except OSError:
+            # It has ended just now.
+            return "stopped"
         return {"T": "paused", "Z": "stopped"}.get(letter, "running")
 
     def shell(self, script, *arguments):

@@ -119,6 +119,8 @@ def test_fill_disk(bed):
 
 def test_clock(bed):
     bed.apus("topic", "create", "stamped", "--partitions", 1, "--config", "message.timestamp.type=LogAppendTime", "--if-not-exists")
+    # A producer waits until the topic is known; who only looks does not.
+    bed.apus("produce", "stamped", input="first\n")
     (partition,) = json.loads(bed.apus("cluster", "leaders", "--topic", "stamped", "--json"))
     leader = f"apus-{partition['leader']}"
     for by, seconds in [("-1h", -3600), ("90s", 90)]:

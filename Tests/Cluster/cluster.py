@@ -5,22 +5,29 @@ import os
 import signal
 import socket
 import time
+from collections import deque
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 
 from apus_process import Apus, apus
 
+# Whoever was given one of these may not listen on it yet.
+RECENT_PORTS = deque(maxlen=100)
+
 
 def free_ports(count):
-    """Ports that nobody listens on now. All are held at once, so that none is given twice."""
-    held = []
+    """Ports that nobody listens on now, and that nobody was given a moment ago. All are held at once, so that none is given twice."""
+    held, ports = [], []
     try:
-        for _ in range(count):
+        while len(ports) < count:
             held.append(socket.socket())
             # As the processes bind them: a port that lies in TIME_WAIT can be used again.
             held[-1].setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             held[-1].bind(("127.0.0.1", 0))
-        return [each.getsockname()[1] for each in held]
+            if (port := held[-1].getsockname()[1]) not in RECENT_PORTS:
+                ports.append(port)
+        RECENT_PORTS.extend(ports)
+        return ports
     finally:
         for each in held:
             each.close()
@@ -165,8 +172,12 @@ class Cluster:
 
     def partitions(self, topic):
         """{partition: {leader, leaderEpoch, isr, ...}}"""
-        found = json.loads(self.apus("cluster", "leaders", "--topic", topic, "--brief", "--json").stdout)
-        return {each["partition"]: each for each in found}
+        # As in Kafka, a broker may hear of a topic a moment after the one who created it.
+        deadline = time.monotonic() + 5
+        while (done := self.apus("cluster", "leaders", "--topic", topic, "--brief", "--json", check=False)).returncode != 0:
+            assert "UNKNOWN_TOPIC_OR_PARTITION" in done.stderr and time.monotonic() < deadline, done.stderr
+            time.sleep(0.05)
+        return {each["partition"]: each for each in json.loads(done.stdout)}
 
     def leader(self, topic, partition):
         """The node that leads, or None."""

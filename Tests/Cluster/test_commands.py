@@ -206,7 +206,7 @@ def test_a_move_is_throttled(cluster, topic, tmp_path):
     four.apus("cluster", "reassign", "status", plan, "--preserve-throttles")
     assert throttles(four, topic) == set_
     four.apus("cluster", "reassign", "status", plan)
-    assert throttles(four, topic) == {}
+    four.wait_until(lambda: throttles(four, topic) == {}, "no throttle is left", timeout=5)
     print(f"8 MB at 1 MB/s took {took:.1f} s, the slowest produce meanwhile {slowest:.2f} s")
 
 
@@ -230,7 +230,7 @@ def test_a_plan_with_its_summary_can_be_applied(three, topic, tmp_path):
     told = json.loads(three.apus("cluster", "reassign", "unthrottle", "--topic", topic, "--json").stdout)
     done = {"outcome": "unthrottled", "error": None}
     assert told == {"brokers": [{"id": node, **done} for node in three.nodes], "topics": [{"topic": topic, **done}]}
-    assert throttles(three, topic) == {}
+    three.wait_until(lambda: throttles(three, topic) == {}, "no throttle is left", timeout=5)
 
 
 def test_a_cancelled_move_loses_its_throttle(cluster, topic, tmp_path):
@@ -245,7 +245,7 @@ def test_a_cancelled_move_loses_its_throttle(cluster, topic, tmp_path):
     assert throttles(three, topic)
     cancelled = json.loads(three.apus("cluster", "reassign", "cancel", plan, "--json").stdout)
     assert [(each["to"], each["outcome"]) for each in cancelled] == [(now, "cancelled")]
-    assert throttles(three, topic) == {} and three.partitions(topic)[0]["replicas"] == now
+    three.wait_until(lambda: throttles(three, topic) == {} and three.partitions(topic)[0]["replicas"] == now, "it is as it was", timeout=5)
     bad = three.apus("topic", "alter", topic, "--config", "leader.replication.throttled.replicas=0-1", check=False)
     assert bad.returncode == 1 and "literal '*' or a list of replicas" in bad.stderr
 
@@ -340,7 +340,7 @@ def test_a_broker_is_drained(cluster, topic):
     four = cluster(4)
     fill(four, topic, partitions=6)
     four.apus("cluster", "drain", 2, "--leaders-only")
-    assert all(each["leader"] != 2 for each in four.partitions(topic).values())
+    four.wait_until(lambda: all(each["leader"] != 2 for each in four.partitions(topic).values()), "it leads nothing", timeout=5)
     assert any(2 in each["replicas"] for each in four.partitions(topic).values())
     drained = json.loads(four.apus("cluster", "drain", 2, "--json").stdout)
     assert drained["left"] == 0 and drained["stuck"] == [] and {each["outcome"] for each in drained["moves"]} == {"moved"}
@@ -355,7 +355,7 @@ def test_a_lost_broker_is_forgotten(cluster):
     refused = four.apus("cluster", "unregister", 9, check=False)
     assert refused.returncode == 1 and "9" in refused.stderr
     four.wait_until(lambda: four.apus("cluster", "unregister", 4, check=False).returncode == 0, "broker 4 unregistered")
-    assert [each["id"] for each in four.status()["brokers"]] == [1, 2, 3]
+    four.wait_until(lambda: [each["id"] for each in four.status()["brokers"]] == [1, 2, 3], "it is forgotten", timeout=5)
 
 
 def test_mistakes_on_the_command_line():

@@ -13,8 +13,8 @@ from cluster import Cluster
 from probe import CLIENTS, Probe, check
 
 PARTITIONS = 4
-# Records of 1 kB in each of them at the beginning.
-BALLAST = 300
+# Records of 1 kB in each of them at the beginning: more than one fetch takes, because a throttle holds back only the next.
+BALLAST = 1_500
 # Less than is written: with it a target never catches up.
 THROTTLE = "10KB"
 
@@ -248,7 +248,7 @@ def test_a_drain_goes_elsewhere_when_its_target_stays_dead(cluster, topic):
     three.apus("topic", "create", topic, "--partitions", 3, "--replication-factor", 1)
     (number,) = [number for number, each in three.partitions(topic).items() if each["replicas"] == [1]]
     producer = Producer({"bootstrap.servers": three.bootstrap, "acks": "all", "batch.size": 10_000})
-    for value in range(BALLAST * 10):
+    for value in range(BALLAST * 2):
         producer.produce(topic, b"%01000d" % value, partition=number)
     assert producer.flush(60) == 0
 
@@ -269,4 +269,4 @@ def test_a_drain_goes_elsewhere_when_its_target_stays_dead(cluster, topic):
         drain.kill()
     assert "another broker takes its place" in three.apus("cluster", "explain", topic, number).stdout
     read = three.apus("consume", topic, "--partition", number, "--from-beginning", "--exit-at-end").stdout
-    assert list(map(int, read.split())) == list(range(BALLAST * 10))
+    assert list(map(int, read.split())) == list(range(BALLAST * 2))

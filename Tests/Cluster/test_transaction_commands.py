@@ -56,6 +56,9 @@ def read(cluster, topic, *arguments):
 def test_all_lines_are_committed_or_none(three, created, background):
     """Before the input ends nobody sees any of it, after an error nobody ever does, and who has the id puts out whoever had it."""
     def see():
+        # As in Kafka, a commit is answered before its markers are written.
+        state = lambda: json.loads(three.apus("txn", "describe", created, "--json").stdout)["state"]
+        three.wait_until(lambda: state() != "PrepareCommit", "the markers are written")
         own = read(three, created, "--read-committed")
         assert sorted(committed(three.bootstrap, created, lambda _: True)) == own
         return own
@@ -217,22 +220,24 @@ def test_a_transaction_that_hangs_is_found_and_ended(three, created):
     # The same with a transactional id.
     begin = header(0, 3)
     frame = begin + string("old") + frame[len(begin) + 2:]
+    # A client that asks again is the first to write, so that the leader is there for the one that does not.
+    three.apus("produce", created, "--partition", 2, input="before\n")
     with Connection(three.nodes[three.leader(created, 2)]) as connection:
         connection.send(frame)
         assert produce_error(connection.receive()[1]) == 0
     three.apus("produce", created, "--partition", 2, input="behind\n")
-    assert read(three, created, "--read-committed") == []
+    assert read(three, created, "--read-committed") == ["before"]
 
     # Some coordinator might yet end it.
     assert "Aborted" not in three.apus("txn", "abort", "--hanging").stderr
     hanging = json.loads(three.apus("txn", "list", *HANGING, "--json").stdout)
     assert [(each["topic"], each["partition"], each["producerId"], each["producerEpoch"], each["firstOffset"]) for each in hanging] == [
-        (created, 2, 4_000_000, 3, 0)]
+        (created, 2, 4_000_000, 3, 1)]
     assert abs(hanging[0]["lastWrittenAt"] / 1000 - time.time()) < 60
-    assert three.apus("txn", "list", *HANGING).stdout.splitlines()[1].split()[:4] == [created, "2", "4000000", "0"]
+    assert three.apus("txn", "list", *HANGING).stdout.splitlines()[1].split()[:4] == [created, "2", "4000000", "1"]
     assert "producer 4000000" in three.apus("txn", "abort", *HANGING).stderr
     assert three.apus("txn", "list", *HANGING).stdout == ""
-    assert read(three, created, "--read-committed") == ["behind"] and read(three, created) == ["behind", "hangs"]
+    assert read(three, created, "--read-committed") == ["before", "behind"] and read(three, created) == ["before", "behind", "hangs"]
 
 
 def test_what_is_refused(three):

@@ -17,12 +17,22 @@ def recovered(running, topic):
     return found
 
 
+def checkpointed(running, topic):
+    """The recovery point of its first partition, as far as it is in the file."""
+    file = running.data / "recovery-point-offset-checkpoint"
+    found = re.search(rf"^{re.escape(topic)} 0 (\d+)", file.read_text() if file.exists() else "", re.MULTILINE)
+    return int(found[1]) if found else 0
+
+
 def test_a_start_reads_what_came_after_the_full_segments(start, topic):
     running = start({"flush.policy": "os", "log.segment.bytes": 1 << 20, "replica.high.watermark.checkpoint.interval.ms": 200})
     apus("topic", "create", topic, "--bootstrap", running.address)
     apus("produce", topic, "--bootstrap", running.address, input="".join(f"{n:08d}" + "x" * 1015 + "\n" for n in range(30_000)))
     # In the background: the syncs, the checkpoints, and their file.
-    time.sleep(2)
+    deadline = time.monotonic() + 30
+    while checkpointed(running, topic) <= 26_000:
+        assert time.monotonic() < deadline, "the recovery point does not follow the full segments"
+        time.sleep(0.1)
     running.kill()
     running.start()
     point, end, scanned = recovered(running, topic)[f"{topic}-0"]

@@ -2,6 +2,7 @@
 
 import csv
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -44,8 +45,11 @@ def test_tables_can_be_read_by_other_programs(tmp_path):
     assert float(summary[0]["takeover_max_ms"]) == longest
 
 
-def test_real_processes():
+def test_real_processes(monkeypatch):
     """Killed, and stopped and let go on, by real signals."""
+    # Votes and leases are synced there, and one slow sync of a real disk is longer than these timeouts.
+    if os.path.isdir("/dev/shm"):
+        monkeypatch.setenv("TMPDIR", "/dev/shm")
     done = elections(
         "compare", "--backend", "process", "--algorithms", "raft,lease", "--scenarios", "leader-crash,leader-paused", "--nodes", 3,
         "--seeds", 1, "--heartbeat", "40ms", "--silence", "200ms", "--answer", "40ms", "--json")

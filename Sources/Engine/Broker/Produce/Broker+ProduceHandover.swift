@@ -183,11 +183,12 @@ private final class RelayedProduce<Env: Environment>: Sendable {
 
   private func send(_ places: [Place], to leader: NodeID) {
     let image = self.broker.catalog.image
-    guard let peer = self.broker.handoverPeers.peer(to: leader, image) else { return self.conclude(places, nil) }
+    guard let peer = self.broker.handoverPeers.peer(to: leader, image) else { return self.conclude([], nil) }
     // What asks for no answer is still to be known to have arrived.
     var request = ProduceRequest(
       transactionalId: self.request.transactionalId, acks: self.request.acks == 0 ? 1 : self.request.acks,
       timeoutMs: self.request.timeoutMs)
+    var sent: [Place] = []
     for place in places {
       let data = self.request.topicData[place.topicIndex].partitionData[place.partitionIndex]
       let topic =
@@ -198,15 +199,19 @@ private final class RelayedProduce<Env: Environment>: Sendable {
       guard let topic else { continue }
       if request.topicData.last?.topicId != topic.id { request.topicData.append(.init(name: topic.name, topicId: topic.id)) }
       request.topicData[request.topicData.count - 1].partitionData.append(data)
+      sent.append(place)
     }
     let patience = Duration.milliseconds(Int64(max(0, self.request.timeoutMs))) + .seconds(1)
     // By the version a leader knows whether the producer adds partitions to its transactions itself.
     let limit = Broker<Env>.addsPartitions(self.exchange.version) ? Int16.max : Broker<Env>.lastVersionWithoutAdding
-    peer.call(request, notAbove: limit, timeout: patience) { result in self.conclude(places, try? result.get()) }
+    peer.call(request, notAbove: limit, timeout: patience) { [sent] result in self.conclude(sent, try? result.get()) }
   }
 
+  /// - Parameter places: those that were sent.
   private func conclude(_ places: [Place], _ response: ProduceResponse?) {
     let isComplete = self.state.withLock { state in
+      // Without an answer they may be written, and the client may be another broker that sends on: it is told as by a leader.
+      for place in places { state.response.responses[place.topicIndex].partitionResponses[place.partitionIndex].logStartOffset = 0 }
       if let response { self.note(response, places, &state) }
       state.openCount -= 1
       return state.openCount == 0

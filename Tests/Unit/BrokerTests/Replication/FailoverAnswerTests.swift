@@ -252,6 +252,33 @@ struct FailoverAnswerTests {
     #expect(try cluster.consume(from: 2).values == [])
   }
 
+  @Test("Where no answer comes, the client is told that it may be written: it may be a broker that would send it on once more")
+  func outcomeIsUnknown() throws {
+    let cluster = try self.cluster()
+    let pending = try self.relayAndWait(cluster)
+    cluster.kill(2)
+    let answer = try #require(try cluster.wait(pending)).responses[0].partitionResponses[0]
+    #expect(answer.errorCode == .notLeaderOrFollower && answer.logStartOffset >= 0)
+  }
+
+  @Test("A topic that is deleted between two attempts does not cost the other one of the request its answer", arguments: 0..<4)
+  func topicGoesBetweenAttempts(_ step: Int) throws {
+    let cluster = try self.cluster()
+    try cluster.createTopic("u", number: 2)
+    self.begin(cluster)
+    cluster.setDeaf(2, true)
+    for number in [1, 2] as [UInt64] { try cluster.elect(2, inSync: [2, 3], number: number) }
+    var request = produceRequest("t", try batch(["a"]))
+    request.topicData += produceRequest("u", try batch(["x"])).topicData
+    let pending = cluster[1].send(request, version: 12)
+    cluster.run(.microseconds(20_000 + 700 * step))
+    try cluster.commit([.removeTopic(id: TestCluster.topicID(2))])
+    cluster.setDeaf(2, false)
+    let answer = try #require(try cluster.wait(pending)).responses[0].partitionResponses[0]
+    cluster.run(.milliseconds(200))
+    #expect(try cluster.consume(from: 2).values == (answer.errorCode == .none ? ["a"] : []))
+  }
+
   @Test("What nobody takes over is served here in the end, and everything is once the handover is over")
   func nobodyTakesOver() throws {
     let cluster = try self.cluster()

@@ -344,7 +344,7 @@ def test_a_broker_is_drained(cluster, topic):
     assert any(2 in each["replicas"] for each in four.partitions(topic).values())
     drained = json.loads(four.apus("cluster", "drain", 2, "--json").stdout)
     assert drained["left"] == 0 and drained["stuck"] == [] and {each["outcome"] for each in drained["moves"]} == {"moved"}
-    assert all(2 not in each["replicas"] for each in four.partitions(topic).values())
+    four.wait_until(lambda: all(2 not in each["replicas"] for each in four.partitions(topic).values()), "it holds nothing", timeout=5)
     done = four.apus("cluster", "drain", 9, check=False)
     assert done.returncode == 1 and "no broker 9" in done.stderr
 

@@ -202,10 +202,10 @@ final class Ledger: Sendable {
   }
 
   /// The same for the last leader before `epoch`, if nobody has told of it: a controller tells only what it has decided itself.
-  func relievesLeader(before epoch: LeaderEpoch, of partition: TopicPartition, unlessAmong inSync: [NodeID], now: Instant) {
+  func relievesLeader(before epoch: LeaderEpoch, of partition: TopicPartition, unlessAmong others: [NodeID], now: Instant) {
     self.state.withLock { state in
       let earlier = state.leaders[partition, default: [:]].filter { $0.key < epoch }
-      guard let last = earlier.max(by: { $0.key < $1.key })?.value, !inSync.contains(last.node) else { return }
+      guard let last = earlier.max(by: { $0.key < $1.key })?.value, !others.contains(last.node) else { return }
       if let told = state.reliefs[partition]?[last.node], told >= last.time { return }
       state.reliefs[partition, default: [:]][last.node] = now
     }

@@ -41,10 +41,12 @@ struct NodeEvents: BrokerEvents {
       self.node.board.count(.partitionLeader)
       self.node.ledger.leads(partition, in: epoch, self.node.id, now: self.node.world.now)
       // The ISR that it begins with: the controller that decided it may have ended before it told, and all may end before the next look.
-      if let known = self.node.life?.broker?.controller.image.topic(partition.topic)?[partition.partition] {
+      if let image = self.node.life?.broker?.controller.image, let known = image.topic(partition.topic)?[partition.partition] {
         self.node.ledger.isInSync(partition, in: known.partitionEpoch, known.inSyncReplicas)
         if known.leaderEpoch == epoch, Self.relievesTheLiving(known.reason) {
-          self.node.ledger.relievesLeader(before: epoch, of: partition, unlessAmong: known.inSyncReplicas, now: self.node.world.now)
+          // The reason may be that of a later change. Who was fenced has nothing but its lease to go by.
+          let unexcused = known.inSyncReplicas + image.brokers.filter { $0.isFenced }.map { $0.nodeID }
+          self.node.ledger.relievesLeader(before: epoch, of: partition, unlessAmong: unexcused, now: self.node.world.now)
         }
       }
     case .partitionOffline: self.node.board.count(.offlinePartition)

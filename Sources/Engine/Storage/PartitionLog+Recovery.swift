@@ -208,7 +208,8 @@ struct SegmentScanner<Disk: DiskPort> {
       segment.resetTimes(pacing)
       guard let last else { return fromStart }
       var cursor = try segment.cursor(from: last.position)
-      guard last.position < segment.byteCount, let header = try cursor.peek(), header.lastOffset == last.offset else {
+      // The first batch has no entry; zeros, which a loss of power leaves, would pass for one.
+      guard last.position > 0, last.position < segment.byteCount, let header = try cursor.peek(), header.lastOffset == last.offset else {
         throw StorageError.corrupt(path: segment.offsetIndex.slot.path, position: 0, reason: "its last entry does not lead to its batch")
       }
       return RecoveryScan(

@@ -117,9 +117,7 @@ extension PartitionLog {
       self.logEndOffset = self.segments[index].baseOffset
       return
     }
-    let last = try self.segments[index].offsetIndex.last()
-    try self.segments[index].timeIndex.truncate { last != nil && $0.offset <= last!.offset }
-    self.logEndOffset = try self.segments[index].readTail()
+    self.logEndOffset = try self.withIndexes(of: index) { segment throws(StorageError) in try segment.readTailAfterCut() }
   }
 
   private mutating func finishTruncation() throws(StorageError) {

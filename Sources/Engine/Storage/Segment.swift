@@ -154,6 +154,17 @@ struct Segment<Disk: DiskPort>: Sendable {
     return nextOffset
   }
 
+  /// The same once the log and its offset index were cut. Another entry is the last now, which nobody may have looked at before: if there
+  /// is no batch where it leads, the index is blamed first, since it can be made anew.
+  mutating func readTailAfterCut() throws(StorageError) -> Offset {
+    let last = try self.offsetIndex.last()
+    if let last, last.position > 0, try self.header(at: last.position) == nil {
+      throw self.corruptIndex("its last entry leads to no batch")
+    }
+    try self.timeIndex.truncate { last != nil && $0.offset <= last!.offset }
+    return try self.readTail()
+  }
+
   private func corruptIndex(_ reason: String) -> StorageError {
     .corrupt(path: self.offsetIndex.slot.path, position: 0, reason: reason)
   }

@@ -256,6 +256,35 @@ struct FaultyLog {
     #expect(faulty.disk.contents(of: path) == good)
   }
 
+  /// Seed 9133783 of whole clusters: it leads to the first batch, which ends with offset 0.
+  @Test func anIndexEntryOfZerosIsNotKept() throws {
+    var faulty = try FaultyLog(LogConfig(indexIntervalBytes: 300))
+    for index in 0..<50 { try faulty.log.append(self.batch(index)) }
+    try faulty.closeCleanly()
+    let path = faulty.path(FaultyLog.index)
+    let good = faulty.disk.contents(of: path)!
+    let file = try faulty.disk.open(path, .readWrite)
+    try file.truncate(to: 0)
+    try file.truncate(to: 8)
+    try faulty.reopen()
+    try faulty.closeCleanly()
+    #expect(faulty.disk.contents(of: path) == good)
+  }
+
+  @Test(arguments: [3, 4, 8, 9, 20] as [Int64]) func aTruncationGetsAlongWithAnyBadIndexEntry(end: Int64) throws {
+    for bit in 0..<40 * 8 {
+      var faulty = try FaultyLog(LogConfig(indexIntervalBytes: 300))
+      for index in 0..<50 { try faulty.log.append(self.batch(index)) }
+      let all = try faulty.log.readAll()
+      try faulty.closeCleanly()
+      faulty.disk.corrupt(faulty.path(FaultyLog.index), at: bit / 8, flipping: 1 << UInt8(bit % 8))
+      try faulty.reopen()
+      try faulty.log.truncate(to: Offset(end), now: Timestamp(0))
+      #expect(faulty.log.logEndOffset == Offset(end), "bit \(bit)")
+      #expect(try faulty.log.readAll() == Array(all.prefix(all.count / 50 * Int(end))), "bit \(bit)")
+    }
+  }
+
   @Test func aBadIndexOfAnOldSegmentLeadsNobodyAstrayAndIsMadeAnew() throws {
     var faulty = try FaultyLog(LogConfig(indexIntervalBytes: 300))
     for index in 0..<50 { try faulty.log.append(self.batch(index)) }

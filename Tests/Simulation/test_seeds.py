@@ -147,6 +147,10 @@ SEEDS = [
     *swept(9_125_715),
     # A checker did not hear that a leader was relieved for its full disk: the next controller committed that.
     *swept(9_127_199),
+    # A checker did not hear that a replica was moved away and back: the node crashed in the deletion, and again in the creation.
+    *swept(9_133_723),
+    # A loss of power left an index entry of zeros. Recovery kept it, and a truncation that came upon it took the partition offline.
+    *swept(9_133_783),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.

@@ -81,6 +81,7 @@ public struct Simulation {
     self.cluster.quorumCheck.look(at: self.cluster.nodes)
     for node in self.cluster.nodes { node.lookAtPartitions() }
     guard let image = self.cluster.metadataCheck.newest else { return }
+    for node in self.cluster.nodes { node.recoveryCheck.look(at: image) }
     ReplicaCheck(cluster: self.cluster).checkInSync(image)
     // The operator waits until all replicas can be asked for their logs.
     let isTroubleOver = self.world.now - .origin > self.cluster.plan.calm + self.cluster.plan.trouble

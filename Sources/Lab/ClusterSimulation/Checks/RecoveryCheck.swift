@@ -1,4 +1,5 @@
 import Broker
+import Metadata
 import Model
 import Replication
 import Synchronization
@@ -10,8 +11,13 @@ final class RecoveryCheck: Sendable {
   private let node: NodeID
   private let board: Board
   private let topics: Set<String>
-  /// The highest that each was seen at.
-  private let highWatermarks = Mutex<[TopicPartition: Offset]>([:])
+  private struct Held: Sendable {
+    /// The highest that it was seen at.
+    var highWatermark = Offset.zero
+    /// The replica was taken from the node since, which may begin it anew.
+    var wasMovedAway = false
+  }
+  private let held = Mutex<[TopicPartition: Held]>([:])
 
   init(of node: NodeID, _ plan: SimulationPlan, board: Board) {
     let durable = plan.clientTopics.filter { $0.flushPolicy == "fsync" && !$0.isUnclean }
@@ -19,9 +25,17 @@ final class RecoveryCheck: Sendable {
   }
 
   func look(at partitions: [BrokerMeasures.Partition]) {
-    self.highWatermarks.withLock { known in
+    self.held.withLock { known in
       for partition in partitions where self.topics.contains(partition.name.topic) {
-        known[partition.name] = max(known[partition.name] ?? .zero, partition.highWatermark)
+        known[partition.name, default: Held()].highWatermark = max(known[partition.name]?.highWatermark ?? .zero, partition.highWatermark)
+      }
+    }
+  }
+
+  func look(at image: MetadataImage) {
+    self.held.withLock { known in
+      for name in known.keys where image.topic(name.topic)?[name.partition]?.isReplica(self.node) == false {
+        known[name]?.wasMovedAway = true
       }
     }
   }
@@ -30,16 +44,19 @@ final class RecoveryCheck: Sendable {
     switch event {
     case .becameLeader(let partition, _, let end, _), .replica(let partition, .following(_, let end, _)),
       .replica(let partition, .truncated(_, let end, _)):
-      guard let known = self.highWatermarks.withLock({ $0[partition] }), end < known else { return }
-      self.board.violate(.durability, "\(partition) ends at \(end) on node \(self.node), which held it as committed below \(known)")
+      guard let known = self.held.withLock({ $0[partition] }), end < known.highWatermark else { return }
+      // One process ended while it deleted the replica, and another while it made the new one.
+      if known.wasMovedAway, end == .zero { return self.held.withLock { $0[partition] = nil } }
+      self.board.violate(
+        .durability, "\(partition) ends at \(end) on node \(self.node), which held it as committed below \(known.highWatermark)")
     // Of a deletion nothing is told if the process ends in it.
     case .partitionCreated(let partition, _), .partitionDeleted(let partition, _), .replica(let partition, .restarted):
-      self.highWatermarks.withLock { $0[partition] = nil }
+      self.held.withLock { $0[partition] = nil }
     case .strayPartition(let path, _):
-      self.highWatermarks.withLock { $0 = $0.filter { !path.hasPrefix("\(NodeSettings.dataDirectory)/\($0.key).") } }
+      self.held.withLock { $0 = $0.filter { !path.hasPrefix("\(NodeSettings.dataDirectory)/\($0.key).") } }
     default: break
     }
   }
 
-  func forgetAll() { self.highWatermarks.withLock { $0 = [:] } }
+  func forgetAll() { self.held.withLock { $0 = [:] } }
 }

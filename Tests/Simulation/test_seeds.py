@@ -157,7 +157,10 @@ SEEDS = [
     (20, 5, 50, "mixed", ["kill", "reassign", "upkeep"]),
 ]
 # These fail still. Whoever mends one moves it up.
-OPEN = []
+OPEN = [
+    # A leader was relieved for its full disk, which was slow as well: it read of that 1.5 s later, and its lease was renewed meanwhile.
+    *swept(9_149_113),
+]
 
 
 # By what a run's coverage shows that there was such trouble.

@@ -38,9 +38,10 @@ def test_a_crash_is_told_and_noticed_at_once(cluster):
     cluster.wait_until(lambda: all(recordings(node) for node in (victim, cluster.nodes[1])), "both write a recording", 30)
     assert "reason=crashed with signal 11" in recordings(victim)[-1].read_text().splitlines()[0]
     # Only the controller knows it, and writes in its own time.
-    explain = lambda: apus("explain", *(node.data for node in cluster.nodes.values()), check=False).stdout
-    cluster.wait_until(lambda: "fenced: its process is dead" in explain(), "the reason is told", 30)
-    story = explain()
+    explain = ("explain", *(node.data for node in cluster.nodes.values()))
+    cluster.wait_until(lambda: "fenced: its process is dead" in apus(*explain, check=False).stdout, "the reason is told", 30)
+    story = apus(*explain).stdout
+    assert "fenced: its process is dead" in story, story
     assert "hidden-plans-" in story and "leads partition" in story
     brief = apus("explain", "--brief", "--json", cluster.nodes[1].data).stdout
     assert {"time", "node", "level", "text"} == json.loads(brief.splitlines()[0]).keys() and "leads partition" not in brief

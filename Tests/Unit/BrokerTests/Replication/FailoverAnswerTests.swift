@@ -276,7 +276,8 @@ struct FailoverAnswerTests {
     cluster.setDeaf(2, false)
     let answer = try #require(try cluster.wait(pending)).responses[0].partitionResponses[0]
     cluster.run(.milliseconds(200))
-    #expect(try cluster.consume(from: 2).values == (answer.errorCode == .none ? ["a"] : []))
+    #expect(answer.errorCode == .none)
+    #expect(try cluster.consume(from: 2).values == ["a"])
   }
 
   @Test("What nobody takes over is served here in the end, and everything is once the handover is over")

@@ -151,16 +151,15 @@ SEEDS = [
     *swept(9_133_723),
     # A loss of power left an index entry of zeros. Recovery kept it, and a truncation that came upon it took the partition offline.
     *swept(9_133_783),
+    # A leader was relieved for its full disk, which was slow as well: it read of that 1.5 s later, and its lease was renewed meanwhile.
+    *swept(9_149_113),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.
     (20, 5, 50, "mixed", ["kill", "reassign", "upkeep"]),
 ]
 # These fail still. Whoever mends one moves it up.
-OPEN = [
-    # A leader was relieved for its full disk, which was slow as well: it read of that 1.5 s later, and its lease was renewed meanwhile.
-    *swept(9_149_113),
-]
+OPEN = []
 
 
 # By what a run's coverage shows that there was such trouble.

@@ -7,6 +7,7 @@ import Model
 /// answers to heartbeats that say "not fenced". The other half of the bargain is the controller's: it chooses new leaders only
 /// when `LeaseRule.session` has passed since it last let a heartbeat extend the lease (or the process is known dead), and it lets none do
 /// so from a broker that was fenced until that broker's metadata reaches past the fencing, so that no lease revives a lost leadership.
+/// A leadership that is taken from a broker which lives ends with the lease that it has then, at the latest (`WithheldLeases`).
 public struct BrokerLease: Hashable, Sendable {
   public private(set) var expiry: Instant
   /// When the heartbeat was sent that it is from.

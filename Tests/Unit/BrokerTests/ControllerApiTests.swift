@@ -111,13 +111,13 @@ import Wire
     #expect(registered.brokerEpoch >= 0)
     let behind = try self.node.ask(
       BrokerHeartbeatRequest(brokerId: 2, brokerEpoch: registered.brokerEpoch, currentMetadataOffset: 0), from: self.control)
-    #expect(behind.isFenced && !behind.isCaughtUp)
+    #expect(behind.isFenced && !behind.isCaughtUp && behind.catchUpOffset == registered.brokerEpoch)
     #expect(behind.sessionTimeoutMs == 2_000_000_000, "the lease follows from what the controller applies")
     let image = self.node.broker.controller.image
     let beat = try self.node.ask(
       BrokerHeartbeatRequest(brokerId: 2, brokerEpoch: registered.brokerEpoch, currentMetadataOffset: image.offset.rawValue),
       from: self.control)
-    #expect(!beat.isFenced && beat.isCaughtUp)
+    #expect(!beat.isFenced && beat.isCaughtUp && beat.catchUpOffset == -1)
     #expect(self.node.broker.controller.image.broker(NodeID(2))?.isFenced == false)
   }
 

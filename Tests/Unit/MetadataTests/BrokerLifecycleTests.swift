@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct BrokerLifecycleTests {
   /// Brokers 1, 2, ... unfenced, with sessions, and their epochs.
-  private func cluster(_ count: Int32) throws -> (MachineHarness, [Int32: BrokerEpoch]) {
+  func cluster(_ count: Int32) throws -> (MachineHarness, [Int32: BrokerEpoch]) {
     var harness = MachineHarness()
     harness.activate()
     var epochs: [Int32: BrokerEpoch] = [:]
@@ -18,154 +18,6 @@ import Testing
     return (harness, epochs)
   }
 
-  // MARK: Registration
-
-  @Test func aSecondProcessIsRefusedWhileTheFirstMayLive() throws {
-    var (harness, epochs) = try self.cluster(1)
-    let request = MachineHarness.registration(1, incarnation: 2)
-    let error = try #require(throws: ApiError.self) { try harness.run(request) }
-    #expect(error.code == .duplicateBrokerRegistration)
-    #expect(harness.session(.duplicateRegistered(NodeID(1))).count == 1)
-    // The first is dead: now the second is taken, even before the fencing.
-    _ = harness.session(.probeFailed(NodeID(1), epochs[1]!, .refused))
-    let second = try harness.run(request)
-    #expect(second > epochs[1]!)
-    #expect(harness.image.broker(NodeID(1))?.isFenced == true)
-    #expect(throws: ApiError.self) { try harness.run(MachineHarness.registration(1, incarnation: 3)) }
-    _ = harness.session(.timeAdvanced, after: .seconds(9))
-    try harness.run(MachineHarness.registration(1, incarnation: 3))
-  }
-
-  @Test func aFeatureThatIsOffCannotBeNeeded() throws {
-    var harness = MachineHarness()
-    var request = MachineHarness.registration(1)
-    request.features.append(.init(name: "other", versions: 1...2))
-    let error = try #require(throws: ApiError.self) { try harness.run(request) }
-    #expect(error.code == .unsupportedVersion)
-    request.features[request.features.count - 1] = .init(name: "other", versions: 0...2)
-    try harness.run(request)
-  }
-
-  @Test func anUncleanRestartLeavesTheEligible() throws {
-    var (harness, epochs) = try self.cluster(3)
-    let id = try harness.createTopic("t", [1, 2, 3], minInSync: 3)
-    harness.outlive(1)
-    try harness.fence(2)
-    #expect(harness.image.partition(id)?.inSyncReplicas == nodes(1))
-    #expect(harness.image.partition(id)?.eligibleLeaderReplicas == nodes(2, 3))
-    // With the epoch of its last registration a broker has nothing to fear.
-    try harness.run(MachineHarness.registration(2, incarnation: 2, previousEpoch: epochs[2]!))
-    #expect(harness.image.partition(id)?.eligibleLeaderReplicas == nodes(2, 3))
-    try harness.run(MachineHarness.registration(3, incarnation: 2, previousEpoch: epochs[2]!))
-    let partition = try #require(harness.image.partition(id))
-    #expect(partition.eligibleLeaderReplicas == nodes(2))
-    #expect(partition.reason == .uncleanShutdown)
-  }
-
-  /// What counts with `flush.policy=fsync` is on the disk: a loss of power takes none of it.
-  @Test(arguments: [nil, "topic", "broker", "cluster"]) func whatIsSyncedOutlivesACrash(unsynced: String?) throws {
-    var (harness, epochs) = try self.cluster(3)
-    let id = try harness.createTopic("t", [1, 2, 3], minInSync: 2)
-    let resource: ConfigResource? =
-      switch unsynced {
-      case "topic": .topic("t")
-      case "broker": .broker(NodeID(2))
-      case "cluster": .defaultBroker
-      default: nil
-      }
-    if let resource { _ = try harness.run(IncrementalAlterConfigs([.init(resource, [.init("flush.policy", .set, "os")])])) }
-    _ = harness.session(.timeAdvanced, after: .seconds(9))
-    // All are gone, and go together.
-    try harness.fence(1)
-    #expect(harness.image.brokers.filter { !$0.isFenced }.isEmpty)
-    #expect(harness.image.partition(id)?.eligibleLeaderReplicas == nodes(1, 2, 3))
-    // The epoch of another life proves nothing.
-    var registration = MachineHarness.registration(3, incarnation: 2)
-    registration.syncedEpoch = epochs[2]!
-    try harness.run(registration)
-    #expect(harness.image.partition(id)?.eligibleLeaderReplicas == nodes(1, 2))
-    registration = MachineHarness.registration(2, incarnation: 2)
-    registration.syncedEpoch = epochs[2]!
-    try harness.run(registration)
-    #expect(harness.image.partition(id)?.eligibleLeaderReplicas == (unsynced == nil ? nodes(1, 2) : nodes(1)))
-    try harness.unfence(2)
-    // Alone it could be an old copy of its disk.
-    #expect(harness.image.partition(id)?.hasLeader == false && harness.machine.uncleanQuestions(countMax: 9) == [])
-    try harness.unfence(3)
-    #expect(harness.image.partition(id)?.hasLeader == false)
-    #expect(harness.machine.uncleanQuestions(countMax: 9).map(\.partition) == (unsynced == nil ? [id] : []))
-    let partitionEpoch = harness.image.partition(id)!.partitionEpoch
-    func elect(_ other: UncleanElections.LogEnd...) throws -> NodeID {
-      let own = UncleanElections.LogEnd(NodeID(2), leaderEpoch: LeaderEpoch(3), endOffset: Offset(100), highWatermark: Offset(90))
-      return try harness.run(ElectUncleanLeader(id, partitionEpoch: partitionEpoch, logEnds: [own] + other))
-    }
-    func other(_ epoch: Int32, _ end: Int64, _ highWatermark: Int64) -> UncleanElections.LogEnd {
-      .init(
-        NodeID(3), leaderEpoch: LeaderEpoch(epoch), endOffset: Offset(end), highWatermark: Offset(highWatermark),
-        committedEpoch: LeaderEpoch(epoch))
-    }
-    #expect(throws: ApiError.self) { try elect() }
-    #expect(throws: ApiError.self) { try elect(other(3, 101, 101)) }
-    #expect(throws: ApiError.self) { try elect(other(4, 50, 50)) }
-    if unsynced != nil {
-      #expect(throws: ApiError.self) { try elect(other(3, 99, 99)) }
-      return
-    }
-    #expect(try elect(other(3, 110, 100)) == NodeID(2))
-    let partition = try #require(harness.image.partition(id))
-    #expect(partition.reason == .logsCompared && partition.leaderRecoveryState == .recovered && partition.unconfirmedReplicas == [])
-    #expect(partition.inSyncReplicas == nodes(2) && partition.eligibleLeaderReplicas == nodes(1))
-  }
-
-  /// Found by reading: the others were a majority and whole, and waited for ever for one whose disk had failed it.
-  @Test func aReplicaWithoutItsLogHoldsUpNoComparison() throws {
-    var (harness, epochs) = try self.cluster(3)
-    let id = try harness.createTopic("t", [1, 2, 3], minInSync: 2)
-    harness.outlive()
-    for node in [1, 2, 3] as [Int32] { try harness.fence(node) }
-    for node in [1, 2, 3] as [Int32] {
-      var registration = MachineHarness.registration(node, incarnation: 2)
-      registration.syncedEpoch = epochs[node]!
-      try harness.run(registration)
-      try harness.unfence(node)
-    }
-    let before = try #require(harness.image.partition(id))
-    #expect(!before.hasLeader && before.unconfirmedReplicas.count == 3)
-    let ends = [1, 2].map { UncleanElections.LogEnd(NodeID($0), leaderEpoch: LeaderEpoch(0), endOffset: Offset(9)) }
-    var request = ElectUncleanLeader(id, partitionEpoch: before.partitionEpoch, logEnds: ends)
-    #expect(throws: ApiError.self) { try harness.run(request) }
-    request.withoutLog = nodes(3)
-    #expect(try harness.run(request) == NodeID(1))
-  }
-
-  /// Nobody else has anything that its log could be compared with, whoever is there.
-  @Test func theOnlyOneInSyncLeadsAgainAfterACrash() throws {
-    var (harness, epochs) = try self.cluster(3)
-    let id = try harness.createTopic("t", [1, 2, 3])
-    harness.outlive(1)
-    try harness.fence(2)
-    #expect(harness.image.partition(id)?.inSyncReplicas == nodes(1))
-    harness.outlive()
-    var registration = MachineHarness.registration(1, incarnation: 2)
-    registration.syncedEpoch = epochs[1]!
-    try harness.run(registration)
-    try harness.unfence(1)
-    let partition = try #require(harness.image.partition(id))
-    #expect(partition.leader == NodeID(1) && partition.inSyncReplicas == nodes(1) && partition.reason == .lastKnownLeaderElection)
-  }
-
-  @Test func aRestartThatWasNotNoticedLeavesTheISR() throws {
-    var (harness, epochs) = try self.cluster(2)
-    let id = try harness.createTopic("t", [1, 2], minInSync: 2)
-    _ = harness.session(.timeAdvanced, after: .seconds(9))
-    try harness.run(MachineHarness.registration(1, incarnation: 2, previousEpoch: epochs[1]!))
-    let partition = try #require(harness.image.partition(id))
-    #expect(partition.leader == NodeID(2) && partition.inSyncReplicas == nodes(2) && partition.eligibleLeaderReplicas == nodes(1))
-    #expect(partition.reason == .brokerRestarted)
-    // The registration is the last record: a part of the rest never counts as the whole.
-    guard case .registerBroker = harness.log.last else { throw ApiError(.none, "the registration is not last") }
-  }
-
   // MARK: Heartbeats
 
   @Test func onlyWhoKnowsItselfIsUnfenced() throws {
@@ -174,15 +26,31 @@ import Testing
     let epoch = try harness.run(MachineHarness.registration(1))
     let registered = harness.image.offset
     var answer = try harness.heartbeat(1, epoch, offset: Offset(registered.rawValue - 1))
-    #expect(answer == .init(isCaughtUp: false, isFenced: true, shouldShutDown: false))
+    #expect(answer == .init(catchUpOffset: registered, isFenced: true, shouldShutDown: false))
     answer = try harness.heartbeat(1, epoch, offset: registered, fence: true)
-    #expect(answer == .init(isCaughtUp: true, isFenced: true, shouldShutDown: false))
+    #expect(answer == .init(catchUpOffset: nil, isFenced: true, shouldShutDown: false))
     answer = try harness.heartbeat(1, epoch, offset: registered)
-    #expect(answer == .init(isCaughtUp: true, isFenced: false, shouldShutDown: false))
+    #expect(answer == .init(catchUpOffset: nil, isFenced: false, shouldShutDown: false))
     #expect(harness.image.isActive(NodeID(1)))
     let count = harness.log.count
-    #expect(try harness.heartbeat(1, epoch) == .init(isCaughtUp: true, isFenced: false, shouldShutDown: false))
+    #expect(try harness.heartbeat(1, epoch) == .init(catchUpOffset: nil, isFenced: false, shouldShutDown: false))
     #expect(harness.log.count == count)
+  }
+
+  @Test func whoHasLostALeadershipIsToldHowFarToRead() throws {
+    var (harness, epochs) = try self.cluster(3)
+    let id = try harness.createTopic("t", [1, 2, 3])
+    let before = harness.image.offset
+    try harness.heartbeat(1, epochs[1]!, shutdown: true)
+    #expect(harness.image.partition(id)?.leader == NodeID(2))
+    let lost = before + 1
+    #expect(try harness.heartbeat(1, epochs[1]!, offset: before) == .init(catchUpOffset: lost, isFenced: false, shouldShutDown: false))
+    #expect(try harness.heartbeat(1, epochs[1]!, offset: lost).isCaughtUp)
+    // Neither who has won it nor who looks on is held up.
+    for broker in [2, 3] as [Int32] { #expect(try harness.heartbeat(broker, epochs[broker]!, offset: before).isCaughtUp) }
+    // A controller that begins with a snapshot does not know who lost what.
+    let next = ControllerMachine(image: harness.image, settings: harness.machine.settings, seed: 0)
+    #expect(next.catchUpOffset(of: NodeID(1)) >= lost)
   }
 
   @Test func heartbeatsOfOthersAreRefused() throws {
@@ -198,11 +66,11 @@ import Testing
   @Test func aBrokerMayFenceItself() throws {
     var (harness, epochs) = try self.cluster(2)
     let id = try harness.createTopic("t", [1, 2])
-    #expect(try harness.heartbeat(1, epochs[1]!, fence: true) == .init(isCaughtUp: true, isFenced: true, shouldShutDown: false))
+    #expect(try harness.heartbeat(1, epochs[1]!, fence: true) == .init(catchUpOffset: nil, isFenced: true, shouldShutDown: false))
     #expect(harness.image.partition(id)?.leader == NodeID(2))
     #expect(harness.image.partition(id)?.reason == .brokerFenced)
     let answer = try harness.heartbeat(2, epochs[2]!, fence: true, shutdown: true)
-    #expect(answer == .init(isCaughtUp: true, isFenced: true, shouldShutDown: true))
+    #expect(answer == .init(catchUpOffset: nil, isFenced: true, shouldShutDown: true))
   }
 
   @Test func aShutdownInThreeSteps() throws {
@@ -210,7 +78,7 @@ import Testing
     let id = try harness.createTopic("t", [1, 2, 3])
     for broker in [2, 3] as [Int32] { try harness.heartbeat(broker, epochs[broker]!) }
     // First what it leads goes.
-    #expect(try harness.heartbeat(1, epochs[1]!, shutdown: true) == .init(isCaughtUp: true, isFenced: false, shouldShutDown: false))
+    #expect(try harness.heartbeat(1, epochs[1]!, shutdown: true) == .init(catchUpOffset: nil, isFenced: false, shouldShutDown: false))
     let partition = try #require(harness.image.partition(id))
     #expect(partition.leader == NodeID(2) && partition.inSyncReplicas == nodes(2, 3) && partition.reason == .controlledShutdown)
     let needed = harness.image.offset
@@ -224,7 +92,7 @@ import Testing
     #expect(try !harness.heartbeat(1, epochs[1]!, shutdown: true).shouldShutDown)
     try harness.heartbeat(3, epochs[3]!, offset: needed)
     // Then it may go, and is fenced.
-    #expect(try harness.heartbeat(1, epochs[1]!, shutdown: true) == .init(isCaughtUp: true, isFenced: true, shouldShutDown: true))
+    #expect(try harness.heartbeat(1, epochs[1]!, shutdown: true) == .init(catchUpOffset: nil, isFenced: true, shouldShutDown: true))
     #expect(harness.image.broker(NodeID(1))?.isFenced == true)
     let count = harness.log.count
     #expect(try harness.heartbeat(1, epochs[1]!, shutdown: true).shouldShutDown)
@@ -234,7 +102,7 @@ import Testing
   @Test func whoLeadsNothingMayGoAtOnce() throws {
     var (harness, epochs) = try self.cluster(2)
     let id = try harness.createTopic("t", [1, 2])
-    #expect(try harness.heartbeat(2, epochs[2]!, shutdown: true) == .init(isCaughtUp: true, isFenced: true, shouldShutDown: true))
+    #expect(try harness.heartbeat(2, epochs[2]!, shutdown: true) == .init(catchUpOffset: nil, isFenced: true, shouldShutDown: true))
     #expect(harness.image.partition(id)?.inSyncReplicas == nodes(1))
   }
 

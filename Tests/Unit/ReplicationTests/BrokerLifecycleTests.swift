@@ -36,6 +36,21 @@ struct BrokerLifecycleTests {
       _ = story.at(40, .heartbeatEnded(4, .answered(.init(isFenced: false))))
       return story
     }
+
+    /// The heartbeat that is due at this time is answered at once.
+    mutating func beat(at milliseconds: Int64, catchUp offset: Int64, session: Int64 = 700) throws {
+      guard case .heartbeat(let beat) = self.at(milliseconds, .timerFired).last else { throw ApiError(.none, "no heartbeat") }
+      let answer = HeartbeatAnswer(isFenced: false, session: .milliseconds(session), catchUpOffset: Offset(offset))
+      _ = self.at(milliseconds, .heartbeatEnded(beat.number, .answered(answer)))
+    }
+
+    mutating func applied(at milliseconds: Int64, _ offset: Int64) -> [BrokerLifecycleEffect] {
+      self.at(milliseconds, .metadataApplied(Offset(offset), knownEpoch: BrokerEpoch(7)))
+    }
+
+    func hasLease(from milliseconds: Int64, session: Int64 = 700) -> Bool {
+      self.machine.lease.expiry == .origin + .milliseconds(milliseconds) + LeaseRule(session: .milliseconds(session)).lease
+    }
   }
 
   private static func beat(
@@ -77,6 +92,64 @@ struct BrokerLifecycleTests {
     // A controller that waits for less has the last word: it would have another lead before the earlier lease had ended.
     #expect(story.machine.lease.expiry == .origin + .milliseconds(130) + LeaseRule(session: .milliseconds(300)).lease)
     #expect(renewed == [.leaseChanged(story.machine.lease, isRevived: false)])
+  }
+
+  @Test("A lease counts only once the broker has read of the leaderships that it had lost by then")
+  func withheldLease() throws {
+    var story = Story.serving()
+    for time in stride(from: 130, through: 930, by: 100) { try story.beat(at: Int64(time), catchUp: 9) }
+    #expect(story.applied(at: 940, 8) == [])
+    #expect(story.hasLease(from: 30) && !story.machine.lease.isLive(at: story.now))
+    let effects = story.applied(at: 950, 9)
+    #expect(effects == [.leaseChanged(story.machine.lease, isRevived: true)] && story.hasLease(from: 930))
+    // What was applied while the heartbeat was under way is enough.
+    try story.beat(at: 1030, catchUp: 9)
+    #expect(story.hasLease(from: 1030))
+  }
+
+  @Test("A broker that loses one leadership after the other, and is always a little behind, keeps its lease and its session")
+  func alwaysBehind() throws {
+    var story = Story.serving()
+    for round in 1...100 as ClosedRange<Int64> {
+      try story.beat(at: 30 + 100 * round, catchUp: 9 + round)
+      _ = story.applied(at: 40 + 100 * round, 7 + round)
+      #expect(story.hasLease(from: 30 + 100 * max(0, round - 2)))
+    }
+  }
+
+  @Test("A withheld lease does not outlast a fencing, nor the word of a controller that waits for less")
+  func withheldAndOverruled() throws {
+    var fenced = Story.serving()
+    try fenced.beat(at: 130, catchUp: 9)
+    _ = fenced.at(230, .timerFired)
+    _ = fenced.at(230, .heartbeatEnded(6, .answered(.init(isFenced: true))))
+    _ = fenced.applied(at: 240, 9)
+    #expect(fenced.machine.lease == .none)
+
+    // The first is shorter than the lease in force, the second only than the one withheld.
+    for (session, start) in [(300, 230), (550, 30)] as [(Int64, Int64)] {
+      var story = Story.serving()
+      try story.beat(at: 130, catchUp: 9)
+      try story.beat(at: 230, catchUp: 10, session: session)
+      _ = story.applied(at: 240, 9)
+      #expect(story.hasLease(from: start, session: start == 30 ? 700 : session))
+      _ = story.applied(at: 250, 10)
+      #expect(story.hasLease(from: 230, session: session))
+    }
+  }
+
+  @Test("A broker whose metadata are stuck lets its session end, so that others lead", arguments: [false, true])
+  func stuckMetadata(leaves: Bool) throws {
+    var story = Story.serving()
+    for time in stride(from: 130, through: 3030, by: 100) { try story.beat(at: Int64(time), catchUp: Int64(time)) }
+    #expect(story.at(3130, .timerFired) == [.event(.metadataStuck(at: Offset(7)))])
+    #expect(story.machine.nextDeadline == nil && story.at(4000, .controllerChanged) == [])
+    if leaves {
+      #expect(story.at(5000, .shutDown(isControlled: true)) == [Self.beat(35, 7, wantsShutdown: true)])
+    } else {
+      #expect(story.applied(at: 5000, 4000).last == Self.beat(35, 4000))
+      #expect(!story.machine.lease.isLive(at: story.now), "it may be fenced by now")
+    }
   }
 
   private static let directory = KafkaUUID(high: 4, low: 2)

@@ -12,7 +12,7 @@ public struct ControllerMachine: Sendable {
   public private(set) var index: ReplicaIndex
   /// What only the active controller knows: who was heard of, and when. Not in the log, and nothing that is replayed rests on it.
   public var sessions = BrokerSessions()
-  /// Of the record with which each broker registered or was last fenced, to know when a broker has seen itself as it is.
+  /// Of the record with which each broker registered, was last fenced or last lost a leadership, whichever is latest.
   private var catchUpOffsets: [NodeID: Offset] = [:]
   /// Of the last record by which a broker in controlled shutdown lost a partition.
   private var shutdownOffsets: [NodeID: Offset] = [:]
@@ -47,9 +47,9 @@ public struct ControllerMachine: Sendable {
     }
     for transition in delta.transitions[transitionCount...] {
       self.index.replace(transition.before, by: transition.after, transition.partition)
-      if let loser = transition.before?.leader, loser != transition.after.leader, self.shutdownOffsets[loser] != nil {
-        self.shutdownOffsets[loser] = offset
-      }
+      guard let loser = transition.before?.leader, loser != transition.after.leader else { continue }
+      if self.catchUpOffsets[loser] != nil { self.catchUpOffsets[loser] = offset }
+      if self.shutdownOffsets[loser] != nil { self.shutdownOffsets[loser] = offset }
     }
     switch change {
     case .registerBroker(let registration):
@@ -75,7 +75,7 @@ public struct ControllerMachine: Sendable {
     guard isFenced else { return self.sessions.unfenced(id, epoch) }
     self.sessions.fenced(id, epoch)
     // With its lease back it would go on leading what it lost here, unless it has read of it.
-    if !mutates(self.mutant, .unfencedWithoutMetadata) { self.catchUpOffsets[id] = max(self.catchUpOffsets[id] ?? offset, offset) }
+    self.catchUpOffsets[id] = offset
   }
 
   /// The records a new cluster's log begins with. `min.insync.replicas` is set for the cluster, since with an ELR all nodes must mean
@@ -97,7 +97,8 @@ public struct ControllerMachine: Sendable {
     self.sessions.mutant = self.mutant
   }
 
-  /// The offset of the metadata from which on the broker knows of its own registration and of its last fencing.
+  /// The offset of the metadata from which on the broker knows of its own registration, of its last fencing and of every leadership
+  /// that it has lost. Before that it is not unfenced, and its lease is not renewed.
   public func catchUpOffset(of broker: NodeID) -> Offset { self.catchUpOffsets[broker] ?? self.image.offset }
 
   /// What everybody must have read before a broker in controlled shutdown may go; nil if it is in none.

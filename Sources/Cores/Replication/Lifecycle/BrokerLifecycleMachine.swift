@@ -57,6 +57,9 @@ public struct BrokerLifecycleMachine: Sendable {
   private var beatFailures = 0
   /// Of the latest heartbeat whose answer was taken; those of earlier ones are of no interest.
   private var answeredNumber: UInt64 = 0
+  private var withheld = WithheldLeases()
+  /// A lease has been withheld for too long. No heartbeat is sent, so that the session ends and others lead what this broker cannot serve.
+  private var isStuck = false
 
   private var leaving: Leaving?
   private var offlineDirectories: [KafkaUUID] = []
@@ -96,6 +99,7 @@ public struct BrokerLifecycleMachine: Sendable {
       let isNews = offset > self.metadataOffset
       self.metadataOffset = max(self.metadataOffset, offset)
       self.knownEpoch = knownEpoch
+      if !self.isOver, let grant = self.withheld.release(upTo: self.metadataOffset) { self.renewLease(by: grant, now, into: &effects) }
       // Being unfenced, and being let go, may wait for just this.
       if isNews, self.isFenced || self.leaving != nil, self.beats.isEmpty, self.beatAt != nil { self.beatAt = now }
     case .partitionsLoaded:
@@ -122,7 +126,7 @@ public struct BrokerLifecycleMachine: Sendable {
     var next: Instant?
     func consider(_ instant: Instant?) { if let instant { next = min(next ?? instant, instant) } }
     if self.registration == nil { consider(self.registerAt) }
-    if self.beats.count < self.settings.beatsInFlightMax { consider(self.beatAt) }
+    if self.mayBeat { consider(self.beatAt) }
     consider(self.registrationDeadline)
     consider(self.leaving?.deadline)
     consider(self.leaving?.silenceEnd)
@@ -131,6 +135,8 @@ public struct BrokerLifecycleMachine: Sendable {
   }
 
   private var isOver: Bool { self.phase == .left || self.phase == .failed }
+
+  private var mayBeat: Bool { !self.isStuck && self.beats.count < self.settings.beatsInFlightMax }
 
   // MARK: - What is due
 
@@ -157,7 +163,10 @@ public struct BrokerLifecycleMachine: Sendable {
       self.registration = self.nextNumber()
       effects.append(.register(self.lastNumber))
     }
-    if let due = self.beatAt, due <= now, self.beats.count < self.settings.beatsInFlightMax { self.beat(now, into: &effects) }
+    let wasStuck = self.isStuck
+    self.isStuck = self.phase == .unfenced && self.withheld.since.map { $0 + self.settings.withheldMax <= now } ?? false
+    if self.isStuck, !wasStuck { effects.append(.event(.metadataStuck(at: self.metadataOffset))) }
+    if let due = self.beatAt, due <= now, self.mayBeat { self.beat(now, into: &effects) }
   }
 
   /// The applied metadata has this registration, so that what this incarnation leads by it is meant for it.
@@ -294,24 +303,27 @@ public struct BrokerLifecycleMachine: Sendable {
     if self.phase == .fenced { self.phase = .unfenced }
     // Before the partitions follow the metadata there is nothing to serve, whatever the controller says.
     guard self.phase == .unfenced || self.phase == .leaving, !self.hasNothingLeft else { return }
-    self.renewLease(from: beat.sentAt, answer.session ?? self.settings.session, now, into: &effects)
+    let rule = LeaseRule(session: answer.session ?? self.settings.session, driftMaxPerMille: self.settings.driftMaxPerMille)
+    let grant = WithheldLeases.Grant(sentAt: beat.sentAt, rule: rule, offset: answer.catchUpOffset)
+    // With a longer lease it would go on leading what it has lost. A shorter one counts at once.
+    if grant.offset > self.metadataOffset, grant.expiry > self.lease.expiry { return self.withheld.add(grant, now: now) }
+    self.withheld = WithheldLeases()
+    self.renewLease(by: grant, now, into: &effects)
+  }
+
+  private mutating func renewLease(by grant: WithheldLeases.Grant, _ now: Instant, into effects: inout [BrokerLifecycleEffect]) {
+    let wasLive = self.lease.isLive(at: now)
+    if self.lease.grant(sentAt: grant.sentAt, answeredAt: now, under: grant.rule) {
+      effects.append(.leaseChanged(self.lease, isRevived: !wasLive && self.lease.isLive(at: now)))
+    }
     if !self.hasServed, self.phase == .unfenced {
       self.hasServed = true
       effects.append(.serving)
     }
   }
 
-  private mutating func renewLease(
-    from sentAt: Instant, _ session: Duration, _ now: Instant, into effects: inout [BrokerLifecycleEffect]
-  ) {
-    let wasLive = self.lease.isLive(at: now)
-    let rule = LeaseRule(session: session, driftMaxPerMille: self.settings.driftMaxPerMille)
-    if self.lease.grant(sentAt: sentAt, answeredAt: now, under: rule) {
-      effects.append(.leaseChanged(self.lease, isRevived: !wasLive && self.lease.isLive(at: now)))
-    }
-  }
-
   private mutating func endLease(into effects: inout [BrokerLifecycleEffect]) {
+    self.withheld = WithheldLeases()
     if self.lease == .none { return }
     self.lease.revoke()
     effects.append(.leaseChanged(self.lease, isRevived: false))

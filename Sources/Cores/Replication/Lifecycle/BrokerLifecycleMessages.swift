@@ -22,6 +22,8 @@ public struct BrokerLifecycleSettings: Sendable, Hashable {
   public var leavingSilenceMax: Duration = .seconds(3)
   /// Heartbeats whose outcome is not known; with more, the next waits.
   public var beatsInFlightMax = 8
+  /// How long a broker waits for the metadata that its next lease depends on, before it lets its session end.
+  public var withheldMax: Duration = .seconds(3)
   /// How long a broker whose log directory failed waits for the controller to have heard of it.
   public var failureNoticeMax: Duration = .milliseconds(500)
 
@@ -82,8 +84,10 @@ public struct HeartbeatAnswer: Sendable, Hashable {
   public var shouldShutDown: Bool
   /// The session that the controller applies; nil if it does not tell.
   public var session: Duration?
-  public init(isFenced: Bool, shouldShutDown: Bool = false, session: Duration? = nil) {
-    (self.isFenced, self.shouldShutDown, self.session) = (isFenced, shouldShutDown, session)
+  /// The answer gives a lease only once the metadata are applied up to here; `unknown`: they are far enough.
+  public var catchUpOffset: Offset
+  public init(isFenced: Bool, shouldShutDown: Bool = false, session: Duration? = nil, catchUpOffset: Offset = .unknown) {
+    (self.isFenced, self.shouldShutDown, self.session, self.catchUpOffset) = (isFenced, shouldShutDown, session, catchUpOffset)
   }
 }
 
@@ -147,6 +151,8 @@ public enum BrokerLifecycleEvent: Sendable, Hashable {
   /// The controller does not know this broker under its epoch any more; it registers anew.
   case registrationLost(ErrorCode)
   case heartbeatRefused(ErrorCode)
+  /// The applied metadata have not reached a leadership that was lost within `withheldMax`. No heartbeat is sent until they do.
+  case metadataStuck(at: Offset)
   case fenced
   case unfenced
 }

@@ -185,7 +185,8 @@ final class BrokerMembership<Env: Environment>: Sendable {
           .answered(
             HeartbeatAnswer(
               isFenced: response.isFenced, shouldShutDown: response.shouldShutDown,
-              session: response.sessionTimeoutMs > 0 ? .milliseconds(Int64(response.sessionTimeoutMs)) : nil))
+              session: response.sessionTimeoutMs > 0 ? .milliseconds(Int64(response.sessionTimeoutMs)) : nil,
+              catchUpOffset: Offset(response.catchUpOffset)))
         case .success(let response): .refused(response.errorCode)
         case .failure: .noAnswer
         }

@@ -34,21 +34,24 @@ public struct BrokerHeartbeat: ControllerRequest {
   }
 
   public struct Answer: Sendable, Hashable {
-    /// It has read its own registration, and that it was fenced if it was.
-    public var isCaughtUp: Bool
+    /// What it has yet to read before it may lead (`ControllerMachine.catchUpOffset(of:)`); nil: it has.
+    public var catchUpOffset: Offset?
     public var isFenced: Bool
     /// It may stop now.
     public var shouldShutDown: Bool
+
+    public var isCaughtUp: Bool { self.catchUpOffset == nil }
   }
   public typealias Response = Answer
 
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Answer> {
     let broker = try checkedBroker(self.nodeID, self.epoch, in: state.image)
-    let isCaughtUp = self.metadataOffset >= state.catchUpOffset(of: self.nodeID)
+    let catchUpOffset = state.catchUpOffset(of: self.nodeID)
+    let isCaughtUp = self.metadataOffset >= catchUpOffset || mutates(state.mutant, .unfencedWithoutMetadata)
     let failed = broker.logDirectories.filter { self.offlineDirectories.contains($0) }
     let hasNone = !failed.isEmpty && failed.count == broker.logDirectories.count
     var records: [MetadataChange] = []
-    var answer = Answer(isCaughtUp: isCaughtUp, isFenced: broker.isFenced, shouldShutDown: false)
+    var answer = Answer(catchUpOffset: isCaughtUp ? nil : catchUpOffset, isFenced: broker.isFenced, shouldShutDown: false)
     if broker.isFenced {
       if self.wantsShutdown {
         answer.shouldShutDown = true
@@ -58,7 +61,7 @@ public struct BrokerHeartbeat: ControllerRequest {
       } else if !failed.isEmpty && !hasNone {
         // Before it is unfenced: elected for what lies there, it would take the others' places in the ELR away.
         records = self.offline(broker, failed, on: state, without: [])
-      } else if !self.wantsFence && !hasNone && (isCaughtUp || mutates(state.mutant, .unfencedWithoutMetadata)) {
+      } else if !self.wantsFence && !hasNone && isCaughtUp {
         records = unfencing(broker, on: state)
         answer.isFenced = false
       }

@@ -24,7 +24,8 @@ extension Broker {
           BrokerHeartbeatResponse(
             errorCode: .none, isCaughtUp: outcome.answer.isCaughtUp, isFenced: outcome.answer.isFenced,
             shouldShutDown: outcome.answer.shouldShutDown,
-            sessionTimeoutMs: Int32(clamping: outcome.session.wholeMilliseconds)))
+            sessionTimeoutMs: Int32(clamping: outcome.session.wholeMilliseconds),
+            catchUpOffset: (outcome.answer.catchUpOffset ?? .unknown).rawValue))
       case .failure(let error):
         self.note(error.code, request.brokerId, exchange)
         exchange.respond(BrokerHeartbeatResponse(errorCode: error.code))

@@ -168,6 +168,7 @@ extension ControllerDriver {
       state.standby = machine
     } else {
       state.standby = self.machine(of: state.image, keeping: nil)
+      state.standby?.adoptCatchUpOffsets(from: active.machine)
     }
   }
 

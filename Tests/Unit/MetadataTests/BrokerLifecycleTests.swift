@@ -49,8 +49,13 @@ import Testing
     // Neither who has won it nor who looks on is held up.
     for broker in [2, 3] as [Int32] { #expect(try harness.heartbeat(broker, epochs[broker]!, offset: before).isCaughtUp) }
     // A controller that begins with a snapshot does not know who lost what.
-    let next = ControllerMachine(image: harness.image, settings: harness.machine.settings, seed: 0)
-    #expect(next.catchUpOffset(of: NodeID(1)) >= lost)
+    let committed = harness.image
+    var next = ControllerMachine(image: committed, settings: harness.machine.settings, seed: 0)
+    #expect(nodes(1, 2, 3).map { next.catchUpOffset(of: $0) } == [committed.offset, committed.offset, committed.offset])
+    // One that was deposed does, but must not ask for what was never committed.
+    try harness.heartbeat(2, epochs[2]!, shutdown: true)
+    next.adoptCatchUpOffsets(from: harness.machine)
+    #expect(nodes(1, 2, 3).map { next.catchUpOffset(of: $0) } == [lost, committed.offset, Offset(epochs[3]!.rawValue)])
   }
 
   @Test func heartbeatsOfOthersAreRefused() throws {

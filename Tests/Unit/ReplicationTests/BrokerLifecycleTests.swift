@@ -24,8 +24,8 @@ struct BrokerLifecycleTests {
       return effects
     }
 
-    /// Registered with epoch 7 at 0, knows itself at 20, loaded at 30, unfenced at 40.
-    static func serving() -> Story {
+    /// Registered with epoch 7 at 0, knows itself at 20, loaded at 30.
+    static func loaded() -> Story {
       var story = Story()
       _ = story.at(0, .started)
       _ = story.at(10, .registrationEnded(1, .registered(BrokerEpoch(7))))
@@ -33,6 +33,12 @@ struct BrokerLifecycleTests {
       _ = story.at(25, .heartbeatEnded(2, .answered(.init(isFenced: true))))
       _ = story.at(26, .heartbeatEnded(3, .answered(.init(isFenced: true))))
       _ = story.at(30, .partitionsLoaded)
+      return story
+    }
+
+    /// And unfenced at 40.
+    static func serving() -> Story {
+      var story = Story.loaded()
       _ = story.at(40, .heartbeatEnded(4, .answered(.init(isFenced: false))))
       return story
     }
@@ -138,18 +144,31 @@ struct BrokerLifecycleTests {
     }
   }
 
-  @Test("A broker whose metadata are stuck lets its session end, so that others lead", arguments: [false, true])
-  func stuckMetadata(leaves: Bool) throws {
+  @Test("A broker whose metadata are stuck gives up its lease and asks to be fenced, until it is")
+  func stuckMetadata() throws {
     var story = Story.serving()
-    for time in stride(from: 130, through: 3030, by: 100) { try story.beat(at: Int64(time), catchUp: Int64(time)) }
-    #expect(story.at(3130, .timerFired) == [.event(.metadataStuck(at: Offset(7)))])
-    #expect(story.machine.nextDeadline == nil && story.at(4000, .controllerChanged) == [])
-    if leaves {
-      #expect(story.at(5000, .shutDown(isControlled: true)) == [Self.beat(35, 7, wantsShutdown: true)])
-    } else {
-      #expect(story.applied(at: 5000, 4000).last == Self.beat(35, 4000))
-      #expect(!story.machine.lease.isLive(at: story.now), "it may be fenced by now")
-    }
+    try story.beat(at: 130, catchUp: 7, session: 9000)
+    for time in stride(from: 230, through: 3130, by: 100) { try story.beat(at: Int64(time), catchUp: Int64(time), session: 9000) }
+    #expect(story.machine.lease.isLive(at: story.now))
+    #expect(
+      story.at(3230, .timerFired) == [
+        .event(.metadataStuck(at: Offset(7))), .leaseChanged(.none, isRevived: false), Self.beat(36, 7, wantsFence: true),
+      ])
+    // The wish may still be heard, and others elected at once: catching up gives no lease back.
+    #expect(story.applied(at: 3240, 4000) == [])
+    #expect(story.at(3330, .timerFired) == [Self.beat(37, 4000, wantsFence: true)])
+    #expect(story.at(3340, .heartbeatEnded(36, .answered(.init(isFenced: false)))) == [])
+    #expect(story.at(3350, .heartbeatEnded(37, .answered(.init(isFenced: true)))) == [.event(.fenced)])
+    #expect(story.applied(at: 3360, 4010) == [Self.beat(38, 4010)])
+    _ = story.at(3370, .heartbeatEnded(38, .answered(.init(isFenced: false))))
+    #expect(story.hasLease(from: 3360))
+  }
+
+  @Test("A broker whose first lease is withheld serves when it counts")
+  func firstLeaseWithheld() {
+    var story = Story.loaded()
+    #expect(story.at(40, .heartbeatEnded(4, .answered(.init(isFenced: false, catchUpOffset: Offset(9))))) == [.event(.unfenced)])
+    #expect(story.applied(at: 50, 9).last == .serving)
   }
 
   private static let directory = KafkaUUID(high: 4, low: 2)

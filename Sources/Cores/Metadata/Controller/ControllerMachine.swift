@@ -98,8 +98,16 @@ public struct ControllerMachine: Sendable {
   }
 
   /// The offset of the metadata from which on the broker knows of its own registration, of its last fencing and of every leadership
-  /// that it has lost. Before that it is not unfenced, and its lease is not renewed.
+  /// that it has lost, but by the deletion of a topic. Before that it is not unfenced, and its lease is not renewed.
   public func catchUpOffset(of broker: NodeID) -> Offset { self.catchUpOffsets[broker] ?? self.image.offset }
+
+  /// Takes over what a machine knows that has replayed the same log, and further. An image alone does not tell who lost what when, so that
+  /// brokers which lag would wait for their leases though they have lost nothing.
+  public mutating func adoptCatchUpOffsets(from ahead: ControllerMachine) {
+    for broker in self.image.brokers {
+      self.catchUpOffsets[broker.nodeID] = min(self.catchUpOffset(of: broker.nodeID), ahead.catchUpOffset(of: broker.nodeID))
+    }
+  }
 
   /// What everybody must have read before a broker in controlled shutdown may go; nil if it is in none.
   public func shutdownOffset(of broker: NodeID) -> Offset? { self.shutdownOffsets[broker] }

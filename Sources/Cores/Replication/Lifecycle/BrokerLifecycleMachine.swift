@@ -58,7 +58,7 @@ public struct BrokerLifecycleMachine: Sendable {
   /// Of the latest heartbeat whose answer was taken; those of earlier ones are of no interest.
   private var answeredNumber: UInt64 = 0
   private var withheld = WithheldLeases()
-  /// A lease has been withheld for too long. No heartbeat is sent, so that the session ends and others lead what this broker cannot serve.
+  /// A lease has been withheld for too long. The broker asks to be fenced until it is, so that others lead what it cannot serve.
   private var isStuck = false
 
   private var leaving: Leaving?
@@ -126,7 +126,7 @@ public struct BrokerLifecycleMachine: Sendable {
     var next: Instant?
     func consider(_ instant: Instant?) { if let instant { next = min(next ?? instant, instant) } }
     if self.registration == nil { consider(self.registerAt) }
-    if self.mayBeat { consider(self.beatAt) }
+    if self.beats.count < self.settings.beatsInFlightMax { consider(self.beatAt) }
     consider(self.registrationDeadline)
     consider(self.leaving?.deadline)
     consider(self.leaving?.silenceEnd)
@@ -135,8 +135,6 @@ public struct BrokerLifecycleMachine: Sendable {
   }
 
   private var isOver: Bool { self.phase == .left || self.phase == .failed }
-
-  private var mayBeat: Bool { !self.isStuck && self.beats.count < self.settings.beatsInFlightMax }
 
   // MARK: - What is due
 
@@ -163,10 +161,13 @@ public struct BrokerLifecycleMachine: Sendable {
       self.registration = self.nextNumber()
       effects.append(.register(self.lastNumber))
     }
-    let wasStuck = self.isStuck
-    self.isStuck = self.phase == .unfenced && self.withheld.since.map { $0 + self.settings.withheldMax <= now } ?? false
-    if self.isStuck, !wasStuck { effects.append(.event(.metadataStuck(at: self.metadataOffset))) }
-    if let due = self.beatAt, due <= now, self.mayBeat { self.beat(now, into: &effects) }
+    if self.phase == .unfenced, let since = self.withheld.since, since + self.settings.withheldMax <= now {
+      self.isStuck = true
+      effects.append(.event(.metadataStuck(at: self.metadataOffset)))
+      // Who asks to be fenced is not waited for.
+      self.endLease(into: &effects)
+    }
+    if let due = self.beatAt, due <= now, self.beats.count < self.settings.beatsInFlightMax { self.beat(now, into: &effects) }
   }
 
   /// The applied metadata has this registration, so that what this incarnation leads by it is meant for it.
@@ -183,6 +184,7 @@ public struct BrokerLifecycleMachine: Sendable {
     self.phase = .registering
     self.epoch = .unknown
     self.isFenced = true
+    self.isStuck = false
     self.beats = []
     self.beatAt = nil
     self.registerAt = now
@@ -238,7 +240,7 @@ public struct BrokerLifecycleMachine: Sendable {
     let wantsShutdown = self.leaving != nil
     let heartbeat = BrokerLifecycleHeartbeat(
       number: self.nextNumber(), epoch: self.epoch, metadataOffset: self.metadataOffset,
-      wantsFence: !wantsShutdown && (self.hasNothingLeft || !(self.loading == .done && self.knowsItself)),
+      wantsFence: !wantsShutdown && (self.hasNothingLeft || self.isStuck || !(self.loading == .done && self.knowsItself)),
       wantsShutdown: wantsShutdown, offlineDirectories: self.offlineDirectories, fullDirectories: self.fullDirectories)
     self.beats.append(
       Beat(
@@ -293,6 +295,7 @@ public struct BrokerLifecycleMachine: Sendable {
       self.endLease(into: &effects)
       if !self.isFenced { effects.append(.event(.fenced)) }
       self.isFenced = true
+      self.isStuck = false
       if self.phase == .unfenced { self.phase = .fenced }
       // More has been applied since it was asked, which may be what is missing.
       if self.metadataOffset > beat.metadataOffset, self.beats.isEmpty { self.beatAt = now }
@@ -302,7 +305,7 @@ public struct BrokerLifecycleMachine: Sendable {
     self.isFenced = false
     if self.phase == .fenced { self.phase = .unfenced }
     // Before the partitions follow the metadata there is nothing to serve, whatever the controller says.
-    guard self.phase == .unfenced || self.phase == .leaving, !self.hasNothingLeft else { return }
+    guard self.phase == .unfenced || self.phase == .leaving, !self.hasNothingLeft, !self.isStuck else { return }
     let rule = LeaseRule(session: answer.session ?? self.settings.session, driftMaxPerMille: self.settings.driftMaxPerMille)
     let grant = WithheldLeases.Grant(sentAt: beat.sentAt, rule: rule, offset: answer.catchUpOffset)
     // With a longer lease it would go on leading what it has lost. A shorter one counts at once.

@@ -22,7 +22,7 @@ public struct BrokerLifecycleSettings: Sendable, Hashable {
   public var leavingSilenceMax: Duration = .seconds(3)
   /// Heartbeats whose outcome is not known; with more, the next waits.
   public var beatsInFlightMax = 8
-  /// How long a broker waits for the metadata that its next lease depends on, before it lets its session end.
+  /// How long a broker waits for the metadata that its next lease depends on, before it asks to be fenced.
   public var withheldMax: Duration = .seconds(3)
   /// How long a broker whose log directory failed waits for the controller to have heard of it.
   public var failureNoticeMax: Duration = .milliseconds(500)
@@ -151,7 +151,7 @@ public enum BrokerLifecycleEvent: Sendable, Hashable {
   /// The controller does not know this broker under its epoch any more; it registers anew.
   case registrationLost(ErrorCode)
   case heartbeatRefused(ErrorCode)
-  /// The applied metadata have not reached a leadership that was lost within `withheldMax`. No heartbeat is sent until they do.
+  /// The applied metadata have not reached a leadership that was lost within `withheldMax`. The broker asks to be fenced.
   case metadataStuck(at: Offset)
   case fenced
   case unfenced

@@ -179,6 +179,7 @@ final class BrokerMembership<Env: Environment>: Sendable {
     request.fullLogDirs = heartbeat.fullDirectories
     // An answer that comes later than a session is of no use, and its connection may lead nowhere.
     self.channel.call(request, timeout: self.state.withLock { $0.machine.settings.session }) { result in
+      let isAlone = self.state.withLock { $0.isAlone }
       let outcome: BeatOutcome =
         switch result {
         case .success(let response) where response.errorCode == .none:
@@ -186,7 +187,7 @@ final class BrokerMembership<Env: Environment>: Sendable {
             HeartbeatAnswer(
               isFenced: response.isFenced, shouldShutDown: response.shouldShutDown,
               session: response.sessionTimeoutMs > 0 ? .milliseconds(Int64(response.sessionTimeoutMs)) : nil,
-              catchUpOffset: Offset(response.catchUpOffset)))
+              catchUpOffset: isAlone ? .unknown : Offset(response.catchUpOffset)))
         case .success(let response): .refused(response.errorCode)
         case .failure: .noAnswer
         }

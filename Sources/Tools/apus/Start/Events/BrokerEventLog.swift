@@ -170,7 +170,7 @@ struct BrokerEventLog: BrokerEvents {
       self.log.warning("the controller does not know this broker any more, it registers anew", metadata: ["error": "\(error)"])
     case .heartbeatRefused(let error): self.log.warning("heartbeat refused", metadata: ["error": "\(error)"])
     case .metadataStuck(let offset):
-      self.log.warning("the metadata are stuck: no lease and no heartbeat until they have caught up", metadata: ["offset": "\(offset)"])
+      self.log.warning("the metadata are stuck: this broker has no lease, and asks to be fenced", metadata: ["offset": "\(offset)"])
     case .fenced: self.log.warning("fenced: others lead until this broker has caught up")
     case .unfenced: self.log.info("unfenced")
     }

@@ -153,6 +153,8 @@ SEEDS = [
     *swept(9_133_783),
     # A leader was relieved for its full disk, which was slow as well: it read of that 1.5 s later, and its lease was renewed meanwhile.
     *swept(9_149_113),
+    # A checker took two topics of one name for one: a node that lagged led the deleted one after another had begun to lead the new.
+    *swept(9_169_456),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.

@@ -48,8 +48,10 @@ final class Ledger: Sendable {
     /// By offset.
     var known: [TopicPartition: [Known?]] = [:]
     var leaders: [TopicPartition: [LeaderEpoch: Leadership]] = [:]
-    /// All topics that ever had the partition's name.
-    var topicIDs: [TopicPartition: Set<KafkaUUID>] = [:]
+    /// The same for each of the topics that have had a name.
+    var leadersByID: [TopicIDPartition: [LeaderEpoch: NodeID]] = [:]
+    /// Of which topic of that name a node has made the partition.
+    var topicIDs: [TopicPartition: [NodeID: KafkaUUID]] = [:]
     var lastLeadership: [TopicPartition: Instant] = [:]
     /// When a broker left the ISR that the controller knew to live.
     var reliefs: [TopicPartition: [NodeID: Instant]] = [:]
@@ -157,11 +159,10 @@ final class Ledger: Sendable {
 
   // MARK: - Leaders
 
-  /// A node has the partition now. A topic that is made again under its old name begins with epoch 0 anew.
-  func created(_ partition: TopicPartition, _ topicID: KafkaUUID) {
-    self.state.withLock { state in
-      if state.topicIDs[partition, default: []].insert(topicID).inserted { state.leaders[partition] = nil }
-    }
+  /// The node has the partition of this topic now, or none of that name. A topic that is made again under its old name begins with epoch 0
+  /// anew, and a node that lags may begin the old one only after others have begun the new.
+  func holds(_ partition: TopicPartition, of topicID: KafkaUUID?, _ node: NodeID) {
+    self.state.withLock { $0.topicIDs[partition, default: [:]][node] = topicID }
   }
 
   /// The node deletes what it has of the partition.
@@ -174,11 +175,15 @@ final class Ledger: Sendable {
     self.state.withLock { $0.removals[partition]?[node] }
   }
 
-  func leads(_ partition: TopicPartition, in epoch: LeaderEpoch, _ node: NodeID, now: Instant) {
+  /// - Parameter topicID: by the node's metadata, for a partition that it has made without telling, as in a crash.
+  func leads(_ partition: TopicPartition, of topicID: KafkaUUID?, in epoch: LeaderEpoch, _ node: NodeID, now: Instant) {
     let other: NodeID? = self.state.withLock { state in
       state.lastLeadership[partition] = now
-      if let known = state.leaders[partition]?[epoch] { return known.node == node ? nil : known.node }
-      state.leaders[partition, default: [:]][epoch] = Leadership(node: node, time: now)
+      if state.leaders[partition]?[epoch] == nil { state.leaders[partition, default: [:]][epoch] = Leadership(node: node, time: now) }
+      guard let topicID = state.topicIDs[partition]?[node] ?? topicID else { return nil }
+      let id = TopicIDPartition(topicID, partition.partition)
+      if let known = state.leadersByID[id]?[epoch] { return known == node ? nil : known }
+      state.leadersByID[id, default: [:]][epoch] = node
       return nil
     }
     if let other { self.board.violate(.oneLeader, "\(partition) is led in epoch \(epoch) by node \(node) and was by node \(other)") }

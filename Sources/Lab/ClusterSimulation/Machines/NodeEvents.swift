@@ -33,15 +33,17 @@ struct NodeEvents: BrokerEvents {
       guard let life = self.node.life, let broker = life.broker else { return }
       self.node.leaseCheck.registered(self.node.id, epoch, broker.lease, life.environment)
     case .partitionCreated(let partition, let topicID):
-      self.node.ledger.created(partition, topicID)
+      self.node.ledger.holds(partition, of: topicID, self.node.id)
       self.checkReplica(TopicIDPartition(topicID, partition.partition))
     case .partitionDeleted(let partition, let topicID):
+      self.node.ledger.holds(partition, of: nil, self.node.id)
       self.node.ledger.removed(TopicIDPartition(topicID, partition.partition), from: self.node.id, now: self.node.world.now)
     case .becameLeader(let partition, let epoch, _, _):
       self.node.board.count(.partitionLeader)
-      self.node.ledger.leads(partition, in: epoch, self.node.id, now: self.node.world.now)
+      let image = self.node.life?.broker?.controller.image
+      self.node.ledger.leads(partition, of: image?.topicID(partition.topic), in: epoch, self.node.id, now: self.node.world.now)
       // The ISR that it begins with: the controller that decided it may have ended before it told, and all may end before the next look.
-      if let image = self.node.life?.broker?.controller.image, let known = image.topic(partition.topic)?[partition.partition] {
+      if let image, let known = image.topic(partition.topic)?[partition.partition] {
         self.node.ledger.isInSync(partition, in: known.partitionEpoch, known.inSyncReplicas)
         if known.leaderEpoch == epoch, Self.relievesTheLiving(known.reason) {
           // The reason may be that of a later change. Who was fenced has nothing but its lease to go by.

@@ -155,6 +155,8 @@ SEEDS = [
     *swept(9_149_113),
     # A checker took two topics of one name for one: a node that lagged led the deleted one after another had begun to lead the new.
     *swept(9_169_456),
+    # A checker did not hear that a replica was moved away: the only node that knew it to be committed lost power while it deleted it.
+    *swept(9_178_727),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.

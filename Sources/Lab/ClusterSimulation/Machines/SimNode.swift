@@ -243,8 +243,18 @@ final class SimNode: Sendable {
     }
   }
 
+  /// It may be the only one that knows a change to be committed, and have acted on it: deleted a replica that was moved away.
+  private func noteInSyncReplicas() {
+    guard let image = self.life?.broker?.controller.image else { return }
+    for name in self.settings.plan.topics.flatMap({ $0.partitions }) {
+      guard let partition = image.topic(name.topic)?[name.partition] else { continue }
+      self.ledger.isInSync(name, in: partition.partitionEpoch, partition.inSyncReplicas)
+    }
+  }
+
   private func end(losingPower: Bool, flippingBits: Bool = false) {
     self.lookAtPartitions()
+    self.noteInSyncReplicas()
     // Released at the end, as its end may run code.
     let (life, onStopped) = self.state.withLock { state -> (Life?, (@Sendable () -> Void)?) in
       defer { (state.life, state.onStopped) = (nil, nil) }

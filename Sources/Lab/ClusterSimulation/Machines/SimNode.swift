@@ -1,6 +1,7 @@
 import Base
 import ElectionLab
 import Broker
+import Controller
 import Raft
 import LogCore
 import Metadata

@@ -56,6 +56,39 @@ def test_others_lead_when_a_disk_fails(cluster, topic, tmp_path, failing_disk):
     assert sorted(records) == sorted([f"before {n}" for n in range(300)] + [f"after {n}" for n in range(300)])
 
 
+def test_a_broker_whose_metadata_hang_gives_up_what_it_leads(cluster, topic, tmp_path, failing_disk):
+    """Its heartbeats go on, and it cannot read that it has lost a leadership."""
+    triggers = {node: tmp_path / f"hanging-{node}" for node in (1, 2, 3)}
+    three = cluster(wrappers=[["env", f"LD_PRELOAD={failing_disk}", f"HANGING_METADATA_TRIGGER={each}"] for each in triggers.values()])
+    three.apus("topic", "create", topic, "--partitions", 6, "--replication-factor", 3, "--config", "min.insync.replicas=2")
+    three.apus("produce", topic, input="".join(f"before {number}\n" for number in range(300)))
+    three.wait_replicated(topic)
+    controller = three.controller()
+    victim, third = (node for node in three.nodes if node != controller)
+    at_controller = {"bootstrap": three.nodes[controller].address}
+    # It prefers two: the first is taken from it, and the second it has to give up by itself.
+    lost, kept = (each for each in three.partitions(topic).values() if each["replicas"][0] == victim)
+    assert lost["leader"] == kept["leader"] == victim
+    triggers[victim].touch()
+    plan = {"version": 1, "partitions": [{"topic": topic, "partition": lost["partition"], "replicas": [controller, third]}]}
+    three.apus("cluster", "reassign", "apply", "-", input=json.dumps(plan), **at_controller)
+
+    def is_fenced():
+        return any(each["id"] == victim and each["fenced"] for each in three.status(**at_controller).get("brokers", []))
+
+    three.wait_until(is_fenced, "it is fenced", timeout=20)
+    three.wait_until(lambda: "the metadata are stuck" in three.nodes[victim].log_text(), "it says why", timeout=5)
+    meanwhile = [f"meanwhile {number}" for number in range(6)]
+    for partition, record in enumerate(meanwhile):
+        three.apus("produce", topic, "--partition", partition, input=record + "\n", **at_controller)
+    # The same process takes part again.
+    triggers[victim].unlink()
+    three.wait_healthy()
+    three.wait_replicated(topic)
+    records = three.apus("consume", topic, "--from-beginning", "--exit-at-end").stdout.splitlines()
+    assert sorted(records) == sorted([f"before {n}" for n in range(300)] + meanwhile)
+
+
 def test_a_single_broker_ends_and_comes_back(start, topic, tmp_path, failing_disk):
     trigger = tmp_path / "broken"
     running = start(environment={"LD_PRELOAD": str(failing_disk), "FAILING_DISK_TRIGGER": str(trigger)})

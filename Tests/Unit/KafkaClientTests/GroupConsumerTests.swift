@@ -86,12 +86,11 @@ import Wire
     guard case .batch(let read)? = try await consumer.next() else { return #expect(Bool(false), "no batch") }
     try await consumer.commit([read.partition: 1])
     let seen = commits.withLock { $0 }
-    // Three if a heartbeat came between the call and its first request: then the member takes that epoch for the new one, once.
-    try #require([[1, 1], [1, 1, 1]].contains(seen.map(\.offset)))
-    #expect(seen[0].epoch < seen[seen.count - 1].epoch)
+    #expect(seen.map(\.offset) == [1, 1])
+    #expect(seen.count == 2 && seen[0].epoch < seen[1].epoch)
     // What is not the member's is not committed.
     try await consumer.commit([KafkaClient.TopicPartition(topic: "t", partition: 5): 1])
-    #expect(commits.withLock { $0.count } == seen.count)
+    #expect(commits.withLock { $0.count } == 2)
     await consumer.close()
     #expect(began.withLock { $0 } == [.began([read.partition]), .ended([read.partition])])
   }

@@ -140,12 +140,13 @@ public final class KafkaGroupConsumer: Sendable {
     readOf partitions: Set<TopicPartition>?, isPatient: Bool = true, takesMissing: Bool = false
   ) async throws(KafkaError) {
     while self.state.withLock({ $0.offsets.hasNews(of: partitions) }) {
-      let epoch = self.epoch
+      // That of the request which is refused: a heartbeat may bring another before it goes out.
+      var epoch = self.epoch
       do throws(KafkaError) {
         let result = try await self.cluster.withCoordinator(of: self.group.name, "commit offsets of") {
           node throws(KafkaError) -> Result<Void, KafkaError> in
           do throws(KafkaError) {
-            try await self.sendCommit(of: partitions, to: node, takesMissing: takesMissing)
+            try await self.sendCommit(of: partitions, to: node, takesMissing: takesMissing, sentIn: &epoch)
             return .success(())
           } catch {
             if isPatient { throw error }
@@ -170,12 +171,14 @@ public final class KafkaGroupConsumer: Sendable {
     return false
   }
 
-  private func sendCommit(of partitions: Set<TopicPartition>?, to node: Int32, takesMissing: Bool) async throws(KafkaError) {
-    var refusals = try await self.sendCommit(of: partitions, to: node)
+  private func sendCommit(
+    of partitions: Set<TopicPartition>?, to node: Int32, takesMissing: Bool, sentIn epoch: inout Int32
+  ) async throws(KafkaError) {
+    var refusals = try await self.sendCommit(of: partitions, to: node, sentIn: &epoch)
     if refusals.contains(.unknownTopicId) {
       // The topic may have been made anew since its id was looked up.
       try await self.cluster.onLoop { [cluster] in cluster.refreshMetadata() }
-      refusals = try await self.sendCommit(of: partitions, to: node)
+      refusals = try await self.sendCommit(of: partitions, to: node, sentIn: &epoch)
     }
     let isMissing: (ErrorCode) -> Bool = { $0 == .unknownTopicId || $0 == .unknownTopicOrPartition }
     if let code = refusals.first(where: { !takesMissing || !isMissing($0) }) {
@@ -184,14 +187,16 @@ public final class KafkaGroupConsumer: Sendable {
   }
 
   /// Sends what is to be committed at this moment, and returns why some of it was refused.
-  private func sendCommit(of partitions: Set<TopicPartition>?, to node: Int32) async throws(KafkaError) -> [ErrorCode] {
+  private func sendCommit(
+    of partitions: Set<TopicPartition>?, to node: Int32, sentIn epoch: inout Int32
+  ) async throws(KafkaError) -> [ErrorCode] {
     let cluster = self.cluster
-    let (sent, response) = try await cluster.onLoop {
-      cluster.connection(to: node).flatMap { connection -> EventLoopFuture<(ReadOffsets.Commit, OffsetCommitResponse)> in
+    let (sent, sentEpoch, response) = try await cluster.onLoop {
+      cluster.connection(to: node).flatMap { connection -> EventLoopFuture<(ReadOffsets.Commit, Int32, OffsetCommitResponse)> in
         // Not before it goes out: the coordinator takes the requests of a connection in order, and so none that waited to be sent again
         // undoes what another one has committed meanwhile.
         let (membership, commit) = self.state.withLock { ($0.membership, $0.offsets.takeCommit(of: partitions)) }
-        if commit.offsets.isEmpty { return cluster.eventLoop.makeSucceededFuture((commit, OffsetCommitResponse())) }
+        if commit.offsets.isEmpty { return cluster.eventLoop.makeSucceededFuture((commit, membership.epoch, OffsetCommitResponse())) }
         var request = OffsetCommitRequest(
           groupId: membership.group, generationIdOrMemberEpoch: membership.epoch, memberId: membership.member,
           groupInstanceId: membership.instanceID)
@@ -202,9 +207,10 @@ public final class KafkaGroupConsumer: Sendable {
               .init(partitionIndex: $0.partition, committedOffset: commit.offsets[$0]!, committedMetadata: "")
             })
         }
-        return connection.send(request).map { (commit, $0) }
+        return connection.send(request).map { (commit, membership.epoch, $0) }
       }
     }
+    epoch = sentEpoch
     let refusals = response.topics.flatMap(\.partitions).map(\.errorCode).filter { $0 != .none }
     if refusals.isEmpty { self.state.withLock { $0.offsets.succeeded(sent) } }
     return refusals

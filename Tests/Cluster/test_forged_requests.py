@@ -340,6 +340,18 @@ def test_the_leader_of_another_cluster_is_told_of_once_and_by_its_name(facts):
     assert "4711" in line
 
 
+def test_a_follower_that_changes_the_isr_is_told_of_once(facts):
+    """Only the partition is refused, not the request. No test before this one speaks in that broker's name."""
+    told, broker = listen(facts.cluster), facts.partition["replicas"][2]
+    with facts.controller(facts.leader) as connection:
+        for _ in range(20):
+            ask(connection, "AlterPartition", facts.alteration(BrokerId=broker, BrokerEpoch=facts.broker_epochs[broker]))
+    facts.cluster.wait_until(told, "the refusal is logged")
+    time.sleep(0.1)
+    (line,) = told()
+    assert "AlterPartition" in line and "INVALID_REQUEST" in line and f"node={broker}" in line
+
+
 def test_a_flood_is_told_once(facts):
     """The same refusals again and again, two in turn, and each for a node of another name."""
     told = listen(facts.cluster)
@@ -356,7 +368,7 @@ def test_a_flood_is_told_once(facts):
             ask(connection, "BrokerHeartbeat", facts.heartbeat(number))
     time.sleep(0.1)
     lines = told()
-    assert len(lines) <= 150, f"{len(lines)} lines, such as\n" + "".join(lines[-3:])
+    assert 4 < len(lines) <= 150, f"{len(lines)} lines, such as\n" + "".join(lines[-3:])
 
 
 def test_bodies_that_are_cut_short_close_the_connection(facts):

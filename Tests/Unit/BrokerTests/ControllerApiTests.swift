@@ -151,6 +151,35 @@ import Wire
     #expect(answer.topics[0].partitions[1].errorCode == .unknownTopicOrPartition)
   }
 
+  @Test func aRefusedPartitionIsToldOnceWhateverIsTakenBesideIt() throws {
+    let topic = try self.node.createTopic("a", partitions: 3)
+    func change(_ index: Int32, inSync: [Int32] = [1], epoch: Int32 = 0) -> AlterPartitionRequest.PartitionData {
+      let members = inSync.map { AlterPartitionRequest.BrokerState(brokerId: $0, brokerEpoch: -1) }
+      return .init(partitionIndex: index, leaderEpoch: 0, newIsrWithEpochs: members, partitionEpoch: epoch)
+    }
+    func ask(_ partitions: AlterPartitionRequest.PartitionData...) throws -> [ErrorCode] {
+      let request = AlterPartitionRequest(
+        brokerId: 1, brokerEpoch: self.brokerEpoch, topics: [.init(topicId: topic, partitions: partitions)])
+      return try self.node.ask(request, from: self.control).topics[0].partitions.map(\.errorCode)
+    }
+    for _ in 0..<3 {
+      #expect(try ask(change(0), change(1, epoch: -1), change(2, inSync: [1, 77])) == [.none, .invalidUpdateVersion, .invalidRequest])
+    }
+    #expect(self.refusals().map(\.2) == [.invalidRequest] && self.refusals(ordinary: true).map(\.2) == [.invalidUpdateVersion])
+    // After a time in which all was well it is news again.
+    #expect(try ask(change(0)) == [ErrorCode.none] && ask(change(2, inSync: [1, 77])) == [.invalidRequest])
+    #expect(self.refusals().count == 2)
+  }
+
+  @Test func anUnknownVoterIsToldOnce() throws {
+    var request = VoteRequest(clusterId: self.clusterID, voterId: 77)
+    request.topics = [
+      .init(topicName: "__cluster_metadata", partitions: [.init(partitionIndex: 0, replicaEpoch: 1, replicaId: 5, lastOffset: 0)])
+    ]
+    for _ in 0..<3 { #expect(try self.node.ask(request, from: self.control).topics[0].partitions[0].errorCode == .invalidVoterKey) }
+    #expect(self.refusals().map(\.2) == [.invalidVoterKey])
+  }
+
   @Test func votesForAnotherCluster() throws {
     var request = VoteRequest(clusterId: "another", voterId: 1)
     request.topics = [

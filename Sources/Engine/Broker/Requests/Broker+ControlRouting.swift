@@ -131,6 +131,7 @@ extension Broker {
     guard let key = ApiKey(rawValue: exchange.header.apiKey) else { return }
     self.events.record(
       .controlRequestRefused(
-        client: exchange.client, node: NodeID(node), api: key.name, error: error, isOrdinary: ControlRefusals.isOrdinary(error)))
+        client: exchange.client, node: NodeID(node), api: key.name, error: error,
+        isOrdinary: ControlRefusals.isOrdinary(error, key: key.rawValue)))
   }
 }

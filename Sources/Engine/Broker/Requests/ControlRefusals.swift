@@ -1,6 +1,7 @@
 import Base
 import Model
 import Synchronization
+import Wire
 
 /// Which refusals have been told already: who is refused goes on asking, and may do so under ever new names.
 final class ControlRefusals: Sendable {
@@ -22,7 +23,7 @@ final class ControlRefusals: Sendable {
   /// Whether the answer `error` to a request of another node is worth telling. A success forgets what the node was refused before.
   func isNews(_ error: ErrorCode, node: Int32, key: Int16, now: Instant) -> Bool {
     let answer = Answer(node: node, api: key, error: error)
-    if Self.isOrdinary(error) { return self.ordinary.withLock { $0.isNews(answer, now: now) } }
+    if Self.isOrdinary(error, key: key) { return self.ordinary.withLock { $0.isNews(answer, now: now) } }
     return self.answers.withLock { answers in
       if error != .none { return answers.isNews(answer, now: now) }
       answers.forget { $0.node == node && $0.api == key }
@@ -31,10 +32,12 @@ final class ControlRefusals: Sendable {
   }
 
   /// What happens in good order, while leaders and incarnations change.
-  static func isOrdinary(_ error: ErrorCode) -> Bool {
+  static func isOrdinary(_ error: ErrorCode, key: Int16) -> Bool {
     switch error {
     case .notController, .notLeaderOrFollower, .fencedLeaderEpoch, .unknownLeaderEpoch, .duplicateBrokerRegistration, .requestTimedOut:
       return true
+    // A leader has yet to read what the controller has decided meanwhile.
+    case .invalidUpdateVersion, .ineligibleReplica, .newLeaderElected, .unknownTopicId: return key == ApiKey.alterPartition.rawValue
     default: return false
     }
   }

@@ -27,8 +27,11 @@ extension Broker {
         self.note(error.code, request.brokerId, exchange)
         exchange.respond(AlterPartitionResponse(errorCode: error.code))
       case .success(let results):
-        self.note(.none, request.brokerId, exchange)
-        exchange.respond(Self.alterPartitionResponse(request, results))
+        let response = Self.alterPartitionResponse(request, results)
+        let errors = response.topics.flatMap { $0.partitions.map { $0.errorCode } }.filter { $0 != .none }
+        // What was taken beside a refusal does not make the next one news.
+        for error in errors.isEmpty ? [.none] : errors { self.note(error, request.brokerId, exchange) }
+        exchange.respond(response)
       }
     }
   }

@@ -77,6 +77,88 @@ struct GroupCoordinatorTests {
     }
   }
 
+  @Test("A member joins, syncs, beats and leaves in every version", arguments: JoinGroupRequest.supportedVersions)
+  func memberVersions(version: Int16) throws {
+    let node = try self.node()
+    func ask<Request: ApiRequest>(_ request: Request) throws -> Request.Response {
+      let pending = node.send(request, version: min(version, Request.supportedVersions.upperBound))
+      node.environment.advance(by: .milliseconds(1))
+      return try #require(try pending.response())
+    }
+    let stranger = try ask(self.joining("stranger"))
+    #expect(stranger.errorCode == .unknownMemberId && stranger.protocolName == (version < 7 ? "" : nil))
+    var joined = try ask(self.joining(""))
+    #expect(joined.errorCode == (version < 4 ? ErrorCode.none : .memberIdRequired), "KIP-394")
+    if version >= 4 { joined = try ask(self.joining(joined.memberId)) }
+    let id = joined.memberId
+    #expect(joined.generationId == 1 && joined.protocolName == "range" && joined.members.map(\.memberId) == [id])
+    let sync = SyncGroupRequest(
+      groupId: "g", generationId: 1, memberId: id, protocolType: "consumer", protocolName: "range",
+      assignments: [.init(memberId: id, assignment: ByteBuffer(bytes: [4]))])
+    #expect(try ask(sync).assignment == ByteBuffer(bytes: [4]))
+    let heartbeat = HeartbeatRequest(groupId: "g", generationId: 1, memberId: id)
+    #expect(try ask(heartbeat).errorCode == ErrorCode.none)
+    let leave = version < 3 ? LeaveGroupRequest(groupId: "g", memberId: id) : .init(groupId: "g", members: [.init(memberId: id)])
+    for expected in [ErrorCode.none, .unknownMemberId] {
+      let left = try ask(leave)
+      #expect([left.errorCode] + left.members.map(\.errorCode) == (version < 3 ? [expected] : [.none, expected]))
+    }
+    #expect(try ask(heartbeat).errorCode == .unknownMemberId)
+  }
+
+  @Test("In the first version a member that goes on beating has as long to join again as its session lasts")
+  func firstVersion() throws {
+    let node = try self.node()
+    let first = node.send(self.joining(""), version: 0)
+    node.environment.advance(by: .milliseconds(1))
+    let id = try #require(try first.response()).memberId
+    _ = try node.ask(SyncGroupRequest(groupId: "g", generationId: 1, memberId: id), version: 0)
+    let second = node.send(self.joining(""), version: 0)
+    node.environment.advance(by: .seconds(9))
+    #expect(try node.ask(HeartbeatRequest(groupId: "g", generationId: 1, memberId: id)).errorCode == .rebalanceInProgress)
+    #expect(!second.isAnswered)
+    node.environment.advance(by: .seconds(2))
+    #expect(try second.response()?.members.count == 1)
+  }
+
+  @Test("Groups of several partitions are answered in the order of the request")
+  func severalGroups() throws {
+    let node = try self.node()
+    let names = ["payments", "my-group", "billing"]
+    for (offset, name) in names.enumerated() {
+      var commit = self.commit(Int64(offset))
+      commit.groupId = name
+      #expect(try node.ask(commit, version: 9).topics[0].partitions[0].errorCode == ErrorCode.none)
+    }
+    let topics = [OffsetFetchRequest.OffsetFetchRequestTopics(name: "t", partitionIndexes: [0])]
+    let groups = try node.ask(OffsetFetchRequest(groups: (names + ["no"]).map { .init(groupId: $0, topics: topics) }), version: 9).groups
+    #expect(groups.map(\.groupId) == names + ["no"] && groups.map { $0.topics[0].partitions[0].committedOffset } == [0, 1, 2, -1])
+  }
+
+  @Test("A transaction commits no offset for a member that is gone, or of another generation (KIP-447)",
+    arguments: [true, false], Int16(3)...5)
+  func fencedCommits(isClassic: Bool, version: Int16) throws {
+    let node = try self.node(["transaction.state.log.num.partitions": "1"])
+    let entered = isClassic ? nil : try node.ask(self.entering())
+    let (member, generation) = (try entered?.memberId ?? self.member(node), entered?.memberEpoch ?? 1)
+    _ = try node.ask(FindCoordinatorRequest(keyType: 1, coordinatorKeys: ["tx"]))
+    let producer = try node.ask(InitProducerIdRequest(transactionalId: "tx", transactionTimeoutMs: 60_000))
+    let (id, epoch) = (producer.producerId, producer.producerEpoch)
+    let add = AddOffsetsToTxnRequest(transactionalId: "tx", producerId: id, producerEpoch: epoch, groupId: "g")
+    #expect(try node.ask(add).errorCode == ErrorCode.none)
+    func commit(_ offset: Int64, _ member: String, _ generation: Int32) throws -> ErrorCode {
+      let request = TxnOffsetCommitRequest(
+        transactionalId: "tx", groupId: "g", producerId: id, producerEpoch: epoch, generationId: generation, memberId: member,
+        topics: [.init(name: "t", partitions: [.init(partitionIndex: 0, committedOffset: offset)])])
+      return try node.ask(request, version: version).topics[0].partitions[0].errorCode
+    }
+    #expect(try commit(1, member, generation) == ErrorCode.none)
+    #expect(try commit(2, member, generation - 1) == .illegalGeneration)
+    #expect(try commit(3, "gone", generation) == .unknownMemberId)
+    _ = try node.ask(EndTxnRequest(transactionalId: "tx", producerId: id, producerEpoch: epoch, committed: true), version: 4)
+    #expect(try self.fetched(node) == 1)
+  }
+
   @Test("A member, its offset and its assignment are there after a restart, a kill and a loss of power")
   func restarts() throws {
     var node = try self.node()
@@ -243,6 +325,17 @@ struct GroupCoordinatorTests {
     ConsumerGroupHeartbeatRequest(
       groupId: "g", memberId: "m", memberEpoch: 0, rebalanceTimeoutMs: 1_000, subscribedTopicNames: ["t"], serverAssignor: assignor,
       topicPartitions: [])
+  }
+
+  @Test("A member that waits for partitions is told to ask again sooner")
+  func waitingMember() throws {
+    let node = try self.node()
+    try node.createTopic("two", partitions: 2)
+    var request = self.entering()
+    request.subscribedTopicNames = ["two"]
+    #expect(try node.ask(request).heartbeatIntervalMs == 1_000)
+    request.memberId = "n"
+    #expect(try node.ask(request).heartbeatIntervalMs == 100)
   }
 
   @Test("The broker's configuration says which assignors there are")

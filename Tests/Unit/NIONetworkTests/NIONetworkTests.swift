@@ -84,6 +84,21 @@ import Testing
     }
   }
 
+  @Test(arguments: [Traffic.control, .data])
+  func controlHasAThreadOfItsOwn(_ traffic: Traffic) async throws {
+    let (control, data) = (MultiThreadedEventLoopGroup(numberOfThreads: 1), MultiThreadedEventLoopGroup(numberOfThreads: 1))
+    let (events, loop) = (Events(), (traffic == .control ? control : data).next())
+    let places = Mutex<[Bool]>([])
+    let network = NIONetwork(controlGroup: control, dataGroup: data)
+    _ = network.connect(to: NodeAddress(host: "127.0.0.1", port: 1), for: traffic) { event in
+      places.withLock { $0.append(loop.inEventLoop) }
+      events.note(event)
+    }
+    _ = await events.all()
+    #expect(places.withLock { $0 } == [true])
+    for group in [control, data] { try await group.shutdownGracefully() }
+  }
+
   @Test func nobodyListening() async throws {
     try await self.withServer { network, _ in
       let events = Events()

@@ -1,4 +1,5 @@
 import Broker
+import Dispatch
 import NIOCore
 import Synchronization
 
@@ -21,6 +22,8 @@ final class EchoHandler: RequestHandler {
     case hold = 6
     /// Answer with a mebibyte from memory.
     case large = 7
+    /// Keep the thread until `stallEnd` is signalled.
+    case stall = 8
   }
 
   struct Seen: Sendable {
@@ -30,6 +33,7 @@ final class EchoHandler: RequestHandler {
   }
 
   let seen = Mutex(Seen())
+  let stallEnd = DispatchSemaphore(value: 0)
   let file: TestFile
   let threads: any EventLoopGroup
   static let fileByteCount = 1 << 20
@@ -57,6 +61,7 @@ final class EchoHandler: RequestHandler {
       reply.send(OutgoingFrame([.bytes(head), .file(self.file, position: 0, byteCount: Self.fileByteCount)]))
     case .refuse: reply.sink.close(reason: "refused by the test")
     case .hold: break
+    case .stall: self.stallEnd.wait()
     case .large:
       var bytes = ByteBuffer()
       bytes.writeInteger(Int32(Self.fileByteCount))

@@ -1,5 +1,6 @@
 import Base
 import Broker
+import Dispatch
 import NIOCore
 import NIOPosix
 import NIOServer
@@ -11,6 +12,7 @@ final class ServerFixture {
   let server: KafkaServer
   let handler: EchoHandler
   let port: Int
+  let controlPort: Int
   let events: EventLog
 
   final class EventLog: Sendable {
@@ -36,6 +38,7 @@ final class ServerFixture {
     self.handler = EchoHandler(
       file: TestFile(pattern(EchoHandler.fileByteCount), onDisk: onDisk), threads: MultiThreadedEventLoopGroup.singleton)
     self.port = try self.server.bind(ListenerAddress(name: "PLAINTEXT", host: "127.0.0.1", port: 0)).port
+    self.controlPort = try self.server.bind(ListenerAddress(name: "CONTROLLER", host: "127.0.0.1", port: 0, role: .controller)).port
     self.server.serve(self.handler)
   }
 
@@ -77,6 +80,17 @@ private func request(_ command: EchoHandler.Command, _ rest: [UInt8] = []) -> [U
     }
     sender.join()
     #expect(fixture.handler.seen.withLock { $0.requests } == 2_200)
+  }
+
+  @Test func theControllersListenerAnswersWhileEveryDataLoopIsBusy() throws {
+    let fixture = try ServerFixture(loopCount: 1)
+    let client = fixture.client()
+    client.send(request(.stall))
+    defer { fixture.handler.stallEnd.signal() }
+    try #require(fixture.eventually { fixture.handler.seen.withLock { $0.requests } == 1 })
+    let control = TestClient(port: fixture.controlPort)
+    control.send(request(.echo))
+    #expect(control.receiveFrame() == [1])
   }
 
   @Test func requestsAreMeteredByTheirApi() async throws {

@@ -61,6 +61,12 @@ import Testing
     #expect(report.json["quorum"]?["leader"] == 1 && report.json["brokers"]?.text.contains("\"fenced\":false") == true)
   }
 
+  @Test func racksAreShown() {
+    let report = self.report { $0.cluster.brokers[1] = Self.broker(2, rack: "attic") }
+    #expect(report.lines.filter { $0.contains("attic") }.map { $0.contains("h2:9092") } == [true])
+    #expect(report.json["brokers"]?.text.contains("\"rack\":\"attic\"") == true)
+  }
+
   @Test func whatLacksReplicasIsDegraded() throws {
     let under = self.report { $0.topics[0].partitions[0] = Self.partition(0, leader: 2, [1, 2, 3], inSync: [2, 3]) }
     #expect(under.health.verdict == .degraded && under.health.counts.underReplicated == 1 && under.health.counts.notPreferred == 1)

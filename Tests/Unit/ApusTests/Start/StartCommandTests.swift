@@ -2,22 +2,22 @@ import Foundation
 import Testing
 
 /// The contract of `apus start`, on the real executable.
-@Suite(.serialized, .enabled(if: StartProcess.isBuilt, "the executable is not beside the test bundle"))
+@Suite(.serialized, .enabled(if: ApusProcess.isBuilt, "the executable is not beside the test bundle"))
 struct StartCommandTests {
   let directory: TemporaryDirectory
   var data: String { self.directory.path + "/data" }
 
   init() throws { self.directory = try TemporaryDirectory() }
 
-  private func start(_ arguments: [String] = [], environment: [String: String] = [:]) throws -> StartProcess {
-    try StartProcess(["--data", self.data, "--listen", "127.0.0.1:0"] + arguments, environment: environment)
+  private func start(_ arguments: [String] = [], environment: [String: String] = [:]) throws -> ApusProcess {
+    try ApusProcess(["start", "--data", self.data, "--listen", "127.0.0.1:0"] + arguments, environment: environment)
   }
 
   @Test(arguments: [SIGTERM, SIGINT]) func oneLineWhenReadyAndACleanStop(signal: CInt) throws {
     let node = try self.start()
     let line = node.readyLine()
     #expect(line.wholeMatch(of: #/apus ready node=1 listen=127\.0\.0\.1:\d+ cluster=[\w-]{22}/#) != nil, "\(line)")
-    #expect(try #require(StartProcess.port(of: line)) > 0)
+    #expect(try #require(ApusProcess.port(of: line)) > 0)
     node.signal(signal)
     let end = node.finish()
     #expect(end.code == 0)
@@ -69,9 +69,9 @@ struct StartCommandTests {
 
   @Test func thePortIsTaken() throws {
     let first = try self.start()
-    let port = try #require(StartProcess.port(of: first.readyLine()))
+    let port = try #require(ApusProcess.port(of: first.readyLine()))
     let other = self.directory.path + "/other"
-    let second = try StartProcess(["--data", other, "--listen", "127.0.0.1:\(port)"]).finish()
+    let second = try ApusProcess(["start", "--data", other, "--listen", "127.0.0.1:\(port)"]).finish()
     #expect(second.code == 69)
     #expect(second.errors.hasPrefix("apus start: cannot listen on 127.0.0.1:\(port): Address already in use; choose another"))
     #expect(!FileManager.default.fileExists(atPath: other), "no directory is made before the port is had")
@@ -94,7 +94,7 @@ struct StartCommandTests {
     (["--set", "listeners=SSL://127.0.0.1:0", "--set", "node.id=1"], "SSL listeners are not supported"),
   ] as [([String], String)])
   func wrongConfigurations(arguments: [String], message: String) throws {
-    let end = try StartProcess(["--data", self.data] + arguments).finish()
+    let end = try ApusProcess(["start", "--data", self.data] + arguments).finish()
     #expect(end.code == 78)
     #expect(end.errors.contains(message), "\(end.errors)")
     #expect(end.errors.split(separator: "\n").count == 1)
@@ -110,7 +110,7 @@ struct StartCommandTests {
 
   @Test func directoriesThatCannotBe() throws {
     let file = try self.directory.file("plain", "a file")
-    let end = try StartProcess(["--data", file + "/data", "--listen", "127.0.0.1:0"]).finish()
+    let end = try ApusProcess(["start", "--data", file + "/data", "--listen", "127.0.0.1:0"]).finish()
     #expect(end.code == 74)
     #expect(end.errors.hasPrefix("apus start: cannot "))
   }

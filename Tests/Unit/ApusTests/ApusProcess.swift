@@ -1,7 +1,7 @@
 import Foundation
 
-/// `apus start` as a process of its own, from the products directory of this test.
-final class StartProcess {
+/// `apus` as a process of its own, from the products directory of this test.
+final class ApusProcess {
   private let process = Process()
   private let output = Pipe()
   private let errors = Pipe()
@@ -14,7 +14,7 @@ final class StartProcess {
 
   init(_ arguments: [String], environment: [String: String] = [:]) throws {
     self.process.executableURL = Self.executable
-    self.process.arguments = ["start"] + arguments
+    self.process.arguments = arguments
     self.process.environment = environment
     self.process.standardOutput = self.output
     self.process.standardError = self.errors
@@ -37,15 +37,17 @@ final class StartProcess {
 
   func signal(_ number: CInt) { kill(self.process.processIdentifier, number) }
 
-  /// Waits for the end, at most 20 seconds, and returns the exit code and the rest of what was written.
-  func finish() -> (code: Int32, output: String, errors: String) {
-    let deadline = Date().addingTimeInterval(20)
-    while self.process.isRunning, Date() < deadline { usleep(5_000) }
-    if self.process.isRunning { kill(self.process.processIdentifier, SIGKILL) }
-    self.process.waitUntilExit()
+  /// Waits for the end, which it brings about after so many seconds, and returns the exit code and the rest of what was written.
+  func finish(within seconds: Double = 20) -> (code: Int32, output: String, errors: String) {
+    let limit = DispatchWorkItem { [id = self.process.processIdentifier] in kill(id, SIGKILL) }
+    DispatchQueue.global().asyncAfter(deadline: .now() + seconds, execute: limit)
     func text(_ pipe: Pipe) -> String { String(decoding: pipe.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self) }
+    // It may be more than a pipe holds.
+    let output = text(self.output)
+    self.process.waitUntilExit()
+    limit.cancel()
     let code = self.process.terminationReason == .exit ? self.process.terminationStatus : -self.process.terminationStatus
-    return (code, text(self.output), text(self.errors))
+    return (code, output, text(self.errors))
   }
 }
 

@@ -1,0 +1,19 @@
+import Foundation
+import Testing
+
+/// Only a debug build has deliberate bugs, and only with one does a seed fail.
+@Suite(.enabled(if: ApusProcess.isBuilt, "the executable is not beside the test bundle"))
+struct SimCommandTests {
+  @Test("A broken promise comes with its story, and with a command that breaks it again")
+  func failure() throws {
+    let arguments = "sim run --seed 1 --seeds 4 --jobs 2 --seconds 20 --faults none --mutant answersBeforeCommit"
+    let end = try ApusProcess(arguments.components(separatedBy: " ")).finish(within: 300)
+    let lines = end.output.components(separatedBy: "\n")
+    #expect(end.code == 1 && end.output.contains(" seeds/s, ") && end.output.contains("\nbroken in seed "), "\(end.errors)")
+    let problem = try #require(lines.firstIndex { $0.hasPrefix("seed ") })
+    #expect(problem > 10, "the story comes first")
+    let command = try #require(lines.first { $0.hasPrefix("again: apus ") }).components(separatedBy: " ").dropFirst(2)
+    let again = try ApusProcess(Array(command)).finish(within: 300)
+    #expect(again.code == 1 && again.output.hasPrefix(lines[...problem].joined(separator: "\n")))
+  }
+}

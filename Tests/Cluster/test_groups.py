@@ -87,12 +87,19 @@ class Group:
         self.members.append(Members(library, self.bootstrap, group, topic or self.topic, count, options))
         return self.members[-1]
 
-    def produce(self, count):
+    def describe(self):
+        return json.loads(self.nodes.apus("group", "describe", "group", "--json").stdout)
+
+    def coordinator(self):
+        leaders = self.nodes.partitions("__consumer_offsets")
+        return self.nodes.nodes[leaders[coordinator_partition("group", len(leaders))]["leader"]]
+
+    def produce(self, count, **more):
         """So many records to each partition."""
         for _ in range(count):
             for partition in self.partitions:
                 topic, number = partition.rsplit("-", 1)
-                self.producer.produce(topic, b"record", partition=int(number))
+                self.producer.produce(topic, b"record", partition=int(number), **more)
         assert self.producer.flush(60) == 0
         self.sent += count
 
@@ -137,8 +144,8 @@ def group(cluster, topic):
     """A cluster of so many brokers, with a topic and nobody in the group."""
     groups = []
 
-    def start(brokers, partitions=12, **more):
-        nodes = cluster(brokers, SETTINGS, **more)
+    def start(brokers, partitions=12, settings=SETTINGS, **more):
+        nodes = cluster(brokers, settings, **more)
         nodes.apus("topic", "create", topic, "--partitions", partitions, "--replication-factor", min(3, brokers))
         groups.append(Group(nodes.bootstrap, topic, partitions))
         groups[-1].nodes = nodes
@@ -151,7 +158,7 @@ def group(cluster, topic):
 
 @pytest.mark.parametrize("brokers", [1, 3])
 def test_members_of_all_libraries_come_and_go(group, brokers):
-    """Three libraries in one group, which agree on `roundrobin`. One leaves, one is killed, another one comes."""
+    """Three libraries in one group, which agree on `roundrobin`. One leaves, two are killed, another one comes."""
     everybody = group(brokers)
     everybody.produce(20)
     for library in LIBRARIES:
@@ -162,7 +169,8 @@ def test_members_of_all_libraries_come_and_go(group, brokers):
     everybody.members[0].leave()
     everybody.settle()
     everybody.produce(20)
-    everybody.members[1].kill()
+    for each in everybody.members[1:]:
+        each.kill()
     everybody.join("librdkafka")
     everybody.settle()
     everybody.drain()
@@ -288,15 +296,14 @@ def test_a_group_changes_its_protocol_member_by_member(group):
 
 @EVERY_KIND
 def test_a_group_goes_on_when_its_coordinator_dies(group, library, options):
-    """Twice, with `kill -9`: committed offsets are there, and what was committed is read by nobody again."""
+    """Twice, with `kill -9`: its members read on, and commit to the next."""
     everybody = group(3)
     everybody.join(library, 3, **options)
     everybody.settle()
     for _ in range(2):
         everybody.produce(10)
         everybody.drain()
-        leaders = everybody.nodes.partitions("__consumer_offsets")
-        victim = everybody.nodes.nodes[leaders[coordinator_partition("group", len(leaders))]["leader"]]
+        victim = everybody.coordinator()
         victim.kill()
         everybody.produce(10)
         everybody.drain()
@@ -312,6 +319,31 @@ def test_a_group_goes_on_when_its_coordinator_dies(group, library, options):
     assert all(offsets == {everybody.sent - 1} for offsets in late.read.values()), dict(late.read)
 
 
+@pytest.mark.parametrize("brokers", [1, 3])
+@EVERY_KIND
+def test_offsets_outlive_their_coordinator(group, library, options, brokers):
+    """Nobody is in the group when it dies, who could commit them again."""
+    # Longer than anything is waited for: a member that is gone has left.
+    session = 100_000
+    everybody = group(brokers, partitions=3, settings={
+        **SETTINGS, "group.consumer.session.timeout.ms": session, "group.consumer.max.session.timeout.ms": session})
+    options = options or {"session.timeout.ms" if library == "librdkafka" else "session_timeout_ms": session}
+    everybody.produce(10)
+    first = everybody.join(library, **options)
+    everybody.drain()
+    everybody.wait(lambda: [each["committed"] for each in everybody.describe()["offsets"]] == [10] * 3, "all is committed")
+    first.leave()
+    everybody.wait(lambda: everybody.describe()["state"] == "Empty", "the member has left")
+    victim = everybody.coordinator()
+    victim.kill()
+    if brokers == 1:
+        victim.start()
+    late = everybody.join(library, **options)
+    everybody.produce(1)
+    everybody.drain()
+    assert late.read == {partition: {10} for partition in everybody.partitions}
+
+
 def coordinator_partition(group, count):
     """As Kafka finds it: Java's hash of the name."""
     value = 0
@@ -324,11 +356,7 @@ def coordinator_partition(group, count):
 def test_commands(group, protocol):
     """`apus group`: who reads what and how far, and where a group without members goes on."""
     everybody = group(3, partitions=2)
-    nodes, topic = everybody.nodes, everybody.topic
-
-    def describe():
-        return json.loads(nodes.apus("group", "describe", "group", "--json").stdout)
-
+    nodes, topic, describe = everybody.nodes, everybody.topic, everybody.describe
     everybody.produce(10)
     members = everybody.join("librdkafka", 2, **{"group.protocol": protocol})
     everybody.wait(lambda: all(len(members.owned[member]) == 1 for member in (0, 1)), "each member has a partition")
@@ -346,9 +374,11 @@ def test_commands(group, protocol):
     refused = nodes.apus("group", "delete", "group", check=False)
     assert refused.returncode == 1 and "NON_EMPTY_GROUP" in refused.stderr
     members.leave()
-    everybody.produce(5)
+    # The first that is unread counts.
+    everybody.produce(1, timestamp=int((time.time() - 1_800) * 1_000))
+    everybody.produce(4)
     nodes.apus("group", "reset-offsets", "group", "--to-earliest", "--dry-run")
-    assert [each["lag"] for each in describe()["offsets"]] == [5, 5] and all(each["lagMs"] >= 0 for each in describe()["offsets"])
+    assert [(each["lag"], each["lagMs"] // 600_000) for each in describe()["offsets"]] == [(5, 3), (5, 3)]
     nodes.apus("group", "reset-offsets", "group", "--by", "-3")
     assert [each["committed"] for each in describe()["offsets"]] == [7, 7]
     nodes.apus("group", "reset-offsets", "group", "--to-latest", "--topic", topic)

@@ -172,6 +172,10 @@ def test_controllers_join_by_themselves_and_an_empty_one_takes_a_place(cluster, 
     four.wait_until(has_joined, f"the new disk of node {node} has a vote")
     four.wait_replicated(topic)
     four.wait_healthy()
+    # Also from the new disk, where it is preferred.
+    four.apus("cluster", "elect", "--preferred", "--all")
+    found = four.apus("consume", topic, "--from-beginning", "--exit-at-end").stdout.split()
+    assert sorted(map(int, found)) == list(range(100))
 
 
 def test_voters_of_the_configuration_stay(cluster):

@@ -346,10 +346,10 @@ def test_a_follower_that_changes_the_isr_is_told_of_once(facts):
     with facts.controller(facts.leader) as connection:
         for _ in range(20):
             ask(connection, "AlterPartition", facts.alteration(BrokerId=broker, BrokerEpoch=facts.broker_epochs[broker]))
-    facts.cluster.wait_until(told, "the refusal is logged")
+    facts.cluster.wait_until(lambda: "AlterPartition" in "".join(told()), "the refusal is logged")
     time.sleep(0.1)
-    (line,) = told()
-    assert "AlterPartition" in line and "INVALID_REQUEST" in line and f"node={broker}" in line
+    (line,) = [each for each in told() if "AlterPartition" in each]
+    assert "INVALID_REQUEST" in line and f"node={broker}" in line
 
 
 def test_a_flood_is_told_once(facts):

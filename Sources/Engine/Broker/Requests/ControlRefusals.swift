@@ -36,7 +36,7 @@ final class ControlRefusals: Sendable {
     switch error {
     case .notController, .notLeaderOrFollower, .fencedLeaderEpoch, .unknownLeaderEpoch, .duplicateBrokerRegistration, .requestTimedOut:
       return true
-    // A leader has yet to read what the controller has decided meanwhile.
+    // A leader cannot know what the controller has decided meanwhile, nor whose disk is full.
     case .invalidUpdateVersion, .ineligibleReplica, .newLeaderElected, .unknownTopicId: return key == ApiKey.alterPartition.rawValue
     default: return false
     }

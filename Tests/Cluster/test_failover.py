@@ -50,3 +50,13 @@ def test_one_broker(tmp_path):
     result = run(tmp_path, "--single")
     assert not result["errors"] and result["records"]["acknowledged"] > 0
     assert result["unavailable_ms"]["p50"] >= result["restart_ms"]["p50"] * 0.5
+
+
+def test_every_partition_of_many_takes_a_record_again():
+    script = Path(__file__).with_name("failover_of_all.py")
+    faults = ["none", "kill-leader-and-controller"]
+    done = subprocess.run(
+        [sys.executable, script, "--partitions", "300", "--rounds", "1", "--faults", *faults], capture_output=True, text=True, timeout=240)
+    assert done.returncode == 0, done.stdout + done.stderr
+    rows = [line.strip("| ").split(" | ") for line in done.stdout.splitlines()[2:]]
+    assert [row[:2] for row in rows] == [[fault, "1"] for fault in faults] and all(float(row[-1]) < LIMIT_MS for row in rows)

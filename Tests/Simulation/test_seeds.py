@@ -157,6 +157,8 @@ SEEDS = [
     *swept(9_169_456),
     # A checker did not hear that a replica was moved away: the only node that knew it to be committed lost power while it deleted it.
     *swept(9_178_727),
+    # A replica could not be deleted, came back, and was in sync though its segment's name had never been synced.
+    *swept(9_247_724),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.

@@ -73,7 +73,11 @@ public struct DirectoryRemoval<Disk: DiskPort>: Sendable {
     // A checkpoint that was begun before must not write into a directory that takes the place of this one.
     self.gate.close()
     let directory = self.store.directory(of: self.topicPartition)
-    try onDisk { () throws(DiskError) in try self.store.disk.rename(directory, to: self.path) }
+    do throws(DiskError) { try self.store.disk.rename(directory, to: self.path) } catch {
+      // It stays, and nobody has closed it: should the replica come back, nothing of it is known to be durable.
+      _ = self.store.beginOpening(self.topicPartition)
+      throw .disk(error)
+    }
     do throws(StorageError) { try self.store.checkpoints.forget(self.topicPartition) } catch { return error }
     return nil
   }

@@ -160,6 +160,37 @@ struct LogDirectoryTests {
     #expect(try node.consume("t", partition: partition) == ["a", "c"])
   }
 
+  /// Of two, a start may take the old one until the controller has heard where the new one is.
+  @Test("A partition is made where an earlier one of its name could not be deleted, not beside it")
+  func leftover() throws {
+    let node = try TestNode(settings: Self.settings)
+    func homes() -> [String] { ["/one", "/two", "/three"].filter { node.disk.names(in: $0).contains("t-0") } }
+    try node.createTopic("t")
+    let before = homes()
+    node.disk.inject(DiskFault(.rename, .tooManyOpenFiles, pathSuffix: "/t-0"))
+    _ = try node.ask(DeleteTopicsRequest(topics: [.init(name: "t")]))
+    try #require(homes() == before)
+    // So that another directory has the fewest.
+    try node.createTopic("other")
+    try node.createTopic("t")
+    #expect(homes() == before)
+    #expect(try node.produce("t", ["a"]).errorCode == .none)
+  }
+
+  @Test("What lies in the place of a replica that moves is set aside")
+  func moveOntoLeftover() throws {
+    let (node, partition) = try self.moving { node, directory in
+      let place = "/two" + directory.dropFirst("/one".count)
+      #expect(throws: Never.self) {
+        try node.disk.createDirectory(place)
+        _ = try node.disk.open(place + "/00000000000000000000.log", .create)
+      }
+    }
+    #expect(try self.places(node)["/two"]?.contains(partition) == true)
+    #expect(node.disk.names(in: "/two").count { $0.hasSuffix("-stray") } == 1)
+    #expect(try node.consume("t", partition: partition) == ["a"])
+  }
+
   /// Until the controller has heard of the move, a start would take the old log for the true one.
   @Test("No loss of power brings back the old log of a replica that has moved")
   func oldLogIsGone() throws {

@@ -3,6 +3,7 @@ import Controller
 import Environment
 import Metadata
 import Model
+import Storage
 import Synchronization
 import Testing
 import VirtualWorld
@@ -161,7 +162,7 @@ struct LogDirectoryTests {
   }
 
   /// Of two, a start may take the old one until the controller has heard where the new one is.
-  @Test("A partition is made where an earlier one of its name could not be deleted, not beside it")
+  @Test("A partition is not made beside an earlier one of its name that could not be deleted")
   func leftover() throws {
     let node = try TestNode(settings: Self.settings)
     func homes() -> [String] { ["/one", "/two", "/three"].filter { node.disk.names(in: $0).contains("t-0") } }
@@ -173,8 +174,73 @@ struct LogDirectoryTests {
     // So that another directory has the fewest.
     try node.createTopic("other")
     try node.createTopic("t")
-    #expect(homes() == before)
+    #expect(homes().count == 1 && homes() != before)
     #expect(try node.produce("t", ["a"]).errorCode == .none)
+  }
+
+  @Test("A replica that comes back does not serve while its old log lies in another directory")
+  func awayAndBack() throws {
+    let cluster = try TestCluster([[:], Self.settings])
+    func homes() -> [String] { ["/one", "/two", "/three"].filter { cluster.disk(2).names(in: $0).contains("t-0") } }
+    func assign(_ replicas: [Int32]) throws {
+      var change = PartitionChange()
+      change.assignedReplicas = replicas.map { NodeID($0) }
+      change.directories = replicas.map { _ in .zero }
+      change.inSyncReplicas = [NodeID(1)]
+      change.leader = NodeID(1)
+      try cluster.commit([.partitionChange(TopicIDPartition(TestCluster.topicID(), PartitionID(0)), change)])
+    }
+    try cluster.createTopic(replicas: [1, 2])
+    #expect(try cluster.produce(["a"])?.errorCode == ErrorCode.none)
+    cluster.disk(2).inject(DiskFault(.rename, .tooManyOpenFiles, pathSuffix: "/t-0"))
+    try assign([1])
+    try cluster.createTopic("other", number: 2, replicas: [1, 2])
+    cluster.disk(2).inject(DiskFault(.rename, .tooManyOpenFiles, pathSuffix: "/t-0"))
+    try assign([1, 2])
+    cluster.run(.milliseconds(500))
+    #expect(homes() == ["/one"] && cluster.inSync == [1])
+    cluster.run(.seconds(3))
+    #expect(homes() == ["/two"] && cluster.inSync == [1, 2])
+  }
+
+  /// A stopped node with a record in a partition in `/two`, as the controller knows, and an empty log of that partition in `twin`.
+  private func withTwin(in twin: String) throws -> (node: TestNode, partition: Int32) {
+    let node = try TestNode(settings: Self.settings)
+    try node.createTopic("t", partitions: 3)
+    let partition = try #require(try self.places(node)["/two"]?.first)
+    #expect(try node.produce("t", partition: partition, ["a"]).errorCode == .none)
+    node.environment.advance(by: .seconds(1))
+    try node.stop()
+    let owner = try #require(node.disk.contents(of: "/two/t-\(partition)/partition.metadata"))
+    try node.disk.createDirectory("\(twin)/t-\(partition)")
+    try SmallFile.replace("\(twin)/t-\(partition)/partition.metadata", with: String(decoding: owner, as: UTF8.self), on: node.disk)
+    return (node, partition)
+  }
+
+  @Test("Of two logs a start takes the one the controller knows of, whichever it cannot read", arguments: ["/one", "/three"], [true, false])
+  func unreadableTwin(twin: String, readsTwin: Bool) throws {
+    let (node, partition) = try self.withTwin(in: twin)
+    // The true one is read for itself, and for the twin's sake.
+    for _ in 0..<(readsTwin ? 2 : 1) {
+      node.disk.inject(DiskFault(.open, .tooManyOpenFiles, pathSuffix: "\(readsTwin ? "/two" : twin)/t-\(partition)/partition.metadata"))
+    }
+    let next = try TestNode(disk: node.disk, seed: 2, settings: Self.settings, at: node.environment.wallClock())
+    next.environment.advance(by: .seconds(4))
+    #expect(try next.consume("t", partition: partition) == ["a"])
+    #expect(!next.disk.names(in: twin).contains("t-\(partition)"))
+  }
+
+  @Test("A twin that a start could not set aside does not outlast a move")
+  func twinAndMove() throws {
+    let (node, partition) = try self.withTwin(in: "/one")
+    node.disk.inject(DiskFault(.rename, .tooManyOpenFiles, pathSuffix: "/one/t-\(partition)"))
+    let next = try TestNode(disk: node.disk, seed: 2, settings: Self.settings, at: node.environment.wallClock())
+    func homes() -> [String] { ["/one", "/two", "/three"].filter { next.disk.names(in: $0).contains("t-\(partition)") } }
+    try #require(homes() == ["/one", "/two"])
+    _ = try next.ask(AlterReplicaLogDirsRequest(dirs: [.init(path: "/three", topics: [.init(name: "t", partitions: [partition])])]))
+    next.environment.advance(by: .seconds(4))
+    #expect(homes() == ["/three"])
+    #expect(try next.consume("t", partition: partition) == ["a"])
   }
 
   @Test("What lies in the place of a replica that moves is set aside")

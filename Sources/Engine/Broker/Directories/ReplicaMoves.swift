@@ -193,14 +193,8 @@ extension Broker {
         try partition.close(isToMove: true)
         old.noteHighWatermark(highWatermark, of: name)
         if wasCut() { throw .offline(path: name.description, reason: "it was cut while it was moved") }
-        // What an earlier replica has left there must not be given this one's checkpoints.
-        do throws(DiskError) {
-          if try self.environment.disk.kind(of: target.store.directory(of: name)) != nil {
-            try self.setAside(name, in: target, reason: "the replica moves here from another log directory")
-          }
-        } catch {
-          throw .disk(error)
-        }
+        // Also in the target, where it would be given this one's checkpoints.
+        try self.setTwinsAside(of: name, in: partition.surroundings.directory)
         try copy.finish()
         // Of two logs a start takes the one that the controller knows of. That is the old one until it is told, so that has to be gone for
         // good before anything is written to the new one.

@@ -78,6 +78,14 @@ final class ServedDirectories<Env: Environment>: Sendable {
     self.homes.withLock { $0[partition] = directory.index }
   }
 
+  /// A start has come upon the partition. Of several places that which the controller has noted counts, else one that could be read.
+  func found(_ partition: TopicPartition, in directory: ServedDirectory<Env>, isReadable: Bool, assigned: KafkaUUID) {
+    self.homes.withLock { homes in
+      if let place = homes[partition], self.all[place].id == assigned || !isReadable && directory.id != assigned { return }
+      homes[partition] = directory.index
+    }
+  }
+
   /// The partition is gone.
   func forget(_ partition: TopicPartition) { self.homes.withLock { _ = $0.removeValue(forKey: partition) } }
 

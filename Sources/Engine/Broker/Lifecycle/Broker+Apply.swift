@@ -225,6 +225,7 @@ extension Broker {
     if let cause = directory.health.failure {
       throw .offline(path: directory.store.directory(of: partition), reason: "its log directory failed: \(cause)")
     }
+    try self.setTwinsAside(of: partition, in: directory)
     func create() throws(StorageError) -> PartitionLog<Env.Disk> {
       try PartitionLog.create(
         in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log, now: self.environment.wallClock())
@@ -312,16 +313,13 @@ extension Broker {
   private func delete(
     _ name: TopicPartition, _ topicID: KafkaUUID, _ mark: () throws(StorageError) -> DirectoryRemoval<Env.Disk>?
   ) {
+    defer { self.directories.forget(name) }
     do throws(StorageError) {
-      let removal = try mark()
-      self.directories.forget(name)
-      guard let removal else { return }
+      guard let removal = try mark() else { return }
       self.events.record(.partitionDeleted(name, topicID: topicID))
       self.remove(removal)
     } catch {
-      // A directory that belongs to no topic is set aside by the next start, or when one of this name is made. That is made in the same
-      // log directory, unless it has failed: of two, a start may take the old one until the controller has heard where the new one is.
-      if self.directories.home(of: name).health.hasFailed { self.directories.forget(name) }
+      // A directory that belongs to no topic is set aside by the next start, or when one of this name is made.
       self.events.record(.backgroundWorkFailed(what: "deleting \(name)", cause: error))
     }
   }

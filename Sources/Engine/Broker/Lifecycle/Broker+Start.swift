@@ -343,14 +343,15 @@ extension Broker {
       let registered = image.topic(partition.topic).flatMap { topic in topic[partition.partition].map { (topic.id, $0) } }
       var reason = "the metadata has no such partition"
       if let (id, assignment) = registered {
+        let assigned = assignment.directory(of: self.config.nodeID)
         do throws(StorageError) {
           var objection = try Self.objection(to: partition, in: directory, of: id)
           // A move from one to the other was interrupted, or could not remove what it had moved: that may be old by now.
-          if objection == nil, others.contains(partition) || self.isCopy(partition, assignment, in: directory, id) {
+          if objection == nil, others.contains(partition) || self.isCopy(partition, in: directory, assigned: assigned, id) {
             objection = "another log directory has the partition as well"
           }
           if objection == nil, assignment.isReplica(self.config.nodeID) {
-            self.directories.settle(partition, in: directory)
+            self.directories.found(partition, in: directory, isReadable: true, assigned: assigned)
             present.insert(partition)
             continue
           }
@@ -358,7 +359,7 @@ extension Broker {
         } catch {
           // Whose it is cannot be told just now, which is no reason to begin anew in its place.
           self.events.record(.partitionOffline(partition, cause: error))
-          self.directories.settle(partition, in: directory)
+          self.directories.found(partition, in: directory, isReadable: false, assigned: assigned)
           unreadable[partition] = error
           continue
         }
@@ -372,11 +373,8 @@ extension Broker {
   }
 
   /// Whether the controller knows the partition to be in another log directory, and it is there.
-  private func isCopy(
-    _ partition: TopicPartition, _ assignment: PartitionImage, in directory: ServedDirectory<Env>, _ topicID: KafkaUUID
-  ) -> Bool {
-    let assigned = assignment.directory(of: self.config.nodeID)
-    return self.directories.forPartitions.contains { other in
+  private func isCopy(_ partition: TopicPartition, in directory: ServedDirectory<Env>, assigned: KafkaUUID, _ topicID: KafkaUUID) -> Bool {
+    self.directories.forPartitions.contains { other in
       guard other.id == assigned, other.id != directory.id else { return false }
       do throws(StorageError) { return try other.store.owner(of: partition) == .topic(topicID) } catch { return false }
     }
@@ -391,6 +389,23 @@ extension Broker {
     case .unknown, .unfinished(hasRecords: false): nil
     // They may be another topic's of this name, and whoever wrote them never counted on them.
     case .unfinished(hasRecords: true): "its making was never finished, and no record in it was ever synced"
+    }
+  }
+
+  /// Sets aside what has the partition's name in other log directories than `home`: a deletion, a move or a start that failed may have left
+  /// it. Of two logs a start takes the one that the controller knows of, or the first, and that may be the old one by then. Blocks.
+  func setTwinsAside(of partition: TopicPartition, in home: ServedDirectory<Env>) throws(StorageError) {
+    for other in self.directories.forPartitions where other.index != home.index && !other.health.hasFailed {
+      do throws(DiskError) {
+        if try self.environment.disk.kind(of: other.store.directory(of: partition)) == nil { continue }
+      } catch {
+        // A broken disk must not keep partitions from the others.
+        guard StorageError.disk(error).canPass else { continue }
+        throw .disk(error)
+      }
+      do throws(DiskError) { try self.setAside(partition, in: other, reason: "the replica is in \(home.path)") } catch {
+        throw .disk(error)
+      }
     }
   }
 

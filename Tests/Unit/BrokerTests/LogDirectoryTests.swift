@@ -162,7 +162,7 @@ struct LogDirectoryTests {
   }
 
   /// Of two, a start may take the old one until the controller has heard where the new one is.
-  @Test("A partition is not made beside an earlier one of its name that could not be deleted")
+  @Test("A partition is made where an earlier one of its name could not be deleted, not beside it")
   func leftover() throws {
     let node = try TestNode(settings: Self.settings)
     func homes() -> [String] { ["/one", "/two", "/three"].filter { node.disk.names(in: $0).contains("t-0") } }
@@ -174,33 +174,46 @@ struct LogDirectoryTests {
     // So that another directory has the fewest.
     try node.createTopic("other")
     try node.createTopic("t")
-    #expect(homes().count == 1 && homes() != before)
+    #expect(homes() == before)
     #expect(try node.produce("t", ["a"]).errorCode == .none)
   }
 
-  @Test("A replica that comes back does not serve while its old log lies in another directory")
+  private func assign(_ replicas: [Int32], in cluster: TestCluster) throws {
+    var change = PartitionChange()
+    change.assignedReplicas = replicas.map { NodeID($0) }
+    change.directories = replicas.map { _ in .zero }
+    change.inSyncReplicas = [NodeID(1)]
+    change.leader = NodeID(1)
+    try cluster.commit([.partitionChange(TopicIDPartition(TestCluster.topicID(), PartitionID(0)), change)])
+  }
+
+  @Test("A replica that comes back goes on with the log that could not be deleted")
   func awayAndBack() throws {
     let cluster = try TestCluster([[:], Self.settings])
-    func homes() -> [String] { ["/one", "/two", "/three"].filter { cluster.disk(2).names(in: $0).contains("t-0") } }
-    func assign(_ replicas: [Int32]) throws {
-      var change = PartitionChange()
-      change.assignedReplicas = replicas.map { NodeID($0) }
-      change.directories = replicas.map { _ in .zero }
-      change.inSyncReplicas = [NodeID(1)]
-      change.leader = NodeID(1)
-      try cluster.commit([.partitionChange(TopicIDPartition(TestCluster.topicID(), PartitionID(0)), change)])
-    }
     try cluster.createTopic(replicas: [1, 2])
     #expect(try cluster.produce(["a"])?.errorCode == ErrorCode.none)
-    cluster.disk(2).inject(DiskFault(.rename, .tooManyOpenFiles, pathSuffix: "/t-0"))
-    try assign([1])
+    for _ in 0..<10 { cluster.disk(2).inject(DiskFault(.rename, .io, pathSuffix: "/t-0")) }
+    try self.assign([1], in: cluster)
+    // So that another directory has the fewest.
     try cluster.createTopic("other", number: 2, replicas: [1, 2])
-    cluster.disk(2).inject(DiskFault(.rename, .tooManyOpenFiles, pathSuffix: "/t-0"))
-    try assign([1, 2])
-    cluster.run(.milliseconds(500))
-    #expect(homes() == ["/one"] && cluster.inSync == [1])
+    try self.assign([1, 2], in: cluster)
     cluster.run(.seconds(3))
-    #expect(homes() == ["/two"] && cluster.inSync == [1, 2])
+    #expect(["/one", "/two", "/three"].filter { cluster.disk(2).names(in: $0).contains("t-0") } == ["/one"])
+    #expect(cluster.inSync == [1, 2])
+  }
+
+  @Test("A log is not made beside one of its own topic that cannot be renamed, but beside another topic's", arguments: [true, false])
+  func madeBeside(isOwn: Bool) throws {
+    let cluster = try TestCluster([[:], Self.settings])
+    let disk = cluster.disk(2)
+    try disk.createDirectory("/three/t-0")
+    let owner = "version: 0\ntopic_id: \(TestCluster.topicID(isOwn ? 1 : 9))"
+    try SmallFile.replace("/three/t-0/partition.metadata", with: owner, on: disk)
+    disk.inject(DiskFault(.rename, .tooManyOpenFiles, pathSuffix: "/three/t-0"))
+    try cluster.createTopic(replicas: [1, 2])
+    #expect(disk.names(in: "/one").contains("t-0") == !isOwn)
+    cluster.run(.seconds(2))
+    #expect(disk.names(in: "/one").contains("t-0") && disk.names(in: "/three").contains("t-0") == !isOwn)
   }
 
   /// A stopped node with a record in a partition in `/two`, as the controller knows, and an empty log of that partition in `twin`.
@@ -217,30 +230,63 @@ struct LogDirectoryTests {
     return (node, partition)
   }
 
-  @Test("Of two logs a start takes the one the controller knows of, whichever it cannot read", arguments: ["/one", "/three"], [true, false])
-  func unreadableTwin(twin: String, readsTwin: Bool) throws {
+  @Test("Of two logs a start takes the one the controller knows of, though it cannot read it", arguments: ["/one", "/three"], 1...3)
+  func unreadableLog(twin: String, failureCount: Int) throws {
     let (node, partition) = try self.withTwin(in: twin)
-    // The true one is read for itself, and for the twin's sake.
-    for _ in 0..<(readsTwin ? 2 : 1) {
-      node.disk.inject(DiskFault(.open, .tooManyOpenFiles, pathSuffix: "\(readsTwin ? "/two" : twin)/t-\(partition)/partition.metadata"))
-    }
+    let fault = DiskFault(.open, .tooManyOpenFiles, pathSuffix: "/two/t-\(partition)/partition.metadata")
+    for _ in 0..<failureCount { node.disk.inject(fault) }
     let next = try TestNode(disk: node.disk, seed: 2, settings: Self.settings, at: node.environment.wallClock())
-    next.environment.advance(by: .seconds(4))
+    next.environment.advance(by: .seconds(8))
     #expect(try next.consume("t", partition: partition) == ["a"])
     #expect(!next.disk.names(in: twin).contains("t-\(partition)"))
   }
 
-  @Test("A twin that a start could not set aside does not outlast a move")
-  func twinAndMove() throws {
+  @Test("A twin that cannot be read or renamed is no hindrance", arguments: ["/one", "/three"], [DiskFault.Operation.open, .rename])
+  func brokenTwin(twin: String, operation: DiskFault.Operation) throws {
+    let (node, partition) = try self.withTwin(in: twin)
+    let path = "\(twin)/t-\(partition)" + (operation == .open ? "/partition.metadata" : "")
+    for _ in 0..<10 { node.disk.inject(DiskFault(operation, .io, pathSuffix: path)) }
+    let next = try TestNode(disk: node.disk, seed: 2, settings: Self.settings, at: node.environment.wallClock())
+    #expect(try next.consume("t", partition: partition) == ["a"])
+  }
+
+  @Test("A twin does not take the place of a log whose directory is missing")
+  func twinOfMissing() throws {
     let (node, partition) = try self.withTwin(in: "/one")
-    node.disk.inject(DiskFault(.rename, .tooManyOpenFiles, pathSuffix: "/one/t-\(partition)"))
+    node.disk.inject(DiskFault(.open, .io, pathSuffix: "/two/.lock"))
+    let next = try TestNode(disk: node.disk, seed: 2, settings: Self.settings, at: node.environment.wallClock())
+    #expect(try next.produce("t", partition: partition, ["b"]).errorCode != .none)
+    next.environment.advance(by: .seconds(2))
+    #expect(try next.restarted(settings: Self.settings).consume("t", partition: partition) == ["a"])
+  }
+
+  @Test("A replica moves only once a twin has gone that the start could not set aside", arguments: [true, false])
+  func twinAndMove(goes: Bool) throws {
+    let (node, partition) = try self.withTwin(in: "/one")
+    // A start tries twice.
+    for _ in 0..<(goes ? 2 : 10) { node.disk.inject(DiskFault(.rename, .io, pathSuffix: "/one/t-\(partition)")) }
     let next = try TestNode(disk: node.disk, seed: 2, settings: Self.settings, at: node.environment.wallClock())
     func homes() -> [String] { ["/one", "/two", "/three"].filter { next.disk.names(in: $0).contains("t-\(partition)") } }
     try #require(homes() == ["/one", "/two"])
     _ = try next.ask(AlterReplicaLogDirsRequest(dirs: [.init(path: "/three", topics: [.init(name: "t", partitions: [partition])])]))
     next.environment.advance(by: .seconds(4))
-    #expect(homes() == ["/three"])
+    #expect(homes() == (goes ? ["/three"] : ["/one", "/two"]))
     #expect(try next.consume("t", partition: partition) == ["a"])
+  }
+
+  @Test("A deletion is on its disk before the partition is made in another directory, unless that disk is broken", arguments: [true, false])
+  func deletionIsDurable(isBroken: Bool) throws {
+    let cluster = try TestCluster([[:], Self.settings])
+    let disk = cluster.disk(2)
+    try cluster.createTopic(replicas: [1, 2])
+    #expect(try cluster.produce(["a"])?.errorCode == ErrorCode.none)
+    try self.assign([1], in: cluster)
+    try cluster.createTopic("other", number: 2, replicas: [1, 2])
+    try #require(disk.durableContents(of: "/one/t-0/partition.metadata") != nil)
+    if isBroken { disk.inject(DiskFault(.syncDirectory, .io, pathSuffix: "/one")) }
+    try self.assign([1, 2], in: cluster)
+    #expect(disk.names(in: "/two").contains("t-0"))
+    #expect(isBroken || disk.durableContents(of: "/one/t-0/partition.metadata") == nil)
   }
 
   @Test("What lies in the place of a replica that moves is set aside")

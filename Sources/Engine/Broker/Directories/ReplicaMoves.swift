@@ -179,6 +179,10 @@ extension Broker {
       guard !self.isShuttingDown, let hosted = catalog.topic(.id(partition.topicID)),
         case .success(let current) = hosted.partition(name.partition), current === partition
       else { return .failure(.notFound(path: partition.surroundings.directory.store.directory(of: name))) }
+      // Whosever it is: in the target it would be given this log's checkpoints.
+      do throws(StorageError) { try self.setTwinsAside(of: name, in: partition.surroundings.directory) { _ in false } } catch {
+        return .failure(error)
+      }
       let away = hosted.replacing(name.partition, with: .offline(canPass: true))
       self.publish(catalog.updated(image: catalog.image, removing: [], adding: [away]))
       // Once it is closed, and before anybody else changes what this broker hosts.
@@ -193,8 +197,6 @@ extension Broker {
         try partition.close(isToMove: true)
         old.noteHighWatermark(highWatermark, of: name)
         if wasCut() { throw .offline(path: name.description, reason: "it was cut while it was moved") }
-        // Also in the target, where it would be given this one's checkpoints.
-        try self.setTwinsAside(of: name, in: partition.surroundings.directory)
         try copy.finish()
         // Of two logs a start takes the one that the controller knows of. That is the old one until it is told, so that has to be gone for
         // good before anything is written to the new one.

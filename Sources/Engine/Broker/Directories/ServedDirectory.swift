@@ -14,6 +14,8 @@ final class ServedDirectory<Env: Environment>: Sendable {
   let syncer: LogDirectorySyncer<Env>
   let health = LogDirectoryHealth()
   let reserve = DiskReserve()
+  /// Held while the names are synced, so that nobody goes on before they are.
+  private let hasUnsyncedRename = Mutex(false)
 
   init(_ store: LogDirectory<Env.Disk>, index: Int, holdsPartitions: Bool, environment: Env) {
     (self.store, self.index, self.holdsPartitions) = (store, index, holdsPartitions)
@@ -22,6 +24,17 @@ final class ServedDirectory<Env: Environment>: Sendable {
 
   var path: String { self.store.path }
   var id: KafkaUUID { self.store.metaProperties.directoryID }
+
+  /// A partition's directory has lost its name, which a loss of power may yet undo.
+  func noteRename() { self.hasUnsyncedRename.withLock { $0 = true } }
+
+  /// Makes those durable, if there are any. Blocks.
+  func syncRenames() throws(DiskError) {
+    try self.hasUnsyncedRename.withLock { isUnsynced throws(DiskError) in
+      if isUnsynced { try self.store.syncNames() }
+      isUnsynced = false
+    }
+  }
 }
 
 /// The broker's log directories, and which partition lies in which of them.

@@ -225,7 +225,7 @@ extension Broker {
     if let cause = directory.health.failure {
       throw .offline(path: directory.store.directory(of: partition), reason: "its log directory failed: \(cause)")
     }
-    try self.setTwinsAside(of: partition, in: directory)
+    try self.setTwinsAside(of: partition, topicID, in: directory, assigned: assigned)
     func create() throws(StorageError) -> PartitionLog<Env.Disk> {
       try PartitionLog.create(
         in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log, now: self.environment.wallClock())
@@ -313,13 +313,18 @@ extension Broker {
   private func delete(
     _ name: TopicPartition, _ topicID: KafkaUUID, _ mark: () throws(StorageError) -> DirectoryRemoval<Env.Disk>?
   ) {
-    defer { self.directories.forget(name) }
+    let home = self.directories.home(of: name)
     do throws(StorageError) {
-      guard let removal = try mark() else { return }
+      let removal = try mark()
+      self.directories.forget(name)
+      guard let removal else { return }
+      home.noteRename()
       self.events.record(.partitionDeleted(name, topicID: topicID))
       self.remove(removal)
     } catch {
-      // A directory that belongs to no topic is set aside by the next start, or when one of this name is made.
+      // A directory that belongs to no topic is set aside by the next start, or when one of this name is made. A replica that comes
+      // back goes on with it where it is: anywhere else it would have to wait for the rename that has just failed.
+      if home.health.hasFailed { self.directories.forget(name) }
       self.events.record(.backgroundWorkFailed(what: "deleting \(name)", cause: error))
     }
   }

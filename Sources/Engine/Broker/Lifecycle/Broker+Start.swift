@@ -280,7 +280,10 @@ extension Broker {
       self.removeLeftovers(found.deleted)
       let (own, others) = self.setStraysAside(found.partitions, in: directory, present, image)
       present.formUnion(own)
-      unreadable.merge(others) { first, _ in first }
+      // Only what is wrong in a partition's home keeps it out of service.
+      for partition in own.union(others.keys) where self.directories.home(of: partition) === directory {
+        unreadable[partition] = others[partition]
+      }
       self.events.record(
         .logDirectoryOpened(path: directory.path, partitionCount: own.count, wasClosedCleanly: directory.store.wasClosedCleanly))
     }
@@ -328,94 +331,6 @@ extension Broker {
         }
       }
     }
-  }
-
-  /// Which of the partitions found belong here. A directory of a topic that is no more, or that another of the same name has replaced, is
-  /// renamed so that nothing is written into it, and kept: if the metadata is wrong about it, the records are still there.
-  ///
-  /// `unreadable` are those of which it cannot be told: they stay as they are and out of service.
-  private func setStraysAside(
-    _ found: [TopicPartition], in directory: ServedDirectory<Env>, _ others: Set<TopicPartition>, _ image: MetadataImage
-  ) -> (present: Set<TopicPartition>, unreadable: [TopicPartition: StorageError]) {
-    var present: Set<TopicPartition> = []
-    var unreadable: [TopicPartition: StorageError] = [:]
-    for partition in found where partition.topic != TopicName.clusterMetadata {
-      let registered = image.topic(partition.topic).flatMap { topic in topic[partition.partition].map { (topic.id, $0) } }
-      var reason = "the metadata has no such partition"
-      if let (id, assignment) = registered {
-        let assigned = assignment.directory(of: self.config.nodeID)
-        do throws(StorageError) {
-          var objection = try Self.objection(to: partition, in: directory, of: id)
-          // A move from one to the other was interrupted, or could not remove what it had moved: that may be old by now.
-          if objection == nil, others.contains(partition) || self.isCopy(partition, in: directory, assigned: assigned, id) {
-            objection = "another log directory has the partition as well"
-          }
-          if objection == nil, assignment.isReplica(self.config.nodeID) {
-            self.directories.found(partition, in: directory, isReadable: true, assigned: assigned)
-            present.insert(partition)
-            continue
-          }
-          reason = objection ?? "this broker is not one of its replicas"
-        } catch {
-          // Whose it is cannot be told just now, which is no reason to begin anew in its place.
-          self.events.record(.partitionOffline(partition, cause: error))
-          self.directories.found(partition, in: directory, isReadable: false, assigned: assigned)
-          unreadable[partition] = error
-          continue
-        }
-      }
-      do throws(DiskError) { try self.setAside(partition, in: directory, reason: reason) } catch {
-        let path = directory.store.directory(of: partition)
-        self.events.record(.backgroundWorkFailed(what: "setting \(path) aside (\(reason))", cause: .disk(error)))
-      }
-    }
-    return (present, unreadable)
-  }
-
-  /// Whether the controller knows the partition to be in another log directory, and it is there.
-  private func isCopy(_ partition: TopicPartition, in directory: ServedDirectory<Env>, assigned: KafkaUUID, _ topicID: KafkaUUID) -> Bool {
-    self.directories.forPartitions.contains { other in
-      guard other.id == assigned, other.id != directory.id else { return false }
-      do throws(StorageError) { return try other.store.owner(of: partition) == .topic(topicID) } catch { return false }
-    }
-  }
-
-  /// Why what lies in a partition's directory is not the log of this topic's partition; nil if it is, or may become it.
-  static func objection(
-    to partition: TopicPartition, in directory: ServedDirectory<Env>, of topicID: KafkaUUID
-  ) throws(StorageError) -> String? {
-    switch try directory.store.owner(of: partition) {
-    case .topic(let stored): stored == topicID ? nil : "it belongs to another topic of this name, \(stored)"
-    case .unknown, .unfinished(hasRecords: false): nil
-    // They may be another topic's of this name, and whoever wrote them never counted on them.
-    case .unfinished(hasRecords: true): "its making was never finished, and no record in it was ever synced"
-    }
-  }
-
-  /// Sets aside what has the partition's name in other log directories than `home`: a deletion, a move or a start that failed may have left
-  /// it. Of two logs a start takes the one that the controller knows of, or the first, and that may be the old one by then. Blocks.
-  func setTwinsAside(of partition: TopicPartition, in home: ServedDirectory<Env>) throws(StorageError) {
-    for other in self.directories.forPartitions where other.index != home.index && !other.health.hasFailed {
-      do throws(DiskError) {
-        if try self.environment.disk.kind(of: other.store.directory(of: partition)) == nil { continue }
-      } catch {
-        // A broken disk must not keep partitions from the others.
-        guard StorageError.disk(error).canPass else { continue }
-        throw .disk(error)
-      }
-      do throws(DiskError) { try self.setAside(partition, in: other, reason: "the replica is in \(home.path)") } catch {
-        throw .disk(error)
-      }
-    }
-  }
-
-  /// Renames a partition's directory so that nothing is written into it any more. Blocks.
-  func setAside(_ partition: TopicPartition, in directory: ServedDirectory<Env>, reason: String) throws(DiskError) {
-    let path = directory.store.directory(of: partition)
-    let aside = directory.store.path + "/" + LogFileName.strayDirectory(partition, id: self.environment.entropy())
-    try self.environment.disk.rename(path, to: aside)
-    self.events.record(.strayPartition(path: aside, reason: reason))
-    try directory.store.syncNames()
   }
 }
 

@@ -89,7 +89,10 @@ final class PartitionLoading<Env: Environment>: Sendable {
     if let error = self.unreadable[name] { return .offline(canPass: error.canPass) }
     guard self.present.contains(name) else { return self.broker.create(name, topic.id, partition, self.image, config) }
     return self.broker.slot(of: name) { () throws(StorageError) in
-      try self.broker.loadLog(name, topic.id, partition, self.image, config)
+      // One that could not be read or renamed is still there.
+      let assigned = partition.directory(of: self.broker.config.nodeID)
+      try self.broker.setTwinsAside(of: name, topic.id, in: self.broker.directories.home(of: name), assigned: assigned)
+      return try self.broker.loadLog(name, topic.id, partition, self.image, config)
     }
   }
 }

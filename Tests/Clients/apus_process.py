@@ -32,7 +32,9 @@ class Apus:
 
     def spawn(self):
         """Starts the process without waiting for it: a node of a cluster is not ready before others are there."""
-        command = [*self.wrapper, str(BINARY), "start", "--data", str(self.data)]
+        command = [*self.wrapper, str(BINARY), "start"]
+        if "log.dirs" not in self.settings:
+            command += ["--data", str(self.data)]
         if self.listen:
             command += ["--listen", self.listen]
         for key, value in self.settings.items():

@@ -1,4 +1,4 @@
-"""What nodes ask of each other, encoded by hand from Kafka's message definitions: so that it can be asked by anybody, with anything in it.
+"""What nodes and their operators ask of nodes, encoded by hand from Kafka's message definitions: so that anybody can ask anything.
 
 A form is a list of fields: (name, type), or (tag, name, type) for a tagged one. A type is a word below, a form for an array of structures,
 ("struct", form) for one, or ("array", type). All versions here are flexible ones (KIP-482).
@@ -83,6 +83,12 @@ FORMS = {
     "ControllerRegistration": (70, 0, [
         ("ControllerId", "i32"), ("IncarnationId", "uuid"), ("ZkMigrationReady", "bool"),
         ("Listeners", endpoints([("SecurityProtocol", "i16")])), ("Features", FEATURES)], PLAIN),
+    "UpdateFeatures": (57, 1, [("TimeoutMs", "i32"), ("FeatureUpdates", [("Feature", "str"), ("Level", "i16"), ("UpgradeType", "i8")]),
+                               ("ValidateOnly", "bool")],
+                       [*PLAIN, ("Results", [("Feature", "str"), ("ErrorCode", "i16"), ("ErrorMessage", "str")])]),
+    "AlterReplicaLogDirs": (34, 2, [("Dirs", [("Path", "str"), ("Topics", [("Name", "str"), ("Partitions", ("array", "i32"))])])],
+                            [("ThrottleTimeMs", "i32"), ("Results", [
+                                ("TopicName", "str"), ("Partitions", [("PartitionIndex", "i32"), ("ErrorCode", "i16")])])]),
     "DescribeCluster": (60, 1, [("IncludeClusterAuthorizedOperations", "bool"), ("EndpointType", "i8")],
                         [("ThrottleTimeMs", "i32"), ("ErrorCode", "i16"), ("ErrorMessage", "str"), ("EndpointType", "i8"),
                          ("ClusterId", "str"), ("ControllerId", "i32"), ("Brokers", [
@@ -139,9 +145,8 @@ class Decoder:
             shift += 7
 
     def tags(self):
-        for _ in range(self.varint()):
-            self.varint()
-            self.take(self.varint())
+        """{tag: bytes}"""
+        return dict((self.varint(), self.take(self.varint())) for _ in range(self.varint()))
 
     def value(self, kind):
         if isinstance(kind, list) or kind[0] == "array":
@@ -149,8 +154,8 @@ class Decoder:
             return [self.value(element) for _ in range(max(0, self.varint() - 1))]
         if kind[0] == "struct":
             found = {field[0]: self.value(field[1]) for field in kind[1] if len(field) == 2}
-            self.tags()
-            return found
+            tagged = self.tags()
+            return found | {field[1]: Decoder(tagged[field[0]]).value(field[2]) for field in kind[1] if field[0] in tagged}
         if kind in NUMBERS:
             return struct.unpack(NUMBERS[kind], self.take(struct.calcsize(NUMBERS[kind])))[0]
         if kind == "uuid":

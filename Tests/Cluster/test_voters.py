@@ -2,10 +2,10 @@
 
 import json
 import shutil
-import struct
 
 import pytest
-from raw import Connection
+from inter_node import Decoder, ask, encode
+from raw import Connection, header
 
 AUTO_JOIN = {"controller.quorum.auto.join.enable": "true"}
 
@@ -47,78 +47,27 @@ def test_votes_are_given_and_taken(cluster, topic):
     assert gone.returncode == 1 and "not a voter" in gone.stderr
 
 
-def flexible(key, version, body):
-    """A request in the flexible encoding: header version 2."""
-    return struct.pack(">hhih", key, version, 1, 3) + b"raw" + b"\0" + body
-
-
-def compact(text):
-    return bytes([len(text) + 1]) + text.encode()
-
-
-class Reader:
-    def __init__(self, data):
-        self.data, self.place = data, 0
-
-    def take(self, form):
-        value = struct.unpack_from(form, self.data, self.place)
-        self.place += struct.calcsize(form)
-        return value[0] if len(value) == 1 else value
-
-    def varint(self):
-        value = shift = 0
-        while True:
-            byte = self.take(">B")
-            value |= (byte & 0x7F) << shift
-            if byte < 0x80:
-                return value
-            shift += 7
-
-    def text(self):
-        length = self.varint()
-        if length == 0:
-            return None
-        self.place += length - 1
-        return self.data[self.place - length + 1:self.place].decode()
-
-    def skip_tags(self):
-        for _ in range(self.varint()):
-            self.varint()
-            self.place += self.varint()
+API_VERSIONS = ("struct", [
+    ("ErrorCode", "i16"), ("ApiKeys", [("ApiKey", "i16"), ("Min", "i16"), ("Max", "i16")]), ("ThrottleTimeMs", "i32"),
+    (2, "FinalizedFeatures", [("Name", "str"), ("Max", "i16"), ("Min", "i16")])])
 
 
 def features(cluster):
-    """{feature: level} as a broker tells clients (ApiVersions v3)."""
+    """{feature: level} as a broker tells clients. The header of this answer never has tagged fields."""
     with Connection(next(node for node in cluster.nodes.values() if node.is_running)) as connection:
-        connection.send(flexible(18, 3, compact("raw") + compact("1") + b"\0"))
-        reader = Reader(connection.receive()[1])
-    assert reader.take(">h") == 0
-    for _ in range(reader.varint() - 1):
-        reader.take(">hhh")
-        reader.skip_tags()
-    reader.take(">i")
-    found = {}
-    for _ in range(reader.varint()):
-        tag, length = reader.varint(), reader.varint()
-        end = reader.place + length
-        if tag == 2:
-            for _ in range(reader.varint() - 1):
-                name = reader.text()
-                found[name] = reader.take(">hh")[0]
-                reader.skip_tags()
-        reader.place = end
-    return found
+        # Version 3, with the name and the version of the client.
+        connection.send(header(18, 3) + b"\0" + encode("str", "raw") + encode("str", "1") + b"\0")
+        answer = Decoder(connection.receive()[1]).value(API_VERSIONS)
+    assert answer["ErrorCode"] == 0
+    return {each["Name"]: each["Max"] for each in answer.get("FinalizedFeatures", [])}
 
 
 def update_feature(cluster, name, level, upgrade_type=1, validate_only=False):
-    """The error code and message of UpdateFeatures v1 for one feature."""
-    body = struct.pack(">i", 30_000) + b"\2" + compact(name) + struct.pack(">hb", level, upgrade_type) + b"\0"
+    """The error code and message of UpdateFeatures for one feature."""
+    update = {"Feature": name, "Level": level, "UpgradeType": upgrade_type}
     with Connection(cluster.nodes[1], timeout=60) as connection:
-        connection.send(flexible(57, 1, body + struct.pack(">?", validate_only) + b"\0"))
-        reader = Reader(connection.receive()[1])
-    reader.skip_tags()
-    reader.take(">i")
-    return reader.take(">h"), reader.text()
+        answer = ask(connection, "UpdateFeatures", {"TimeoutMs": 30_000, "FeatureUpdates": [update], "ValidateOnly": validate_only})
+    return answer["ErrorCode"], answer["ErrorMessage"]
 
 
 INVALID_UPDATE_VERSION = 95

@@ -1,0 +1,71 @@
+"""Nodes with several `log.dirs` (KIP-113, KIP-858) on a real file system. The simulation gives each node one."""
+
+import re
+import shutil
+
+from apus_process import apus
+from inter_node import ask
+from probe import CLIENTS, Probe, check
+from raw import Connection
+
+DISKS = ("one", "two", "three")
+
+
+def with_disks(cluster, root, count):
+    return cluster(count, per_node={
+        node: {"log.dirs": ",".join(str(root / f"node-{node}" / disk) for disk in DISKS)} for node in range(1, count + 1)})
+
+
+def homes(root, node, topic):
+    return [disk for disk in DISKS if (root / f"node-{node}" / disk / f"{topic}-0").exists()]
+
+
+def move(nodes, root, node, topic, disk):
+    request = {"Dirs": [{"Path": str(root / f"node-{node}" / disk), "Topics": [{"Name": topic, "Partitions": [0]}]}]}
+    with Connection(nodes.nodes[node]) as connection:
+        assert ask(connection, "AlterReplicaLogDirs", request)["Results"][0]["Partitions"][0]["ErrorCode"] == 0
+
+
+def test_replicas_move_between_disks_under_load_and_kills(cluster, topic, tmp_path):
+    three = with_disks(cluster, tmp_path, 3)
+    three.apus("topic", "create", topic, "--partitions", 1, "--replication-factor", 3, "--config", "min.insync.replicas=2")
+    three.wait_replicated(topic)
+    load = Probe(three.bootstrap, topic, [0], CLIENTS["idempotent"]).start()
+    for is_finished in (True, False, True):
+        node = three.leader(topic, 0)
+        [home] = homes(tmp_path, node, topic)
+        target = DISKS[(DISKS.index(home) + 1) % len(DISKS)]
+        move(three, tmp_path, node, topic, target)
+        if is_finished:
+            three.wait_until(lambda: homes(tmp_path, node, topic) == [target], f"the replica is on disk {target}", interval=0.001)
+        three.nodes[node].kill()
+        three.start(node)
+        three.wait_replicated(topic)
+        assert homes(tmp_path, node, topic) in ([[target]] if is_finished else [[target], [home]])
+    load.stop()
+    assert check(load, three.bootstrap, topic, once=True)["acknowledged"] > 0
+
+
+def test_an_old_copy_on_another_disk_is_set_aside(cluster, topic, tmp_path):
+    alone = with_disks(cluster, tmp_path, 1)
+    node, disks = alone.nodes[1], tmp_path / "node-1"
+    alone.apus("topic", "create", topic, "--partitions", 1)
+    alone.apus("produce", topic, input="old\n")
+    assert homes(tmp_path, 1, topic) == ["one"]
+    shutil.copytree(disks / "one" / f"{topic}-0", tmp_path / "copy")
+    move(alone, tmp_path, 1, topic, "two")
+    alone.wait_until(lambda: homes(tmp_path, 1, topic) == ["two"], "the replica has moved")
+    alone.apus("produce", topic, input="new\n")
+    two = re.search(r"directory.id=(\S+)", (disks / "two" / "meta.properties").read_text())[1]
+    [metadata] = (disks / "one" / "__cluster_metadata-0").glob("*.log")
+
+    def is_known():
+        return any("PartitionChange" in line and two in line for line in apus("log", "dump", metadata, check=False).stdout.splitlines())
+
+    alone.wait_until(is_known, "the controller has heard of the move", timeout=20)
+    assert node.stop() == 0
+    for disk in ("one", "three"):
+        shutil.copytree(tmp_path / "copy", disks / disk / f"{topic}-0")
+    alone.start()
+    assert alone.apus("consume", topic, "--from-beginning", "--exit-at-end").stdout.split() == ["old", "new"]
+    assert homes(tmp_path, 1, topic) == ["two"] and len(list(disks.glob("*/*-stray"))) == 2

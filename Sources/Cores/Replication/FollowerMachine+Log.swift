@@ -68,7 +68,7 @@ extension FollowerMachine {
     guard asked == self.position else { return self.resume(into: &effects) }
     guard answer.error == .none else { return self.refused(answer.error, now, into: &effects) }
     // One whose records then cannot be appended fails once more.
-    if answer.records == nil { self.failures = 0 }
+    if answer.records == nil { self.lastWait = nil }
     self.leaderLogStartOffset = max(.zero, answer.logStartOffset)
     if let divergence = answer.divergence { return self.cut(divergence, into: &effects) }
     self.leaderHighWatermark = answer.highWatermark
@@ -96,8 +96,9 @@ extension FollowerMachine {
   /// - Parameter waitMax: nil stands for the settings'.
   mutating func backOff(_ error: ErrorCode, waitMax: Duration? = nil, _ now: Instant, into effects: inout [Effect]) {
     guard self.phase == .fetching || self.phase == .askingOffsets else { return }
-    let wait = min(self.settings.backoff * (1 << min(self.failures, 16)), waitMax ?? self.settings.backoffMax)
-    self.failures += 1
+    // Twice the last wait, not by the count of errors: many that were held to a short wait must not make a long one of the next.
+    let wait = min(self.lastWait.map { $0 * 2 } ?? self.settings.backoff, waitMax ?? self.settings.backoffMax)
+    self.lastWait = wait
     effects.append(.trace(.fetchFailed(error, retryAfter: wait)))
     if self.phase == .askingOffsets {
       effects.append(.askLeaderOffsets(self.epoch, notBefore: now + wait))
@@ -111,7 +112,7 @@ extension FollowerMachine {
   mutating func append(to endOffset: Offset, _ lastEpoch: LeaderEpoch, into effects: inout [Effect]) {
     invariant(endOffset >= self.log.logEndOffset, "appended to \(endOffset), before the log's end \(self.log.logEndOffset)")
     self.log.logEndOffset = endOffset
-    self.failures = 0
+    self.lastWait = nil
     self.lastEpoch = lastEpoch
     self.requestFlushIfNeeded(into: &effects)
     self.advanceHighWatermark(into: &effects)

@@ -139,8 +139,8 @@ public struct FollowerMachine<Token: Equatable & Sendable>: Sendable {
   var leaderHighWatermark = Offset.unknown
   var leaderLogStartOffset = Offset.zero
   var flushIsRequested = false
-  /// Errors since the last answer without one.
-  var failures = 0
+  /// After the last error; nil if there was an answer without one since.
+  var lastWait: Duration?
   /// Producers wait for this replica.
   var isInSync = false
   var cutCause = ReplicationEvent.TruncationCause.beyondLeaderEnd
@@ -173,8 +173,8 @@ public struct FollowerMachine<Token: Equatable & Sendable>: Sendable {
       // The records came over the network for nothing, and will again. Where nobody waits for them there is time.
       self.backOff(error, waitMax: self.isInSync ? nil : max(self.settings.backoffMax, .seconds(30)), now, into: &effects)
     case .thereIsRoom:
-      guard self.failures > 0 else { break }
-      self.failures = 0
+      guard self.lastWait != nil else { break }
+      self.lastWait = nil
       self.resume(into: &effects)
     case .truncated(let endOffset, let lastEpoch): self.truncate(to: endOffset, lastEpoch, into: &effects)
     case .restarted(let offset): self.restart(at: offset, into: &effects)
@@ -234,7 +234,7 @@ public struct FollowerMachine<Token: Equatable & Sendable>: Sendable {
     self.epoch = registration.leaderEpoch
     self.leader = registration.leader
     self.leaderHighWatermark = .unknown
-    self.failures = 0
+    self.lastWait = nil
     // Consumers named the epoch before, and have to hear that it is over.
     self.wakeAll(into: &effects)
     guard registration.leader != .none else {

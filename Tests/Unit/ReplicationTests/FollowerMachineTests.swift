@@ -326,6 +326,16 @@ struct FollowerMachineTests {
     }
   }
 
+  /// Seed 9271075: it was 16 s.
+  @Test("A long time without a leader does not make it wait long after one failed append")
+  func refusedAppendAfterRefusals() {
+    var follower = FollowerHarness()
+    _ = follower.follow()
+    for _ in 0..<20 { _ = follower.does(.answered(follower.answer(0, error: .notLeaderOrFollower))) }
+    #expect(follower.does(.answered(follower.answer(0, count: 3))) == [.append])
+    #expect(follower.does(.appendFailed(.kafkaStorageError)) == [.fetch(position(0), notBefore: follower.now + .seconds(2))])
+  }
+
   @Test("Fenced, it asks again later: the metadata that explains it comes, or the answer was to an earlier request")
   func fenced() {
     var follower = FollowerHarness()

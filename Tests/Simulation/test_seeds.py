@@ -159,6 +159,10 @@ SEEDS = [
     *swept(9_178_727),
     # A replica could not be deleted, came back, and was in sync though its segment's name had never been synced.
     *swept(9_247_724),
+    # A follower that had long been refused by its leader waited 16 s after one failed write.
+    *swept(9_271_075),
+    # The note that a broker syncs all it counts could not be written, and was not tried again: after a crash it could not be elected.
+    *swept(9_279_745),
     # Found nothing: a disk that is replaced, which none of the others has any more.
     (10, 3, 30, "varied", ["new-disk"]),
     # Nor this one: a move that is sent to another broker.

@@ -97,6 +97,19 @@ struct LogDirectoryTests {
     #expect(throws: BrokerStartError.self) { try TestNode(disk: node.disk, seed: 2, settings: settings) }
   }
 
+  /// Seed 9279745: after a crash the broker was not trusted to have what it had counted, and the only other replica had lost its disk.
+  @Test("The note that a broker syncs all it counts is written as soon as it can be, and its failure told once")
+  func syncedNote() throws {
+    let node = try TestNode(settings: Self.settings)
+    try node.stop()
+    for _ in 0..<3 { node.disk.inject(DiskFault(.rename, .io, pathSuffix: "/two/.apus_synced.tmp")) }
+    let next = try TestNode(disk: node.disk, seed: 2, settings: Self.settings, at: node.environment.wallClock())
+    next.environment.advance(by: .seconds(1))
+    #expect(next.events.all.count { if case .checkpointFailed = $0 { true } else { false } } == 1)
+    let last = try next.killedAndRestarted(losingPower: true, settings: Self.settings)
+    #expect(last.broker.directories.syncedEpoch == next.broker.brokerEpoch && next.broker.brokerEpoch != node.broker.brokerEpoch)
+  }
+
   @Test("Many logs are synced together where that is quicker, and few never")
   func pace() {
     var pace = SyncPace()

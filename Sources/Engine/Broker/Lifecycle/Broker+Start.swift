@@ -236,9 +236,17 @@ extension Broker {
   /// which knows of it; it does not know what this node was started with.
   private func noteSynced(since epoch: BrokerEpoch) {
     guard self.staticConfig["flush.policy"] ?? "fsync" == "fsync" else { return }
-    for directory in self.directories.all where !directory.health.hasFailed {
-      do throws(StorageError) { try directory.store.noteSynced(since: epoch) } catch {
-        self.events.record(.checkpointFailed(logDirectory: directory.path, cause: error))
+    for directory in self.directories.all { self.noteSynced(since: epoch, in: directory, waited: nil) }
+  }
+
+  /// Tried until it is done: without the note a crash, however much later, costs this broker its claim to lead.
+  private func noteSynced(since epoch: BrokerEpoch, in directory: ServedDirectory<Env>, waited: Duration?) {
+    if directory.health.hasFailed { return }
+    do throws(StorageError) { try directory.store.noteSynced(since: epoch) } catch {
+      if waited == nil { self.events.record(.checkpointFailed(logDirectory: directory.path, cause: error)) }
+      let wait = waited.map { min($0 * 2, .seconds(5)) } ?? .milliseconds(20)
+      self.background.after(wait) {
+        if self.brokerEpoch == epoch { self.noteSynced(since: epoch, in: directory, waited: wait) }
       }
     }
   }

@@ -45,6 +45,17 @@ def test_failures_are_told_and_kept_and_the_next_run_goes_on(sweep, tmp_path):
     assert (tmp_path / "tally.tsv").read_text().splitlines()[1].split("\t")[3] == "61.5"
 
 
+def test_seeds_that_run_again_count_for_the_new_commit_and_once(sweep, tmp_path):
+    sweep("run", "--seeds", "200")
+    (tmp_path / "commit").write_text("def")
+    assert "50 seeds from 9000200" in sweep("run", "--seeds", "50").stdout
+    assert "100 seeds from 9000050" in sweep("run", "--again", "9000050", "--seeds", "100").stdout
+    assert "150 seeds from 9000150" in sweep("run", "--seeds", "150").stdout
+    assert sweep("status").stdout.splitlines() == [
+        "in all: 300 seeds, of which failed: 9000007, 9000049, 9000210", "on def: 250 seeds, of which failed: 9000210"]
+    assert sweep("run", "--again", "9000051").returncode == sweep("run", "--again", "0").returncode == 2
+
+
 def test_later_seeds_have_all_faults(sweep, tmp_path):
     (tmp_path / "worker").write_text(WORKER.replace("9_000_007", "9_025_299, 9_025_300"))
     (tmp_path / "tally.tsv").write_text("first_seed\tseeds\tcommit\tleast_virtual_seconds\tfailed\n9025250\t0\tabc\t63\t\n")

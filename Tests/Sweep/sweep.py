@@ -2,6 +2,7 @@
 """The long run of the simulation, which goes on where it was: see Docs/simulation.md.
 
   sweep.py run --minutes 60     the next seeds; what came of them is added to tally.tsv
+  sweep.py run --again 9100000  goes back to that seed, to show seeds of earlier commits on this one; later runs go on from there
   sweep.py status               the sums of the tally
   sweep.py compare              whether the worker and the release build make the same of some seeds
 
@@ -65,12 +66,12 @@ def next_seed(rows):
     return int(rows[-1]["first_seed"]) + int(rows[-1]["seeds"]) if rows else FIRST_SEED
 
 
-def add_to_tally(path, commit, outcomes):
-    """Seeds in a row on one commit share a line."""
+def add_to_tally(path, commit, outcomes, expected):
+    """Seeds in a row on one commit share a line. `expected` is where the tally should end so far; returns where it ends now."""
     rows = read_tally(path)
-    if outcomes[0].seed != next_seed(rows):
+    if expected != next_seed(rows):
         sys.exit(f"sweep.py: {path} was changed meanwhile; is another run under way?")
-    if not rows or rows[-1]["commit"] != commit:
+    if not rows or rows[-1]["commit"] != commit or outcomes[0].seed != expected:
         rows.append(dict(zip(COLUMNS, [outcomes[0].seed, 0, commit, "inf", ""])))
     row = rows[-1]
     row["seeds"] = int(row["seeds"]) + len(outcomes)
@@ -80,11 +81,13 @@ def add_to_tally(path, commit, outcomes):
     new = path.with_suffix(".new")
     new.write_text("".join("\t".join(map(str, line)) + "\n" for line in [COLUMNS, *(each.values() for each in rows)]))
     new.replace(path)
+    return next_seed(rows)
 
 
 def run(options):
     rows, commit = read_tally(options.tally), options.worker.with_name("commit").read_text()
-    first = next_seed(rows)
+    end = next_seed(rows)
+    first = options.again or end
     began, count, is_good = time.monotonic(), 0, True
     with tempfile.TemporaryDirectory(dir=options.worker.parent) as folder, ThreadPoolExecutor(options.jobs) as pool:
         # So that a build meanwhile does not change what the tally speaks of.
@@ -104,7 +107,7 @@ def run(options):
             if all(each.violation for each in outcomes):
                 pool.shutdown(cancel_futures=True)
                 sys.exit(f"sweep.py: the worker fails in every seed, which is not counted: {outcomes[0].violation}")
-            add_to_tally(options.tally, commit, outcomes)
+            end = add_to_tally(options.tally, commit, outcomes, end)
             count += len(outcomes)
             for each in (each for each in outcomes if each.violation):
                 is_good = False
@@ -113,14 +116,20 @@ def run(options):
     return status(options) and is_good
 
 
+def summary(rows):
+    """A seed that ran more than once counts once."""
+    seeds = {int(row["first_seed"]) + step for row in rows for step in range(int(row["seeds"]))}
+    failed = dict.fromkeys(seed for row in rows for seed in row["failed"].split())
+    return f"{len(seeds)} seeds, of which failed: {', '.join(failed) or 'none'}"
+
+
 def status(options):
     rows = read_tally(options.tally)
-    failed = [seed for row in rows for seed in row["failed"].split()]
-    print(f"in all: {sum(int(row['seeds']) for row in rows)} seeds, of which failed: {', '.join(failed) or 'none'}")
+    print(f"in all: {summary(rows)}")
     if rows:
-        # Earlier lines say nothing of the code as it is.
-        last = rows[-1]
-        print(f"on {last['commit']}: {last['seeds']} seeds, of which failed: {', '.join(last['failed'].split()) or 'none'}")
+        # Lines of other commits say nothing of the code as it is.
+        commit = rows[-1]["commit"]
+        print(f"on {commit}: {summary([row for row in rows if row['commit'] == commit])}")
     return True
 
 
@@ -143,6 +152,7 @@ def main():
     parser.add_argument("command", choices=commands)
     parser.add_argument("--minutes", type=float, default=60, help=f"after which no more chunks of {CHUNK} seeds are begun")
     parser.add_argument("--seeds", type=int, default=100_000, help="at most, rounded up to whole chunks")
+    parser.add_argument("--again", type=int, metavar="SEED", help="begin with this seed of the tally in place of the next")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--tally", type=Path, default=HERE / "tally.tsv")
     parser.add_argument("--worker", type=Path, default=ROOT / ".build/sweep/worker")
@@ -150,6 +160,8 @@ def main():
     options = parser.parse_args()
     if options.jobs < 1:
         parser.error("--jobs is at least 1")
+    if options.again is not None and (options.again % CHUNK or options.again < FIRST_SEED):
+        parser.error(f"--again is a multiple of {CHUNK} from {FIRST_SEED} on")
     if options.command != "status" and not options.worker.with_name("commit").exists():
         parser.error(f"{options.worker} is not built to its end: `make sweep` builds it")
     if options.command == "compare" and not options.apus.exists():

@@ -54,6 +54,7 @@ def test_seeds_that_run_again_count_for_the_new_commit_and_once(sweep, tmp_path)
     assert sweep("status").stdout.splitlines() == [
         "in all: 300 seeds, of which failed: 9000007, 9000049, 9000210", "on def: 250 seeds, of which failed: 9000210"]
     assert sweep("run", "--again", "9000051").returncode == sweep("run", "--again", "0").returncode == 2
+    assert sweep("run", "--again", "9000350", "--seeds", "50").returncode == 2
 
 
 def test_later_seeds_have_all_faults(sweep, tmp_path):

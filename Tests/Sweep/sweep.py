@@ -66,6 +66,10 @@ def next_seed(rows):
     return int(rows[-1]["first_seed"]) + int(rows[-1]["seeds"]) if rows else FIRST_SEED
 
 
+def end_of_all(rows):
+    return max((next_seed([row]) for row in rows), default=FIRST_SEED)
+
+
 def add_to_tally(path, commit, outcomes, expected):
     """Seeds in a row on one commit share a line. `expected` is where the tally should end so far; returns where it ends now."""
     rows = read_tally(path)
@@ -160,8 +164,8 @@ def main():
     options = parser.parse_args()
     if options.jobs < 1:
         parser.error("--jobs is at least 1")
-    if options.again is not None and (options.again % CHUNK or options.again < FIRST_SEED):
-        parser.error(f"--again is a multiple of {CHUNK} from {FIRST_SEED} on")
+    if options.again is not None and options.again not in range(FIRST_SEED, end_of_all(read_tally(options.tally)) + 1, CHUNK):
+        parser.error(f"--again is a multiple of {CHUNK} between {FIRST_SEED} and the end of the tally")
     if options.command != "status" and not options.worker.with_name("commit").exists():
         parser.error(f"{options.worker} is not built to its end: `make sweep` builds it")
     if options.command == "compare" and not options.apus.exists():

@@ -321,9 +321,10 @@ public struct ReplicaFetcherMachine<Key: Hashable & Sendable>: Sendable {
   /// Whether a request without the busy partitions would say or ask anything.
   private var hasWorkBesidesBusy: Bool {
     if self.sessionEpoch == 0 { return self.hasActive }
+    // Without counting where that can be: this is asked after each partition of an answer, which may have thousands.
+    if !self.changed.isEmpty || self.sessionCount > self.busyCount { return true }
     // Those that were left out of an earlier request are not in the session any more.
-    return !self.changed.isEmpty
-      || self.sessionCount > self.busy.count { place in self.slots[place].map { $0.isBusy && self.isInSession($0) } ?? false }
+    return self.sessionCount > self.busy.count { place in self.slots[place].map { $0.isBusy && self.isInSession($0) } ?? false }
   }
 
   /// Only asked while there is no session.

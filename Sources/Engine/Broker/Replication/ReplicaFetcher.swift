@@ -220,7 +220,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
         continue
       }
       let request = self.request(plan, epoch)
-      peer.call(request, timeout: self.settings.timeout) { self.conclude(plan.number, $0) }
+      peer.call(request, timeout: self.settings.timeout) { self.owner.conclude(self, plan.number, $0) }
     }
   }
 
@@ -275,7 +275,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
     var data: FetchResponse.PartitionData
   }
 
-  private func conclude(_ number: UInt64, _ result: Result<FetchResponse, PeerError>) {
+  func conclude(_ number: UInt64, _ result: Result<FetchResponse, PeerError>) {
     guard case .success(let response) = result else {
       self.step { state in
         self.handle(.failed(number: number), &state)

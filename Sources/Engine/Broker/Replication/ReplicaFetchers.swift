@@ -2,8 +2,10 @@ import Base
 import Environment
 import Metadata
 import Model
+import Peers
 import Replication
 import Synchronization
+import Wire
 
 /// What replica fetchers take from the configuration.
 struct ReplicaFetcherSettings: Sendable {
@@ -49,6 +51,9 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
   let events: any BrokerEvents
   /// Learns which leaders' connections end, and who is heard of.
   let doubts: LeaderDoubts<Env>
+  /// `ReplicaFetcher.conclude`, taken at the broker's start, where it is specialised for `Env`. What a deadline calls is not, and each
+  /// answer sends the next request: called directly, one deadline would leave a follower in generic code for good.
+  let conclude: @Sendable (ReplicaFetcher<Env>, _ number: UInt64, Result<FetchResponse, PeerError>) -> Void
   private let state = Mutex(State())
 
   init(
@@ -62,6 +67,7 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
     self.throttle = throttle
     self.events = events
     self.doubts = doubts
+    self.conclude = { $0.conclude($1, $2) }
   }
 
   // MARK: - What partitions say

@@ -11,8 +11,8 @@ from raw import Connection
 DISKS = ("one", "two", "three")
 
 
-def with_disks(cluster, root, count):
-    return cluster(count, per_node={
+def with_disks(cluster, root, count, settings=None):
+    return cluster(count, settings, per_node={
         node: {"log.dirs": ",".join(str(root / f"node-{node}" / disk) for disk in DISKS)} for node in range(1, count + 1)})
 
 
@@ -44,6 +44,23 @@ def test_replicas_move_between_disks_under_load_and_kills(cluster, topic, tmp_pa
         assert homes(tmp_path, node, topic) in ([[target]] if is_finished else [[target], [home]])
     load.stop()
     assert check(load, three.bootstrap, topic, once=True)["acknowledged"] > 0
+
+
+def test_a_kill_in_the_middle_of_a_move_leaves_the_replica_where_it_was(cluster, topic, tmp_path):
+    # At this rate the move rests for minutes behind its first segment.
+    alone = with_disks(cluster, tmp_path, 1, {"replica.alter.log.dirs.io.max.bytes.per.second": 1})
+    target = tmp_path / "node-1" / "two"
+    alone.apus("topic", "create", topic, "--partitions", 1)
+    alone.apus("produce", topic, input="before" * 100 + "\n")
+    move(alone, tmp_path, 1, topic, "two")
+    alone.wait_until(lambda: any(file.stat().st_size for file in target.glob("*-future/*.log")), "a segment is copied")
+    alone.apus("produce", topic, input="meanwhile\n")
+    alone.nodes[1].kill()
+    assert list(target.glob("*-future"))
+    alone.start()
+    assert alone.apus("consume", topic, "--from-beginning", "--exit-at-end").stdout.split() == ["before" * 100, "meanwhile"]
+    assert homes(tmp_path, 1, topic) == ["one"]
+    alone.wait_until(lambda: not list(target.glob("*-future")), "the half copy is removed")
 
 
 def test_an_old_copy_on_another_disk_is_set_aside(cluster, topic, tmp_path):

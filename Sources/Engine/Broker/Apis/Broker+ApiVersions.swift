@@ -8,6 +8,11 @@ import Wire
 // ApiVersions (KIP-35, KIP-511, KIP-584): the first request of every client.
 extension Broker {
   func handleApiVersions(_ exchange: Exchange<Env.Disk.File>, _ request: ApiVersionsRequest) {
+    // Other nodes learn by the answer that the process lives. A client would take it for a broker that serves, and lose its next request
+    // with the connection: that ends aiokafka's transactional producer for good, which tries again after a failed handshake.
+    if self.isLoading, exchange.client.role == .broker, request.clientSoftwareName != "apus" {
+      return exchange.close(reason: "the broker is starting")
+    }
     if exchange.version >= 3, !Self.isValidSoftware(request.clientSoftwareName) || !Self.isValidSoftware(request.clientSoftwareVersion) {
       return exchange.respond(self.apiVersionsResponse(.invalidRequest, version: exchange.version, exchange.client.role))
     }

@@ -1,9 +1,15 @@
-"""Nodes with several `log.dirs` (KIP-113, KIP-858) on a real file system. The simulation gives each node one."""
+"""Log directories on a real file system, most of all several in a node (KIP-113, KIP-858). The simulation gives each node one."""
 
+import os
 import re
+import resource
 import shutil
+from pathlib import Path
+
+import pytest
 
 from apus_process import apus
+from failover_of_all import write_to_all
 from inter_node import ask
 from probe import CLIENTS, Probe, check
 from raw import Connection
@@ -86,3 +92,16 @@ def test_an_old_copy_on_another_disk_is_set_aside(cluster, topic, tmp_path):
     alone.start()
     assert alone.apus("consume", topic, "--from-beginning", "--exit-at-end").stdout.split() == ["old", "new"]
     assert homes(tmp_path, 1, topic) == ["two"] and len(list(disks.glob("*/*-stray"))) == 2
+
+
+@pytest.mark.skipif(resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 9_000, reason="the hard limit of ulimit -n is under 9,000")
+def test_the_logs_of_thousands_of_busy_partitions_stay_open(cluster, topic):
+    alone = cluster(1, {"flush.policy": "os"})
+    alone.apus("topic", "create", topic, "--partitions", 4_500)
+    offsets = {(topic, number): -1 for number in range(4_500)}
+    with Connection(alone.nodes[1], timeout=60) as connection:
+        # Files that only the creation needed make room by and by.
+        for _ in range(4):
+            write_to_all({1: connection}, offsets)
+    files = [os.path.realpath(link) for link in Path(f"/proc/{alone.nodes[1].pid}/fd").iterdir()]
+    assert sum(topic in file and file.endswith(".log") for file in files) > 4_096

@@ -29,18 +29,19 @@ extension Broker {
   ///     its static quorum, or one of its own where the cluster begins with this node.
   ///   - isFirst: a new directory begins a cluster of which this node is the only controller so far (`--standalone`).
   ///   - logLevels: what clients may see and change of the process's log.
+  ///   - openFilesMax: how many files of logs and indexes each log directory keeps open.
   public static func open(
     environment: Env, staticConfig: StaticConfig, endpoints: [Listener]? = nil, controllerEndpoints: [Listener]? = nil,
     clusterID: String? = nil, isFirst: Bool = false, leadership: Leadership = .votes, events: any BrokerEvents,
-    logLevels: (any LogLevels)? = nil
+    logLevels: (any LogLevels)? = nil, openFilesMax: Int = 4096
   ) throws(BrokerStartError) -> Broker {
     let config: BrokerConfig
     do { config = try BrokerConfig(BrokerConfigLayers(staticConfig: staticConfig)) } catch { throw .config(error) }
     let cluster = config.cluster
     var generator = SeededGenerator(seed: environment.entropy())
     let isFirst = isFirst || cluster.isItsOwnBootstrap
-    let directory = try Self.openDirectory(environment, config, clusterID: clusterID, isFirst: isFirst, &generator)
-    let directories = try Self.openOthers(beside: directory, environment, config, events, &generator)
+    let directory = try Self.openDirectory(environment, config, clusterID: clusterID, isFirst: isFirst, openFilesMax, &generator)
+    let directories = try Self.openOthers(beside: directory, environment, config, events, openFilesMax, &generator)
     for served in directories.all { for notice in served.store.notices { events.record(.storageNotice(notice)) } }
     let metadata = MetadataSubscription(events: events, isBackwards: environment.makes(.actsOnMetadataBackwards)) {
       environment.submit(to: .partitions, $0)
@@ -105,7 +106,7 @@ extension Broker {
   /// The other directories of `log.dirs`. One that cannot be opened leaves the broker without what lies in it.
   private static func openOthers(
     beside first: LogDirectory<Env.Disk>, _ environment: Env, _ config: BrokerConfig, _ events: any BrokerEvents,
-    _ generator: inout SeededGenerator
+    _ openFilesMax: Int, _ generator: inout SeededGenerator
   ) throws(BrokerStartError) -> ServedDirectories<Env> {
     let holdsPartitions = config.logDirectories.contains(first.path)
     var all = [ServedDirectory(first, index: 0, holdsPartitions: holdsPartitions, environment: environment)]
@@ -115,7 +116,8 @@ extension Broker {
         let clusterID = first.metaProperties.clusterID
         let store = try LogDirectory.open(
           disk: environment.disk, path: path, nodeID: config.nodeID, clusterID: clusterID, newClusterID: clusterID,
-          frames: first.files.frames, generator: &generator, mutant: EngineMutant.allCases.first { environment.makes($0) })
+          openFilesMax: openFilesMax, frames: first.files.frames, generator: &generator,
+          mutant: EngineMutant.allCases.first { environment.makes($0) })
         all.append(ServedDirectory(store, index: all.count, holdsPartitions: true, environment: environment))
       } catch {
         events.record(.logDirectoryFailed(path: path, cause: error))
@@ -131,7 +133,8 @@ extension Broker {
   }
 
   private static func openDirectory(
-    _ environment: Env, _ config: BrokerConfig, clusterID: String?, isFirst: Bool, _ generator: inout SeededGenerator
+    _ environment: Env, _ config: BrokerConfig, clusterID: String?, isFirst: Bool, _ openFilesMax: Int,
+    _ generator: inout SeededGenerator
   ) throws(BrokerStartError) -> LogDirectory<Env.Disk> {
     let cluster = config.cluster
     let path = config.metadataLogDirectory
@@ -156,8 +159,8 @@ extension Broker {
     }
     do throws(StorageError) {
       return try LogDirectory.open(
-        disk: environment.disk, path: path, nodeID: config.nodeID, clusterID: clusterID,
-        newClusterID: newID ?? "", frames: FrameCache(byteCountMax: config.rewriting.cacheBytes), generator: &generator,
+        disk: environment.disk, path: path, nodeID: config.nodeID, clusterID: clusterID, newClusterID: newID ?? "",
+        openFilesMax: openFilesMax, frames: FrameCache(byteCountMax: config.rewriting.cacheBytes), generator: &generator,
         mutant: EngineMutant.allCases.first { environment.makes($0) })
     } catch {
       throw .storage(error)

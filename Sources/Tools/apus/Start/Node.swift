@@ -49,7 +49,7 @@ struct Node {
       // Before a directory is touched, as the other ports.
       try NodeConsole.checkPort(config.broker)
       let listeners: [Listener]
-      (self.bound, listeners, self.broker) = try Self.open(config, identity, server, lanes, events, log, logLevels)
+      (self.bound, listeners, self.broker) = try Self.open(config, identity, server, lanes, events, log, logLevels, descriptorsMax)
       self.console = try NodeConsole.open(
         config.broker, self.broker, NodeMetrics(self.broker, server, metrics), flight, listeners: listeners, log: log)
     } catch {
@@ -72,7 +72,7 @@ struct Node {
 
   private static func open(
     _ config: NodeConfig, _ identity: Identity, _ server: KafkaServer, _ lanes: WorkLanes, _ events: NodeEvents, _ log: Logger,
-    _ logLevels: any LogLevels
+    _ logLevels: any LogLevels, _ descriptorsMax: Int
   ) throws(StartError) -> ([ListenerAddress], advertised: [Listener], NodeBroker) {
     // The ports first: a second broker started by mistake should not touch a directory.
     var bound: [ListenerAddress] = []
@@ -91,12 +91,14 @@ struct Node {
     // An answer that is refused is asked for again and again: there is room for any batch, a full fetch, and what stands around them.
     let answerBytesMax = max(config.broker.requestBytesMax, config.broker.replicaFetchResponseBytesMax) + (100 << 20)
     let network = NIONetwork(controlGroup: server.controlGroup, dataGroup: server.dataGroup, frameByteCountMax: answerBytesMax)
+    // With more busy partitions than open files, each append, flush and fetch opens one and closes another.
+    let openFilesMax = max(4096, min(descriptorsMax / 3 * 2, Self.fileDescriptorsMax) / config.broker.logDirectories.count)
     let broker: NodeBroker
     do throws(BrokerStartError) {
       broker = try NodeBroker.open(
         environment: ServerEnvironment(network: network, lanes: lanes, loop: server.controlLoop), staticConfig: config.settings,
         endpoints: endpoints.listeners, controllerEndpoints: endpoints.controllers, clusterID: identity.clusterID,
-        isFirst: identity.isFirst, events: events, logLevels: logLevels)
+        isFirst: identity.isFirst, events: events, logLevels: logLevels, openFilesMax: openFilesMax)
     } catch {
       throw StartError(error)
     }

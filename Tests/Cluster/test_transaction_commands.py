@@ -13,7 +13,7 @@ from apus_process import BINARY, apus
 from cluster import Cluster
 from raw import Connection, header, produce_error, produce_v3, string
 from test_groups import SETTINGS
-from test_transactions import PARTITIONS, committed
+from test_transactions import PARTITIONS, values_of
 
 # However recently they were written to.
 HANGING = ["--hanging", "--max-transaction-timeout", "0s"]
@@ -60,7 +60,7 @@ def test_all_lines_are_committed_or_none(three, created, background):
         state = lambda: json.loads(three.apus("txn", "describe", created, "--json").stdout)["state"]
         three.wait_until(lambda: state() != "PrepareCommit", "the markers are written")
         own = read(three, created, "--read-committed")
-        assert sorted(committed(three.bootstrap, created, lambda _: True)) == own
+        assert sorted(values_of(three.bootstrap, created, lambda _: True)) == own
         return own
 
     def begin(name):

@@ -57,6 +57,14 @@ def test_seeds_that_run_again_count_for_the_new_commit_and_once(sweep, tmp_path)
     assert sweep("run", "--again", "9000350", "--seeds", "50").returncode == 2
 
 
+def test_a_sum_over_several_commits_names_them(sweep, tmp_path):
+    for commit in ("abc", "def", "ghi"):
+        (tmp_path / "commit").write_text(commit)
+        sweep("run", "--seeds", "100")
+    assert sweep("status", "--since", "def").stdout.splitlines()[-1] == "on def or ghi: 200 seeds, of which failed: 9000210"
+    assert sweep("status", "--since", "xyz").returncode == 2
+
+
 def test_later_seeds_have_all_faults(sweep, tmp_path):
     (tmp_path / "worker").write_text(WORKER.replace("9_000_007", "9_025_299, 9_025_300"))
     (tmp_path / "tally.tsv").write_text("first_seed\tseeds\tcommit\tleast_virtual_seconds\tfailed\n9025250\t0\tabc\t63\t\n")

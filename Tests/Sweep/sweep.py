@@ -4,6 +4,7 @@
   sweep.py run --minutes 60     the next seeds; what came of them is added to tally.tsv
   sweep.py run --again 9100000  goes back to that seed, to show seeds of earlier commits on this one; later runs go on from there
   sweep.py status               the sums of the tally
+  sweep.py status --since abc   also that of this commit and all behind it
   sweep.py compare              whether the worker and the release build make the same of some seeds
 
 Exit codes: 0 all is well; 1 a promise was broken in this run, or the two builds differ; 130 interrupted, and the tally is right.
@@ -134,6 +135,9 @@ def status(options):
         # Lines of other commits say nothing of the code as it is.
         commit = rows[-1]["commit"]
         print(f"on {commit}: {summary([row for row in rows if row['commit'] == commit])}")
+    if options.since:
+        later = rows[[row["commit"] for row in rows].index(options.since):]
+        print(f"on {' or '.join(dict.fromkeys(row['commit'] for row in later))}: {summary(later)}")
     return True
 
 
@@ -157,6 +161,7 @@ def main():
     parser.add_argument("--minutes", type=float, default=60, help=f"after which no more chunks of {CHUNK} seeds are begun")
     parser.add_argument("--seeds", type=int, default=100_000, help="at most, rounded up to whole chunks")
     parser.add_argument("--again", type=int, metavar="SEED", help="begin with this seed of the tally in place of the next")
+    parser.add_argument("--since", metavar="COMMIT", help="sum up the lines from this commit on, too")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--tally", type=Path, default=HERE / "tally.tsv")
     parser.add_argument("--worker", type=Path, default=ROOT / ".build/sweep/worker")
@@ -166,6 +171,8 @@ def main():
         parser.error("--jobs is at least 1")
     if options.again is not None and options.again not in range(FIRST_SEED, end_of_all(read_tally(options.tally)) + 1, CHUNK):
         parser.error(f"--again is a multiple of {CHUNK} between {FIRST_SEED} and the end of the tally")
+    if options.since and all(row["commit"] != options.since for row in read_tally(options.tally)):
+        parser.error(f"--since: the tally has no line of {options.since}")
     if options.command != "status" and not options.worker.with_name("commit").exists():
         parser.error(f"{options.worker} is not built to its end: `make sweep` builds it")
     if options.command == "compare" and not options.apus.exists():

@@ -1,9 +1,11 @@
 """Input that no client should send: the broker answers or closes, says why, and everybody else goes on undisturbed."""
 
+import os
 import random
 import socket
 import struct
 import time
+from contextlib import ExitStack, suppress
 
 import kafka.protocol.admin as admin
 import kafka.protocol.consumer as consumer
@@ -378,5 +380,34 @@ def test_running_out_of_file_descriptors(start, topic):
     print(f"{refused} of 30 produces were refused while no descriptor was left")
     # Else nothing of this was put to the test.
     assert "cannot accept connections" in log, log
+    # Once a second, and not as fast as the processor can.
+    assert log.count("cannot accept connections") < 300
     assert refused > 0, log
     assert running.stop() == 0
+
+
+@pytest.mark.parametrize("early_clients", [0, 600])
+def test_many_logs_and_many_clients_leave_descriptors_to_the_node(start, topic, early_clients):
+    """Whichever come first. It needs some to write down a vote or a checkpoint, and to reach other nodes."""
+    # Each loop has descriptors of its own.
+    running = start({"num.network.threads": 2, "flush.policy": "os"}, wrapper=["prlimit", "--nofile=900:900"])
+    with ExitStack() as crowd:
+        def one_more_is_served():
+            with suppress(ConnectionError):
+                client = crowd.enter_context(socket.create_connection(running.host_port, 10))
+                client.sendall(struct.pack(">i", len(header(18, 0))) + header(18, 0))
+                return client.recv(4)
+
+        assert all(one_more_is_served() for _ in range(early_clients))
+        partitions = 900 - early_clients
+        apus("topic", "create", topic, "--partitions", partitions, "--bootstrap", running.address)
+        records = "".join(f"{key}:x\n" for key in range(10 * partitions))
+        apus("produce", topic, "--key-separator", ":", "--bootstrap", running.address, input=records)
+        assert all(one_more_is_served() for _ in range(30))
+        assert not all(one_more_is_served() for _ in range(300))
+        assert 800 < len(os.listdir(f"/proc/{running.process.pid}/fd")) < 895
+    deadline = time.monotonic() + 20
+    while "the other descriptors are for files" not in (log := running.log_text()):
+        assert time.monotonic() < deadline, log
+        time.sleep(0.05)
+    assert "too many open files" not in log.lower() and "cannot accept" not in log, log

@@ -12,11 +12,11 @@ final class ConnectionQuota: Sendable {
 
   /// Nil if the connection may stay (it must be released later), else why not. However many clients there are, controllers and brokers
   /// reach each other by the controllers' listeners (KIP-402).
-  func admit(_ address: String, _ limits: ServerLimits, _ role: ListenerRole) -> String? {
+  func admit(_ address: String, _ limits: ServerLimits, _ role: ListenerRole, openFileCount: Int) -> String? {
     self.counts.withLock { counts in
       if role == .broker {
         if counts.total >= limits.connectionsMax { return "\(counts.total) connections are open: max.connections" }
-        if counts.total >= limits.descriptorsMax {
+        if counts.total + openFileCount >= limits.descriptorsMax {
           return "\(counts.total) connections are open, and the other descriptors are for files: raise the hard limit of ulimit -n"
         }
       }

@@ -16,15 +16,18 @@ public final class KafkaServer: Sendable {
   private let loops: [DataLoop]
   private let limits: ServerLimits
   private let quota = ConnectionQuota()
+  private let openFileCount: @Sendable () -> Int
   private let nextConnectionID = Atomic<UInt64>(1)
   private let report: @Sendable (ServerEvent) -> Void
   private let makeFront = Mutex<FrontMaker?>(nil)
   private let channels = Mutex<[any Channel]>([])
   private let isStopped = Atomic<Bool>(false)
 
-  /// `loopCount` data loops; `readByteCount` is the size of their read buffers.
+  /// `loopCount` data loops; `readByteCount` is the size of their read buffers. `openFileCount` says how much of
+  /// `limits.descriptorsMax` files have taken just now.
   public init(
-    loopCount: Int, limits: ServerLimits, readByteCount: Int = 1 << 20, report: @escaping @Sendable (ServerEvent) -> Void
+    loopCount: Int, limits: ServerLimits, readByteCount: Int = 1 << 20, openFileCount: @escaping @Sendable () -> Int = { 0 },
+    report: @escaping @Sendable (ServerEvent) -> Void
   ) {
     self.acceptGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     self.ownGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
@@ -33,6 +36,7 @@ public final class KafkaServer: Sendable {
     let control = DataLoop(eventLoop: self.ownGroup.next(), readByteCount: min(readByteCount, 1 << 16))
     self.loops = (0..<loopCount).map { [dataGroup] _ in DataLoop(eventLoop: dataGroup.next(), readByteCount: readByteCount) } + [control]
     self.limits = limits
+    self.openFileCount = openFileCount
     self.report = report
   }
 
@@ -133,7 +137,7 @@ public final class KafkaServer: Sendable {
   private func prepare(_ channel: any Channel, listener: String, _ role: ListenerRole) throws {
     let host = channel.remoteAddress?.ipAddress ?? "unknown"
     guard let makeFront = self.makeFront.withLock({ $0 }) else { throw ChannelError.alreadyClosed }
-    if let reason = self.quota.admit(host, self.limits, role) {
+    if let reason = self.quota.admit(host, self.limits, role, openFileCount: self.openFileCount()) {
       self.report(.refused(host: host, listener: listener, reason: reason))
       throw ChannelError.alreadyClosed
     }
@@ -176,7 +180,7 @@ public final class KafkaServer: Sendable {
   }
 }
 
-/// Reports what the system would not accept, and lets NIO pause.
+/// Reports what the system would not accept, and pauses for a second: the client stays in the queue, and would wake the loop at once.
 private final class AcceptErrorReporter: ChannelInboundHandler, Sendable {
   typealias InboundIn = any Channel
   private let listener: String
@@ -186,6 +190,10 @@ private final class AcceptErrorReporter: ChannelInboundHandler, Sendable {
 
   func errorCaught(context: ChannelHandlerContext, error: any Error) {
     self.report(.acceptFailed(listener: self.listener, reason: "\(error)"))
+    // NIO's `AcceptBackoffHandler` only delays the next read, and after a failed accept the last one is still pending.
+    let channel = context.channel
+    try? channel.syncOptions?.setOption(.autoRead, value: false)
+    context.eventLoop.scheduleTask(in: .seconds(1)) { try channel.syncOptions?.setOption(.autoRead, value: true) }
     context.fireErrorCaught(error)
   }
 }

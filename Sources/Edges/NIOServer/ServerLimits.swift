@@ -13,7 +13,7 @@ public struct ServerLimits: Hashable, Sendable {
   public var idleMax: Duration = .seconds(600)
   /// `max.connections`.
   public var connectionsMax = Int(Int32.max)
-  /// With so many connections no more clients are taken, whatever the configuration allows: each has a descriptor, and files need some.
+  /// With so many connections and open files together no more clients are taken, whatever the configuration allows.
   public var descriptorsMax = Int.max
   /// `max.connections.per.ip`.
   public var connectionsPerAddressMax = Int(Int32.max)

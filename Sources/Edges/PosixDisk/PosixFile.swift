@@ -1,5 +1,6 @@
 import CPosix
 import Environment
+import Synchronization
 
 #if canImport(Glibc)
   import Glibc
@@ -14,15 +15,21 @@ import Environment
 public final class PosixFile: DiskFile {
   private let fd: CInt
   private let path: String
+  private static let opened = Atomic(0)
+
+  /// How many of them the process has open now.
+  public static var openCount: Int { Self.opened.load(ordering: .relaxed) }
 
   init(fd: CInt, path: String) {
     self.fd = fd
     self.path = path
+    Self.opened.add(1, ordering: .relaxed)
   }
 
   deinit {
     // An error of close after writes says nothing that a sync would not have said; and the descriptor is gone either way.
     _ = close(self.fd)
+    Self.opened.subtract(1, ordering: .relaxed)
   }
 
   public var descriptor: CInt? { self.fd }

@@ -45,7 +45,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   ///   - openFilesMax: how many files of logs and indexes are kept open at one time.
   ///   - frames: for what is read of sealed segments.
   public static func open(
-    disk: Disk, path: String, nodeID: NodeID, clusterID: String?, newClusterID: String, openFilesMax: Int = 4096,
+    disk: Disk, path: String, nodeID: NodeID, clusterID: String?, newClusterID: String, openFilesMax: OpenFileLimit = OpenFileLimit(),
     frames: FrameCache = FrameCache(byteCountMax: 16 << 20),
     generator: inout some RandomNumberGenerator, mutant: EngineMutant? = nil
   ) throws(StorageError) -> LogDirectory {

@@ -14,13 +14,13 @@ public final class OpenFileCache<Disk: DiskPort>: Sendable {
     var hand = 0
   }
   let disk: Disk
-  private let limit: Int
+  private let limit: OpenFileLimit
   private let ring = Mutex(Ring())
   /// What was decompressed of the sealed ones.
   public let frames: FrameCache
 
-  public init(disk: Disk, limit: Int, frames: FrameCache) {
-    (self.disk, self.limit, self.frames) = (disk, max(limit, 8), frames)
+  public init(disk: Disk, limit: OpenFileLimit, frames: FrameCache) {
+    (self.disk, self.limit, self.frames) = (disk, limit, frames)
   }
 
   public var openCount: Int { self.ring.withLock { $0.slots.count } }
@@ -28,7 +28,7 @@ public final class OpenFileCache<Disk: DiskPort>: Sendable {
   /// Takes a slot that has just been opened into the ring, and closes another if that is one too many.
   fileprivate func admit(_ slot: FileSlot<Disk>) {
     self.ring.withLock { ring in
-      if ring.slots.count < self.limit {
+      if self.limit.allowsMore(than: ring.slots.count) {
         ring.slots.append(slot)
         return
       }

@@ -87,7 +87,8 @@ struct CompactionSimulation {
       if let failure { self.disk.failPower(afterChanges: failure.change) }
       if failure == nil, fails, self.chance(3) { self.disk.failPower(afterChanges: Int.random(in: 0...20, using: &self.generator)) }
       let store = try LogDirectory.open(
-        disk: self.disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", openFilesMax: 8, generator: &self.generator)
+        disk: self.disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", openFilesMax: OpenFileLimit(8),
+        generator: &self.generator)
       var log: PartitionLog<FaultyDisk>
       if try self.disk.kind(of: store.directory(of: self.partition)) == nil {
         guard self.durableEnd == 0 else { throw Failure(description: "the directory is gone") }

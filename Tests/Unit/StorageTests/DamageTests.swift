@@ -101,7 +101,8 @@ struct DamageTests {
 
     private static func open(_ disk: FaultyDisk, _ generator: inout SeededGenerator) throws -> LogDirectory<FaultyDisk> {
       try LogDirectory.open(
-        disk: disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", openFilesMax: 8, generator: &generator)
+        disk: disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", openFilesMax: OpenFileLimit(8),
+        generator: &generator)
     }
 
     var end: Int64 { self.offsets.last!.upperBound }

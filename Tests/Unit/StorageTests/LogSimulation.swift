@@ -171,7 +171,8 @@ struct LogSimulation {
 
   private mutating func openDirectory() throws -> LogDirectory<FaultyDisk> {
     let store = try LogDirectory.open(
-      disk: self.disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", openFilesMax: 8, generator: &self.generator)
+      disk: self.disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", openFilesMax: OpenFileLimit(8),
+      generator: &self.generator)
     guard !store.wasClosedCleanly || self.wasClosedCleanly else { throw Failure(description: "a clean mark that nobody made") }
     return store
   }

@@ -17,8 +17,8 @@ final class TemporaryDirectory {
   func open(clusterID: String? = nil, openFilesMax: Int = 64) throws -> LogDirectory<PosixDisk> {
     var generator = SystemRandomNumberGenerator()
     return try LogDirectory.open(
-      disk: PosixDisk(), path: self.path, nodeID: NodeID(1), clusterID: clusterID, newClusterID: "cluster-a", openFilesMax: openFilesMax,
-      generator: &generator)
+      disk: PosixDisk(), path: self.path, nodeID: NodeID(1), clusterID: clusterID, newClusterID: "cluster-a",
+      openFilesMax: OpenFileLimit(openFilesMax), generator: &generator)
   }
 }
 

@@ -33,7 +33,7 @@ extension Broker {
   public static func open(
     environment: Env, staticConfig: StaticConfig, endpoints: [Listener]? = nil, controllerEndpoints: [Listener]? = nil,
     clusterID: String? = nil, isFirst: Bool = false, leadership: Leadership = .votes, events: any BrokerEvents,
-    logLevels: (any LogLevels)? = nil, openFilesMax: Int = 4096
+    logLevels: (any LogLevels)? = nil, openFilesMax: OpenFileLimit = OpenFileLimit()
   ) throws(BrokerStartError) -> Broker {
     let config: BrokerConfig
     do { config = try BrokerConfig(BrokerConfigLayers(staticConfig: staticConfig)) } catch { throw .config(error) }
@@ -106,7 +106,7 @@ extension Broker {
   /// The other directories of `log.dirs`. One that cannot be opened leaves the broker without what lies in it.
   private static func openOthers(
     beside first: LogDirectory<Env.Disk>, _ environment: Env, _ config: BrokerConfig, _ events: any BrokerEvents,
-    _ openFilesMax: Int, _ generator: inout SeededGenerator
+    _ openFilesMax: OpenFileLimit, _ generator: inout SeededGenerator
   ) throws(BrokerStartError) -> ServedDirectories<Env> {
     let holdsPartitions = config.logDirectories.contains(first.path)
     var all = [ServedDirectory(first, index: 0, holdsPartitions: holdsPartitions, environment: environment)]
@@ -133,7 +133,7 @@ extension Broker {
   }
 
   private static func openDirectory(
-    _ environment: Env, _ config: BrokerConfig, clusterID: String?, isFirst: Bool, _ openFilesMax: Int,
+    _ environment: Env, _ config: BrokerConfig, clusterID: String?, isFirst: Bool, _ openFilesMax: OpenFileLimit,
     _ generator: inout SeededGenerator
   ) throws(BrokerStartError) -> LogDirectory<Env.Disk> {
     let cluster = config.cluster

@@ -7,6 +7,7 @@ import NIOCore
 import NIONetwork
 import NIOServer
 import Observability
+import PosixDisk
 import Replication
 import Storage
 
@@ -42,8 +43,11 @@ struct Node {
     CrashRecorder.install { flight.writeCrash("crashed with signal \($0)") }
     let events = NodeEvents(log: BrokerEventLog(log: log), metrics: metrics, flight: flight, status: status)
     var limits = ServerLimits(config.broker)
-    limits.descriptorsMax = descriptorsMax - min(descriptorsMax / 16, Self.fileDescriptorsMax)
-    let server = KafkaServer(loopCount: config.broker.networkThreads ?? System.coreCount, limits: limits) { events.record($0) }
+    // The rest is for what must not wait for a client to leave: votes, checkpoints, connections to other nodes, the console.
+    limits.descriptorsMax = descriptorsMax - descriptorsMax / 16
+    let server = KafkaServer(
+      loopCount: config.broker.networkThreads ?? System.coreCount, limits: limits, openFileCount: { PosixFile.openCount }
+    ) { events.record($0) }
     let lanes = WorkLanes()
     do throws(StartError) {
       // Before a directory is touched, as the other ports.
@@ -92,7 +96,9 @@ struct Node {
     let answerBytesMax = max(config.broker.requestBytesMax, config.broker.replicaFetchResponseBytesMax) + (100 << 20)
     let network = NIONetwork(controlGroup: server.controlGroup, dataGroup: server.dataGroup, frameByteCountMax: answerBytesMax)
     // With more busy partitions than open files, each append, flush and fetch opens one and closes another.
-    let openFilesMax = max(4096, min(descriptorsMax / 3 * 2, Self.fileDescriptorsMax) / config.broker.logDirectories.count)
+    let share = min(descriptorsMax / 3 * 2 / config.broker.logDirectories.count, Self.openFilesPerDirectoryMax)
+    // Files stop short of where clients are turned away, so that there is room for some more of these.
+    let openFilesMax = OpenFileLimit(share) { server.connectionCount + PosixFile.openCount < descriptorsMax - descriptorsMax / 8 }
     let broker: NodeBroker
     do throws(BrokerStartError) {
       broker = try NodeBroker.open(
@@ -105,8 +111,8 @@ struct Node {
     return (bound, endpoints.listeners, broker)
   }
 
-  /// Descriptors that clients leave to logs, other nodes and the console.
-  private static let fileDescriptorsMax = 16_384
+  /// However many descriptors there are: to close one file for good, the directory searches through all that are open.
+  private static let openFilesPerDirectoryMax = 16_384
 
   /// Kafka's default of 50 is less than a herd of clients that come back after a restart.
   private static let backlogMin = 4096

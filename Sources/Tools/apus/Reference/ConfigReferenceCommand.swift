@@ -1,0 +1,74 @@
+import ArgumentParser
+import JSON
+import Metadata
+
+/// `apus config-reference`: the configuration keys as JSON, from which `Docs/generate` writes `Docs/configuration.md`.
+struct ConfigReferenceCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "config-reference", abstract: "Print every configuration key as JSON.", shouldDisplay: false)
+
+  /// The registry matches these keys by prefix and does not list them.
+  private static let keyPatterns = ["config.providers.*", "listener.name.*", "rlmm.config.*", "rsm.config.*"]
+
+  func run() {
+    let broker = ConfigRegistry.brokerConfigs + Self.keyPatterns.compactMap { ConfigRegistry.brokerConfig($0) }
+    let topic = ConfigRegistry.topicConfigs.map { definition in
+      Self.entry(definition, synonyms: ConfigRegistry.synonyms(ofTopicConfig: definition.name).map(\.name))
+    }
+    let group = ConfigDescription.group(overrides: [:], BrokerConfigLayers(staticConfig: StaticConfig()))
+    let reference = JSONValue.object([
+      ("broker", .array(broker.map { Self.entry($0, synonyms: []) })),
+      ("topic", .array(topic)),
+      ("group", .array(group.map { Self.groupEntry($0) })),
+    ])
+    print(reference.text)
+  }
+
+  /// A group key overrides the broker key `group.<name>`, and can be set only if that key has an effect.
+  private static func groupEntry(_ key: ConfigDescription) -> JSONValue {
+    var definition = ConfigDefinition(key.name, key.type, key.value, isDynamic: true, key.documentation)
+    guard let synonym = ConfigRegistry.brokerConfig("group.\(key.name)"), synonym.status == .used else {
+      definition.status = .unsupported("only consumer groups are supported")
+      return Self.entry(definition, synonyms: [])
+    }
+    definition.validator = synonym.validator
+    return Self.entry(definition, synonyms: [synonym.name])
+  }
+
+  /// - Parameter synonyms: the broker keys that supply the default, in order of precedence.
+  private static func entry(_ definition: ConfigDefinition, synonyms: [String]) -> JSONValue {
+    let (status, reason) = Self.describe(definition.status)
+    let defaultValue: JSONValue = definition.defaultValue.map { .string($0) } ?? .null
+    return .object([
+      ("name", .string(definition.name)),
+      ("type", .string(definition.type.name.lowercased())),
+      ("default", defaultValue),
+      ("validValues", .string(Self.validValues(definition.validator))),
+      ("dynamic", .bool(definition.isDynamic)),
+      ("status", .string(status)),
+      ("reason", .string(reason)),
+      ("synonyms", .array(synonyms.map { .string($0) })),
+      ("description", .string(definition.documentation)),
+    ])
+  }
+
+  private static func describe(_ status: ConfigDefinition.Status) -> (status: String, reason: String) {
+    switch status {
+    case .used: ("used", "")
+    case .accepted(let reason): ("ignored", reason)
+    case .unsupported(let reason): ("unsupported", reason)
+    }
+  }
+
+  private static func validValues(_ validator: ConfigValidator) -> String {
+    switch validator {
+    case .any: ""
+    case .range(let bounds): "\(bounds.lowerBound) to \(bounds.upperBound)"
+    case .atLeast(let minimum): "at least \(minimum)"
+    case .fraction(let minimum, let maximum): "\(minimum) to \(maximum)"
+    case .oneOf(let values): values.joined(separator: ", ")
+    case .elements(let values): "any of \(values.joined(separator: ", "))"
+    case .throttledReplicas: "partition:broker pairs, or *"
+    }
+  }
+}

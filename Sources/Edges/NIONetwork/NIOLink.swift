@@ -81,7 +81,7 @@ public final class NIOLink: NetworkLink, ChannelInboundHandler, @unchecked Senda
         let failure = Self.failure(error)
         // Another host may have the address by now: that nobody listens there does not say that the node is dead.
         if failure == .refused, !self.isAddressCurrent {
-          return self.end(.unreachable(reason: "refused at an address that the name may no longer stand for"))
+          return self.end(.unreachable(reason: "connection refused at a cached address that may be stale"))
         }
         self.end(failure)
       }
@@ -140,7 +140,7 @@ public final class NIOLink: NetworkLink, ChannelInboundHandler, @unchecked Senda
       case ECONNRESET, EPIPE: return .closedByPeer
       default: return .unreachable(reason: String(cString: strerror(error.errnoCode)))
       }
-    case ChannelError.connectTimeout(let limit): return .unreachable(reason: "no answer within \(limit.nanoseconds / 1_000_000) ms")
+    case ChannelError.connectTimeout(let limit): return .unreachable(reason: "timed out after \(limit.nanoseconds / 1_000_000) ms")
     default: return .unreachable(reason: "\(error)")
     }
   }

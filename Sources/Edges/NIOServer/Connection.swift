@@ -83,7 +83,7 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   }
 
   public func errorCaught(context: ChannelHandlerContext, error: any Error) {
-    self.end("\(error)", isError: true)
+    self.end(KafkaServer.reason(error), isError: true)
     context.close(promise: nil)
   }
 

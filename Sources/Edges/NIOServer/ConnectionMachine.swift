@@ -34,8 +34,8 @@ public struct ConnectionMachine {
       case .refused(let reason): reason
       case .peerClosed: "closed by the client"
       case .idle: "idle for longer than connections.max.idle.ms"
-      case .closingTooSlow: "the client did not take its last answers in time"
-      case .shutdown: "the node stops"
+      case .closingTooSlow: "timed out waiting for the client to read its last responses"
+      case .shutdown: "the node is shutting down"
       }
     }
 
@@ -47,7 +47,7 @@ public struct ConnectionMachine {
         "a TLS ClientHello on a PLAINTEXT listener: the client uses security.protocol=SSL, this listener does not"
       case .otherProtocol(.http): "an HTTP request: this port speaks the Kafka protocol"
       case .otherProtocol(.ssh): "an SSH client: this port speaks the Kafka protocol"
-      case .nonPositiveLength(let length): "a request of \(length) bytes: not the Kafka protocol, or the stream is out of step"
+      case .nonPositiveLength(let length): "invalid request size of \(length) bytes: not the Kafka protocol, or a framing error"
       case .lostRead: error.description
       }
     }

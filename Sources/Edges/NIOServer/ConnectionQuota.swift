@@ -15,14 +15,14 @@ final class ConnectionQuota: Sendable {
   func admit(_ address: String, _ limits: ServerLimits, _ role: ListenerRole, openFileCount: Int) -> String? {
     self.counts.withLock { counts in
       if role == .broker {
-        if counts.total >= limits.connectionsMax { return "\(counts.total) connections are open: max.connections" }
+        if counts.total >= limits.connectionsMax { return "max.connections reached: \(counts.total) connections are open" }
         if counts.total + openFileCount >= limits.descriptorsMax {
-          return "\(counts.total) connections are open, and the other descriptors are for files: raise the hard limit of ulimit -n"
+          return "\(counts.total) connections are open; the remaining descriptors are reserved for files: raise the hard limit of ulimit -n"
         }
       }
       let mine = counts.perAddress[address, default: 0]
       let max = limits.connectionsPerAddressOverrides[address, default: limits.connectionsPerAddressMax]
-      if mine >= max { return "\(mine) connections from \(address) are open: max.connections.per.ip" }
+      if mine >= max { return "max.connections.per.ip reached: \(mine) connections from \(address)" }
       counts.total += 1
       counts.perAddress[address] = mine + 1
       return nil

@@ -171,7 +171,7 @@ public final class KafkaServer: Sendable {
       Connection(client: client, loop: loop, makeFront: makeFront, source: source, report: self.report))
   }
 
-  private static func reason(_ error: any Error) -> String {
+  public static func reason(_ error: any Error) -> String {
     switch error {
     case let error as IOError: CLibrary.message(for: error.errnoCode)
     case SocketAddressError.unknown, is SocketAddressError.UnknownHost: "no such host"
@@ -189,7 +189,7 @@ private final class AcceptErrorReporter: ChannelInboundHandler, Sendable {
   init(listener: String, report: @escaping @Sendable (ServerEvent) -> Void) { (self.listener, self.report) = (listener, report) }
 
   func errorCaught(context: ChannelHandlerContext, error: any Error) {
-    self.report(.acceptFailed(listener: self.listener, reason: "\(error)"))
+    self.report(.acceptFailed(listener: self.listener, reason: KafkaServer.reason(error)))
     // NIO's `AcceptBackoffHandler` only delays the next read, and after a failed accept the last one is still pending.
     let channel = context.channel
     try? channel.syncOptions?.setOption(.autoRead, value: false)

@@ -60,7 +60,7 @@ public final class LogOutput: Sendable {
     let line = LogLine(time: Self.now(), level: level, message: message, fields: fields).bytes
     self.dropped.withLock { dropped in
       if dropped > 0 {
-        let note = LogLine(time: Self.now(), level: .warning, message: "lines of the log were dropped", fields: [("count", "\(dropped)")])
+        let note = LogLine(time: Self.now(), level: .warning, message: "log lines were dropped", fields: [("count", "\(dropped)")])
         guard self.put(note.bytes) else { return dropped += 1 }
         dropped = 0
       }

@@ -67,7 +67,7 @@ public struct PosixDisk: DiskPort {
     var status = stat()
     guard stat(path, &status) == 0 else {
       if errno == ENOENT { return nil }
-      throw lastError("look at", path)
+      throw lastError("stat", path)
     }
     return switch status.st_mode & S_IFMT {
     case S_IFREG: .file
@@ -168,7 +168,7 @@ public struct PosixDisk: DiskPort {
 
   public func space(at path: String) throws(DiskError) -> DiskSpace {
     var (total, usable): (Int64, Int64) = (0, 0)
-    guard apus_space(path, &total, &usable) == 0 else { throw lastError("get the room at", path) }
+    guard apus_space(path, &total, &usable) == 0 else { throw lastError("get the free space of", path) }
     return DiskSpace(totalByteCount: total, usableByteCount: usable)
   }
 }

@@ -160,7 +160,7 @@ extension ControllerDriver {
     aftermath.append { self.listener.controllerEvent(.steppedDown(epoch: epoch, unanswered: unanswered)) }
     self.dismiss(
       &state, &aftermath,
-      ApiError(.notController, "This node is no longer the active controller. What was asked for may still happen."))
+      ApiError(.notController, "This node is no longer the active controller. The request may still take effect."))
     // Making one anew goes through every partition; that is only needed where something was decided that is not committed.
     if active.pending.allSatisfy({ $0.published == nil }) {
       var machine = active.machine
@@ -214,7 +214,7 @@ extension ControllerDriver {
             batches = parts + batches
             continue
           }
-          let reason = "The change could not be written\(writtenCount > 0 ? " to its end" : ""): \(error.reason)"
+          let reason = "The change could not be written\(writtenCount > 0 ? " completely" : ""): \(error.reason)"
           throw ApiError(error.code == .notLeaderOrFollower ? .notController : error.code, reason)
         }
       }
@@ -244,7 +244,7 @@ extension ControllerDriver {
     _ records: [MetadataChange], _ state: inout State, _ aftermath: inout Aftermath, answer: @escaping @Sendable (ApiError?) -> Void
   ) throws(MetadataLogError) {
     // Taken out of the state, so that nothing of it is copied.
-    guard var active = state.active else { throw MetadataLogError("this node does not decide", code: .notController) }
+    guard var active = state.active else { throw MetadataLogError("this node is not the active controller", code: .notController) }
     state.active = nil
     defer { state.active = active }
     let encoded = records.map { $0.encoded }
@@ -350,7 +350,7 @@ private final class ConfirmedAnswer<Value: Sendable>: Sendable {
       body(&state)
       guard let decision = state.decision, let leadership = state.leadership else { return nil }
       if case .failure(let error) = leadership {
-        return .failure(ApiError(.notController, "This node cannot tell whether it is still the active controller: \(error)"))
+        return .failure(ApiError(.notController, "This node cannot confirm that it is still the active controller: \(error)"))
       }
       return decision
     }

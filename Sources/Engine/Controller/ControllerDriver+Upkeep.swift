@@ -185,7 +185,7 @@ extension ControllerDriver {
         let isNews = state.active?.unanswered.insert(partition).inserted == true
         aftermath.append {
           if isNews { self.listener.controllerEvent(.uncleanElectionGaveUp(partition)) }
-          for wait in waits { wait(ApiError(.eligibleLeadersNotAvailable, "None of the replicas said where its log ends.")) }
+          for wait in waits { wait(ApiError(.eligibleLeadersNotAvailable, "No replica reported its log end offset.")) }
         }
       }
     }

@@ -15,12 +15,12 @@ public enum ControllerLoadError: Error, Sendable, Hashable, CustomStringConverti
     switch self {
     case .log(let error): "the metadata log cannot be used: \(error)"
     case .record(let offset, let error): "the record at offset \(offset) of the metadata log cannot be used: \(error)"
-    case .replay(let offset, let error): "the record at offset \(offset) of the metadata log does not fit those before it: \(error)"
+    case .replay(let offset, let error): "the record at offset \(offset) of the metadata log cannot be replayed: \(error)"
     case .snapshotRecord(let number, let end, let error):
       "record \(number) of the metadata snapshot up to offset \(end) cannot be used: \(error)"
-    case .snapshotReplay(let end, let error): "the records of the metadata snapshot up to offset \(end) do not fit together: \(error)"
+    case .snapshotReplay(let end, let error): "the metadata snapshot up to offset \(end) cannot be replayed: \(error)"
     case .metadataVersion(let level):
-      "the metadata log has metadata.version \(level), which is not among those that this version of Apus works with: "
+      "the metadata log has unsupported metadata.version \(level); this version of Apus supports "
         + "\(MetadataVersion.minimum) to \(MetadataVersion.latest)"
     }
   }

@@ -22,7 +22,7 @@ public struct QuorumLeader: Hashable, Sendable, CustomStringConvertible {
   /// The quorum's; -1 before the first.
   public var epoch: LeaderEpoch
   public init(node: NodeID?, epoch: LeaderEpoch) { (self.node, self.epoch) = (node, epoch) }
-  public var description: String { "\(self.node.map { "node \($0)" } ?? "nobody") in epoch \(self.epoch)" }
+  public var description: String { "\(self.node.map { "node \($0)" } ?? "none") in epoch \(self.epoch)" }
 }
 
 /// What an operator should hear of, once.
@@ -71,39 +71,39 @@ extension ControllerEvent: CustomStringConvertible {
     switch self {
     case .loaded(let recordCount, let image):
       "metadata loaded: \(recordCount) records, \(image.topicCount) topics, \(image.partitionCount) partitions, offset \(image.offset)"
-    case .snapshotLoaded(let end): "metadata taken from the leader's snapshot up to offset \(end)"
+    case .snapshotLoaded(let end): "loaded the leader's metadata snapshot up to offset \(end)"
     case .snapshotRefused(let end, let reason):
-      "the active controller's snapshot up to offset \(end) is refused: \(reason). This node stays behind until there is a newer "
+      "rejected the active controller's snapshot up to offset \(end): \(reason). This node cannot catch up until there is a newer "
         + "snapshot or another active controller"
-    case .snapshotTaken(let end, let took): "snapshot of the metadata up to offset \(end) written in \(took.wholeMilliseconds) ms"
-    case .snapshotFailed(let error): "no snapshot of the metadata could be written: \(error)"
-    case .cleanUpFailed(let error): "what snapshots of the metadata replaced could not be removed: \(error)"
-    case .quorumLeaderChanged(let leader): "quorum led by \(leader)"
+    case .snapshotTaken(let end, let took): "metadata snapshot up to offset \(end) written in \(took.wholeMilliseconds) ms"
+    case .snapshotFailed(let error): "cannot write a metadata snapshot: \(error)"
+    case .cleanUpFailed(let error): "cannot delete obsolete metadata segments or snapshots: \(error)"
+    case .quorumLeaderChanged(let leader): "quorum leader: \(leader)"
     case .quorum(let trace): "quorum: \(trace)"
-    case .becameActive(let epoch, let took): "active controller of epoch \(epoch), after \(took.wholeMilliseconds) ms"
+    case .becameActive(let epoch, let took): "became the active controller in epoch \(epoch) after \(took.wholeMilliseconds) ms"
     case .steppedDown(let epoch, let unanswered):
-      "no longer the active controller of epoch \(epoch); \(unanswered) requests have no outcome yet"
+      "no longer the active controller of epoch \(epoch); the outcome of \(unanswered) pending requests is unknown"
     case .controllerRegistered(let id, let incarnation): "controller \(id) registered, incarnation \(incarnation)"
     case .brokerRegistered(let id, let epoch, let incarnation):
       "broker \(id) registered with epoch \(epoch), incarnation \(incarnation)"
     case .brokerFenced(let id, let epoch, let cause):
       switch cause {
-      case .sessionEnded: "broker \(id) of epoch \(epoch) fenced: no heartbeat for a whole session"
-      case .processDead: "broker \(id) of epoch \(epoch) fenced: its process is dead"
-      case .ownWish: "broker \(id) of epoch \(epoch) fenced: it asked for it"
-      case .controlledShutdown: "broker \(id) of epoch \(epoch) has shut down in an orderly way"
-      case .directoriesFailed: "broker \(id) of epoch \(epoch) fenced: its log directory failed"
-      case nil: "broker \(id) of epoch \(epoch) fenced"
+      case .sessionEnded: "broker \(id) (epoch \(epoch)) fenced: no heartbeat within broker.session.timeout.ms"
+      case .processDead: "broker \(id) (epoch \(epoch)) fenced: its process is dead"
+      case .ownWish: "broker \(id) (epoch \(epoch)) fenced at its own request"
+      case .controlledShutdown: "broker \(id) (epoch \(epoch)) completed its controlled shutdown"
+      case .directoriesFailed: "broker \(id) (epoch \(epoch)) fenced: all its log directories failed"
+      case nil: "broker \(id) (epoch \(epoch)) fenced"
       }
-    case .brokerUnfenced(let id, let epoch): "broker \(id) of epoch \(epoch) unfenced"
-    case .brokerShutsDown(let id, let epoch): "broker \(id) of epoch \(epoch) is in controlled shutdown"
+    case .brokerUnfenced(let id, let epoch): "broker \(id) (epoch \(epoch)) unfenced"
+    case .brokerShutsDown(let id, let epoch): "broker \(id) (epoch \(epoch)) is in controlled shutdown"
     case .brokerUnregistered(let id): "broker \(id) unregistered"
     case .partitionChanged(let partition, let change):
-      "\(partition): leader \(change.after.leader) in epoch \(change.after.leaderEpoch), in sync \(change.after.inSyncReplicas)"
+      "\(partition): leader \(change.after.leader) in epoch \(change.after.leaderEpoch), ISR \(change.after.inSyncReplicas)"
         + " (\(change.reason))"
-    case .uncleanElectionGaveUp(let partition): "\(partition): no replica answered, so that no leader could be elected"
-    case .commitDelayed(let error): "changes of the metadata wait to be committed: \(error)"
-    case .failed(let error): "the controller cannot go on: \(error)"
+    case .uncleanElectionGaveUp(let partition): "\(partition): unclean leader election failed: no replica responded"
+    case .commitDelayed(let error): "metadata commit delayed, retrying: \(error)"
+    case .failed(let error): "fatal controller error: \(error)"
     }
   }
 }

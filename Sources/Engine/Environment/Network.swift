@@ -49,11 +49,11 @@ public enum LinkFailure: Hashable, Sendable, CustomStringConvertible {
 
   public var description: String {
     switch self {
-    case .refused: "connection refused: nothing listens there"
-    case .closedByPeer: "the other side closed the connection"
+    case .refused: "connection refused"
+    case .closedByPeer: "connection closed by the peer"
     case .unreachable(let reason): "not reachable: \(reason)"
-    case .malformed(let reason): "not a Kafka node's answer: \(reason)"
-    case .closedHere: "closed here"
+    case .malformed(let reason): "invalid Kafka response: \(reason)"
+    case .closedHere: "connection closed by this node"
     }
   }
 }

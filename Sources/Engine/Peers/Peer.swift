@@ -154,7 +154,7 @@ public final class Peer<Env: Environment>: Sendable {
 
   private func receive(_ body: ByteBuffer, _ state: inout State, _ effects: inout Effects) {
     guard let due = state.waiting.first, body.getInteger(at: body.readerIndex, as: Int32.self) == due.correlationID else {
-      return self.lose(.malformed(reason: "an answer to another request than the one that is due"), &state, &effects)
+      return self.lose(.malformed(reason: "unexpected correlation ID"), &state, &effects)
     }
     state.waiting.removeFirst()
     effects.append { due.complete(.success(body)) }
@@ -237,7 +237,7 @@ public final class Peer<Env: Environment>: Sendable {
       if earliest == .distantFuture { return }
       if earliest > now { return self.arm(&state, for: earliest) }
       let onDisconnect = self.onDisconnect
-      effects.append { onDisconnect(.unreachable(reason: "no answer in time")) }
+      effects.append { onDisconnect(.unreachable(reason: "request timed out")) }
       self.drop(&state, .timedOut, &effects)
     }
   }

@@ -18,10 +18,10 @@ public enum PeerError: Error, Hashable, Sendable, CustomStringConvertible {
   public var description: String {
     switch self {
     case .disconnected(let failure): "\(failure)"
-    case .timedOut: "no answer in time"
-    case .unsupported(let key): "no common version of \(key)"
-    case .refusedVersions(let code): "ApiVersions was answered with \(code)"
-    case .malformed(let error): "the answer could not be read: \(error)"
+    case .timedOut: "request timed out"
+    case .unsupported(let key): "no common version of \(key.name)"
+    case .refusedVersions(let code): "ApiVersions failed with \(code)"
+    case .malformed(let error): "cannot parse the response: \(error)"
     }
   }
 }

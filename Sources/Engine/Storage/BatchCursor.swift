@@ -28,7 +28,7 @@ struct BatchCursor<Disk: DiskPort> {
     }
     let offset = Int(self.position - self.chunkStart)
     guard let header = self.chunk.withUnsafeBytes({ BatchHeader(reading: UnsafeRawBufferPointer(rebasing: $0[offset...])) }) else {
-      throw self.corrupt("a batch header is cut short")
+      throw self.corrupt("a batch header is truncated")
     }
     guard header.magic == 2, header.batchLength >= Int32(BatchHeader.byteCount - BatchHeader.logOverhead), header.lastOffsetDelta >= 0
     else {

@@ -75,10 +75,10 @@ struct BatchReader<Disk: DiskPort>: Sendable {
       isInOrder = isWhole ? header.baseOffset == self.nextOffset : header.baseOffset >= self.nextOffset
     }
     guard isInOrder, header.nextOffset <= self.expected.endOffset else {
-      throw self.corrupt("a batch has the offsets \(header.baseOffset) to \(header.lastOffset) where \(self.nextOffset) should be")
+      throw self.corrupt("a batch has offsets \(header.baseOffset) to \(header.lastOffset), expected \(self.nextOffset)")
     }
     if let epoch = self.expected.leaderEpochs.epoch(at: header.baseOffset), epoch != header.partitionLeaderEpoch {
-      throw self.corrupt("a batch of leader epoch \(epoch) says that it is of \(header.partitionLeaderEpoch)")
+      throw self.corrupt("a batch has leader epoch \(header.partitionLeaderEpoch), expected \(epoch)")
     }
     self.heldOffset = nil
   }
@@ -126,6 +126,6 @@ struct BatchReader<Disk: DiskPort>: Sendable {
   }
 
   private func checkLength(_ count: Int) throws(StorageError) {
-    guard self.window.readableBytes == count else { throw self.corrupt("the file is shorter than it was") }
+    guard self.window.readableBytes == count else { throw self.corrupt("the file is shorter than expected") }
   }
 }

@@ -36,12 +36,12 @@ struct IndexFile<Entry: IndexEntry, Disk: DiskPort>: Sendable {
     let byteCount: Int64
     do throws(DiskError) { byteCount = try self.slot.open().byteCount() } catch {
       guard error.kind == .notFound else { throw .disk(error) }
-      guard self.isOptional else { throw self.corrupt(0, "it is missing") }
+      guard self.isOptional else { throw self.corrupt(0, "the file is missing") }
       self.writtenCount = 0
       return 0
     }
     guard self.isOptional || byteCount % Int64(Entry.byteCount) == 0 else {
-      throw self.corrupt(byteCount, "its size is no multiple of \(Entry.byteCount)")
+      throw self.corrupt(byteCount, "its size is not a multiple of \(Entry.byteCount)")
     }
     self.writtenCount = Int(byteCount) / Entry.byteCount
     self.memoryStart = self.writtenCount!
@@ -76,12 +76,12 @@ struct IndexFile<Entry: IndexEntry, Disk: DiskPort>: Sendable {
     let bytes = try onDisk { () throws(DiskError) in
       try SmallFile.bytes(of: self.slot.open(), at: Int64(range.lowerBound * Entry.byteCount), count: count)
     }
-    guard bytes.count == count else { throw self.corrupt(Int64(range.lowerBound * Entry.byteCount), "it is cut short") }
+    guard bytes.count == count else { throw self.corrupt(Int64(range.lowerBound * Entry.byteCount), "the file is truncated") }
     var entries: [Entry] = []
     entries.reserveCapacity(range.count)
     for position in stride(from: 0, to: count, by: Entry.byteCount) {
       guard Entry.isWhole(bytes, at: position) else {
-        throw self.corrupt(Int64(range.lowerBound * Entry.byteCount + position), "an entry is damaged")
+        throw self.corrupt(Int64(range.lowerBound * Entry.byteCount + position), "an entry is corrupt")
       }
       entries.append(Entry(decoding: bytes, at: position, baseOffset: self.baseOffset))
     }

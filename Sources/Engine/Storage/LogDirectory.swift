@@ -289,7 +289,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
         } else if let partition = LogFileName.partition(ofDirectory: entry.name) {
           listing.partitions.append(partition)
         } else if entry.name.hasSuffix(LogFileName.strayDirectorySuffix) {
-          listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "it was set aside; remove it to free its room"))
+          listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "stray partition; delete it to free disk space"))
         } else if entry.name != "lost+found" {
           listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "its name is not <topic>-<partition>"))
         }
@@ -316,7 +316,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
       guard let bytes = try SmallFile.read(path, on: self.disk) else { return .success(.unknown) }
       if let id = PartitionMetadataFile.topicID(of: String(decoding: bytes, as: UTF8.self)) { return .success(.topic(id)) }
       guard PartitionMetadataFile.isUnfinished(bytes) else {
-        return .failure(StorageError.invalidFile(path: path, reason: "it does not say `version: 0` and a topic id"))
+        return .failure(StorageError.invalidFile(path: path, reason: "expected `version: 0` and a topic ID"))
       }
       for entry in try self.disk.list(directory) where [.log, .sealedLog].contains(LogFileName.parse(entry.name)?.kind) {
         if try self.disk.byteCount(of: directory + "/" + entry.name) > 0 { return .success(.unfinished(hasRecords: true)) }

@@ -112,7 +112,7 @@ extension PartitionLog {
       while let header = BatchHeader(reading: rest) {
         guard header.magic == 2, header.batchLength >= Int32(BatchHeader.byteCount - BatchHeader.logOverhead), header.hasPossibleOffsets
         else {
-          failure = .invalidBatch(reason: "there is no batch header of format 2 where one should be")
+          failure = .invalidBatch(reason: "expected a batch header with magic 2")
           return
         }
         guard header.totalByteCount <= rest.count else { break }
@@ -182,7 +182,7 @@ extension PartitionLog {
       // The cut has to be synced with what comes next, also if that is in another segment.
       self.segments[index].syncedByteCount = min(self.segments[index].syncedByteCount, self.segments[index].byteCount - 1)
     } catch {
-      self.takeOffline("\(failure); and what was written of the batch cannot be removed: \(error)")
+      self.takeOffline("\(failure); cannot remove the partially written batch: \(error)")
     }
   }
 

@@ -182,13 +182,13 @@ struct DirectoryContents {
       } else if entry.name != LogFileName.leaderEpochCheckpoint, entry.name != LogFileName.partitionMetadata,
         !LogFileName.isOfQuorum(entry.name)
       {
-        report.notices.append(.strangeEntry(path: directory + "/" + entry.name, reason: "it is no file of a partition's log"))
+        report.notices.append(.strangeEntry(path: directory + "/" + entry.name, reason: "not a partition log file"))
       }
     }
     for offset in self.sealed.intersection(self.logs).ordered() {
       // A truncation was to take the seal off, and did not come to its end.
       let path = directory + "/" + LogFileName.name(offset, .log)
-      report.notices.append(.segmentRemoved(path: path, reason: "there is a sealed one of the same offset"))
+      report.notices.append(.segmentRemoved(path: path, reason: "a compressed segment has the same base offset"))
       try onDisk { () throws(DiskError) in try disk.removeFile(path) }
     }
     self.logs = self.sealed.isEmpty ? self.logs.ordered() : Set(self.logs).union(self.sealed).ordered()

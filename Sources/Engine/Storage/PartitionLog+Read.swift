@@ -79,7 +79,7 @@ extension PartitionLog {
       }
       if offset < self.segments[index].baseOffset, offset >= self.store.checkpoints.wholeFrom(self.topicPartition) {
         let short = self.segments[index - 1]
-        throw .corrupt(path: short.log.path, position: short.byteCount, reason: "it ends in front of the next segment")
+        throw .corrupt(path: short.log.path, position: short.byteCount, reason: "gap before the next segment")
       }
     }
   }

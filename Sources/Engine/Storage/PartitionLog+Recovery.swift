@@ -40,13 +40,13 @@ extension PartitionLog {
         try self.cut(segment: index, at: scan.validEnd, defect: defect, report: &report)
         // One that goes on where this one ends lacks nothing: it was begun after a write here had failed.
         if index == self.activeIndex || self.segments[index + 1].baseOffset != scan.nextOffset {
-          try self.dropSegments(after: index, reason: "the one before it is cut short", report: &report)
+          try self.dropSegments(after: index, reason: "the previous segment was truncated", report: &report)
         }
       } else if index + 1 < self.segments.count, self.segments[index + 1].baseOffset > shortSegmentsEnd,
         self.segments[index + 1].baseOffset != scan.nextOffset
       {
         // Whole batches at the end of a file can be lost without a trace in it. Below a known end compaction has left gaps.
-        try self.dropSegments(after: index, reason: "it does not begin where the one before it ends", report: &report)
+        try self.dropSegments(after: index, reason: "it does not start where the previous segment ends", report: &report)
       }
       hasChanged = hasChanged || self.segments.count < countBefore
       report.logEndOffset = self.logEndOffset
@@ -196,12 +196,12 @@ struct SegmentScanner<Disk: DiskPort> {
       // Synced before the recovery point passed them: what is not whole was damaged otherwise.
       try segment.offsetIndex.truncate { $0.offset < recoveryPoint }
       guard try segment.offsetIndex.isAscending() else {
-        throw StorageError.corrupt(path: segment.offsetIndex.slot.path, position: 0, reason: "its entries do not ascend")
+        throw StorageError.corrupt(path: segment.offsetIndex.slot.path, position: 0, reason: "its entries are out of order")
       }
       let last = try segment.offsetIndex.last()
       try segment.timeIndex.truncate { last != nil && $0.offset <= last!.offset }
       guard try segment.timeIndex.isAscending() else {
-        throw StorageError.corrupt(path: segment.timeIndex.slot.path, position: 0, reason: "its entries do not ascend")
+        throw StorageError.corrupt(path: segment.timeIndex.slot.path, position: 0, reason: "its entries are out of order")
       }
       var pacing = IndexPacing()
       if let time = try segment.timeIndex.last() { (pacing.maxTimestamp, pacing.offsetOfMaxTimestamp) = (time.timestamp, time.offset) }
@@ -210,7 +210,7 @@ struct SegmentScanner<Disk: DiskPort> {
       var cursor = try segment.cursor(from: last.position)
       // The first batch has no entry; zeros, which a loss of power leaves, would pass for one.
       guard last.position > 0, last.position < segment.byteCount, let header = try cursor.peek(), header.lastOffset == last.offset else {
-        throw StorageError.corrupt(path: segment.offsetIndex.slot.path, position: 0, reason: "its last entry does not lead to its batch")
+        throw StorageError.corrupt(path: segment.offsetIndex.slot.path, position: 0, reason: "its last entry does not point to its batch")
       }
       return RecoveryScan(
         segmentBaseOffset: segment.baseOffset, position: last.position, nextOffset: header.baseOffset, wholeFrom: gapsEnd)

@@ -34,7 +34,7 @@ extension PartitionLog {
       try self.removeSegments(after: index)
       try self.cutActive(to: position)
     } catch {
-      self.takeOffline("it could not be truncated to offset \(offset): \(error)")
+      self.takeOffline("truncation to offset \(offset) failed: \(error)")
       throw error
     }
     try self.finishTruncation()
@@ -62,7 +62,7 @@ extension PartitionLog {
       self.logEndOffset = offset
       self.logStartOffset = offset
       self.flushedOffset = offset
-      self.takeOffline("it could not be emptied: \(error)")
+      self.takeOffline("full truncation failed: \(error)")
       throw error
     }
     self.logStartOffset = offset
@@ -139,7 +139,7 @@ extension PartitionLog {
       self.producers = .loaded(try self.rebuildProducers())
     } catch {
       // In service, it would pass for a log that was not cut.
-      self.takeOffline("the producers of what is left after a cut could not be read: \(error)")
+      self.takeOffline("cannot rebuild the producer state after truncation: \(error)")
       throw error
     }
   }

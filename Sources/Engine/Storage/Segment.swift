@@ -142,11 +142,11 @@ struct Segment<Disk: DiskPort>: Sendable {
     var cursor = try self.cursor(from: last?.position ?? 0)
     if let last {
       guard last.position > 0, last.position < self.byteCount, let header = try cursor.peek(), header.lastOffset == last.offset else {
-        throw self.corruptIndex("its last entry does not lead to a batch that ends with offset \(last.offset)")
+        throw self.corruptIndex("its last entry does not point to a batch that ends at offset \(last.offset)")
       }
     }
     while let header = try cursor.next() {
-      guard header.baseOffset >= nextOffset else { throw self.corruptIndex("it leads to offsets that do not ascend") }
+      guard header.baseOffset >= nextOffset else { throw self.corruptIndex("it points to out-of-order offsets") }
       _ = self.pacing.note(
         byteCount: header.totalByteCount, lastOffset: header.lastOffset, maxTimestamp: header.maxTimestamp, interval: .max)
       nextOffset = header.nextOffset
@@ -159,7 +159,7 @@ struct Segment<Disk: DiskPort>: Sendable {
   mutating func readTailAfterCut() throws(StorageError) -> Offset {
     let last = try self.offsetIndex.last()
     if let last, last.position > 0, try self.header(at: last.position) == nil {
-      throw self.corruptIndex("its last entry leads to no batch")
+      throw self.corruptIndex("its last entry does not point to a batch")
     }
     try self.timeIndex.truncate { last != nil && $0.offset <= last!.offset }
     return try self.readTail()

@@ -43,7 +43,7 @@ public enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
   var damage: (path: String, reason: String)? {
     switch self {
     case .corrupt(let path, _, let reason): (path, reason)
-    case .disk(let error) where error.isUnreadable: (error.path, "a part of it cannot be read")
+    case .disk(let error) where error.isUnreadable: (error.path, "part of the file is unreadable")
     default: nil
     }
   }
@@ -70,19 +70,19 @@ public enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
     case .offsetOutOfRange(let requested, let start, let end):
       "offset \(requested) is out of range: the log begins at \(start) and ends at \(end)"
     case .producer(.invalidProducerEpoch(let id, let got, let current)):
-      "producer \(id) sent epoch \(got), but \(current) is current: another instance has taken its place"
+      "producer \(id) is fenced by a newer instance: it sent epoch \(got), the current epoch is \(current)"
     case .producer(.outOfOrderSequence(let id, let got, let last)):
-      "producer \(id) sent sequence \(got) after \(last)"
-    case .producer(.unknownProducer(let id, let got)): "producer \(id) is not known, and sent sequence \(got) first"
-    case .producer(.invalidTransactionState(let id)): "producer \(id) has a transaction open, but sent a batch outside of it"
+      "producer \(id) sent out-of-order sequence \(got) after \(last)"
+    case .producer(.unknownProducer(let id, let got)): "unknown producer \(id) started at sequence \(got)"
+    case .producer(.invalidTransactionState(let id)): "producer \(id) sent a non-transactional batch during an open transaction"
     case .producer(.coordinatorFenced(let id, let got, let current)):
-      "a transaction coordinator of epoch \(got) ends a transaction of producer \(id), but \(current) is current"
+      "the transaction marker for producer \(id) has stale coordinator epoch \(got); the current epoch is \(current)"
     case .batchTooLarge(let byteCount, let limit):
-      "a batch of \(byteCount) bytes is larger than a segment may be (segment.bytes = \(limit))"
-    case .invalidBatch(let reason): "the batch is not valid: \(reason)"
+      "a batch of \(byteCount) bytes exceeds segment.bytes=\(limit)"
+    case .invalidBatch(let reason): "invalid record batch: \(reason)"
     case .unexpectedOffset(let got, let expected): "a replicated batch begins at offset \(got), but the log ends at \(expected)"
     case .corrupt(let path, let position, let reason): "\(path) is corrupt at byte \(position): \(reason)"
-    case .alreadyExists(let path): "\(path) is there already"
+    case .alreadyExists(let path): "\(path) already exists"
     case .notFound(let path): "there is no log at \(path)"
     case .directoryInUse(let path):
       "log directory \(path) is used by another process: stop it, or start with another data directory"
@@ -90,7 +90,7 @@ public enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
       "log directory \(path) belongs to cluster \(found), not to \(expected): check cluster.id, or use another data directory"
     case .wrongNode(let path, let found, let expected):
       "log directory \(path) belongs to node \(found), but node.id is \(expected): check node.id, or use another data directory"
-    case .invalidFile(let path, let reason): "\(path) cannot be understood: \(reason)"
+    case .invalidFile(let path, let reason): "cannot parse \(path): \(reason)"
     }
   }
 }

@@ -25,8 +25,8 @@ public enum StorageNotice: Hashable, Sendable, CustomStringConvertible {
     case .syncedDataMissing(let path, let point, let end):
       "\(path): the log ends at offset \(end), though it was synced to disk up to \(point): the device lost data or the files were changed"
     case .syncedDataDamaged(let path, let position, let offsets, let defect):
-      "\(path): damaged at byte \(position), \(defect): offsets \(offsets.lowerBound) to \(offsets.upperBound + -1) cannot be read"
-    case .strangeEntry(let path, let reason): "\(path): passed over, \(reason)"
+      "\(path): corrupt at byte \(position), \(defect): offsets \(offsets.lowerBound) to \(offsets.upperBound + -1) cannot be read"
+    case .strangeEntry(let path, let reason): "\(path): ignored, \(reason)"
     }
   }
 }

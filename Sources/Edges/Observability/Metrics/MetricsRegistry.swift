@@ -38,7 +38,7 @@ public final class MetricsRegistry: MetricsFactory {
       families[families.count - 1].add(MetricFamily.Sample(labels: cell.labels, value: cell.value))
     }
     if refusedCount > 0 {
-      let help = "How often something was not counted, as there are too many series."
+      let help = "Metric updates dropped because the series limit was reached."
       families.append(MetricFamily("apus_metrics_refused", .gauge, help, refusedCount))
     }
     return families

@@ -20,7 +20,7 @@ extension Broker {
         var changes: [IncrementalAlterConfigs.Change] = []
         for config in asked.configs {
           guard let operation = IncrementalAlterConfigs.Operation(rawValue: config.configOperation) else {
-            throw ApiError(.invalidRequest, "Operation \(config.configOperation) on \(config.name) is not known.")
+            throw ApiError(.invalidRequest, "Unknown operation \(config.configOperation) for \(config.name).")
           }
           changes.append(.init(config.name, operation, config.value))
         }
@@ -121,8 +121,8 @@ extension Broker {
       throw ApiError(.invalidRequest, "Log levels are changed by IncrementalAlterConfigs, not by AlterConfigs (KIP-412).")
     case .group: return ConfigResource(.group, name)
     case .clientMetrics:
-      throw ApiError(.invalidRequest, "This version takes no clients' metrics: subscription \(name) would have no effect.")
-    case nil: throw ApiError(.invalidRequest, "Resource type \(type) is not known.")
+      throw ApiError(.invalidRequest, "Client metrics are not supported: subscription \(name) would have no effect.")
+    case nil: throw ApiError(.invalidRequest, "Unknown resource type \(type).")
     }
   }
 

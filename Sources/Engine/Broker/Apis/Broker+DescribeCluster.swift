@@ -13,8 +13,8 @@ extension Broker {
     let served: EndpointType = exchange.client.role == .controller ? .controller : .broker
     guard wanted == served else {
       let message =
-        wanted.map { "This listener belongs to a \(served); \($0)s were asked for." }
-        ?? "Endpoint type \(request.endpointType) is not known."
+        wanted.map { "The request is for endpoint type \($0), but this is a \(served) listener." }
+        ?? "Unknown endpoint type \(request.endpointType)."
       // Version 0 has neither the field nor errors for it: it asks for brokers.
       let error: ErrorCode =
         exchange.version == 0 ? .invalidRequest : wanted == nil ? .unsupportedEndpointType : .mismatchedEndpointType

@@ -42,7 +42,7 @@ extension Broker {
     case .broker:
       if name.isEmpty { return .success(ConfigDescription.broker(layers, dynamicOnly: true)) }
       guard Int32(name) == self.config.nodeID.rawValue else {
-        let message = "Configs of broker \(name) were asked of broker \(self.config.nodeID): ask that broker, or name none."
+        let message = "Broker \(self.config.nodeID) cannot describe broker \(name): send the request there, or use an empty name."
         return .failure(ApiError(.invalidRequest, message))
       }
       return .success(ConfigDescription.broker(layers))
@@ -53,8 +53,8 @@ extension Broker {
       return .success(ConfigDescription.group(overrides: image.configs(of: ConfigResource(.group, name)), layers))
     // This version acts on none of them, so that none can be changed.
     case .clientMetrics where !name.isEmpty: return .success(ConfigDescription.clientMetrics())
-    case .group, .clientMetrics: return .failure(ApiError(.invalidRequest, "A name is needed."))
-    case nil: return .failure(ApiError(.invalidRequest, "Resource type \(resource.resourceType) is not known."))
+    case .group, .clientMetrics: return .failure(ApiError(.invalidRequest, "The resource name must not be empty."))
+    case nil: return .failure(ApiError(.invalidRequest, "Unknown resource type \(resource.resourceType)."))
     }
   }
 

@@ -22,7 +22,7 @@ extension Broker {
   func handleFindCoordinator(_ exchange: Exchange<Env.Disk.File>, _ request: FindCoordinatorRequest) {
     let keys = exchange.version >= 4 ? request.coordinatorKeys : [request.key]
     guard let topic = CoordinatedTopic(keyType: request.keyType) else {
-      let message = "Key type \(request.keyType) is not known."
+      let message = "Unknown key type \(request.keyType)."
       return self.answer(exchange, keys.map { .init(key: $0, nodeId: -1, port: -1, errorCode: .invalidRequest, errorMessage: message) })
     }
     self.with(topic) { error in

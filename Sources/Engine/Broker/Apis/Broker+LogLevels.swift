@@ -19,18 +19,18 @@ extension Broker {
     var changes: [(logger: String, level: LogLevel)] = []
     for config in resource.configs {
       guard known.contains(config.name) else {
-        throw ApiError(.invalidConfig, "There is no logger \(config.name); there is \(known.joined(separator: ", ")).")
+        throw ApiError(.invalidConfig, "Unknown logger \(config.name). Valid loggers: \(known.joined(separator: ", ")).")
       }
       switch IncrementalAlterConfigs.Operation(rawValue: config.configOperation) {
       case .set:
         guard let value = config.value, let level = LogLevel(rawValue: value) else {
           let levels = LogLevel.allCases.map { $0.rawValue }.joined(separator: ", ")
-          throw ApiError(.invalidConfig, "\(config.value ?? "null") is no level for logger \(config.name): one of \(levels).")
+          throw ApiError(.invalidConfig, "Invalid level \(config.value ?? "null") for logger \(config.name). Valid levels: \(levels).")
         }
         changes.append((config.name, level))
-      case .delete: throw ApiError(.invalidRequest, "Logger \(config.name) has none above it, so that it cannot do without a level.")
-      case .append, .subtract: throw ApiError(.invalidRequest, "A level is no list: it can only be set.")
-      case nil: throw ApiError(.invalidRequest, "Operation \(config.configOperation) on \(config.name) is not known.")
+      case .delete: throw ApiError(.invalidRequest, "Cannot delete the level of logger \(config.name): it has no parent logger.")
+      case .append, .subtract: throw ApiError(.invalidRequest, "APPEND and SUBTRACT do not apply to log levels; use SET.")
+      case nil: throw ApiError(.invalidRequest, "Unknown operation \(config.configOperation) for \(config.name).")
       }
     }
     if validateOnly { return }
@@ -42,7 +42,7 @@ extension Broker {
 
   private func checkIsThisNode(_ name: String) throws(ApiError) {
     guard !name.isEmpty, Int32(name) == self.config.nodeID.rawValue else {
-      throw ApiError(.invalidRequest, "Loggers of broker '\(name)' were asked of broker \(self.config.nodeID): ask that broker.")
+      throw ApiError(.invalidRequest, "Broker \(self.config.nodeID) cannot access the loggers of broker '\(name)': send the request there.")
     }
   }
 }

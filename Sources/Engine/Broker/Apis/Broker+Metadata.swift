@@ -10,7 +10,7 @@ extension Broker {
     let topics = request.topics ?? []
     if exchange.version < 12, topics.contains(where: { $0.name == nil || $0.topicId != .zero }) {
       // v10 and v11 have fields that were not to be used before v12.
-      return exchange.close(reason: "Metadata v\(exchange.version) names topics by id, which is possible from v12 on")
+      return exchange.close(reason: "Metadata v\(exchange.version) does not support topic IDs; they require v12 or later")
     }
     let names = topics.compactMap { $0.name }
     let missing = asksForAll ? [] : self.missingTopics(names)

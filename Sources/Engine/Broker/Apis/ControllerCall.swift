@@ -38,7 +38,7 @@ final class ControllerCall<Env: Environment, Value: Sendable>: Expirable {
   }
 
   func expire() {
-    self.complete(.failure(ApiError(.requestTimedOut, "The controller did not answer in time. What was asked for may still happen.")))
+    self.complete(.failure(ApiError(.requestTimedOut, "Timed out waiting for the controller. The request may still take effect.")))
   }
 }
 

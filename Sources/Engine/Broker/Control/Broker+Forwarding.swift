@@ -17,7 +17,7 @@ extension Broker {
   ///   - frame: the request with its header.
   ///   - body: the same behind the header.
   func forward(_ exchange: Exchange<Env.Disk.File>, _ key: ApiKey, frame: ByteBuffer, body: WireReader) throws(WireError) {
-    guard let type = KnownApis.request(key) else { return self.refuse(exchange, "\(key) is not known") }
+    guard let type = KnownApis.request(key) else { return self.refuse(exchange, "\(key.name) is not supported") }
     try self.forward(type, exchange, frame: frame, body: body)
   }
 
@@ -35,7 +35,7 @@ extension Broker {
     self.askController(envelope, timeout: timeout, isUndecided: { $0.errorCode == .notController }) { result in
       switch result {
       case .success(let response) where response.errorCode == .none:
-        guard let answer = response.responseData else { return exchange.close(reason: "the controller's answer is empty") }
+        guard let answer = response.responseData else { return exchange.close(reason: "the controller's response is empty") }
         exchange.respond(withAnswer: answer)
       case .success(let response):
         exchange.respond(request.refusal(response.errorCode, message: nil, version: exchange.version))

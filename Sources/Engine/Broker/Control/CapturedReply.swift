@@ -27,11 +27,11 @@ final class CapturedReply<File: DiskFile>: ResponseSink {
   func deliver(_ frame: OutgoingFrame<File>?, slot: UInt64) {
     let (complete, isNotController) = self.take()
     if isNotController { return complete?(.notController) ?? () }
-    guard let frame else { return complete?(.refused(reason: "it has no answer")) ?? () }
+    guard let frame else { return complete?(.refused(reason: "the request produced no response")) ?? () }
     var bytes = ByteBuffer()
     for piece in frame.pieces {
       // Records stay in their files only in what a fetch of partitions is answered with, which does not come this way.
-      guard case .bytes(let part) = piece else { return complete?(.refused(reason: "its answer has records")) ?? () }
+      guard case .bytes(let part) = piece else { return complete?(.refused(reason: "the response contains records")) ?? () }
       bytes.writeImmutableBuffer(part)
     }
     bytes.moveReaderIndex(forwardBy: min(4, bytes.readableBytes))

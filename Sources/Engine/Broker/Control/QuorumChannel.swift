@@ -73,7 +73,7 @@ final class QuorumChannel<Env: Environment>: ControllerChannel {
     guard let leader else { return .none(.disconnected(.unreachable(reason: "no active controller is known"))) }
     if leader == self.node { return .here }
     guard let address = self.address(leader) else {
-      return .none(.disconnected(.unreachable(reason: "it is not known where controller \(leader) is reached")))
+      return .none(.disconnected(.unreachable(reason: "no known endpoint for controller \(leader)")))
     }
     let (way, old) = self.state.withLock { state -> (Way, Peer<Env>?) in
       if state.isClosed || state.leader.node != leader { return (.none(.disconnected(.closedHere)), nil) }

@@ -32,14 +32,14 @@ final class RepeatedCall<Env: Environment, Request: ApiRequest>: Sendable {
   private func attempt(number: Int) {
     let left = self.deadline - self.environment.now()
     guard left > .zero else {
-      let message = "No controller has answered in time. What was asked for may still happen."
+      let message = "Timed out waiting for a controller. The request may still take effect."
       return self.answer(.failure(ApiError(.requestTimedOut, message)))
     }
     self.channel.call(self.request, timeout: left) { result in
       switch result {
       case .success(let response) where !self.isUndecided(response): self.answer(.success(response))
       case .failure(.unsupported(let key)):
-        self.answer(.failure(ApiError(.unsupportedVersion, "The active controller does not serve \(key.name).")))
+        self.answer(.failure(ApiError(.unsupportedVersion, "The active controller does not support \(key.name).")))
       case .success, .failure: self.pause(number: number)
       }
     }

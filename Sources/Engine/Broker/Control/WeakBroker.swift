@@ -11,7 +11,7 @@ final class WeakBroker<Env: Environment>: Sendable {
 
   /// Serves a request of this process to its own controller.
   func serve(_ frame: ByteBuffer, listener: String, _ reply: Reply<Env.Disk.File>) {
-    guard let broker = self.reference.withLock({ $0.broker }) else { return reply.sink.close(reason: "the broker is gone") }
+    guard let broker = self.reference.withLock({ $0.broker }) else { return reply.sink.close(reason: "the broker has stopped") }
     broker.handle(frame, from: .thisProcess(listener: listener), reply: reply)
   }
 }

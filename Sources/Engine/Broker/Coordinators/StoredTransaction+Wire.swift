@@ -31,7 +31,7 @@ extension StoredTransaction {
 
   struct UnknownState: Error, CustomStringConvertible {
     var number: Int8
-    var description: String { "the transaction's state \(self.number) is not known" }
+    var description: String { "unknown transaction state \(self.number)" }
   }
 
   init(value: ByteBuffer) throws {

@@ -17,13 +17,13 @@ extension Broker {
     var unreadable: [TopicPartition: StorageError] = [:]
     for partition in found where partition.topic != TopicName.clusterMetadata {
       let registered = image.topic(partition.topic).flatMap { topic in topic[partition.partition].map { (topic.id, $0) } }
-      var reason = "the metadata has no such partition"
+      var reason = "the partition is not in the cluster metadata"
       if let (id, assignment) = registered {
         let assigned = assignment.directory(of: self.config.nodeID)
         do throws(StorageError) {
           var objection = try Self.objection(to: partition, in: directory, of: id)
           // A move from one to the other was interrupted, or could not remove what it had moved: that may be old by now.
-          let twin = "another log directory has the partition as well"
+          let twin = "the partition also exists in another log directory"
           if objection == nil, others.contains(partition) { objection = twin }
           if objection == nil, try self.isCopy(partition, in: directory, assigned: assigned, id) { objection = twin }
           if objection == nil, assignment.isReplica(self.config.nodeID) {
@@ -44,7 +44,7 @@ extension Broker {
       }
       do throws(DiskError) { try self.setAside(partition, in: directory, reason: reason) } catch {
         let path = directory.store.directory(of: partition)
-        self.events.record(.backgroundWorkFailed(what: "setting \(path) aside (\(reason))", cause: .disk(error)))
+        self.events.record(.backgroundWorkFailed(what: "marking \(path) as stray (\(reason))", cause: .disk(error)))
       }
     }
     return (present, unreadable)
@@ -63,10 +63,10 @@ extension Broker {
     to partition: TopicPartition, in directory: ServedDirectory<Env>, of topicID: KafkaUUID
   ) throws(StorageError) -> String? {
     switch try directory.store.owner(of: partition) {
-    case .topic(let stored): stored == topicID ? nil : "it belongs to another topic of this name, \(stored)"
+    case .topic(let stored): stored == topicID ? nil : "it belongs to another topic of this name, with ID \(stored)"
     case .unknown, .unfinished(hasRecords: false): nil
     // They may be another topic's of this name, and whoever wrote them never counted on them.
-    case .unfinished(hasRecords: true): "its making was never finished, and no record in it was ever synced"
+    case .unfinished(hasRecords: true): "its creation did not complete, and none of its records was flushed"
     }
   }
 
@@ -96,7 +96,7 @@ extension Broker {
         // A broken disk on which no twin is to be seen must not keep partitions from the others.
         guard isThere || error.isTransient else { continue }
         guard mayStay(other) else { throw .disk(error) }
-        self.events.record(.backgroundWorkFailed(what: "setting \(path) aside", cause: .disk(error)))
+        self.events.record(.backgroundWorkFailed(what: "marking \(path) as stray", cause: .disk(error)))
       }
     }
   }

@@ -54,8 +54,8 @@ extension Broker {
     let path = partition.surroundings.directory.path
     return (
       .kafkaStorageError,
-      "The disk of \(path) on broker \(self.config.nodeID) has less than disk.reserve.bytes (\(self.config.diskReserveBytes)) left. "
-        + "Records are taken again once it has a quarter more than that."
+      "Free space in \(path) on broker \(self.config.nodeID) is below disk.reserve.bytes (\(self.config.diskReserveBytes)). "
+        + "Writes resume when free space is 25% above that limit."
     )
   }
 }

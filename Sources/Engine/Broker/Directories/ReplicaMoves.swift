@@ -160,7 +160,7 @@ struct ReplicaMove<Env: Environment>: Sendable {
       self.broker.events.record(.backgroundWorkFailed(what: what, cause: error))
     }
     do throws(DiskError) { try self.copy.abandon() } catch {
-      self.broker.events.record(.backgroundWorkFailed(what: "removing what was copied to \(self.target.path)", cause: .disk(error)))
+      self.broker.events.record(.backgroundWorkFailed(what: "removing the partial copy in \(self.target.path)", cause: .disk(error)))
     }
     self.broker.moves.end(self.partition.key, self.number)
     self.broker.rewriter.release(self.partition.key)
@@ -196,14 +196,14 @@ extension Broker {
         defer { self.offlineRetries.ended(partition.key, partition.ending) }
         try partition.close(isToMove: true)
         old.noteHighWatermark(highWatermark, of: name)
-        if wasCut() { throw .offline(path: name.description, reason: "it was cut while it was moved") }
+        if wasCut() { throw .offline(path: name.description, reason: "it was truncated during the move") }
         try copy.finish()
         // Of two logs a start takes the one that the controller knows of. That is the old one until it is told, so that has to be gone for
         // good before anything is written to the new one.
         let removal = old.removal(of: name, id: self.randomID(), delay: hosted.config.fileDeleteDelay)
         do throws(StorageError) {
           if let error = try removal.mark() {
-            self.events.record(.backgroundWorkFailed(what: "forgetting the checkpoints of \(name)", cause: error))
+            self.events.record(.backgroundWorkFailed(what: "removing the checkpoints of \(name)", cause: error))
           }
         } catch {
           try copy.withdraw()

@@ -304,7 +304,7 @@ extension Broker {
       if let stored = try store.topicID(of: name), stored != topicID { return nil }
       let removal = store.removal(of: name, id: self.randomID(), delay: config.fileDeleteDelay)
       if let error = try removal.mark() {
-        self.events.record(.backgroundWorkFailed(what: "forgetting the checkpoints of \(name)", cause: error))
+        self.events.record(.backgroundWorkFailed(what: "removing the checkpoints of \(name)", cause: error))
       }
       return removal
     }

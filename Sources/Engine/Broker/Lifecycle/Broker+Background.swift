@@ -52,7 +52,7 @@ extension Broker {
       if self.isShuttingDown { return }
       do throws(StorageError) { try partition.checkpoint() } catch {
         if !partition.hasFailed {
-          self.events.record(.backgroundWorkFailed(what: "the checkpoint of \(partition.topicPartition)", cause: error))
+          self.events.record(.backgroundWorkFailed(what: "checkpointing \(partition.topicPartition)", cause: error))
         }
       }
     }

@@ -152,8 +152,8 @@ extension Broker {
         }
         if isNew {
           throw .identity(
-            "a new node of a dynamic quorum must be told its cluster: start it with --cluster-id, or with --standalone if the cluster "
-              + "begins with it")
+            "a new node of a dynamic quorum needs a cluster ID: start it with --cluster-id, or with --standalone to bootstrap "
+              + "a new cluster")
         }
       }
     }

@@ -19,10 +19,10 @@ public enum BrokerStartError: Error, Sendable, CustomStringConvertible {
     case .storage(let error): error.description
     case .controller(let error): error.description
     case .identity(let reason): reason
-    case .membership(.registrationRefused(let error)): "the controller refused this broker: \(error)"
-    case .membership(.directoriesFailed): "its log directory failed, and there is no other to serve from"
+    case .membership(.registrationRefused(let error)): "the controller rejected this broker's registration: \(error)"
+    case .membership(.directoriesFailed): "a log directory failed, and the broker cannot run without it"
     case .membership(.registrationTimedOut(.noAnswer)):
-      "no active controller answered within initial.broker.registration.timeout.ms"
+      "no active controller responded within initial.broker.registration.timeout.ms"
     case .membership(.registrationTimedOut(.error(let error))):
       "the controller did not register this broker within initial.broker.registration.timeout.ms: \(error)"
     }

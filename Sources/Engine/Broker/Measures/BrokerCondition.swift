@@ -24,13 +24,13 @@ public enum BrokerCondition: Sendable, Hashable, CustomStringConvertible {
 
   public var description: String {
     switch self {
-    case .waitingForQuorum: "waits for a majority of the controllers"
-    case .registering: "waits to be registered by the active controller"
-    case .loadingPartitions(let done, let count): "opens its partitions: \(done) of \(count)"
-    case .catchingUp: "waits to be unfenced"
+    case .waitingForQuorum: "waiting for the controller quorum"
+    case .registering: "registering with the active controller"
+    case .loadingPartitions(let done, let count): "loading partitions: \(done) of \(count)"
+    case .catchingUp: "waiting to be unfenced"
     case .serving: "serves"
-    case .fenced: "has lost the controller, and others may lead: waits for its next heartbeat to be answered"
-    case .shuttingDown: "shuts down"
+    case .fenced: "waiting for a heartbeat response from the controller; leadership may have moved to other brokers"
+    case .shuttingDown: "shutting down"
     }
   }
 }

@@ -92,7 +92,7 @@ extension Partition {
       guard let self else { return }
       self.state.withLock { $0.isCheckpointScheduled = false }
       do throws(StorageError) { try self.checkpoint() } catch {
-        if !self.hasFailed { self.events.record(.backgroundWorkFailed(what: "the checkpoint of \(self.topicPartition)", cause: error)) }
+        if !self.hasFailed { self.events.record(.backgroundWorkFailed(what: "checkpointing \(self.topicPartition)", cause: error)) }
       }
     }
   }

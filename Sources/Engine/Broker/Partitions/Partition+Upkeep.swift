@@ -69,7 +69,7 @@ extension Partition {
         // Under the lock, as a deletion is: files are renamed by their paths, and a topic that is made anew has the same ones.
         do throws(DiskError) { try removal?.mark() } catch {
           // The log has to be opened anew: files that it does not know would stay for ever, and mislead a recovery.
-          state.log.takeOffline("segments that retention no longer keeps could not be removed: \(error)")
+          state.log.takeOffline("cannot delete segments past retention: \(error)")
           effects.failure = .disk(error)
           throw .disk(error)
         }
@@ -129,7 +129,7 @@ extension Partition {
     self.resign(code)
     let removal = try self.state.withLock { state throws(StorageError) in try state.log.delete(id: id) }
     if let error = try removal.mark() {
-      self.events.record(.backgroundWorkFailed(what: "forgetting the checkpoints of \(self.topicPartition)", cause: error))
+      self.events.record(.backgroundWorkFailed(what: "removing the checkpoints of \(self.topicPartition)", cause: error))
     }
     return removal
   }

@@ -336,7 +336,7 @@ final class Partition<Env: Environment>: Sendable {
         if case .producer(let refusal) = error, refusal.isGap,
           state.sequenceGaps.mayClose(header.producerID, header.producerEpoch, now: now)
         {
-          return .failure(ApiError(.notLeaderOrFollower, "A batch of the producer that belongs before this one has not come yet."))
+          return .failure(ApiError(.notLeaderOrFollower, "An earlier batch from this producer has not arrived yet."))
         }
         return .failure(ApiError(error.errorCode, error.description))
       }
@@ -361,7 +361,7 @@ final class Partition<Env: Environment>: Sendable {
   }
 
   private static func tooFewReplicas(_ leader: Machine) -> String {
-    "\(leader.inSyncReplicas.count) replicas are in sync, min.insync.replicas asks for \(leader.minInSyncReplicas)."
+    "ISR size \(leader.inSyncReplicas.count) is below min.insync.replicas=\(leader.minInSyncReplicas)."
   }
 
   /// A write that was undone leaves the partition in service: room may come back. One that could not be undone does not.

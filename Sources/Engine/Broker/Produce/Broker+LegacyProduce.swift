@@ -9,7 +9,7 @@ extension Broker {
   func refuseLegacyProduce(_ exchange: Exchange<Env.Disk.File>, _ reader: WireReader) {
     do {
       let request = try LegacyProduceRequest(decoding: reader)
-      if request.acks == 0 { return self.refuse(exchange, "Produce v\(exchange.version) with acks=0 is not served") }
+      if request.acks == 0 { return self.refuse(exchange, "Produce v\(exchange.version) with acks=0 is not supported") }
       exchange.respond { writer in request.encodeRefusal(into: &writer, version: exchange.version) }
     } catch {
       self.refuse(exchange, "Produce v\(exchange.version): \(error)")

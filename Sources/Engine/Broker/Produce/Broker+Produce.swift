@@ -63,7 +63,7 @@ extension Broker {
     case .failure(let refusal): return answer.fail(refusal.code)
     }
     if TopicName.isInternal(topic.name) {
-      return answer.fail(.invalidTopicException, "Only the broker itself writes to the internal topic \(topic.name).")
+      return answer.fail(.invalidTopicException, "Clients cannot produce to the internal topic \(topic.name).")
     }
     if let (code, message) = self.refusalForRoom(partition) { return answer.fail(code, message) }
     guard case .bytes(let records)? = data.records else {
@@ -87,7 +87,7 @@ extension Broker {
       switch admission[partition.topicPartition] {
       case .success(let found): proof = found
       case .failure(let refusal):
-        return answer.fail(refusal.code, "The transaction's coordinator does not let the transaction begin in this partition.")
+        return answer.fail(refusal.code, "The transaction coordinator did not accept this partition for the transaction.")
       }
     }
     let outcome = partition.append(

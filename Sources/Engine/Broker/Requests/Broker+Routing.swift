@@ -39,7 +39,7 @@ extension Broker: RequestHandler {
       if entry.isForwarded { return try self.routeForwarded(key, exchange, frame: frame, body: reader) }
       try self.route(key, exchange, reader)
     } catch {
-      self.refuse(exchange, "\(key) v\(header.apiVersion): \(error)")
+      self.refuse(exchange, "\(key.name) v\(header.apiVersion): \(error)")
     }
   }
 
@@ -80,7 +80,7 @@ extension Broker: RequestHandler {
     _ items: inout [Item], _ exchange: Exchange<Env.Disk.File>, _ things: String = "groups", by name: (Item) -> String
   ) -> Bool {
     if items.count > Self.namesMax {
-      self.refuse(exchange, "a request names \(items.count) \(things); it may name \(Self.namesMax)")
+      self.refuse(exchange, "the request lists \(items.count) \(things); the limit is \(Self.namesMax)")
       return false
     }
     var names: Set<String> = []
@@ -152,7 +152,7 @@ extension Broker: RequestHandler {
   func handleUnserved(_ exchange: Exchange<Env.Disk.File>, _ body: WireReader) {
     let version = exchange.version
     guard let key = ApiKey(rawValue: exchange.header.apiKey) else {
-      return self.refuse(exchange, "API key \(exchange.header.apiKey) is not known")
+      return self.refuse(exchange, "unknown API key \(exchange.header.apiKey)")
     }
     do throws(WireError) {
       switch key {
@@ -160,13 +160,13 @@ extension Broker: RequestHandler {
       case .produce where (0...2).contains(version): self.refuseLegacyProduce(exchange, body)
       default:
         guard let request = KnownApis.request(key), request.supportedVersions.contains(version) else {
-          return self.refuse(exchange, "\(key) v\(version) is not served")
+          return self.refuse(exchange, "\(key.name) v\(version) is not supported")
         }
         guard self.canRefuseInForm(exchange, key, body) else { return }
         try self.refuse(request, exchange, body)
       }
     } catch {
-      self.refuse(exchange, "\(key) v\(version): \(error)")
+      self.refuse(exchange, "\(key.name) v\(version): \(error)")
     }
   }
 
@@ -174,7 +174,7 @@ extension Broker: RequestHandler {
   private func canRefuseInForm(_ exchange: Exchange<Env.Disk.File>, _ key: ApiKey, _ body: WireReader) -> Bool {
     if body.remaining <= Self.refusedByteCountMax { return true }
     self.refuse(
-      exchange, "\(key) v\(exchange.version) is not served, and its \(body.remaining) bytes are too many for a refusal in its own form")
+      exchange, "\(key.name) v\(exchange.version) is not supported and too large (\(body.remaining) bytes) for an error response")
     return false
   }
 
@@ -184,7 +184,7 @@ extension Broker: RequestHandler {
   ) throws(WireError) {
     var reader = body
     let request = try Request(from: &reader, version: exchange.version)
-    let message = "\(Request.apiKey.name) is not served by this broker."
+    let message = "\(Request.apiKey.name) is not supported by this broker."
     exchange.respond(request.refusal(.unsupportedVersion, message: message, version: exchange.version))
   }
 

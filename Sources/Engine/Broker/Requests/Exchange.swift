@@ -109,7 +109,7 @@ struct Exchange<File: DiskFile>: Sendable {
   /// False if it has become longer than a frame can be: then the connection ends instead.
   private func finish(_ writer: inout WireWriter) -> Bool {
     guard let byteCount = Int32(exactly: writer.byteCount - 4) else {
-      self.close(reason: "an answer of \(writer.byteCount) bytes does not fit into a frame")
+      self.close(reason: "a response of \(writer.byteCount) bytes exceeds the maximum frame size")
       return false
     }
     writer.buffer.setInteger(byteCount, at: 0)

@@ -161,7 +161,7 @@ final class LogRewriter<Env: Environment>: Sendable {
     guard let removal = try partition.replace(replacement) else { return false }
     self.background.after(removal.delay) {
       do throws(DiskError) { try removal.remove() } catch {
-        self.events.record(.backgroundWorkFailed(what: "removing segments that were replaced", cause: .disk(error)))
+        self.events.record(.backgroundWorkFailed(what: "removing replaced segments", cause: .disk(error)))
       }
     }
     return true
@@ -267,7 +267,7 @@ final class LogRewriter<Env: Environment>: Sendable {
 
   private func abandon(_ job: Job) {
     do throws(DiskError) { try job.rewrite.abandon() } catch {
-      self.events.record(.backgroundWorkFailed(what: "removing what a rewrite has written", cause: .disk(error)))
+      self.events.record(.backgroundWorkFailed(what: "removing temporary segment files", cause: .disk(error)))
     }
   }
 }

@@ -61,7 +61,7 @@ struct DamageRepair<Env: Environment>: Sendable {
   private func fetch(from offset: Offset) {
     guard let source = self.sources.first else { return self.abandon(.failed(reason: self.refusal)) }
     guard let peer = self.scrubber.peer(to: source) else {
-      return self.goOn(without: "it is not known how broker \(source) is reached")
+      return self.goOn(without: "no known endpoint for broker \(source)")
     }
     let asked = FetchRequest.FetchPartition(
       partition: self.partition.topicPartition.partition.rawValue, fetchOffset: offset.rawValue, partitionMaxBytes: Self.fetchByteCount)
@@ -74,23 +74,23 @@ struct DamageRepair<Env: Environment>: Sendable {
 
   private func take(_ result: Result<FetchResponse, PeerError>, from source: NodeID, at offset: Offset) {
     switch result {
-    case .failure(let error): self.goOn(without: "broker \(source) does not answer: \(error)")
+    case .failure(let error): self.goOn(without: "fetch from broker \(source) failed: \(error)")
     case .success(let response):
       guard response.errorCode == .none, let data = response.responses.first?.partitions.first, data.errorCode == .none,
         case .bytes(let records)? = data.records, records.readableBytes > 0
       else {
         let code = response.errorCode == .none ? response.responses.first?.partitions.first?.errorCode ?? .none : response.errorCode
-        return self.goOn(without: "broker \(source) does not have them either (\(code))")
+        return self.goOn(without: "broker \(source) does not have the records (\(code))")
       }
       do throws(StorageError) {
         var next = self
         next.source = source
         let missing = try self.repair.supply(records)
         // One that gives nothing of what is asked for would be asked for ever.
-        if missing == offset { return self.goOn(without: "broker \(source) does not have them either") }
+        if missing == offset { return self.goOn(without: "broker \(source) does not have the records") }
         if let missing { next.fetch(from: missing) } else { next.step() }
       } catch {
-        self.goOn(without: "what broker \(source) has does not fit: \(error)")
+        self.goOn(without: "the records from broker \(source) do not match this log: \(error)")
       }
     }
   }

@@ -50,7 +50,7 @@ extension VoterSet {
         versions: SupportedVersions(
           KRaftVersion(voter.kRaftVersionFeature.minSupportedVersion), KRaftVersion(voter.kRaftVersionFeature.maxSupportedVersion)))
     }
-    guard let set = VoterSet(voters) else { throw QuorumMessageError("a set of voters names a node twice") }
+    guard let set = VoterSet(voters) else { throw QuorumMessageError("the voter set contains a duplicate node") }
     self = set
   }
 }

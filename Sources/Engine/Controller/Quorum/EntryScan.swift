@@ -34,7 +34,7 @@ enum EntryScan {
     } catch {
       throw QuorumMessageError("\(error)")
     }
-    guard let start else { throw QuorumMessageError("not even one batch is whole") }
+    guard let start else { throw QuorumMessageError("no complete record batch") }
     var whole = bytes
     whole.moveWriterIndex(to: bytes.writerIndex - batches.remainingByteCount)
     return EntryRun(start: start, end: end, terms: terms, controls: controls, payload: keep(whole))

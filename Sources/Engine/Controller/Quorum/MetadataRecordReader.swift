@@ -22,7 +22,7 @@ enum MetadataRecordReader {
     _ bytes: ByteBuffer, from offset: Offset, _ workspace: RecordWorkspace, _ body: (Offset, ByteBuffer) throws(E) -> Void
   ) throws(MetadataLogReadError<E>) {
     func checked<Value>(_ step: () throws(RecordError) -> Value) throws(MetadataLogReadError<E>) -> Value {
-      do throws(RecordError) { return try step() } catch { throw .log(MetadataLogError("it has a bad batch: \(error)")) }
+      do throws(RecordError) { return try step() } catch { throw .log(MetadataLogError("invalid record batch: \(error)")) }
     }
     var batches = BatchSequence(bytes)
     while let batch = try checked({ () throws(RecordError) in try batches.next() }) {
@@ -36,7 +36,7 @@ enum MetadataRecordReader {
       }
     }
     if batches.remainingByteCount > 0 {
-      throw .log(MetadataLogError("\(batches.remainingByteCount) bytes are left behind its last whole batch"))
+      throw .log(MetadataLogError("\(batches.remainingByteCount) trailing bytes after the last complete batch"))
     }
   }
 }

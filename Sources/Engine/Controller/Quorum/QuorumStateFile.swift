@@ -31,15 +31,15 @@ struct QuorumStateFile<Disk: DiskPort>: Sendable {
     return try self.state(in: json)
   }
 
-  private func malformed(_ reason: String) -> MetadataLogError { MetadataLogError("\(self.path) is not what it should be: \(reason)") }
+  private func malformed(_ reason: String) -> MetadataLogError { MetadataLogError("\(self.path) is invalid: \(reason)") }
 
   private func state(in json: JSONValue) throws(MetadataLogError) -> HardState {
     func integer(_ name: String) throws(MetadataLogError) -> Int64 {
-      guard case .integer(let value)? = json[name] else { throw self.malformed("'\(name)' is missing or no integer") }
+      guard case .integer(let value)? = json[name] else { throw self.malformed("'\(name)' is missing or not an integer") }
       return value
     }
     let version = try integer("data_version")
-    guard (0...1).contains(version) else { throw self.malformed("version \(version) is not known") }
+    guard (0...1).contains(version) else { throw self.malformed("unknown version \(version)") }
     let (leader, epoch, voted) = (try integer("leaderId"), try integer("leaderEpoch"), try integer("votedId"))
     guard let term = Int32(exactly: epoch), term >= 0, let leader = Int32(exactly: leader), let voted = Int32(exactly: voted) else {
       throw self.malformed("a number is out of range")
@@ -47,7 +47,7 @@ struct QuorumStateFile<Disk: DiskPort>: Sendable {
     var directory = KafkaUUID.zero
     if version >= 1 {
       guard case .string(let text)? = json["votedDirectoryId"], let id = KafkaUUID(text) else {
-        throw self.malformed("'votedDirectoryId' is missing or no id")
+        throw self.malformed("'votedDirectoryId' is missing or not a UUID")
       }
       directory = id
     }

@@ -58,7 +58,7 @@ extension RaftDriver {
       let snapshots: [LogEnd]
       do throws(DiskError) { snapshots = try self.snapshots.list() } catch { throw MetadataLogError("\(error)") }
       guard let oldest = snapshots.first(where: { $0.index.rawValue >= read.logStartOffset.rawValue }) else {
-        throw MetadataLogError("offset \(offset) is below the log's start \(read.logStartOffset)", code: .offsetOutOfRange)
+        throw MetadataLogError("offset \(offset) is below the log start offset \(read.logStartOffset)", code: .offsetOutOfRange)
       }
       read.snapshot = (Offset(oldest.index.rawValue), LeaderEpoch(oldest.term.rawValue))
     }
@@ -74,7 +74,7 @@ extension RaftDriver {
     do {
       let byteCount = try self.snapshots.byteCount(of: id)
       guard (0..<byteCount).contains(position) else {
-        throw MetadataLogError("a snapshot of \(byteCount) bytes has nothing at position \(position)", code: .positionOutOfRange)
+        throw MetadataLogError("position \(position) is outside the snapshot of \(byteCount) bytes", code: .positionOutOfRange)
       }
       let info = SnapshotInfo(id: id, byteCount: byteCount)
       return (try self.snapshots.read(info, from: position, byteCountMax: byteCountMax), byteCount)

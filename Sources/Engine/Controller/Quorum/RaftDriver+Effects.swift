@@ -155,7 +155,7 @@ extension RaftDriver {
       for record in records { try builder.append(timestamp: now, key: record.key, value: record.value) }
       let batch = try builder.finish(using: RecordWorkspace().compressor)
       guard let header = batch.withUnsafeReadableBytes({ BatchHeader(reading: $0) }) else {
-        throw MetadataLogError("a batch of \(records.count) records came to nothing")
+        throw MetadataLogError("cannot build a batch from \(records.count) records")
       }
       _ = try state.log.append(header, batch: batch, leaderEpoch: epoch, now: now)
       state.bytesSinceCheckpoint += batch.readableBytes
@@ -172,7 +172,7 @@ extension RaftDriver {
       throw MetadataLogError("\(error)")
     }
     guard state.log.logEndOffset == end else {
-      throw MetadataLogError("cut at \(end), the log ends at \(state.log.logEndOffset): the leader named an offset within a batch")
+      throw MetadataLogError("the log ends at \(state.log.logEndOffset) after truncation to \(end): the leader's offset is inside a batch")
     }
     for place in state.unsynced.indices { state.unsynced[place].end = min(state.unsynced[place].end, end) }
     state.unsynced.append(Unsynced(token: token, end: end))

@@ -110,7 +110,7 @@ extension RaftDriver {
     var next = start
     while next < log.logEndOffset {
       let slice = try log.read(from: next, maxBytes: 1 << 20, upTo: log.logEndOffset, minOneBatch: true)
-      if slice.isEmpty { throw MetadataLogError("nothing can be read at offset \(next), before the log's end \(log.logEndOffset)") }
+      if slice.isEmpty { throw MetadataLogError("no records at offset \(next), below the log end offset \(log.logEndOffset)") }
       let run = try EntryScan.run(in: ByteBuffer(bytes: try slice.bytes())) { _ in PayloadID(rawValue: 0) }
       guard run.start.rawValue == next.rawValue else {
         throw MetadataLogError("the batch that holds offset \(next) begins at \(run.start)")
@@ -136,7 +136,7 @@ extension RaftDriver {
         let slice = try self.state.withLock { state throws(StorageError) in
           try state.log.read(from: next, maxBytes: 1 << 20, upTo: end, minOneBatch: true)
         }
-        if slice.isEmpty { throw MetadataLogError("nothing can be read at offset \(next), before the committed end \(end)") }
+        if slice.isEmpty { throw MetadataLogError("no records at offset \(next), below the high watermark \(end)") }
         (bytes, following) = (ByteBuffer(bytes: try slice.bytes()), slice.nextOffset)
       } catch { throw .log(error as? MetadataLogError ?? MetadataLogError("\(error)")) }
       try MetadataRecordReader.read(bytes, from: offset, workspace, body)

@@ -55,15 +55,15 @@ extension RaftDriver {
   /// - Parameter done: called once, with nil when it is committed or was so already, else with why it is not.
   public func raiseVersion(to version: KRaftVersion, _ done: @escaping @Sendable (ApiError?) -> Void) {
     self.receive({ .raiseVersion($0, version) }) { reply, _ in
-      let what = "kraft.version cannot be raised to \(version) now:"
+      let what = "Cannot upgrade kraft.version to \(version):"
       switch reply.status.error {
       case .none: done(nil)
-      case .notLeaderOrFollower: done(ApiError(.notController, "This node is not the active controller any more."))
+      case .notLeaderOrFollower: done(ApiError(.notController, "This node is no longer the active controller."))
       case .invalidUpdateVersion:
-        done(ApiError(.invalidUpdateVersion, "\(what) a voter does not support it, or has not been heard of since there is this leader."))
+        done(ApiError(.invalidUpdateVersion, "\(what) a voter does not support it or has not contacted the current leader."))
       case .requestTimedOut:
         done(
-          ApiError(.requestTimedOut, "\(what) a voter does not answer, another change of the quorum is under way, or it has just begun."))
+          ApiError(.requestTimedOut, "\(what) a voter is not responding, another quorum change is pending, or the leader is new."))
       case let other: done(ApiError(other, "\(what) \(other)."))
       }
     }

@@ -230,7 +230,7 @@ public final class RaftDriver<Env: Environment>: Sendable {
       state.refusal = nil
       self.take(.propose(payload, count: Int64(records.count), term: Term(epoch.rawValue)), &state, &aftermath)
       if let refusal = state.refusal {
-        let reason = "this node does not lead the quorum in epoch \(epoch), or too much waits"
+        let reason = "this node is not the quorum leader in epoch \(epoch), or too many appends are pending"
         return (.failure(MetadataLogError(reason, code: refusal)), aftermath)
       }
       if state.hasFailed { return (.failure(MetadataLogError("the metadata log has failed")), aftermath) }

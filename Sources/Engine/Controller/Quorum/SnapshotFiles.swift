@@ -9,9 +9,16 @@ import Storage
 import Wire
 
 /// A snapshot that cannot be put in the log's place: the disk failed, or it is not what it should be.
-enum SnapshotFileError: Error, Hashable {
+enum SnapshotFileError: Error, Hashable, CustomStringConvertible {
   case disk(DiskError)
   case unusable(reason: String)
+
+  var description: String {
+    switch self {
+    case .disk(let error): "\(error)"
+    case .unusable(let reason): "invalid snapshot: \(reason)"
+    }
+  }
 }
 
 /// The snapshots of the metadata log: `<end offset>-<epoch>.checkpoint` in the log's directory, record batches as the log has them between
@@ -84,7 +91,7 @@ struct SnapshotFiles<Disk: DiskPort>: Sendable {
       do throws(MetadataLogError) { records = try MetadataRecordReader.values(in: bytes) } catch { throw .unusable(reason: "\(error)") }
       if let reason = objection(records) { throw .unusable(reason: reason) }
     } catch {
-      if case .disk(let cause) = error, cause.kind == .notFound { throw .unusable(reason: "nothing of it was kept") }
+      if case .disk(let cause) = error, cause.kind == .notFound { throw .unusable(reason: "the downloaded file is missing") }
       if case .unusable = error { try onDisk { () throws(DiskError) in try self.discardDownload(of: info.id) } }
       throw error
     }
@@ -144,11 +151,11 @@ struct SnapshotFiles<Disk: DiskPort>: Sendable {
           switch control.entry {
           case .voters(let set): voters = set
           case .kraftVersion(let level): version = level
-          case .leaderChange: throw QuorumMessageError("a leader change in a snapshot")
+          case .leaderChange: throw QuorumMessageError("it contains a LeaderChange record")
           }
         }
       }
-      if batches.remainingByteCount > 0 { throw QuorumMessageError("\(batches.remainingByteCount) bytes are left at its end") }
+      if batches.remainingByteCount > 0 { throw QuorumMessageError("\(batches.remainingByteCount) trailing bytes") }
     } catch { throw .unusable(reason: "\(path): \(error)") }
     guard hasHeader, hasFooter else { throw .unusable(reason: "\(path): it has no \(hasHeader ? "footer" : "header")") }
     return SnapshotSummary(info: SnapshotInfo(id: id, byteCount: Int64(bytes.readableBytes)), voters: voters, version: version)

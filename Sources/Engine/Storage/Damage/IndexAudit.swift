@@ -78,7 +78,7 @@ struct IndexAudit<Disk: DiskPort> {
   /// - Parameter findFault: returns the path of the index that is wrong.
   private mutating func judge(_ findFault: (inout IndexAudit) throws(StorageError) -> String?) throws(StorageError) {
     do throws(StorageError) {
-      if let path = try findFault(&self) { self.fault = (path, "an entry does not lead to its batch") }
+      if let path = try findFault(&self) { self.fault = (path, "an entry does not point to its batch") }
     } catch {
       guard let (path, reason) = error.damage else { throw error }
       self.fault = (path, reason)

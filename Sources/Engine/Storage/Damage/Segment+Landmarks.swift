@@ -58,7 +58,7 @@ extension Segment {
       }
       entry = try self.offsetIndex.last { $0.position < candidate.position }
     }
-    throw .corrupt(path: self.offsetIndex.slot.path, position: 0, reason: "its entries do not lead to their batches")
+    throw .corrupt(path: self.offsetIndex.slot.path, position: 0, reason: "its entries do not point to their batches")
   }
 
   /// Where the batch that holds `offset` begins, or the first one after it. The segment's end if there is none.
@@ -82,7 +82,7 @@ extension Segment {
         misplaced = nil
         if let expected, header.baseOffset != expected, expected >= wholeFrom() {
           misplaced = .corrupt(
-            path: self.log.path, position: position, reason: "a batch begins with offset \(header.baseOffset) where \(expected) should be")
+            path: self.log.path, position: position, reason: "a batch starts at offset \(header.baseOffset), expected \(expected)")
         } else if header.lastOffset >= offset {
           return position
         }

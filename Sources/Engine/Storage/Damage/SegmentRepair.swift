@@ -102,11 +102,11 @@ public final class SegmentRepair<Disk: DiskPort>: Sendable {
       guard isWhole ? header.baseOffset == state.nextOffset : header.baseOffset >= state.nextOffset,
         header.nextOffset <= missing.offsets.upperBound
       else {
-        throw .invalidBatch(reason: "it has offsets \(header.baseOffset) to \(header.lastOffset) where \(state.nextOffset) is missing")
+        throw .invalidBatch(reason: "it has offsets \(header.baseOffset) to \(header.lastOffset), expected \(state.nextOffset)")
       }
       // The same offset of the same leader is the same record.
       if let epoch = self.plan.expectedAtEnd.leaderEpochs.epoch(at: header.baseOffset), epoch != header.partitionLeaderEpoch {
-        throw .invalidBatch(reason: "it has offset \(header.baseOffset) of leader epoch \(header.partitionLeaderEpoch), not \(epoch)")
+        throw .invalidBatch(reason: "offset \(header.baseOffset) has leader epoch \(header.partitionLeaderEpoch), expected \(epoch)")
       }
       // Replicas are compacted each for itself: records that are gone there may be what keeps others from coming back here.
       if isWhole, header.recordCount != header.lastOffsetDelta &+ 1 {

@@ -51,7 +51,7 @@ struct SegmentScan<Disk: DiskPort> {
     guard start < end, start >= self.expected.wholeFrom else { return nil }
     self.reader = BatchReader(self.segment, self.expected, from: self.segment.byteCount, startOffset: end)
     return DamagedRange(
-      path: self.segment.log.path, position: self.segment.byteCount, offsets: start..<end, reason: "it ends in front of the next segment")
+      path: self.segment.log.path, position: self.segment.byteCount, offsets: start..<end, reason: "gap before the next segment")
   }
 
   /// What a sealed segment says of itself at its end. It can be found out from the frames.

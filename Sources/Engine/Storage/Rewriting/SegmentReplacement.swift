@@ -133,7 +133,7 @@ extension PartitionLog {
       try removal.mark()
     } catch {
       // The marker stands: the next start finishes it.
-      self.takeOffline("a rewritten segment could not be put in its place: \(error)")
+      self.takeOffline("cannot swap in a rewritten segment: \(error)")
       throw .disk(error)
     }
     for segment in old { segment.release() }

@@ -40,7 +40,7 @@ final class SealedFile<Disk: DiskPort>: Sendable {
   func checkEnding() throws(StorageError) {
     let (info, table) = (try self.info(), try self.storedTable())
     guard info.byteCount == table.byteCount else {
-      throw self.corrupt(table.compressedByteCount, "it says another size than its seek table")
+      throw self.corrupt(table.compressedByteCount, "its recorded size does not match its seek table")
     }
   }
 
@@ -50,7 +50,7 @@ final class SealedFile<Disk: DiskPort>: Sendable {
     let bytes = position < 0 ? [] : try onDisk { () throws(DiskError) in
       try SmallFile.bytes(of: file, at: position, count: SealedLogInfo.encodedByteCount)
     }
-    guard let info = SealedLogInfo(decoding: bytes) else { throw self.corrupt(position, "it does not say its size") }
+    guard let info = SealedLogInfo(decoding: bytes) else { throw self.corrupt(position, "its size record is missing or invalid") }
     return info
   }
 
@@ -92,7 +92,7 @@ final class SealedFile<Disk: DiskPort>: Sendable {
     let start = end - Int64(byteCount)
     let framesEnd = start - Int64(SealedLogInfo.encodedByteCount)
     let bytes = framesEnd < 0 ? [] : try onDisk { () throws(DiskError) in try SmallFile.bytes(of: file, at: start, count: byteCount) }
-    guard let table = SeekTable(decoding: bytes, precededBy: framesEnd) else { throw self.corrupt(start, "its seek table is damaged") }
+    guard let table = SeekTable(decoding: bytes, precededBy: framesEnd) else { throw self.corrupt(start, "its seek table is corrupt") }
     return table
   }
 
@@ -239,7 +239,7 @@ final class SealedFile<Disk: DiskPort>: Sendable {
   /// Reads and decompresses a frame, and holds it against its checksum.
   func read(_ frame: SeekTable.Frame) throws(StorageError) -> ByteBuffer {
     // See `rebuiltTable`.
-    if frame.compressedByteCount == 0 { throw self.corrupt(frame.position, "its frames cannot be told apart any more") }
+    if frame.compressedByteCount == 0 { throw self.corrupt(frame.position, "its frame boundaries are lost") }
     let compressed = try onDisk { () throws(DiskError) in
       try SmallFile.bytes(of: self.slot.open(.readWrite), at: frame.position, count: frame.compressedByteCount)
     }

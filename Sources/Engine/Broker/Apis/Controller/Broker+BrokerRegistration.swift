@@ -33,7 +33,7 @@ extension Broker {
   static var controlTimeoutMs: Int32 { 30_000 }
 
   private static func registration(_ request: BrokerRegistrationRequest) throws(ApiError) -> RegisterBroker {
-    if request.isMigratingZkBroker { throw ApiError(.invalidRegistration, "Brokers that come from ZooKeeper are not taken.") }
+    if request.isMigratingZkBroker { throw ApiError(.invalidRegistration, "ZooKeeper migration is not supported.") }
     return RegisterBroker(
       clusterID: request.clusterId, nodeID: NodeID(request.brokerId), incarnationID: request.incarnationId,
       endpoints: try self.endpoints(

@@ -24,7 +24,7 @@ extension Broker {
 
   private static func registration(_ request: ControllerRegistrationRequest) throws(ApiError) -> ControllerRegistration {
     // Kafka 4 takes no notice of it; no controller that sets it can be one of this cluster.
-    if request.zkMigrationReady { throw ApiError(.invalidRegistration, "Controllers that move from ZooKeeper are not taken.") }
+    if request.zkMigrationReady { throw ApiError(.invalidRegistration, "ZooKeeper migration is not supported.") }
     return ControllerRegistration(
       nodeID: NodeID(request.controllerId), incarnationID: request.incarnationId,
       endpoints: try self.endpoints(
@@ -44,7 +44,7 @@ extension Broker {
         throw ApiError(.invalidRegistration, "Listener \(listener.name) has the unknown protocol \(listener.securityProtocol).")
       }
       if endpoints.contains(where: { $0.name == listener.name }) {
-        throw ApiError(.invalidRegistration, "Listener \(listener.name) is named twice.")
+        throw ApiError(.invalidRegistration, "Duplicate listener \(listener.name).")
       }
       endpoints.append(Listener(name: listener.name, host: listener.host, port: listener.port, securityProtocol: securityProtocol))
     }
@@ -57,7 +57,7 @@ extension Broker {
     var features: [BrokerRegistration.FeatureRange] = []
     for range in ranges {
       guard range.lowest <= range.highest, !features.contains(where: { $0.name == range.name }) else {
-        throw ApiError(.invalidRegistration, "Feature \(range.name) is named twice, or with no version.")
+        throw ApiError(.invalidRegistration, "Feature \(range.name) is a duplicate or has an empty version range.")
       }
       features.append(.init(name: range.name, versions: range.lowest...range.highest))
     }

@@ -85,7 +85,7 @@ final class ProducerIDBlock<Env: Environment>: Sendable {
     if response.errorCode != .none { return .failure(ApiError(response.errorCode)) }
     let (end, isBeyond) = response.producerIdStart.addingReportingOverflow(Int64(response.producerIdLen))
     guard response.producerIdStart >= 0, response.producerIdLen > 0, !isBeyond else {
-      return .failure(ApiError(.unknownServerError, "The controller gave no producer ids."))
+      return .failure(ApiError(.unknownServerError, "The controller allocated no producer IDs."))
     }
     return .success(response.producerIdStart..<end)
   }

@@ -8,11 +8,12 @@ import Wire
 // `__cluster_metadata` (KIP-595). One file for each pair of messages, in both directions.
 
 /// Why a message of the quorum could not be read: what is wrong with it, for the log.
-struct QuorumMessageError: Error, Hashable {
+struct QuorumMessageError: Error, Hashable, CustomStringConvertible {
   var reason: String
   init(_ reason: String) { self.reason = reason }
+  var description: String { self.reason }
 
-  static let otherTopic = QuorumMessageError("it does not concern partition 0 of \(TopicName.clusterMetadata), and nothing else")
+  static let otherTopic = QuorumMessageError("expected only partition 0 of \(TopicName.clusterMetadata)")
 }
 
 /// The quorum's one partition.

@@ -7,8 +7,8 @@ import KafkaClient
 /// `apus debug`
 struct DebugCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "debug", abstract: "Gather what somebody needs who is to help.",
-    discussion: "Exit codes: 0 done; 1 failed, with the reason on stderr; 64 the command line was wrong.",
+    commandName: "debug", abstract: "Collect diagnostics.",
+    discussion: "Exit codes: 0 success; 1 failure, with the reason on stderr; 64 invalid arguments.",
     subcommands: [DebugBundle.self])
 }
 
@@ -16,24 +16,24 @@ struct DebugCommand: AsyncParsableCommand {
 struct DebugBundle: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "bundle",
-    abstract: "Put the state of a cluster and of this machine's node into one file, without records and without names.",
+    abstract: "Write a support archive for the cluster and the local node, without record data.",
     discussion: """
-      Holds what `cluster status`, `cluster leaders`, the event feed, `group describe` and `doctor` say, the brokers' settings, and of the \
-      node on this machine its metrics, its health and its flight recordings.
+      The archive contains the output of `cluster status`, `cluster leaders`, `group describe` and `doctor`, the cluster events and \
+      the broker configs. It also contains the local node's metrics, readiness and flight recordings.
 
-      Topics, groups, clients and machines get other names, the same ones throughout; --names leaves them as they are. Records and secrets \
-      are never in it. It is text in a .tar.gz: look through it before you pass it on.
+      Names of topics, groups, clients and hosts are replaced with consistent pseudonyms unless you pass --names. Records and secrets \
+      are never included. The archive is a .tar.gz of text files: review it before you share it.
 
-      Exit codes: 0 written, with what could not be had noted in about.txt; 1 the file could not be written; 64 the command line was wrong.
+      Exit codes: 0 archive written (about.txt lists anything missing); 1 cannot write the archive; 64 invalid arguments.
       """)
 
   private static let groupsMax = 100
 
   @Option(name: .long, help: ArgumentHelp("The file to write. Default: apus-debug-<time>.tar.gz.", valueName: "file")) var output: String?
   @Option(name: .long, help: ArgumentHelp("The data directory of the node on this machine.", valueName: "dir")) var data = "./apus-data"
-  @Option(name: .long, help: ArgumentHelp("Where that node serves its metrics (http.listener).", valueName: "host:port"))
+  @Option(name: .long, help: ArgumentHelp("The HTTP address of the local node (http.listener).", valueName: "host:port"))
   var http = ListenArgument(host: "127.0.0.1", port: 9644)
-  @Flag(name: .long, help: "Leave the names of topics, groups, clients and machines as they are.") var names = false
+  @Flag(name: .long, help: "Keep the real names of topics, groups, clients and hosts.") var names = false
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
@@ -48,7 +48,7 @@ struct DebugBundle: AsyncParsableCommand {
 
     var archive = Archive(folder: "apus-debug-\(stamp)", time: now / 1000)
     var about = "apus \(Apus.version), \(TimeArgument.text(milliseconds: now))\n\(Self.machine)\n"
-    for missing in gathering.missing { about += "not in here: \(missing)\n" }
+    for missing in gathering.missing { about += "not collected: \(missing)\n" }
     gathering.files.insert(("about.txt", .text(about)), at: 0)
     for (_, contents) in gathering.files {
       switch contents {
@@ -63,7 +63,7 @@ struct DebugBundle: AsyncParsableCommand {
       }
     }
     do { try Descriptor.create(path, archive.compressed()) } catch { throw CommandFailure("\(path) cannot be written: \(error)") }
-    for missing in gathering.missing { StandardError.line("Not in it: \(missing)") }
+    for missing in gathering.missing { StandardError.line("Not collected: \(missing)") }
     var output = StandardOutput()
     output.line(path)
   }
@@ -91,7 +91,7 @@ struct DebugBundle: AsyncParsableCommand {
     let admin = answers.admin
     let cluster: ClusterDescription
     do throws(KafkaError) { cluster = try await admin.describeCluster(includingFenced: true) } catch {
-      gathering.missing.append("anything of the cluster: \(error)")
+      gathering.missing.append("cluster state: \(error)")
       return await answers.close()
     }
     gathering.pseudonyms.add(cluster.brokers.map(\.address.host).filter { $0 != "localhost" && !$0.hasPrefix("127.") }, as: "host")
@@ -139,6 +139,6 @@ struct DebugBundle: AsyncParsableCommand {
 
   private static var machine: String {
     let system = ProcessInfo.processInfo
-    return "\(system.operatingSystemVersionString), \(system.processorCount) processors, \(Readable.bytes(Int64(system.physicalMemory)))"
+    return "\(system.operatingSystemVersionString), \(system.processorCount) CPUs, \(Readable.bytes(Int64(system.physicalMemory)))"
   }
 }

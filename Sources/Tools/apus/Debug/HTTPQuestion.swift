@@ -2,6 +2,7 @@ import KafkaClient
 import NIOCore
 import NIOHTTP1
 import NIOPosix
+import NIOServer
 
 /// One GET of what a node serves beside Kafka's protocol.
 enum HTTPQuestion {
@@ -20,8 +21,12 @@ enum HTTPQuestion {
       }
     }.connect(host: address.host, port: address.port)
     connecting.whenFailure { answer.fail($0) }
-    let channel = try await connecting.get()
-    let limit = loop.scheduleTask(in: .seconds(10)) { answer.fail(KafkaError(.timeout, "no answer within 10 s")) }
+    let channel: any Channel
+    do { channel = try await connecting.get() } catch let error as NIOConnectionError {
+      let reason = error.connectionErrors.first.map { KafkaServer.reason($0.error) } ?? "no such host"
+      throw KafkaError(.connection, "cannot connect to \(address): \(reason)")
+    }
+    let limit = loop.scheduleTask(in: .seconds(10)) { answer.fail(KafkaError(.timeout, "no response within 10 s")) }
     defer {
       limit.cancel()
       channel.close(promise: nil)
@@ -44,6 +49,6 @@ enum HTTPQuestion {
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) { self.answer.fail(error) }
 
-    func channelInactive(context: ChannelHandlerContext) { self.answer.fail(KafkaError(.connection, "closed without an answer")) }
+    func channelInactive(context: ChannelHandlerContext) { self.answer.fail(KafkaError(.connection, "closed without a response")) }
   }
 }

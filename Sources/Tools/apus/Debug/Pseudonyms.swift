@@ -19,18 +19,10 @@ struct Pseudonyms {
     self.phrases.sort { $0.name.utf8.count > $1.name.utf8.count }
   }
 
-  /// Where logs and documents have names of their own: of what has gone the cluster does not tell any more.
-  private static let places: [(before: String, after: Character, kind: String)] = [
-    ("topic=", " ", "topic"), ("clientId=", " ", "client"), ("group: \"", "\"", "group"), ("member: \"", "\"", "member"),
-  ]
-
   /// Takes up the names that a log mentions.
   mutating func learn(from text: String) {
     for line in text.split(separator: "\n") {
-      for place in Self.places {
-        guard let found = line.firstRange(of: place.before) else { continue }
-        self.add([String(line[found.upperBound...].prefix { $0 != place.after }).filter { $0 != "\"" }], as: place.kind)
-      }
+      for found in LoggedNames.find(in: line) { self.add([found.name], as: found.kind) }
       // `partition=orders-3`, and `orders-3: leader 2 in epoch 5`.
       for word in line.split(separator: " ") {
         let partition = word.hasPrefix("partition=") ? word.dropFirst(10) : word.hasSuffix(":") ? word.dropLast() : ""

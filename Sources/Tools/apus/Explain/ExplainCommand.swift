@@ -5,28 +5,28 @@ import JSON
 struct ExplainCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "explain",
-    abstract: "Tell what nodes did around a failure, from what their flight recorders wrote.",
+    abstract: "Merge flight recordings into a timeline of a failure.",
     discussion: """
-      A node writes down its last moments, votes and single partitions included, when a broker or a disk was lost, when the active \
-      controller changed, and when it crashes: into flight-*.log in its data directory, of which it keeps ten. Ask a running node by \
-      `curl http://127.0.0.1:9644/flight`.
+      A flight recording holds a node's recent events, including votes and per-partition changes. A node writes one when a broker or \
+      disk fails, when the active controller changes, and when it crashes. It keeps the last ten as flight-*.log in its data directory. \
+      To get a recording from a running node, use `curl http://127.0.0.1:9644/flight`.
 
-      Given recordings of several nodes, or their data directories, this tells one story in the order of time. Clocks of machines differ: \
-      what is a few milliseconds apart may have happened the other way round.
+      This command sorts the events of all given recordings by time. Clocks differ between hosts, so events a few milliseconds apart \
+      may appear in the wrong order.
 
-      `apus cluster explain TOPIC PARTITION` tells what the cluster decided about a partition, and needs no recording.
+      `apus cluster explain TOPIC PARTITION` shows the controller's decisions for a partition and needs no recording.
 
-      Exit codes: 0 done; 1 there is no recording, or it cannot be read; 64 the command line was wrong.
+      Exit codes: 0 success; 1 no recording found, or a recording is unreadable; 64 invalid arguments.
       """)
 
-  @Argument(help: ArgumentHelp("Recordings, or data directories with some.", valueName: "path")) var paths: [String]
+  @Argument(help: ArgumentHelp("Flight recordings, or data directories that contain them.", valueName: "path")) var paths: [String]
   @Option(
     name: .long, parsing: .unconditional,
-    help: ArgumentHelp("Only what happened since, such as -1h or 2026-11-23T17:46:00Z.", valueName: "time"))
+    help: ArgumentHelp("Show only events since this time, such as -1h or 2026-11-23T17:46:00Z.", valueName: "time"))
   var since: TimeArgument?
-  @Option(name: .long, help: ArgumentHelp("Only lines that have this text, such as a topic's name.", valueName: "text")) var match: String?
-  @Flag(name: .long, help: "Only what a node's log has by default, without votes and single partitions.") var brief = false
-  @Flag(name: .long, help: "One JSON object a line.") var json = false
+  @Option(name: .long, help: ArgumentHelp("Show only lines with this text, such as a topic name.", valueName: "text")) var match: String?
+  @Flag(name: .long, help: "Omit debug events, such as votes and per-partition changes.") var brief = false
+  @Flag(name: .long, help: "Print one JSON object per line.") var json = false
 
   func run() throws {
     var recordings: [Recording] = []
@@ -36,13 +36,13 @@ struct ExplainCommand: ParsableCommand {
         do { text = String(decoding: try Descriptor.readAll(file, byteCountMax: 1 << 30), as: UTF8.self) } catch {
           throw CommandFailure("\(file) cannot be read: \(error)")
         }
-        guard let recording = Recording(text) else { throw CommandFailure("\(file) is no flight recording") }
+        guard let recording = Recording(text) else { throw CommandFailure("\(file) is not a flight recording") }
         recordings.append(recording)
       }
     }
-    if recordings.isEmpty { throw CommandFailure("there is no flight recording: nodes write one when something was lost") }
+    if recordings.isEmpty { throw CommandFailure("no flight recording found: nodes write one after a failure") }
     var output = StandardOutput()
-    if !self.json { for recording in recordings { output.line("node \(recording.node) wrote because \(recording.reason)") } }
+    if !self.json { for recording in recordings { output.line("node \(recording.node) recording: \(recording.reason)") } }
     let since = self.since.map { TimeArgument.text(milliseconds: $0.milliseconds) }
     for line in Recording.merged(recordings) {
       if let since, line.time < since { continue }

@@ -18,8 +18,8 @@ struct AdvertisedListeners {
       if ["", "0.0.0.0", "::"].contains(advertised.host) {
         advertised.host = hostName() ?? "127.0.0.1"
         self.warnings.append(
-          "listener \(listener.name) is bound to all interfaces and advertised.listeners does not say how clients reach it: "
-            + "they are told \(advertised.host):\(advertised.port)")
+          "listener \(listener.name) is bound to all interfaces and has no host in advertised.listeners: "
+            + "advertising \(advertised.host):\(advertised.port)")
       }
       if config.cluster.controllerListenerNames.contains(advertised.name) {
         self.controllers.append(advertised)

@@ -28,7 +28,7 @@ enum ExistingQuorum {
     (client.operationTimeout, client.unreachableTimeout, client.connectTimeout) = (self.patience, self.patience, self.patience)
     guard let found = self.wait({ [client] in await Self.ask(client) }), clusterID == nil || clusterID == found else { return nil }
     log.notice(
-      "joining the quorum that is there, not beginning another one (--standalone): the data directory is new",
+      "ignoring --standalone and joining the existing quorum: the data directory is new",
       metadata: ["cluster": "\(found)"])
     return found
   }

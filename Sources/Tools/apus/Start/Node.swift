@@ -87,7 +87,7 @@ struct Node {
       do throws(BindError) {
         bound.append(try server.bind(address, backlog: max(config.broker.listenBacklog, Self.backlogMin)))
       } catch {
-        throw StartError(.address, "\(error); choose another address with --listen, or stop what has this one")
+        throw StartError(.address, "\(error); choose another address with --listen, or stop the process that uses this one")
       }
     }
     let endpoints = AdvertisedListeners(config.broker, bound: bound, hostName: { Process.resolvableHostName })

@@ -25,7 +25,7 @@ struct NodeConfig {
     var arguments: [(key: String, value: String)] = []
     for override in overrides {
       guard let equals = override.firstIndex(of: "="), equals > override.startIndex else {
-        throw StartError(.configuration, "--set \(override): write it as KEY=VALUE")
+        throw StartError(.configuration, "--set \(override): expected KEY=VALUE")
       }
       arguments.append((String(override[..<equals]), String(override[override.index(after: equals)...])))
     }
@@ -59,7 +59,7 @@ struct NodeConfig {
   /// `HOST:PORT`, `[v6]:PORT` or `:PORT` as a value of `listeners`.
   private static func listener(_ text: String) throws(StartError) -> String {
     guard let colon = text.lastIndex(of: ":"), UInt16(text[text.index(after: colon)...]) != nil else {
-      throw StartError(.configuration, "--listen \(text): write it as HOST:PORT, with a port from 0 to 65535")
+      throw StartError(.configuration, "--listen \(text): expected HOST:PORT, with a port from 0 to 65535")
     }
     return "PLAINTEXT://\(text)"
   }

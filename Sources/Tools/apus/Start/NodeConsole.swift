@@ -9,6 +9,7 @@ import Metadata
 import Model
 import NIOCore
 import NIOPosix
+import NIOServer
 import Observability
 import Synchronization
 
@@ -30,7 +31,7 @@ struct NodeConsole {
     let source = ConsoleSource(
       metrics: { detail in (PrometheusText.contentType, PrometheusText.render(await metrics.families(by: detail) + lag.families)) },
       health: { Self.health(of: broker) },
-      flight: { flight.text(because: "somebody asked") }, answer: config.console.hasPages ? answer : nil)
+      flight: { flight.text(because: "requested over HTTP") }, answer: config.console.hasPages ? answer : nil)
     let settings = ConsoleServer.Settings(
       host: address.host, port: address.port, allowsWrites: config.console.allowsWrites, hosts: config.console.hosts,
       about: [("version", .string(Apus.version)), ("node", .integer(Int64(config.nodeID.rawValue)))])
@@ -40,7 +41,7 @@ struct NodeConsole {
       return NodeConsole(server: server, answers: answers)
     } catch {
       if config.console.isRequired { throw Self.refusal(address, error) }
-      log.warning("no console and no metrics: \(Self.reason(address, error)); http.listener chooses another address")
+      log.warning("console and metrics disabled: \(Self.reason(address, error)); set http.listener to another address")
       return nil
     }
   }
@@ -58,11 +59,11 @@ struct NodeConsole {
   }
 
   private static func reason(_ address: (host: String, port: Int), _ error: any Error) -> String {
-    "http.listener \(address.host):\(address.port) cannot be opened: \(error)"
+    "http.listener \(address.host):\(address.port) cannot be opened: \(KafkaServer.reason(error))"
   }
 
   private static func refusal(_ address: (host: String, port: Int), _ error: any Error) -> StartError {
-    let advice = "choose another with --set http.listener=HOST:PORT, or none with --set http.listener="
+    let advice = "choose another address with --set http.listener=HOST:PORT, or disable it with --set http.listener="
     return StartError(.address, "\(Self.reason(address, error)); \(advice)")
   }
 

@@ -12,30 +12,31 @@ struct StartCommand: ParsableCommand {
     commandName: "start",
     abstract: "Start a node.",
     discussion: """
-      Without arguments: a single node on 127.0.0.1:9092 that keeps its data in ./apus-data.
+      Without arguments, starts a single node on 127.0.0.1:9092 with its data in ./apus-data.
 
-      When it accepts clients it prints one line to standard output:
+      When the node accepts clients, it prints one line to standard output:
         apus ready node=<id> listen=<host:port> cluster=<id>
-      The log goes to standard error; APUS_LOG_LEVEL (trace, debug, info, notice, warning, error, critical) sets how much of it. \
-      Kafka's tools change it while the node runs: logger root of entity type broker-loggers.
+      The log goes to standard error. APUS_LOG_LEVEL sets the level: trace, debug, info, notice, warning, error or critical. \
+      To change it at run time with Kafka's tools, alter the logger root of entity type broker-loggers.
 
-      A setting may come from the file, from the environment (log.retention.ms is APUS_LOG_RETENTION_MS) and from --set; the later \
-      of these wins, and --data and --listen over all of them. Names, units and defaults are Apache Kafka's.
+      Configuration sources, from lowest to highest precedence: the --config file, the environment (APUS_LOG_RETENTION_MS sets \
+      log.retention.ms), --set, then --data and --listen. Names, units and defaults follow Apache Kafka.
 
-      Several nodes are one cluster if they name the same controllers: controller.quorum.voters=1@host:port,2@host:port,... on each, and \
-      a listener of the controller on each of those (listeners, controller.listener.names). The cluster's id then follows from the \
-      voters, and it begins when all of them run. \
-      Where the controllers may change, controller.quorum.bootstrap.servers names some of them instead; the first node is \
-      started with --standalone, the others with its --cluster-id.
+      For a static quorum, set the same controller.quorum.voters=1@host:port,2@host:port,... on every node, and give each voter a \
+      controller listener (listeners, controller.listener.names). The cluster ID is derived from the voters. The cluster forms once \
+      all voters are running.
 
-      SIGTERM or SIGINT stops the node cleanly: others lead before it goes. A SIGINT that comes more than a second later ends it \
-      where it is, and the next start checks the logs.
+      For a dynamic quorum, list some controllers in controller.quorum.bootstrap.servers instead. Start the first node with \
+      --standalone and the others with its --cluster-id.
 
-      Exit codes: 0 stopped cleanly; 64 the command line was wrong; 69 a listener could not be opened; 70 the node could not start; \
-      74 the data directory cannot be used; 78 the configuration is wrong; 130 ended by a second signal.
+      SIGTERM or SIGINT starts a controlled shutdown, which moves leadership to other brokers. A further SIGINT more than a second \
+      later exits immediately, and the next start runs log recovery.
+
+      Exit codes: 0 clean shutdown; 64 invalid arguments; 69 cannot bind a listener; 70 other startup failure; \
+      74 unusable data directory; 78 invalid configuration; 130 interrupted by a second signal.
       """)
 
-  @Option(name: .long, help: ArgumentHelp("Kafka's server.properties.", valueName: "file"))
+  @Option(name: .long, help: ArgumentHelp("A configuration file in Kafka's server.properties format.", valueName: "file"))
   var config: String?
   @Option(name: .long, help: ArgumentHelp("The data directory (log.dirs).", valueName: "dir"))
   var data: String?
@@ -46,10 +47,10 @@ struct StartCommand: ParsableCommand {
 
   @Option(
     name: .customLong("cluster-id"),
-    help: ArgumentHelp("The cluster this node belongs to; a new data directory gets it.", valueName: "id"))
+    help: ArgumentHelp("The cluster ID. A new data directory is formatted with it.", valueName: "id"))
   var clusterID: String?
   @Flag(name: .long, help: ArgumentHelp(
-    "Begin a new cluster whose only controller, so far, is this node: if the data directory is new and no other bootstrap server has one."))
+    "Bootstrap a cluster with this node as the only voter, if the data directory is new and no other bootstrap server has a quorum."))
   var standalone = false
 
   func run() throws {
@@ -71,7 +72,7 @@ struct StartCommand: ParsableCommand {
     for note in config.settings.notes { log.warning("\(note)") }
     let descriptorsMax = Process.raiseDescriptorLimit()
     if descriptorsMax < 10_000 {
-      log.warning("few open files are allowed: raise the hard limit of ulimit -n", metadata: ["max": "\(descriptorsMax)"])
+      log.warning("the open file limit is low: raise the hard limit of ulimit -n", metadata: ["max": "\(descriptorsMax)"])
     }
     let status = NodeStatus()
     let existing = self.standalone ? ExistingQuorum.clusterID(toJoinInsteadOf: self.clusterID, config.broker, log) : nil
@@ -101,7 +102,7 @@ struct StartCommand: ParsableCommand {
     let text = variables.first { $0.name == NodeConfig.logLevelVariable }?.value ?? "info"
     guard let level = Logger.Level(rawValue: text.lowercased()) else {
       let known = Logger.Level.allCases.map(\.rawValue).joined(separator: ", ")
-      throw StartError(.configuration, "\(NodeConfig.logLevelVariable)=\(text): one of \(known)")
+      throw StartError(.configuration, "\(NodeConfig.logLevelVariable)=\(text): expected one of \(known)")
     }
     return level
   }

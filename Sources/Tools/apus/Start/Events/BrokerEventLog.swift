@@ -37,31 +37,32 @@ struct BrokerEventLog: BrokerEvents {
     case .partitionDeleted(let partition, let topicID):
       self.log.info("partition deleted", metadata: ["partition": "\(partition)", "topicId": "\(topicID)"])
     case .strayPartition(let path, let reason):
-      self.log.warning("stray partition directory, left as it is", metadata: ["path": "\(path)", "reason": "\(reason)"])
+      self.log.warning("stray partition directory ignored", metadata: ["path": "\(path)", "reason": "\(reason)"])
     case .becameLeader(let partition, let epoch, let logEndOffset, let highWatermark):
       self.log.debug(
-        "leads partition",
+        "became partition leader",
         metadata: ["partition": "\(partition)", "epoch": "\(epoch)", "end": "\(logEndOffset)", "highWatermark": "\(highWatermark)"])
     case .replica(let partition, let event):
-      self.log.log(level: Self.level(of: event), "replica", metadata: ["partition": "\(partition)", "event": "\(event)"])
+      self.log.log(
+        level: Self.level(of: event), "\(partition): \(ReplicationLogText.message(event))", metadata: ["partition": "\(partition)"])
     case .fetchSessionLost(let leader, let error):
-      self.log.info("replication from a broker begins anew", metadata: ["leader": "\(leader)", "reason": "\(error)"])
+      self.log.info("replica fetch session lost, reconnecting", metadata: ["leader": "\(leader)", "reason": "\(error)"])
     case .partitionOffline(let partition, let cause):
       self.log.error("partition offline", metadata: ["partition": "\(partition)", "reason": "\(cause)"])
     case .logDirectoryFailed(let path, let cause):
       self.log.critical("log directory failed", metadata: ["path": "\(path)", "reason": "\(cause)"])
     case .partitionBackOnline(let partition): self.log.info("partition back online", metadata: ["partition": "\(partition)"])
     case .flushDeferred(let partition, let cause):
-      self.log.error("flush put off, tried again", metadata: ["partition": "\(partition)", "reason": "\(cause)"])
+      self.log.error("flush delayed, retrying", metadata: ["partition": "\(partition)", "reason": "\(cause)"])
     case .appendRefused(let partition, let cause):
-      self.log.error("append refused", metadata: ["partition": "\(partition)", "reason": "\(cause)"])
+      self.log.error("append failed", metadata: ["partition": "\(partition)", "reason": "\(cause)"])
     case .readFailed(let partition, let offset, let cause):
       self.log.error("read failed", metadata: ["partition": "\(partition)", "offset": "\(offset)", "reason": "\(cause)"])
     case .recordsDeleted(let partition, let logStartOffset, let cause):
       let because: String =
         switch cause {
         case .retention: "retention"
-        case .deleteRecords(let clientID): "DeleteRecords of \(clientID ?? "an unnamed client")"
+        case .deleteRecords(let clientID): "DeleteRecords from \(clientID ?? "an unnamed client")"
         }
       self.log.info("records deleted", metadata: ["partition": "\(partition)", "start": "\(logStartOffset)", "cause": "\(because)"])
     case .compacted(let partition, let report, let took):
@@ -73,33 +74,33 @@ struct BrokerEventLog: BrokerEvents {
           "ms": "\(took.wholeMilliseconds)",
         ])
     case .sealed(let partition, let report):
-      let stored = report.storedByteCount.map { "\($0)" } ?? "left as it is, it would not shrink"
+      let stored = report.storedByteCount.map { "\($0)" } ?? "uncompressed: compression saves no space"
       self.log.debug(
-        "segment sealed",
+        "segment compression finished",
         metadata: [
           "partition": "\(partition)", "segment": "\(report.baseOffset)", "bytes": "\(report.byteCount)", "stored": "\(stored)",
         ])
     case .diskReserve(let path, let isShort, let usable, let reserve):
       let metadata: Logger.Metadata = ["directory": "\(path)", "usableBytes": "\(usable)", "disk.reserve.bytes": "\(reserve)"]
       if isShort {
-        self.log.error("the disk has too little room: other brokers lead what is on it, or records are refused", metadata: metadata)
+        self.log.error("free space is below disk.reserve.bytes; leadership moves to other brokers or writes fail", metadata: metadata)
       } else {
-        self.log.warning("the disk has enough room again: records are taken", metadata: metadata)
+        self.log.warning("free space is above disk.reserve.bytes again; accepting writes", metadata: metadata)
       }
     case .replicaMoved(let partition, let directory):
       self.log.info("replica moved", metadata: ["partition": "\(partition)", "directory": "\(directory)"])
     case .rewriting(let partition, let byteCount, let total):
-      self.log.info("log is being rewritten", metadata: ["partition": "\(partition)", "bytes": "\(byteCount) of \(total)"])
+      self.log.info("compaction or compression in progress", metadata: ["partition": "\(partition)", "bytes": "\(byteCount) of \(total)"])
     case .rewritingFailed(let partition, let cause):
       self.log.error(
-        "log is neither compacted nor sealed until the next start", metadata: ["partition": "\(partition)", "reason": "\(cause)"])
+        "log compaction and compression disabled until restart", metadata: ["partition": "\(partition)", "reason": "\(cause)"])
     case .damageFound(let partition, let damages):
-      for damage in damages { self.log.error("stored records are damaged", metadata: ["partition": "\(partition)", "damage": "\(damage)"]) }
+      for damage in damages { self.log.error("corrupt records found", metadata: ["partition": "\(partition)", "damage": "\(damage)"]) }
     case .damageRepaired(let partition, let damages, let source):
       self.log.warning(
-        "damaged records repaired",
+        "corrupt records repaired",
         metadata: [
-          "partition": "\(partition)", "places": "\(damages.count)", "from": source.map { "broker \($0)" } ?? "what is left of them",
+          "partition": "\(partition)", "places": "\(damages.count)", "from": source.map { "broker \($0)" } ?? "the local log",
         ])
     case .damageRemains(let partition, let damages, let reason):
       for damage in damages {
@@ -107,72 +108,78 @@ struct BrokerEventLog: BrokerEvents {
       }
     case .scrubbed(let byteCount, let damageCount, let took):
       self.log.info(
-        "all logs read once and checked",
+        "log integrity scan completed",
         metadata: ["bytes": "\(byteCount)", "damaged": "\(damageCount)", "ms": "\(took.wholeMilliseconds)"])
     case .logLevelChanged(let logger, let level, let clientID):
       self.log.warning(
         "log level changed", metadata: ["logger": "\(logger)", "level": "\(level.rawValue)", "clientId": "\(clientID ?? "")"])
-    case .group(let event): self.log.log(level: Self.level(of: event), "group", metadata: ["event": "\(event)"])
-    case .transaction(let event): self.log.info("transaction", metadata: ["event": "\(event)"])
+    case .group(let event):
+      let line = CoordinatorLogText.line(event)
+      self.log.log(level: Self.level(of: event), line.message, metadata: line.fields)
+    case .transaction(let event):
+      let line = CoordinatorLogText.line(event)
+      self.log.info(line.message, metadata: line.fields)
     case .coordinatorLoaded(let partition, let recordCount, let took):
       self.log.debug(
-        "coordinates",
+        "coordinator state loaded",
         metadata: ["partition": "\(partition)", "records": "\(recordCount)", "ms": "\(took.wholeMilliseconds)"])
     case .coordinatorNotLoaded(let partition, let reason):
-      self.log.error("coordinator's log cannot be read, tried again", metadata: ["partition": "\(partition)", "reason": "\(reason)"])
+      self.log.error("cannot load coordinator state, retrying", metadata: ["partition": "\(partition)", "reason": "\(reason)"])
     case .coordinatorRecordIgnored(let partition, let offset, let reason):
       self.log.error(
-        "coordinator's record ignored", metadata: ["partition": "\(partition)", "offset": "\(offset)", "reason": "\(reason)"])
+        "invalid coordinator record skipped", metadata: ["partition": "\(partition)", "offset": "\(offset)", "reason": "\(reason)"])
     case .topicConfigChanged(let topic): self.log.info("topic config changed", metadata: ["topic": "\(topic)"])
     case .topicConfigIgnored(let topic, let error):
       self.log.warning("topic config ignored", metadata: ["topic": "\(topic)", "reason": "\(error)"])
     case .checkpointFailed(let logDirectory, let cause):
       self.log.error("checkpoint failed", metadata: ["path": "\(logDirectory)", "reason": "\(cause)"])
     case .backgroundWorkFailed(let what, let cause):
-      self.log.error("background work failed", metadata: ["what": "\(what)", "reason": "\(cause)"])
+      self.log.error("background task failed", metadata: ["what": "\(what)", "reason": "\(cause)"])
     case .connectionRefused(let client, let clientID, let reason):
       self.log.warning(
-        "connection refused", metadata: ["peer": "\(client.host):\(client.port)", "clientId": "\(clientID ?? "")", "reason": "\(reason)"])
+        "request rejected, closing the connection",
+        metadata: ["peer": "\(client.host):\(client.port)", "clientId": "\(clientID ?? "")", "reason": "\(reason)"])
     case .controlRequestRefused(let client, let node, let api, let error, let isOrdinary):
       self.log.log(
-        level: isOrdinary ? .debug : .warning, "request of another node refused",
+        level: isOrdinary ? .debug : .warning, "inter-node request rejected",
         metadata: ["api": "\(api)", "node": "\(node)", "peer": "\(client.host):\(client.port)", "error": "\(error)"])
     case .controllerRegistration(.registered): self.log.info("registered as a controller")
     case .controllerRegistration(.refused(let error)):
-      self.log.warning("registration as a controller refused, tried again", metadata: ["error": "\(error)"])
-    case .controllerRegistration(.replaced): self.log.warning("another process has registered under this controller's id")
+      self.log.warning("controller registration rejected, retrying", metadata: ["error": "\(error)"])
+    case .controllerRegistration(.replaced): self.log.warning("another process has registered with this controller's node.id")
     case .waitingForQuorum(_, isNewcomer: true):
       self.log.warning(
         """
-        no quorum yet: this controller began with an empty disk and votes once it has heard from all others; a new cluster begins when \
-        each of controller.quorum.voters runs
+        no quorum yet: this controller started with an empty disk and votes only after contacting all other voters; a new cluster forms \
+        when every node in controller.quorum.voters is running
         """)
     case .waitingForQuorum:
       self.log.warning(
         "no quorum yet: a majority of the controllers must run, reach each other, and belong to the same cluster (meta.properties)")
     case .registered(let epoch): self.log.info("registered with the cluster", metadata: ["epoch": "\(epoch)"])
     case .membership(let event): self.record(event)
-    case .leftCluster(let leaving): self.log.info("left the cluster", metadata: ["how": "\(leaving)"])
+    case .leftCluster(let leaving): self.log.info("left the cluster", metadata: ["how": "\(ReplicationLogText.describe(leaving))"])
     case .failed(let error):
-      self.log.critical("the node cannot go on", metadata: ["reason": "\(error)"])
+      self.log.critical("fatal error, stopping the node", metadata: ["reason": "\(error)"])
     case .controller(let event): self.record(event)
     case .metadataCloseFailed(let error): self.log.error("the metadata log could not be closed", metadata: ["reason": "\(error)"])
-    case .shutdownBegan: self.log.info("shutdown began")
-    case .shutdownEnded(let took): self.log.info("shutdown ended", metadata: ["ms": "\(took.wholeMilliseconds)"])
+    case .shutdownBegan: self.log.info("shutdown started")
+    case .shutdownEnded(let took): self.log.info("shutdown completed", metadata: ["ms": "\(took.wholeMilliseconds)"])
     }
   }
 
   private func record(_ event: BrokerLifecycleEvent) {
     switch event {
-    case .registrationDelayed(.noAnswer): self.log.info("no active controller answers, and this broker waits to register")
-    case .registrationDelayed(.error(let error)): self.log.warning("registration put off", metadata: ["error": "\(error)"])
+    case .registrationDelayed(.noAnswer): self.log.info("broker registration delayed: no response from an active controller")
+    case .registrationDelayed(.error(let error)):
+      self.log.warning("broker registration rejected, retrying", metadata: ["error": "\(error)"])
     case .registrationLost(let error):
-      self.log.warning("the controller does not know this broker any more, it registers anew", metadata: ["error": "\(error)"])
-    case .heartbeatRefused(let error): self.log.warning("heartbeat refused", metadata: ["error": "\(error)"])
+      self.log.warning("broker registration is no longer valid, registering again", metadata: ["error": "\(error)"])
+    case .heartbeatRefused(let error): self.log.warning("broker heartbeat rejected", metadata: ["error": "\(error)"])
     case .metadataStuck(let offset):
-      self.log.warning("the metadata are stuck: this broker has no lease, and asks to be fenced", metadata: ["offset": "\(offset)"])
-    case .fenced: self.log.warning("fenced: others lead until this broker has caught up")
-    case .unfenced: self.log.info("unfenced")
+      self.log.warning("metadata updates stalled: this broker has no lease and requests fencing", metadata: ["offset": "\(offset)"])
+    case .fenced: self.log.warning("this broker is fenced and cannot lead partitions until it catches up")
+    case .unfenced: self.log.info("this broker is unfenced")
     }
   }
 
@@ -200,7 +207,8 @@ struct BrokerEventLog: BrokerEvents {
     case .loaded, .snapshotLoaded, .snapshotTaken, .quorumLeaderChanged, .becameActive, .brokerRegistered, .brokerUnfenced,
       .controllerRegistered, .brokerShutsDown, .brokerUnregistered, .brokerFenced(_, _, cause: .controlledShutdown):
       self.log.info("\(event)")
-    case .partitionChanged, .quorum: self.log.debug("\(event)")
+    case .partitionChanged(let partition, let change): self.log.debug("\(partition): \(PartitionLogText.message(change))")
+    case .quorum(let trace): self.log.debug("quorum: \(QuorumLogText.message(trace))")
     case .steppedDown, .brokerFenced, .cleanUpFailed, .uncleanElectionGaveUp: self.log.warning("\(event)")
     case .snapshotFailed, .snapshotRefused, .commitDelayed, .failed: self.log.error("\(event)")
     }
@@ -222,9 +230,9 @@ struct BrokerEventLog: BrokerEvents {
         level: isError ? .warning : .debug, "connection closed",
         metadata: ["peer": "\(client.host):\(client.port)", "listener": "\(client.listener)", "reason": "\(reason)"])
     case .refused(let host, let listener, let reason):
-      self.log.warning("connection not accepted", metadata: ["peer": "\(host)", "listener": "\(listener)", "reason": "\(reason)"])
+      self.log.warning("connection rejected", metadata: ["peer": "\(host)", "listener": "\(listener)", "reason": "\(reason)"])
     case .acceptFailed(let listener, let reason):
-      self.log.error("cannot accept connections for a second", metadata: ["listener": "\(listener)", "reason": "\(reason)"])
+      self.log.error("cannot accept connections, retrying in 1 s", metadata: ["listener": "\(listener)", "reason": "\(reason)"])
     }
   }
 }

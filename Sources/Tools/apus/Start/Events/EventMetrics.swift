@@ -52,15 +52,15 @@ final class EventMetrics: Sendable {
   ]
 
   private static let descriptions = [
-    ("apus_leader_elections_total", "Partitions that got another leader, by cause; counted by the active controller."),
-    ("apus_isr_changes_total", "Changes of partitions' in-sync replicas; counted by the active controller."),
+    ("apus_leader_elections_total", "Partition leader elections, by reason; counted by the active controller."),
+    ("apus_isr_changes_total", "ISR shrinks and expansions; counted by the active controller."),
     ("apus_brokers_fenced_total", "Brokers that the controller fenced, by cause; counted by the active controller."),
-    ("apus_quorum_leader_changes_total", "How often this node saw another controller lead the quorum, or none."),
-    ("apus_connections_opened_total", "Connections that were accepted, by listener."),
-    ("apus_slow_requests_total", "Requests that took longer than half a second and had nothing to wait for."),
-    ("apus_connections_refused_total", "Connections that were not accepted for a limit or an error, by listener."),
-    ("apus_storage_errors_total", "What a disk did not do: partitions or directories out of service, appends and reads refused."),
-    ("apus_damaged_ranges_total", "Ranges of stored records that were found damaged, and those repaired from another replica."),
+    ("apus_quorum_leader_changes_total", "Quorum leader changes seen by this node, including loss of the leader."),
+    ("apus_connections_opened_total", "Accepted connections, by listener."),
+    ("apus_slow_requests_total", "Requests that took longer than 500 ms, excluding requests that wait by design."),
+    ("apus_connections_refused_total", "Connections rejected because of a limit or an error, by listener."),
+    ("apus_storage_errors_total", "Storage errors: offline partitions, failed log directories, failed appends and failed reads."),
+    ("apus_damaged_ranges_total", "Corrupt record ranges found, and ranges repaired from another replica."),
     ("apus_group_rebalances_total", "Rebalances of consumer groups that this node coordinates."),
   ]
 

@@ -77,10 +77,10 @@ final class NodeFlight: Sendable {
     case .controller(.steppedDown(let epoch, _)): "the active controller of epoch \(epoch) stepped down"
     case .controller(.becameActive(let epoch, _)) where epoch.rawValue > 1: "this node became the active controller in epoch \(epoch)"
     case .controller(.quorumLeaderChanged(let leader)) where leader.node == nil && leader.epoch.rawValue > 0: "the quorum lost its leader"
-    case .fetchSessionLost(let leader, .networkException): "broker \(leader) was lost"
-    case .replica(_, .leaseEnded): "this broker's lease ended"
+    case .fetchSessionLost(let leader, .networkException): "the connection to broker \(leader) was lost"
+    case .replica(_, .leaseEnded): "this broker's lease expired"
     case .logDirectoryFailed(let path, _): "the log directory \(path) failed"
-    case .failed: "the node cannot go on"
+    case .failed: "the node had a fatal error"
     default: nil
     }
   }

@@ -54,9 +54,9 @@ final class GroupLag: Sendable {
 
   static func families(of readings: [Reading]) -> [MetricFamily] {
     var records = MetricFamily(
-      "apus_group_lag_records", .gauge, "Records that a consumer group has not committed yet; told by the group's coordinator.")
+      "apus_group_lag_records", .gauge, "Consumer group lag, in records; reported by the group coordinator.")
     var seconds = MetricFamily(
-      "apus_group_lag_seconds", .gauge, "Age of the oldest of them, in seconds; told by the group's coordinator.")
+      "apus_group_lag_seconds", .gauge, "Age of the oldest record the group has not committed, in seconds; reported by its coordinator.")
     for reading in readings {
       records.add(Double(reading.recordCount), ("group", reading.group))
       if let milliseconds = reading.milliseconds { seconds.add(Double(milliseconds) / 1000, ("group", reading.group)) }

@@ -19,18 +19,18 @@ enum ProcessMeasures {
       getrusage(CInt(RUSAGE_SELF), &usage)
     #endif
     func seconds(_ time: timeval) -> Double { Double(time.tv_sec) + Double(time.tv_usec) / 1e6 }
-    var cpu = MetricFamily("process_cpu_seconds_total", .counter, "User and system processor time, in seconds.")
+    var cpu = MetricFamily("process_cpu_seconds_total", .counter, "User and system CPU time, in seconds.")
     cpu.add(seconds(usage.ru_utime) + seconds(usage.ru_stime))
-    var start = MetricFamily("process_start_time_seconds", .gauge, "When the process began, in seconds since 1970.")
+    var start = MetricFamily("process_start_time_seconds", .gauge, "Process start time, in seconds since the Unix epoch.")
     start.add(Double(startedAt) / 1e3)
     var families = [cpu, start]
     if let resident = Self.residentByteCount {
-      families.append(MetricFamily("process_resident_memory_bytes", .gauge, "Memory that the process has in use, in bytes.", resident))
+      families.append(MetricFamily("process_resident_memory_bytes", .gauge, "Resident memory size, in bytes.", resident))
     }
     if let count = Self.descriptorCount {
-      families.append(MetricFamily("process_open_fds", .gauge, "Files and connections that are open.", count))
+      families.append(MetricFamily("process_open_fds", .gauge, "Open file descriptors.", count))
     }
-    families.append(MetricFamily("process_max_fds", .gauge, "How many may be.", Process.raiseDescriptorLimit()))
+    families.append(MetricFamily("process_max_fds", .gauge, "Maximum number of open file descriptors.", Process.raiseDescriptorLimit()))
     return families
   }
 

@@ -1,0 +1,41 @@
+import Metadata
+import Model
+
+/// Log text for the controller's changes to a partition's leader and ISR.
+enum PartitionLogText {
+  static func message(_ change: PartitionTransition) -> String {
+    let state = change.after
+    let leader = state.hasLeader ? "leader \(state.leader)" : "no leader"
+    return "\(leader) in epoch \(state.leaderEpoch), ISR \(state.inSyncReplicas) (\(Self.describe(change.reason)))"
+  }
+
+  private static func describe(_ reason: PartitionChangeReason) -> String {
+    switch reason {
+    case .unspecified: "no reason recorded"
+    case .created: "partition created"
+    case .brokerFenced: "broker fenced"
+    case .brokerUnfenced: "broker unfenced"
+    case .controlledShutdown: "controlled shutdown"
+    case .brokerUnregistered: "broker unregistered"
+    case .brokerRestarted: "broker restarted"
+    case .uncleanShutdown: "broker restarted after an unclean shutdown"
+    case .logDirectoryFailed: "log directory failed"
+    case .isrShrink: "ISR shrink"
+    case .isrExpand: "ISR expansion"
+    case .leaderRecovered: "leader recovered from an unclean election"
+    case .preferredElection: "preferred leader election"
+    case .election: "leader election"
+    case .lastKnownLeaderElection: "last known leader elected"
+    case .uncleanElection: "unclean leader election"
+    case .reassignmentStarted: "reassignment started"
+    case .reassignmentCompleted: "reassignment completed"
+    case .reassignmentCancelled: "reassignment cancelled"
+    case .minInSyncReplicasChanged: "min.insync.replicas changed"
+    case .eligibleLeaderReplicasDisabled: "eligible leader replicas disabled"
+    case .directoryAssigned: "log directory assigned"
+    case .diskFull: "disk full"
+    case .logsCompared: "leader elected by comparing replica logs"
+    case .reassignmentReplanned: "reassignment redirected from an unavailable broker"
+    }
+  }
+}

@@ -13,7 +13,7 @@ rounds=${ROUNDS:-3}
 seconds=${SECONDS_EACH:-5}
 mkdir -p "$root/.build" "$root/Benchmarks/results"
 work=$(mktemp -d "$root/.build/bench.XXXXXX")
-results=$root/Benchmarks/results/$(date -u +%Y-%m-%d)-$(uname -m)-cluster.md
+results=$root/Benchmarks/results/cluster.md
 pids=()
 stop() {
   local pid
@@ -24,7 +24,7 @@ stop() {
 trap 'stop; rm -rf "$work"' EXIT
 case $(stat --file-system --format %T "$work") in
   tmpfs | ramfs)
-    echo "cluster.sh: $root/.build is in memory (tmpfs), where a sync costs nothing: the repository must be on a disk to be measured" >&2
+    echo "cluster.sh: $root/.build is in memory (tmpfs), where fsync costs nothing: move the checkout to a disk" >&2
     exit 1 ;;
 esac
 
@@ -88,11 +88,9 @@ for round in $(seq "$rounds"); do
 done
 
 {
-  printf '# Three brokers beside one, %s\n\n' "$(date -u +%Y-%m-%d)"
-  printf 'Brokers and load on one machine: %s x %s, Linux %s; commit %s. 12 partitions, records of 1 KiB in batches of 64 KiB,\n' \
-    "$(nproc)" "$(awk -F': ' '/^model name/ { print $2; exit }' /proc/cpuinfo)" "$(uname -r)" \
-    "$(git -C "$root" rev-parse --short HEAD 2>/dev/null || echo unknown)"
-  printf 'acks=all, four connections; latency of one synchronous producer on one partition. Medians of %s rounds (all of them behind).\n\n' \
+  "$root/Benchmarks/conditions.py" 'One broker and three brokers' "ROUNDS=$rounds SECONDS_EACH=$seconds Benchmarks/cluster.sh" "$work"
+  printf 'Throughput: 12 partitions, records of 1 KiB in batches of 64 KiB,\n'
+  printf 'acks=all, four connections. Latency: one synchronous producer on one partition. Medians of %s rounds, then each round.\n\n' \
     "$rounds"
   printf '| flush.policy | brokers = replicas | MB/s | p50 ms | p99 ms |\n|---|---|---|---|---|\n'
   for policy in fsync os; do

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # What compacting a large log takes: time, CPU and memory, with more keys than the map for them holds (log.cleaner.dedupe.buffer.size).
-# Prints its results; takes some ten minutes and twice the log's size on the disk.
+# Writes Benchmarks/results/compaction.md; takes some ten minutes and twice the log's size on the disk.
 #
 #   BROKER_BINARY   another `apus` than the release build
 #   KEYS            how many different ones there are (50000000); a tenth of them has two records
@@ -38,7 +38,12 @@ ticks=$(cpu_ticks)
 # Done when nothing was compacted or sealed for a while.
 last=-1
 while now=$(grep -c ' compacted \| sealed \| being rewritten ' "$work/log" || true); [ "$now" != "$last" ] || [ "$now" = 0 ]; do last=$now; sleep "${QUIET:-60}"; done
-printf 'written %s GB, left %s GB; %s s (the last %s without work), %.0f CPU s; memory %s MiB before, at most %s MiB\n' \
+printf 'Compacted %s GB to %s GB in %s s (the last %s s idle), using %.0f CPU s. Peak RSS: %s MiB before, %s MiB after.\n' \
   "$written" "$(bytes)" "$(( $(date +%s) - began ))" "${QUIET:-60}" "$(awk -v t="$(( $(cpu_ticks) - ticks ))" -v hz="$(getconf CLK_TCK)" 'BEGIN { print t / hz }')" \
-  "$before" "$(memory)"
+  "$before" "$(memory)" >"$work/summary"
+settings="KEYS=$keys VALUE_BYTES=$value_bytes BUFFER=$buffer${SEGMENT_BYTES:+ SEGMENT_BYTES=$SEGMENT_BYTES}${AT_REST:+ AT_REST=$AT_REST}"
+{
+  "$root/Benchmarks/conditions.py" 'Log compaction' "$settings Benchmarks/compaction.sh" "$work"
+  cat "$work/summary"
+} | tee "$root/Benchmarks/results/compaction.md"
 grep ' compacted ' "$work/log" || true

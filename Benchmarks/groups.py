@@ -1,4 +1,4 @@
-"""What consumer groups cost a cluster of three brokers on this machine: a heartbeat, a hundred thousand groups, the death of their coordinator.
+"""Measures the group coordinator on three brokers: heartbeat cost, 100,000 groups, failover. Overwrites Benchmarks/results/groups.md.
 
     .build/venv/bin/python Benchmarks/groups.py [--groups N] [--heartbeats N]
 """
@@ -14,6 +14,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(ROOT / "Tests/Clients"), str(ROOT / "Tests/Cluster")]
 
+import conditions  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from raw import Connection, header, string  # noqa: E402
 from test_groups import coordinator_partition  # noqa: E402
@@ -69,7 +70,7 @@ def measure_heartbeats(cluster, leader_of, count):
         answers = ask_all(connection, [heartbeat] * count)
         used, took = cpu(node.pid) - before, time.monotonic() - start
         assert all(answer == b"\0\0" for answer in answers)
-    print(f"heartbeats: {count:,} in {took:.1f} s, {used / count * 1e6:.1f} us of the broker's processor time each")
+    yield f"Heartbeats: {count:,} in {took:.1f} s, {used / count * 1e6:.1f} us of broker CPU time each"
 
 
 def measure_groups(cluster, topic, leaders, leader_of, count):
@@ -89,7 +90,7 @@ def measure_groups(cluster, topic, leaders, leader_of, count):
             assert all(answer[-2:] == b"\0\0" for answer in answers)
     took = time.monotonic() - start
     grown = [resident(pid) - megabytes for pid, megabytes in before.items()]
-    print(f"groups: {count:,} in {took:.1f} s; each of {len(before)} brokers has grown by {min(grown):.0f} to {max(grown):.0f} MB")
+    yield f"Offset commits: {count:,} groups in {took:.1f} s; each broker's RSS grew by {min(grown):.0f} to {max(grown):.0f} MB"
 
     victim = by_node[max(by_node, key=lambda pid: len(by_node[pid][1]))][0]
     number = next(number for number, node in cluster.nodes.items() if node is victim)
@@ -109,16 +110,18 @@ def measure_groups(cluster, topic, leaders, leader_of, count):
                     times.append(time.monotonic() - start)
                     del waiting[partition]
         assert time.monotonic() < start + 60, f"{len(waiting)} of {len(lost)} partitions are not served"
-    print(f"failover: {len(times)} of {len(leaders)} coordinators killed; offsets are there again after "
-          f"{min(times) * 1000:.0f} to {max(times) * 1000:.0f} ms")
+    yield (f"Failover: {len(times)} of {len(leaders)} coordinators killed; offsets were available again after "
+           f"{min(times) * 1000:.0f} to {max(times) * 1000:.0f} ms")
 
 
 def main():
     options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     options.add_argument("--groups", type=int, default=100_000)
     options.add_argument("--heartbeats", type=int, default=200_000)
+    options.add_argument("--directory", help="directory for the brokers' data; default: .build in the checkout")
     options = options.parse_args()
-    with tempfile.TemporaryDirectory() as directory, Cluster(Path(directory)) as cluster:
+    root = conditions.data_root(options.directory, needs_disk=True)
+    with tempfile.TemporaryDirectory(dir=root) as directory, Cluster(Path(directory)) as cluster:
         topic = "read"
         cluster.apus("topic", "create", topic)
         # Makes __consumer_offsets.
@@ -128,8 +131,12 @@ def main():
         def leader_of(group):
             return cluster.nodes[leaders[coordinator_partition(group, len(leaders))]]
 
-        measure_heartbeats(cluster, leader_of, options.heartbeats)
-        measure_groups(cluster, topic, leaders, leader_of, options.groups)
+        results = [*measure_heartbeats(cluster, leader_of, options.heartbeats),
+                   *measure_groups(cluster, topic, leaders, leader_of, options.groups)]
+    report = "\n".join([*conditions.header("Group coordinator", conditions.own_command(), root),
+                        f"Three brokers, classic protocol, up to {WINDOW} requests in flight.", "", *(f"- {line}" for line in results)])
+    (conditions.RESULTS / "groups.md").write_text(report + "\n")
+    print(report)
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ seconds=${SECONDS_EACH:-5}
 # Under the repository, which is on a disk as a rule; the directory for temporary files often is in memory.
 mkdir -p "$root/.build"
 work=$(mktemp -d "$root/.build/bench.XXXXXX")
-results=$root/Benchmarks/results/$(date -u +%Y-%m-%d)-$(uname -m).md
+results=$root/Benchmarks/results/standard.md
 broker=
 stop() {
   [ -z "$broker" ] || { kill "$broker" 2>/dev/null && wait "$broker" 2>/dev/null || true; }
@@ -23,7 +23,7 @@ stop() {
 trap 'stop; rm -rf "$work"' EXIT
 case $(stat --file-system --format %T "$work") in
   tmpfs | ramfs)
-    echo "standard.sh: $root/.build is in memory (tmpfs), where a sync costs nothing: the repository must be on a disk to be measured" >&2
+    echo "standard.sh: $root/.build is in memory (tmpfs), where fsync costs nothing: move the checkout to a disk" >&2
     exit 1 ;;
 esac
 mkdir "$work/figures"
@@ -117,14 +117,14 @@ compare() {
       rm -rf "${work:?}/$side"
     done
   done
-  heading 'Beside the plain C reference'
+  heading 'Compared with the C reference'
   printf 'CPU seconds of the server per GB, medians of %s rounds of %s records of 100 bytes, acks=1, batches of 64 KiB, four\n' \
     "$rounds" "$records"
-  printf 'connections; the sides take turns, each on an empty directory. The reference (Benchmarks/Reference) leaves its data to the\n'
-  printf 'kernel, as `flush.policy=os` does; with `flush.policy=fsync` Apus also brings it to the disk.\n\n'
+  printf 'connections; the servers alternate, each on an empty directory. The reference (Benchmarks/Reference) writes to the\n'
+  printf 'page cache, as `flush.policy=os` does; with `flush.policy=fsync` Apus also syncs to disk.\n\n'
   printf '| | C reference | Apus, os | ratio | Apus, fsync | ratio |\n|---|---|---|---|---|---|\n'
   local case cpu=broker_cpu_seconds_per_gb
-  declare -A names=([spread]='produce, a partition per connection' [fetch]='fetch of the same' [shared]='produce, all into one partition')
+  declare -A names=([spread]='produce, a partition per connection' [fetch]='fetch of those records' [shared]='produce, all into one partition')
   for case in "${cases[@]}"; do
     local c os fsync
     c=$(median "reference-$case-$cpu") os=$(median "os-$case-$cpu") fsync=$(median "fsync-$case-$cpu")
@@ -132,7 +132,7 @@ compare() {
       "${names[$case]}" "$c" "$os" "$(ratio "$os" "$c")" "$fsync" "$(ratio "$fsync" "$c")"
     target "CPU per GB, \`flush.policy=os\`: ${names[$case]}, against the C reference" "$(ratio "$os" "$c")" 1.5 x
   done
-  printf '\n| every round | | CPU s/GB | MB/s |\n|---|---|---|---|\n'
+  printf '\n| each round | server | CPU s/GB | MB/s |\n|---|---|---|---|\n'
   for case in "${cases[@]}"; do
     for side in reference os fsync; do
       printf '| %s | %s | %s | %s |\n' "$case" "$side" \
@@ -152,9 +152,9 @@ starts() {
     note empty-rss "$(rss_mib)"
     stop
   done
-  printf -- '- start on an empty directory to `ready`: %s ms\n- resident when idle: %s MiB\n' "$(values empty-ready)" "$(values empty-rss)"
+  printf -- '- start on an empty directory to `ready`: %s ms\n- idle RSS: %s MiB\n' "$(values empty-ready)" "$(values empty-rss)"
   target 'start on an empty directory to `ready`, `flush.policy=fsync`, median of 5' "$(median empty-ready)" 100 ms
-  target 'resident when idle, `flush.policy=fsync`, highest of 5' "$(highest empty-rss)" 40 MiB
+  target 'idle RSS, `flush.policy=fsync`, highest of 5' "$(highest empty-rss)" 40 MiB
 }
 
 policies() {
@@ -188,21 +188,21 @@ many_partitions() {
   # One request may write 10,000 metadata records, and a topic is a record too.
   for half in 1 2; do "$apus" topic create "many-$half" --partitions 5000 --bootstrap "$address" >&2; done
   note many-rss "$(rss_mib)"
-  printf -- '- resident after their creation: %s MiB\n' "$(rss_mib)"
+  printf -- '- RSS after topic creation: %s MiB\n' "$(rss_mib)"
   stop
   start many
   note many-rss "$(rss_mib)"
   note many-ready "$ready_ms"
-  printf -- '- restart after a clean stop to `ready`: %s ms; resident: %s MiB\n' "$ready_ms" "$(rss_mib)"
+  printf -- '- restart after a clean stop to `ready`: %s ms; RSS: %s MiB\n' "$ready_ms" "$(rss_mib)"
   kill -9 "$broker"
   wait "$broker" 2>/dev/null || true
   broker=
   start many
   note many-rss "$(rss_mib)"
   note many-ready "$ready_ms"
-  printf -- '- restart after `kill -9` to `ready`: %s ms; resident: %s MiB\n' "$ready_ms" "$(rss_mib)"
+  printf -- '- restart after `kill -9` to `ready`: %s ms; RSS: %s MiB\n' "$ready_ms" "$(rss_mib)"
   stop
-  target '10,000 idle partitions, `flush.policy=fsync`: resident, highest of three' "$(highest many-rss)" 1024 MiB
+  target '10,000 idle partitions, `flush.policy=fsync`: RSS, highest of three' "$(highest many-rss)" 1024 MiB
   target '10,000 idle partitions, `flush.policy=fsync`: restart to `ready`, the slower of clean and killed' "$(highest many-ready)" 3000 ms
 }
 
@@ -220,13 +220,9 @@ read -r touched_mib touch_seconds < <("$root/Benchmarks/Memory/touch.sh")
 
 mkdir -p "$(dirname "$results")"
 {
-  printf '# Benchmarks, %s\n\n' "$(date -u +%Y-%m-%d)"
-  printf 'Server and load on one machine: %s x %s, %s MiB, Linux %s, file system %s; commit %s.\n' \
-    "$(nproc)" "$(awk -F': ' '/^model name/ { print $2; exit }' /proc/cpuinfo)" \
-    "$(awk '/^MemTotal/ { printf "%.0f", $2 / 1024 }' /proc/meminfo)" "$(uname -r)" \
-    "$(df --output=fstype "$work" | tail -1)" "$(git -C "$root" rev-parse --short HEAD 2>/dev/null || echo unknown)"
-  printf 'Before the first measurement %s MiB of free memory were used once, which took %s s.\n' "$touched_mib" "$touch_seconds"
-  printf '\n## Targets\n\n| | reached | target | |\n|---|---|---|---|\n'
+  "$root/Benchmarks/conditions.py" 'Single broker' "ROUNDS=$rounds SECONDS_EACH=$seconds make bench-reference" "$work"
+  printf 'Warm-up: %s MiB of free memory touched in %s s.\n' "$touched_mib" "$touch_seconds"
+  printf '\n## Targets\n\n| | measured | target | |\n|---|---|---|---|\n'
   cat "$work/targets" "$work/details"
 } >"$work/results.md"
 mv "$work/results.md" "$results"

@@ -13,9 +13,9 @@ mib=${MIB:-1024}
 rounds=${ROUNDS:-5}
 seconds=${SECONDS_EACH:-10}
 mkdir -p "$root/Benchmarks/results"
-results=$root/Benchmarks/results/$(date -u +%Y-%m-%d)-$(uname -m)-storage.md
+results=$root/Benchmarks/results/storage.md
 case $(stat --file-system --format %T "$work") in
-  tmpfs | ramfs) echo "storage.sh: $root/.build is in memory (tmpfs): the repository must be on a disk to be measured" >&2; exit 1 ;;
+  tmpfs | ramfs) echo "storage.sh: $root/.build is in memory (tmpfs): move the checkout to a disk" >&2; exit 1 ;;
 esac
 
 # start_sealing [KEY=VALUE...]: a broker that seals closed segments at once.
@@ -84,15 +84,15 @@ beside() {
       json=$("$apus" bench produce --topic t --contents logs --connections 2 --duration "${seconds}s" --acks all --batch-size 64KiB --json \
         --bootstrap "$address" --broker-pid "$broker")
       [ "$round" -eq 0 ] || note "$side-full" "$(field mb_per_second <<<"$json")"
-      [ "$side" = none ] || [ -n "$(find "$work/data" -name '*.log.zst' -print -quit)" ] || { echo "storage.sh: nothing was sealed" >&2; exit 1; }
+      [ "$side" = none ] || [ -n "$(find "$work/data" -name '*.log.zst' -print -quit)" ] || { echo "storage.sh: no segment was compressed" >&2; exit 1; }
       stop
       rm -rf "$work/data"
     done
   done
-  printf '| | off | on | every round, off | on |\n|---|---|---|---|---|\n'
+  printf '| segment.compression | none | zstd | each round, none | each round, zstd |\n|---|---|---|---|---|\n'
   printf '| 200,000 records/s, p50, ms | %s | %s | %s | %s |\n' "$(median none-rate-p50)" "$(median zstd-rate-p50)" "$(all none-rate-p50)" "$(all zstd-rate-p50)"
   printf '| 200,000 records/s, p99, ms | %s | %s | %s | %s |\n' "$(median none-rate-p99)" "$(median zstd-rate-p99)" "$(all none-rate-p99)" "$(all zstd-rate-p99)"
-  printf '| as fast as it goes, MB/s | %s | %s | %s | %s |\n' "$(median none-full)" "$(median zstd-full)" "$(all none-full)" "$(all zstd-full)"
+  printf '| unthrottled, MB/s | %s | %s | %s | %s |\n' "$(median none-full)" "$(median zstd-full)" "$(all none-full)" "$(all zstd-full)"
 }
 
 {
@@ -104,15 +104,12 @@ beside() {
 beside >"$work/beside"
 
 {
-  printf '# Segments at rest, %s\n\n' "$(date -u +%Y-%m-%d)"
-  printf 'Server and load on one machine: %s x %s, Linux %s; commit %s.\n\n' \
-    "$(nproc)" "$(awk -F': ' '/^model name/ { print $2; exit }' /proc/cpuinfo)" "$(uname -r)" \
-    "$(git -C "$root" rev-parse --short HEAD 2>/dev/null || echo unknown)"
-  printf '## By kind of data\n\n%s MiB of values each, made by `apus bench produce --contents`, in batches of 16 KiB before compression. One reader;\n' "$mib"
-  printf 'the broker was started anew%s.\n\n' "$([ "$cold" = yes ] && echo ' and the page cache dropped' || echo ' (the page cache could not be dropped)')"
-  printf '| data | producer | as written, MB | at rest, MB | to seal, CPU s/GB | read as written | read at rest |\n|---|---|---|---|---|---|---|\n'
+  "$root/Benchmarks/conditions.py" 'Segment compression' "MIB=$mib ROUNDS=$rounds SECONDS_EACH=$seconds Benchmarks/storage.sh" "$work"
+  printf '## By kind of data\n\n%s MiB of values each, made by `apus bench produce --contents`, in batches of 16 KiB before compression. One consumer;\n' "$mib"
+  printf 'the broker was restarted%s.\n\n' "$([ "$cold" = yes ] && echo ' and the page cache dropped' || echo ' (the page cache could not be dropped)')"
+  printf '| data | producer codec | MB before | MB after | compression, CPU s/GB | fetch before (rate, CPU) | fetch after |\n|---|---|---|---|---|---|---|\n'
   cat "$work/kinds"
-  printf '\n## Producing meanwhile\n\nLog lines, acks=all, `flush.policy=fsync`, two partitions; medians of %s rounds.\n\n' "$rounds"
+  printf '\n## Producing during compression\n\nLog lines, acks=all, `flush.policy=fsync`, two partitions; medians of %s rounds.\n\n' "$rounds"
   cat "$work/beside"
 } >"$work/results.md"
 mv "$work/results.md" "$results"

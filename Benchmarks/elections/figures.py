@@ -101,8 +101,8 @@ def messages(rows, path):
     """What an election costs, by the number of nodes."""
     figure, panels = plt.subplots(1, 2, figsize=(11, 4.4))
     for axes, column, title in (
-        (panels[0], "messages_per_election", "messages until somebody leads, after a crash"),
-        (panels[1], "idle_messages_per_s", "messages a second while nothing is wrong"),
+        (panels[0], "messages_per_election", "messages per election after a crash"),
+        (panels[1], "idle_messages_per_s", "messages per second when idle"),
     ):
         for algorithm in order(rows, "algorithm"):
             points = sorted((row["nodes"], row[column]) for row in rows if row["algorithm"] == algorithm and row[column] > 0)
@@ -129,8 +129,8 @@ def two_leaders(rows, path):
     for axes, scenario in zip(panels[0], scenarios):
         cells = {row["algorithm"]: row for row in rows if row["scenario"] == scenario}
         places = range(len(algorithms))
-        axes.barh(places, [cells[a]["two_believe_ms_per_run"] for a in algorithms], color="#fcd34d", label="two believe")
-        axes.barh(places, [cells[a]["two_write_ms_per_run"] for a in algorithms], color="#dc2626", height=0.45, label="two can write")
+        axes.barh(places, [cells[a]["two_believe_ms_per_run"] for a in algorithms], color="#fcd34d", label="two leaders")
+        axes.barh(places, [cells[a]["two_write_ms_per_run"] for a in algorithms], color="#dc2626", height=0.45, label="two writers")
         axes.set_yticks(places, algorithms)
         axes.set_title(scenario, weight="bold", size=10)
         axes.set_xlabel("ms per run")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the election laboratory and writes its report: tables, pictures, and what follows from them.
+"""Runs the election harness and writes its report: tables, charts and findings.
 
 `make elections` runs it. Every number in the text names the row of the table that it comes from.
 """
@@ -7,15 +7,16 @@
 import argparse
 import csv
 import datetime
-import os
-import platform
 import shutil
 import subprocess
 import sys
 import time
 from pathlib import Path
 
-import figures
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+import conditions  # noqa: E402
+import figures  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
@@ -77,11 +78,11 @@ def cell(rows, algorithm, scenario, column, table="faults", nodes=5):
 def table(rows):
     """Who won each scenario, and how the others did."""
     best = figures.winners(rows)
-    lines = ["| Scenario | Winner | Without a leader, ms | Two could write |", "|---|---|---|---|"]
+    lines = ["| Scenario | Winner | Without a leader, ms | Allowed two writers |", "|---|---|---|---|"]
     for scenario in figures.order(rows, "scenario"):
         unsafe = [r["algorithm"] for r in rows if r["scenario"] == scenario and r["two_write_ms_per_run"] > 0]
         spent = cell(rows, best[scenario][0], scenario, "leaderless_ms_per_run") if best[scenario] else "-"
-        lines.append(f"| {scenario} | {', '.join(best[scenario]) or 'nobody'} | {spent} | {', '.join(unsafe) or 'nobody'} |")
+        lines.append(f"| {scenario} | {', '.join(best[scenario]) or 'none'} | {spent} | {', '.join(unsafe) or 'none'} |")
     return "\n".join(lines)
 
 
@@ -92,9 +93,9 @@ def clusters(laboratory, seeds, algorithms):
     laboratory.commands.append(("clusters", "apus " + " ".join(command[:-2])))
     subprocess.run([laboratory.binary, *command], check=True, stdout=subprocess.DEVNULL)
     names = {
-        "algorithm": "Controller by", "trouble": "Trouble", "acknowledged_batches": "Batches acknowledged",
-        "silence_p50_ms": "Longest silence, median ms", "lost_batches": "Lost", "unreadable_batches": "Not served",
-        "diverged_runs": "Runs with two truths", "unhealed_runs": "Runs not healed",
+        "algorithm": "Algorithm", "trouble": "Fault", "acknowledged_batches": "Batches acknowledged",
+        "silence_p50_ms": "Longest write pause, median ms", "lost_batches": "Lost", "unreadable_batches": "Unreadable",
+        "diverged_runs": "Diverged runs", "unhealed_runs": "Unrecovered runs",
     }
     lines = [f"| {' | '.join(names.values())} |", "|" + "---|" * len(names)]
     return "\n".join(lines + [f"| {' | '.join(str(row[name]) for name in names)} |" for row in read(target)])
@@ -122,62 +123,59 @@ def text(rows, timeouts, processes, whole, laboratory, seeds, seconds):
     newline = "\n"
     return f"""# Elections under the same faults
 
-Written by `make elections` on {datetime.date.today().isoformat()}, {platform.machine()}, {os.cpu_count()} processors, in {seconds:.0f} \
-s. \
-Five nodes, {seeds} seeds for each algorithm in each scenario unless something else is said. A leader is heard every 100 ms, a silent \
-one is \
-given up after 500 ms, and an answer may take 100 ms, for all algorithms; Raft's followers, as they are in production, wait up to half as \
-long again, and its requests twice as long. A number's link leads to its row.
+- Command: `make elections`
+- Hardware: {conditions.hardware()}
+- Measured: {datetime.date.today().isoformat()}, in {seconds:.0f} s
 
-![Who wins where](overview.png)
+Each algorithm runs each scenario on five nodes with {seeds} seeds, in virtual time, unless stated otherwise. All use a heartbeat interval
+of 100 ms, a failure timeout of 500 ms and a request timeout of 100 ms. As in production, Raft's followers wait up to 1.5 times the failure
+timeout, and its request timeout is doubled. Each linked figure leads to its CSV row.
+
+![Time without a leader by algorithm and scenario](overview.png)
 
 {table(rows)}
 
-## What follows
+## Findings
 
-**Why the controller is elected by Raft.** In no scenario and no seed could two leaders of Raft, Paxos or ZooKeeper's election both write \
-(the sum over all their rows is {two:.0f} ms, with {broken} broken promises). Bully let two leaders write for \
-{at("bully", "leader-isolated", "two_write_ms_per_run")} ms of a run in which the leader was cut off, Ring for \
-{at("ring", "leader-isolated", "two_write_ms_per_run")} ms. That is the time in which a cluster's metadata would go two ways.
+**Safety.** With Raft, Paxos and ZooKeeper's election, two leaders could both write for a total of {two:.0f} ms over all scenarios and
+seeds. There were {broken} invariant violations. With an isolated leader, Bully allowed two writers for
+{at("bully", "leader-isolated", "two_write_ms_per_run")} ms per run and Ring for {at("ring", "leader-isolated", "two_write_ms_per_run")} ms.
+A cluster's metadata would diverge during that time.
 
-**What it costs in time.** After a crash Raft leads again in {at("raft", "leader-crash", "takeover_p50_ms")} ms in the median, since the \
-dead process's system closes its connections; Bully, which waits for nobody's vote, takes \
-{at("bully", "leader-crash", "takeover_p50_ms")} ms, and \
-ZooKeeper's election, which waits for better votes, {at("zookeeper", "leader-crash", "takeover_p50_ms")} ms. When the machine goes dark \
-everybody waits for the same silence: {at("raft", "leader-power-loss", "takeover_p50_ms")} ms for Raft, \
-{at("bully", "leader-power-loss", "takeover_p50_ms")} ms for Bully.
+**Election time.** After a crash, Raft elects a leader in a median of {at("raft", "leader-crash", "takeover_p50_ms")} ms, because the
+operating system closes the dead process's connections. Bully needs no votes and takes {at("bully", "leader-crash", "takeover_p50_ms")} ms.
+ZooKeeper's election waits for better votes and takes {at("zookeeper", "leader-crash", "takeover_p50_ms")} ms. After a power loss, every
+algorithm waits for the failure timeout: Raft takes {at("raft", "leader-power-loss", "takeover_p50_ms")} ms and Bully
+{at("bully", "leader-power-loss", "takeover_p50_ms")} ms.
 
-**What pre-vote buys.** A node that is cut off and comes back ten times costs Raft without pre-vote \
-{at("raft-no-pre-vote", "flapping-link", "leaderless_ms_per_run")} ms without a leader, and Raft with it \
-{at("raft", "flapping-link", "leaderless_ms_per_run")} ms. Multi-Paxos has nothing like it, and pays \
+**Pre-vote.** When a node disconnects and reconnects ten times, Raft has no leader for
+{at("raft-no-pre-vote", "flapping-link", "leaderless_ms_per_run")} ms without pre-vote and for
+{at("raft", "flapping-link", "leaderless_ms_per_run")} ms with it. Multi-Paxos has no pre-vote and is without a leader for
 {at("paxos", "flapping-link", "leaderless_ms_per_run")} ms.
 
-**What a lease is worth.** A lease has to run out even where the holder's death is known: \
-{at("lease", "leader-crash", "takeover_p50_ms")} ms after a crash. A holder whose clock runs at half the speed goes on as leader: two \
-could \
-write for {at("lease", "slow-clock", "two_write_ms_per_run")} ms, and for {at("lease-fenced", "slow-clock", "two_write_ms_per_run")} ms \
-with fencing tokens, although as many believed that they lead ({at("lease-fenced", "slow-clock", "two_believe_ms_per_run")} ms). That \
-zero is by definition: whatever is written to is taken to know the newest token.
+**Leases.** A lease must expire even if its holder is known to be dead, so failover after a crash takes
+{at("lease", "leader-crash", "takeover_p50_ms")} ms. A holder whose clock runs at half speed outlives its lease, and two leaders can write
+for {at("lease", "slow-clock", "two_write_ms_per_run")} ms. Fencing tokens reduce that to
+{at("lease-fenced", "slow-clock", "two_write_ms_per_run")} ms, although two nodes still claim leadership for
+{at("lease-fenced", "slow-clock", "two_believe_ms_per_run")} ms. That zero holds by definition: the model assumes that the storage knows the
+newest token.
 
-**What Bully would buy as a fallback.** When a majority is lost, Raft has no leader until it is back: \
-{at("raft", "majority-lost", "leaderless_ms_per_run")} ms of the run. With Bully behind it somebody acts after \
-{at("raft-bully", "majority-lost", "takeover_p50_ms")} ms. The price is paid where a majority does exist: a leader that is merely cut off \
-acts on as well, for {at("raft-bully", "leader-isolated", "two_write_ms_per_run")} ms beside the one that the majority has elected, where \
-Raft alone has {at("raft", "leader-isolated", "two_write_ms_per_run")} ms. Apus does not do that.
+**Bully as a fallback.** Raft has no leader while a majority is down: {at("raft", "majority-lost", "leaderless_ms_per_run")} ms per run.
+With Bully as a fallback, a node takes over after {at("raft-bully", "majority-lost", "takeover_p50_ms")} ms. But an isolated leader then also
+keeps writing alongside the majority's leader, for {at("raft-bully", "leader-isolated", "two_write_ms_per_run")} ms, against
+{at("raft", "leader-isolated", "two_write_ms_per_run")} ms with Raft alone. Apus has no such fallback.
 
-**In whole clusters.** The same elections appoint the controller of simulated Apus clusters of three nodes, production code but for the \
-votes. \
-Where no majority is needed, both sides of a cut go on and commit different metadata, and a node whose log has parted from the others' \
-does \
-not come back by itself. That shows in the last four columns of a cut-off controller.
+**Whole clusters.** Here each algorithm elects the controller of a simulated three-node Apus cluster, which otherwise runs production code.
+If the algorithm needs no majority, the two sides of a network partition commit different metadata. A node whose log has diverged does not
+recover by itself. See the last four columns of the `controller-isolated` rows.
 
 {whole}
 
-## How long it takes
+## Election time
 
 ![Takeovers](takeovers.png)
 
-## What it costs
+## Messages
 
 ![Messages](messages.png)
 
@@ -185,11 +183,11 @@ not come back by itself. That shows in the last four columns of a cut-off contro
 
 ![Two leaders](two-leaders.png)
 
-## Raft's timeouts, beside the paper's
+## Raft's timeouts compared with the Raft paper
 
-The leader's machine goes dark, a message takes up to 7.5 ms. The paper's servers are told by the leader; KRaft's followers ask, and hear \
-of it only as often as an answer comes back, so that the shortest timeouts leave them little time. "Never" counts elections without an \
-end within ten timeouts.
+The leader loses power, and a message takes up to 7.5 ms. In the paper the leader pushes heartbeats. KRaft's followers fetch instead and
+hear from the leader once per round trip, so the shortest timeouts leave little margin. "Never" counts elections that did not finish
+within ten timeouts.
 
 ![Raft's timeouts](raft-timeouts.png)
 
@@ -197,19 +195,19 @@ end within ten timeouts.
 |---|---|---|---|---|---|---|
 {newline.join(means)}
 
-## As real processes
+## Real processes
 
-Processes that talk TCP on this machine, killed and stopped by signals, beside virtual time: medians in ms.
+Median election time in ms of local processes that use TCP and are killed or paused by signals, compared with virtual time.
 
 | Algorithm | Scenario | Processes | Virtual time |
 |---|---|---|---|
 {newline.join(real)}
 
-## Again
+## Commands
 
 {newline.join(f"- {name}: `{command}`" for name, command in laboratory.commands)}
 
-`apus elections replay --algorithm raft --scenario leader-crash --seed 1` shows a single one, message by message.
+`apus elections replay --algorithm raft --scenario leader-crash --seed 1` shows one election, message by message.
 """
 
 
@@ -217,8 +215,9 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--quick", action="store_true", help="a few seeds, to see that it works")
     parser.add_argument("--binary", default=ROOT / ".build/release/apus")
-    parser.add_argument("--output", type=Path, default=HERE / "report")
+    parser.add_argument("--output", type=Path, help="default: Benchmarks/elections/report; with --quick, .build/elections-quick")
     options = parser.parse_args()
+    options.output = options.output or (ROOT / ".build/elections-quick" if options.quick else HERE / "report")
     options.output.mkdir(parents=True, exist_ok=True)
     begin = time.monotonic()
     laboratory = Laboratory(options.binary, options.output)

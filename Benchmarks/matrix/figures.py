@@ -118,3 +118,5 @@ def draw(directory, runs, cells, everybody, measured):
             names = [system.name for system in everybody if system.name in present]
             picture(directory / name, runs, chosen, names, colours, *([metrics] if metrics else []))
             yield name, text
+        else:
+            (directory / name).unlink(missing_ok=True)

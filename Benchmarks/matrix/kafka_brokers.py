@@ -130,7 +130,7 @@ class Peer(KafkaSystem):
             brokers = AdminClient({"bootstrap.servers": bootstrap}).list_topics(timeout=10).brokers.values()
         except (KafkaException, OSError, ValueError) as error:
             reason = error.args[0].str() if isinstance(error, KafkaException) else error
-            raise Failed(f"--peer {name}: nobody speaks Kafka's protocol at {bootstrap}: {reason}") from None
+            raise Failed(f"--peer {name}: no Kafka broker responds at {bootstrap}: {reason}") from None
         self.count = len(brokers)
         # Of a broker on another machine, or of another user, neither processor time nor memory is known.
         found = [listener(broker.port) if broker.host in ("127.0.0.1", "localhost") else None for broker in brokers]
@@ -138,12 +138,12 @@ class Peer(KafkaSystem):
         self.version = f"{self.count} broker{'s' * (self.count > 1)} at {bootstrap}"
         self.settings = {
             "fsync": "topics with `flush.messages=1`: each append is synced before it is acknowledged",
-            "os": "as the broker is set",
+            "os": "the broker's own configuration",
         }
 
     def unsuitable(self, cell):
         if cell.kind == "start":
-            return "it runs already"
+            return "it is already running"
         # A larger cluster would spread the load over more processes.
         if cell.brokers != self.count:
             return f"it has {self.count} broker{'s' * (self.count > 1)}"

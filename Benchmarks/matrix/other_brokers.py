@@ -28,7 +28,7 @@ class Other:
         if not cell.compared:
             return ONLY_COMPARED
         if self.is_batched and (cell.kind != "produce" or cell.brokers > 1):
-            return "many records as one: only for throughput of one broker"
+            return "batching is measured only for single-broker throughput"
         return None
 
     def stop(self):
@@ -152,7 +152,7 @@ class RabbitMQ(Other):
         if not plugins or not shutil.which("epmd"):
             raise Failed("rabbitmq-server is not installed: run .ci/setup bench")
         self.version = plugins[0].name.split("-")[1]
-        self.settings = {"os": "the default, and all there is: in the page cache of a majority of the replicas"}
+        self.settings = {"os": "the only mode: in the page cache of a majority of the replicas"}
 
     def unsuitable(self, cell):
         reason = super().unsuitable(cell)

@@ -90,21 +90,23 @@ def reading(runs, cells, everybody, other):
             place.append(f"{cell.name} (x{shown(max(factor, 1 / factor))})")
         if seen:
             lines.append([metric.title, *("; ".join(place) or "-" for place in (better, worse, neither))])
-    return [f"**Beside {other}**", "", *rows(["", "Apus is better", "worse", "no clear difference"], lines)] if lines else []
+    return [f"**Compared with {other}**", "", *rows(["", "Apus is better", "worse", "no clear difference"], lines)] if lines else []
 
 
-def heading(runs, cells, everybody):
+def heading(runs, cells, everybody, command):
     settings = runs.settings
     # The last round may have had no time for all.
     counts = sorted({len(runs.of(name, cell)) for cell in cells for name in measured(runs, cell, everybody)} or {0})
     rounds = "-".join(map(str, dict.fromkeys((counts[0], counts[-1]))))
     conditions = [[system.name, system.version, system.settings.get("fsync", "-"), system.settings.get("os", "-")] for system in everybody]
     return [
-        f"# Throughput and latency, {datetime.date.today()}", "",
-        f"Brokers and load on one machine: {settings['machine']}; {settings['system']}; commit {settings['commit']}.",
-        f"Rounds: {rounds}; each workload {settings['seconds']:g} s a round, on empty directories, all in turns.", "",
-        "Figures are medians over the rounds, with the least and the most. Bytes are those of the records' values; log lines and events",
-        "count as they were sent. CPU is that of all the broker's processes. Unless a workload's name says otherwise it has one broker,",
+        "# Throughput and latency", "",
+        f"- Command: `{command}`",
+        f"- Hardware, shared by brokers and clients: {settings['machine']}; {settings['system']}",
+        f"- Measured: {datetime.date.today()}, commit {settings['commit']}", "",
+        f"Rounds: {rounds}. Each workload runs for {settings['seconds']:g} s a round, on empty directories; workloads alternate.", "",
+        "Figures are medians over the rounds, with minimum and maximum. Bytes count record values only; log lines and events",
+        "count as they were sent. CPU time covers all the broker's processes. Unless a workload's name says otherwise it has one broker,",
         f"{BASE.partitions} partitions, records of 1 KiB in batches of 64 KiB, acks=all, flush fsync and four connections.", "",
         *rows(["broker", "version", "what an acknowledgement means with flush fsync", "with flush os"], conditions),
     ]
@@ -114,7 +116,7 @@ def busy_generators(runs, cells, everybody):
     """Where the load may have been the limit."""
     found = [f"{cell.name} ({name})" for cell in cells if cell.kind != "start" for name in measured(runs, cell, everybody)
              if of(runs, name, cell, CLIENT).median > 0.9]
-    return [f"The load had no processor time left, so that the broker may do more, in: {'; '.join(found)}.", ""] if found else []
+    return [f"The load generator was CPU-bound, so the broker may be faster, in: {'; '.join(found)}.", ""] if found else []
 
 
 def left_out(runs, cells, everybody):
@@ -122,14 +124,14 @@ def left_out(runs, cells, everybody):
     reasons, failed = {}, {(run["system"], run["cell"]) for run in runs.failures}
     for system, cell in missing(runs, cells, everybody):
         if (system, cell) not in failed:
-            reasons.setdefault((system, "the time was up"), []).append(cell)
+            reasons.setdefault((system, "the time limit was reached"), []).append(cell)
     for system in everybody:
         for cell in cells:
             reason = system.unsuitable(cell)
             if reason and reason != ONLY_COMPARED:
                 reasons.setdefault((system.name, reason), []).append(cell.name)
     lines = [f"- {name}, because {reason}: {'; '.join(names)}" for (name, reason), names in reasons.items()]
-    return ["## Left out", "", *lines, ""] if lines else []
+    return ["## Skipped", "", *lines, ""] if lines else []
 
 
 def tables(runs, cells, everybody):
@@ -144,11 +146,11 @@ def tables(runs, cells, everybody):
     is_alone = {name for cell in own for name in measured(runs, cell, everybody)} <= {"apus"}
     varied = [cell for cell in own if cell.axis != "combination"]
     for title, kind, chosen, reference in (
-        ("One thing changed at a time", "produce", varied, against_base if is_alone else against_apus),
+        ("One parameter changed at a time", "produce", varied, against_base if is_alone else against_apus),
         ("Combinations", "produce", [cell for cell in own if cell not in varied], against_apus),
-        ("Read while it is written", "live", own, against_apus),
-        ("Beside other kinds of brokers: written, then read", "produce", beside, against_apus),
-        ("Beside other kinds of brokers: read while it is written", "live", beside, against_apus),
+        ("Concurrent produce and consume", "live", own, against_apus),
+        ("Other brokers: produce, then consume", "produce", beside, against_apus),
+        ("Other brokers: concurrent produce and consume", "live", beside, against_apus),
         ("Start", "start", cells, against_apus),
     ):
         found = table(runs, chosen, everybody, kind, reference)
@@ -157,9 +159,9 @@ def tables(runs, cells, everybody):
             yield from [f"## {title}", "", *note, *found]
 
 
-def write(directory, runs, cells, everybody):
+def write(directory, runs, cells, everybody, command):
     """README.md and the pictures."""
-    lines = heading(runs, cells, everybody)
+    lines = heading(runs, cells, everybody, command)
     for system in everybody:
         lines += reading(runs, cells, everybody, system.name) if system.name != "apus" else []
     lines += busy_generators(runs, cells, everybody)

@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
-"""Measures Apus in many workloads, and other brokers beside it: what `make bench` runs.
+"""Measures Apus in many workloads, alone or against other brokers. `make bench` runs this script. Use an idle machine.
 
-Every workload runs several times, in turns with all others, each time on empty directories. Raw data, tables and pictures go to a directory
-under Benchmarks/results. A run that was ended goes on where it was if it is started again with the same options. The machine should have
-nothing else to do.
+Workloads alternate over several rounds, each on empty directories. A full run overwrites Benchmarks/results/matrix, or with --compare
+Benchmarks/results/compare. Quick, partial and unfinished runs write to .build. Repeat the command to resume an unfinished run.
 """
 
 import argparse
@@ -11,6 +10,7 @@ import datetime
 import hashlib
 import os
 import platform
+import shlex
 import shutil
 import signal
 import subprocess
@@ -43,26 +43,38 @@ def parse():
     options.add_argument("--beside", action="append", default=[], choices=["nats", "rabbitmq"],
                          help="another kind of broker, started by this run")
     options.add_argument("--compare", action="store_true",
-                         help="only what is measured beside NATS JetStream and RabbitMQ streams, with both of them: in 12 minutes")
+                         help="run only the comparison with NATS JetStream and RabbitMQ streams (12 minutes)")
     options.add_argument("--rounds", type=int, help="how often each workload runs (5; with --compare 3, with --quick 2)")
     options.add_argument("--seconds", type=float, help="how long each run writes (4; with --compare 2, with --quick 1.5)")
     options.add_argument("--minutes", type=float, help="no workload begins later than this after the start (35; with --compare 11)")
     options.add_argument("--only", action="append", metavar="TEXT", help="only workloads with this in their names; may be repeated")
     options.add_argument("--output", type=Path, help="directory of the results")
-    options.add_argument("--anew", action="store_true", help="forget what an earlier run with the same options has done")
+    options.add_argument("--anew", action="store_true", help="start over instead of resuming an unfinished run")
     options = options.parse_args()
     rounds, seconds, minutes = (2, 1.5, 11) if options.quick else (3, 2, 11) if options.compare else (5, 4, 35)
     options.rounds, options.seconds = options.rounds or rounds, options.seconds or seconds
+    is_partial = options.only or options.rounds < rounds or options.seconds < seconds
+    options.kind = "quick" if options.quick else "partial" if is_partial else "compare" if options.compare else "matrix"
+    options.has_full_time = not options.minutes or options.minutes >= minutes
     options.minutes = options.minutes or minutes
     if options.compare:
         options.beside = ["nats", "rabbitmq"]
     return options
 
 
+def report_directory(options, is_finished):
+    """Only a full, finished run replaces the committed result."""
+    if options.output:
+        return options.output
+    if options.kind in ("matrix", "compare") and is_finished:
+        return ROOT / "Benchmarks/results" / options.kind
+    return BUILD / f"bench-{options.kind}"
+
+
 def check_disk(directory):
     kind = subprocess.run(["stat", "--file-system", "--format", "%T", directory], capture_output=True, text=True).stdout.strip()
     if kind in ("tmpfs", "ramfs"):
-        sys.exit(f"{directory} is in memory ({kind}), where a sync costs nothing: the repository must be on a disk to be measured")
+        sys.exit(f"{directory} is in memory ({kind}), where fsync costs nothing: move the checkout to a disk")
 
 
 def systems(options, directory):
@@ -71,7 +83,7 @@ def systems(options, directory):
     for peer in options.peer:
         name, _, address = peer.partition("=")
         if not name or ":" not in address or name in [each.name for each in found]:
-            sys.exit(f"--peer {peer}: NAME=HOST:PORT is wanted, with a name that nobody else has")
+            sys.exit(f"--peer {peer}: expected NAME=HOST:PORT with a unique name")
         found.append(Peer(name, address, warm=min(5, 5 * options.seconds)))
     if options.beside:
         load = directory / "load"
@@ -155,12 +167,12 @@ def run_one(system, cell, number, seconds, work):
 
 
 def run_all(options, cells, everybody, runs, work, end):
-    """Round by round, so that whatever else the machine does falls on all; as many as there is time for until `end`."""
+    """Round by round, so that whatever else the machine does falls on all; as many as there is time for until `end`. True if all ran."""
     for number in range(1, options.rounds + 1):
         for cell in cells:
             if time.monotonic() > end:
-                print(f"{options.minutes:g} minutes are over, in round {number} of {options.rounds}", file=sys.stderr)
-                return
+                print(f"time limit of {options.minutes:g} minutes reached in round {number} of {options.rounds}", file=sys.stderr)
+                return False
             for system in everybody:
                 # Some cells have the same workload under two names.
                 if system.unsuitable(cell) or runs.has(system.name, cell, number):
@@ -168,6 +180,7 @@ def run_all(options, cells, everybody, runs, work, end):
                 run = run_one(system, cell, number, options.seconds, work)
                 runs.add(run)
                 print(f"round {number} of {options.rounds}, {cell.name}, {system.name}: {report.in_short(run)}", file=sys.stderr, flush=True)
+    return True
 
 
 def clean_up_after_others():
@@ -192,23 +205,26 @@ def main():
         if not cells:
             sys.exit(f"no workload has {' or '.join(options.only)} in its name")
         settings = facts(options, everybody, cells)
-        raw = options.output / "runs.jsonl" if options.output else BUILD / "bench-runs.jsonl"
+        raw = report_directory(options, is_finished=False) / "unfinished.jsonl"
         runs = Runs(raw, settings, options.anew)
         if runs.runs:
-            print(f"going on after {len(runs.runs)} runs of earlier; --anew begins from the start", file=sys.stderr)
+            print(f"resuming after {len(runs.runs)} runs; --anew starts over", file=sys.stderr)
         if not options.quick:
             print("touching memory", file=sys.stderr)
             subprocess.run([ROOT / "Benchmarks/Memory/touch.sh"], stdout=subprocess.DEVNULL, check=True)
-        run_all(options, cells, everybody, runs, work, end)
+        ran_all = run_all(options, cells, everybody, runs, work, end)
     except Failed as error:
         sys.exit(str(error))
     finally:
         shutil.rmtree(work, ignore_errors=True)
-    kept = ROOT / "Benchmarks/results" / f"{datetime.date.today()}-{platform.machine()}-{'beside' if options.compare else 'matrix'}"
-    output = options.output or (BUILD / "bench-quick" if options.quick else kept)
+    is_finished = (ran_all or options.has_full_time) and not report.missing(runs, cells, everybody)
+    output = report_directory(options, is_finished)
     output.mkdir(parents=True, exist_ok=True)
-    report.write(output, runs, cells, everybody)
-    shutil.move(raw, output / "runs.jsonl")
+    command = "make bench" + (f" BENCH={shlex.quote(shlex.join(sys.argv[1:]))}" if sys.argv[1:] else "")
+    report.write(output, runs, cells, everybody, command)
+    shutil.copyfile(raw, output / "runs.jsonl")
+    if is_finished:
+        raw.unlink()
     print((output / "README.md").read_text())
     print(f"written to {os.path.relpath(output)}", file=sys.stderr)
     sys.exit(1 if report.missing(runs, cells, everybody) else 0)

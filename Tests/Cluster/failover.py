@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Measures how long partitions cannot be written to when something fails, as clients see it, and checks that nothing acknowledged is lost.
+"""Measures how long a producer cannot write after a fault, and checks that no acknowledged record is lost.
 
-Three brokers, a topic of 12 partitions with three replicas, a client that writes to each every 5 ms with acks=all. For each fault a
-number of rounds: wait until every replica is in sync and every preferred leader leads, do it, wait until every partition takes records
-again, repair it. Unavailability is the longest time between two acknowledgements of a partition around the fault. At the end every
-acknowledged record must be there, once and in order with clients that are idempotent.
+Three brokers, a topic of 12 partitions with three replicas, and a producer that writes to each every 5 ms with acks=all. Each round waits
+for full ISRs and preferred leaders, injects the fault, waits until every partition accepts records, and repairs the fault. The pause is
+the longest time between two acknowledgements of a partition. At the end every acknowledged record must be readable, exactly once and in
+order if the producer is idempotent.
 
   python Tests/Cluster/failover.py --rounds 30 --json failover.json
   python Tests/Cluster/failover.py --single          one broker, killed and started again
@@ -24,7 +24,9 @@ import time
 from pathlib import Path
 
 sys.path[:0] = [str(Path(__file__).resolve().parent), str(Path(__file__).resolve().parent.parent / "Clients")]
+sys.path.append(str(Path(__file__).resolve().parents[2] / "Benchmarks"))
 
+import conditions  # noqa: E402
 from apus_process import Apus, apus  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from lab import Lab, unavailable  # noqa: E402
@@ -101,7 +103,7 @@ class Fault:
 class Nothing(Fault):
     """What the machine itself does to the clients: no other figure can be less than this one."""
 
-    name, description = "none", "nothing at all, as long as a fault is watched; all partitions"
+    name, description = "none", "no fault; all partitions"
     concerns = "all"
 
     def do(self, setting, node):
@@ -126,7 +128,7 @@ class KillController(Fault):
 
 
 class KillBoth(Fault):
-    name, description = "kill-leader-and-controller", "kill -9 of the node that is both, seen by the partitions that it leads"
+    name, description = "kill-leader-and-controller", "kill -9 of the active controller, seen by the partitions that it leads"
     hits_controller = True
 
 
@@ -154,7 +156,7 @@ class Terminate(Fault):
 
 
 class Cut(Fault):
-    name, description = "cut", "the network of a leader is cut without a word"
+    name, description = "cut", "all packets to and from a leader are dropped"
     needs_lab = True
 
     def do(self, setting, node):
@@ -165,7 +167,7 @@ class Cut(Fault):
 
 
 class CutBoth(Cut):
-    name, description = "cut-leader-and-controller", "the network of the node that is both is cut without a word"
+    name, description = "cut-leader-and-controller", "all packets to and from a leader that is the active controller are dropped"
     hits_controller = True
 
 
@@ -362,27 +364,22 @@ def show(results):
         print(f"{each['fault']:<28}{each['client']:<12}{each['rounds']:>7}{gaps['count']:>6}{gaps['p50']:>9}{gaps['p99']:>9}{gaps['max']:>9}"
               f"{words(each.get('resent')):>9}{each['records']['acknowledged']:>9}")
         if "partition_elections" in each:
-            print(f"{'':<28}elections: {each['partition_elections']} of partitions, {each['quorum_elections']} of controllers")
+            print(f"{'':<28}elections: {each['partition_elections']} of partition leaders, {each['quorum_elections']} of controllers")
 
 
 def write_markdown(path, options, results):
     """The table, with what it was measured on."""
-    commit = subprocess.run(["git", "-C", str(Path(__file__).parent), "rev-parse", "--short", "HEAD"], capture_output=True, text=True)
-    model = next((line.split(":", 1)[1].strip() for line in open("/proc/cpuinfo") if line.startswith("model name")), "unknown processor")
     settings = ", ".join(f"`{key}={str(value).lower() if isinstance(value, bool) else value}`"
                          for key, value in client_settings(options).items())
     library = "librdkafka" if options.client in CLIENTS else "kafka-python"
+    layout = "One broker" if options.single else "Three brokers, three replicas, `min.insync.replicas=2`"
     lines = [
-        f"# Failover as a client sees it, {time.strftime('%Y-%m-%d', time.gmtime())}", "",
-        f"Three brokers and the client on one machine: {os.cpu_count()} x {model}, Linux {os.uname().release}; "
-        f"commit {commit.stdout.strip() or 'unknown'}.",
-        f"{options.partitions} partitions, three replicas, `min.insync.replicas=2`; a {library} client writes to each every "
-        f"{options.interval:g} ms, with {settings}. Partitions of other topics beside them: {options.other_partitions}.", "",
-        "A value is the longest time without an acknowledgement of one partition in one round, in milliseconds: of those that the fault",
-        "concerns, from it on, and of all while it is repaired. `none` is the same with no fault at all: what the machine itself does.",
-        "`sent again` counts records that were refused or went unanswered, and those that the client took back before they were sent, as",
-        "their partition had moved.", "",
-        "| fault | rounds | p50 | p99 | max | sent again | repair p50 | p99 | max | sent again | acknowledged, all there |",
+        *conditions.header("Failover", conditions.own_command(), options.directory),
+        f"{layout}, {options.partitions} partitions, and {options.other_partitions} idle partitions in other topics.",
+        f"A {library} producer writes to each partition every {options.interval:g} ms, with {settings}.", "",
+        "Times are write pauses in milliseconds: the longest gap between two acknowledgements of one partition in one round.",
+        "`none` is the baseline without a fault. `Docs/benchmarks.md` explains the faults and the columns.", "",
+        "| fault | rounds | p50 | p99 | max | retried | recovery p50 | p99 | max | retried | acknowledged and verified |",
         "|---|---|---|---|---|---|---|---|---|---|---|",
     ]
     for each in results:
@@ -396,8 +393,10 @@ def write_markdown(path, options, results):
         lines.append("| " + " | ".join(map(str, cells)) + " |")
     for each in results:
         if "partition_elections" in each:
-            lines += ["", f"`pauses`: {each['description']}; elections: {each['partition_elections']} of partitions, "
+            lines += ["", f"`pauses`: {each['description']}; elections: {each['partition_elections']} of partition leaders, "
                       f"{each['quorum_elections']} of controllers."]
+    if not options.single and (pending := sorted(set(options.faults) - {each["fault"] for each in results})):
+        lines += ["", f"**Incomplete run.** No result for: {', '.join(pending)}."]
     path.write_text("\n".join(lines) + "\n")
 
 
@@ -433,9 +432,9 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=30)
     parser.add_argument("--faults", nargs="+", choices=[*FAULTS, "pauses"], default=[*FAULTS, "pauses"])
-    parser.add_argument("--partitions", type=int, default=12, help="of the topic that is written to")
-    parser.add_argument("--other-partitions", type=int, default=0, metavar="COUNT", help="of other topics, which nobody writes to")
-    parser.add_argument("--interval", type=float, default=INTERVAL * 1000, metavar="MS", help="between two records of a partition")
+    parser.add_argument("--partitions", type=int, default=12, help="partitions that the producer writes to")
+    parser.add_argument("--other-partitions", type=int, default=0, metavar="COUNT", help="idle partitions in other topics")
+    parser.add_argument("--interval", type=float, default=INTERVAL * 1000, metavar="MS", help="time between two records of a partition")
     parser.add_argument("--client", choices=[*CLIENTS, *PYTHON_CLIENTS], default="idempotent")
     parser.add_argument("--clients", type=int, default=1, help="producers, each for its share of the partitions; default: one")
     parser.add_argument("--client-set", action="append", default=[], metavar="KEY=VALUE",
@@ -444,10 +443,11 @@ def main():
     parser.add_argument("--pause-seconds", type=int, default=600)
     parser.add_argument("--single", action="store_true", help="one broker, killed and started again")
     parser.add_argument("--json", type=Path, help="where to write the results")
-    parser.add_argument("--markdown", type=Path, help="where to write them as a table")
-    parser.add_argument("--directory", help="where the data goes; default: the system's place for temporary files")
+    parser.add_argument("--markdown", type=Path, help="report file to overwrite")
+    parser.add_argument("--directory", help="directory for the brokers' data; default: .build in the checkout")
     parser.add_argument("--inside-lab", metavar="PREFIX", help=argparse.SUPPRESS)
     options = parser.parse_args()
+    options.directory = conditions.data_root(options.directory, needs_disk=options.markdown is not None)
 
     results = []
     for each in measured(options):
@@ -456,9 +456,10 @@ def main():
         if options.json:
             document = {"client": options.client, "settings": client_settings(options), "interval_ms": options.interval,
                         "partitions": options.partitions, "other_partitions": options.other_partitions,
-                        "node_settings": options.set, "processors": os.cpu_count(), "results": results}
+                        "node_settings": options.set, "processors": os.cpu_count(),
+                        "file_system": conditions.file_system(options.directory), "results": results}
             options.json.write_text(json.dumps(document, indent=1) + "\n")
-        if options.markdown:
+        if options.markdown and not options.inside_lab:
             write_markdown(options.markdown, options, results)
     if not options.inside_lab:
         show(results)

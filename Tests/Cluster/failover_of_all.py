@@ -1,22 +1,23 @@
 #!/usr/bin/env python3
 """Measures how long after a fault the last of thousands of partitions has acknowledged a record with acks=all.
 
-`failover.py` times a few partitions beside the many, for a client library that writes to all of them is busy with itself for seconds. This
-asks by hand, and only the brokers that are well: who leads, then one Produce for each of them, and again for what was refused. The fault
-`none` is what one such pass takes.
+A client library needs seconds of CPU time to write to that many partitions, so this script sends raw requests to the live brokers:
+Metadata, one Produce for each leader, then retries of what was rejected. The fault `none` times one such pass.
 
-  python Tests/Cluster/failover_of_all.py --partitions 10000 --rounds 30
+Without options it overwrites Benchmarks/results/failover-all-partitions.md.
 """
 
 import argparse
 import contextlib
 import struct
+import sys
 import time
 from collections import defaultdict
+from pathlib import Path
 
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
-from failover import FAULTS, TOPIC, Cluster, Setting, data_directory, summary
+from failover import FAULTS, TOPIC, Cluster, Setting, conditions, data_directory, summary
 from raw import Connection, header, string
 
 
@@ -67,7 +68,7 @@ def write_to_all(connections, offsets):
     """Returns once each partition has taken a record. `offsets` has the last that was acknowledged of each, which must not be used again."""
     left, deadline = set(offsets), time.monotonic() + 60
     while left:
-        assert time.monotonic() < deadline, f"{len(left)} partitions take nothing, such as {min(left)}"
+        assert time.monotonic() < deadline, f"{len(left)} partitions accept no records, such as {min(left)}"
         led = defaultdict(lambda: defaultdict(list))
         for topic, partition, leader in leaders(next(iter(connections.values()))):
             if (topic, partition) in left and leader in connections:
@@ -109,18 +110,27 @@ def main():
     parser.add_argument("--rounds", type=int, default=30)
     parser.add_argument("--faults", nargs="+", choices=faults, default=faults)
     parser.add_argument("--partitions", type=int, default=10_000)
-    parser.add_argument("--directory", help="where the data goes; default: the system's place for temporary files")
+    parser.add_argument("--directory", help="directory for the brokers' data; default: .build in the checkout")
+    parser.add_argument("--markdown", type=Path, help="report file to overwrite",
+                        default=None if sys.argv[1:] else conditions.RESULTS / "failover-all-partitions.md")
     options = parser.parse_args()
     if options.partitions < 1 or options.rounds < 1:
-        parser.error("--partitions and --rounds are at least 1")
+        parser.error("--partitions and --rounds must be at least 1")
+    options.directory = conditions.data_root(options.directory, needs_disk=options.markdown is not None)
     with data_directory(options) as directory, Cluster(directory, 3) as cluster:
         setting = Setting(cluster, 1, options.partitions - 1)
         setting.create_topics()
         offsets = {(topic, number): -1 for topic, count in {TOPIC: 1, **setting.others}.items() for number in range(count)}
-        print("| fault | rounds | p50 ms | p99 | max |\n|---|---|---|---|---|")
+        table = ["| fault | rounds | p50 ms | p99 | max |", "|---|---|---|---|---|"]
+        print(*table, sep="\n")
         for name in options.faults:
             times = summary([run_round(setting, offsets, FAULTS[name](), number) for number in range(options.rounds)])
-            print(f"| {name} | " + " | ".join(map(str, times.values())) + " |", flush=True)
+            table.append(f"| {name} | " + " | ".join(map(str, times.values())) + " |")
+            print(table[-1], flush=True)
+    if options.markdown:
+        lines = [*conditions.header(f"Failover of {options.partitions:,} partitions", conditions.own_command(), options.directory),
+                 "Three brokers. Time from the fault until every partition has acknowledged a record with `acks=all`.", "", *table]
+        options.markdown.write_text("\n".join(lines) + "\n")
 
 
 if __name__ == "__main__":

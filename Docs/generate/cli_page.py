@@ -1,0 +1,25 @@
+"""Renders Docs/cli.md."""
+
+from collections.abc import Iterator
+
+from commands import COMMON_OPTIONS, Command
+from markup import escape, literal, page, table
+
+
+def section(command: Command) -> Iterator[str]:
+    yield escape(command.abstract)
+    yield literal(command.usage)
+    for block in command.discussion:
+        yield literal(block.text) if block.is_literal else escape(block.text)
+    if command.arguments:
+        yield table(["Argument", "Description"], ([f"`{each.label}`", escape(each.description)] for each in command.arguments))
+    if command.subcommands:
+        rows = ([f"[{each.name}](#{each.name.replace(' ', '-')})", escape(each.abstract)] for each in command.subcommands)
+        yield table(["Command", "Description"], rows)
+
+
+def render(root: Command) -> str:
+    parts = ["# Command-line reference", *section(root), COMMON_OPTIONS]
+    for command in root.descendants():
+        parts += [f"{'#' * len(command.name.split())} {command.name}", *section(command)]
+    return page(parts)

@@ -1,0 +1,142 @@
+"""Renders Docs/configuration.md from the output of `apus config-reference`."""
+
+from collections.abc import Iterator
+from fnmatch import fnmatchcase
+from typing import TypedDict
+
+from markup import escape, page, table
+
+
+class Key(TypedDict):
+    name: str
+    type: str
+    default: str | None
+    validValues: str
+    dynamic: bool
+    status: str
+    reason: str
+    synonyms: list[str]
+    description: str
+
+
+# The definitions do not record which keys Kafka lacks. Add new ones here.
+APUS_ONLY = [
+    "console.*",
+    "disk.reserve.bytes",
+    "fenced.broker.linger.ms",
+    "flush.policy",
+    "http.listener",
+    "log.scrub.*",
+    "reassignment.target.timeout.ms",
+    "records.validation",
+    "replica.silence.time.max.ms",
+    "segment.cache.bytes",
+    "segment.compression",
+    "segment.zstd.*",
+]
+
+INTRODUCTION = """\
+# Configuration reference
+
+Apus reads Kafka's `server.properties`, with Kafka's key names and units. Most defaults are Kafka's too; session, heartbeat and election
+timeouts are shorter. `apus start` also runs without any configuration.
+
+This page lists [broker keys](#broker-keys), [topic keys](#topic-keys), [group keys](#group-keys),
+[keys only Apus has](#keys-only-apus-has), [keys accepted and ignored](#keys-accepted-and-ignored) and
+[unsupported keys](#unsupported-keys).
+
+## Sources and precedence
+
+The first source that sets a broker key wins:
+
+1. A dynamic config for this broker.
+2. A dynamic config for all brokers.
+3. `--data` (for `log.dirs`) and `--listen` (for `listeners`).
+4. `--set KEY=VALUE`. The last one for a key wins.
+5. An environment variable: `APUS_`, then the key in capitals with `_` for `.`.
+6. The Java properties file named by `--config`.
+7. The default.
+
+```console
+APUS_LOG_RETENTION_HOURS=24 apus start --config server.properties --set num.partitions=6
+```
+
+Dynamic configs are set with IncrementalAlterConfigs, as by `kafka-configs.sh`, and stored in the metadata log. Keys that are not
+dynamic need a restart. Topic and group keys are all dynamic, and override their broker keys.
+
+- An unknown key or an invalid value stops the node at startup with exit code 78. The error suggests the closest known key.
+- So does an unknown `APUS_` variable. The exceptions are `APUS_LOG_LEVEL`, `APUS_BOOTSTRAP`, `APUS_CONTEXT`, `APUS_CONTEXTS`, and the
+  `APUS_PORT*` and `APUS_SERVICE_*` variables that Kubernetes sets.
+- A key that the file sets twice with different values is an error.
+- An empty value restores the default, except that an empty `http.listener` disables HTTP.
+- If `http.listener` is not set and its default port is in use, the node starts without HTTP.
+- If `node.id` is not set, an existing data directory supplies it.
+- `num.network.threads`, `socket.receive.buffer.bytes` and `socket.send.buffer.bytes` report Kafka's defaults but apply only when set.
+  Otherwise Apus uses one thread per CPU and the operating system's buffer sizes."""
+
+
+def code_list(names: list[str]) -> str:
+    return ", ".join(f"`{name}`" for name in names)
+
+
+def key_table(keys: list[Key], *, is_broker: bool) -> str:
+    def row(key: Key) -> list[str]:
+        default = {None: "not set", "": "empty"}.get(key["default"], f"`{key['default']}`")
+        scope = ("yes" if key["dynamic"] else "no") if is_broker else code_list(key["synonyms"])
+        return [f"`{key['name']}`", key["type"], default, escape(key["validValues"]), scope, escape(key["description"])]
+
+    titles = ["Key", "Type", "Default", "Valid values", "Dynamic" if is_broker else "Broker key", "Description"]
+    return table(titles, (row(key) for key in keys if key["status"] == "used"))
+
+
+def reason_table(reference: dict[str, list[Key]], status: str) -> str:
+    groups: dict[tuple[str, str], list[str]] = {}
+    for scope, keys in reference.items():
+        for key in keys:
+            if key["status"] == status:
+                groups.setdefault((scope, key["reason"]), []).append(key["name"])
+    return table(["Scope", "Reason", "Keys"], ([scope, escape(reason), code_list(names)] for (scope, reason), names in groups.items()))
+
+
+def apus_only_rows(reference: dict[str, list[Key]]) -> Iterator[list[str]]:
+    for pattern in APUS_ONLY:
+        names = [key["name"] for key in reference["broker"] if fnmatchcase(key["name"], pattern)]
+        if not names:
+            raise ValueError(f"APUS_ONLY lists {pattern}, which matches no broker key")
+        for name in names:
+            yield [f"`{name}`", ", ".join(scope for scope, keys in reference.items() if any(key["name"] == name for key in keys))]
+
+
+def topic_keys(reference: dict[str, list[Key]]) -> Iterator[Key]:
+    """A topic key has no effect if its broker key has none, or if it needs tiered storage."""
+    ignored = {key["name"]: key["reason"] for key in reference["broker"] if key["status"] == "ignored"}
+    tiering = next(key["reason"] for key in reference["topic"] if key["name"] == "remote.storage.enable")
+    for key in reference["topic"]:
+        reason = tiering if key["name"].startswith("remote.log.") else ignored.get(next(iter(key["synonyms"]), ""))
+        yield {**key, "status": "ignored", "reason": reason} if reason else key
+
+
+def render(reference: dict[str, list[Key]]) -> str:
+    reference = {**reference, "topic": list(topic_keys(reference))}
+    return page(
+        [
+            INTRODUCTION,
+            "## Broker keys",
+            key_table(reference["broker"], is_broker=True),
+            "## Topic keys",
+            "Set these with `apus topic create` or `apus topic alter`. Without an override, the first broker key that is set applies.",
+            key_table(reference["topic"], is_broker=False),
+            "## Group keys",
+            "These apply to groups with `group.protocol=consumer`. The heartbeat interval must be less than the session timeout.",
+            key_table(reference["group"], is_broker=False),
+            "## Keys only Apus has",
+            "The tables above describe these keys.",
+            table(["Key", "Scope"], apus_only_rows(reference)),
+            "## Keys accepted and ignored",
+            "A file written for Kafka may contain these keys. At startup the node logs a warning for each ignored broker key that is set.",
+            reason_table(reference, "ignored"),
+            "## Unsupported keys",
+            "These broker and topic keys accept only their default. These group keys cannot be set.",
+            reason_table(reference, "unsupported"),
+        ]
+    )

@@ -45,7 +45,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: apus, severity: page}
             exp_annotations:
-              summary: 'Nobody can write to or read from 3 partition(s) of apus: they have no leader.'
+              summary: '3 partition(s) of apus are offline: they have no leader.'
               runbook_url: Docs/runbooks.md#apuspartitionsoffline
 
   - name: no controller, as a majority is gone; two of them; and a cluster of which nothing answers
@@ -68,15 +68,15 @@ tests:
         exp_alerts:
           - exp_labels: {job: apus-none, severity: page}
             exp_annotations:
-              summary: 'apus-none does not have exactly one active controller: no leader can be elected, and writes stop.'
+              summary: 'apus-none does not have exactly one active controller: leader elections and writes stop.'
               runbook_url: Docs/runbooks.md#apusnocontroller
           - exp_labels: {job: apus-two, severity: page}
             exp_annotations:
-              summary: 'apus-two does not have exactly one active controller: no leader can be elected, and writes stop.'
+              summary: 'apus-two does not have exactly one active controller: leader elections and writes stop.'
               runbook_url: Docs/runbooks.md#apusnocontroller
           - exp_labels: {job: apus-dark, severity: page}
             exp_annotations:
-              summary: 'apus-dark does not have exactly one active controller: no leader can be elected, and writes stop.'
+              summary: 'apus-dark does not have exactly one active controller: leader elections and writes stop.'
               runbook_url: Docs/runbooks.md#apusnocontroller
 
   - name: too few replicas in sync, before producers give up
@@ -91,7 +91,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: apus, severity: page}
             exp_annotations:
-              summary: 'Writes with acks=all to 3 partition(s) of apus are refused: too few replicas are in sync.'
+              summary: '3 partition(s) of apus are below min.insync.replicas and reject acks=all writes.'
               runbook_url: Docs/runbooks.md#apusunderminisr
 
   - name: refusals that go on, and neither one by itself nor what clients do wrong
@@ -107,7 +107,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: apus, instance: full, error: KAFKA_STORAGE_ERROR, severity: page}
             exp_annotations:
-              summary: 'full goes on refusing records with KAFKA_STORAGE_ERROR.'
+              summary: 'full keeps rejecting Produce requests with KAFKA_STORAGE_ERROR.'
               runbook_url: Docs/runbooks.md#apusproducerefused
 
   - name: slow for minutes, and a Fetch that waits for records is not slow
@@ -125,7 +125,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: apus, severity: page}
             exp_annotations:
-              summary: 'One of a hundred Produce requests to apus takes longer than 2.96s.'
+              summary: 'The p99 Produce latency of apus is 2.96s.'
               runbook_url: Docs/runbooks.md#apusproduceslow
 
   # Of 100: one loses 1 in 4 minutes, one is nearly full and stays so, one only starts to be written to.
@@ -145,7 +145,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: apus, instance: fills, directory: /data, severity: page}
             exp_annotations:
-              summary: '/data of fills is full within four hours and has 25% left.'
+              summary: '/data on fills has 25% free and will fill within 4 hours.'
               runbook_url: Docs/runbooks.md#apusdiskfillsup
 
   - name: one unclean election is enough, and others are none
@@ -161,7 +161,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: apus, severity: page}
             exp_annotations:
-              summary: 'Partitions of apus are led by replicas that were not in sync: acknowledged records may be lost.'
+              summary: 'Unclean leader election in apus: acknowledged records may be lost.'
               runbook_url: Docs/runbooks.md#apusuncleanelection
 
   - name: a node that does not answer, and a broker that runs and may not lead
@@ -182,14 +182,14 @@ tests:
         exp_alerts:
           - exp_labels: {job: apus, instance: dead, severity: ticket}
             exp_annotations:
-              summary: 'dead does not answer: apus has one node less to fail.'
+              summary: 'Node dead of apus is unreachable.'
               runbook_url: Docs/runbooks.md#apusnodedown
       - alertname: ApusBrokerFenced
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: apus-stuck, severity: ticket}
             exp_annotations:
-              summary: 'All nodes of apus-stuck answer, and yet 1 broker(s) may not lead.'
+              summary: 'All nodes of apus-stuck are up, but 1 broker(s) are fenced.'
               runbook_url: Docs/runbooks.md#apusbrokerfenced
 
   - name: brokers that fail again and again, and not five that are stopped
@@ -206,7 +206,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: apus, severity: ticket}
             exp_annotations:
-              summary: 'Brokers of apus died or fell silent 5 times within half an hour.'
+              summary: 'Brokers of apus crashed or missed heartbeats 5 times in 30 minutes.'
               runbook_url: Docs/runbooks.md#apusbrokerskeepfailing
       - {alertname: ApusBrokersKeepFailing, eval_time: 50m}
 
@@ -226,7 +226,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: apus, severity: ticket}
             exp_annotations:
-              summary: 'All nodes of apus run, and yet 7 partition(s) have replicas that do not keep up.'
+              summary: 'All nodes of apus are up, but 7 partition(s) are under-replicated.'
               runbook_url: Docs/runbooks.md#apusunderreplicated
 
   - name: a disk that has failed
@@ -241,7 +241,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: apus, instance: one, directory: /disk2, severity: ticket}
             exp_annotations:
-              summary: 'The disk of /disk2 on one has failed: others lead its partitions, with a replica less.'
+              summary: 'Log directory /disk2 on one has failed: its replicas are offline.'
               runbook_url: Docs/runbooks.md#apusdiskfailed
 
   - name: records that cannot be repaired, and others that were
@@ -258,7 +258,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: apus, instance: one, severity: ticket}
             exp_annotations:
-              summary: 'one has records that can be neither read nor fetched from another replica.'
+              summary: 'one has corrupt records that could not be repaired from another replica.'
               runbook_url: Docs/runbooks.md#apusrecordsdamaged
 
   - name: clients that are turned away all the time
@@ -273,7 +273,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: apus, instance: one, listener: PLAINTEXT, severity: ticket}
             exp_annotations:
-              summary: 'one turns clients away that connect to its listener PLAINTEXT.'
+              summary: 'one is rejecting connections on listener PLAINTEXT.'
               runbook_url: Docs/runbooks.md#apusconnectionsrefused
 
   # "left" was given up yesterday, "slow" is always ten minutes behind.
@@ -290,5 +290,5 @@ tests:
         exp_alerts:
           - exp_labels: {job: apus, group: stopped, severity: ticket}
             exp_annotations:
-              summary: 'The group stopped of apus has not read records that are 30m 0s old.'
+              summary: 'Consumer group stopped of apus lags by 30m 0s.'
               runbook_url: Docs/runbooks.md#apusgroupbehind

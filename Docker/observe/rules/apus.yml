@@ -10,7 +10,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: 'Nobody can write to or read from {{ $value }} partition(s) of {{ $labels.job }}: they have no leader.'
+          summary: '{{ $value }} partition(s) of {{ $labels.job }} are offline: they have no leader.'
           runbook_url: Docs/runbooks.md#apuspartitionsoffline
 
       # Brokers that hear nothing from a controller stop acknowledging. Also true when no node at all answers. An election takes a second.
@@ -19,7 +19,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: '{{ $labels.job }} does not have exactly one active controller: no leader can be elected, and writes stop.'
+          summary: '{{ $labels.job }} does not have exactly one active controller: leader elections and writes stop.'
           runbook_url: Docs/runbooks.md#apusnocontroller
 
       # Producers give a record up after two minutes (delivery.timeout.ms), so that this must not wait longer.
@@ -28,7 +28,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: 'Writes with acks=all to {{ $value }} partition(s) of {{ $labels.job }} are refused: too few replicas are in sync.'
+          summary: '{{ $value }} partition(s) of {{ $labels.job }} are below min.insync.replicas and reject acks=all writes.'
           runbook_url: Docs/runbooks.md#apusunderminisr
 
       # Only what the brokers are to blame for; too few replicas have the alert above. Longer than the window: one refusal is not enough.
@@ -39,7 +39,7 @@ groups:
         for: 3m
         labels: {severity: page}
         annotations:
-          summary: '{{ $labels.instance }} goes on refusing records with {{ $labels.error }}.'
+          summary: '{{ $labels.instance }} keeps rejecting Produce requests with {{ $labels.error }}.'
           runbook_url: Docs/runbooks.md#apusproducerefused
 
       # A sync of a disk that is well takes milliseconds. Leaders that move hold requests back for less than a second.
@@ -49,7 +49,7 @@ groups:
         for: 10m
         labels: {severity: page}
         annotations:
-          summary: 'One of a hundred Produce requests to {{ $labels.job }} takes longer than {{ $value | humanizeDuration }}.'
+          summary: 'The p99 Produce latency of {{ $labels.job }} is {{ $value | humanizeDuration }}.'
           runbook_url: Docs/runbooks.md#apusproduceslow
 
       # Once disk.reserve.bytes are left, others lead what is on it, or records are refused. By the last hour's pace, as retention deletes in steps.
@@ -60,7 +60,7 @@ groups:
         for: 10m
         labels: {severity: page}
         annotations:
-          summary: '{{ $labels.directory }} of {{ $labels.instance }} is full within four hours and has {{ $value | humanizePercentage }} left.'
+          summary: '{{ $labels.directory }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} free and will fill within 4 hours.'
           runbook_url: Docs/runbooks.md#apusdiskfillsup
 
       # It has happened, but what the others still have is lost for good only when they come back.
@@ -68,7 +68,7 @@ groups:
         expr: sum by (job) (increase(apus_leader_elections_total{reason="uncleanElection"}[15m])) > 0
         labels: {severity: page}
         annotations:
-          summary: 'Partitions of {{ $labels.job }} are led by replicas that were not in sync: acknowledged records may be lost.'
+          summary: 'Unclean leader election in {{ $labels.job }}: acknowledged records may be lost.'
           runbook_url: Docs/runbooks.md#apusuncleanelection
 
       # Its partitions are led by others. The next one to fail may be one too many.
@@ -77,7 +77,7 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: '{{ $labels.instance }} does not answer: {{ $labels.job }} has one node less to fail.'
+          summary: 'Node {{ $labels.instance }} of {{ $labels.job }} is unreachable.'
           runbook_url: Docs/runbooks.md#apusnodedown
 
       # It may still check its logs after a crash, or not reach the controller. While a node is down this says nothing new.
@@ -88,7 +88,7 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: 'All nodes of {{ $labels.job }} answer, and yet {{ $value }} broker(s) may not lead.'
+          summary: 'All nodes of {{ $labels.job }} are up, but {{ $value }} broker(s) are fenced.'
           runbook_url: Docs/runbooks.md#apusbrokerfenced
 
       # Each time producers and consumers wait. Orderly stops do not count. increase() is a little above what was counted: 4.5 means five.
@@ -96,7 +96,7 @@ groups:
         expr: sum by (job) (increase(apus_brokers_fenced_total{cause=~"sessionEnded|processDead"}[30m])) > 4.5
         labels: {severity: ticket}
         annotations:
-          summary: 'Brokers of {{ $labels.job }} died or fell silent {{ $value | printf "%.0f" }} times within half an hour.'
+          summary: 'Brokers of {{ $labels.job }} crashed or missed heartbeats {{ $value | printf "%.0f" }} times in 30 minutes.'
           runbook_url: Docs/runbooks.md#apusbrokerskeepfailing
 
       # While a node is down this says nothing new. Long enough for a replica to fetch what it missed.
@@ -107,14 +107,14 @@ groups:
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: 'All nodes of {{ $labels.job }} run, and yet {{ $value }} partition(s) have replicas that do not keep up.'
+          summary: 'All nodes of {{ $labels.job }} are up, but {{ $value }} partition(s) are under-replicated.'
           runbook_url: Docs/runbooks.md#apusunderreplicated
 
       - alert: ApusDiskFailed
         expr: apus_log_directory_failed > 0
         labels: {severity: ticket}
         annotations:
-          summary: 'The disk of {{ $labels.directory }} on {{ $labels.instance }} has failed: others lead its partitions, with a replica less.'
+          summary: 'Log directory {{ $labels.directory }} on {{ $labels.instance }} has failed: its replicas are offline.'
           runbook_url: Docs/runbooks.md#apusdiskfailed
 
       # Repairs are tried again at least every ten minutes. Before the first one there is nothing to subtract.
@@ -125,7 +125,7 @@ groups:
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: '{{ $labels.instance }} has records that can be neither read nor fetched from another replica.'
+          summary: '{{ $labels.instance }} has corrupt records that could not be repaired from another replica.'
           runbook_url: Docs/runbooks.md#apusrecordsdamaged
 
       - alert: ApusConnectionsRefused
@@ -133,7 +133,7 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: '{{ $labels.instance }} turns clients away that connect to its listener {{ $labels.listener }}.'
+          summary: '{{ $labels.instance }} is rejecting connections on listener {{ $labels.listener }}.'
           runbook_url: Docs/runbooks.md#apusconnectionsrefused
 
       # Of groups that kept up within the last six hours: nobody is told for ever of one that was given up.
@@ -144,5 +144,5 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: 'The group {{ $labels.group }} of {{ $labels.job }} has not read records that are {{ $value | humanizeDuration }} old.'
+          summary: 'Consumer group {{ $labels.group }} of {{ $labels.job }} lags by {{ $value | humanizeDuration }}.'
           runbook_url: Docs/runbooks.md#apusgroupbehind

@@ -62,7 +62,7 @@ public struct Contender: Sendable {
     Contender("raft-no-pre-vote", "Raft without pre-vote") { settings, saved, seed, now in
       RaftElection(settings, usesPreVote: false, saved: saved, seed: seed, now: now)
     },
-    Contender("raft-bully", "Raft, Bully without a majority", decidesAlone: true) { settings, saved, seed, now in
+    Contender("raft-bully", "Raft, with Bully as fallback without a majority", decidesAlone: true) { settings, saved, seed, now in
       RaftWithBully(settings, saved: saved, seed: seed, now: now)
     },
     Contender("zookeeper", "ZooKeeper's fast election") { settings, saved, _, _ in FastLeaderElection(settings, saved: saved) },

@@ -8,14 +8,14 @@ struct Apus: AsyncParsableCommand {
 
   static let configuration = CommandConfiguration(
     commandName: "apus",
-    abstract: "A Kafka-compatible broker, its command-line client and its benchmark.",
+    abstract: "A Kafka-compatible broker with a command-line client and benchmarks.",
     discussion: """
-      The client commands work against any Kafka broker: give its address with --bootstrap or in APUS_BOOTSTRAP.
+      The client commands work with any Kafka broker. Set its address with --bootstrap or APUS_BOOTSTRAP.
 
       Shell completion: `apus --generate-completion-script bash` (or zsh, fish) prints a script to source.
 
-      Exit codes: 0 done; 1 refused or failed, with the reason on stderr; 64 the command line was wrong. `apus start` and \
-      `apus cluster status` have more: see their help.
+      Exit codes: 0 success; 1 failure, with the reason on stderr; 64 usage error. `apus start` and `apus cluster status` list additional \
+      codes in their help.
       """,
     version: Self.version,
     subcommands: [
@@ -40,7 +40,7 @@ struct Apus: AsyncParsableCommand {
       let names = commands.map { $0.configuration.commandName ?? "" }
       guard let place = names.firstIndex(of: word) else {
         let nearest = nearestMatch(to: word, among: names).map { "; did you mean \($0)?" } ?? ""
-        return "'\(path)' has no command '\(word)': there are \(names.joined(separator: ", "))\(nearest)"
+        return "'\(path)' has no command '\(word)'; available commands: \(names.joined(separator: ", "))\(nearest)"
       }
       path += " " + word
       commands = commands[place].configuration.subcommands

@@ -70,7 +70,7 @@ extension RaftMessage {
       }
     case .answer(_, let status, let reply):
       switch reply {
-      case .status: status.error == .none ? "ok" : "refused"
+      case .status: status.error == .none ? "ok" : "rejected"
       case .vote(let isGranted): isGranted ? "granted" : "denied"
       case .fetch: "fetched"
       }

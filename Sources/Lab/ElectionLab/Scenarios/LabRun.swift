@@ -179,12 +179,12 @@ extension ElectionCluster {
       let nodes = (0..<self.nodeCount).filter { self.condition(of: $0) == .paused }
       self.observer.note(LabStory.goesOn, nodes: nodes)
       for node in nodes { self.resume(node) }
-    case .isolate(let target): self.cut("cut off", target, hears: false, isHeard: false, &generator)
-    case .deafen(let target): self.cut("hears nobody", target, hears: false, isHeard: true, &generator)
-    case .silence(let target): self.cut("is heard by nobody", target, hears: true, isHeard: false, &generator)
+    case .isolate(let target): self.cut("isolated", target, hears: false, isHeard: false, &generator)
+    case .deafen(let target): self.cut("inbound traffic dropped", target, hears: false, isHeard: true, &generator)
+    case .silence(let target): self.cut("outbound traffic dropped", target, hears: true, isHeard: false, &generator)
     case .split(let leaderIsInSmaller): self.split(leaderIsInSmaller, &generator)
     case .mend:
-      self.observer.note("wires mended", nodes: [])
+      self.observer.note("network healed", nodes: [])
       self.network.mend()
       self.wiresChanged()
     case .lose(let perMille):
@@ -192,7 +192,7 @@ extension ElectionCluster {
       self.network.quality.lossPerMille = perMille
       self.wiresChanged()
     case .delay(let perMille, let longest):
-      self.observer.note("\(perMille / 10) % of all messages are late", nodes: [])
+      self.observer.note("\(perMille / 10) % of all messages are delayed", nodes: [])
       (self.network.quality.tailPerMille, self.network.quality.tail) = (perMille, longest)
       self.wiresChanged()
     case .drift(let target, let partsPerMillion):
@@ -222,7 +222,7 @@ extension ElectionCluster {
     let half = self.memberCount / 2
     var smaller = Array(others.prefix(leaderIsInSmaller ? half - 1 : half))
     if leaderIsInSmaller, let leader { smaller.append(leader) }
-    self.observer.note("cut off together", nodes: smaller.sorted())
+    self.observer.note("partitioned from the rest", nodes: smaller.sorted())
     for node in smaller {
       for other in 0..<self.nodeCount where !smaller.contains(other) {
         self.network.setCut(node, other, true)

@@ -26,62 +26,62 @@ public struct Scenario: Sendable {
     Scenario("leader-crash", "the leader's process is killed") { _, _, _ in
       [FaultStep(.after(.zero), [.kill(.leader)], isMeasured: true)]
     },
-    Scenario("leader-power-loss", "the leader's machine goes dark: nothing but silence tells it") { _, _, _ in
+    Scenario("leader-power-loss", "the leader's machine loses power; only a timeout detects it") { _, _, _ in
       [FaultStep(.after(.zero), [.powerOff(.leader)], isMeasured: true)]
     },
-    Scenario("two-leaders-crash", "the leader is killed, and the next one as soon as it leads; both come back later") { _, unit, _ in
+    Scenario("two-leaders-crash", "the leader is killed, then its successor once elected; both restart later") { _, unit, _ in
       [
         FaultStep(.after(.zero), [.kill(.leader)]),
         FaultStep(.onceElected, [.kill(.leader)], isMeasured: true),
         FaultStep(.after(unit * 6), [.restartAll]),
       ]
     },
-    Scenario("repeated-crashes", "five times the leader is killed, and comes back") { _, unit, _ in
+    Scenario("repeated-crashes", "the leader is killed and restarted five times") { _, unit, _ in
       (0..<5).flatMap { _ in
         [FaultStep(.after(unit * 4), [.kill(.leader)], isMeasured: true), FaultStep(.after(unit * 4), [.restartAll])]
       }
     },
-    Scenario("leader-isolated", "the leader is cut off from all, and comes back") { _, unit, _ in
+    Scenario("leader-isolated", "the leader is isolated from all nodes, then reconnects") { _, unit, _ in
       [FaultStep(.after(.zero), [.isolate(.leader)], isMeasured: true), FaultStep(.after(unit * 8), [.mend])]
     },
-    Scenario("halves", "two parts that do not hear each other; the leader in either") { _, unit, generator in
+    Scenario("halves", "the network is partitioned in two, with the leader on either side") { _, unit, generator in
       [
         FaultStep(.after(.zero), [.split(leaderIsInSmaller: Bool.random(using: &generator))], isMeasured: true),
         FaultStep(.after(unit * 8), [.mend]),
       ]
     },
-    Scenario("one-way-cut", "the leader hears nobody, or nobody hears it") { _, unit, generator in
+    Scenario("one-way-cut", "the leader's inbound or outbound traffic is dropped") { _, unit, generator in
       [
         FaultStep(.after(.zero), [Bool.random(using: &generator) ? .deafen(.leader) : .silence(.leader)], isMeasured: true),
         FaultStep(.after(unit * 8), [.mend]),
       ]
     },
-    Scenario("flapping-link", "one node, drawn at random, is cut off and back again, ten times") { memberCount, unit, generator in
+    Scenario("flapping-link", "a random node is isolated and reconnected ten times") { memberCount, unit, generator in
       let node = Int.random(in: 0..<memberCount, using: &generator)
       return (0..<10).flatMap { _ in
         [FaultStep(.after(unit / 2), [.isolate(.member(node))]), FaultStep(.after(unit * 5 / 4), [.mend])]
       }
     },
     Self.loss("loss-1", percent: 1), Self.loss("loss-5", percent: 5), Self.loss("loss-20", percent: 20),
-    Scenario("long-tail", "one message in 20 is late, by up to two silence timeouts", tail: 0) { _, unit, _ in
+    Scenario("long-tail", "one message in 20 is delayed by up to two failure detection timeouts", tail: 0) { _, unit, _ in
       [FaultStep(.after(.zero), [.delay(perMille: 50, upTo: unit * 2)]), FaultStep(.after(unit * 40), [])]
     },
-    Scenario("leader-paused", "the leader's process stands still for three silence timeouts, and goes on") { _, unit, _ in
+    Scenario("leader-paused", "the leader's process pauses for three failure detection timeouts, then resumes") { _, unit, _ in
       [FaultStep(.after(.zero), [.pause(.leader)], isMeasured: true), FaultStep(.after(unit * 3), [.resumeAll])]
     },
-    Scenario("slow-clock", "the leader's clock runs at half the speed when it is cut off") { _, unit, _ in
+    Scenario("slow-clock", "the leader is isolated while its clock runs at half speed") { _, unit, _ in
       [
         FaultStep(.after(.zero), [.drift(.leader, partsPerMillion: -500_000)]),
         FaultStep(.after(unit * 2), [.isolate(.leader)], isMeasured: true),
         FaultStep(.after(unit * 8), [.mend]),
       ]
     },
-    Scenario("rolling-restart", "every node is stopped for two silence timeouts, one after the other") { memberCount, unit, _ in
+    Scenario("rolling-restart", "each node in turn is stopped for two failure detection timeouts") { memberCount, unit, _ in
       (0..<memberCount).flatMap { node in
         [FaultStep(.after(unit * 3), [.kill(.member(node))]), FaultStep(.after(unit * 2), [.restartAll])]
       }
     },
-    Scenario("majority-lost", "a majority is killed, with the leader and the store if there is one; ten timeouts later all are back") {
+    Scenario("majority-lost", "a majority is killed, including the leader and any lease store; all restart ten timeouts later") {
       memberCount, unit, _ in
       [
         FaultStep(.after(.zero), [.kill(.leaderAndOthers(memberCount / 2 + 1)), .kill(.helpers)], isMeasured: true),

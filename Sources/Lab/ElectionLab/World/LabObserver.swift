@@ -81,7 +81,7 @@ public struct LabObserver: Sendable {
     for leader in believers where self.members[leader].authority == .majority { self.checkBallot(of: leader) }
     self.writerCount = believers.count > 1 ? believers.count { self.canWrite($0, among: believers, network) } : believers.count
     if self.writerCount > 1, believers.allSatisfy({ self.members[$0].authority == .majority }) {
-      self.breaches.append("two leaders are served at \(self.now.nanoseconds / 1_000_000) ms: \(believers.map { $0 + 1 })")
+      self.breaches.append("two leaders can write at \(self.now.nanoseconds / 1_000_000) ms: \(believers.map { $0 + 1 })")
     }
     let agreed = believers.first { self.isAgreed($0, network) }
     if let last = self.lastHealthy, !self.members[last].isRunning || self.reach(of: last, network) < self.majority {

@@ -18,8 +18,8 @@ public struct LabStory: Sendable {
   public init() {}
 
   // Faults that change what a node is doing.
-  static let (killed, powerLost, started) = ("killed", "power lost", "started again")
-  static let (paused, goesOn) = ("paused", "goes on")
+  static let (killed, powerLost, started) = ("killed", "power lost", "restarted")
+  static let (paused, goesOn) = ("paused", "resumed")
 
   mutating func add(_ event: Event, at time: Instant) { self.entries.append(Entry(time: time, event: event)) }
 }

@@ -8,15 +8,15 @@ import NIOCore
 struct BenchCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "bench",
-    abstract: "Measure a Kafka broker: throughput and latency of producing and consuming, and consumer groups.",
+    abstract: "Benchmark a Kafka broker: throughput, latency and group rebalances.",
     discussion: """
-      Works against any broker that speaks Kafka's protocol, at the address that --bootstrap gives. Requests are made ahead and written \
-      straight to the connections, so that the broker and not this program is the limit.
+      Works with any Kafka-compatible broker; set its address with --bootstrap. Requests are encoded in advance and written directly to \
+      the connections, so that the client is not the bottleneck.
 
-      Latencies go into an HDR histogram. With --rate they count from the moment a request was due, so that a stall is seen in full by \
-      everything it delayed.
+      Latencies are recorded in an HDR histogram. With --rate, latency is measured from each request's scheduled send time, which avoids \
+      coordinated omission.
 
-      Exit codes: 0 measured; 1 refused by the broker or not reachable; 64 the command line was wrong.
+      Exit codes: 0 success; 1 request rejected or broker unreachable; 64 usage error.
       """,
     subcommands: [BenchProduce.self, BenchConsume.self, BenchLatency.self, BenchGroups.self])
 
@@ -28,25 +28,25 @@ struct BenchCommand: AsyncParsableCommand {
 
 /// What the two producing benchmarks share.
 struct BenchPayload: ParsableArguments {
-  @Option(name: .long, help: ArgumentHelp("Partitions of the topic, if it is missing and so created.", valueName: "n"))
+  @Option(name: .long, help: ArgumentHelp("Partition count, if the topic is created.", valueName: "n"))
   var partitions: Int32 = 1
-  @Option(name: .long, help: ArgumentHelp("Replicas of each partition, if the topic is created. Default: the broker's.", valueName: "n"))
+  @Option(name: .long, help: ArgumentHelp("Replication factor, if the topic is created. Default: the broker's default.", valueName: "n"))
   var replicationFactor: Int16?
-  @Option(name: .long, help: "How batches are compressed.") var compression: CompressionArgument = CompressionArgument(.none)
-  @Option(name: .long, help: ArgumentHelp("The share of every value that repeats, 0 to 1; the rest is random.", valueName: "share"))
+  @Option(name: .long, help: "Compression codec.") var compression: CompressionArgument = CompressionArgument(.none)
+  @Option(name: .long, help: ArgumentHelp("Compressible fraction of each value, 0 to 1; the rest is random.", valueName: "share"))
   var compressible = 0.0
-  @Option(name: .long, help: "What the values are: bytes of --record-size, or log lines in JSON or packed events, of their own size.")
+  @Option(name: .long, help: "Record values: random bytes of --record-size, or JSON logs or binary events, which ignore --record-size.")
   var contents: BenchContents = .random
   @Option(
     name: .long,
-    help: ArgumentHelp("Whose acknowledgement counts: 0 nobody's, 1 the leader's, all the in-sync replicas'.", valueName: "0|1|all"))
+    help: ArgumentHelp("Required acknowledgements: 0 (none), 1 (the leader) or all (the ISR).", valueName: "0|1|all"))
   var acks: AcksArgument = AcksArgument(.leader)
-  @Option(name: .long, help: ArgumentHelp("Records per second in all. Default: as fast as it goes.", valueName: "n")) var rate: Double?
+  @Option(name: .long, help: ArgumentHelp("Total records per second. Default: unlimited.", valueName: "n")) var rate: Double?
 
   func validate() throws {
-    if self.partitions < 1 { throw ValidationError("A topic has at least one partition.") }
-    if !(0...1).contains(self.compressible) { throw ValidationError("The compressible share is between 0 and 1.") }
-    if let rate, !(rate > 0 && rate <= 1e9) { throw ValidationError("The rate is between 0 and 1,000,000,000 records per second.") }
+    if self.partitions < 1 { throw ValidationError("--partitions must be at least 1.") }
+    if !(0...1).contains(self.compressible) { throw ValidationError("--compressible must be between 0 and 1.") }
+    if let rate, !(rate > 0 && rate <= 1e9) { throw ValidationError("--rate must be above 0 and at most 1,000,000,000 records/s.") }
   }
 
   /// Runs produce requests of batches of `batchByteCount` bytes.
@@ -96,36 +96,36 @@ struct BenchPayload: ParsableArguments {
 /// `apus bench produce`
 struct BenchProduce: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "produce", abstract: "Produce ready-made batches as fast as they are taken, or at a rate.",
+    commandName: "produce", abstract: "Produce pre-encoded batches at maximum throughput or at a fixed rate.",
     discussion: """
       The topic is created if it is missing. Without --records and --duration 10,000,000 records are produced.
 
       Example: apus bench produce --record-size 100 --records 10000000 --connections 4 --broker-pid $(pidof apus)
 
-      Exit codes: 0 measured; 1 refused by the broker or not reachable; 64 the command line was wrong.
+      Exit codes: 0 success; 1 request rejected or broker unreachable; 64 usage error.
       """)
 
-  @Option(name: .long, help: ArgumentHelp("Bytes of a value.", valueName: "size"))
+  @Option(name: .long, help: ArgumentHelp("Record value size.", valueName: "size"))
   var recordSize: ByteCountArgument = ByteCountArgument(100)
-  @Option(name: .long, help: ArgumentHelp("Bytes of a batch before compression; at least one record goes in.", valueName: "size"))
+  @Option(name: .long, help: ArgumentHelp("Batch size before compression. A batch holds at least one record.", valueName: "size"))
   var batchSize: ByteCountArgument = ByteCountArgument(64 << 10)
-  @Option(name: .long, help: ArgumentHelp("Requests under way per connection.", valueName: "n")) var inFlight = 5
+  @Option(name: .long, help: ArgumentHelp("In-flight requests per connection.", valueName: "n")) var inFlight = 5
   @Option(
     name: .long,
-    help: ArgumentHelp("Consumers that read everything while it is written, to measure the way from end to end.", valueName: "n"))
+    help: ArgumentHelp("Concurrent consumers that each read every record, to measure end-to-end latency.", valueName: "n"))
   var readers = 0
   @OptionGroup var payload: BenchPayload
   @OptionGroup var options: BenchOptions
 
   func validate() throws {
     if max(self.recordSize.byteCount, self.batchSize.byteCount) > 512 << 20 {
-      throw ValidationError("Sizes beyond 512MiB are not possible.")
+      throw ValidationError("--record-size and --batch-size must be at most 512MiB.")
     }
-    if !(0...1000).contains(self.readers) { throw ValidationError("Between 0 and 1000 readers are possible.") }
+    if !(0...1000).contains(self.readers) { throw ValidationError("--readers must be between 0 and 1000.") }
     if self.readers > 0, self.payload.acks.acknowledgement == .none {
-      throw ValidationError("With --acks 0 nobody says where a record was written, so --readers cannot recognize it.")
+      throw ValidationError("--readers needs the offsets in produce responses, so it cannot be used with --acks 0.")
     }
-    if self.inFlight < 1 || self.inFlight > 100_000 { throw ValidationError("Between 1 and 100000 requests in flight are possible.") }
+    if self.inFlight < 1 || self.inFlight > 100_000 { throw ValidationError("--in-flight must be between 1 and 100000.") }
   }
 
   func run() async throws {
@@ -139,22 +139,22 @@ struct BenchProduce: AsyncParsableCommand {
 /// `apus bench latency`
 struct BenchLatency: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "latency", abstract: "Produce one record at a time, each after the answer to the last.",
+    commandName: "latency", abstract: "Produce one record at a time and wait for each response.",
     discussion: """
       The topic is created if it is missing. Without --records and --duration 10,000 records are produced.
 
       Example: apus bench latency --record-size 1KiB --records 20000 --acks 1
 
-      Exit codes: 0 measured; 1 refused by the broker or not reachable; 64 the command line was wrong.
+      Exit codes: 0 success; 1 request rejected or broker unreachable; 64 usage error.
       """)
 
-  @Option(name: .long, help: ArgumentHelp("Bytes of a value.", valueName: "size"))
+  @Option(name: .long, help: ArgumentHelp("Record value size.", valueName: "size"))
   var recordSize: ByteCountArgument = ByteCountArgument(1024)
   @OptionGroup var payload: BenchPayload
   @OptionGroup var options: BenchOptions
 
   func validate() throws {
-    if self.recordSize.byteCount > 512 << 20 { throw ValidationError("Sizes beyond 512MiB are not possible.") }
+    if self.recordSize.byteCount > 512 << 20 { throw ValidationError("--record-size must be at most 512MiB.") }
   }
 
   func run() async throws {
@@ -167,16 +167,16 @@ struct BenchLatency: AsyncParsableCommand {
 /// `apus bench consume`
 struct BenchConsume: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "consume", abstract: "Fetch what is in the topic and count it by the batches' headers.",
+    commandName: "consume", abstract: "Fetch a topic's records and count them from the batch headers.",
     discussion: """
-      Stops at the ends that the partitions have when it starts, or earlier with --records or --duration.
+      Stops at the end offsets read at startup, or earlier with --records or --duration.
 
-      Exit codes: 0 measured; 1 no such topic, refused by the broker, corrupt data or not reachable; 64 the command line was wrong.
+      Exit codes: 0 success; 1 unknown topic, request rejected, corrupt data or broker unreachable; 64 usage error.
       """)
 
-  @Option(name: .long, help: ArgumentHelp("The most one answer holds of a partition.", valueName: "size"))
+  @Option(name: .long, help: ArgumentHelp("Maximum bytes per partition in a fetch response.", valueName: "size"))
   var fetchSize: ByteCountArgument = ByteCountArgument(1 << 20)
-  @Flag(name: .long, help: "Check every checksum and walk every record.") var verify = false
+  @Flag(name: .long, help: "Verify every checksum and decode every record.") var verify = false
   @OptionGroup var options: BenchOptions
 
   func run() async throws {

@@ -7,35 +7,34 @@ import Synchronization
 /// `apus bench groups`
 struct BenchGroups: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "groups", abstract: "Measure how long a consumer group takes to share out its partitions.",
+    commandName: "groups", abstract: "Measure consumer group rebalance time.",
     discussion: """
-      Members join all at once; then, --rounds times, another one joins and one leaves. A group has settled when every partition is read \
-      and each member has its share. The pause of a partition is the time in which nobody reads it while it moves.
+      All members join at once. Then, in each of --rounds rounds, one member joins and one leaves. The group is stable when all partitions \
+      are assigned and the assignment is balanced. The pause of a partition is the time it has no owner during a rebalance.
 
       The topic is created if it is missing, and nothing is written to it.
 
       Example: apus bench groups --members 100 --partitions 1000 --group-protocol classic
 
-      Exit codes: 0 measured; 1 refused by the broker or not reachable, or the group has not settled within --timeout; 64 the command line \
-      was wrong.
+      Exit codes: 0 success; 1 request rejected, broker unreachable, or group not stable within --timeout; 64 usage error.
       """)
 
   @Option(name: .long, help: ArgumentHelp("The topic.", valueName: "name")) var topic = "apus-bench-groups"
-  @Option(name: .long, help: ArgumentHelp("Partitions of the topic, if it is missing and so created.", valueName: "n"))
+  @Option(name: .long, help: ArgumentHelp("Partition count, if the topic is created.", valueName: "n"))
   var partitions: Int32 = 1_000
-  @Option(name: .long, help: ArgumentHelp("Members of the group.", valueName: "n")) var members = 10
-  @Option(name: .long, help: ArgumentHelp("How often one joins and one leaves.", valueName: "n")) var rounds = 5
+  @Option(name: .long, help: ArgumentHelp("Number of group members.", valueName: "n")) var members = 10
+  @Option(name: .long, help: ArgumentHelp("Number of join and leave rounds.", valueName: "n")) var rounds = 5
   @Option(
     name: .long,
-    help: ArgumentHelp("Who assigns the group's partitions: consumer (the broker) or classic (a member).", valueName: "protocol"))
+    help: ArgumentHelp("Group protocol: consumer (server-side assignment) or classic (client-side).", valueName: "protocol"))
   var groupProtocol: GroupConfiguration.Assignment = .consumer
-  @Flag(name: .long, help: "One JSON object.") var json = false
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
-    if self.partitions < 1 { throw ValidationError("A topic has at least one partition.") }
-    if !(1...10_000).contains(self.members) { throw ValidationError("Between 1 and 10000 members are possible.") }
-    if self.rounds < 0 { throw ValidationError("The number of rounds cannot be negative.") }
+    if self.partitions < 1 { throw ValidationError("--partitions must be at least 1.") }
+    if !(1...10_000).contains(self.members) { throw ValidationError("--members must be between 1 and 10000.") }
+    if self.rounds < 0 { throw ValidationError("--rounds cannot be negative.") }
   }
 
   func run() async throws {
@@ -144,7 +143,7 @@ private final class AssignmentBook: Sendable {
         return (state.changedAt, isShared && state.owners.count == self.partitionCount)
       }
       if isSettled { return max(changedAt, start) }
-      if MonotonicClock.now() - start > patience { throw CommandFailure("the group has not settled within \(patience)") }
+      if MonotonicClock.now() - start > patience { throw CommandFailure("the group did not stabilize within \(patience) (--timeout)") }
       try await Task.sleep(for: .milliseconds(2))
     }
   }

@@ -7,19 +7,19 @@ struct BenchOptions: ParsableArguments {
   @Option(name: .long, help: ArgumentHelp("The topic.", valueName: "name")) var topic = "apus-bench"
   @Option(name: .long, help: ArgumentHelp("Connections, spread over the partitions.", valueName: "n")) var connections = 1
   @Option(name: .long, help: ArgumentHelp("Threads that drive the connections.", valueName: "n")) var threads = 1
-  @Option(name: .long, help: ArgumentHelp("Stop after so many records.", valueName: "n")) var records: Int?
+  @Option(name: .long, help: ArgumentHelp("Stop after this many records.", valueName: "n")) var records: Int?
   @Option(name: .long, help: ArgumentHelp("Stop after this time.", valueName: "duration")) var duration: DurationArgument?
   @Option(name: .long, help: ArgumentHelp("The broker's process id, to measure its CPU time and memory. Linux only.", valueName: "pid"))
   var brokerPid: Int?
-  @Flag(name: .long, help: "One JSON object.") var json = false
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
-    if self.connections < 1 || self.connections > 10000 { throw ValidationError("Between 1 and 10000 connections are possible.") }
-    if self.threads < 1 || self.threads > 256 { throw ValidationError("Between 1 and 256 threads are possible.") }
-    if let records, records < 1 { throw ValidationError("At least one record must be asked for.") }
+    if self.connections < 1 || self.connections > 10000 { throw ValidationError("--connections must be between 1 and 10000.") }
+    if self.threads < 1 || self.threads > 256 { throw ValidationError("--threads must be between 1 and 256.") }
+    if let records, records < 1 { throw ValidationError("--records must be at least 1.") }
     if let brokerPid, ProcessMeter(pid: brokerPid).read() == nil {
-      throw ValidationError("There is no process \(brokerPid), or /proc cannot be read.")
+      throw ValidationError("--broker-pid: no process \(brokerPid) was found, or /proc cannot be read.")
     }
   }
 
@@ -43,7 +43,7 @@ struct BenchOptions: ParsableArguments {
     if case .failure(let error) = try await admin.describeTopics([self.topic])[0] {
       guard error.kind == .broker(code: 3, name: "UNKNOWN_TOPIC_OR_PARTITION") else { throw error }
       guard let new else {
-        throw CommandFailure("there is no topic \(self.topic) to read: fill it with `apus bench produce --topic \(self.topic)`")
+        throw CommandFailure("topic \(self.topic) does not exist: create and fill it with `apus bench produce --topic \(self.topic)`")
       }
       _ = try await admin.createTopics([new])[0].get()
     }

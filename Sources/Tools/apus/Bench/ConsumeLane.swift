@@ -74,7 +74,7 @@ final class ConsumeLane: BenchLane {
       case .done: break
       case .late:
         let place = "partition \(reading.partition) beyond offset \(reading.offset)"
-        return self.promise.fail(KafkaError(.timeout, "\(place) cannot be read, although more was acknowledged"))
+        return self.promise.fail(KafkaError(.timeout, "\(place) cannot be read, although later records were acknowledged"))
       }
     }
     if wanted.isEmpty || start >= self.deadline { return self.promise.succeed(self.result) }

@@ -7,19 +7,19 @@ struct ClientOptions: ParsableArguments {
   @Option(
     name: .long,
     help: ArgumentHelp(
-      "Brokers to start from, with commas between them. Default: $APUS_BOOTSTRAP, the context in use, or 127.0.0.1:9092.",
+      "Comma-separated bootstrap servers. Default: $APUS_BOOTSTRAP, the current context, or 127.0.0.1:9092.",
       valueName: "host:port"))
   var bootstrap: String?
 
   @Option(
-    name: .long, help: ArgumentHelp("The cluster's name, as `apus context` knows it. Default: $APUS_CONTEXT.", valueName: "name"))
+    name: .long, help: ArgumentHelp("The context to use; see `apus context`. Default: $APUS_CONTEXT.", valueName: "name"))
   var context: String?
 
-  @Option(name: .long, help: ArgumentHelp("How long to wait for the cluster, such as 10s or 2m.", valueName: "duration"))
+  @Option(name: .long, help: ArgumentHelp("Timeout for cluster operations, such as 10s or 2m.", valueName: "duration"))
   var timeout: DurationArgument = DurationArgument(.seconds(30))
 
   func validate() throws {
-    if self.bootstrap != nil, self.context != nil { throw ValidationError("Both --bootstrap and --context say where the cluster is.") }
+    if self.bootstrap != nil, self.context != nil { throw ValidationError("Specify --bootstrap or --context, not both.") }
     // A bad address is a mistake on the command line, so it is told as one.
     do { _ = try self.configuration() } catch let error as KafkaError { throw ValidationError("\(error)") }
   }

@@ -6,13 +6,13 @@ enum ConnectivityReport {
 
   static func text(of change: ConnectivityChange) -> String {
     switch change {
-    case .lost(let address, let reason): "Warning: lost broker \(address) (\(reason)); trying again until it is back"
+    case .lost(let address, let reason): "Warning: lost connection to broker \(address) (\(reason)); retrying"
     case .unreachable(let address, let reason):
       """
-      Warning: cannot reach broker \(address) (\(reason)); trying again. The cluster names this address: if the broker runs, \
-      its advertised.listeners should have one that this machine can connect to
+      Warning: cannot reach broker \(address) (\(reason)); retrying. If the broker is running, set its advertised.listeners to an address \
+      that this machine can reach
       """
-    case .restored(let address): "Note: broker \(address) is back"
+    case .restored(let address): "Note: reconnected to broker \(address)"
     }
   }
 }

@@ -9,64 +9,63 @@ struct ConsumeCommand: AsyncParsableCommand {
     commandName: "consume",
     abstract: "Print a topic's records.",
     discussion: """
-      Without a start only records that are produced from now on are printed. Values are printed one a line, unless --format or --json \
-      say otherwise.
+      By default, starts at the latest offset and prints one value per line. --format and --json change the output.
 
       Tokens of --format: %s value, %S its length (-1: null), %R the same as a big-endian int32, %k key, %K its length, %T timestamp in \
       milliseconds, %h headers, %t topic, %p partition, %o offset, %% a percent sign; \\n \\r \\t \\0 \\\\ \\xHH as in C.
 
-      With --group it is a member of a consumer group: others of the group read the other partitions, and what was printed is committed, \
-      every few seconds and in the end. The start counts where the group has committed nothing yet.
+      With --group, the consumer joins a consumer group and reads its assigned partitions. It commits the offsets of printed records every \
+      few seconds and on exit. The start position applies only to partitions without a committed offset.
 
       Examples:
         apus consume logs --from-beginning --exit-at-end | wc -l
         apus consume orders --group billing --from-beginning --json
         apus consume logs --from-time -10m --format '%T %p:%o %k=%s\\n'
 
-      When a broker goes away, stderr says so, and again when it is back; meanwhile it is tried again and again. With --count or \
-      --exit-at-end that ends with an error once no broker could be reached for --timeout; else it goes on for ever.
+      Lost and restored broker connections are reported on stderr. With --count or --exit-at-end, the command fails when no broker has \
+      been reachable for --timeout. Otherwise it retries indefinitely.
 
-      Exit codes: 0 done, or the reader of the output went away; 1 the topic does not exist, an offset is not there, data is corrupt or \
-      the cluster cannot be reached; 64 the command line was wrong.
+      Exit codes: 0 success or output pipe closed; 1 unknown topic, offset out of range, corrupt data or cluster unreachable; 64 usage \
+      error.
       """)
 
   @Argument(help: "The topic.") var topic: String
-  @Flag(name: .long, help: "Start with the first record that is kept.") var fromBeginning = false
+  @Flag(name: .long, help: "Start at the earliest offset.") var fromBeginning = false
   @Option(
     name: .long, parsing: .unconditional,
-    help: ArgumentHelp("Start at this offset; below 0 counts from the end of each partition.", valueName: "n"))
+    help: ArgumentHelp("Start at this offset. A negative offset is relative to the end of each partition.", valueName: "n"))
   var offset: Int64?
   @Option(
     name: .long, parsing: .unconditional,
     help: ArgumentHelp(
-      "Start with the first record from this time on: 2026-11-23T17:46:00Z, milliseconds since 1970, or -10m.", valueName: "time"))
+      "Start at the first record at or after this time: 2026-11-23T17:46:00Z, epoch milliseconds, or -10m.", valueName: "time"))
   var fromTime: TimeArgument?
-  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("Only this partition, may be repeated. Default: all.", valueName: "n"))
+  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("Partition to read; may be repeated. Default: all.", valueName: "n"))
   var partition: [Int32] = []
-  @Option(name: .long, help: ArgumentHelp("Stop after so many records.", valueName: "n")) var count: Int?
-  @Flag(name: .long, help: "Stop at the end of every partition, as it is when it is reached.") var exitAtEnd = false
-  @Option(name: .long, help: ArgumentHelp("How to print a record.", valueName: "format")) var format: String?
-  @Flag(name: .long, help: "One JSON object a line, as kcat -J prints it. What is not UTF-8 becomes replacement characters.")
+  @Option(name: .long, help: ArgumentHelp("Stop after this many records.", valueName: "n")) var count: Int?
+  @Flag(name: .long, help: "Exit after reaching the end of every partition.") var exitAtEnd = false
+  @Option(name: .long, help: ArgumentHelp("Output format of each record.", valueName: "format")) var format: String?
+  @Flag(name: .long, help: "Print one JSON object per line, like kcat -J. Invalid UTF-8 becomes replacement characters.")
   var json = false
-  @Flag(name: .long, help: "Only records of committed transactions.") var readCommitted = false
+  @Flag(name: .long, help: "Skip records of open and aborted transactions (read_committed).") var readCommitted = false
   @Option(name: .long, help: ArgumentHelp("Read as a member of this consumer group.", valueName: "name")) var group: String?
   @Option(
     name: .long,
-    help: ArgumentHelp("Who assigns the group's partitions: consumer (the broker, default) or classic (a member).", valueName: "protocol"))
+    help: ArgumentHelp("Group protocol: consumer (server-side assignment, default) or classic (client-side).", valueName: "protocol"))
   var groupProtocol: GroupConfiguration.Assignment?
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
     if [self.fromBeginning, self.offset != nil, self.fromTime != nil].filter({ $0 }).count > 1 {
-      throw ValidationError("Give one start: --from-beginning, --offset or --from-time.")
+      throw ValidationError("Specify only one of --from-beginning, --offset or --from-time.")
     }
-    if self.json, self.format != nil { throw ValidationError("Give --json or --format, not both.") }
+    if self.json, self.format != nil { throw ValidationError("Specify --json or --format, not both.") }
     if self.group != nil, self.offset != nil || self.fromTime != nil || !self.partition.isEmpty || self.exitAtEnd {
-      throw ValidationError("A group has its own partitions and offsets: --group goes with --from-beginning and --count only.")
+      throw ValidationError("--group cannot be used with --offset, --from-time, --partition or --exit-at-end.")
     }
-    if self.group == nil, self.groupProtocol != nil { throw ValidationError("--group-protocol goes with --group.") }
-    if let count, count < 0 { throw ValidationError("The count cannot be negative.") }
-    if self.partition.contains(where: { $0 < 0 }) { throw ValidationError("Partitions count from 0.") }
+    if self.group == nil, self.groupProtocol != nil { throw ValidationError("--group-protocol requires --group.") }
+    if let count, count < 0 { throw ValidationError("--count cannot be negative.") }
+    if self.partition.contains(where: { $0 < 0 }) { throw ValidationError("--partition cannot be negative.") }
     if let format { do { _ = try RecordFormat(format) } catch { throw ValidationError("\(error).") } }
   }
 
@@ -172,7 +171,7 @@ struct ConsumeCommand: AsyncParsableCommand {
     let count = try await consumer.partitionCount(of: self.topic)
     if self.partition.isEmpty { return Array(0..<count) }
     for partition in self.partition where partition >= count {
-      throw KafkaError(.invalidArgument, "topic \(self.topic) has no partition \(partition): it has \(count)")
+      throw KafkaError(.invalidArgument, "topic \(self.topic) has no partition \(partition): its partition count is \(count)")
     }
     return Set(self.partition).sorted()
   }

@@ -36,7 +36,7 @@ struct RecordFormat: Hashable, Sendable {
         }
         guard let token = Self.token(letter) else {
           let known = "%s %S %R %k %K %T %h %t %p %o %%"
-          throw Failure(description: "'%\(Character(UnicodeScalar(letter)))' is not a token; there are \(known)")
+          throw Failure(description: "'%\(Character(UnicodeScalar(letter)))' is not a token; valid tokens: \(known)")
         }
         if !literal.isEmpty { tokens.append(.literal(literal)) }
         literal = []

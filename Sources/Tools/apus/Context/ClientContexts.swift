@@ -19,9 +19,9 @@ struct ClientContexts: Hashable {
     let bytes: [UInt8]
     do throws(SystemFailure) { bytes = try Descriptor.readAll(path, byteCountMax: 1 << 20) } catch {
       if error.number == ENOENT || error.number == ENOTDIR { return }
-      throw CommandFailure("the contexts in \(path) cannot be read: \(error)")
+      throw CommandFailure("cannot read contexts file \(path): \(error)")
     }
-    let failure = CommandFailure("\(path) does not hold contexts: mend it, or delete it and add them again")
+    let failure = CommandFailure("\(path) is not a valid contexts file: fix it, or delete it and add the contexts again")
     guard let value = try? JSONParser.parse(String(decoding: bytes, as: UTF8.self)), case .object(let members)? = value["contexts"] else {
       throw failure
     }
@@ -49,7 +49,7 @@ struct ClientContexts: Hashable {
       try FileManager.default.createDirectory(at: file.deletingLastPathComponent(), withIntermediateDirectories: true)
       try Data(document.bytes + [UInt8(ascii: "\n")]).write(to: file, options: .atomic)
     } catch {
-      throw CommandFailure("the contexts cannot be written to \(path): \(error.localizedDescription)")
+      throw CommandFailure("cannot write contexts file \(path): \(error.localizedDescription)")
     }
   }
 
@@ -62,8 +62,8 @@ struct ClientContexts: Hashable {
 
   func refusal(of name: String) -> String {
     let names = self.bootstraps.keys.sorted()
-    if names.isEmpty { return "there is no context \(name): `apus context add \(name) --bootstrap HOST:PORT` makes it" }
+    if names.isEmpty { return "unknown context \(name): create it with `apus context add \(name) --bootstrap HOST:PORT`" }
     let nearest = nearestMatch(to: name, among: names).map { "; did you mean \($0)?" } ?? ""
-    return "there is no context \(name), only \(names.joined(separator: ", "))\(nearest)"
+    return "unknown context \(name); available contexts: \(names.joined(separator: ", "))\(nearest)"
   }
 }

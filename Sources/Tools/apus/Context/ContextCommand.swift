@@ -6,16 +6,16 @@ import KafkaClient
 struct ContextCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "context",
-    abstract: "Give clusters names, and say which one commands mean.",
+    abstract: "Manage named clusters and select the default one.",
     discussion: """
       Example: apus context add test --bootstrap 127.0.0.1:9092 --use
 
-      From then on client commands go to that cluster. --bootstrap, --context, APUS_BOOTSTRAP and APUS_CONTEXT come before it, in this \
-      order.
+      Client commands connect to the current context. --bootstrap, --context, APUS_BOOTSTRAP and APUS_CONTEXT override it, in that order \
+      of precedence.
 
-      Contexts are kept in ~/.config/apus/contexts.json, or where XDG_CONFIG_HOME or APUS_CONTEXTS says.
+      Contexts are stored in ~/.config/apus/contexts.json. XDG_CONFIG_HOME or APUS_CONTEXTS changes the location.
 
-      Exit codes: 0 done; 1 there is no such context, or the file cannot be used; 64 the command line was wrong.
+      Exit codes: 0 success; 1 unknown context, or the contexts file cannot be read or written; 64 usage error.
       """,
     subcommands: [ContextList.self, ContextAdd.self, ContextUse.self, ContextRemove.self], defaultSubcommand: ContextList.self)
 }
@@ -23,10 +23,10 @@ struct ContextCommand: ParsableCommand {
 /// `apus context list`
 struct ContextList: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "list", abstract: "Show the contexts; * marks the one in use.",
-    discussion: "Exit codes: 0 done; 1 the file cannot be used; 64 the command line was wrong.")
+    commandName: "list", abstract: "List contexts; * marks the current one.",
+    discussion: "Exit codes: 0 success; 1 the contexts file cannot be read or written; 64 usage error.")
 
-  @Flag(name: .long, help: "One JSON array.") var json = false
+  @Flag(name: .long, help: "Print a JSON array.") var json = false
 
   func run() throws {
     let contexts = try ClientContexts(file: ClientContexts.path())
@@ -37,7 +37,7 @@ struct ContextList: ParsableCommand {
         .object([("name", .string(name)), ("bootstrap", .string(bootstrap)), ("current", .bool(name == contexts.current))])
       }).text)
     }
-    if rows.isEmpty { return StandardError.line("There are no contexts yet: `apus context add NAME --bootstrap HOST:PORT` makes one.") }
+    if rows.isEmpty { return StandardError.line("No contexts defined. Create one with `apus context add NAME --bootstrap HOST:PORT`.") }
     var table = TextTable([("", .left), ("CONTEXT", .left), ("BOOTSTRAP", .left)])
     for (name, bootstrap) in rows { table.add([name == contexts.current ? "*" : " ", name, bootstrap]) }
     for line in table.lines { output.line(line) }
@@ -47,15 +47,15 @@ struct ContextList: ParsableCommand {
 /// `apus context add`
 struct ContextAdd: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "add", abstract: "Name a cluster, or change where a name leads.",
-    discussion: "Exit codes: 0 done; 1 the file cannot be used; 64 the command line was wrong.")
+    commandName: "add", abstract: "Add a context or change its bootstrap servers.",
+    discussion: "Exit codes: 0 success; 1 the contexts file cannot be read or written; 64 usage error.")
 
-  @Argument(help: "The context's name.") var name: String
-  @Option(name: .long, help: ArgumentHelp("Brokers to start from, with commas between them.", valueName: "host:port")) var bootstrap: String
-  @Flag(name: .long, help: "Use it from now on. The first one is used anyway.") var use = false
+  @Argument(help: "Context name.") var name: String
+  @Option(name: .long, help: ArgumentHelp("Comma-separated bootstrap servers.", valueName: "host:port")) var bootstrap: String
+  @Flag(name: .long, help: "Make it the current context. Implied if there is no current context.") var use = false
 
   func validate() throws {
-    if self.name.isEmpty || self.name.contains(where: { $0.isWhitespace }) { throw ValidationError("A context's name is one word.") }
+    if self.name.isEmpty || self.name.contains(where: { $0.isWhitespace }) { throw ValidationError("A context name must be one word.") }
     do { _ = try ClientConfiguration(bootstrap: self.bootstrap, clientID: "apus-cli") } catch { throw ValidationError("\(error)") }
   }
 
@@ -70,10 +70,10 @@ struct ContextAdd: ParsableCommand {
 /// `apus context use`
 struct ContextUse: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "use", abstract: "Choose which cluster commands mean from now on.",
-    discussion: "Exit codes: 0 done; 1 there is no such context, or the file cannot be used; 64 the command line was wrong.")
+    commandName: "use", abstract: "Set the current context.",
+    discussion: "Exit codes: 0 success; 1 unknown context, or the contexts file cannot be read or written; 64 usage error.")
 
-  @Argument(help: "The context's name.") var name: String
+  @Argument(help: "Context name.") var name: String
 
   func run() throws {
     try ClientContexts.change { contexts in
@@ -86,10 +86,10 @@ struct ContextUse: ParsableCommand {
 /// `apus context remove`
 struct ContextRemove: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "remove", abstract: "Forget a name. If it is the one in use, none is.",
-    discussion: "Exit codes: 0 done; 1 there is no such context, or the file cannot be used; 64 the command line was wrong.")
+    commandName: "remove", abstract: "Remove a context. Removing the current context leaves none selected.",
+    discussion: "Exit codes: 0 success; 1 unknown context, or the contexts file cannot be read or written; 64 usage error.")
 
-  @Argument(help: "The context's name.") var name: String
+  @Argument(help: "Context name.") var name: String
 
   func run() throws {
     try ClientContexts.change { contexts in

@@ -17,14 +17,14 @@ enum ClusterCheck {
     let asked = configuration.bootstrap.map { "\($0)" }.joined(separator: ", ")
     do throws(KafkaError) {
       let cluster = try await admin.describeCluster()
-      var findings = [Finding.good("cluster", "\(cluster.id ?? "without an id") answers at \(asked)")]
+      var findings = [Finding.good("cluster", "\(cluster.id ?? "(no cluster id)") is reachable at \(asked)")]
       for broker in cluster.brokers {
         findings.append(Self.finding(await Self.attempt(broker, configuration), bootstrap: configuration.bootstrap))
       }
       return findings
     } catch {
-      let fix = "start a node (`apus start`), or say where one is: --bootstrap HOST:PORT"
-      return [.bad("cluster", "nobody answers at \(asked): \(error)", fix: fix)]
+      let fix = "start a node with `apus start`, or set its address with --bootstrap HOST:PORT"
+      return [.bad("cluster", "no broker is reachable at \(asked): \(error)", fix: fix)]
     }
   }
 
@@ -35,7 +35,7 @@ enum ClusterCheck {
       let loop = MultiThreadedEventLoopGroup.singleton.next()
       let connection = try await BrokerConnection.connect(to: broker.address, configuration, on: loop).get()
       let took = (ContinuousClock.now - start) / .milliseconds(1)
-      try? await connection.eventLoop.submit { connection.close(KafkaError(.closed, "it was only a test")) }.get()
+      try? await connection.eventLoop.submit { connection.close(KafkaError(.closed, "the connectivity check finished")) }.get()
       return Attempt(broker: broker, milliseconds: took)
     } catch {
       return Attempt(broker: broker, failure: "\(error)")
@@ -45,15 +45,15 @@ enum ClusterCheck {
   static func finding(_ attempt: Attempt, bootstrap: [BrokerAddress]) -> Finding {
     let (subject, address) = ("broker \(attempt.broker.id)", attempt.broker.address)
     guard let failure = attempt.failure else {
-      return .good(subject, "answers at \(address), which it advertises, after \(Readable.fixed(attempt.milliseconds, 1)) ms")
+      return .good(subject, "reachable at advertised address \(address) in \(Readable.fixed(attempt.milliseconds, 1)) ms")
     }
     // Clients elsewhere would look for it on their own machine.
     let pointsHome = Self.isLoopback(address.host) && !bootstrap.contains { Self.isLoopback($0.host) }
     return .bad(
-      subject, "does not answer at \(address), which it advertises: \(failure)",
-      fix: "if it runs, set its advertised.listeners to an address that clients reach"
-        + (pointsHome ? "; \(address.host) is every machine's name for itself" : "")
-        + ", and look at firewalls in between; `apus cluster status` says whether it runs")
+      subject, "unreachable at advertised address \(address): \(failure)",
+      fix: "if the broker is running, set its advertised.listeners to an address that clients can reach"
+        + (pointsHome ? " (\(address.host) is a loopback address)" : "")
+        + ", and check firewalls; `apus cluster status` shows whether it is running")
   }
 
   private static func isLoopback(_ host: String) -> Bool { host == "localhost" || host == "::1" || host.hasPrefix("127.") }

@@ -5,19 +5,19 @@ import JSON
 struct DoctorCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "doctor",
-    abstract: "Look for what makes a broker fail or crawl, and say how to mend it.",
+    abstract: "Check the machine and broker connectivity, and suggest fixes.",
     discussion: """
-      Looks at this machine (open files, memory, clock, disk space, how long a write takes to be durable), and tries each broker of the \
-      cluster at the address that it advertises, as clients must. Run it on the machine of a broker, and on one of a client.
+      Checks this machine's open file limit, memory, clock, disk space and fsync latency, then connects to each broker at its advertised \
+      address. Run it on a broker machine and on a client machine.
 
-      `apus cluster status` tells how the cluster itself is.
+      For cluster health, use `apus cluster status`.
 
-      Exit codes: 0 nothing is bad, though something may be doubtful; 1 something is bad; 64 the command line was wrong.
+      Exit codes: 0 every check is rated good or doubtful; 1 a check is rated bad; 64 usage error.
       """)
 
-  @Option(name: .long, help: ArgumentHelp("Where the broker keeps its data, or will.", valueName: "dir")) var data = "./apus-data"
-  @Flag(name: .long, help: "Only this machine: there is no cluster yet.") var machineOnly = false
-  @Flag(name: .long, help: "One JSON array.") var json = false
+  @Option(name: .long, help: ArgumentHelp("The broker's data directory; it need not exist yet.", valueName: "dir")) var data = "./apus-data"
+  @Flag(name: .long, help: "Check only this machine and skip the cluster.") var machineOnly = false
+  @Flag(name: .long, help: "Print a JSON array.") var json = false
   @OptionGroup var client: ClientOptions
 
   func run() async throws {

@@ -25,7 +25,7 @@ enum MachineCheck {
   // MARK: Verdicts
 
   static func openFiles(max: Int) -> Finding {
-    let text = "a process may have \(Readable.count(max)) open"
+    let text = "the limit is \(Readable.count(max)) per process"
     if max >= 100_000 { return .good("open files", text) }
     let fix = "set LimitNOFILE=1000000 in the systemd unit, or raise the hard limit of nofile in /etc/security/limits.conf"
     let needs = "\(text); a broker needs one for each connection and a few for each partition"
@@ -34,37 +34,37 @@ enum MachineCheck {
 
   /// Nil: the system does not say.
   static func memory(available: Int64?, total: Int64?) -> Finding {
-    guard let available, let total else { return .good("memory", "this system does not say how much there is") }
-    let text = "\(Readable.bytes(available)) of \(Readable.bytes(total)) are free or can be freed"
+    guard let available, let total else { return .good("memory", "memory size is not reported on this system") }
+    let text = "\(Readable.bytes(available)) of \(Readable.bytes(total)) available"
     if available >= 1 << 30 { return .good("memory", text) }
     return .doubtful(
-      "memory", "\(text); what consumers read late then comes from the disk",
-      fix: "give the machine or the container 2 GiB or more: a broker takes little itself, the rest serves as its cache")
+      "memory", "\(text); lagging consumers will read from disk instead of the page cache",
+      fix: "give the machine or container at least 2 GiB: most of it is used as page cache")
   }
 
   static func clock(errorMicroseconds error: Int64) -> Finding {
     switch error {
-    case -2: return .good("clock", "this system does not say how right it is")
+    case -2: return .good("clock", "clock accuracy is not reported on this system")
     case -1:
       return .doubtful(
-        "clock", "nothing keeps it right: records' times, and with them retention, will be off; leaders do not depend on it",
+        "clock", "not synchronized: record timestamps and retention may be inaccurate; leader election is not affected",
         fix: "run a time service, such as chrony or systemd-timesyncd")
-    default: return .good("clock", "right to within \(Readable.fixed(Double(error) / 1000, 1)) ms")
+    default: return .good("clock", "synchronized to within \(Readable.fixed(Double(error) / 1000, 1)) ms")
     }
   }
 
   static func space(at directory: String) -> Finding {
     let space: DiskSpace
     do { space = try PosixDisk().space(at: directory) } catch {
-      return .bad("disk space", "\(directory) cannot be used: \(error)", fix: "name another directory with --data")
+      return .bad("disk space", "\(directory) cannot be used: \(error)", fix: "choose another directory with --data")
     }
     return Self.space(at: directory, space)
   }
 
   static func space(at directory: String, _ space: DiskSpace) -> Finding {
-    let text = "\(Readable.bytes(space.usableByteCount)) of \(Readable.bytes(space.totalByteCount)) can be used at \(directory)"
+    let text = "\(Readable.bytes(space.usableByteCount)) of \(Readable.bytes(space.totalByteCount)) available at \(directory)"
     if space.usableByteCount >= max(5 << 30, space.totalByteCount / 10) { return .good("disk space", text) }
-    let fix = "free some, use another disk (log.dirs), or keep less (log.retention.bytes, log.retention.hours)"
+    let fix = "free disk space, use another disk (log.dirs), or reduce retention (log.retention.bytes, log.retention.hours)"
     return space.usableByteCount < 1 << 30 ? .bad("disk space", text, fix: fix) : .doubtful("disk space", text, fix: fix)
   }
 
@@ -73,8 +73,8 @@ enum MachineCheck {
       return Self.sync(try Self.syncTimes(in: directory), in: directory)
     } catch {
       return .bad(
-        "disk sync", "nothing can be written to \(directory): \(error)",
-        fix: "let the broker's user write there (chown), or name another directory with --data")
+        "disk sync", "cannot write to \(directory): \(error)",
+        fix: "give the broker's user write access (chown), or choose another directory with --data")
     }
   }
 
@@ -82,11 +82,11 @@ enum MachineCheck {
   static func sync(_ times: [Double], in directory: String) -> Finding {
     let (median, slowest) = (times[times.count / 2], times[times.count - 1])
     let text =
-      "a small write is durable after \(Readable.fixed(median, 2)) ms, the slowest of \(times.count) after \(Readable.fixed(slowest, 2)) ms"
+      "fsync latency: median \(Readable.fixed(median, 2)) ms, max \(Readable.fixed(slowest, 2)) ms over \(times.count) small writes"
     if median <= 10 { return .good("disk sync", text) }
     return .doubtful(
-      "disk sync", "\(text): so long waits a producer with acks=all",
-      fix: "use a local SSD; or flush.policy=os, if copies in the memory of several machines are safe enough for you")
+      "disk sync", "\(text); producers with acks=all wait for fsync",
+      fix: "use a local SSD, or set flush.policy=os if replication without fsync is durable enough")
   }
 
   // MARK: Measuring

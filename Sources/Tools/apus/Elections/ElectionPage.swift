@@ -74,8 +74,8 @@ enum ElectionPage {
     #cursor { fill: var(--mark); opacity: .55 }
     </style>
     <header><h1 id="title"></h1>
-    <p>Time runs to the right, and quiet stretches are shortened. Thick lines lead. Step with the buttons or the arrow keys.</p></header>
-    <div id="bar"><button id="back" aria-label="one event back">◀</button><button id="on" aria-label="one event on">▶</button>
+    <p>Time runs left to right; idle time is compressed. Thick lines mark leaders. Step with the buttons or the arrow keys.</p></header>
+    <div id="bar"><button id="back" aria-label="previous event">◀</button><button id="on" aria-label="next event">▶</button>
     <span id="what" role="status"></span></div>
     <div id="scroll" tabindex="0" aria-label="diagram"><svg id="svg" role="img"></svg></div>
     <script>
@@ -121,7 +121,7 @@ enum ElectionPage {
         draw(n, at);
         if (["killed", "power lost", "paused"].includes(e.name)) state[n].gone = true;
         if (["killed", "power lost"].includes(e.name)) state[n].leads = false;
-        if (["started again", "goes on"].includes(e.name)) state[n].gone = false;
+        if (["restarted", "resumed"].includes(e.name)) state[n].gone = false;
       }
     }
     for (let n = 0; n < data.nodes; n++) {

@@ -8,38 +8,40 @@ import JSON
 /// `apus elections cluster`
 struct ElectionsClusterCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "cluster", abstract: "Let each algorithm elect the controller of whole Apus clusters, and count what clients lose.",
+    commandName: "cluster", abstract: "Elect the controller of a simulated Apus cluster with each algorithm, and measure data loss.",
     discussion: """
-      Production brokers in virtual time, whose controller does not ask for votes but is told when to lead. `apus` stands for its own way, \
-      by Raft. Controllers that need no majority commit what they and their followers have. Counted are \
-      batches that all in-sync replicas had acknowledged; LOST are gone, UNREADABLE are in partitions that nobody serves ten seconds later.
+      Runs production brokers in virtual time. The selected algorithm replaces the controller election; `apus` is the built-in Raft \
+      election. With an algorithm that needs no majority, a controller commits whatever it and its followers have.
+
+      The counts are batches acknowledged with acks=all. LOST batches are missing from the log. UNREADABLE batches are in partitions that \
+      are still unavailable ten seconds later.
       """)
 
   /// Whose store is a node of its own cannot be put into a cluster.
   private static let names = ["apus"] + Contender.all.filter { $0.helperCount == 0 }.map(\.name)
 
-  @Option(name: .long, help: ArgumentHelp("Which, by commas.", valueName: "names")) var algorithms = "apus,raft,paxos,zookeeper,bully,ring"
-  @Option(name: .long, help: "How many nodes, 3 to 9.") var nodes = 3
-  @Option(name: .long, help: ArgumentHelp("How many seeds each.", valueName: "n")) var seeds: UInt64 = 10
+  @Option(name: .long, help: ArgumentHelp("Comma-separated.", valueName: "names")) var algorithms = "apus,raft,paxos,zookeeper,bully,ring"
+  @Option(name: .long, help: "Number of nodes, 3 to 9.") var nodes = 3
+  @Option(name: .long, help: ArgumentHelp("Number of seeds per row.", valueName: "n")) var seeds: UInt64 = 10
   @Option(name: .long, help: ArgumentHelp("The first seed.", valueName: "seed")) var seed: UInt64 = 1
-  @Option(name: .long, help: ArgumentHelp("Write the table there, as CSV.", valueName: "file")) var output: String?
+  @Option(name: .long, help: ArgumentHelp("Write the table to this CSV file.", valueName: "file")) var output: String?
 
   func validate() throws {
-    if !(3...9).contains(self.nodes) { throw ValidationError("--nodes is between 3 and 9.") }
+    if !(3...9).contains(self.nodes) { throw ValidationError("--nodes must be between 3 and 9.") }
     if self.seeds < 1 || self.seed > UInt64.max - self.seeds {
-      throw ValidationError("--seeds is at least 1, and ends before \(UInt64.max).")
+      throw ValidationError("--seeds must be at least 1, and --seed plus --seeds at most \(UInt64.max).")
     }
     _ = try self.electors()
   }
 
   private func electors() throws -> [(name: String, elector: Contender?)] {
     let names = self.algorithms.split(separator: ",").map(String.init)
-    if names.isEmpty { throw ValidationError("no algorithm is named") }
+    if names.isEmpty { throw ValidationError("specify at least one algorithm") }
     return try names.map { name in
       if name == "apus" { return (name, nil) }
       let contender = try ElectionNames.contenders(name)[0]
       if contender.helperCount > 0 {
-        throw ValidationError("'\(name)' needs a node of its own: there are \(Self.names.joined(separator: ", "))")
+        throw ValidationError("'\(name)' needs a separate store node; supported algorithms: \(Self.names.joined(separator: ", "))")
       }
       return (name, contender)
     }

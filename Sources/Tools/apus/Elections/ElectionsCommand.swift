@@ -6,12 +6,12 @@ import Metadata
 struct ElectionsCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "elections",
-    abstract: "Compare ways to elect a leader, under the same faults.",
+    abstract: "Compare leader election algorithms under the same faults.",
     discussion: """
-      Bully, Ring, Paxos, Raft, leases and ZooKeeper's election on one network, with one failure detector and one clock model, in virtual \
-      time or as real processes. `apus elections list` says what there is.
+      Runs Bully, Ring, Paxos, Raft, leases and ZooKeeper's election with the same network, failure detector and clock model, in virtual \
+      time or as real processes. `apus elections list` shows the algorithms and scenarios.
 
-      Exit codes: 0 done; 1 an algorithm broke a promise that it makes; 64 the command line was wrong.
+      Exit codes: 0 success; 1 an algorithm violated one of its invariants; 64 usage error.
       """,
     subcommands: [
       ElectionsCompareCommand.self, ElectionsClusterCommand.self, ElectionsReplayCommand.self, ElectionsListCommand.self,
@@ -21,7 +21,7 @@ struct ElectionsCommand: AsyncParsableCommand {
 
 /// `apus elections list`
 struct ElectionsListCommand: ParsableCommand {
-  static let configuration = CommandConfiguration(commandName: "list", abstract: "Say which algorithms and scenarios there are.")
+  static let configuration = CommandConfiguration(commandName: "list", abstract: "List algorithms and scenarios.")
 
   func run() {
     var algorithms = TextTable([("ALGORITHM", .left), ("", .left)])
@@ -45,14 +45,14 @@ enum ElectionNames {
     let found = try names.split(separator: ",").map(String.init).map { wanted in
       if let element = all.first(where: { name($0) == wanted }) { return element }
       let nearest = nearestMatch(to: wanted, among: all.map(name)).map { "; did you mean \($0)?" } ?? ""
-      throw ValidationError("there is no \(what) '\(wanted)': there are \(all.map(name).joined(separator: ", "))\(nearest)")
+      throw ValidationError("unknown \(what) '\(wanted)'; valid values: \(all.map(name).joined(separator: ", "))\(nearest)")
     }
-    if found.isEmpty { throw ValidationError("no \(what) is named") }
+    if found.isEmpty { throw ValidationError("specify at least one \(what)") }
     return found
   }
 
   static func checkNodes(_ count: Int, most: Int = 101) throws {
-    if count < 2 { throw ValidationError("an election takes 2 nodes at least, not \(count)") }
-    if count > most { throw ValidationError("there are \(most) nodes at most, not \(count)") }
+    if count < 2 { throw ValidationError("an election needs at least 2 nodes, not \(count)") }
+    if count > most { throw ValidationError("at most \(most) nodes are supported, not \(count)") }
   }
 }

@@ -10,47 +10,47 @@ struct ElectionsCompareCommand: AsyncParsableCommand {
   enum Backend: String, ExpressibleByArgument, CaseIterable { case sim, process }
 
   static let configuration = CommandConfiguration(
-    commandName: "compare", abstract: "Play the same faults on every algorithm, and say how each came out.",
+    commandName: "compare", abstract: "Run each algorithm under the same faults and compare the results.",
     discussion: """
-      Times are from the fault to a leader that a majority agrees on; where nobody can reach a majority, to one that all agree on whom it \
-      reaches. TWO WRITE is the time in which two leaders could both change something.
+      Times run from the fault until a majority agrees on a leader. If no node can reach a majority, they run until all nodes that the \
+      leader reaches agree on it. TWO WRITE is the time during which two leaders could both write.
       """)
 
-  @Option(name: .long, help: ArgumentHelp("Which, by commas. Default: all.", valueName: "names")) var algorithms: String?
-  @Option(name: .long, help: ArgumentHelp("Which, by commas. Default: all.", valueName: "names")) var scenarios: String?
-  @Option(name: .long, help: ArgumentHelp("How many nodes, by commas: 2 to 101.", valueName: "n")) var nodes = "5"
-  @Option(name: .long, help: ArgumentHelp("How many seeds each.", valueName: "n")) var seeds: UInt64 = 20
+  @Option(name: .long, help: ArgumentHelp("Comma-separated algorithms. Default: all.", valueName: "names")) var algorithms: String?
+  @Option(name: .long, help: ArgumentHelp("Comma-separated scenarios. Default: all.", valueName: "names")) var scenarios: String?
+  @Option(name: .long, help: ArgumentHelp("Comma-separated cluster sizes, 2 to 101.", valueName: "n")) var nodes = "5"
+  @Option(name: .long, help: ArgumentHelp("Number of seeds per row.", valueName: "n")) var seeds: UInt64 = 20
   @Option(name: .long, help: ArgumentHelp("The first seed.", valueName: "seed")) var seed: UInt64 = 1
-  @Option(name: .long, help: "In virtual time (sim), or as processes that talk TCP on this machine (process).") var backend = Backend.sim
-  @Option(name: .long, help: "How often a leader is heard.") var heartbeat = DurationArgument(.milliseconds(100))
-  @Option(name: .long, help: "How long a silent peer is borne.") var silence = DurationArgument(.milliseconds(500))
-  @Option(name: .long, help: "How long an answer may take.") var answer = DurationArgument(.milliseconds(100))
-  @Option(name: .long, help: "How long a message takes at most, and half of it at least; in virtual time. Default: 100 to 500us.")
+  @Option(name: .long, help: "Run in virtual time (sim) or as local processes over TCP (process).") var backend = Backend.sim
+  @Option(name: .long, help: "Leader heartbeat interval.") var heartbeat = DurationArgument(.milliseconds(100))
+  @Option(name: .long, help: "Failure detection timeout.") var silence = DurationArgument(.milliseconds(500))
+  @Option(name: .long, help: "Response timeout.") var answer = DurationArgument(.milliseconds(100))
+  @Option(name: .long, help: "Maximum simulated message latency; the minimum is half of it. Default: 100 to 500us.")
   var latency: DurationArgument?
-  @Option(name: .long, help: ArgumentHelp("Write summary.csv and takeovers.csv there.", valueName: "directory")) var output: String?
-  @Flag(name: .long, help: "One JSON object per row.") var json = false
+  @Option(name: .long, help: ArgumentHelp("Directory for summary.csv and takeovers.csv.", valueName: "directory")) var output: String?
+  @Flag(name: .long, help: "Print one JSON object per row.") var json = false
 
   func validate() throws {
     _ = try ElectionNames.contenders(self.algorithms)
     _ = try ElectionNames.scenarios(self.scenarios)
     _ = try self.nodeCounts()
-    if self.seeds < 1 { throw ValidationError("--seeds is at least 1.") }
-    if self.seed > UInt64.max - self.seeds { throw ValidationError("seeds end at \(UInt64.max): --seed \(self.seed) is too high.") }
+    if self.seeds < 1 { throw ValidationError("--seeds must be at least 1.") }
+    if self.seed > UInt64.max - self.seeds { throw ValidationError("--seed is too high: the last seed must be below \(UInt64.max).") }
     if self.heartbeat.duration < .milliseconds(1) || self.answer.duration < .milliseconds(1) {
-      throw ValidationError("--heartbeat and --answer are at least 1ms.")
+      throw ValidationError("--heartbeat and --answer must be at least 1ms.")
     }
     if self.latency != nil, self.backend == .process {
-      throw ValidationError("--latency is for virtual time: real processes have the latency of this machine.")
+      throw ValidationError("--latency requires --backend sim: real processes use this machine's network.")
     }
     if self.silence.duration < self.heartbeat.duration * 2 {
-      throw ValidationError("--silence is at least twice --heartbeat, or every leader would be given up at once.")
+      throw ValidationError("--silence must be at least twice --heartbeat, or healthy leaders would time out.")
     }
   }
 
   private func nodeCounts() throws -> [Int] {
     let most = self.backend == .process ? 9 : 101
     let counts = try self.nodes.split(separator: ",").map { text in
-      guard let count = Int(text) else { throw ValidationError("--nodes: '\(text)' is no number") }
+      guard let count = Int(text) else { throw ValidationError("--nodes: '\(text)' is not a number") }
       try ElectionNames.checkNodes(count, most: most)
       return count
     }
@@ -144,7 +144,7 @@ struct ElectionsCompareCommand: AsyncParsableCommand {
     }
     table.lines.forEach { print($0) }
     for row in rows {
-      if let first = row.breaches.first { print("\(row.algorithm) broke a promise in \(row.scenario), seed \(first.seed): \(first.what)") }
+      if let first = row.breaches.first { print("\(row.algorithm) is unsafe in \(row.scenario), seed \(first.seed): \(first.what)") }
     }
   }
 

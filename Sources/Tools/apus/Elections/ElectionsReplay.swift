@@ -9,19 +9,18 @@ struct ElectionsReplayCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "replay", abstract: "Show one election, message by message.",
     discussion: """
-      A column for each node, time downwards, from the first fault until all is settled again. The same algorithm, scenario, nodes and \
-      seed give the same election as in `compare`. --html writes a page to look at in a browser; --save a file that `replay FILE` shows \
-      again.
+      Prints a sequence diagram with one column per node, from the first fault until leadership is stable. The same algorithm, scenario, \
+      nodes and seed reproduce the election from `compare`. --html writes an interactive page. --save writes a file for `replay FILE`.
       """)
 
-  @Argument(help: ArgumentHelp("What --save wrote.", valueName: "file")) var file: String?
-  @Option(name: .long, help: ArgumentHelp("One of `apus elections list`.", valueName: "name")) var algorithm = "raft"
-  @Option(name: .long, help: ArgumentHelp("One of `apus elections list`.", valueName: "name")) var scenario = "leader-crash"
-  @Option(name: .long, help: "How many nodes, 2 to 101.") var nodes = 5
-  @Option(name: .long, help: "Which run.") var seed: UInt64 = 1
-  @Option(name: .long, help: ArgumentHelp("Write a page there.", valueName: "file")) var html: String?
-  @Option(name: .long, help: ArgumentHelp("Write down which election this is.", valueName: "file")) var save: String?
-  @Flag(name: .long, help: "From the start to the end, with every heartbeat.") var whole = false
+  @Argument(help: ArgumentHelp("A file written by --save.", valueName: "file")) var file: String?
+  @Option(name: .long, help: ArgumentHelp("An algorithm from `apus elections list`.", valueName: "name")) var algorithm = "raft"
+  @Option(name: .long, help: ArgumentHelp("A scenario from `apus elections list`.", valueName: "name")) var scenario = "leader-crash"
+  @Option(name: .long, help: "Number of nodes, 2 to 101.") var nodes = 5
+  @Option(name: .long, help: "The seed of the run.") var seed: UInt64 = 1
+  @Option(name: .long, help: ArgumentHelp("Write an HTML page to this file.", valueName: "file")) var html: String?
+  @Option(name: .long, help: ArgumentHelp("Save the replay parameters to this file.", valueName: "file")) var save: String?
+  @Flag(name: .long, help: "Show the whole run, including every heartbeat.") var whole = false
 
   func run() throws {
     let replay =
@@ -66,9 +65,9 @@ struct Replay {
       let json = try JSONParser.parse(text)
       guard case .string(let algorithm)? = json["algorithm"], case .string(let scenario)? = json["scenario"],
         case .integer(let nodes)? = json["nodes"], case .string(let seed)? = json["seed"], let seed = UInt64(seed)
-      else { throw CommandFailure("\(path) is no replay: it needs algorithm, scenario, nodes and seed") }
+      else { throw CommandFailure("\(path) is not a replay file: it needs algorithm, scenario, nodes and seed") }
       self.init(algorithm: algorithm, scenario: scenario, nodes: Int(nodes), seed: seed)
-    } catch let failure as JSONParser.Failure { throw CommandFailure("\(path) is no replay: \(failure)") }
+    } catch let failure as JSONParser.Failure { throw CommandFailure("\(path) is not a replay file: \(failure)") }
   }
 
   var json: JSONValue {

@@ -6,8 +6,8 @@ import KafkaClient
 struct GroupCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "group",
-    abstract: "List and describe consumer groups, set how far they have read, delete them.",
-    discussion: "Exit codes: 0 done; 1 refused by the cluster or not reachable, with the reason on stderr; 64 the command line was wrong.",
+    abstract: "List, describe and delete consumer groups, and reset their offsets.",
+    discussion: "Exit codes: 0 success; 1 request rejected or cluster unreachable, with the reason on stderr; 64 usage error.",
     subcommands: [GroupList.self, GroupDescribe.self, GroupResetOffsets.self, GroupDelete.self])
 }
 
@@ -15,9 +15,9 @@ struct GroupCommand: AsyncParsableCommand {
 struct GroupList: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "list", abstract: "List consumer groups with their states.",
-    discussion: "Exit codes: 0 done; 1 the cluster was not reachable; 64 the command line was wrong.")
+    discussion: "Exit codes: 0 success; 1 cluster unreachable; 64 usage error.")
 
-  @Flag(name: .long, help: "One JSON array.") var json = false
+  @Flag(name: .long, help: "Print a JSON array.") var json = false
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
@@ -39,10 +39,10 @@ struct GroupList: AsyncParsableCommand {
 /// `apus group delete`
 struct GroupDelete: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "delete", abstract: "Delete consumer groups and what they have committed.",
-    discussion: "Exit codes: 0 every group was deleted; 1 one was refused, as while it has members; 64 the command line was wrong.")
+    commandName: "delete", abstract: "Delete consumer groups and their committed offsets.",
+    discussion: "Exit codes: 0 all groups deleted; 1 a deletion was rejected, for example of a group with members; 64 usage error.")
 
-  @Argument(help: "The groups' names.") var names: [String]
+  @Argument(help: "Group ids.") var names: [String]
   @OptionGroup var client: ClientOptions
 
   func run() async throws {

@@ -5,15 +5,15 @@ import KafkaClient
 /// `apus group describe`
 struct GroupDescribe: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "describe", abstract: "Show who is in a group and how far it has read.",
+    commandName: "describe", abstract: "Show a group's members, committed offsets and lag.",
     discussion: """
-      LAG counts the records of a partition that the group has not committed yet; BEHIND is the age of the oldest of them.
+      LAG is the end offset minus the committed offset. BEHIND is the age of the oldest record in the lag.
 
-      Exit codes: 0 done; 1 there is no such group, or the cluster was not reachable; 64 the command line was wrong.
+      Exit codes: 0 success; 1 group not found or cluster unreachable; 64 usage error.
       """)
 
-  @Argument(help: "The group's name.") var name: String
-  @Flag(name: .long, help: "One JSON object.") var json = false
+  @Argument(help: "Group id.") var name: String
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
   @OptionGroup var client: ClientOptions
 
   /// One partition that the group reads or has read.
@@ -38,7 +38,7 @@ struct GroupDescribe: AsyncParsableCommand {
       output.line("Group \(group.name): \(group.state), \(group.members.count) members"
         + (group.assignor.isEmpty ? "" : ", assigned by \(group.assignor)") + ", coordinated by broker \(group.coordinator)")
       for line in Self.table(rows, now: now).lines { output.line(line) }
-      for member in group.members where member.partitions.isEmpty { output.line("\(member.id) (\(member.clientID)) reads nothing") }
+      for member in group.members where member.partitions.isEmpty { output.line("\(member.id) (\(member.clientID)) has no partitions") }
     }
   }
 

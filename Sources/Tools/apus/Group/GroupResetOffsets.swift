@@ -5,36 +5,36 @@ import KafkaClient
 /// `apus group reset-offsets`
 struct GroupResetOffsets: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "reset-offsets", abstract: "Set where a group goes on reading.",
+    commandName: "reset-offsets", abstract: "Reset a group's committed offsets.",
     discussion: """
-      The group must have no members. Without --topic all partitions are set that it has committed.
+      The group must have no active members. Without --topic, every partition with a committed offset is reset.
 
       Examples:
         apus group reset-offsets billing --to-earliest --dry-run
         apus group reset-offsets billing --topic orders --to-time 2026-11-23T00:00:00Z
 
-      Exit codes: 0 done; 1 refused, as while the group has members; 64 the command line was wrong.
+      Exit codes: 0 success; 1 request rejected, for example because the group has active members; 64 usage error.
       """)
 
-  @Argument(help: "The group's name.") var name: String
+  @Argument(help: "Group id.") var name: String
   @Option(
-    name: .long, parsing: .singleValue, help: ArgumentHelp("Only this topic, all of its partitions; may be repeated.", valueName: "name"))
+    name: .long, parsing: .singleValue, help: ArgumentHelp("Reset all partitions of this topic; may be repeated.", valueName: "name"))
   var topic: [String] = []
-  @Flag(name: .long, help: "To the first record that is kept.") var toEarliest = false
-  @Flag(name: .long, help: "To the end: only what comes from now on.") var toLatest = false
-  @Option(name: .long, help: ArgumentHelp("To this offset.", valueName: "n")) var toOffset: Int64?
-  @Option(name: .long, parsing: .unconditional, help: ArgumentHelp("So many records on, or back.", valueName: "n")) var by: Int64?
+  @Flag(name: .long, help: "Reset to the earliest offset.") var toEarliest = false
+  @Flag(name: .long, help: "Reset to the latest offset.") var toLatest = false
+  @Option(name: .long, help: ArgumentHelp("Reset to this offset.", valueName: "n")) var toOffset: Int64?
+  @Option(name: .long, parsing: .unconditional, help: ArgumentHelp("Shift offsets by n; may be negative.", valueName: "n")) var by: Int64?
   @Option(
     name: .long, parsing: .unconditional,
-    help: ArgumentHelp("To the first record from this time on: 2026-11-23T17:46:00Z, milliseconds since 1970, or -10m.", valueName: "time"))
+    help: ArgumentHelp("Reset to a timestamp: 2026-11-23T17:46:00Z, epoch milliseconds, or -10m.", valueName: "time"))
   var toTime: TimeArgument?
-  @Flag(name: .long, help: "Only show what would be set.") var dryRun = false
-  @Flag(name: .long, help: "One JSON array, of the partitions.") var json = false
+  @Flag(name: .long, help: "Show the new offsets without committing them.") var dryRun = false
+  @Flag(name: .long, help: "Print a JSON array of partitions.") var json = false
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
     let ways = [self.toEarliest, self.toLatest, self.toOffset != nil, self.by != nil, self.toTime != nil].count { $0 }
-    if ways != 1 { throw ValidationError("Say where to: --to-earliest, --to-latest, --to-offset, --by or --to-time.") }
+    if ways != 1 { throw ValidationError("Specify exactly one of --to-earliest, --to-latest, --to-offset, --by or --to-time.") }
     if let toOffset, toOffset < 0 { throw ValidationError("An offset cannot be negative.") }
   }
 
@@ -49,11 +49,11 @@ struct GroupResetOffsets: AsyncParsableCommand {
         }
       }
       if partitions.isEmpty {
-        throw CommandFailure("group \(self.name) has committed nothing: say which topics it is to read with --topic")
+        throw CommandFailure("group \(self.name) has no committed offsets: specify its topics with --topic")
       }
       // A group that has never had one is none to describe.
       let memberCount = (try? await admin.describeGroup(self.name))?.members.count ?? 0
-      let isUsed = "group \(self.name) has \(memberCount) member\(memberCount == 1 ? "" : "s"), to be stopped before its offsets can be set"
+      let isUsed = "group \(self.name) has \(memberCount) member\(memberCount == 1 ? "" : "s"): stop all consumers to reset its offsets"
       if memberCount > 0, !self.dryRun { throw CommandFailure(isUsed) }
       let targets = try await self.targets(partitions, committed, admin)
       var table = TextTable([("TOPIC", .left), ("PARTITION", .right), ("FROM", .right), ("TO", .right)])

@@ -16,26 +16,26 @@ struct BatchReader: ~Copyable {
     let left = self.file.byteCount - self.position
     if left == 0 { return nil }
     guard left >= Int64(BatchHeader.byteCount) else {
-      throw self.torn("the last \(left) bytes are less than the header of a batch")
+      throw self.torn("the last \(left) bytes are an incomplete batch header")
     }
     try self.fill(BatchHeader.byteCount)
     let header = self.buffer.withUnsafeReadableBytes { BatchHeader(reading: $0) }
     guard let header, header.totalByteCount >= BatchHeader.byteCount else {
-      throw DumpFailure("a batch cannot have a length of \(header?.batchLength ?? 0): what follows cannot be read", at: self.position)
+      throw DumpFailure("invalid batch length \(header?.batchLength ?? 0): the rest of the file cannot be read", at: self.position)
     }
     guard Int64(header.totalByteCount) <= left else {
-      throw self.torn("a batch of \(header.totalByteCount) bytes begins here, but the file has only \(left) more")
+      throw self.torn("the batch size is \(header.totalByteCount) bytes, but only \(left) bytes remain in the file")
     }
     try self.fill(header.totalByteCount)
     defer { self.position += Int64(header.totalByteCount) }
     guard let bytes = self.buffer.readSlice(length: header.totalByteCount) else {
-      throw DumpFailure("the file became shorter while it was read", at: self.position)
+      throw DumpFailure("the file was truncated while being read", at: self.position)
     }
     return (self.position, bytes)
   }
 
   private func torn(_ reason: String) -> DumpFailure {
-    var failure = DumpFailure(reason + ": the end is torn", at: self.position)
+    var failure = DumpFailure(reason + " (torn write)", at: self.position)
     failure.isTorn = true
     return failure
   }
@@ -50,7 +50,7 @@ struct BatchReader: ~Copyable {
     self.buffer = fresh
     while self.buffer.readableBytes < byteCount {
       let count = try self.file.read(atLeast: byteCount - self.buffer.readableBytes, into: &self.buffer)
-      if count == 0 { throw DumpFailure("the file became shorter while it was read", at: self.position) }
+      if count == 0 { throw DumpFailure("the file was truncated while being read", at: self.position) }
     }
   }
 }

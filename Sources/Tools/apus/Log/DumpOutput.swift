@@ -20,7 +20,7 @@ struct DumpFailure: Error {
   init(_ reason: String, at position: Int64? = nil, kind: Kind = .corrupt) {
     (self.reason, self.position, self.kind) = (reason, position, kind)
   }
-  init(_ failure: SystemFailure) { self.init("it cannot be read: \(failure)", kind: .unreadable) }
+  init(_ failure: SystemFailure) { self.init("the file cannot be read: \(failure)", kind: .unreadable) }
 }
 
 /// Where dumps go: lines of text, or JSON objects a line.

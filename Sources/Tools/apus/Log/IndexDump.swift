@@ -55,11 +55,11 @@ enum IndexDump {
     for index in 0..<count {
       let position = index * Entry.byteCount
       guard position + Entry.byteCount <= bytes.count else {
-        throw DumpFailure("the last \(bytes.count - position) bytes are less than an entry of \(Entry.byteCount)", at: Int64(position))
+        throw DumpFailure("truncated index entry: \(bytes.count - position) of \(Entry.byteCount) bytes", at: Int64(position))
       }
       let entry = Entry(decoding: bytes, at: position, baseOffset: baseOffset)
       if let last, !entry.follows(last) {
-        output.corrupt(path, position: Int64(position), "the entry does not ascend from the one before it")
+        output.corrupt(path, position: Int64(position), "the index entry is out of order")
       }
       show(entry, &output)
       last = entry
@@ -75,13 +75,13 @@ enum IndexDump {
     do throws(SystemFailure) { bytes = try Descriptor.readAll(path, byteCountMax: self.byteCountMax) } catch { throw DumpFailure(error) }
     for position in stride(from: 0, to: bytes.count, by: entryByteCount) {
       guard position + entryByteCount <= bytes.count else {
-        throw DumpFailure("the last \(bytes.count - position) bytes are less than an entry of \(entryByteCount)", at: Int64(position))
+        throw DumpFailure("truncated index entry: \(bytes.count - position) of \(entryByteCount) bytes", at: Int64(position))
       }
       func field(_ index: Int) -> Int64 {
         bytes[(position + 2 + 8 * index)..<(position + 10 + 8 * index)].reduce(0) { $0 << 8 | Int64($1) }
       }
       if !AbortedTransaction.isWhole(bytes, at: position) {
-        output.corrupt(path, position: Int64(position), "an entry is of a version that is not known, or its checksum is wrong")
+        output.corrupt(path, position: Int64(position), "the index entry has an unknown version or an invalid checksum")
       }
       output.emit("aborted", [
         ("producerId", .integer(field(0))), ("firstOffset", .integer(field(1))), ("lastOffset", .integer(field(2))),

@@ -4,7 +4,7 @@ import LogCore
 /// `apus log`: looks at a broker's files.
 struct LogCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "log", abstract: "Look at a broker's files, whether it runs or not, and rewrite them while it does not.",
+    commandName: "log", abstract: "Inspect a broker's log files, or rewrite them while the broker is stopped.",
     subcommands: [LogDump.self, LogVerify.self, LogSeal.self, LogCompact.self])
 }
 
@@ -12,23 +12,22 @@ struct LogCommand: AsyncParsableCommand {
 struct LogDump: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "dump",
-    abstract: "Print what is in the files of a log directory: segments, indexes, the metadata log, checkpoints, snapshots.",
+    abstract: "Print the contents of segments, indexes, the metadata log, checkpoints and snapshots.",
     discussion: """
-      The kind of a file is told by its name: .log, .log.zst, .index, .timeindex, .txnindex, .snapshot, .checkpoint, \
+      The file name determines the file type: .log, .log.zst, .index, .timeindex, .txnindex, .snapshot, .checkpoint, \
       leader-epoch-checkpoint, the offset checkpoints, partition.metadata, meta.properties. Records of the metadata log (a directory \
-      named __cluster_metadata-0) are decoded. Nothing is changed.
+      named __cluster_metadata-0) are decoded. No file is modified.
 
-      Every checksum is checked. What is corrupt is shown with its position and the reason, on stdout among the rest and on stderr. A \
-      file that cannot be read, or is none of these, is named likewise; the others are read all the same.
+      All checksums are verified. Corruption is reported with its position and cause on both stdout and stderr. Unreadable and \
+      unrecognized files are reported the same way, and the remaining files are still dumped.
 
-      Exit codes: 0 everything was read and is sound; 1 something is corrupt or could not be read; 64 the command line was wrong, or \
-      (nothing being worse) a file was none of a broker's.
+      Exit codes: 0 all files are valid; 1 a file is corrupt or unreadable; 64 usage error, or an unrecognized file and no other error.
       """)
 
-  @Argument(help: "The files.") var files: [String]
-  @Flag(name: .long, help: "One JSON object a line.") var json = false
-  @Flag(name: .long, help: "Of segments only the batches, not their records.") var batchesOnly = false
-  @Flag(name: .long, help: "Decode the records of segments as metadata, whatever the directory is called.") var metadata = false
+  @Argument(help: "Files to dump.") var files: [String]
+  @Flag(name: .long, help: "Print one JSON object per line.") var json = false
+  @Flag(name: .long, help: "Print only batch headers, not records.") var batchesOnly = false
+  @Flag(name: .long, help: "Decode records as cluster metadata, regardless of the directory name.") var metadata = false
 
   func run() async throws {
     var output = DumpOutput(isJSON: self.json)
@@ -51,7 +50,7 @@ struct LogDump: AsyncParsableCommand {
 
   static func dump(_ path: String, batchesOnly: Bool, metadata: Bool, to output: inout DumpOutput) throws(DumpFailure) {
     let parts = path.split(separator: "/")
-    guard var name = parts.last.map(String.init) else { throw DumpFailure("'\(path)' names no file", kind: .unknown) }
+    guard var name = parts.last.map(String.init) else { throw DumpFailure("'\(path)' is not a file path", kind: .unknown) }
     for suffix in [LogFileName.deletedSuffix, LogFileName.temporarySuffix] where name.hasSuffix(suffix) { name.removeLast(suffix.count) }
     let isMetadata = metadata || parts.dropLast().last?.hasPrefix("__cluster_metadata-") == true
     output.begin(path)
@@ -77,8 +76,8 @@ struct LogDump: AsyncParsableCommand {
     case LogFileName.partitionMetadata: try SmallFileDump.partitionMetadata(path, &output)
     case LogDirectoryFile.metaProperties: try SmallFileDump.properties(path, &output)
     default:
-      if Descriptor.isDirectory(path) { throw DumpFailure("it is a directory: name the files in it", kind: .unknown) }
-      throw DumpFailure("'\(name)' is not the name of a file that a broker writes; see --help for those that are known", kind: .unknown)
+      if Descriptor.isDirectory(path) { throw DumpFailure("the path is a directory: specify the files in it", kind: .unknown) }
+      throw DumpFailure("'\(name)' is not a recognized log file name; see --help for the supported types", kind: .unknown)
     }
   }
 }

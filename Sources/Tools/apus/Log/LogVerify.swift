@@ -8,20 +8,19 @@ import Records
 /// `apus log verify`
 struct LogVerify: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "verify", abstract: "Check every byte of a broker's files that has a checksum or a form to keep.",
+    commandName: "verify", abstract: "Verify the checksums and structure of a broker's files.",
     discussion: """
-      Takes data directories, partitions' directories, and files. Reads all segments, sealed or not, and holds each batch against its \
-      checksum, the order of offsets, and the indexes against the batches that they lead to; and reads every checkpoint and snapshot. \
-      Nothing is changed, and the broker may run: what it is just writing is not taken for damage, nor is the torn end of a log that a \
-      crash left, which the next start cuts off.
+      Takes data directories, partition directories and files. Verifies batch checksums, offset order and index entries of plain and \
+      sealed segments, and parses every checkpoint and snapshot. No file is modified, and the broker may be running. An incomplete batch \
+      at the end of a log is not reported: it is a write in progress, or a torn write that the next start truncates.
 
       Example: apus log verify apus-data
 
-      Exit codes: 0 all is sound; 1 something is damaged or could not be read, and is named; 64 the command line was wrong.
+      Exit codes: 0 all files are valid; 1 a file is corrupt or unreadable, and is listed; 64 usage error.
       """)
 
   @Argument(help: "Directories or files.") var paths: [String]
-  @Flag(name: .long, help: "One JSON object for each damaged place, and one at the end.") var json = false
+  @Flag(name: .long, help: "Print one JSON object per error, then a summary object.") var json = false
 
   func run() async throws {
     var output = DumpOutput(isJSON: self.json)
@@ -38,7 +37,7 @@ struct LogVerify: AsyncParsableCommand {
         ("sound", .bool(isSound)),
       ],
       text: "\(check.fileCount) files, \(check.batchCount) batches, \(check.byteCount) bytes: "
-        + (isSound ? "all sound" : "NOT all of it is sound"))
+        + (isSound ? "all valid" : "verification FAILED"))
     output.flush()
     if !isSound { throw ExitCode.failure }
   }
@@ -130,12 +129,12 @@ struct FileCheck {
         continue
       }
       if batch.header.baseOffset < nextOffset {
-        output.corrupt(path, position: position, "the batch begins at offset \(batch.header.baseOffset), and \(nextOffset) was next")
+        output.corrupt(path, position: position, "the batch begins at offset \(batch.header.baseOffset), before next offset \(nextOffset)")
       }
       while let entry = index.first, entry.position <= position {
         index.removeFirst()
         if entry.position != position || !(batch.header.baseOffset...batch.header.lastOffset).contains(entry.offset) {
-          output.corrupt(String(indexPath), position: nil, "offset \(entry.offset) is said to be at \(entry.position), where it is not")
+          output.corrupt(String(indexPath), position: nil, "indexed offset \(entry.offset) is not at position \(entry.position)")
         }
       }
       nextOffset = batch.header.nextOffset
@@ -143,7 +142,7 @@ struct FileCheck {
       self.byteCount += Int64(bytes.readableBytes)
     }
     if let entry = index.first {
-      output.corrupt(String(indexPath), position: nil, "offset \(entry.offset) is said to be at \(entry.position), behind the end")
+      output.corrupt(String(indexPath), position: nil, "indexed offset \(entry.offset) at position \(entry.position) is past the end")
     }
   }
 }

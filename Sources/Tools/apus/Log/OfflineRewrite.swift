@@ -11,14 +11,14 @@ import Storage
 /// `apus log seal`
 struct LogSeal: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "seal", abstract: "Compress closed segments with zstd now, as a running broker does in the background.",
+    commandName: "seal", abstract: "Compress closed segments with zstd offline. A running broker does this in the background.",
     discussion: """
-      Takes partitions' directories, of a broker that does not run: DATA/TOPIC-PARTITION. Topics have the configuration that the broker's \
-      metadata log has for them, unless --config says otherwise. The last segment stays as it is, and so do those that would not shrink.
+      Takes partition directories (DATA/TOPIC-PARTITION) of a stopped broker. Topic configs come from the broker's metadata log; --config \
+      overrides them. The active segment and segments that would not shrink are skipped.
 
       Example: apus log seal apus-data/orders-0 --config segment.zstd.level=9
 
-      Exit codes: 0 done; 1 it could not be done, and everything is as it was; 64 the command line was wrong.
+      Exit codes: 0 success; 1 failure, with no data lost; 64 usage error.
       """)
 
   @OptionGroup var options: OfflineOptions
@@ -32,7 +32,7 @@ struct LogSeal: AsyncParsableCommand {
         guard let stored = report.storedByteCount else { continue }
         (count, before, after) = (count + 1, before + report.byteCount, after + stored)
       }
-      return "\(count) segments sealed, \(before) bytes in \(after)"
+      return "\(count) segments sealed, \(before) bytes compressed to \(after)"
     }
   }
 }
@@ -40,30 +40,30 @@ struct LogSeal: AsyncParsableCommand {
 /// `apus log compact`
 struct LogCompact: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "compact", abstract: "Compact the log of a topic with cleanup.policy=compact now, whatever its share of new records.",
+    commandName: "compact", abstract: "Compact a log with cleanup.policy=compact offline, regardless of its dirty ratio.",
     discussion: """
-      Takes partitions' directories, of a broker that does not run: DATA/TOPIC-PARTITION. Topics have the configuration that the broker's \
-      metadata log has for them, unless --config says otherwise; one that is not compacted is refused. The last segment stays as it is.
+      Takes partition directories (DATA/TOPIC-PARTITION) of a stopped broker. Topic configs come from the broker's metadata log; --config \
+      overrides them. A topic without cleanup.policy=compact is rejected. The active segment is skipped.
 
       Example: apus log compact apus-data/accounts-0
 
-      Exit codes: 0 done; 1 it could not be done, and nothing was lost; 64 the command line was wrong.
+      Exit codes: 0 success; 1 failure, with no data lost; 64 usage error.
       """)
 
-  @Option(name: .long, help: ArgumentHelp("Memory for the keys. Another round begins where it is not enough.", valueName: "size"))
+  @Option(name: .long, help: ArgumentHelp("Memory for the offset map. If it fills up, compaction takes several passes.", valueName: "size"))
   var memory: ByteCountArgument = ByteCountArgument(128 << 20)
   @OptionGroup var options: OfflineOptions
 
   func validate() throws {
-    if self.memory.byteCount < 1 << 20 { throw ValidationError("Less than 1MiB of memory is not enough.") }
+    if self.memory.byteCount < 1 << 20 { throw ValidationError("--memory must be at least 1MiB.") }
   }
 
   func run() async throws {
     try self.options.run { log, now throws in
       guard log.config.compaction != nil else {
         throw CommandFailure(
-          "the topic's cleanup.policy is not compact, and its records with equal keys would be lost; --config cleanup.policy=compact "
-            + "does it all the same")
+          "the topic's cleanup.policy is not compact, and compaction would delete older records of each key; "
+            + "pass --config cleanup.policy=compact to compact it anyway")
       }
       var (read, written) = (Int64(0), Int64(0))
       var end = Offset(-1)
@@ -82,8 +82,8 @@ struct LogCompact: AsyncParsableCommand {
 
 /// What works on a partition's log while no broker does.
 struct OfflineOptions: ParsableArguments {
-  @Argument(help: "Directories of partitions.") var directories: [String]
-  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A configuration of the topic, may be repeated.", valueName: "key=value"))
+  @Argument(help: "Partition directories.") var directories: [String]
+  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A topic config override; may be repeated.", valueName: "key=value"))
   var config: [PairArgument] = []
 
   /// Runs `body` on each log, and prints what it says.
@@ -106,8 +106,8 @@ struct OfflineOptions: ParsableArguments {
     let parts = directory.split(separator: "/", omittingEmptySubsequences: false).filter { !$0.isEmpty || directory.hasPrefix("/") }
     guard let name = parts.last(where: { !$0.isEmpty }), let partition = LogFileName.partition(ofDirectory: String(name)),
       Descriptor.isDirectory(directory)
-    else { throw CommandFailure("it is not the directory of a partition, such as apus-data/orders-0") }
-    guard partition.topic != "__cluster_metadata" else { throw CommandFailure("the metadata log is neither sealed nor compacted") }
+    else { throw CommandFailure("not a partition directory, such as apus-data/orders-0") }
+    guard partition.topic != "__cluster_metadata" else { throw CommandFailure("the metadata log cannot be sealed or compacted") }
     let data = Self.parent(of: directory)
     let config = try self.config(of: partition.topic, in: data)
     let store = try Self.open(data)
@@ -136,7 +136,7 @@ struct OfflineOptions: ParsableArguments {
     do {
       let text = String(decoding: try Descriptor.readAll(file, byteCountMax: 1 << 20), as: UTF8.self)
       properties = try MetaProperties(text: text, newDirectoryID: .zero)
-    } catch { throw CommandFailure("\(path) is no data directory of a broker: \(file): \(error)") }
+    } catch { throw CommandFailure("\(path) is not a broker data directory: \(file): \(error)") }
     var generator = SystemRandomNumberGenerator()
     do throws(StorageError) {
       return try Storage.LogDirectory.open(
@@ -144,7 +144,7 @@ struct OfflineOptions: ParsableArguments {
         generator: &generator)
     } catch {
       guard case .directoryInUse = error else { throw error }
-      throw CommandFailure("a broker runs on \(path), and does this by itself; stop it first if it has to be done now")
+      throw CommandFailure("\(path) is in use by a running broker, which does this in the background; stop the broker to do it offline")
     }
   }
 

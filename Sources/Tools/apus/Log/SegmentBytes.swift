@@ -36,11 +36,11 @@ final class SegmentBytes {
   private func readTable(fileByteCount: Int64) throws(DumpFailure) -> SeekTable {
     let footerStart = fileByteCount - Int64(SeekTable.footerByteCount)
     guard footerStart >= 0, let tableByteCount = SeekTable.encodedByteCount(footer: try self.bytes(footerStart, SeekTable.footerByteCount))
-    else { throw DumpFailure("it does not end with a seek table", at: max(footerStart, 0)) }
+    else { throw DumpFailure("the file does not end with a seek table", at: max(footerStart, 0)) }
     let start = fileByteCount - Int64(tableByteCount)
     let framesEnd = start - Int64(SealedLogInfo.encodedByteCount)
     guard framesEnd >= 0, let table = SeekTable(decoding: try self.bytes(start, tableByteCount), precededBy: framesEnd) else {
-      throw DumpFailure("its seek table is damaged", at: max(start, 0))
+      throw DumpFailure("the seek table is corrupt", at: max(start, 0))
     }
     return table
   }
@@ -70,7 +70,7 @@ final class SegmentBytes {
     compressed.withUnsafeBytes { input in
       do throws(CompressionError) { try frames.decompress(input, byteCount: frame.byteCount, into: &buffer) } catch { failure = error }
     }
-    if let failure { throw DumpFailure("the frame is damaged: \(failure)", at: frame.position) }
+    if let failure { throw DumpFailure("the zstd frame is corrupt: \(failure)", at: frame.position) }
     return frame.byteCount
   }
 }

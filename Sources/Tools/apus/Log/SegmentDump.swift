@@ -33,7 +33,7 @@ struct SegmentDump {
         isSound = false
       }
       if let lastOffset, batch.header.baseOffset <= lastOffset {
-        let reason = "The batch begins at offset \(batch.header.baseOffset), but \(lastOffset) came before."
+        let reason = "The batch begins at offset \(batch.header.baseOffset), but the previous batch ends at offset \(lastOffset)."
         output.corrupt(self.path, position: position, reason)
       }
       lastOffset = batch.header.lastOffset

@@ -11,13 +11,13 @@ enum SmallFileDump {
   }
 
   private static func text(_ path: String) throws(DumpFailure) -> String {
-    guard let text = String(validating: try self.read(path), as: UTF8.self) else { throw DumpFailure("it is not text (UTF-8)") }
+    guard let text = String(validating: try self.read(path), as: UTF8.self) else { throw DumpFailure("the file is not UTF-8 text") }
     return text
   }
 
   static func leaderEpochs(_ path: String, _ output: inout DumpOutput) throws(DumpFailure) {
     guard let cache = LeaderEpochCache(checkpointText: try self.text(path)) else {
-      throw DumpFailure("it is not a leader epoch checkpoint: version 0, a count, and that many ascending lines of epoch and offset")
+      throw DumpFailure("not a leader epoch checkpoint: expected version 0, a count, and that many ascending lines of epoch and offset")
     }
     for entry in cache.entries {
       output.emit(
@@ -28,7 +28,7 @@ enum SmallFileDump {
 
   static func offsets(_ path: String, _ output: inout DumpOutput) throws(DumpFailure) {
     guard let offsets = CheckpointText.offsets(of: try self.text(path)) else {
-      throw DumpFailure("it is not an offset checkpoint: version 0, a count, and that many lines of topic, partition and offset")
+      throw DumpFailure("not an offset checkpoint: expected version 0, a count, and that many lines of topic, partition and offset")
     }
     for (partition, offset) in offsets.sorted(by: { $0.key < $1.key }) {
       output.emit(
@@ -42,7 +42,7 @@ enum SmallFileDump {
 
   static func partitionMetadata(_ path: String, _ output: inout DumpOutput) throws(DumpFailure) {
     guard let id = PartitionMetadataFile.topicID(of: try self.text(path)) else {
-      throw DumpFailure("it is not partition metadata: version 0 and a topic id")
+      throw DumpFailure("not partition metadata: expected version 0 and a topic id")
     }
     output.emit("partitionMetadata", [("topicId", .string("\(id)"))], text: "  topic id \(id)")
   }
@@ -57,7 +57,7 @@ enum SmallFileDump {
           ("directoryId", properties.directoryID == .zero ? .null : .string("\(properties.directoryID)")),
         ], text: "  cluster id \(properties.clusterID), node id \(properties.nodeID), directory id \(properties.directoryID)")
     } catch {
-      throw DumpFailure("it is not valid: \(error)")
+      throw DumpFailure("invalid meta.properties: \(error)")
     }
   }
 
@@ -71,7 +71,7 @@ enum SmallFileDump {
     do throws(ProducerSnapshot.DecodingError) {
       table = try ProducerSnapshot.decode(bytes, endOffset: .zero)
     } catch {
-      throw DumpFailure("it is not a producer snapshot: \(error)")
+      throw DumpFailure("not a producer snapshot: \(error)")
     }
     for entry in table.sortedEntries {
       let transaction = entry.transactionFirstOffset.map { "\($0)" } ?? "-"

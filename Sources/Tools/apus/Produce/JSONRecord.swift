@@ -22,20 +22,20 @@ enum JSONRecord {
     guard case .object(let members) = value else { throw Failure("the line is not a JSON object") }
     for (name, _) in members where !Self.fields.contains(name) && !Self.descriptions.contains(name) {
       let known = Self.fields.joined(separator: ", ")
-      throw Failure("'\(name)' is not a field of a record; there are \(known) (and \(Self.descriptions.joined(separator: ", ")), ignored)")
+      throw Failure("unknown record field '\(name)'; valid fields: \(known) (ignored: \(Self.descriptions.joined(separator: ", ")))")
     }
-    if value["payload"] != nil, value["value"] != nil { throw Failure("'payload' and 'value' are the same; give one") }
+    if value["payload"] != nil, value["value"] != nil { throw Failure("'payload' and 'value' are aliases; specify only one") }
     var record = ProducerRecord(topic: topic, value: try Self.bytes(value["payload"] ?? value["value"], "payload"))
     record.key = try Self.bytes(value["key"], "key")
     switch value["partition"] {
     case nil, .null?: break
     case .integer(let number)? where number >= 0 && number <= Int64(Int32.max): record.partition = Int32(number)
-    default: throw Failure("'partition' is not the number of a partition")
+    default: throw Failure("'partition' is not a valid partition number")
     }
     switch value["ts"] {
     case nil, .null?: break
     case .integer(let milliseconds)? where milliseconds >= -1: record.timestamp = milliseconds
-    default: throw Failure("'ts' is not a time in milliseconds since 1970")
+    default: throw Failure("'ts' is not a timestamp in epoch milliseconds")
     }
     record.headers = try Self.headers(value["headers"])
     return record

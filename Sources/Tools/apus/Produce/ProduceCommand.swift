@@ -17,62 +17,61 @@ struct ProduceCommand: AsyncParsableCommand {
     commandName: "produce",
     abstract: "Produce every line of the input as a record.",
     discussion: """
-      Lines come from stdin or from --file, without their line end; an empty line is a record with an empty value. Records without a key \
-      or --partition are spread over the partitions a batch at a time, those with a key go where every Kafka client puts that key.
+      Reads lines from stdin or --file and strips the newline. An empty line produces an empty value. Without --partition, keyed records \
+      use Kafka's default partitioner, and records without a key switch partition after each batch.
 
       Examples:
         cat access.log | apus produce logs --compression zstd
         printf 'a:1\\nb:2\\n' | apus produce table --key-separator :
         apus consume t --from-beginning --exit-at-end --json | apus produce u --json
 
-      When a broker goes away, stderr says so, and again when it is back; records wait for it as long as --timeout.
+      Lost and restored broker connections are reported on stderr. Delivery is retried until --timeout expires.
 
-      Exit codes: 0 every record was acknowledged as --acks asks; 1 one was not, or the input could not be read; 64 the command line was \
-      wrong.
+      Exit codes: 0 all records acknowledged according to --acks; 1 delivery failed or input unreadable; 64 usage error.
       """)
 
   @Argument(help: "The topic.") var topic: String
   @Option(name: .long, help: ArgumentHelp("Read this file instead of stdin.", valueName: "path")) var file: String?
   @Option(
-    name: .long, help: ArgumentHelp("What stands before the first of these is the key; a line without it has none.", valueName: "text"))
+    name: .long, help: ArgumentHelp("Text before the first separator is the key. A line without one has a null key.", valueName: "text"))
   var keySeparator: String?
-  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A header for every record, may be repeated.", valueName: "key=value"))
+  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A header for every record; may be repeated.", valueName: "key=value"))
   var header: [PairArgument] = []
-  @Option(name: .long, help: ArgumentHelp("Put every record into this partition.", valueName: "n")) var partition: Int32?
+  @Option(name: .long, help: ArgumentHelp("Produce all records to this partition.", valueName: "n")) var partition: Int32?
   @Option(
     name: .long,
-    help: ArgumentHelp("Whose acknowledgement counts: 0 nobody's, 1 the leader's, all the in-sync replicas'.", valueName: "0|1|all"))
+    help: ArgumentHelp("Required acknowledgements: 0 (none), 1 (the leader) or all (the ISR).", valueName: "0|1|all"))
   var acks: AcksArgument = AcksArgument(.all)
-  @Option(name: .long, help: "How batches are compressed.") var compression: CompressionArgument = CompressionArgument(.none)
+  @Option(name: .long, help: "Compression codec.") var compression: CompressionArgument = CompressionArgument(.none)
   @Flag(
     name: .long,
     help: """
-      Each line is a JSON object as `consume --json` writes it: payload, key, headers, partition and ts; any may be missing, others are \
-      refused.
+      Parse each line as a JSON object in the format of `consume --json`: payload, key, headers, partition and ts. All fields are \
+      optional. Unknown fields are rejected.
       """)
   var json = false
-  @Option(name: .long, help: ArgumentHelp("Bytes gathered per partition before they are sent.", valueName: "size"))
+  @Option(name: .long, help: ArgumentHelp("Batch size per partition.", valueName: "size"))
   var batchSize: ByteCountArgument = ByteCountArgument(256 << 10)
-  @Option(name: .long, help: ArgumentHelp("How long a batch that is not full waits for more.", valueName: "duration"))
+  @Option(name: .long, help: ArgumentHelp("How long to wait for a batch to fill.", valueName: "duration"))
   var linger: DurationArgument = DurationArgument(.milliseconds(5))
   @OptionGroup var client: ClientOptions
 
   @Option(
     name: .long,
     help: ArgumentHelp(
-      "Write all in one transaction: readers of committed records see everything or nothing. Whoever has the id fences those before.",
+      "Produce in one transaction: read_committed consumers see all records or none. Fences earlier producers with this id.",
       valueName: "id"))
   var transactionalId: String?
 
   func validate() throws {
     if let transactionalId {
       if transactionalId.isEmpty { throw ValidationError("A transactional id cannot be empty.") }
-      if self.acks.acknowledgement != .all { throw ValidationError("Transactions need --acks all.") }
+      if self.acks.acknowledgement != .all { throw ValidationError("--transactional-id requires --acks all.") }
     }
     if let keySeparator, keySeparator.isEmpty { throw ValidationError("The key separator cannot be empty.") }
-    if self.json, self.keySeparator != nil { throw ValidationError("With --json the key stands in the object: leave --key-separator out.") }
-    if let partition, partition < 0 { throw ValidationError("Partitions count from 0.") }
-    if self.batchSize.byteCount < 1 || self.batchSize.byteCount > 1 << 30 { throw ValidationError("A batch has 1 byte to 1GiB.") }
+    if self.json, self.keySeparator != nil { throw ValidationError("--key-separator cannot be used with --json: set the 'key' field.") }
+    if let partition, partition < 0 { throw ValidationError("--partition cannot be negative.") }
+    if self.batchSize.byteCount < 1 || self.batchSize.byteCount > 1 << 30 { throw ValidationError("--batch-size must be 1 byte to 1GiB.") }
   }
 
   /// What became of the records so far. Told by the client's thread, read by ours.

@@ -7,13 +7,12 @@ import JSON
 struct SimCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "sim",
-    abstract: "Run whole clusters in virtual time, with everything going wrong that can.",
+    abstract: "Simulate whole clusters in virtual time with fault injection.",
     discussion: """
-      Controllers, brokers, disks, network and clients run in one thread, on the code that `apus start` runs. From a seed follows \
-      everything: what goes wrong, when, and what comes of it.
+      Controllers, brokers, disks, network and clients run in one thread, using the same code as `apus start`. The seed determines the \
+      faults, their timing and the outcome.
 
-      Exit codes: 0 every promise was kept; 1 one was broken, with the story and the command that shows it again; 64 the command line \
-      was wrong.
+      Exit codes: 0 all invariants held; 1 an invariant was violated (the trace and a replay command are printed); 64 usage error.
       """,
     subcommands: [SimRunCommand.self, SimMutantsCommand.self])
 }
@@ -24,51 +23,50 @@ extension NodeRoles: ExpressibleByArgument {}
 /// `apus sim run`
 struct SimRunCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "run", abstract: "Run seeds, and say what was broken.",
+    commandName: "run", abstract: "Run seeds and report invariant violations.",
     discussion: "Faults: \(FaultKind.allCases.map(\.rawValue).joined(separator: ", ")).")
 
-  @Option(name: .long, help: ArgumentHelp("How many seeds to run, one after the other.", valueName: "n")) var seeds: UInt64 = 20
-  @Option(name: .long, help: ArgumentHelp("The first seed. Default: any.", valueName: "seed")) var seed: UInt64?
-  @Option(name: .long, help: ArgumentHelp("Nodes of the cluster: 1 to 9.", valueName: "n")) var nodes = 3
+  @Option(name: .long, help: ArgumentHelp("Number of consecutive seeds to run.", valueName: "n")) var seeds: UInt64 = 20
+  @Option(name: .long, help: ArgumentHelp("The first seed. Default: random.", valueName: "seed")) var seed: UInt64?
+  @Option(name: .long, help: ArgumentHelp("Number of nodes, 1 to 9.", valueName: "n")) var nodes = 3
   @Option(
     name: .long,
-    help: "What they are: combined, controllers and brokers at once; separate, controllers, beside as many brokers as the topics need.")
+    help: "Node roles: combined (controller and broker) or separate (controllers, plus as many brokers as the topics need).")
   var roles = NodeRoles.combined
-  @Option(name: .long, help: ArgumentHelp("Virtual seconds of each run, at most: it ends once all has healed.", valueName: "s"))
+  @Option(name: .long, help: ArgumentHelp("Maximum virtual seconds per run. A run ends once the cluster has recovered.", valueName: "s"))
   var seconds: Int64 = 60
   @Option(
     name: .long,
     help: ArgumentHelp(
-      "What may go wrong, by commas, or all; of these each seed has a part. Default: all but slow-opening and upkeep.", valueName: "names"))
+      "Comma-separated faults, or all. Each seed uses a subset. Default: all except slow-opening and upkeep.", valueName: "names"))
   var faults: String?
   @Option(
     name: .long,
     help: """
-      How much the clients do: busy; varied, as each seed decides, which takes less time; and besides those groups, with consumer groups; \
-      migration, with one that changes its protocol; transactions, with applications that write in transactions; mixed, with groups and \
-      transactions.
+      Client workload: busy; varied (chosen by the seed, faster); groups (adds consumer groups); migration (adds a group that changes \
+      protocol); transactions (adds transactional applications); mixed (adds groups and transactions).
       """)
   var load = ClientLoad.busy
   @Option(
     name: .long,
-    help: ArgumentHelp("Processes at one time. Default: one per processor. Reports come in the order of the seeds.", valueName: "n"))
+    help: ArgumentHelp("Number of parallel processes. Default: one per CPU. Results are printed in seed order.", valueName: "n"))
   var jobs: Int?
-  @Option(name: .long, help: ArgumentHelp("Go on until so many seeds have failed.", valueName: "n")) var failures = 1
-  @Option(name: .long, help: ArgumentHelp("A deliberate bug that every node has; in test builds only.", valueName: "name"))
+  @Option(name: .long, help: ArgumentHelp("Stop after this many failed seeds.", valueName: "n")) var failures = 1
+  @Option(name: .long, help: ArgumentHelp("Enable this deliberate bug on every node. Test builds only.", valueName: "name"))
   var mutant: String?
-  @Flag(name: .long, help: "One JSON object per line: each seed's report, then the whole.") var json = false
-  @Flag(name: .long, help: ArgumentHelp("The story of every seed, also of those that are good.")) var verbose = false
+  @Flag(name: .long, help: "Print one JSON object per seed, then a summary object.") var json = false
+  @Flag(name: .long, help: ArgumentHelp("Print the trace of every seed, including passing ones.")) var verbose = false
   /// For the processes that the command starts: says which seed it begins, and gives its report as a line of JSON.
   @Flag(name: .long, help: .hidden) var worker = false
 
   func validate() throws {
-    if !(1...9).contains(self.nodes) { throw ValidationError("--nodes is between 1 and 9.") }
+    if !(1...9).contains(self.nodes) { throw ValidationError("--nodes must be between 1 and 9.") }
     if !(20...86_400).contains(self.seconds) {
-      throw ValidationError("--seconds is between 20 and 86400: trouble and recovery take their time.")
+      throw ValidationError("--seconds must be between 20 and 86400, to leave time for faults and recovery.")
     }
-    if self.seeds < 1 { throw ValidationError("--seeds is at least 1.") }
-    if let jobs, !(1...256).contains(jobs) { throw ValidationError("--jobs is between 1 and 256.") }
-    if self.failures < 1 { throw ValidationError("--failures is at least 1.") }
+    if self.seeds < 1 { throw ValidationError("--seeds must be at least 1.") }
+    if let jobs, !(1...256).contains(jobs) { throw ValidationError("--jobs must be between 1 and 256.") }
+    if self.failures < 1 { throw ValidationError("--failures must be at least 1.") }
     _ = try self.faultKinds()
   }
 
@@ -77,7 +75,7 @@ struct SimRunCommand: AsyncParsableCommand {
     var kinds: Set<FaultKind> = []
     for name in faults.split(separator: ",").map(String.init) {
       guard let named = FaultKind.named(name) else {
-        throw ValidationError("'\(name)' is no fault: there are \(FaultKind.allCases.map(\.rawValue).joined(separator: ", ")), and none")
+        throw ValidationError("unknown fault '\(name)'; valid values: \(FaultKind.allCases.map(\.rawValue).joined(separator: ", ")), none")
       }
       kinds.formUnion(named)
     }
@@ -89,7 +87,7 @@ struct SimRunCommand: AsyncParsableCommand {
       nodeCount: self.nodes, duration: .seconds(self.seconds), faults: try self.faultKinds(), load: self.load,
       traceCapacity: self.verbose ? 200_000 : 1_000)
     (options.roles, options.isVerbose) = (self.roles, self.verbose)
-    if let mutant, !options.setMutant(mutant) { throw ValidationError("'\(mutant)' is no deliberate bug of this build") }
+    if let mutant, !options.setMutant(mutant) { throw ValidationError("this build has no mutant '\(mutant)'") }
     return options
   }
 

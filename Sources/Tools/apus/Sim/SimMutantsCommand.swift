@@ -5,21 +5,21 @@ import JSON
 /// `apus sim mutants`
 struct SimMutantsCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "mutants", abstract: "Run the simulation on deliberate bugs, and say which it finds.",
+    commandName: "mutants", abstract: "Check that the simulation detects deliberate bugs (mutants).",
     discussion: """
-      Only in builds that can have them: debug builds, and those with `-Xswiftc -DAPUS_MUTANTS`. Each is run with the troubles and the \
-      seeds that its case names, until one seed shows it.
+      Requires a debug build or one built with `-Xswiftc -DAPUS_MUTANTS`. Each mutant runs with its own faults and seed range until a seed \
+      detects it.
 
-      Exit codes: 0 all were found; 1 one was not; 64 the command line was wrong, or the build has none.
+      Exit codes: 0 all mutants detected; 1 a mutant was not detected; 64 usage error, or the build has no mutants.
       """)
 
-  @Argument(help: ArgumentHelp("Their names. Default: all.", valueName: "name")) var names: [String] = []
-  @Flag(name: .long, help: "One JSON object per line: each bug, and what the first seed that shows it has to say.") var json = false
+  @Argument(help: ArgumentHelp("Mutant names. Default: all.", valueName: "name")) var names: [String] = []
+  @Flag(name: .long, help: "Print one JSON object per mutant, with the violations of the first seed that detects it.") var json = false
 
   func run() async throws {
     #if APUS_MUTANTS
       for name in self.names where !MutantCase.all.contains(where: { $0.mutant == name }) {
-        throw ValidationError("'\(name)' is no deliberate bug that the simulation is known to find")
+        throw ValidationError("'\(name)' is not a mutant with a simulation case")
       }
       var missed: [String] = []
       for mutant in MutantCase.all where self.names.isEmpty || self.names.contains(mutant.mutant) {

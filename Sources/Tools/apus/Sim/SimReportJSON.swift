@@ -43,7 +43,7 @@ extension SimSweep.Outcome {
       return values.compactMap { if case .string(let text) = $0 { text } else { nil } }
     }
     func text(_ name: String) -> String { if case .string(let text)? = json[name] { text } else { "" } }
-    guard let seed = UInt64(text("seed")) else { throw CommandFailure("a worker's line without a seed: \(line.prefix(200))") }
+    guard let seed = UInt64(text("seed")) else { throw CommandFailure("worker output has no seed: \(line.prefix(200))") }
     var virtualSeconds = 0.0
     if case .number(let seconds)? = json["virtual_seconds"] { virtualSeconds = seconds }
     if case .integer(let seconds)? = json["virtual_seconds"] { virtualSeconds = Double(seconds) }

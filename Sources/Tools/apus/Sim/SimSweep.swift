@@ -123,11 +123,11 @@ final class SimSweep: Sendable {
       if let begun, self.needs(begun) {
         // The process ended in the middle of a run: an invariant of the code that it ran.
         var outcome = Outcome(seed: begun, replay: options.replay(seed: begun))
-        outcome.problems = ["the process ended: " + complaint.split(separator: "\n").prefix(40).joined(separator: "\n")]
+        outcome.problems = ["the worker process exited: " + complaint.split(separator: "\n").prefix(40).joined(separator: "\n")]
         self.take(outcome, line: nil)
         next = begun + 1
       }
-      if next == before, self.needs(next) { throw CommandFailure("a worker ended without a word: \(complaint)") }
+      if next == before, self.needs(next) { throw CommandFailure("a worker exited without a result: \(complaint)") }
     }
   }
 
@@ -164,7 +164,7 @@ final class SimSweep: Sendable {
   private static func show(_ outcome: Outcome) {
     for line in outcome.trace { print(line) }
     for problem in outcome.problems { print("seed \(outcome.seed): \(problem)") }
-    if outcome.problems.isEmpty { print("seed \(outcome.seed): every promise was kept") }
+    if outcome.problems.isEmpty { print("seed \(outcome.seed): all invariants held") }
     print("again: \(outcome.replay)")
   }
 
@@ -195,7 +195,7 @@ final class SimSweep: Sendable {
       \(Readable.count(Int(Double(totals.events) / seconds))) events/s
       """)
     print(totals.coverage.marks.map { "\($0.mark.name) \($0.count)" }.joined(separator: ", "))
-    print(totals.failed.isEmpty ? "every promise was kept" : "broken in seed \(totals.failed.map(String.init).joined(separator: ", "))")
+    print(totals.failed.isEmpty ? "all invariants held" : "failed seeds: \(totals.failed.map(String.init).joined(separator: ", "))")
     return totals.failed.isEmpty
   }
 }

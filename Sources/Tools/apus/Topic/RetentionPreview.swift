@@ -94,10 +94,10 @@ extension RetentionPreview {
       var output: [String] = []
       let kept = [
         self.limits.milliseconds.map { "for \(DurationArgument(.milliseconds($0)))" },
-        self.limits.byteCount.map { "up to \(Readable.bytes($0)) a partition" },
+        self.limits.byteCount.map { "up to \(Readable.bytes($0)) per partition" },
       ].compactMap { $0 }
-      if self.limits.isCompacted { output.append("\(self.topic) would be compacted: of each key only the last record stays.") }
-      if kept.isEmpty { return output + ["Its records would be kept whatever their age and size."] }
+      if self.limits.isCompacted { output.append("\(self.topic) would be compacted: only the latest record per key is retained.") }
+      if kept.isEmpty { return output + ["No time or size retention limit would apply."] }
       var table = TextTable([
         ("PARTITION", .right), ("START", .right), ("END", .right), ("KEPT FROM", .right), ("RECORDS", .right), ("SIZE", .right),
       ])
@@ -112,7 +112,7 @@ extension RetentionPreview {
         ])
       }
       output.append(
-        "\(self.topic) would keep its records \(kept.joined(separator: " and ")). What is beyond that goes by whole segments: about")
+        "\(self.topic) would retain records \(kept.joined(separator: " and ")). Retention deletes whole segments. Estimate:")
       let total = self.total
       let (count, byteCount) = (Readable.count(Int(total.recordCount)), Readable.bytes(total.byteCount))
       return output + table.lines + ["\(count) records, about \(byteCount), would be deleted."]

@@ -7,7 +7,7 @@ struct TopicCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "topic",
     abstract: "Create, list, describe, alter and delete topics.",
-    discussion: "Exit codes: 0 done; 1 refused by the cluster or not reachable, with the reason on stderr; 64 the command line was wrong.",
+    discussion: "Exit codes: 0 success; 1 request rejected or cluster unreachable, with the reason on stderr; 64 usage error.",
     subcommands: [TopicCreate.self, TopicList.self, TopicDescribe.self, TopicAlter.self, TopicDelete.self])
 
   /// Runs `body` with an administration client and closes it afterwards.
@@ -30,24 +30,24 @@ struct TopicCreate: AsyncParsableCommand {
     discussion: """
       Example: apus topic create orders --partitions 6 --config retention.ms=86400000
 
-      Exit codes: 0 every topic was created (or existed, with --if-not-exists); 1 one was refused; 64 the command line was wrong.
+      Exit codes: 0 all topics created (or already exist, with --if-not-exists); 1 a topic was rejected; 64 usage error.
       """)
 
-  @Argument(help: "The topics' names.") var names: [String]
-  @Option(name: .long, help: ArgumentHelp("Partitions of each. Default: the broker's num.partitions.", valueName: "n"))
+  @Argument(help: "Topic names.") var names: [String]
+  @Option(name: .long, help: ArgumentHelp("Partitions per topic. Default: the broker's num.partitions.", valueName: "n"))
   var partitions: Int32?
-  @Option(name: .long, help: ArgumentHelp("Replicas of each partition. Default: the broker's default.replication.factor.", valueName: "n"))
+  @Option(name: .long, help: ArgumentHelp("Replication factor. Default: the broker's default.replication.factor.", valueName: "n"))
   var replicationFactor: Int16?
-  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A topic configuration, may be repeated.", valueName: "key=value"))
+  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A topic config to set; may be repeated.", valueName: "key=value"))
   var config: [PairArgument] = []
-  @Flag(name: .long, help: "Leave topics alone that exist already.") var ifNotExists = false
-  @Flag(name: .long, help: "Only check whether it would succeed.") var validateOnly = false
+  @Flag(name: .long, help: "Skip topics that already exist.") var ifNotExists = false
+  @Flag(name: .long, help: "Validate the request without applying it.") var validateOnly = false
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
-    if self.names.isEmpty { throw ValidationError("Name at least one topic.") }
-    if let partitions, partitions < 1 { throw ValidationError("A topic has at least one partition.") }
-    if let replicationFactor, replicationFactor < 1 { throw ValidationError("A partition has at least one replica.") }
+    if self.names.isEmpty { throw ValidationError("Specify at least one topic.") }
+    if let partitions, partitions < 1 { throw ValidationError("--partitions must be at least 1.") }
+    if let replicationFactor, replicationFactor < 1 { throw ValidationError("--replication-factor must be at least 1.") }
   }
 
   func run() async throws {
@@ -72,10 +72,10 @@ struct TopicCreate: AsyncParsableCommand {
 struct TopicList: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "list", abstract: "List topics, one name per line.",
-    discussion: "Exit codes: 0 done; 1 the cluster was not reachable; 64 the command line was wrong.")
+    discussion: "Exit codes: 0 success; 1 cluster unreachable; 64 usage error.")
 
-  @Flag(name: .long, help: "One JSON array of names.") var json = false
-  @Flag(name: .long, help: "Leave out the cluster's own topics.") var excludeInternal = false
+  @Flag(name: .long, help: "Print a JSON array of names.") var json = false
+  @Flag(name: .long, help: "Exclude internal topics.") var excludeInternal = false
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
@@ -95,37 +95,37 @@ struct TopicList: AsyncParsableCommand {
 /// `apus topic alter`
 struct TopicAlter: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "alter", abstract: "Change a topic's configuration or give it more partitions.",
+    commandName: "alter", abstract: "Change a topic's configuration or add partitions.",
     discussion: """
       Example: apus topic alter orders --config retention.ms=3600000 --delete-config cleanup.policy --partitions 12
 
-      With --dry-run nothing changes: it says what retention would delete.
+      --dry-run changes nothing and shows what retention would delete.
 
-      Exit codes: 0 done; 1 refused; 64 the command line was wrong.
+      Exit codes: 0 success; 1 request rejected; 64 usage error.
       """)
 
-  @Argument(help: "The topic's name.") var name: String
-  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A configuration to set, may be repeated.", valueName: "key=value"))
+  @Argument(help: "Topic name.") var name: String
+  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A topic config to set; may be repeated.", valueName: "key=value"))
   var config: [PairArgument] = []
   @Option(
     name: .long, parsing: .singleValue,
-    help: ArgumentHelp("A configuration to put back to its default, may be repeated.", valueName: "key"))
+    help: ArgumentHelp("A topic config to reset to its default; may be repeated.", valueName: "key"))
   var deleteConfig: [String] = []
   @Option(
-    name: .long, help: ArgumentHelp("Partitions in all. The number can only grow, and keys move to other partitions.", valueName: "n"))
+    name: .long, help: ArgumentHelp("New partition count. It can only increase, and keys may map to other partitions.", valueName: "n"))
   var partitions: Int32?
-  @Flag(name: .long, help: "Only check whether it would succeed.") var validateOnly = false
-  @Flag(name: .long, help: "Only check whether it would succeed, and say which records would be deleted.") var dryRun = false
-  @Flag(name: .long, help: "With --dry-run: one JSON object.") var json = false
+  @Flag(name: .long, help: "Validate the request without applying it.") var validateOnly = false
+  @Flag(name: .long, help: "Validate the request and show which records retention would delete.") var dryRun = false
+  @Flag(name: .long, help: "With --dry-run: print a JSON object.") var json = false
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
     if self.config.isEmpty, self.deleteConfig.isEmpty, self.partitions == nil {
-      throw ValidationError("Say what to change: --config, --delete-config or --partitions.")
+      throw ValidationError("Specify --config, --delete-config or --partitions.")
     }
-    if self.json, !self.dryRun { throw ValidationError("--json goes with --dry-run.") }
+    if self.json, !self.dryRun { throw ValidationError("--json requires --dry-run.") }
     for pair in self.config where self.deleteConfig.contains(pair.name) {
-      throw ValidationError("'\(pair.name)' cannot be set and deleted at once.")
+      throw ValidationError("'\(pair.name)' cannot be both set and deleted.")
     }
   }
 
@@ -160,13 +160,13 @@ struct TopicAlter: AsyncParsableCommand {
 /// `apus topic delete`
 struct TopicDelete: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "delete", abstract: "Delete topics and everything in them.",
+    commandName: "delete", abstract: "Delete topics and their records.",
     discussion: """
-      Exit codes: 0 every topic was deleted (or was not there, with --if-exists); 1 one was refused; 64 the command line was wrong.
+      Exit codes: 0 all topics deleted (or missing, with --if-exists); 1 a deletion was rejected; 64 usage error.
       """)
 
-  @Argument(help: "The topics' names.") var names: [String]
-  @Flag(name: .long, help: "Do not mind topics that do not exist.") var ifExists = false
+  @Argument(help: "Topic names.") var names: [String]
+  @Flag(name: .long, help: "Skip topics that do not exist.") var ifExists = false
   @OptionGroup var client: ClientOptions
 
   func run() async throws {

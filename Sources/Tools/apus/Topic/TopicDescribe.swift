@@ -6,10 +6,10 @@ import KafkaClient
 struct TopicDescribe: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "describe", abstract: "Show partitions, leaders, replicas, offsets, sizes and configuration of topics.",
-    discussion: "Exit codes: 0 done; 1 a topic does not exist, or the cluster was not reachable; 64 the command line was wrong.")
+    discussion: "Exit codes: 0 success; 1 unknown topic or cluster unreachable; 64 usage error.")
 
-  @Argument(help: "The topics' names. Default: all.") var names: [String] = []
-  @Flag(name: .long, help: "One JSON array of topics.") var json = false
+  @Argument(help: "Topic names. Default: all.") var names: [String] = []
+  @Flag(name: .long, help: "Print a JSON array of topics.") var json = false
   @OptionGroup var client: ClientOptions
 
   func run() async throws {

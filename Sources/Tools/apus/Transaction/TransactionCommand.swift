@@ -6,29 +6,29 @@ import KafkaClient
 struct TransactionCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "txn",
-    abstract: "List and describe transactions, find those that hang, abort them.",
-    discussion: "Exit codes: 0 done; 1 refused by the cluster or not reachable, with the reason on stderr; 64 the command line was wrong.",
+    abstract: "List, describe and abort transactions, and find hanging ones.",
+    discussion: "Exit codes: 0 success; 1 request rejected or cluster unreachable, with the reason on stderr; 64 usage error.",
     subcommands: [TransactionList.self, TransactionDescribe.self, TransactionAbort.self])
 }
 
 /// Which open transactions are taken to hang.
 struct HangingOptions: ParsableArguments {
-  @Flag(name: .long, help: "Those that are open in a partition and that no coordinator will end.") var hanging = false
+  @Flag(name: .long, help: "Select hanging transactions: open in a partition, with no coordinator to end them.") var hanging = false
   @Option(
     name: .long, parsing: .singleValue,
-    help: ArgumentHelp("With --hanging: look only at this topic; may be repeated.", valueName: "name"))
+    help: ArgumentHelp("With --hanging: check only this topic; may be repeated.", valueName: "name"))
   var topic: [String] = []
   @Option(
     name: .long,
     help: ArgumentHelp(
-      "With --hanging: leave out what was written to within this time, the longest that a transaction may stay open. Default: 15m.",
+      "With --hanging: the maximum transaction timeout. Transactions with a more recent write are skipped. Default: 15m.",
       valueName: "duration"))
   var maxTransactionTimeout: DurationArgument?
 
   func validate() throws {
     if self.hanging { return }
-    if !self.topic.isEmpty { throw ValidationError("--topic goes with --hanging.") }
-    if self.maxTransactionTimeout != nil { throw ValidationError("--max-transaction-timeout goes with --hanging.") }
+    if !self.topic.isEmpty { throw ValidationError("--topic requires --hanging.") }
+    if self.maxTransactionTimeout != nil { throw ValidationError("--max-transaction-timeout requires --hanging.") }
   }
 
   func find(_ admin: KafkaAdmin) async throws -> [OpenTransaction] {
@@ -43,24 +43,24 @@ struct HangingOptions: ParsableArguments {
 /// `apus txn list`
 struct TransactionList: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "list", abstract: "List transactional ids, or transactions that hang.",
+    commandName: "list", abstract: "List transactional ids or hanging transactions.",
     discussion: """
-      A transaction that hangs keeps readers of committed records from everything behind it. `apus txn abort --hanging` ends them all. \
-      Both leave out what was written to lately, and fail while a coordinator is missing that might know of one.
+      A hanging transaction holds back the last stable offset and blocks read_committed consumers. `apus txn abort --hanging` aborts all \
+      hanging transactions. Both commands skip transactions with recent writes, and fail if a coordinator that may own one is unavailable.
 
-      Exit codes: 0 done; 1 the cluster was not reachable, or not all of it; 64 the command line was wrong.
+      Exit codes: 0 success; 1 cluster fully or partly unreachable; 64 usage error.
       """)
 
   @Option(
     name: .long, parsing: .singleValue,
-    help: ArgumentHelp("Only those in this state, such as Ongoing; may be repeated.", valueName: "name"))
+    help: ArgumentHelp("Filter by state, such as Ongoing; may be repeated.", valueName: "name"))
   var state: [String] = []
   @OptionGroup var options: HangingOptions
-  @Flag(name: .long, help: "One JSON array.") var json = false
+  @Flag(name: .long, help: "Print a JSON array.") var json = false
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
-    if self.options.hanging, !self.state.isEmpty { throw ValidationError("Give --state or --hanging, not both.") }
+    if self.options.hanging, !self.state.isEmpty { throw ValidationError("Specify --state or --hanging, not both.") }
   }
 
   func run() async throws {
@@ -110,11 +110,11 @@ struct TransactionList: AsyncParsableCommand {
 /// `apus txn describe`
 struct TransactionDescribe: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "describe", abstract: "Show where a transactional id stands, and which partitions take part.",
-    discussion: "Exit codes: 0 done; 1 nobody uses the id, or the cluster was not reachable; 64 the command line was wrong.")
+    commandName: "describe", abstract: "Show the state and partitions of a transactional id.",
+    discussion: "Exit codes: 0 success; 1 transactional id not found or cluster unreachable; 64 usage error.")
 
   @Argument(help: "The transactional id.") var id: String
-  @Flag(name: .long, help: "One JSON object.") var json = false
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
@@ -134,7 +134,7 @@ struct TransactionDescribe: AsyncParsableCommand {
       // Of one that has ended it would say nothing.
       if found.partitions.isEmpty { return }
       let age = found.startedAt.map { GroupDescribe.age(WallClock.milliseconds() - $0) } ?? "-"
-      output.line("open for \(age), aborted after \(GroupDescribe.age(Int64(found.timeout / .milliseconds(1))))")
+      output.line("open for \(age), timeout \(GroupDescribe.age(Int64(found.timeout / .milliseconds(1))))")
       for partition in found.partitions { output.line("\(partition)") }
     }
   }
@@ -143,13 +143,13 @@ struct TransactionDescribe: AsyncParsableCommand {
 /// `apus txn abort`
 struct TransactionAbort: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "abort", abstract: "Abort transactions and fence their producers, or end those that hang.",
+    commandName: "abort", abstract: "Abort transactions and fence their producers, or abort hanging transactions.",
     discussion: """
       Examples:
         apus txn abort billing-1
         apus txn abort --hanging
 
-      Exit codes: 0 every one was aborted; 1 one was refused; 64 the command line was wrong.
+      Exit codes: 0 all transactions aborted; 1 an abort was rejected; 64 usage error.
       """)
 
   @Argument(help: "Transactional ids.") var ids: [String] = []
@@ -157,7 +157,7 @@ struct TransactionAbort: AsyncParsableCommand {
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
-    if self.options.hanging == !self.ids.isEmpty { throw ValidationError("Say which: transactional ids, or --hanging.") }
+    if self.options.hanging == !self.ids.isEmpty { throw ValidationError("Specify either transactional ids or --hanging.") }
   }
 
   func run() async throws {

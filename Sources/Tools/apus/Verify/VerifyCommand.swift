@@ -10,37 +10,37 @@ import Synchronization
 struct VerifyCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "verify",
-    abstract: "Write numbered records, read them back, and say what was lost, duplicated or reordered.",
+    abstract: "Produce numbered records, consume them, and report lost, duplicated or reordered ones.",
     discussion: """
-      For a cluster that is being broken on purpose, or a new one before it is trusted. Records go to every partition in turn with \
-      acks=all and idempotence; afterwards the topic is read, and what was acknowledged must be there, once and in order. A partition \
-      counts as not writable while a record waits and nothing is acknowledged for more than 100 ms.
+      Use it during fault injection or to validate a new cluster. An idempotent producer writes round-robin to all partitions with \
+      acks=all. The topic is then consumed, and every acknowledged record must appear exactly once and in order. A partition counts as not \
+      writable while a record is pending and no acknowledgement arrives for more than 100 ms.
 
-      The topic is created if there is none, with min.insync.replicas=2 where it has more than two replicas. SIGINT and SIGTERM end the \
-      writing early.
+      A missing topic is created, with min.insync.replicas=2 if its replication factor is above 2. SIGINT or SIGTERM stops producing \
+      early.
 
-      Exit codes: 0 nothing acknowledged was lost, duplicated or reordered; 1 something was, or the cluster could not be read; 64 the \
-      command line was wrong.
+      Exit codes: 0 no acknowledged record was lost, duplicated or reordered; 1 verification failed or the topic could not be read; 64 \
+      usage error.
       """)
 
   @Argument(help: "The topic.") var topic = "apus-verify"
-  @Option(name: .long, help: ArgumentHelp("Partitions of a topic that is created.", valueName: "n")) var partitions: Int32 = 12
+  @Option(name: .long, help: ArgumentHelp("Partition count, if the topic is created.", valueName: "n")) var partitions: Int32 = 12
   @Option(
     name: .long,
-    help: ArgumentHelp("Replicas of a topic that is created. Default: 3, or as many as there are brokers.", valueName: "n"))
+    help: ArgumentHelp("Replication factor, if the topic is created. Default: 3, or the broker count if lower.", valueName: "n"))
   var replicationFactor: Int16?
   @Option(name: .long, help: ArgumentHelp("Records per second, over all partitions.", valueName: "n")) var rate = 1000
-  @Option(name: .long, help: ArgumentHelp("Bytes of a record's value, at least those of its number.", valueName: "size"))
+  @Option(name: .long, help: ArgumentHelp("Record value size. A value always holds its full sequence number.", valueName: "size"))
   var size = ByteCountArgument(100)
-  @Option(name: .long, help: ArgumentHelp("How long to write.", valueName: "duration")) var duration = DurationArgument(.seconds(60))
-  @Flag(name: .long, help: "One JSON object.") var json = false
+  @Option(name: .long, help: ArgumentHelp("How long to produce.", valueName: "duration")) var duration = DurationArgument(.seconds(60))
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
-    if self.partitions < 1 { throw ValidationError("A topic has at least one partition.") }
-    if let replicationFactor, replicationFactor < 1 { throw ValidationError("A partition has at least one replica.") }
-    if !(1...100_000).contains(self.rate) { throw ValidationError("The rate is from 1 to 100,000 records per second.") }
-    if self.size.byteCount > 1 << 20 { throw ValidationError("A value has up to 1MiB.") }
+    if self.partitions < 1 { throw ValidationError("--partitions must be at least 1.") }
+    if let replicationFactor, replicationFactor < 1 { throw ValidationError("--replication-factor must be at least 1.") }
+    if !(1...100_000).contains(self.rate) { throw ValidationError("--rate must be between 1 and 100,000 records per second.") }
+    if self.size.byteCount > 1 << 20 { throw ValidationError("--size must be at most 1MiB.") }
   }
 
   func run() async throws {

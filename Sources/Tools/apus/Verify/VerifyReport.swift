@@ -46,11 +46,11 @@ struct VerifyReport {
     if self.unreadCount > 0 {
       let partitions = self.ledgers.indices.filter { !self.ledgers[$0].isRead }.map { "\($0)" }.joined(separator: ", ")
       lines.append("""
-        \(Readable.count(self.unreadCount)) acknowledged records are in partitions that cannot be read now: \(partitions). Whether they \
-        are there shows once these have a leader again: `apus cluster status`
+        \(Readable.count(self.unreadCount)) acknowledged records are in partitions that cannot be read now: \(partitions). They cannot \
+        be verified until these partitions have a leader; see `apus cluster status`
         """)
     }
-    if self.strangerCount > 0 { lines.append("\(Readable.count(self.strangerCount)) records have this run's mark and were never sent") }
+    if self.strangerCount > 0 { lines.append("\(Readable.count(self.strangerCount)) records have this run's key but were never sent") }
     for (partition, ledger) in self.ledgers.enumerated() {
       for duplicate in ledger.duplicates {
         lines.append("partition \(partition) has record \(duplicate.number) at offsets \(duplicate.first) and \(duplicate.second)")
@@ -58,7 +58,7 @@ struct VerifyReport {
     }
     let interrupted = self.ledgers.enumerated().filter { !$0.element.interruptions.isEmpty }
     let patience = "\(PartitionLedger.patience.wholeMilliseconds) ms"
-    if interrupted.isEmpty { return lines + ["no record waited while nothing was acknowledged for more than \(patience)"] }
+    if interrupted.isEmpty { return lines + ["no write interruption longer than \(patience)"] }
     var table = TextTable([("PARTITION", .right), ("INTERRUPTIONS", .right), ("LONGEST", .right), ("IN ALL", .right)])
     for (number, ledger) in interrupted {
       table.add([

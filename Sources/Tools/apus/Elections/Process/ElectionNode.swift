@@ -11,13 +11,13 @@ import Model
 /// It says on its standard output whom it takes for the leader, and is told on its standard input what is wrong with its wires.
 struct ElectionsNodeCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "node", abstract: "Be one node of an election. `compare --backend process` starts these.", shouldDisplay: false)
+    commandName: "node", abstract: "Run one election node. Used by `compare --backend process`.", shouldDisplay: false)
 
   @Option(name: .long) var algorithm: String
   @Option(name: .long) var id: Int32
-  @Option(name: .long, help: "The members' ids from the lowest rank to the highest, by commas.") var members: String
-  @Option(name: .long, help: "The ports of all nodes, by commas, in the order of their ids.") var ports: String
-  @Option(name: .long, help: "Where to keep what must not be forgotten.") var state: String
+  @Option(name: .long, help: "Comma-separated member ids, from lowest to highest rank.") var members: String
+  @Option(name: .long, help: "Comma-separated ports of all nodes, ordered by id.") var ports: String
+  @Option(name: .long, help: "The file for the node's persistent state.") var state: String
   @Option(name: .long) var heartbeat: DurationArgument
   @Option(name: .long) var silence: DurationArgument
   @Option(name: .long) var answer: DurationArgument
@@ -27,7 +27,7 @@ struct ElectionsNodeCommand: AsyncParsableCommand {
     let members = self.members.split(separator: ",").compactMap { Int32($0) }.map { NodeID($0) }
     let ports = self.ports.split(separator: ",").compactMap { Int($0) }
     guard ports.count >= members.count, members.count > 1, (1...Int32(ports.count)).contains(self.id) else {
-      throw ValidationError("--members, --ports and --id do not go together")
+      throw ValidationError("--members, --ports and --id are inconsistent")
     }
     let settings = ElectionSettings(
       node: NodeID(self.id), members: members, heartbeatInterval: self.heartbeat.duration, silenceTimeout: self.silence.duration,
@@ -56,6 +56,8 @@ private struct NodeHost: ElectionHost {
       let node = try ElectionProcess(machine, settings: self.settings, ports: self.ports, statePath: self.statePath)
       node.start()
       while let line = readLine() { node.obey(line) }
+    } catch is MessageError {
+      self.problem = "node \(self.settings.node) cannot run: state file \(self.statePath) is corrupt"
     } catch { self.problem = "node \(self.settings.node) cannot run: \(error)" }
   }
 }

@@ -177,7 +177,7 @@ final class ElectionProcess<Algorithm: ElectionAlgorithm>: Sendable {
     if self.state.withLock({ $0.hearsNot.contains(peer) }) { return }
     var bytes = MessageBytes(Array(frame.readableBytesView))
     guard let message = try? Algorithm.Message(from: &bytes) else {
-      return StandardError.line("node \(peer) sent \(frame.readableBytes) bytes that are no message")
+      return StandardError.line("node \(peer) sent a malformed message of \(frame.readableBytes) bytes")
     }
     self.step(.received(message, from: peer))
   }

@@ -85,7 +85,7 @@ struct ProcessCluster: ElectionCluster {
     // The handle, not the pipe: that would be closed here once the first process has it.
     process.standardOutput = self.output.fileHandleForWriting
     do { try process.run() } catch {
-      self.problem = "node \(node + 1) does not start: \(error.localizedDescription)"
+      self.problem = "node \(node + 1) failed to start: \(error.localizedDescription)"
       return
     }
     self.nodes[node] = Node(process: process, input: input.fileHandleForWriting, condition: .running)
@@ -227,7 +227,7 @@ enum FreePorts {
       #else
         let descriptor = socket(AF_INET, CInt(SOCK_STREAM.rawValue), 0)
       #endif
-      guard descriptor >= 0 else { throw CommandFailure("no socket can be opened") }
+      guard descriptor >= 0 else { throw CommandFailure("cannot open a socket") }
       sockets.append(descriptor)
       var address = sockaddr_in()
       address.sin_family = sa_family_t(AF_INET)
@@ -238,7 +238,7 @@ enum FreePorts {
           bind(descriptor, pointer, length) == 0 && getsockname(descriptor, pointer, &length) == 0
         }
       }
-      guard isBound else { throw CommandFailure("no port of this machine is free") }
+      guard isBound else { throw CommandFailure("cannot bind a free port on 127.0.0.1") }
       return Int(UInt16(bigEndian: address.sin_port))
     }
   }

@@ -6,12 +6,12 @@ import KafkaClient
 struct ClusterCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "cluster",
-    abstract: "Look at a cluster, explain its elections, and move leaders, replicas and votes.",
+    abstract: "Inspect a cluster, explain its elections, and manage leaders, replicas and voters.",
     discussion: """
-      Works with any Kafka cluster. What needs the metadata log (explain, and the reasons in leaders) needs brokers of Apus, which let \
-      clients read it, or a node's data directory.
+      Works with any Kafka cluster. `explain` and the reasons in `leaders` read the metadata log, which only Apus brokers serve to \
+      clients. `explain` can also read it from a node's data directory.
 
-      Exit codes: 0 done; 1 refused or failed, with the reason on stderr; 64 the command line was wrong. `status` has its own: see its help.
+      Exit codes: 0 success; 1 rejected or failed, with the reason on stderr; 64 usage error. `status` has its own exit codes.
       """,
     subcommands: [
       ClusterStatus.self, ClusterLeaders.self, ClusterExplain.self, ClusterElect.self, ClusterReassign.self, ClusterDrain.self,
@@ -43,15 +43,15 @@ struct ClusterCommand: AsyncParsableCommand {
 /// `apus cluster unregister`
 struct ClusterUnregister: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "unregister", abstract: "Make the cluster forget a broker that will not come back.",
+    commandName: "unregister", abstract: "Unregister a broker that is permanently removed.",
     discussion: """
-      Move its replicas away first (`apus cluster drain`), and stop it.
+      First move the broker's replicas with `apus cluster drain`, then stop the broker.
 
-      Exit codes: 0 done; 1 refused; 64 the command line was wrong.
+      Exit codes: 0 success; 1 rejected; 64 usage error.
       """)
 
-  @Argument(help: ArgumentHelp("The broker.", valueName: "node")) var node: Int32
-  @Flag(name: .long, help: "One JSON object.") var json = false
+  @Argument(help: ArgumentHelp("The broker ID.", valueName: "node")) var node: Int32
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
   @OptionGroup var client: QuorumOptions
 
   func run() async throws {

@@ -8,12 +8,12 @@ struct QuorumOptions: ParsableArguments {
   @Option(
     name: .long,
     help: ArgumentHelp(
-      "Controllers to start from instead of brokers, with commas between them: no broker need be alive.", valueName: "host:port"))
+      "Comma-separated controllers to connect to instead of brokers. Works with all brokers down.", valueName: "host:port"))
   var bootstrapController: String?
 
   func validate() throws {
     if self.bootstrapController != nil, self.client.bootstrap != nil {
-      throw ValidationError("Give --bootstrap or --bootstrap-controller, not both.")
+      throw ValidationError("Specify --bootstrap or --bootstrap-controller, not both.")
     }
     do { _ = try self.configuration() } catch let error as KafkaError { throw ValidationError("\(error)") }
   }
@@ -31,18 +31,18 @@ struct QuorumOptions: ParsableArguments {
 /// `apus cluster controllers`
 struct ClusterControllers: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "controllers", abstract: "Show the controllers as they registered, and which of them is the active one.",
+    commandName: "controllers", abstract: "List the registered controllers and show which is active.",
     discussion: """
-      Only a controller tells it (KIP-919): give one with --bootstrap-controller. Who has a vote is shown by `apus cluster status`.
+      Requires --bootstrap-controller, because only controllers serve this list (KIP-919). `apus cluster status` shows the voters.
 
-      Exit codes: 0 done; 1 refused or failed; 64 the command line was wrong.
+      Exit codes: 0 success; 1 rejected or failed; 64 usage error.
       """)
 
-  @Flag(name: .long, help: "One JSON object.") var json = false
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
   @OptionGroup var options: QuorumOptions
 
   func validate() throws {
-    if self.options.bootstrapController == nil { throw ValidationError("Say where a controller is: --bootstrap-controller host:port.") }
+    if self.options.bootstrapController == nil { throw ValidationError("--bootstrap-controller host:port is required.") }
   }
 
   func run() async throws {

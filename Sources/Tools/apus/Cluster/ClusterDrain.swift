@@ -6,29 +6,29 @@ import KafkaClient
 struct ClusterDrain: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "drain",
-    abstract: "Move everything away from a broker: its leaderships, and its replicas unless they are to stay.",
+    abstract: "Move all replicas, or only leadership, off a broker.",
     discussion: """
-      With --leaders-only the broker keeps its replicas and is made the last choice for each: this is quick, and can be taken back by \
-      applying the file that --rollback saved (`apus cluster reassign apply`), and then `apus cluster elect --preferred --all`. Without it \
-      every replica is copied to another broker, as evenly and in as different racks as there are.
+      By default, each replica is reassigned to another broker, balanced across brokers and racks. With --leaders-only, the broker keeps \
+      its replicas and moves to the end of each replica list, so no data is copied. To undo that, pass the --rollback file to `apus \
+      cluster reassign apply`, then run `apus cluster elect --preferred --all`.
 
-      It waits until all is done. Interrupted, the cluster goes on by itself: see `apus cluster reassign status`.
+      The command waits for completion. If it is interrupted, the reassignments continue; see `apus cluster reassign status`.
 
-      Exit codes: 0 done; 1 something could not be moved, with the reason on stderr; 64 the command line was wrong.
+      Exit codes: 0 success; 1 a partition could not be moved, with the reason on stderr; 64 usage error.
       """)
 
-  @Argument(help: ArgumentHelp("The broker.", valueName: "node")) var node: Int32
-  @Flag(name: .long, help: "Only leaderships: the replicas stay.") var leadersOnly = false
-  @Flag(name: .long, help: "Only tell what would move.") var preview = false
-  @Option(name: .long, help: ArgumentHelp("How much each broker may copy in a second, such as 50MB.", valueName: "size"))
+  @Argument(help: ArgumentHelp("The broker ID.", valueName: "node")) var node: Int32
+  @Flag(name: .long, help: "Move leadership only and keep the replicas.") var leadersOnly = false
+  @Flag(name: .long, help: "Show what would move without changing anything.") var preview = false
+  @Option(name: .long, help: ArgumentHelp("Replication limit per broker in bytes per second, such as 50MB.", valueName: "size"))
   var throttle: ByteCountArgument?
-  @Option(name: .long, help: ArgumentHelp("Where to put the present assignment of what moves.", valueName: "file")) var rollback: String?
-  @Flag(name: .long, help: "One JSON object, of what moves and what stays.") var json = false
+  @Option(name: .long, help: ArgumentHelp("Save the current assignment as a rollback plan.", valueName: "file")) var rollback: String?
+  @Flag(name: .long, help: "Print the moved and remaining partitions as a JSON object.") var json = false
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
-    if self.leadersOnly, self.throttle != nil { throw ValidationError("With --leaders-only nothing is copied that a throttle could slow.") }
-    if let throttle, throttle.byteCount < 1 { throw ValidationError("A throttle of nothing would never end.") }
+    if self.leadersOnly, self.throttle != nil { throw ValidationError("--throttle cannot be used with --leaders-only.") }
+    if let throttle, throttle.byteCount < 1 { throw ValidationError("--throttle must be greater than 0.") }
   }
 
   func run() async throws {
@@ -74,7 +74,7 @@ struct ClusterDrain: AsyncParsableCommand {
     let left = try await admin.describePartitions().compactMap { try? $0.get() }.reduce(0) { count, topic in
       count + topic.partitions.count { $0.replicas.contains(self.node) }
     }
-    if left > 0 { StandardError.line("Error: broker \(self.node) still holds \(left) partitions: some were cancelled, or are new") }
+    if left > 0 { StandardError.line("Error: broker \(self.node) still holds \(left) partitions (new, or reassignment cancelled)") }
     self.tell(moves, "moved", refused: refused, leftCount: left)
     return refused.isEmpty && isClear && left == 0
   }
@@ -97,7 +97,7 @@ struct ClusterDrain: AsyncParsableCommand {
   private func moveLeaders(_ admin: KafkaAdmin) async throws -> Bool {
     let topics = try await admin.describePartitions().map { try $0.get() }
     let plan = LeaderDrain(self.node, topics, moving: try await admin.listReassignments())
-    for (id, reason) in plan.stuck { StandardError.line("Error: \(id) stays: \(reason)") }
+    for (id, reason) in plan.stuck { StandardError.line("Error: cannot move the leader of \(id): \(reason)") }
     let moves = ReassignmentMoves(from: plan.current, to: plan.target, byteCounts: [:])
     guard try self.begin(moves) || (!self.preview && !plan.elections.isEmpty) else {
       self.tell(moves, "planned", stuck: plan.stuck)
@@ -137,7 +137,7 @@ struct LeaderDrain {
         let id = TopicPartition(topic: topic.name, partition: partition.partition)
         let replicas = moving[id]?.target ?? partition.replicas
         guard replicas.contains(node) else {
-          if partition.leader == node { self.stuck.append((id, "it is being moved away, and is led from here until that is done")) }
+          if partition.leader == node { self.stuck.append((id, "this broker remains leader until the ongoing reassignment completes")) }
           continue
         }
         let others = replicas.filter { $0 != node }

@@ -6,34 +6,34 @@ import KafkaClient
 struct ClusterElect: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "elect",
-    abstract: "Have leaders elected, or see first what each candidate would lose.",
+    abstract: "Run a leader election, or preview each candidate's data loss.",
     discussion: """
-      --preferred gives leadership back to the first replica of each partition, if it is in sync: nothing is lost. --unclean elects where \
-      no replica in sync is left: records may be lost, so look at --preview first.
+      --preferred elects the first replica of each partition if it is in the ISR. No data is lost. --unclean elects a leader for \
+      partitions with no in-sync replica left. That can lose records, so run --preview first.
 
-      The preview asks every replica for its log. LOSES COMMITTED counts records that are known to be committed and that the candidate \
-      lacks; LACKS IN ALL those that the leader has, or else the longest log that answered. Both are lower bounds: logs may have parted \
-      before they ended, and what only a silent replica knows is not counted. An unclean election of Apus takes the newest leader epoch \
-      and then the longest log of those that answer, Apache Kafka's the first replica that is alive.
+      The preview requests the log end offset of every replica. LOSES COMMITTED counts the known committed records that the candidate \
+      lacks. LACKS IN ALL counts all records it lacks, compared with the leader or, without one, the longest reachable log. Both are lower \
+      bounds: logs may have diverged, and unreachable replicas are not counted. In an unclean election, Apus picks the reachable replica \
+      with the highest leader epoch, then the longest log. Apache Kafka picks the first live replica.
 
-      Exit codes: 0 every election was held or not needed; 1 one was refused; 64 the command line was wrong.
+      Exit codes: 0 every election succeeded or was not needed; 1 an election failed; 64 usage error.
       """)
 
   enum Kind: EnumerableFlag { case preferred, unclean }
 
-  @Flag(help: "Which kind of election.") var kind: Kind
+  @Flag(help: "The election type.") var kind: Kind
   @Option(name: .long, help: ArgumentHelp("The topic.", valueName: "name")) var topic: String?
   @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("Only this partition of the topic; may be repeated.", valueName: "n"))
   var partition: [Int32] = []
-  @Flag(name: .long, help: "Every partition of the cluster.") var all = false
-  @Flag(name: .long, help: "Only tell what would happen.") var preview = false
-  @Flag(name: .long, help: "One JSON array.") var json = false
+  @Flag(name: .long, help: "Select all partitions in the cluster.") var all = false
+  @Flag(name: .long, help: "Show the expected result without running the election.") var preview = false
+  @Flag(name: .long, help: "Print a JSON array.") var json = false
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
-    if self.all == (self.topic != nil) { throw ValidationError("Say what to elect for: --topic, or --all.") }
+    if self.all == (self.topic != nil) { throw ValidationError("Specify either --topic or --all.") }
     if self.topic == nil, !self.partition.isEmpty { throw ValidationError("--partition needs --topic.") }
-    if self.partition.contains(where: { $0 < 0 }) { throw ValidationError("Partitions count from 0.") }
+    if self.partition.contains(where: { $0 < 0 }) { throw ValidationError("The partition number must not be negative.") }
   }
 
   func run() async throws {

@@ -8,30 +8,30 @@ import Model
 struct ClusterExplain: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "explain",
-    abstract: "Tell what happened to a partition: its elections and changes of its in-sync replicas, with their causes.",
+    abstract: "Show a partition's leader elections and ISR changes, with their causes.",
     discussion: """
-      The story is read from the metadata log: every change of the partition, and of the brokers that hold it, and each new controller. \
-      Reasons are there where Apus wrote the log. What is older than the log's last snapshot is gone.
+      The history comes from the metadata log. It covers changes to the partition, to the brokers that host it, and to the active \
+      controller. Causes are available only in logs written by Apus. Events that a snapshot has replaced are not available.
 
-      With --log-dir the log is read from a node's files, whether it runs or not. The end of such a log may not be committed.
+      --log-dir reads the log from the files of a running or stopped node. The last records in those files may be uncommitted.
 
-      Exit codes: 0 done; 1 there is no such partition, or the log cannot be read; 64 the command line was wrong.
+      Exit codes: 0 success; 1 there is no such partition, or the log cannot be read; 64 usage error.
       """)
 
-  @Argument(help: "The topic's name.") var topic: String
-  @Argument(help: "The partition's number.") var partition: Int32
+  @Argument(help: "The topic name.") var topic: String
+  @Argument(help: "The partition number.") var partition: Int32
   @Option(name: .long, help: ArgumentHelp("Read the log from a node's data directory.", valueName: "dir")) var logDir: String?
   @Option(
     name: .long, parsing: .unconditional,
-    help: ArgumentHelp("Only what happened since, such as -1h or 2026-11-23T17:46:00Z.", valueName: "time"))
+    help: ArgumentHelp("Show only events since this time, such as -1h or 2026-11-23T17:46:00Z.", valueName: "time"))
   var since: TimeArgument?
-  @Flag(name: .long, help: "Only changes of the partition itself, not of its brokers and the controllers.") var only = false
-  @Flag(name: .long, help: "One JSON object.") var json = false
+  @Flag(name: .long, help: "Show only partition events; omit broker and controller events.") var only = false
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
-    if self.partition < 0 { throw ValidationError("Partitions count from 0.") }
-    if self.logDir != nil, self.client.bootstrap != nil { throw ValidationError("Give --log-dir or --bootstrap, not both.") }
+    if self.partition < 0 { throw ValidationError("The partition number must not be negative.") }
+    if self.logDir != nil, self.client.bootstrap != nil { throw ValidationError("Specify --log-dir or --bootstrap, not both.") }
   }
 
   func run() async throws {
@@ -50,7 +50,7 @@ struct ClusterExplain: AsyncParsableCommand {
       (history, story) = told
     }
     guard let report = PartitionReport(story, history, since: self.since?.milliseconds, only: self.only) else {
-      throw CommandFailure("the metadata log knows no partition \(self.partition) of a topic \(self.topic)")
+      throw CommandFailure("partition \(self.topic)-\(self.partition) was not found in the metadata log")
     }
     var output = StandardOutput()
     if self.json { output.line(report.json.text) } else { for line in report.lines { output.line(line) } }

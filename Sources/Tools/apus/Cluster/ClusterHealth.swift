@@ -60,16 +60,16 @@ struct ClusterHealth {
     case .failure(let error):
       // A cluster without KRaft has no quorum to tell of.
       if error.kind == .unsupportedVersion { return }
-      self.note(.unavailable, "the quorum of controllers cannot be asked: \(error)")
+      self.note(.unavailable, "cannot describe the controller quorum: \(error)")
     case .success(let quorum):
       guard quorum.leader != nil else {
-        return self.note(.unavailable, "no controller is elected: nothing can be changed, and no leader chosen")
+        return self.note(.unavailable, "no active controller: metadata changes and leader elections are blocked")
       }
       for voter in quorum.voters where quorum.isLagging(voter, now: state.now, lagMax: lagMax) {
         let since = quorum.behind(voter, now: state.now).map { " for \(HistoryWords.duration(milliseconds: $0))" } ?? ""
         let text =
           voter.lastCaughtUp == nil
-          ? "voter \(voter.id) has not been heard of by the controller" : "voter \(voter.id) has been behind\(since)"
+          ? "voter \(voter.id) has never caught up with the active controller" : "voter \(voter.id) has been lagging\(since)"
         self.note(.degraded, text)
       }
     }
@@ -104,7 +104,7 @@ struct ClusterHealth {
     func partitions(_ count: Int) -> String { count == 1 ? "1 partition" : "\(Readable.count(count)) partitions" }
     if self.counts.offline > 0 { self.note(.unavailable, "\(partitions(self.counts.offline)) without a leader") }
     if self.counts.underMinInSync > 0 {
-      self.note(.degraded, "\(partitions(self.counts.underMinInSync)) below min.insync.replicas: acks=all is refused there")
+      self.note(.degraded, "\(partitions(self.counts.underMinInSync)) below min.insync.replicas: acks=all writes are rejected")
     }
     if self.counts.underReplicated > 0 { self.note(.degraded, "\(partitions(self.counts.underReplicated)) under-replicated") }
   }

@@ -8,28 +8,28 @@ import Model
 struct ClusterLeaders: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "leaders",
-    abstract: "Show who leads each partition, who may, and why; or watch it change.",
+    abstract: "Show or watch each partition's leader, ISR and last change.",
     discussion: """
-      ELIGIBLE are replicas out of sync that hold everything committed (the ELR, KIP-966). WHY and SINCE come from the metadata log, where \
-      the brokers let clients read it; --brief is quicker on a large cluster.
+      IN SYNC is the ISR. ELIGIBLE lists the eligible leader replicas (ELR, KIP-966), which are outside the ISR but have all committed \
+      records. WHY and SINCE come from the metadata log, if the brokers serve it. --brief skips them and is faster on a large cluster.
 
-      --watch prints a line for each change as it is committed, until it is interrupted. On a cluster whose metadata log cannot be read it \
-      asks twice a second and tells the differences.
+      --watch prints one line per committed change until interrupted. If the metadata log is not readable, it polls twice a second and \
+      prints the differences.
 
-      Exit codes: 0 done; 1 a topic does not exist, or the cluster was not reachable; 64 the command line was wrong.
+      Exit codes: 0 success; 1 a topic does not exist, or the cluster was not reachable; 64 usage error.
       """)
 
   @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("Only this topic; may be repeated.", valueName: "name"))
   var topic: [String] = []
-  @Flag(name: .long, help: "Only partitions without a leader, or with replicas out of sync.") var unhealthy = false
-  @Flag(name: .long, help: "Leave out SINCE and WHY, and the reading of the whole metadata log for them.") var brief = false
+  @Flag(name: .long, help: "Show only offline or under-replicated partitions.") var unhealthy = false
+  @Flag(name: .long, help: "Omit SINCE and WHY, which require reading the whole metadata log.") var brief = false
   @Flag(name: .long, help: "Print changes as they happen.") var watch = false
-  @Flag(name: .long, help: "One JSON array; with --watch one JSON object a line.") var json = false
+  @Flag(name: .long, help: "Print a JSON array, or one JSON object per line with --watch.") var json = false
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
-    if self.watch, self.unhealthy { throw ValidationError("Give --watch or --unhealthy, not both.") }
-    if self.watch, self.brief { throw ValidationError("Give --watch or --brief, not both.") }
+    if self.watch, self.unhealthy { throw ValidationError("Specify --watch or --unhealthy, not both.") }
+    if self.watch, self.brief { throw ValidationError("Specify --watch or --brief, not both.") }
   }
 
   func run() async throws {
@@ -55,7 +55,7 @@ struct ClusterLeaders: AsyncParsableCommand {
         var tail = MetadataLogTail(admin)
         try await tail.catchUp { _ in }
         history = tail.history
-      } catch { StandardError.line("Note: reasons and times are not known: \(error)") }
+      } catch { StandardError.line("Note: reasons and times are unavailable: \(error)") }
     }
     let table = LeadersTable(topics, history, unhealthyOnly: self.unhealthy)
     var output = StandardOutput()

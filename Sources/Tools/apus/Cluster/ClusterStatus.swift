@@ -7,17 +7,17 @@ import KafkaClient
 struct ClusterStatus: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "status",
-    abstract: "Show the controllers, the brokers, and what is wrong with the partitions.",
+    abstract: "Show the health of the controller quorum, brokers and partitions.",
     discussion: """
-      LAG is how many records of the metadata log a controller or broker lacks; FETCHED and CAUGHT UP are how long ago it last asked for \
-      some, and last had all there were.
+      LAG is the number of metadata log records that a controller or broker is behind. FETCHED is the time since its last fetch. CAUGHT UP \
+      is the time since it was last caught up.
 
-      Exit codes: 0 healthy; 1 degraded: a partition is under-replicated, a broker fenced or shutting down, or a voter behind; \
-      2 unavailable: a partition has no leader, there is no controller, or nobody answers; 64 the command line was wrong.
+      Exit codes: 0 healthy; 1 degraded (an under-replicated partition, a fenced or stopping broker, or a lagging voter); 2 unavailable \
+      (an offline partition, no active controller, or no reachable broker); 64 usage error.
       """)
 
-  @Flag(name: .long, help: "One JSON object.") var json = false
-  @Option(name: .long, help: ArgumentHelp("How long a voter may be behind.", valueName: "duration"))
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
+  @Option(name: .long, help: ArgumentHelp("How long a voter may lag before the cluster counts as degraded.", valueName: "duration"))
   var lagMax = DurationArgument(.seconds(2))
   @OptionGroup var client: ClientOptions
 
@@ -77,9 +77,9 @@ struct ClusterStatusReport {
   }
 
   private var quorumLines: [String] {
-    guard let quorum = try? self.state.quorum.get() else { return ["controllers: not known"] }
-    let leader = quorum.leader.map { "node \($0) leads" } ?? "nobody leads"
-    let watermark = quorum.highWatermark.map { ", committed to \($0)" } ?? ""
+    guard let quorum = try? self.state.quorum.get() else { return ["controllers: unknown"] }
+    let leader = quorum.leader.map { "leader \($0)" } ?? "no leader"
+    let watermark = quorum.highWatermark.map { ", high watermark \($0)" } ?? ""
     var table = TextTable([
       ("CONTROLLER", .right), ("ROLE", .left), ("END", .right), ("LAG", .right), ("FETCHED", .right), ("CAUGHT UP", .right),
       ("LISTENS AT", .left),

@@ -6,11 +6,11 @@ import KafkaClient
 struct ClusterVoters: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "voters",
-    abstract: "Give controllers a vote, or take it away (KIP-853).",
+    abstract: "Add or remove voters in the controller quorum (KIP-853).",
     discussion: """
-      Only a quorum whose voters are kept in its log can be changed: one that was started with controller.quorum.voters cannot.
+      Requires a dynamic quorum. A static quorum, configured with controller.quorum.voters, cannot be changed with this command.
 
-      Exit codes: 0 done; 1 refused; 64 the command line was wrong.
+      Exit codes: 0 success; 1 rejected; 64 usage error.
       """,
     subcommands: [VotersAdd.self, VotersRemove.self])
 }
@@ -36,7 +36,7 @@ struct EndpointArgument: ExpressibleByArgument, Hashable {
 /// A quorum that was started with a list of its voters.
 private enum FixedVoters {
   static let failure = CommandFailure(
-    "the voters of this quorum are fixed by controller.quorum.voters: change that, one node after the other")
+    "the quorum is static: its voters are fixed by controller.quorum.voters; change that setting on one node at a time")
 
   static func explained(_ body: () async throws(KafkaError) -> Void) async throws {
     do throws(KafkaError) { try await body() } catch {
@@ -54,23 +54,23 @@ private func voterJSON(_ node: Int32, _ directory: String, _ outcome: String) ->
 /// `apus cluster voters add`
 struct VotersAdd: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "add", abstract: "Give a controller a vote. It must run, and follow the log already.",
-    discussion: "Exit codes: 0 done; 1 refused; 64 the command line was wrong.")
+    commandName: "add", abstract: "Add a controller as a voter. It must already be running as an observer.",
+    discussion: "Exit codes: 0 success; 1 rejected; 64 usage error.")
 
-  @Argument(help: ArgumentHelp("The controller.", valueName: "node")) var node: Int32
+  @Argument(help: ArgumentHelp("The controller's node ID.", valueName: "node")) var node: Int32
   @Option(
     name: .long, parsing: .singleValue,
     help: ArgumentHelp(
-      "Where the other voters reach it; may be repeated. The name is CONTROLLER unless given.", valueName: "name://host:port"))
+      "The controller's endpoint; may be repeated. The listener name defaults to CONTROLLER.", valueName: "name://host:port"))
   var endpoint: [EndpointArgument]
   @Option(
-    name: .long, help: ArgumentHelp("directory.id of its meta.properties. Default: what it tells as an observer.", valueName: "id"))
+    name: .long, help: ArgumentHelp("The directory.id in its meta.properties. Default: the ID it reports.", valueName: "id"))
   var directoryID: String?
-  @Flag(name: .long, help: "One JSON object.") var json = false
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
   @OptionGroup var client: QuorumOptions
 
   func validate() throws {
-    if self.endpoint.isEmpty { throw ValidationError("Say where the other voters reach it: --endpoint host:port.") }
+    if self.endpoint.isEmpty { throw ValidationError("--endpoint host:port is required.") }
   }
 
   func run() async throws {
@@ -80,11 +80,11 @@ struct VotersAdd: AsyncParsableCommand {
         directory = directoryID
       } else {
         let quorum = try await admin.describeQuorum()
-        if quorum.voters.contains(where: { $0.id == self.node }) { throw CommandFailure("node \(self.node) is a voter already") }
+        if quorum.voters.contains(where: { $0.id == self.node }) { throw CommandFailure("node \(self.node) is already a voter") }
         guard let found = quorum.observers.first(where: { $0.id == self.node })?.directoryID else {
           throw CommandFailure(
-            "node \(self.node) is no observer of the quorum: start it with this cluster's controllers in its configuration, "
-              + "or say its --directory-id")
+            "node \(self.node) is not an observer of the quorum: start it with this cluster's controllers in its configuration, "
+              + "or specify --directory-id")
         }
         directory = found
       }
@@ -100,14 +100,14 @@ struct VotersAdd: AsyncParsableCommand {
 /// `apus cluster voters remove`
 struct VotersRemove: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "remove", abstract: "Take a controller's vote away. It may be gone already.",
-    discussion: "Exit codes: 0 done; 1 refused; 64 the command line was wrong.")
+    commandName: "remove", abstract: "Remove a voter from the quorum. The controller may be offline.",
+    discussion: "Exit codes: 0 success; 1 rejected; 64 usage error.")
 
-  @Argument(help: ArgumentHelp("The controller.", valueName: "node")) var node: Int32
+  @Argument(help: ArgumentHelp("The controller's node ID.", valueName: "node")) var node: Int32
   @Option(
-    name: .long, help: ArgumentHelp("Which one, where a node is a voter with two directories.", valueName: "id"))
+    name: .long, help: ArgumentHelp("The directory ID, if several voters have this node ID.", valueName: "id"))
   var directoryID: String?
-  @Flag(name: .long, help: "One JSON object.") var json = false
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
   @OptionGroup var client: QuorumOptions
 
   func run() async throws {
@@ -120,7 +120,7 @@ struct VotersRemove: AsyncParsableCommand {
         guard let first = found.first else { throw CommandFailure("node \(self.node) is not a voter") }
         guard found.count == 1 else {
           let ids = found.map { $0.directoryID ?? "?" }.joined(separator: ", ")
-          throw CommandFailure("node \(self.node) is a voter more than once, with the directories \(ids): say which with --directory-id")
+          throw CommandFailure("node \(self.node) matches several voters (directory IDs \(ids)): select one with --directory-id")
         }
         guard let known = first.directoryID else { throw FixedVoters.failure }
         directory = known

@@ -18,7 +18,7 @@ struct ClusterWatch {
     do {
       try await tail.catchUp { _ in }
     } catch is MetadataLogNotServed {
-      StandardError.line("Note: the metadata log cannot be read: asking twice a second instead")
+      StandardError.line("Note: the metadata log cannot be read: polling twice a second instead")
       return try await self.poll(admin)
     }
     StandardError.line("watching from offset \(tail.history.endOffset) of the metadata log")
@@ -26,11 +26,11 @@ struct ClusterWatch {
     while !Task.isCancelled {
       do {
         try await tail.step(wait: Self.wait) { self.print($0) }
-        if isLost { StandardError.line("Note: a broker answers again") }
+        if isLost { StandardError.line("Note: reconnected to a broker") }
         isLost = false
       } catch let error as KafkaError where error.isRetriable {
         // The one that was read from is gone, perhaps all are: that is what one watches for.
-        if !isLost { StandardError.line("Warning: \(error); trying the others until one answers") }
+        if !isLost { StandardError.line("Warning: \(error); retrying with the other brokers") }
         isLost = true
         try await Task.sleep(for: .milliseconds(50))
       }
@@ -113,8 +113,8 @@ struct ClusterWatch {
         if old != new { changes.append("\(what) \(ClusterText.list(old)) -> \(ClusterText.list(new))") }
       }
       changed("replicas", old.replicas, new.replicas)
-      changed("in sync", old.inSyncReplicas, new.inSyncReplicas)
-      changed("eligible", old.eligibleLeaderReplicas ?? [], new.eligibleLeaderReplicas ?? [])
+      changed("ISR", old.inSyncReplicas, new.inSyncReplicas)
+      changed("ELR", old.eligibleLeaderReplicas ?? [], new.eligibleLeaderReplicas ?? [])
       changed("offline", old.offlineReplicas, new.offlineReplicas)
       return changes.isEmpty ? nil : head + changes.joined(separator: "; ")
     }

@@ -49,7 +49,7 @@ struct ElectionPreview {
       if let leader = partition.leader, case .end(let end)? = answers[leader] { end } else { ends.max { Self.isShorter($0, $1) } }
     let watermark = self.highWatermark
     self.candidates = partition.replicas.map { node in
-      let answer = answers[node] ?? .unreachable("it was not asked")
+      let answer = answers[node] ?? .unreachable("the replica was not queried")
       var candidate = Candidate(node: node, standing: Self.standing(of: node, partition), answer: answer)
       if let end = candidate.end {
         let isSafe = [.leader, .inSync, .eligible].contains(candidate.standing)
@@ -76,23 +76,23 @@ struct ElectionPreview {
   private static func outcome(_ partition: PartitionDescription, _ type: ElectionType, _ candidates: [Candidate]) -> String {
     switch type {
     case .preferred:
-      guard let preferred = candidates.first else { return "it has no replicas" }
-      if preferred.standing == .leader { return "nothing: the preferred leader leads" }
+      guard let preferred = candidates.first else { return "the partition has no replicas" }
+      if preferred.standing == .leader { return "nothing: the preferred replica is already the leader" }
       if preferred.standing == .inSync {
         return preferred.end == nil
-          ? "broker \(preferred.node) is in sync and did not answer: the controller decides"
-          : "broker \(preferred.node) would lead; nothing is lost"
+          ? "broker \(preferred.node) is in the ISR but did not respond: the controller decides"
+          : "broker \(preferred.node) would become leader with no data loss"
       }
       return "refused: the preferred leader, broker \(preferred.node), is \(preferred.standing.rawValue)"
     case .unclean:
-      if let leader = partition.leader { return "nothing: broker \(leader) leads" }
+      if let leader = partition.leader { return "nothing: broker \(leader) is the leader" }
       let safe = candidates.filter { ($0.standing == .inSync || $0.standing == .eligible) && $0.end != nil }
-      if let first = safe.first { return "broker \(first.node) would lead; nothing is lost" }
+      if let first = safe.first { return "broker \(first.node) would become leader with no data loss" }
       let there = candidates.filter { $0.end != nil }
-      guard let longest = there.max(by: { Self.isShorter($0.end!, $1.end!) }) else { return "nobody answers, so nobody can lead" }
+      guard let longest = there.max(by: { Self.isShorter($0.end!, $1.end!) }) else { return "no replica responded" }
       let missing = candidates.filter { $0.end == nil }.map(\.node)
       let rest =
-        missing.isEmpty ? "" : ", and what only \(missing.count == 1 ? "broker" : "brokers") \(ClusterText.list(missing)) "
+        missing.isEmpty ? "" : "; records that only \(missing.count == 1 ? "broker" : "brokers") \(ClusterText.list(missing)) "
           + "\(missing.count == 1 ? "has" : "have") would be lost"
       return "broker \(longest.node) has the longest log\(rest)"
     }
@@ -109,7 +109,7 @@ struct ElectionPreview {
     self.candidates.map { candidate in
       func number(_ value: Int64?) -> String { value.map { "\($0)" } ?? "?" }
       guard let end = candidate.end else {
-        return ["\(self.id)", "\(candidate.node)", candidate.standing.rawValue, "no answer", "", "", "?", "?"]
+        return ["\(self.id)", "\(candidate.node)", candidate.standing.rawValue, "no response", "", "", "?", "?"]
       }
       return [
         "\(self.id)", "\(candidate.node)", candidate.standing.rawValue, "\(end.offset)", number(end.leaderEpoch.map(Int64.init)),

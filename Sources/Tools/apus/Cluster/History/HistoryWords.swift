@@ -27,30 +27,30 @@ enum HistoryWords {
     let were = gone.count > 1 ? "were" : "was"
     switch transition.reason {
     case .unspecified: return nil
-    case .created: return "it was created"
-    case .brokerFenced: return "\(left) \(were) fenced: \(fencing.map(Self.because) ?? "dead, or silent for a whole session")"
-    case .brokerUnfenced: return "a replica's broker may lead again"
-    case .controlledShutdown: return "\(left) \(gone.count > 1 ? "shut" : "shuts") down in an orderly way"
+    case .created: return "the partition was created"
+    case .brokerFenced: return "\(left) \(were) fenced: \(fencing.map(Self.because) ?? "process exited or heartbeats timed out")"
+    case .brokerUnfenced: return "a replica's broker was unfenced"
+    case .controlledShutdown: return "\(left) began a controlled shutdown"
     case .brokerUnregistered: return "\(left) \(were) unregistered"
     case .brokerRestarted: return "\(left) restarted before it was fenced"
-    case .uncleanShutdown: return "\(left) came back without having stopped cleanly, so the end of its log may be lost"
+    case .uncleanShutdown: return "\(left) restarted after an unclean shutdown and may have lost unflushed records"
     case .logDirectoryFailed: return "a log directory failed on \(left)"
     case .diskFull: return "the disk is full on \(left)"
-    case .isrShrink: return "the leader found \(gone.isEmpty ? "a follower" : Self.brokers(gone)) lagging, or heard nothing of it"
-    case .isrExpand: return "the leader found \(joined) caught up"
+    case .isrShrink: return "\(gone.isEmpty ? "a follower" : Self.brokers(gone)) fell behind the leader or stopped fetching"
+    case .isrExpand: return "\(joined) caught up with the leader"
     case .leaderRecovered: return "the leader has recovered from its unclean election"
-    case .preferredElection: return "the preferred leader took over"
-    case .election: return "a replica that may lead without loss was elected"
-    case .lastKnownLeaderElection: return "nobody was in sync or eligible, and the last leader is back"
-    case .uncleanElection: return "nobody could lead without loss, and the longest log that answered was elected: records may be lost"
-    case .logsCompared: return "after an unclean stop of all, its log has everything that the others know to be committed"
-    case .reassignmentStarted: return "its reassignment began"
-    case .reassignmentCompleted: return "its reassignment is complete"
-    case .reassignmentCancelled: return "its reassignment was cancelled"
-    case .reassignmentReplanned: return "a target of its reassignment stayed away, and another broker takes its place"
+    case .preferredElection: return "the preferred leader was elected"
+    case .election: return "a replica with all committed records was elected"
+    case .lastKnownLeaderElection: return "the ISR and ELR were empty and the last known leader returned"
+    case .uncleanElection: return "an unclean election chose the reachable replica with the longest log: records may be lost"
+    case .logsCompared: return "all replicas shut down uncleanly and this replica has every record known to be committed"
+    case .reassignmentStarted: return "a reassignment started"
+    case .reassignmentCompleted: return "the reassignment completed"
+    case .reassignmentCancelled: return "the reassignment was cancelled"
+    case .reassignmentReplanned: return "an unavailable reassignment target was replaced by another broker"
     case .minInSyncReplicasChanged: return "min.insync.replicas changed"
-    case .eligibleLeaderReplicasDisabled: return "eligible leader replicas were turned off"
-    case .directoryAssigned: return "a replica was given a log directory"
+    case .eligibleLeaderReplicasDisabled: return "eligible leader replicas were disabled"
+    case .directoryAssigned: return "a replica was assigned to a log directory"
     }
   }
 
@@ -58,22 +58,22 @@ enum HistoryWords {
   static func text(_ transition: PartitionTransition, fencing: FencingCause? = nil) -> String {
     let after = transition.after
     guard let before = transition.before else {
-      let leader = after.hasLeader ? "broker \(after.leader) leads" : "nobody leads"
+      let leader = after.hasLeader ? "leader \(after.leader)" : "no leader"
       return "created: \(leader) (epoch \(after.leaderEpoch)), replicas \(Self.list(after.assignedReplicas)), "
-        + "in sync \(Self.list(after.inSyncReplicas))"
+        + "ISR \(Self.list(after.inSyncReplicas))"
     }
     var changes: [String] = []
     if before.leader != after.leader {
       let epochs = "(epoch \(before.leaderEpoch) -> \(after.leaderEpoch))"
       if !after.hasLeader {
-        changes.append("no leader any more, it was broker \(before.leader) \(epochs)")
+        changes.append("leader \(before.leader) -> none \(epochs)")
       } else if !before.hasLeader {
-        changes.append("broker \(after.leader) leads \(epochs)")
+        changes.append("leader none -> \(after.leader) \(epochs)")
       } else {
         changes.append("leader \(before.leader) -> \(after.leader) \(epochs)")
       }
     } else if before.leaderEpoch != after.leaderEpoch {
-      let leader = after.hasLeader ? "broker \(after.leader) leads on" : "still no leader"
+      let leader = after.hasLeader ? "broker \(after.leader) remains leader" : "still no leader"
       changes.append("\(leader) (epoch \(before.leaderEpoch) -> \(after.leaderEpoch))")
     }
     func changed(_ what: String, _ old: [NodeID], _ new: [NodeID]) {
@@ -82,35 +82,35 @@ enum HistoryWords {
     changed("replicas", before.assignedReplicas, after.assignedReplicas)
     changed("adding", before.addingReplicas, after.addingReplicas)
     changed("removing", before.removingReplicas, after.removingReplicas)
-    changed("in sync", before.inSyncReplicas, after.inSyncReplicas)
-    changed("eligible", before.eligibleLeaderReplicas, after.eligibleLeaderReplicas)
-    changed("last known", before.lastKnownEligibleLeaderReplicas, after.lastKnownEligibleLeaderReplicas)
+    changed("ISR", before.inSyncReplicas, after.inSyncReplicas)
+    changed("ELR", before.eligibleLeaderReplicas, after.eligibleLeaderReplicas)
+    changed("last known ELR", before.lastKnownEligibleLeaderReplicas, after.lastKnownEligibleLeaderReplicas)
     if before.leaderRecoveryState != after.leaderRecoveryState {
-      changes.append(after.leaderRecoveryState == .recovering ? "the leader has yet to recover" : "the leader has recovered")
+      changes.append(after.leaderRecoveryState == .recovering ? "the leader is recovering" : "the leader has recovered")
     }
-    let what = changes.isEmpty ? "nothing of note changed" : changes.joined(separator: "; ")
+    let what = changes.isEmpty ? "no leader or replica change" : changes.joined(separator: "; ")
     return Self.cause(transition, fencing: fencing).map { "\(what), because \($0)" } ?? what
   }
 
   static func text(_ node: NodeID, _ change: ClusterHistory.BrokerChange) -> String {
     switch change {
     case .registered(let isFenced, let rack):
-      "broker \(node) registered\(rack.map { " in rack \($0)" } ?? "")\(isFenced ? "; it may not lead yet" : "")"
-    case .fenced(.controlledShutdown): "broker \(node) has shut down in an orderly way; it may not lead until it is back"
-    case .fenced(let cause?): "broker \(node) was fenced: it may not lead, for \(Self.because(cause))"
-    case .fenced(nil): "broker \(node) was fenced: it may not lead, for its process is dead, its session ended, or it asked for it"
-    case .unfenced: "broker \(node) may lead"
-    case .shutdownBegun: "broker \(node) began to shut down in an orderly way"
-    case .unregistered: "broker \(node) was unregistered: the cluster forgets it"
+      "broker \(node) registered\(rack.map { " in rack \($0)" } ?? "")\(isFenced ? "; still fenced" : "")"
+    case .fenced(.controlledShutdown): "broker \(node) completed a controlled shutdown and is fenced"
+    case .fenced(let cause?): "broker \(node) was fenced: \(Self.because(cause))"
+    case .fenced(nil): "broker \(node) was fenced: cause not recorded (process exit, heartbeat timeout or its own request)"
+    case .unfenced: "broker \(node) was unfenced"
+    case .shutdownBegun: "broker \(node) began a controlled shutdown"
+    case .unregistered: "broker \(node) was unregistered"
     }
   }
 
   private static func because(_ cause: FencingCause) -> String {
     switch cause {
-    case .sessionEnded: "it was silent for a whole session"
+    case .sessionEnded: "no heartbeat within broker.session.timeout.ms"
     case .processDead: "its process is dead"
-    case .ownWish: "it asked for it"
-    case .controlledShutdown: "it has shut down in an orderly way"
+    case .ownWish: "it requested fencing"
+    case .controlledShutdown: "it completed a controlled shutdown"
     case .directoriesFailed: "its log directory failed"
     }
   }
@@ -121,7 +121,7 @@ enum HistoryWords {
     case .topicCreated(let name, let id): "topic \(name) was created (id \(id))"
     case .topicRemoved(let name, let id): "topic \(name) was deleted (id \(id))"
     case .topicConfigured(let name, let config, let value?): "\(config) of topic \(name) was set to \(value)"
-    case .topicConfigured(let name, let config, nil): "\(config) of topic \(name) was taken off: the brokers' value holds"
+    case .topicConfigured(let name, let config, nil): "\(config) of topic \(name) was removed: the broker default applies"
     case .partition(_, let transition): Self.text(transition, fencing: fencing)
     case .broker(let node, let change): Self.text(node, change)
     }

@@ -21,7 +21,7 @@ struct MetadataLogFiles {
     let inside = path + "/__cluster_metadata-0"
     self.directory = Descriptor.isDirectory(inside) ? inside : path
     guard let names = Descriptor.names(in: self.directory) else {
-      throw CommandFailure("\(path) is no directory that can be read; give the node's data directory, as log.dirs has it")
+      throw CommandFailure("\(path) is not a readable directory; specify the node's data directory (log.dirs)")
     }
     for name in names {
       if let (offset, kind) = LogFileName.parse(name), kind == .log {
@@ -33,7 +33,7 @@ struct MetadataLogFiles {
     self.segments.sort { $0.base < $1.base }
     self.snapshots.sort { $0.endOffset < $1.endOffset }
     if self.segments.isEmpty, self.snapshots.isEmpty {
-      throw CommandFailure("there is no metadata log in \(path); give the node's data directory, which has __cluster_metadata-0 in it")
+      throw CommandFailure("there is no metadata log in \(path); specify the node's data directory, which contains __cluster_metadata-0")
     }
   }
 
@@ -43,7 +43,7 @@ struct MetadataLogFiles {
     if self.segments.first.map({ $0.base > 0 }) ?? true {
       guard let snapshot = self.snapshots.first(where: { $0.endOffset >= self.segments.first?.base ?? 0 }) else {
         let start = self.segments.first?.base ?? 0
-        throw CommandFailure("the metadata log in \(self.directory) begins at offset \(start), and no snapshot of what was before is there")
+        throw CommandFailure("the metadata log in \(self.directory) begins at offset \(start), and no snapshot covers earlier records")
       }
       try self.load(snapshot.path, endOffset: snapshot.endOffset, into: &history)
     }
@@ -60,7 +60,7 @@ struct MetadataLogFiles {
       var sequence = BatchSequence(ByteBuffer(bytes: bytes))
       var batches: [RecordBatchView] = []
       while let batch = try sequence.next() { batches.append(batch) }
-      guard sequence.remainingByteCount == 0 else { throw CommandFailure("it ends in the middle of a batch") }
+      guard sequence.remainingByteCount == 0 else { throw CommandFailure("the snapshot ends in the middle of a batch") }
       try history.load(snapshot: batches, endOffset: endOffset)
     } catch { throw CommandFailure("\(path) cannot be read: \(error)") }
   }

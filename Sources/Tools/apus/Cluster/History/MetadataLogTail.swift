@@ -48,8 +48,8 @@ struct MetadataLogNotServed: Error, CustomStringConvertible {
   var reason: String
   var description: String {
     """
-    the brokers of this cluster do not let clients read the metadata log (\(self.reason)); Apus' do, Apache Kafka's do not. On a machine \
-    of a node, give its data directory instead: --log-dir DIR
+    the brokers of this cluster do not let clients read the metadata log (\(self.reason)); only Apus brokers do. Run `apus cluster \
+    explain` on a node with --log-dir DIR to read its data directory instead
     """
   }
 }

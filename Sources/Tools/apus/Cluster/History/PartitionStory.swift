@@ -102,10 +102,10 @@ struct PartitionReport {
       let image = now.image
       let leader = image.hasLeader ? "leader \(image.leader)" : "no leader"
       var head = "\(self.name): \(leader), epoch \(image.leaderEpoch), replicas \(HistoryWords.list(image.assignedReplicas)), "
-      head += "in sync \(HistoryWords.list(image.inSyncReplicas))"
-      if !image.eligibleLeaderReplicas.isEmpty { head += ", eligible \(HistoryWords.list(image.eligibleLeaderReplicas))" }
+      head += "ISR \(HistoryWords.list(image.inSyncReplicas))"
+      if !image.eligibleLeaderReplicas.isEmpty { head += ", ELR \(HistoryWords.list(image.eligibleLeaderReplicas))" }
       if !image.lastKnownEligibleLeaderReplicas.isEmpty {
-        head += ", last known \(HistoryWords.list(image.lastKnownEligibleLeaderReplicas))"
+        head += ", last known ELR \(HistoryWords.list(image.lastKnownEligibleLeaderReplicas))"
       }
       lines.append(head)
       if let since = now.leaderless { lines.append("without a leader since \(Self.time(since.time))") }
@@ -113,12 +113,12 @@ struct PartitionReport {
       lines.append("\(self.name): deleted")
     }
     if let snapshot = self.snapshot {
-      lines.append("what happened before \(Self.time(snapshot.time)) (offset \(snapshot.endOffset)) is in a snapshot, which has no story")
+      lines.append("no history before \(Self.time(snapshot.time)) (offset \(snapshot.endOffset)): a snapshot replaced those records")
     }
     var table = TextTable([("TIME", .left), ("OFFSET", .right), ("WHAT", .left)])
     for (entry, gap) in zip(self.entries, self.gaps()) {
       var text = HistoryWords.text(entry, fencing: self.story.fencing(of: entry))
-      if let gap { text += "; nobody led for \(HistoryWords.duration(milliseconds: gap))" }
+      if let gap { text += "; offline for \(HistoryWords.duration(milliseconds: gap))" }
       table.add([Self.time(entry.place.time), "\(entry.place.offset)", text])
     }
     return lines + [""] + table.lines

@@ -6,11 +6,11 @@ import KafkaClient
 struct ClusterReassign: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "reassign",
-    abstract: "Plan, apply, watch and cancel moves of replicas between brokers.",
+    abstract: "Plan, execute, monitor and cancel partition reassignments.",
     discussion: """
-      Plans are files as kafka-reassign-partitions.sh reads and writes them.
+      Plans use the JSON format of kafka-reassign-partitions.sh.
 
-      Exit codes: 0 done; 1 refused or failed, with the reason on stderr; 64 the command line was wrong.
+      Exit codes: 0 success; 1 rejected or failed, with the reason on stderr; 64 usage error.
       """,
     subcommands: [ReassignPlan.self, ReassignApply.self, ReassignStatus.self, ReassignCancel.self, ReassignUnthrottle.self])
 }
@@ -30,25 +30,25 @@ struct BrokerListArgument: ExpressibleByArgument, Hashable {
 struct ReassignPlan: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "plan",
-    abstract: "Make an even assignment that moves as little as possible. Nothing is changed.",
+    abstract: "Generate a balanced plan with minimal data movement, without executing it.",
     discussion: """
-      Replicas of a partition go to different racks where there are enough, every broker gets about as many replicas as any other, and \
-      leads about as many partitions. After adding brokers, plan as it is; to empty some, name them with --drain.
+      The plan spreads each partition's replicas across racks where possible, and balances replicas and leaders across brokers. New \
+      brokers are included by default. To empty brokers, list them in --drain.
 
-      The plan goes to --out, or else to stdout, with what it moves on stderr. With --json stdout has both in one object, which `apply` \
-      takes like the plan alone. --rollback saves how things are, should it be a mistake.
+      The plan is written to --out, or to stdout with a summary on stderr. With --json, stdout has the plan and the summary in one object, \
+      which `apply` also accepts. --rollback saves the current assignment so that the reassignment can be reverted.
 
-      Exit codes: 0 done; 1 it is not possible; 64 the command line was wrong.
+      Exit codes: 0 success; 1 no plan could be generated; 64 usage error.
       """)
 
   @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("Only this topic; may be repeated.", valueName: "name"))
   var topic: [String] = []
-  @Option(name: .long, help: ArgumentHelp("The brokers that are to hold the replicas. Default: all that are alive.", valueName: "ids"))
+  @Option(name: .long, help: ArgumentHelp("The brokers to assign replicas to. Default: all live brokers.", valueName: "ids"))
   var brokers: BrokerListArgument?
   @Option(name: .long, help: ArgumentHelp("Brokers to empty.", valueName: "ids")) var drain: BrokerListArgument?
-  @Option(name: .long, help: ArgumentHelp("Where to put the plan.", valueName: "file")) var out: String?
-  @Option(name: .long, help: ArgumentHelp("Where to put the present assignment of what moves.", valueName: "file")) var rollback: String?
-  @Flag(name: .long, help: "One JSON object, of the plan and what it moves.") var json = false
+  @Option(name: .long, help: ArgumentHelp("Write the plan to this file.", valueName: "file")) var out: String?
+  @Option(name: .long, help: ArgumentHelp("Save the current assignment as a rollback plan.", valueName: "file")) var rollback: String?
+  @Flag(name: .long, help: "Print the plan and its summary as a JSON object.") var json = false
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
@@ -67,7 +67,7 @@ struct ReassignPlan: AsyncParsableCommand {
 
   private func write(_ moves: ReassignmentMoves, _ survey: ReplicaSurvey) throws {
     for (broker, reason) in survey.silent {
-      StandardError.line("Warning: broker \(broker) did not tell the sizes of its replicas: \(reason)")
+      StandardError.line("Warning: broker \(broker) did not report its replica sizes: \(reason)")
     }
     if let rollback {
       try ReassignmentFile(Dictionary(uniqueKeysWithValues: moves.moves.map { ($0.id, $0.from) })).write(rollback)
@@ -116,26 +116,27 @@ struct ReassignPlan: AsyncParsableCommand {
 struct ReassignApply: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "apply",
-    abstract: "Begin what a plan says.",
+    abstract: "Execute a reassignment plan.",
     discussion: """
-      Without --wait it returns once the cluster has begun. A throttle then stays until `apus cluster reassign status` with this plan \
-      finds everything moved, or until `apus cluster reassign unthrottle`; with --wait it is taken off at the end.
+      Without --wait, the command returns once the reassignments have started. The throttle then remains until `apus cluster reassign \
+      status` finds this plan complete, or until you run `apus cluster reassign unthrottle`. With --wait, the throttle is removed on \
+      completion.
 
-      Exit codes: 0 begun, or done with --wait; 1 something was refused; 64 the command line was wrong.
+      Exit codes: 0 started, or completed with --wait; 1 a request was rejected; 64 usage error.
       """)
 
-  @Argument(help: ArgumentHelp("The plan; - is stdin.", valueName: "file")) var file: String
+  @Argument(help: ArgumentHelp("The plan file, or - for stdin.", valueName: "file")) var file: String
   @Option(
     name: .long,
     help: ArgumentHelp(
-      "How much each broker may copy in a second of what moves, and how much it may give to others, such as 50MB.", valueName: "size"))
+      "Limit on each broker's inbound and outbound reassignment traffic in bytes per second, such as 50MB.", valueName: "size"))
   var throttle: ByteCountArgument?
-  @Flag(name: .long, help: "Wait until everything has moved.") var wait = false
-  @Flag(name: .long, help: "One JSON array, of what moves.") var json = false
+  @Flag(name: .long, help: "Wait for the reassignments to complete.") var wait = false
+  @Flag(name: .long, help: "Print the reassignments as a JSON array.") var json = false
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
-    if let throttle, throttle.byteCount < 1 { throw ValidationError("A throttle of nothing would never end.") }
+    if let throttle, throttle.byteCount < 1 { throw ValidationError("--throttle must be greater than 0.") }
   }
 
   func run() async throws {
@@ -144,12 +145,12 @@ struct ReassignApply: AsyncParsableCommand {
       let known = Set(try await admin.describeCluster(includingFenced: true).brokers.map(\.id))
       for (id, replicas) in plan.assignments.sorted(by: { $0.key < $1.key }) {
         for replica in replicas where !known.contains(replica) {
-          throw CommandFailure("\(id) is to go to broker \(replica), which this cluster does not have")
+          throw CommandFailure("the plan assigns \(id) to unknown broker \(replica)")
         }
       }
       let survey = try await ReplicaSurvey.take(admin, topics: Set(plan.assignments.keys.map(\.topic)).sorted())
       for id in plan.assignments.keys.sorted() where survey.assignments[id] == nil {
-        throw CommandFailure("\(id) is in the plan and not in the cluster")
+        throw CommandFailure("\(id) is in the plan but does not exist")
       }
       let moves = survey.moves(to: plan.assignments)
       for line in moves.summary { StandardError.line(line) }
@@ -173,17 +174,17 @@ struct ReassignApply: AsyncParsableCommand {
 struct ReassignStatus: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "status",
-    abstract: "Show the reassignments that are under way, and how far they are.",
+    abstract: "Show the progress of ongoing reassignments.",
     discussion: """
-      With a plan, also whether each of its partitions is where it should be. If nothing is under way in the whole cluster any more, the \
-      throttle of `apply` is taken off then, as kafka-reassign-partitions.sh --verify does.
+      With a plan file, the command also verifies each partition's assignment. If the cluster has no reassignment in progress, it then \
+      removes the throttle set by `apply`, like kafka-reassign-partitions.sh --verify.
 
-      Exit codes: 0 done or under way; 1 a partition of the plan is neither; 64 the command line was wrong.
+      Exit codes: 0 complete or in progress; 1 a partition differs from the plan and is not being reassigned; 64 usage error.
       """)
 
-  @Argument(help: ArgumentHelp("The plan; - is stdin.", valueName: "file")) var file: String?
-  @Flag(name: .long, help: "Leave the throttle on.") var preserveThrottles = false
-  @Flag(name: .long, help: "One JSON object.") var json = false
+  @Argument(help: ArgumentHelp("The plan file, or - for stdin.", valueName: "file")) var file: String?
+  @Flag(name: .long, help: "Do not remove the throttle.") var preserveThrottles = false
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
@@ -210,11 +211,11 @@ struct ReassignStatus: AsyncParsableCommand {
       output.line(JSONValue.object([("underWay", .array(progress.map(\.json))), ("elsewhere", .array(missed))]).text)
     } else {
       for line in ReassignmentProgress.lines(progress) { output.line(line) }
-      if plan != nil, strays.isEmpty, progress.isEmpty { output.line("every partition of the plan is where it should be") }
+      if plan != nil, strays.isEmpty, progress.isEmpty { output.line("all partitions match the plan") }
     }
     output.flush()
     for (id, has, wants) in strays {
-      StandardError.line("Error: \(id) is on \(ClusterText.list(has)), not on \(ClusterText.list(wants)), and nothing moves it")
+      StandardError.line("Error: \(id) is on \(ClusterText.list(has)), not on \(ClusterText.list(wants)), and is not being reassigned")
     }
     for problem in problems { StandardError.line("Error: \(problem)") }
     if !strays.isEmpty || !problems.isEmpty { throw ExitCode.failure }
@@ -235,16 +236,16 @@ struct ReassignStatus: AsyncParsableCommand {
 /// `apus cluster reassign cancel`
 struct ReassignCancel: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "cancel", abstract: "Put back what is under way: all of it, or the partitions of a plan.",
-    discussion: "A throttle is taken off.\n\nExit codes: 0 done; 1 something was refused; 64 the command line was wrong.")
+    commandName: "cancel", abstract: "Cancel all ongoing reassignments, or those in a plan.",
+    discussion: "Also removes the throttle.\n\nExit codes: 0 success; 1 a request was rejected; 64 usage error.")
 
-  @Argument(help: ArgumentHelp("The plan; - is stdin.", valueName: "file")) var file: String?
-  @Flag(name: .long, help: "Everything that is under way.") var all = false
-  @Flag(name: .long, help: "One JSON array, of what was under way.") var json = false
+  @Argument(help: ArgumentHelp("The plan file, or - for stdin.", valueName: "file")) var file: String?
+  @Flag(name: .long, help: "Cancel all ongoing reassignments.") var all = false
+  @Flag(name: .long, help: "Print the cancelled reassignments as a JSON array.") var json = false
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
-    if self.all == (self.file != nil) { throw ValidationError("Say what to cancel: a plan, or --all.") }
+    if self.all == (self.file != nil) { throw ValidationError("Specify either a plan file or --all.") }
   }
 
   func run() async throws {
@@ -252,7 +253,7 @@ struct ReassignCancel: AsyncParsableCommand {
     let isDone = try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { admin in
       let under = try await admin.listReassignments(plan.map { $0.assignments.keys.sorted() })
       if under.isEmpty, plan == nil {
-        if self.json { ClusterText.print(.array([])) } else { ClusterText.print("no reassignment is under way") }
+        if self.json { ClusterText.print(.array([])) } else { ClusterText.print("no reassignment is in progress") }
         return true
       }
       let refused = under.isEmpty ? [:] : ReassignmentRun.report(try await admin.alterReassignments(under.mapValues { _ in nil }))
@@ -260,7 +261,7 @@ struct ReassignCancel: AsyncParsableCommand {
         let moves = ReassignmentMoves(from: under.mapValues(\.target), to: under.mapValues(\.original), byteCounts: [:])
         ClusterText.print(moves.json("cancelled", refused: refused))
       } else if refused.isEmpty {
-        ClusterText.print(under.isEmpty ? "no reassignment is under way" : "\(under.count) cancelled")
+        ClusterText.print(under.isEmpty ? "no reassignment is in progress" : "\(under.count) cancelled")
       }
       // What of the plan has ended by itself was throttled too.
       let names = Set((plan?.assignments ?? [:]).keys.map(\.topic)).union(under.keys.map(\.topic)).sorted()
@@ -277,12 +278,12 @@ struct ReassignCancel: AsyncParsableCommand {
 /// `apus cluster reassign unthrottle`
 struct ReassignUnthrottle: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "unthrottle", abstract: "Take the limit off that a reassignment was given.",
-    discussion: "Exit codes: 0 done; 1 something was refused; 64 the command line was wrong.")
+    commandName: "unthrottle", abstract: "Remove reassignment throttles.",
+    discussion: "Exit codes: 0 success; 1 a request was rejected; 64 usage error.")
 
   @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("Only this topic; may be repeated.", valueName: "name"))
   var topic: [String] = []
-  @Flag(name: .long, help: "One JSON object, of the brokers and topics.") var json = false
+  @Flag(name: .long, help: "Print the result for each broker and topic as a JSON object.") var json = false
   @OptionGroup var client: ClientOptions
 
   /// A broker or a topic, and why its limit is still set; nil: it is not.

@@ -18,17 +18,17 @@ struct ReassignmentFile: Equatable {
     do throws(JSONParser.Failure) {
       let result = bytes.withUnsafeBytes { bytes in Result { () throws(JSONParser.Failure) in try JSONParser.parse(bytes) } }
       value = try result.get()
-    } catch { throw Failure("it is not JSON: \(error)") }
-    guard case .object = value else { throw Failure("it is no JSON object") }
+    } catch { throw Failure("the plan is not JSON: \(error)") }
+    guard case .object = value else { throw Failure("the plan is not a JSON object") }
     switch value["version"] {
     case .integer(1)?, nil: break
-    case let other?: throw Failure("its version is \(other.text), and only 1 is known")
+    case let other?: throw Failure("unsupported plan version \(other.text); expected 1")
     }
-    guard case .array(let partitions)? = value["partitions"] else { throw Failure("it has no array \"partitions\"") }
+    guard case .array(let partitions)? = value["partitions"] else { throw Failure("the plan has no array \"partitions\"") }
     self.assignments = [:]
     for (index, partition) in partitions.enumerated() {
       let (id, replicas) = try Self.partition(partition, "partitions[\(index)]")
-      guard self.assignments.updateValue(replicas, forKey: id) == nil else { throw Failure("\(id) is there twice") }
+      guard self.assignments.updateValue(replicas, forKey: id) == nil else { throw Failure("\(id) is listed twice") }
     }
   }
 
@@ -41,13 +41,13 @@ struct ReassignmentFile: Equatable {
     var replicas: [Int32] = []
     for value in values {
       guard case .integer(let number) = value, let replica = Int32(exactly: number), replica >= 0 else {
-        throw Failure("\(place) has \(value.text) for a broker")
+        throw Failure("\(place) has an invalid broker ID: \(value.text)")
       }
       if replicas.contains(replica) { throw Failure("\(place) has broker \(replica) twice") }
       replicas.append(replica)
     }
     if case .array(let directories)? = value["log_dirs"], directories.contains(where: { $0 != .string("any") }) {
-      throw Failure("\(place) asks for a log directory: only \"any\" is possible here")
+      throw Failure("\(place) specifies a log directory: only \"any\" is supported")
     }
     return (TopicPartition(topic: topic, partition: partition), replicas)
   }

@@ -37,8 +37,8 @@ struct ReassignmentPlanner {
   ) throws(Failure) -> [TopicPartition: [Int32]] {
     if let widest = current.max(by: { ($0.value.count, $1.key) < ($1.value.count, $0.key) }), widest.value.count > targets.count {
       throw Failure(description: """
-        \(widest.key) has \(widest.value.count) replicas, and only \(targets.count) \(targets.count == 1 ? "broker is" : "brokers are") \
-        there to hold them
+        \(widest.key) has \(widest.value.count) replicas, but only \(targets.count) \(targets.count == 1 ? "broker is" : "brokers are") \
+        available
         """)
     }
     var planner = ReassignmentPlanner(current, targets, byteCounts)
@@ -63,8 +63,8 @@ struct ReassignmentPlanner {
       var others = current[id]!
       others.remove(at: place)
       guard let best = planner.best(beside: others) else {
-        let reason = "replicas: \(others.count + 1), other brokers alive: \(targets.count)"
-        throw Failure(description: "nobody is there to take \(id) over (\(reason)); add a broker first")
+        let reason = "replicas: \(others.count + 1), other live brokers: \(targets.count)"
+        throw Failure(description: "no broker is available to host \(id) (\(reason)); add a broker first")
       }
       planner.move(id, at: place, to: best)
       guard place == 0, let least = others.min(by: { (led[$0] ?? 0, $0) < (led[$1] ?? 0, $1) }) else { continue }

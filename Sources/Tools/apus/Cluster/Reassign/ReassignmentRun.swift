@@ -11,7 +11,7 @@ struct ReassignmentRun {
   static func targets(_ cluster: ClusterDescription, only: [Int32]? = nil, without: [Int32] = []) throws -> [ReassignmentPlanner.Broker] {
     let alive = cluster.brokers.filter { $0.isFenced != true && $0.isInControlledShutdown != true }
     if let only {
-      for id in only where !alive.contains(where: { $0.id == id }) { throw CommandFailure("broker \(id) is not alive in this cluster") }
+      for id in only where !alive.contains(where: { $0.id == id }) { throw CommandFailure("broker \(id) is unknown, fenced or stopping") }
     }
     let chosen = alive.filter { (only?.contains($0.id) ?? true) && !without.contains($0.id) }
     return chosen.map { ReassignmentPlanner.Broker($0.id, rack: $0.rack) }
@@ -59,7 +59,7 @@ struct ReassignmentRun {
         }
       }
     }
-    return Self.report(left.mapValues { KafkaError(.cancelled, "its move to \(ClusterText.list($0)) was taken back or changed") })
+    return Self.report(left.mapValues { KafkaError(.cancelled, "reassignment to \(ClusterText.list($0)) was cancelled or changed") })
   }
 
   func clearThrottle(_ moves: ReassignmentMoves) async -> Bool {

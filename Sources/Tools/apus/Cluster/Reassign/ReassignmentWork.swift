@@ -40,7 +40,7 @@ struct ReassignmentMoves {
 
   /// One line per broker that gets or loses something, and one for all.
   var summary: [String] {
-    if self.moves.isEmpty { return ["nothing has to move: every partition is where it should be"] }
+    if self.moves.isEmpty { return ["nothing to reassign: all partitions already have their target assignment"] }
     var incoming: [Int32: (count: Int, bytes: Int64)] = [:]
     var outgoing: [Int32: Int] = [:]
     for move in self.moves {
@@ -51,15 +51,15 @@ struct ReassignmentMoves {
       for broker in move.from where !move.to.contains(broker) { outgoing[broker, default: 0] += 1 }
     }
     var lines = Set(incoming.keys).union(outgoing.keys).sorted().map { broker in
-      let gets = incoming[broker].map { "gets \(Self.replicas($0.count)), \(Readable.bytes($0.bytes))" }
-      let gives = outgoing[broker].map { "gives up \(Self.replicas($0))" }
+      let gets = incoming[broker].map { "gains \(Self.replicas($0.count)), \(Readable.bytes($0.bytes))" }
+      let gives = outgoing[broker].map { "loses \(Self.replicas($0))" }
       return "broker \(broker): " + [gets, gives].compactMap { $0 }.joined(separator: "; ")
     }
     let reordered = self.moves.count { $0.adding.isEmpty }
     lines.append(
       "\(self.moves.count) \(self.moves.count == 1 ? "partition changes" : "partitions change"), \(Self.replicas(self.replicaCount)) "
-        + "\(self.replicaCount == 1 ? "is" : "are") copied, \(Readable.bytes(self.byteCount)) in all"
-        + (reordered > 0 ? "; \(reordered) only change their order or drop replicas" : ""))
+        + "\(self.replicaCount == 1 ? "is" : "are") copied, \(Readable.bytes(self.byteCount)) in total"
+        + (reordered > 0 ? "; \(reordered) only reorder or drop replicas" : ""))
     return lines
   }
 }
@@ -92,7 +92,7 @@ struct ReassignmentProgress {
   }
 
   static func lines(_ all: [ReassignmentProgress]) -> [String] {
-    if all.isEmpty { return ["no reassignment is under way"] }
+    if all.isEmpty { return ["no reassignment is in progress"] }
     var table = TextTable([
       ("PARTITION", .left), ("FROM", .left), ("TO", .left), ("COPYING", .left), ("COPIED", .right), ("OF", .right), ("", .right),
     ])
@@ -105,7 +105,7 @@ struct ReassignmentProgress {
     }
     let (done, total) = all.reduce((Int64(0), Int64(0))) { ($0.0 + $1.done, $0.1 + ($1.total ?? 0)) }
     let share = total > 0 ? ", \(Readable.fixed(Double(done) / Double(total) * 100, 1)) %" : ""
-    return table.lines + ["\(all.count) under way: \(Readable.bytes(done)) of \(Readable.bytes(total)) copied\(share)"]
+    return table.lines + ["\(all.count) in progress: \(Readable.bytes(done)) of \(Readable.bytes(total)) copied\(share)"]
   }
 }
 

@@ -45,7 +45,7 @@ enum ReplicationThrottle {
     let freeTopics = Set(topics).subtracting(under.keys.map(\.topic))
     let freeBrokers = Set(brokers).subtracting(under.values.flatMap(\.replicas))
     if freeTopics != Set(topics) || freeBrokers != Set(brokers) {
-      StandardError.line("Note: a throttle stays where other moves go on; `apus cluster reassign unthrottle` takes it off")
+      StandardError.line("Note: the throttle remains for other ongoing reassignments; `apus cluster reassign unthrottle` removes it")
     }
     return await Self.clear(topics: freeTopics.sorted(), brokers: freeBrokers.sorted(), admin)
   }

@@ -62,7 +62,7 @@ extension ConsoleQuestion {
       if query(name) == nil, let missing { return missing }
       let value = try text(name)
       guard let number = T(value), range.contains(number) else {
-        throw ConsoleRefusal(400, "the parameter '\(name)' is '\(value)': a number from \(range.lowerBound) to \(range.upperBound) is due")
+        throw ConsoleRefusal(400, "parameter '\(name)' must be a number from \(range.lowerBound) to \(range.upperBound), not '\(value)'")
       }
       return number
     }
@@ -88,21 +88,21 @@ extension ConsoleQuestion {
         RecordQuery(
           topic: try text("topic"), partition: try number("partition", 0...Int32.max), start: start,
           limit: try number("limit", 1...1_000, default: 50), key: query("key")))
-    default: throw ConsoleRefusal(404, "there is no /api/\(name)")
+    default: throw ConsoleRefusal(404, "unknown endpoint GET /api/\(name)")
     }
   }
 
   /// Reads a POST to `/api/<name>`.
   init(_ name: Substring, body: JSONValue) throws(ConsoleRefusal) {
     func text(_ name: String) throws(ConsoleRefusal) -> String {
-      guard case .string(let value)? = body[name], !value.isEmpty else { throw ConsoleRefusal(400, "'\(name)' has to be a text") }
+      guard case .string(let value)? = body[name], !value.isEmpty else { throw ConsoleRefusal(400, "'\(name)' must be a non-empty string") }
       return value
     }
     func optionalText(_ name: String) throws(ConsoleRefusal) -> String? {
       switch body[name] {
       case nil, .null: return nil
       case .string(let value): return value
-      default: throw ConsoleRefusal(400, "'\(name)' has to be a text, or null")
+      default: throw ConsoleRefusal(400, "'\(name)' must be a string or null")
       }
     }
     func number<T: FixedWidthInteger>(_ name: String, from least: T) throws(ConsoleRefusal) -> T? {
@@ -112,7 +112,7 @@ extension ConsoleQuestion {
         if let number = T(exactly: value), number >= least { return number }
       default: break
       }
-      throw ConsoleRefusal(400, "'\(name)' has to be a whole number from \(least) on, or null")
+      throw ConsoleRefusal(400, "'\(name)' must be an integer of at least \(least), or null")
     }
     switch name {
     case "elect":
@@ -126,7 +126,7 @@ extension ConsoleQuestion {
       self = .produce(
         topic: try text("topic"), partition: try number("partition", from: 0), key: try optionalText("key"),
         value: try optionalText("value"))
-    default: throw ConsoleRefusal(404, "nothing can be sent to /api/\(name)")
+    default: throw ConsoleRefusal(404, "unknown endpoint POST /api/\(name)")
     }
   }
 }

@@ -35,7 +35,7 @@ struct ConsoleResponder: Sendable {
     switch (request.method, path) {
     case (.get, "/metrics"), (.head, "/metrics"):
       guard let detail = ConsoleSource.Detail(rawValue: parameter("by") ?? "cluster") else {
-        throw ConsoleRefusal(400, "by is 'topic' or 'partition', or left out")
+        throw ConsoleRefusal(400, "parameter 'by' must be 'cluster', 'topic' or 'partition'")
       }
       let (contentType, text) = await self.source.metrics(detail)
       return Self.response(.ok, contentType, ByteBuffer(string: text))
@@ -46,15 +46,15 @@ struct ConsoleResponder: Sendable {
     default: break
     }
     guard let answer = self.source.answer else {
-      throw ConsoleRefusal(404, "there are /metrics, /healthz and /readyz here: the console is off (console.enable)")
+      throw ConsoleRefusal(404, "the console is disabled (console.enable); only /metrics, /healthz and /readyz are served")
     }
     let host = request.head.authority ?? ""
     guard self.hosts.admits(host) else {
-      throw ConsoleRefusal(421, "the console is not known as '\(host)': \(self.settings.adviceOnHosts), or open it by its address")
+      throw ConsoleRefusal(421, "host '\(host)' is not allowed: \(self.settings.adviceOnHosts), or open the console by IP address")
     }
     // A page from elsewhere could not read the answer, but have it made.
     if request.headers[HTTPField.Name("Sec-Fetch-Site")!] == "cross-site", path != "/" {
-      throw ConsoleRefusal(403, "the console answers no pages of others")
+      throw ConsoleRefusal(403, "cross-site requests are not allowed")
     }
     if request.method == .get, path == "/api/console" {
       return Self.json(.object([("writes", .bool(self.settings.allowsWrites))] + self.settings.about))
@@ -68,7 +68,7 @@ struct ConsoleResponder: Sendable {
     switch request.method {
     case .get: question = try ConsoleQuestion(name, parameter)
     case .post: question = try await self.write(name, request)
-    default: throw ConsoleRefusal(405, "only GET and POST are answered")
+    default: throw ConsoleRefusal(405, "only GET and POST are allowed")
     }
     return Self.json(try await answer(question))
   }
@@ -76,7 +76,7 @@ struct ConsoleResponder: Sendable {
   /// Reads what is to be done, if anything may be.
   private func write(_ name: Substring, _ request: Request) async throws(ConsoleRefusal) -> ConsoleQuestion {
     guard self.settings.allowsWrites else {
-      throw ConsoleRefusal(403, "the console only reads: \(self.settings.adviceOnWrites) lets it change the cluster")
+      throw ConsoleRefusal(403, "the console is read-only: enable writes with \(self.settings.adviceOnWrites)")
     }
     // A page of another origin cannot set it without being asked for its permission first.
     guard request.headers[HTTPField.Name("X-Apus-Console")!] != nil else {
@@ -84,7 +84,7 @@ struct ConsoleResponder: Sendable {
     }
     let body: ByteBuffer
     do { body = try await request.body.collect(upTo: Self.bodyByteCountMax) } catch {
-      throw ConsoleRefusal(413, "more than \(Self.bodyByteCountMax) bytes")
+      throw ConsoleRefusal(413, "the request body exceeds \(Self.bodyByteCountMax) bytes")
     }
     let value: JSONValue
     do throws(JSONParser.Failure) {
@@ -96,8 +96,8 @@ struct ConsoleResponder: Sendable {
   }
 
   private func page(_ request: Request) throws(ConsoleRefusal) -> Response {
-    guard request.method == .get || request.method == .head else { throw ConsoleRefusal(405, "only GET is answered here") }
-    guard let page = ConsolePage.all[request.uri.path] else { throw ConsoleRefusal(404, "there is no such page; the console is at /") }
+    guard request.method == .get || request.method == .head else { throw ConsoleRefusal(405, "only GET and HEAD are allowed") }
+    guard let page = ConsolePage.all[request.uri.path] else { throw ConsoleRefusal(404, "page not found; the console is at /") }
     var response = Self.response(.ok, page.contentType, page.bytes)
     response.headers[.eTag] = page.tag
     if request.headers[.ifNoneMatch] == page.tag { response = Response(status: .notModified, headers: response.headers) }

@@ -29,9 +29,9 @@ const pages = {
   events: [events],
 };
 const nowhere = {
-  title: () => 'There is no such page',
+  title: () => 'Page not found',
   sources: () => ({}),
-  view: () => h('p', null, 'The address leads nowhere. ', h('a', { href: place() }, 'The overview'), ' leads to everything.'),
+  view: () => h('p', null, 'Check the URL, or go to the ', h('a', { href: place() }, 'overview'), '.'),
 };
 
 const header = document.getElementById('header');
@@ -67,7 +67,7 @@ function draw() {
     h('div', { class: 'head', key: 'head' }, h('h1', null, title), page.search && search(page.search, choices.find)),
     h('div', { key: `${section}/${parts.join('/')}` },
       isThere && page.view(live.documents, { parts, choices, writes: about?.writes, live }),
-      isWaiting && h('p', { class: 'waiting' }, 'Asking the cluster…')));
+      isWaiting && h('p', { class: 'waiting' }, 'Loading…')));
 }
 
 const bar = (section) => h('div', { class: 'bar' },
@@ -79,7 +79,7 @@ const bar = (section) => h('div', { class: 'bar' },
 
 const connection = () => h('div', { role: 'alert' }, live.lostSince && h('p', { class: 'trouble' },
   h('strong', null, `No connection to ${about?.node ? `node ${about.node}` : 'the console'} since `, moment(live.lostSince), '. '),
-  'What you see is from before. It goes on by itself when the node answers again; other nodes have consoles of their own.'));
+  'The data shown may be stale. This page reconnects automatically. You can also open the console on another node.'));
 
 function troubles() {
   const messages = Object.entries(live.errors).map(([name, message]) => (name in live.documents ? `Not up to date: ${message}` : message));

@@ -25,12 +25,12 @@ export default {
     return [
       h('div', { class: 'choices' }, h('label', null, 'Show ',
         h('select', { value: choices.show ?? '', onchange: (event) => choose({ show: event.target.value }) },
-          h('option', { value: '' }, 'Elections and what led to them'),
+          h('option', { value: '' }, 'Elections and their causes'),
           h('option', { value: 'all' }, 'Everything')))),
       list.length > 0
         ? storyList(list, { choices, isCut })
-        : h('p', { class: 'empty' }, `Nothing of that kind among the last ${count(events.length)} events.`),
-      isCut && limit < MOST && h('button', { onclick: () => choose({ limit: Math.min(MOST, limit * 2) }) }, 'Look further back'),
+        : h('p', { class: 'empty' }, `No matches in the last ${count(events.length)} events.`),
+      isCut && limit < MOST && h('button', { onclick: () => choose({ limit: Math.min(MOST, limit * 2) }) }, 'Load older events'),
     ];
   },
 };

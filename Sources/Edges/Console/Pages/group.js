@@ -19,23 +19,23 @@ export default {
       h('p', null, `${state}, coordinated by broker ${coordinator}`, assignor && `, partitions assigned by ${assignor}`, '.'),
       table({
         noun: 'partition', rows: offsets, choices, key: (row) => `${row.topic}-${row.partition}`,
-        empty: 'It reads nothing and has committed nothing.',
+        empty: 'No assigned partitions or committed offsets.',
         columns: [
           { title: 'Partition', value: (row) => `${row.topic}-${row.partition}`, cell: partitionLink },
           { title: 'Committed', isNumber: true, isMinor: true, value: (row) => row.committed },
           { title: 'End', isNumber: true, isMinor: true, value: (row) => row.end },
           { title: 'Lag', isNumber: true, value: (row) => row.lag },
-          { title: 'Behind', isNumber: true, value: (row) => row.lagMs, cell: (row) => (row.lagMs === null ? '–' : duration(row.lagMs)) },
-          { title: 'Read by', value: (row) => clients.get(row.member) ?? row.member },
+          { title: 'Time lag', isNumber: true, value: (row) => row.lagMs, cell: (row) => (row.lagMs === null ? '–' : duration(row.lagMs)) },
+          { title: 'Consumer', value: (row) => clients.get(row.member) ?? row.member },
         ],
       }),
       table({
-        noun: 'member', rows: members, choices, key: (member) => member.id, empty: 'Nobody is in it now.',
+        noun: 'member', rows: members, choices, key: (member) => member.id, empty: 'No active members.',
         columns: [
           { title: 'Client', value: (member) => member.clientId },
           { title: 'Host', value: (member) => member.host },
           {
-            title: 'Reads', value: (member) => member.partitions.join(', '),
+            title: 'Assignment', value: (member) => member.partitions.join(', '),
             cell: (member) => `${count(member.partitions.length)}: ${member.partitions.join(', ')}`,
           },
           { title: 'Member', isMinor: true, value: (member) => [member.id, member.instance].filter(Boolean).join(', ') },
@@ -46,7 +46,7 @@ export default {
 };
 
 function answer({ lag: records, behind }) {
-  if (records === null) return h('strong', null, 'Nothing is committed yet.');
-  if (records === 0) return h('strong', null, 'It has read everything.');
-  return [h('strong', null, `${counted(records, 'record')} behind`), `, the oldest of them for ${duration(behind)}.`];
+  if (records === null) return h('strong', null, 'No committed offsets.');
+  if (records === 0) return h('strong', null, 'No lag.');
+  return [h('strong', null, `${counted(records, 'record')} behind`), `, time lag ${duration(behind)}.`];
 }

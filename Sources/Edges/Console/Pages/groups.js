@@ -14,7 +14,7 @@ const columns = [
   { title: 'State', value: (group) => group.state },
   { title: 'Members', isNumber: true, value: (group) => group.members },
   { title: 'Lag', isNumber: true, value: (group) => group.lag },
-  { title: 'Behind', isNumber: true, value: ({ behind }) => behind, cell: ({ behind }) => (behind === null ? '–' : duration(behind)) },
+  { title: 'Time lag', isNumber: true, value: ({ behind }) => behind, cell: ({ behind }) => (behind === null ? '–' : duration(behind)) },
   { title: 'Protocol', isMinor: true, value: (group) => group.type },
 ];
 
@@ -30,7 +30,7 @@ export default {
   },
   view: (documents, { choices }) => table({
     noun: 'group', rows: documents.groups.map((group) => ({ ...group, ...lag(documents[`group ${group.name}`]) })), columns, choices,
-    key: (group) => group.name, empty: 'No consumer groups. One is there as soon as a consumer with a group.id reads.',
+    key: (group) => group.name, empty: 'No consumer groups. A group appears when a consumer with a group.id connects.',
   }),
 };
 

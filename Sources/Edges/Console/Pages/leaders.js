@@ -14,14 +14,14 @@ export default {
     const rows = tally(leaders, brokers);
     const led = (title, broker) => ({ title, isNumber: true, value: (row) => row.led.get(broker) ?? 0 });
     return [
-      h('p', null, 'How many partitions of a topic each broker leads. The stronger the colour, the more it has above an even share.'),
+      h('p', null, 'Partition leaders per broker and topic. A stronger colour means more leaders above an even distribution.'),
       table({
         noun: 'topic', rows, choices, key: (row) => row.topic,
         columns: [
           { title: 'Topic', value: (row) => row.topic, cell: (row) => h('a', { href: place('topics', row.topic) }, row.topic) },
           ...brokers.map((broker) => ({ ...led(`Broker ${broker}`, broker), cell: (row) => heat(row, broker) })),
           ...(rows.some((row) => row.led.has(null)) ? [led('No leader', null)] : []),
-          { title: 'Above even', isNumber: true, isMinor: true, value: (row) => row.excess },
+          { title: 'Imbalance', isNumber: true, isMinor: true, value: (row) => row.excess },
         ],
       }),
     ];

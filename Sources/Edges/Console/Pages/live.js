@@ -9,7 +9,7 @@ async function ask(path, options = {}) {
   try {
     response = await fetch(path, options);
   } catch (error) {
-    if (error.name === 'TimeoutError') throw new Error(`${path} was not answered within ${PATIENCE / SECOND} s`);
+    if (error.name === 'TimeoutError') throw new Error(`${path} timed out after ${PATIENCE / SECOND} s`);
     throw Object.assign(error, { isLost: error.name === 'TypeError' });
   }
   const text = await response.text();
@@ -20,7 +20,7 @@ async function ask(path, options = {}) {
   } catch {
     // Something between here and the node answered.
   }
-  throw new Error(message ?? `${path} was answered with ${response.status} ${response.statusText}`);
+  throw new Error(message ?? `${path} returned ${response.status} ${response.statusText}`);
 }
 
 /** Has something changed. Only a console with `console.writes.enable` does so. */

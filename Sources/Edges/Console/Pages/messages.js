@@ -28,8 +28,8 @@ function chosen(topic, { partition }) {
 }
 
 export default {
-  title: ([name]) => (name ? `Messages of ${name}` : 'Messages'),
-  search: 'Search what is shown',
+  title: ([name]) => (name ? `Messages in ${name}` : 'Messages'),
+  search: 'Search loaded records',
   sources([name], choices, { topic }) {
     if (!name) return { topics: { path: '/api/topics' } };
     const [, , start] = starts.find(([from]) => from === (choices.from ?? '')) ?? starts[0];
@@ -117,8 +117,8 @@ function recordTable(answers, choices) {
   };
   return table({
     noun: 'record', rows, choices, key: id, detail: (row) => choices.open === id(row) && detail(row),
-    empty: !choices.key ? 'No records here.'
-      : `No record with this key among those that were looked at${isNewest ? ', which are only the newest' : ''}.`,
+    empty: !choices.key ? 'No records.'
+      : `No record with this key in the scanned range${isNewest ? '; only the newest records were scanned' : ''}.`,
     columns: [
       { title: 'Time', value: (row) => row.ts, cell: (row) => moment(row.ts, { precise: true }) },
       { title: 'Partition', isNumber: true, isMinor: true, value: (row) => row.partition },
@@ -138,15 +138,15 @@ function preview(text, base64, length) {
 function detail({ headers, key, keyBase64, keyByteCount, offset, partition, payload, payloadByteCount, ts, tstype, valueBase64 }) {
   const line = (name, ...content) => h('div', null, h('dt', null, name), h('dd', null, content));
   const part = (name, { kind, text }, byteCount) => line([name, kind !== 'text' && h('p', null, kind)], h('pre', null, text),
-    byteCount && h('p', null, `This is only the beginning of ${size(byteCount)}.`));
+    byteCount && h('p', null, `Truncated. The full size is ${size(byteCount)}.`));
   // Names and values take turns.
   const pairs = headers.flatMap((name, index) => (index % 2 === 0 ? [[name, headers[index + 1]]] : []));
   return h('dl', { class: 'record' },
     part('Value', readable(payload, valueBase64), payloadByteCount),
     part('Key', readable(key, keyBase64), keyByteCount),
     pairs.map(([name, value]) => part(`Header ${name}`, readable(value))),
-    line('Place', `partition ${partition}, offset ${offset}`),
-    line('Time', moment(ts, { precise: true }), tstype === 'create' ? ', by the producer' : ', by the broker'));
+    line('Position', `partition ${partition}, offset ${offset}`),
+    line('Time', moment(ts, { precise: true }), tstype === 'create' ? ', CreateTime' : ', LogAppendTime'));
 }
 
 /** The way to what lies before and behind, in one partition. Where a search for a key has found nothing in time, it is not known. */
@@ -157,15 +157,15 @@ function further({ records, next, end }, { startOffset }) {
   return h('p', { class: 'further' },
     first > startOffset && go('Older', Math.max(startOffset, first - LIMIT)),
     next < end && go('Newer', next),
-    h('span', { class: 'aside' }, `Offsets ${count(startOffset)} to ${count(end)} are kept.`));
+    h('span', { class: 'aside' }, `Offsets ${count(startOffset)} to ${count(end)} are retained.`));
 }
 
 const produce = (live, { topic, partitions }) => button(live, {
   name: 'Produce a message', path: '/api/records',
-  text: `One record is appended to ${topic}. Every consumer of the topic will read it, and it cannot be taken back.`,
+  text: `Appends one record to ${topic}. All consumers of the topic can read it. This cannot be undone.`,
   fields: [
-    { name: 'partition', label: 'Partition (empty: by the key)', type: 'number', min: 0, max: partitions.length - 1, required: false },
-    { name: 'key', label: 'Key (empty: none)', required: false },
+    { name: 'partition', label: 'Partition (default: chosen by key)', type: 'number', min: 0, max: partitions.length - 1, required: false },
+    { name: 'key', label: 'Key (optional)', required: false },
     { name: 'value', label: 'Value', isLong: true },
   ],
   body: ({ partition, key, value }) => ({ topic, partition: partition === '' ? null : partition, key: key || null, value }),

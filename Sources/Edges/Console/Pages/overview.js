@@ -39,7 +39,7 @@ export default {
           h('h2', { id: 'last' }, 'Last elections'),
           last.length > 0
             ? storyList(last, { choices, isCut: events.length === LOOKED_AT })
-            : h('p', { class: 'empty' }, 'None that is still in the log.'),
+            : h('p', { class: 'empty' }, 'No recent elections in the metadata log.'),
           h('p', null, h('a', { href: place('events') }, 'All events')))),
       h('section', { 'aria-labelledby': 'nodes' },
         h('h2', { id: 'nodes' }, 'Nodes'),
@@ -60,7 +60,7 @@ function findings(reasons, leaders, events) {
       // The event says why.
       fencings.map((event) => h('p', null, h('strong', null, sentence(event.text)), ` ${ago(event.time)}`)),
       fencings.length === 0 && h('p', null, h('strong', null, sentence(reason))),
-      show && h('p', null, isMeant ? some(leaders.filter(isMeant), link) : link('Those with the fewest replicas in sync')));
+      show && h('p', null, isMeant ? some(leaders.filter(isMeant), link) : link('Partitions with the smallest ISR')));
   });
 }
 
@@ -103,16 +103,16 @@ function card({ id, broker, voter }, quorum, leaders) {
 
 function standing(broker, quorum) {
   // Without a controller nobody notices who fails.
-  if ((quorum?.leader ?? null) === null) return 'not known';
+  if ((quorum?.leader ?? null) === null) return 'unknown';
   return broker.fenced ? 'fenced' : broker.inControlledShutdown ? 'shutting down' : 'alive';
 }
 
 /** What a node is in the quorum, and whether it keeps up. */
 function raft(voter, quorum) {
-  if (!quorum) return 'the quorum does not answer';
+  if (!quorum) return 'quorum unreachable';
   if (!voter) return 'no';
   if (voter.id === quorum.leader) return h('strong', null, `active, epoch ${quorum.epoch}`);
-  if (voter.sinceCaughtUpMs === null) return 'voter, not heard of';
+  if (voter.sinceCaughtUpMs === null) return 'voter, never caught up';
   if (voter.sinceCaughtUpMs < 2000) return 'voter, up to date';
   return `voter, ${count(voter.lag ?? 0)} records behind for ${duration(voter.sinceCaughtUpMs)}`;
 }

@@ -26,11 +26,11 @@ export default {
           { title: 'Time', value: (event) => event.time, cell: (event) => moment(event.time, { precise: true }) },
           { title: 'Replicas', value: (event) => event.after?.isr.length, cell: (event) => event.after && replicas(event.after) },
           { title: 'Epoch', isNumber: true, isMinor: true, value: epoch, cell: epoch },
-          { title: 'What happened', value: (event) => event.text, cell: told },
+          { title: 'Event', value: (event) => event.text, cell: told },
         ],
       }),
-      snapshot && h('p', null, 'What happened before ', snapshot.time < 0 ? `offset ${snapshot.endOffset}` : moment(snapshot.time),
-        ' is in a snapshot, which has no story.'),
+      snapshot && h('p', null, 'No history before ', snapshot.time < 0 ? `offset ${snapshot.endOffset}` : moment(snapshot.time),
+        ': a snapshot replaced those records.'),
     ];
   },
 };
@@ -39,12 +39,12 @@ const epoch = (event) => event.after?.leaderEpoch;
 
 /** The question that brings people here, answered in a sentence. */
 function answer({ now, events, leaderlessSince }) {
-  if (!now) return 'It was deleted.';
+  if (!now) return 'The partition was deleted.';
   const election = events.findLast(isElection);
   const since = leaderlessSince ?? election?.time;
   const why = election?.text.split(', because ')[1];
   return [
-    h('strong', null, now.leader === null ? 'Nobody leads: it can neither be written to nor read from' : `Broker ${now.leader} leads`),
+    h('strong', null, now.leader === null ? 'No leader: offline for reads and writes' : `Broker ${now.leader} leads`),
     since && [' since ', moment(since)], why && `, because ${why}`, '.',
   ];
 }
@@ -52,10 +52,10 @@ function answer({ now, events, leaderlessSince }) {
 const isElection = ({ event, before, after }) => event === 'partition' && before?.leader !== after.leader;
 
 const told = (event) => h('span', { class: isElection(event) ? 'election' : event.event !== 'partition' && 'aside' },
-  sentence(event.text), event.leaderlessMs > 0 && `; nobody led for ${duration(event.leaderlessMs)}`);
+  sentence(event.text), event.leaderlessMs > 0 && `; offline for ${duration(event.leaderlessMs)}`);
 
 const elect = (live, topic, partition, preferred) => button(live, {
   name: 'Elect the preferred leader', path: '/api/elect', body: () => ({ topic, partition }),
-  text: `Broker ${preferred} is to lead ${topic}-${partition} again. It happens only if that broker is in sync, so nothing is lost. `
-    + 'Clients that write meanwhile wait for some milliseconds.',
+  text: `Makes broker ${preferred} the leader of ${topic}-${partition} if it is in the ISR. No data is lost. `
+    + 'Producers pause for a few milliseconds.',
 });

@@ -32,13 +32,13 @@ export default {
         select('Leader', 'leader', choices, [['', 'Any broker'], ...brokers.map((broker) => [String(broker), `Broker ${broker}`])]),
         legend),
       table({
-        noun: 'partition', rows, choices, key: (row) => `${row.topic}-${row.partition}`, empty: 'No such partition.',
+        noun: 'partition', rows, choices, key: (row) => `${row.topic}-${row.partition}`, empty: 'No matching partitions.',
         columns: [
           { title: 'Partition', value: (row) => `${row.topic}-${row.partition}`, cell: partitionLink },
           { title: 'Replicas', value: (row) => row.isr.length, cell: replicas },
           { title: 'Epoch', isNumber: true, isMinor: true, value: (row) => row.leaderEpoch },
           { title: 'Since', value: (row) => row.changed, cell: (row) => (row.changed ? moment(row.changed) : '–') },
-          { title: 'Why', value: (row) => row.reason && words(row.reason) },
+          { title: 'Reason', value: (row) => row.reason && words(row.reason) },
         ],
       }),
     ];

@@ -54,11 +54,11 @@ export function some(partitions, others) {
 /** What became of a partition, of one and of many; what comes first counts. */
 const effects = [
   ['is new', 'are new', ({ before }) => !before],
-  ['has no leader any more', 'have no leader any more', ({ before, after }) => before.leader !== null && after.leader === null],
-  ['has another leader', 'have another leader', ({ before, after }) => before.leader !== after.leader],
-  ['has fewer replicas in sync', 'have fewer replicas in sync', ({ before, after }) => before.isr.length > after.isr.length],
-  ['has more replicas in sync', 'have more replicas in sync', ({ before, after }) => before.isr.length < after.isr.length],
-  ['changed otherwise', 'changed otherwise', () => true],
+  ['went offline', 'went offline', ({ before, after }) => before.leader !== null && after.leader === null],
+  ['has a new leader', 'have a new leader', ({ before, after }) => before.leader !== after.leader],
+  ['has a smaller ISR', 'have a smaller ISR', ({ before, after }) => before.isr.length > after.isr.length],
+  ['has a larger ISR', 'have a larger ISR', ({ before, after }) => before.isr.length < after.isr.length],
+  ['has other changes', 'have other changes', () => true],
 ];
 
 /** What became of all of them. With `isCut` there may be more. */

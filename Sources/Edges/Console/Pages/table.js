@@ -33,7 +33,7 @@ export function table({ noun, columns, rows, key, detail, choices, empty = `No $
       })))),
     found.length > limit && h('p', null,
       h('button', { onclick: () => choose({ rows: limit + STEP }) }, `Show ${Math.min(STEP, found.length - limit)} more`),
-      ` of ${count(found.length - limit)}; a search finds the others, too.`),
+      ` of ${count(found.length - limit)}. Search covers all rows.`),
   ];
 }
 

@@ -20,7 +20,7 @@ export default {
         h('span', null, amount), h('a', { href: place('messages', name) }, 'Messages'), writes && !internal && remove(live, name, amount)),
       table({
         noun: 'config', rows: Object.entries(configs), choices, key: ([config]) => config,
-        empty: 'Nothing was set for this topic: the brokers\' configuration holds.',
+        empty: 'No topic-level overrides. The broker defaults apply.',
         columns: [{ title: 'Config', value: ([config]) => config }, { title: 'Value', value: ([, value]) => value, cell: readable }],
       }),
       table({
@@ -28,7 +28,7 @@ export default {
         columns: [
           { title: 'Partition', value: (row) => `${name}-${row.partition}`, cell: partitionLink },
           { title: 'Replicas', value: (row) => row.isr.length, cell: replicas },
-          { title: 'First offset', isNumber: true, isMinor: true, value: (row) => row.startOffset },
+          { title: 'Start offset', isNumber: true, isMinor: true, value: (row) => row.startOffset },
           { title: 'End offset', isNumber: true, value: (row) => row.endOffset },
           { title: 'Size', isNumber: true, value: (row) => row.size, cell: (row) => (row.size === null ? '–' : size(row.size)) },
         ],
@@ -47,7 +47,7 @@ function readable([config, value]) {
 
 const remove = (live, name, amount) => button(live, {
   name: 'Delete the topic', path: '/api/topics/delete', body: () => ({ name }), isDangerous: true,
-  text: `Topic ${name} is deleted on all brokers, with every record in it: ${amount}. There is no way back.`,
-  fields: [{ name: 'confirmation', label: 'The topic\'s name, to be sure', pattern: name.replaceAll('.', '\\.'), title: name }],
+  text: `Deletes topic ${name} and all its records (${amount}) from every broker. This cannot be undone.`,
+  fields: [{ name: 'confirmation', label: 'Type the topic name to confirm', pattern: name.replaceAll('.', '\\.'), title: name }],
   then: () => { location.hash = place('topics'); },
 });

@@ -16,7 +16,7 @@ const columns = [
   { title: 'Replicas', isNumber: true, value: (topic) => topic.replicationFactor },
   {
     title: 'Records', value: () => '',
-    cell: ({ topic }) => h('a', { href: place('messages', topic), 'aria-label': `Messages of ${topic}` }, 'Messages'),
+    cell: ({ topic }) => h('a', { href: place('messages', topic), 'aria-label': `Messages in ${topic}` }, 'Messages'),
   },
 ];
 
@@ -32,10 +32,10 @@ export default {
 
 const create = (live) => button(live, {
   name: 'Create a topic', path: '/api/topics',
-  text: 'The topic is there at once, with the brokers\' own configuration. Its partitions can become more later, but not fewer.',
+  text: 'Creates a topic with the broker defaults. The partition count can be increased later, but not decreased.',
   fields: [
     { name: 'name', label: 'Name', pattern: '[a-zA-Z0-9._\\-]{1,249}', title: 'letters, digits, dots, underscores and hyphens' },
     { name: 'partitions', label: 'Partitions', type: 'number', min: 1, value: '3' },
-    { name: 'replicationFactor', label: 'Replicas of each', type: 'number', min: 1, value: '3' },
+    { name: 'replicationFactor', label: 'Replication factor', type: 'number', min: 1, value: '3' },
   ],
 });

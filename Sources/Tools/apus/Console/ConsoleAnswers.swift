@@ -77,7 +77,7 @@ final class ConsoleAnswers: Sendable {
       var story = PartitionStory(topic: topic, partition: partition)
       for entry in entries { story.take(entry) }
       guard let report = PartitionReport(story, history, since: nil, only: false) else {
-        throw ConsoleRefusal(404, "the metadata log knows no partition \(partition) of a topic \(topic)")
+        throw ConsoleRefusal(404, "partition \(topic)-\(partition) was not found in the metadata log")
       }
       return report.json
     }

@@ -12,16 +12,16 @@ struct ConsoleCommand: AsyncParsableCommand {
     commandName: "console",
     abstract: "Serve the web console for any Kafka cluster.",
     discussion: """
-      A node of Apus has it built in, at http.listener (http://127.0.0.1:9644/). This is for clusters whose nodes have none, or cannot be \
-      reached by a browser. It only reads, unless --writes is given.
+      Every Apus node serves the console at http.listener (http://127.0.0.1:9644/). Use this command for other Kafka clusters, or when a \
+      browser cannot reach the nodes. The console is read-only unless --writes is set.
 
-      Exit codes: 0 stopped by a signal; 64 the command line was wrong; 69 the address could not be opened.
+      Exit codes: 0 stopped by a signal; 64 usage error; 69 cannot listen on the address.
       """)
 
   @Option(name: .long, help: ArgumentHelp("The address to listen on; port 0 picks a free one.", valueName: "host:port"))
   var listen = ListenArgument(host: "127.0.0.1", port: 9645)
-  @Flag(name: .long, help: "Let the pages create and delete topics, elect leaders and produce records.") var writes = false
-  @Option(name: .long, help: ArgumentHelp("A name by which browsers may open it, besides its address; may be repeated.", valueName: "name"))
+  @Flag(name: .long, help: "Allow the console to create and delete topics, elect leaders and produce records.") var writes = false
+  @Option(name: .long, help: ArgumentHelp("An additional allowed host name; may be repeated.", valueName: "name"))
   var host: [String] = []
   @OptionGroup var client: ClientOptions
 
@@ -38,12 +38,12 @@ struct ConsoleCommand: AsyncParsableCommand {
     var settings = ConsoleServer.Settings(
       host: self.listen.host, port: self.listen.port, allowsWrites: self.writes, hosts: self.host.map { $0.lowercased() },
       about: [("version", .string(Apus.version)), ("node", .null)])
-    (settings.adviceOnHosts, settings.adviceOnWrites) = ("give it with --host", "--writes")
+    (settings.adviceOnHosts, settings.adviceOnWrites) = ("allow it with --host", "--writes")
     do {
       server = try await ConsoleServer(
         settings, source, log: Logger(label: "apus") { _ in StderrLog(level: .warning) })
     } catch {
-      StandardError.line("Error: \(self.listen) cannot be opened: \(error); choose another address with --listen")
+      StandardError.line("Error: cannot listen on \(self.listen): \(error); choose another address with --listen")
       throw ExitCode(69)
     }
     var output = StandardOutput()

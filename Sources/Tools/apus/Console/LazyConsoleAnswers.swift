@@ -33,7 +33,7 @@ final class LazyConsoleAnswers: Sendable {
   func answer(_ question: ConsoleQuestion) async throws(ConsoleRefusal) -> JSONValue {
     defer { self.openCount.subtract(1, ordering: .relaxed) }
     guard self.openCount.add(1, ordering: .relaxed).newValue <= Self.openMax else {
-      throw ConsoleRefusal(503, "\(Self.openMax) questions are being answered already")
+      throw ConsoleRefusal(503, "too many concurrent requests (limit \(Self.openMax)); retry later")
     }
     guard let answers = self.current else { throw ConsoleRefusal(503, "no broker has registered with the cluster yet") }
     return try await answers.answer(question)

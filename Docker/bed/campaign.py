@@ -28,10 +28,10 @@ wait "$verify"
 
 
 def add_options(parser):
-    parser.add_argument("--minutes", type=float, default=2, help="how long to write; default: 2")
-    parser.add_argument("--seed", type=int, help="of a run whose faults are to come again; default: another each time")
-    parser.add_argument("--faults", nargs="+", choices=FAULTS, default=list(FAULTS), metavar="FAULT", help="default: all")
-    parser.add_argument("--json", action="store_true", help="the summary as one JSON object")
+    parser.add_argument("--minutes", type=float, default=2, help="how long to produce; default: 2")
+    parser.add_argument("--seed", type=int, help="seed of the fault sequence, to repeat a run; default: random")
+    parser.add_argument("--faults", nargs="+", choices=FAULTS, default=list(FAULTS), metavar="FAULT", help="faults to inject; default: all")
+    parser.add_argument("--json", action="store_true", help="print the summary as a JSON object")
 
 
 def steps(seed, faults, nodes):
@@ -56,7 +56,7 @@ def make_faults(bed, options, seed, until, tell, made, refused):
             time.sleep(hold)
         except Refusal as refusal:
             refused[fault] = str(refusal)
-            tell(f"{fault} {' '.join(names)} was not made: {refusal}")
+            tell(f"{fault} {' '.join(names)} was skipped: {refusal}")
         finally:
             for node in nodes:
                 heal(node)
@@ -84,14 +84,14 @@ def run(bed, options):
         tell("no more faults")
         workload.wait()
     except KeyboardInterrupt:
-        tell("interrupted: everything is healed, and what was written is read")
+        tell("interrupted: healing all nodes, then verifying the produced records")
         for node in bed.nodes.values():
             heal(node)
     said, _ = workload.communicate()
     try:
         found = json.loads(said)
     except json.JSONDecodeError:
-        raise Refusal(f"`apus verify` ended with exit code {workload.returncode} and no report; its messages are above") from None
+        raise Refusal(f"`apus verify` exited with code {workload.returncode} and no report; its messages are above") from None
     summary = {"seed": seed, "faults": dict(made), "notMade": refused, **found}
     print(json.dumps(summary) if options.json else described(summary))
     return 0 if workload.returncode == 0 else 1
@@ -100,7 +100,7 @@ def run(bed, options):
 def described(summary):
     lines = [
         f"seed {summary['seed']}; faults: {', '.join(f'{count} {name}' for name, count in summary['faults'].items()) or 'none'}",
-        *(f"not made: {name}: {reason}" for name, reason in summary["notMade"].items()),
+        *(f"skipped: {name}: {reason}" for name, reason in summary["notMade"].items()),
         "", "     sent  acknowledged    failed      read      lost  duplicated  reordered",
         "{sent:9,}{acknowledged:14,}{failed:10,}{read:10,}{lost:10,}{duplicated:12,}{reordered:11,}".format(**summary),
         "", "PARTITION  NOT WRITABLE  LONGEST MS  TOTAL MS",

@@ -44,7 +44,7 @@ class Node:
     @property
     def state(self):
         found = run(DOCKER, "inspect", "--format", "{{.State.Status}}", self.id).stdout.strip()
-        return {"exited": "stopped", "created": "stopped", "restarting": "ending again and again"}.get(found, found)
+        return {"exited": "stopped", "created": "stopped", "restarting": "crash-looping"}.get(found, found)
 
     def shell(self, script, *arguments):
         """Runs it as root where the node is: on its network, and with its environment."""
@@ -53,8 +53,8 @@ class Node:
     def on_disk(self, script):
         """Runs it in the directory of the node's data, whether the node runs or not."""
         if not self.has_own_disk:
-            raise Refusal(f"the disk of {self.name} is that of this machine, which must not be filled: "
-                          "`Docker/chaos down` and `Docker/chaos up` give each node a small one of its own")
+            raise Refusal(f"{self.name} uses the host's disk, which must not be filled: "
+                          "`Docker/chaos down` and `Docker/chaos up` give each node its own small disk")
         return run(DOCKER, "exec", "--user", "root", self.disks, "sh", "-euc", f"cd /disks/{self.name}; {script}").stdout
 
     def kill(self):
@@ -97,16 +97,16 @@ class Containers:
         found = json.loads(run(DOCKER, "inspect", *listed).stdout) if listed else []
         projects = {about["Config"]["Labels"]["com.docker.compose.project"] for about in found}
         if len(projects) > 1:
-            raise Refusal(f"several test beds are up: say which by COMPOSE_PROJECT_NAME={' or '.join(sorted(projects))}")
+            raise Refusal(f"several test beds are up: select one with COMPOSE_PROJECT_NAME={' or '.join(sorted(projects))}")
         return cls(found) if found else None
 
     @classmethod
     def up(cls, keep=False):
         """`keep`: with the data in volumes that stay, not on small disks."""
         if run(DOCKER, "info", check=False).returncode != 0:
-            raise Refusal("no container engine answers: start Docker, or a bed without it by `Docker/chaos up --local`")
+            raise Refusal("cannot reach a container engine: start Docker, or run without it using `Docker/chaos up --local`")
         if run(DOCKER, "image", "inspect", IMAGE, check=False).returncode != 0:
-            raise Refusal(f"there is no image {IMAGE}: `make image` builds it")
+            raise Refusal(f"image {IMAGE} not found: `make image` builds it")
         project = os.environ.get("COMPOSE_PROJECT_NAME", "apus")
         files = [DIRECTORY / "compose.yml", *([] if keep else [DIRECTORY / "small-disks.yml"])]
         try:
@@ -114,7 +114,7 @@ class Containers:
         except Refusal as refusal:
             compose(project, files, "down", "--timeout", "0")
             if taken := re.search(r":(\d+): bind: address already in use|:(\d+) failed: port is already allocated", str(refusal)):
-                raise Refusal(f"port {taken[1] or taken[2]} is in use on this machine: stop what listens there, or set another one; "
+                raise Refusal(f"port {taken[1] or taken[2]} is in use on this machine: free it or choose another port; "
                               "Docker/compose.yml names the variables (BROKER_PORT_1, HTTP_PORT_1, ...)") from None
             raise
         return cls.find()

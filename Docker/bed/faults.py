@@ -14,20 +14,20 @@ UNITS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000}
 def milliseconds(text):
     match = re.fullmatch(r"([+-]?\d+)(ms|s|m|h)", text)
     if not match:
-        raise Refusal(f"{text!r} is no time: write it as 100ms, 2s, -5m or 1h")
+        raise Refusal(f"{text!r} is not a valid duration: use a value such as 100ms, 2s, -5m or 1h")
     return int(match[1]) * UNITS[match[2]]
 
 
 def forward(text):
     if (value := milliseconds(text)) <= 0:
-        raise Refusal(f"{text} is not more than nothing")
+        raise Refusal(f"{text} must be greater than 0")
     return value
 
 
 def percent(text):
     match = re.fullmatch(r"(\d+(?:\.\d+)?)%?", text)
     if not match or not 0 < float(match[1]) <= 100:
-        raise Refusal(f"{text!r} is no share of packets: write it as 10%")
+        raise Refusal(f"{text!r} is not a valid percentage: use a value above 0 and up to 100, such as 10%")
     return float(match[1])
 
 
@@ -54,7 +54,7 @@ def pause(nodes, _):
 
 def partition(nodes, _):
     if len(nodes) < 2:
-        raise Refusal("a partition takes two nodes or more, which then do not hear each other; `isolate` cuts one off from all")
+        raise Refusal("a network partition needs at least two nodes; use `isolate` to disconnect a single node")
     for node in nodes:
         for other in nodes:
             if node is not other:
@@ -105,15 +105,15 @@ class Fault:
 
 
 FAULTS = {
-    "kill": Fault(kill, "the process is killed (SIGKILL)"),
-    "pause": Fault(pause, "the process stands still"),
-    "partition": Fault(partition, "these nodes do not hear each other, though clients reach all"),
-    "isolate": Fault(isolate, "nothing comes in and nothing goes out"),
-    "delay": Fault(delay, "packets arrive later", "100ms", forward),
-    "loss": Fault(loss, "packets get lost on their way in", "10%", percent),
-    "slow-disk": Fault(slow_disk, "each sync of a file takes longer", "100ms", forward),
-    "fill-disk": Fault(fill_disk, "the disk has no room left"),
-    "clock": Fault(clock, "the clock is ahead, or behind with a minus", "10m", milliseconds),
+    "kill": Fault(kill, "kill the process (SIGKILL)"),
+    "pause": Fault(pause, "suspend the process"),
+    "partition": Fault(partition, "drop traffic between the given nodes; clients still reach them"),
+    "isolate": Fault(isolate, "drop all inbound and outbound traffic"),
+    "delay": Fault(delay, "delay inbound packets", "100ms", forward),
+    "loss": Fault(loss, "drop a percentage of inbound packets", "10%", percent),
+    "slow-disk": Fault(slow_disk, "add latency to every fsync", "100ms", forward),
+    "fill-disk": Fault(fill_disk, "fill the data disk"),
+    "clock": Fault(clock, "shift the clock forward, or back with a negative value", "10m", milliseconds),
 }
 
 
@@ -121,13 +121,13 @@ def make(name, nodes, by=None):
     """Does it to these nodes. Refuses what could not be seen: a second fault of one kind, or any on a node that does not run."""
     fault = FAULTS[name]
     if by and not fault.read:
-        raise Refusal(f"{name} has no amount: leave out --by")
+        raise Refusal(f"{name} does not accept --by")
     amount = fault.read(by or fault.by) if fault.read else None
     for node in nodes:
         if node.state != "running":
-            raise Refusal(f"{node.name} is {node.state}: `Docker/chaos heal {node.name}` first")
+            raise Refusal(f"{node.name} is {node.state}: run `Docker/chaos heal {node.name}` first")
         if present := [each for each in faults_of(node) if each.split()[0] == name]:
-            raise Refusal(f"{node.name} has that already ({', '.join(present)}): `Docker/chaos heal {node.name}` first")
+            raise Refusal(f"{node.name} already has this fault ({', '.join(present)}): run `Docker/chaos heal {node.name}` first")
     fault.do(nodes, amount)
 
 

@@ -113,12 +113,12 @@ class Processes:
     @classmethod
     def up(cls):
         if reason := lab.unavailable():
-            raise Refusal(f"there can be no test bed without Docker on this machine: {reason}")
+            raise Refusal(f"cannot start a test bed without Docker on this machine: {reason}")
         if not BINARY.exists():
             raise Refusal(f"{BINARY} is missing: build it with `make build`")
         run(ROOT / "Docker/stage", environment={**os.environ, "BROKER_BINARY": str(BINARY)})
         if DIRECTORY.exists():
-            raise Refusal(f"{DIRECTORY} is there already, and no test bed: remove it, or name another place by BED_DIRECTORY")
+            raise Refusal(f"{DIRECTORY} exists but is not a test bed: remove it, or set another path in BED_DIRECTORY")
         DIRECTORY.mkdir(parents=True)
         about = {"prefix": f"apusbed{os.getpid()}-", "network": lab.free_network()}
         (DIRECTORY / "bed.json").write_text(json.dumps(about))

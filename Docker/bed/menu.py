@@ -14,8 +14,8 @@ from bed.containers import Containers
 from bed.faults import FAULTS, faults_of, heal, make
 from bed.local import Processes
 
-DESCRIPTION = """Breaks the test bed on purpose: three nodes in containers, or in network namespaces where there is no Docker.
-Each fault stays until it is healed."""
+DESCRIPTION = """Inject faults into a three-node test cluster, running in containers or, without Docker, in network namespaces.
+A fault stays active until you run `Docker/chaos heal`."""
 
 
 def find():
@@ -31,7 +31,7 @@ def existing():
 def chosen(bed, names):
     for name in names:
         if name not in bed.nodes:
-            raise Refusal(f"there is no node {name}: there are {', '.join(bed.nodes)}")
+            raise Refusal(f"unknown node {name}: choose from {', '.join(bed.nodes)}")
     return [bed.nodes[name] for name in dict.fromkeys(names)]
 
 
@@ -44,7 +44,7 @@ def wait_until_orders_flow(bed):
             return
         for node in bed.nodes.values():
             if node.state != "running":
-                raise Refusal(f"{node.name} is {node.state}. The end of its log:\n{node.log()}")
+                raise Refusal(f"{node.name} is {node.state}. Last log lines:\n{node.log()}")
         if time.monotonic() > deadline:
             raise Refusal(f"the cluster is not healthy after a minute:\n{status.stdout}{status.stderr}")
         time.sleep(0.1)
@@ -59,19 +59,19 @@ def check_advertised(bed):
         try:
             socket.create_connection((host, port), timeout=5).close()
         except OSError as error:
-            raise Refusal(f"{node.name} sends clients of this machine to {host}:{port}, which they do not reach ({error.strerror or error}): "
-                          "correct its advertised.listeners or what stands between") from None
+            raise Refusal(f"{node.name} advertises {host}:{port}, which is unreachable from this machine ({error.strerror or error}): "
+                          "check advertised.listeners, port mappings and firewalls") from None
 
 
 def up(options):
     if find():
-        raise Refusal("a test bed is up already: `Docker/chaos status` shows it, `Docker/chaos down` ends it")
+        raise Refusal("a test bed is already running: `Docker/chaos status` shows it, `Docker/chaos down` stops it")
     began = time.monotonic()
     bed = Processes.up() if options.local else Containers.up(options.keep)
     wait_until_orders_flow(bed)
     check_advertised(bed)
     bootstrap = ",".join(f"{host}:{port}" for host, port in (node.reached_at for node in bed.nodes.values()))
-    print(f"""{', '.join(bed.nodes)} are up, and orders flow, after {time.monotonic() - began:.1f} s.
+    print(f"""{', '.join(bed.nodes)} are up after {time.monotonic() - began:.1f} s. A sample client is producing to the topic orders.
   {bed.orders}
   export APUS_BOOTSTRAP={bootstrap}
   Docker/chaos kill apus-1        # or another fault: Docker/chaos --help
@@ -120,24 +120,24 @@ def parser():
     commands = top.add_subparsers(dest="command", required=True, metavar="COMMAND")
 
     def add(name, do, text):
-        command = commands.add_parser(name, help=text, description=f"{name}: {text}.")
+        command = commands.add_parser(name, help=text.replace("%", "%%"), description=f"{name}: {text}.")
         command.set_defaults(do=do)
         return command
 
-    start = add("up", up, "start a bed: three nodes with small disks of their own, in containers, and a client")
+    start = add("up", up, "start the test bed in containers: three nodes, each with a small disk, and a sample client")
     start = start.add_mutually_exclusive_group()
-    start.add_argument("--local", action="store_true", help="processes in network namespaces, without Docker; needs root")
-    start.add_argument("--keep", action="store_true", help="containers whose data stay, on volumes of this machine's disk")
-    add("down", down, "end it")
-    add("status", status, "what is done to each node, and how the cluster is")
+    start.add_argument("--local", action="store_true", help="run processes in network namespaces, without Docker; needs root")
+    start.add_argument("--keep", action="store_true", help="keep the data in persistent Docker volumes")
+    add("down", down, "stop the test bed")
+    add("status", status, "show each node's active faults and the cluster's health")
     for name, fault in FAULTS.items():
         command = add(name, break_nodes, fault.text + (f" (--by {fault.by})" if fault.by else ""))
         command.add_argument("nodes", nargs="+", metavar="NODE")
-        command.add_argument("--by", help=f"by how much; default: {fault.by}" if fault.by else argparse.SUPPRESS)
-    undo = add("heal", heal_nodes, "undo all that is done to these nodes, or to all of them")
+        command.add_argument("--by", help=f"size of the fault; default: {fault.by}".replace("%", "%%") if fault.by else argparse.SUPPRESS)
+    undo = add("heal", heal_nodes, "remove all faults from the given nodes (default: all nodes)")
     undo.add_argument("nodes", nargs="*", metavar="NODE")
     campaign.add_options(add("run", lambda options: campaign.run(existing(), options),
-                             "make random faults while records are written, and say what became of them"))
+                             "inject random faults while producing, then report lost, duplicated and reordered records"))
     return top
 
 

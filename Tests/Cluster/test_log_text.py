@@ -5,6 +5,7 @@ import tarfile
 import urllib.request
 
 import pytest
+from confluent_kafka import Consumer
 
 from apus_process import apus
 from cluster import Cluster, free_ports
@@ -35,6 +36,16 @@ def full_log(cluster):
     return "".join(node.log_text() for node in cluster.nodes.values())
 
 
+def consume_in_classic_group(cluster):
+    group = {"group.id": "billing team", "group.protocol": "classic", "auto.offset.reset": "earliest"}
+    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, **group})
+    try:
+        consumer.subscribe(["orders"])
+        assert consumer.poll(30).value() == b"one"
+    finally:
+        consumer.close()
+
+
 @pytest.fixture(scope="module")
 def degraded(tmp_path_factory):
     """Three nodes at debug level, after a group has consumed and the active controller has been killed."""
@@ -48,7 +59,7 @@ def degraded(tmp_path_factory):
         cluster.apus("topic", "create", "orders", "--partitions", 3, "--config", "min.insync.replicas=3")
         cluster.wait_replicated("orders")
         cluster.apus("produce", "orders", input="one\n")
-        cluster.apus("consume", "orders", "--group", "billing team", "--from-beginning", "--count", 1)
+        consume_in_classic_group(cluster)
         cluster.victim = cluster.controller()
         cluster.nodes[cluster.victim].kill()
         cluster.http = [address for number, address in http.items() if number != cluster.victim]

@@ -28,9 +28,9 @@ public enum ProducerSnapshot {
     case truncated, unknownVersion(Int16), wrongChecksum
     public var description: String {
       switch self {
-      case .truncated: "it is cut short"
+      case .truncated: "it is truncated"
       case .unknownVersion(let version): "its version \(version) is not known"
-      case .wrongChecksum: "its checksum is wrong"
+      case .wrongChecksum: "its checksum does not match"
       }
     }
   }

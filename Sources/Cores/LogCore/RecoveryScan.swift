@@ -22,14 +22,14 @@ public struct RecoveryScan: Hashable, Sendable {
 
     public var description: String {
       switch self {
-      case .cutShort: "the last batch is cut short"
+      case .cutShort: "the last batch is truncated"
       case .zeros: "zeros follow the last batch"
-      case .invalidLength(let length): "a batch length of \(length) is impossible"
-      case .invalidMagic(let magic): "\(magic) is not a batch format this broker stores"
-      case .wrongChecksum: "a batch's checksum is wrong"
+      case .invalidLength(let length): "invalid batch length \(length)"
+      case .invalidMagic(let magic): "unsupported batch magic \(magic)"
+      case .wrongChecksum: "a batch's checksum does not match"
       case .offsetNotAscending(let offset, let expected): "a batch begins at offset \(offset), expected \(expected) or more"
       case .gap(let offset, let expected): "a batch begins at offset \(offset), expected \(expected)"
-      case .invalidOffsetDelta(let delta): "a last offset delta of \(delta) is impossible"
+      case .invalidOffsetDelta(let delta): "invalid last offset delta \(delta)"
       }
     }
   }

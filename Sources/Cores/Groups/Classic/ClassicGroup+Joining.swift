@@ -56,7 +56,7 @@ extension ClassicGroup {
     // A leader that joins again asks for a new assignment, as when topics have changed.
     case .preparingRebalance, .completingRebalance, .stable:
       self.refresh(request, id, token, &desk)
-      self.rebalance("member \(id) joined again\(Self.because(request.reason))", &desk)
+      self.rebalance("member \(id) rejoined\(Self.because(request.reason))", &desk)
     }
   }
 
@@ -109,7 +109,7 @@ extension ClassicGroup {
       }
       self.setJoin(of: id, nil)
       desk.answer(token, .join(answer))
-    case .stable, .completingRebalance: self.rebalance("static member \(id) started again", &desk)
+    case .stable, .completingRebalance: self.rebalance("static member \(id) restarted", &desk)
     case .preparingRebalance, .empty: self.completeIfAllJoined(&desk)
     }
   }
@@ -301,6 +301,6 @@ extension ClassicGroup {
     guard self.state == .completingRebalance || self.state == .stable, !self.pendingSyncs.isEmpty else { return }
     // In the order in which they joined.
     for id in self.members.keys.filter({ self.pendingSyncs.contains($0) }) { self.remove(id, &desk) }
-    self.rebalance("members did not ask for their assignment", &desk)
+    self.rebalance("members did not send SyncGroup in time", &desk)
   }
 }

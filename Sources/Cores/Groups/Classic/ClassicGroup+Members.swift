@@ -44,7 +44,7 @@ extension ClassicGroup {
     guard isOver, member.isNew || (member.join == nil && member.sync == nil) else { return }
     desk.tell(.memberExpired(group: self.id, member: id))
     self.expel(id, &desk)
-    self.noteDeparture("member \(id) was silent", &desk)
+    self.noteDeparture("the session of member \(id) timed out", &desk)
   }
 
   /// Takes a member out, which may still wait for something: if it is there, it comes again.
@@ -91,7 +91,7 @@ extension ClassicGroup {
     for id in self.members.keys { self.extendSession(of: id, &desk) }
     if self.leader == nil, let first = self.members.keys.first {
       self.leader = first
-      return self.rebalance("nobody has assigned yet", &desk)
+      return self.rebalance("the group has no assignment yet", &desk)
     }
     if self.members.count > desk.settings.membersMax { self.rebalance("the group is larger than group.max.size", &desk) }
   }

@@ -82,7 +82,7 @@ struct ConsumerGroup: Sendable {
     if epoch == current.previousEpoch, epoch < current.epoch, request.owned?.isSubset(of: current.assigned) == true { return .success(id) }
     return .failure(ApiError(
       .fencedMemberEpoch,
-      "The member's epoch is \(epoch), and \(current.epoch) here. The member must abandon all its partitions and rejoin."))
+      "The member epoch is \(epoch), expected \(current.epoch). The member must abandon all its partitions and rejoin."))
   }
 
   func objection(to id: GroupMemberID) -> ApiError? {
@@ -107,7 +107,7 @@ struct ConsumerGroup: Sendable {
       let isClassic = classic != nil || self.members[old]?.subscription.classic != nil
       guard isClassic || self.members[old]?.current.epoch == -2 else {
         return .failure(ApiError(
-          .unreleasedInstanceId, "Static member \(id) with instance id \(instance) cannot join the group, as member \(old) has it."))
+          .unreleasedInstanceId, "Static member \(id) with instance id \(instance) cannot join: member \(old) owns that instance id."))
       }
       self.replace(old, by: id, &desk)
     }

@@ -59,7 +59,7 @@ struct TopicPatternParser {
       }
       if !self.isQuoted, let (least, most) = try self.count() {
         node = .repeated(node, atLeast: least, atMost: most)
-        guard try self.count() == nil else { throw Malformed(reason: "a repetition of a repetition") }
+        guard try self.count() == nil else { throw Malformed(reason: "nested repetition operator") }
       }
       nodes.append(node)
     }
@@ -86,7 +86,7 @@ struct TopicPatternParser {
       self.position = start
       return nil
     }
-    guard least <= 1_000, most ?? 0 <= 1_000, most ?? least >= least else { throw Malformed(reason: "a count is out of range") }
+    guard least <= 1_000, most ?? 0 <= 1_000, most ?? least >= least else { throw Malformed(reason: "repetition count out of range") }
     return (least, most)
   }
 
@@ -127,7 +127,7 @@ struct TopicPatternParser {
       if self.take("P<") || self.take("<") {
         // What a name stands for nobody asks.
         guard let name = self.take(upTo: ">"), !name.isEmpty, name.utf8.allSatisfy(AsciiSet.words.contains) else {
-          throw Malformed(reason: "a group with a bad name")
+          throw Malformed(reason: "invalid group name")
         }
       } else if try self.flags() {
         return .empty
@@ -135,7 +135,7 @@ struct TopicPatternParser {
     }
     defer { self.ignoresCase = outer }
     let node = try self.choice(depth: depth + 1)
-    guard self.take(")") else { throw Malformed(reason: "a missing )") }
+    guard self.take(")") else { throw Malformed(reason: "missing closing )") }
     return node
   }
 
@@ -151,14 +151,14 @@ struct TopicPatternParser {
       case "-" where isOn: isOn = false
       case ":": return false
       case ")": return true
-      default: throw Malformed(reason: "what follows (? is not supported")
+      default: throw Malformed(reason: "unsupported syntax after (?")
       }
     }
-    throw Malformed(reason: "a missing )")
+    throw Malformed(reason: "missing closing )")
   }
 
   private mutating func escaped() throws(Malformed) -> AsciiSet {
-    guard let character = self.next else { throw Malformed(reason: "a \\ at its end") }
+    guard let character = self.next else { throw Malformed(reason: "trailing backslash") }
     self.position += 1
     switch character {
     case "d": return .digits
@@ -176,7 +176,9 @@ struct TopicPatternParser {
     case "x":
       let isLong = self.take("{")
       let digits = isLong ? self.take(upTo: "}") : self.take(2)
-      guard let digits, let value = UInt32(digits, radix: 16), value <= 0x10FFFF else { throw Malformed(reason: "a bad number after \\x") }
+      guard let digits, let value = UInt32(digits, radix: 16), value <= 0x10FFFF else {
+        throw Malformed(reason: "invalid hexadecimal number after \\x")
+      }
       var set = AsciiSet()
       set.insert(value)
       return set
@@ -230,10 +232,12 @@ struct TopicPatternParser {
       set.formUnion(own)
       guard let first, self.next == "-", self.position + 1 < self.text.count, self.text[self.position + 1] != "]" else { continue }
       self.position += 1
-      guard let last = try self.classMember().value, first <= last else { throw Malformed(reason: "a bad range at \(self.position)") }
+      guard let last = try self.classMember().value, first <= last else {
+        throw Malformed(reason: "invalid character range at \(self.position)")
+      }
       if first < 128 { for value in first...min(last, 127) { set.insert(value) } }
     }
-    guard self.take("]") else { throw Malformed(reason: "a missing ]") }
+    guard self.take("]") else { throw Malformed(reason: "missing closing ]") }
     if self.ignoresCase { set = set.ignoringCase }
     return .character(isInverted ? set.inverted : set)
   }

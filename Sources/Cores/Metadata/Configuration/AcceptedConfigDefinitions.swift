@@ -36,7 +36,7 @@ extension ConfigDefinition.Status {
 
 /// Keys whose ending is the user's own: plug-ins' and listeners' settings.
 let acceptedPrefixes: [(prefix: String, status: ConfigDefinition.Status)] = [
-  ("listener.name.", .accepted("settings of single listeners are not read by this version")),
+  ("listener.name.", .accepted("per-listener settings are not supported by this version")),
   ("config.providers.", .unsupported("config providers are not supported by this version, so a reference to one would be taken literally")),
   ("rsm.config.", .accepted("tiered storage is not supported by this version")),
   ("rlmm.config.", .accepted("tiered storage is not supported by this version")),
@@ -94,7 +94,7 @@ private let acceptedGroups = [
     zookeeper.ssl.truststore.password password
     zookeeper.ssl.truststore.type string
     """),
-  AcceptedGroup(.accepted("it is about what groups of this version do not do, or do in their own way"), """
+  AcceptedGroup(.accepted("the group coordinator does not implement this feature, or implements it differently"), """
     group.consumer.max.heartbeat.interval.ms int 15000
     group.consumer.max.session.timeout.ms int 60000
     group.consumer.min.heartbeat.interval.ms int 1000
@@ -117,15 +117,15 @@ private let acceptedGroups = [
     offsets.topic.compression.codec int 0
     telemetry.max.bytes int 1048576
     """),
-  AcceptedGroup(.accepted("nothing is tried again: the coordinator lets requests wait, and ends transactions when their time is over"), """
+  AcceptedGroup(.accepted("the coordinator queues requests instead of retrying, and aborts transactions when they time out"), """
     add.partitions.to.txn.retry.backoff.max.ms int 100
     add.partitions.to.txn.retry.backoff.ms int 20
     transaction.abort.timed.out.transaction.cleanup.interval.ms int 10000
     """),
-  AcceptedGroup(.accepted("two-phase commits are not served by this version"), """
+  AcceptedGroup(.accepted("two-phase commits are not supported by this version"), """
     transaction.two.phase.commit.enable boolean false
     """),
-  AcceptedGroup(.accepted("share groups are not served by this version"), """
+  AcceptedGroup(.accepted("share groups are not supported by this version"), """
     group.share.assignors list simple
     group.share.delivery.count.limit int 5
     group.share.enable boolean false
@@ -157,7 +157,7 @@ private let acceptedGroups = [
     share.coordinator.write.timeout.ms int 5000
     share.fetch.purgatory.purge.interval.requests int 1000
     """),
-  AcceptedGroup(.accepted("only PLAINTEXT listeners are served by this version"), """
+  AcceptedGroup(.accepted("only PLAINTEXT listeners are supported by this version"), """
     connection.failed.authentication.delay.ms int 100
     connections.max.reauth.ms long 0
     delegation.token.expiry.check.interval.ms long 3600000
@@ -285,7 +285,7 @@ private let acceptedGroups = [
     quota.window.size.seconds int 1
     request_percentage double 2147483647.0
     """),
-  AcceptedGroup(.accepted("this version does not act on it"), """
+  AcceptedGroup(.accepted("this version does not implement it"), """
     controller.performance.always.log.threshold.ms long 2000
     controller.performance.sample.period.ms long 60000
     controller.quorum.append.linger.ms int 25
@@ -299,14 +299,14 @@ private let acceptedGroups = [
     socket.connection.setup.timeout.max.ms long 30000
     socket.connection.setup.timeout.ms long 10000
     """),
-  AcceptedGroup(.accepted("it tunes what is fixed in this version"), """
+  AcceptedGroup(.accepted("this behavior is not configurable in this version"), """
     internal.metadata.delete.delay.millis long 60000
     internal.metadata.log.segment.bytes int
     internal.metadata.max.batch.size.in.bytes int 8388608
     internal.metadata.max.fetch.size.in.bytes int 8388608
     log.cleaner.io.buffer.size int 524288
     """),
-  AcceptedGroup(.accepted("Apus does not have the threads and queues it sizes"), """
+  AcceptedGroup(.accepted("Apus has no such thread pool or queue"), """
     background.threads int 10
     delete.records.purgatory.purge.interval.requests int 1
     fetch.purgatory.purge.interval.requests int 1000
@@ -317,7 +317,7 @@ private let acceptedGroups = [
     queued.max.requests int 500
     server.max.startup.time.ms long 9223372036854775807
     """),
-  AcceptedGroup(.accepted("metrics do not come from the JVM here"), """
+  AcceptedGroup(.accepted("Apus does not use JVM metrics"), """
     kafka.metrics.polling.interval.secs int 10
     kafka.metrics.reporters list
     metric.reporters list org.apache.kafka.common.metrics.JmxReporter
@@ -325,11 +325,11 @@ private let acceptedGroups = [
     metrics.recording.level string INFO
     metrics.sample.window.ms long 30000
     """),
-  AcceptedGroup(.accepted("only released versions of the protocol are served"), """
+  AcceptedGroup(.accepted("only released versions of the protocol are supported"), """
     unstable.api.versions.enable boolean false
     unstable.feature.versions.enable boolean false
     """),
-  AcceptedGroup(.unsupported("this version cannot do what it asks, and ignoring it would be unsafe"), """
+  AcceptedGroup(.unsupported("this version does not implement it, and ignoring it would be unsafe"), """
     alter.config.policy.class.name class
     authorizer.class.name string
     config.providers list

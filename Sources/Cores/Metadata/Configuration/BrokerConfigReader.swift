@@ -36,17 +36,19 @@ struct BrokerConfigReader {
     let old = try self.int("broker.id")
     let new = try self.int("node.id")
     if old >= 0, self.isSet("node.id"), old != new {
-      throw .invalid("broker.id", String(old), "node.id is \(new); the two are names of one thing and must be equal")
+      throw .invalid("broker.id", String(old), "node.id is \(new); broker.id is an alias of node.id and must equal it")
     }
     return NodeID(Int32(old >= 0 ? old : new))
   }
 
   func logDirectories() throws(ConfigError) -> [String] {
     // log.dirs wins over log.dir, which has a default.
-    guard let text = self.text("log.dirs") ?? self.text("log.dir") else { throw .invalid("log.dirs", "", "no log directory is named") }
+    guard let text = self.text("log.dirs") ?? self.text("log.dir") else {
+      throw .invalid("log.dirs", "", "at least one log directory is required")
+    }
     let directories = configList(text)
-    if directories.contains("") { throw .invalid("log.dirs", text, "a directory's name is empty") }
-    if Set(directories).count < directories.count { throw .invalid("log.dirs", text, "a directory is named twice") }
+    if directories.contains("") { throw .invalid("log.dirs", text, "a directory name is empty") }
+    if Set(directories).count < directories.count { throw .invalid("log.dirs", text, "a directory is listed twice") }
     return directories
   }
 
@@ -68,7 +70,7 @@ struct BrokerConfigReader {
       guard let colon = element.lastIndex(of: ":"), colon > element.startIndex,
         let limit = Int(element[element.index(after: colon)...]), limit >= 0
       else {
-        throw .invalid(config, element, "each override is written address:limit")
+        throw .invalid(config, element, "each override must have the form address:limit")
       }
       overrides[String(element[..<colon])] = limit
     }

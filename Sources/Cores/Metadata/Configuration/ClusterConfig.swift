@@ -148,12 +148,12 @@ public struct ClusterConfig: Sendable, Hashable {
     if self.isStatic, self.joinsAutomatically {
       throw ConfigError(
         "controller.quorum.auto.join.enable",
-        "controller.quorum.auto.join.enable is of use in a dynamic quorum only, and controller.quorum.voters fixes its voters")
+        "controller.quorum.auto.join.enable requires a dynamic quorum, but controller.quorum.voters defines a static quorum")
     }
     if self.heartbeatInterval * 2 >= self.session {
       throw ConfigError(
         "broker.heartbeat.interval.ms",
-        "broker.heartbeat.interval.ms must be less than half of broker.session.timeout.ms, or one lost heartbeat would end a session: "
+        "broker.heartbeat.interval.ms must be less than half of broker.session.timeout.ms, or one lost heartbeat would fence the broker: "
           + "\(self.heartbeatInterval.wholeMilliseconds) and \(self.session.wholeMilliseconds)")
     }
     if self.retryBackoff >= self.requestTimeout {
@@ -191,7 +191,7 @@ extension BrokerConfigReader {
   func roles() throws(ConfigError) -> [String] {
     let roles = configList(self.text("process.roles") ?? "")
     if roles.isEmpty || Set(roles).count != roles.count {
-      throw .invalid("process.roles", roles.joined(separator: ","), "it must name broker, controller, or each of them once")
+      throw .invalid("process.roles", roles.joined(separator: ","), "it must be broker, controller, or both, without duplicates")
     }
     return roles
   }
@@ -202,13 +202,13 @@ extension BrokerConfigReader {
       guard let at = element.firstIndex(of: "@"), let id = Int32(element[..<at]), id >= 0,
         let address = HostAndPort(element[element.index(after: at)...])
       else {
-        throw .invalid("controller.quorum.voters", element, "each voter is written id@host:port, with the port from 1 to 65535")
+        throw .invalid("controller.quorum.voters", element, "each voter must have the form id@host:port, with a port from 1 to 65535")
       }
       if voters.contains(where: { $0.node.rawValue == id }) {
-        throw .invalid("controller.quorum.voters", element, "node \(id) is named twice")
+        throw .invalid("controller.quorum.voters", element, "node \(id) is listed twice")
       }
       if voters.contains(where: { $0.address == address }) {
-        throw .invalid("controller.quorum.voters", element, "two voters have one address")
+        throw .invalid("controller.quorum.voters", element, "two voters have the same address")
       }
       voters.append(QuorumVoter(node: NodeID(id), address: address))
     }
@@ -218,7 +218,8 @@ extension BrokerConfigReader {
   func bootstrapServers() throws(ConfigError) -> [HostAndPort] {
     try configList(self.text("controller.quorum.bootstrap.servers") ?? "").map { element throws(ConfigError) in
       guard let address = HostAndPort(element) else {
-        throw .invalid("controller.quorum.bootstrap.servers", element, "each server is written host:port, with the port from 1 to 65535")
+        throw .invalid(
+          "controller.quorum.bootstrap.servers", element, "each server must have the form host:port, with a port from 1 to 65535")
       }
       return address
     }

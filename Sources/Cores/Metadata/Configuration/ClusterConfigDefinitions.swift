@@ -2,44 +2,55 @@
 /// silent death takes nine seconds to be noticed.
 let clusterConfigs: [ConfigDefinition] = [
   .broker("process.roles", .list, "broker,controller", .elements(["broker", "controller"]),
-    "The parts this process plays: broker, controller, or both. Default in Apus: both."),
+    "The roles of this node: broker, controller, or both. Default in Apus: both."),
   .broker("controller.listener.names", .string, nil,
-    "Names of the listeners that belong to the controller, the first of which this node uses to reach other controllers."),
+    "The names of the controller listeners. This node uses the first to connect to other controllers."),
   .broker("controller.quorum.voters", .list, "",
-    "The controllers as id@host:port, the same on every node, where their set is fixed (a static quorum)."),
+    "The voters of a static quorum, each as id@host:port. Must be the same on every node."),
   .broker("controller.quorum.bootstrap.servers", .list, "",
-    "Where to ask for the controllers, as host:port, where their set may change (a dynamic quorum)."),
+    "The addresses used to discover the controllers of a dynamic quorum, each as host:port."),
   .broker("controller.quorum.auto.join.enable", .boolean, "false",
-    "Whether a controller that is not among the voters of a dynamic quorum becomes one by itself."),
+    "Whether a controller automatically adds itself as a voter of a dynamic quorum."),
   .broker("controller.quorum.election.timeout.ms", .int, "200", .atLeast(1),
-    "How long a candidate waits for votes, in milliseconds, up to twice as long by chance. Default in Apus: 200; Kafka's is 1000."),
+    "How long a candidate waits for votes, in milliseconds, randomized up to twice this value. Default in Apus: 200; Kafka's is 1000."),
   .broker("controller.quorum.election.backoff.max.ms", .int, "200", .atLeast(0),
-    "The longest pause between two elections, in milliseconds. Default in Apus: 200; Kafka's is 1000."),
+    "The maximum backoff between elections, in milliseconds. Default in Apus: 200; Kafka's is 1000."),
   .broker("controller.quorum.fetch.timeout.ms", .int, "350", .atLeast(1),
-    "How long a controller hears nothing of the leader before it stands itself, in milliseconds. Default in Apus: 350; Kafka's is 2000."),
+    """
+    How long a voter waits for a response from the quorum leader before it starts an election, in milliseconds. Default in Apus: 350; \
+    Kafka's is 2000.
+    """),
   .broker("controller.quorum.request.timeout.ms", .int, "1000", .atLeast(1),
-    "How long another controller may take to answer, in milliseconds. Default in Apus: 1000; Kafka's is 2000."),
+    "The timeout for requests to another controller, in milliseconds. Default in Apus: 1000; Kafka's is 2000."),
   .broker("controller.quorum.retry.backoff.ms", .int, "20", .atLeast(0),
-    "The pause before a request to another controller is tried again, in milliseconds."),
+    "The backoff before a request to another controller is retried, in milliseconds."),
   .broker("broker.session.timeout.ms", .int, "700", .atLeast(1),
-    "How long a broker may be silent before others lead what it led, in milliseconds. Default in Apus: 700; Kafka's is 9000."),
+    """
+    How long a broker can miss heartbeats before it is fenced and its partitions get new leaders, in milliseconds. Default in Apus: 700; \
+    Kafka's is 9000.
+    """),
   .broker("broker.heartbeat.interval.ms", .int, "100", .atLeast(1),
-    "How often a broker says that it is alive, in milliseconds. Default in Apus: 100; Kafka's is 2000."),
+    "How often a broker sends a heartbeat to the controller, in milliseconds. Default in Apus: 100; Kafka's is 2000."),
   .broker("initial.broker.registration.timeout.ms", .int, "60000", .atLeast(1),
-    "How long a broker tries to register when it starts before it gives up, in milliseconds."),
+    "How long a broker tries to register with the controller before startup fails, in milliseconds."),
   .broker("fenced.broker.linger.ms", .int, "200", .atLeast(0),
-    "How long Metadata still lists a broker that was fenced, in milliseconds. Clients are to move to other leaders first (librdkafka loses "
-      + "a second otherwise), and then to give up what they wait for there. An own config of Apus; 0 is what Kafka does."),
-  .broker("controlled.shutdown.enable", .boolean, "true", "Whether a broker that is stopped first hands its leaderships over."),
+    """
+    How long Metadata responses still list a broker after it fails or is stopped, in milliseconds. The delay lets clients switch to the \
+    new leaders before they abandon pending requests to that broker. librdkafka stalls for a second if the broker disappears \
+    immediately, and also if an unreachable broker stays listed for long. Specific to Apus; 0 gives Kafka's behavior.
+    """),
+  .broker("controlled.shutdown.enable", .boolean, "true", "Whether a broker transfers partition leadership before it shuts down."),
   .broker("auto.leader.rebalance.enable", .boolean, "true",
-    "Whether a preferred leader gets its partitions back once it is in sync."),
+    "Whether leadership automatically returns to the preferred replica once it is in the ISR."),
   .broker("leader.imbalance.check.interval.seconds", .long, "300", .atLeast(1),
-    "How often that is looked for, in seconds."),
+    "How often the controller checks for partitions not led by their preferred replica, in seconds."),
   .broker("unclean.leader.election.interval.ms", .long, "300000", .atLeast(1),
-    "How often partitions are looked for that only a replica that is not in sync could lead, in milliseconds."),
+    "How often the controller checks for partitions that need an unclean leader election, in milliseconds."),
   .broker("reassignment.target.timeout.ms", .int, "600000", .atLeast(100),
-    "How long a reassignment waits for a new replica's broker that is gone, in milliseconds. Then it goes to another broker of that rack, "
-      + "or is taken back. An own config of Apus; Kafka waits for ever."),
+    """
+    How long a reassignment waits for an unavailable target broker, in milliseconds. The controller then picks another broker in the \
+    same rack or cancels the reassignment. Specific to Apus; Kafka waits indefinitely.
+    """),
   .broker("metadata.log.max.record.bytes.between.snapshots", .long, "20971520", .atLeast(1),
     "Bytes of metadata records after which a snapshot is written."),
   .broker("metadata.log.max.snapshot.interval.ms", .long, "3600000", .atLeast(0),

@@ -47,7 +47,7 @@ public struct ConfigDescription: Sendable, Hashable {
   public static func logger(_ name: String, level: String) -> ConfigDescription {
     ConfigDescription(
       name: name, value: level, source: .dynamicBrokerLogger, isReadOnly: false, isSensitive: false, synonyms: [], type: .string,
-      documentation: "How much this logger says: FATAL, ERROR, WARN, INFO, DEBUG or TRACE. Lasts until the broker stops.")
+      documentation: "The level of this logger: FATAL, ERROR, WARN, INFO, DEBUG or TRACE. Resets when the broker restarts.")
   }
 
   /// The configs of a group in the order of their names, over the broker's for all groups.

@@ -15,7 +15,7 @@ public enum ConfigRegistry {
     if let place = self.brokerByName[name] { return self.brokerConfigs[place] }
     for (prefix, status) in acceptedPrefixes where name.utf8.count > prefix.utf8.count && name.hasPrefix(prefix) {
       // What is hidden behind such a key is not known; it may be a secret.
-      return ConfigDefinition(name, .password, nil, status: status, "A setting of Kafka's that is not read.")
+      return ConfigDefinition(name, .password, nil, status: status, "A Kafka setting that Apus does not use.")
     }
     return nil
   }

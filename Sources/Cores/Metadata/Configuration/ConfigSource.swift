@@ -70,6 +70,6 @@ func scaled(_ text: String, _ synonym: BrokerSynonym) throws(ConfigError) -> Str
   // Any negative number of hours or minutes means "no limit", which in milliseconds is written -1.
   if value < 0 { return "-1" }
   let (product, overflow) = value.multipliedReportingOverflow(by: synonym.factor)
-  if overflow { throw .invalid(synonym.name, text, "the time is too long to be told in milliseconds") }
+  if overflow { throw .invalid(synonym.name, text, "the value overflows when converted to milliseconds") }
   return String(product)
 }

@@ -21,7 +21,7 @@ public struct ConsoleConfig: Hashable, Sendable {
     (self.host, self.port) = (nil, 0)
     guard let text = reader.text("http.listener") else { return }
     guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]) else {
-      throw .invalid("http.listener", text, "write it as HOST:PORT, with a port from 0 to 65535, or leave it empty for none")
+      throw .invalid("http.listener", text, "use HOST:PORT, with a port from 0 to 65535, or an empty value to disable HTTP")
     }
     var host = text[..<colon]
     if host.hasPrefix("["), host.hasSuffix("]") { host = host.dropFirst().dropLast() }

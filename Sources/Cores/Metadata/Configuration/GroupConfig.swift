@@ -41,7 +41,7 @@ public struct GroupConfig: Hashable, Sendable {
     self.consumersMax = try reader.int("group.consumer.max.size")
     // Kafka also takes the names of their classes.
     self.assignors = configList(reader.text("group.consumer.assignors") ?? "").map { assignorClasses[$0] ?? $0 }
-    if self.assignors.isEmpty { throw .invalid("group.consumer.assignors", "", "it must name at least one") }
+    if self.assignors.isEmpty { throw .invalid("group.consumer.assignors", "", "at least one assignor is required") }
     self.migrationPolicy = (reader.text("group.consumer.migration.policy") ?? "").lowercased()
     self.offsetMetadataBytesMax = try reader.int("offset.metadata.max.bytes")
     self.offsetRetention = .seconds(60 * (try reader.int("offsets.retention.minutes")))
@@ -60,31 +60,36 @@ private let assignorClasses = [
 
 let groupConfigs: [ConfigDefinition] = [
   .broker("group.initial.rebalance.delay.ms", .int, "3000", .atLeast(0),
-    "How long the first members of an empty group wait for more before they are assigned anything, in milliseconds."),
-  .broker("group.min.session.timeout.ms", .int, "6000", .atLeast(1), "The shortest session a group's member may ask for, in milliseconds."),
+    "How long the coordinator waits for more members before the first rebalance of an empty group, in milliseconds."),
+  .broker("group.min.session.timeout.ms", .int, "6000", .atLeast(1),
+    "The minimum session timeout a group member may request, in milliseconds."),
   .broker("group.max.session.timeout.ms", .int, "1800000", .atLeast(1),
-    "The longest session a group's member may ask for, in milliseconds."),
-  .broker("group.max.size", .int, "2147483647", .atLeast(1), "Members that a group may have."),
+    "The maximum session timeout a group member may request, in milliseconds."),
+  .broker("group.max.size", .int, "2147483647", .atLeast(1), "The maximum number of members in a classic group."),
   .broker("group.consumer.session.timeout.ms", .int, "45000", .atLeast(1),
-    "How long a member may be silent in a group whose coordinator assigns (group.protocol=consumer), in milliseconds."),
+    "The session timeout for members that use group.protocol=consumer, in milliseconds."),
   .broker("group.consumer.heartbeat.interval.ms", .int, "1000", .atLeast(1),
-    "How often such a member is to send heartbeats, in milliseconds. Default in Apus: 1000."),
-  .broker("group.consumer.max.size", .int, "2147483647", .atLeast(1), "Members that such a group may have."),
+    "The heartbeat interval for members that use group.protocol=consumer, in milliseconds. Default in Apus: 1000."),
+  .broker("group.consumer.max.size", .int, "2147483647", .atLeast(1),
+    "The maximum number of members in a group that uses group.protocol=consumer."),
   .broker("group.consumer.assignors", .list, "uniform,range", .elements(["uniform", "range"] + assignorClasses.keys.sorted()),
-    "The assignors that its members may name. The first is for groups whose members name none."),
+    "The server-side assignors available with group.protocol=consumer. The first is the default."),
   .broker("group.consumer.migration.policy", .string, "bidirectional",
     .oneOf(["disabled", "upgrade", "downgrade", "bidirectional", "DISABLED", "UPGRADE", "DOWNGRADE", "BIDIRECTIONAL"]),
-    "Whether a group may change its protocol while consumers are in it: to group.protocol=consumer (upgrade), back (downgrade), or both."),
-  .broker("offset.metadata.max.bytes", .int, "4096", .atLeast(0), "Bytes of metadata that a consumer may store with an offset."),
+    """
+    Whether a non-empty group can switch protocols: from classic to consumer (upgrade), back (downgrade), both ways (bidirectional), or \
+    not at all (disabled).
+    """),
+  .broker("offset.metadata.max.bytes", .int, "4096", .atLeast(0), "The maximum size of the metadata in an offset commit, in bytes."),
   .broker("offsets.retention.minutes", .int, "10080", .atLeast(1),
     "How long committed offsets are kept after the last member has left the group, in minutes."),
   .broker("offsets.retention.check.interval.ms", .long, "600000", .atLeast(1),
-    "How often offsets past retention are looked for, in milliseconds."),
-  .broker("offsets.topic.num.partitions", .int, "50", .atLeast(1), "Partitions of __consumer_offsets when it is made."),
+    "How often the coordinator removes expired offsets, in milliseconds."),
+  .broker("offsets.topic.num.partitions", .int, "50", .atLeast(1), "The number of partitions of __consumer_offsets at creation."),
   .broker("offsets.topic.replication.factor", .short, "3", .range(1...32_767),
-    "Replicas of __consumer_offsets when it is made. In Apus no more than the cluster has brokers."),
+    "The replication factor of __consumer_offsets at creation. Apus caps it at the number of brokers."),
   .broker("offsets.topic.segment.bytes", .int, "104857600", .atLeast(1),
-    "The size at which a segment of __consumer_offsets is closed, in bytes."),
+    "The segment size of __consumer_offsets, in bytes."),
   .broker("offsets.load.buffer.size", .int, "5242880", .atLeast(1),
-    "Bytes that are read at once when a broker takes groups over."),
+    "The read size used when a coordinator loads groups from __consumer_offsets, in bytes."),
 ]

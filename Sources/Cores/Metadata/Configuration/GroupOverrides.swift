@@ -18,7 +18,7 @@ public struct GroupOverrides: Sendable {
         throw ConfigError(pair.name, "Unknown group config name: \(pair.name)")
       }
       if pair.name != Self.heartbeat, pair.name != Self.session {
-        throw .invalid(pair.name, pair.value, "it would have no effect, as this version serves consumer groups only")
+        throw .invalid(pair.name, pair.value, "it would have no effect, as this version supports only consumer groups")
       }
       try definition.validate(pair.value)
     }

@@ -42,7 +42,7 @@ func parseListeners(_ text: String, config: String, protocols: [String: Security
   for element in configList(text) {
     func bad(_ why: String) -> ConfigError { .invalid(config, element, why) }
     guard let (name, host, port) = splitEndpoint(element) else {
-      throw bad("a listener is written NAME://host:port, with the port from 0 to 65535")
+      throw bad("a listener must have the form NAME://host:port, with a port from 0 to 65535")
     }
     guard let securityProtocol = protocols[name.uppercased()] else {
       throw bad("no security protocol is defined for listener \(name); add it to listener.security.protocol.map")
@@ -66,11 +66,11 @@ func parseProtocolMap(_ text: String) throws(ConfigError) -> [String: SecurityPr
   var map: [String: SecurityProtocol] = [:]
   for element in configList(text) {
     let parts = element.split(separator: ":", omittingEmptySubsequences: false).map { trimmed($0) }
-    guard parts.count == 2, !parts[0].isEmpty else { throw .invalid(config, element, "each pair is written NAME:PROTOCOL") }
+    guard parts.count == 2, !parts[0].isEmpty else { throw .invalid(config, element, "each pair must have the form NAME:PROTOCOL") }
     guard let value = SecurityProtocol(name: parts[1]) else {
       throw .invalid(config, element, "the protocol must be one of: \(securityProtocols.joined(separator: ", "))")
     }
-    if map.updateValue(value, forKey: parts[0].uppercased()) != nil { throw .invalid(config, element, "the listener is named twice") }
+    if map.updateValue(value, forKey: parts[0].uppercased()) != nil { throw .invalid(config, element, "the listener is listed twice") }
   }
   return map
 }

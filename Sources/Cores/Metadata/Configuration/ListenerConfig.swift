@@ -28,7 +28,7 @@ struct ListenerConfig {
             + "process.roles=controller; it contains \(listener)")
       }
     } else if self.bound.isEmpty {
-      throw .invalid("listeners", text, "at least one listener for clients is needed")
+      throw .invalid("listeners", text, "at least one client listener is required")
     }
     (self.advertised, self.advertisedControllers) = (self.bound, self.controllers)
     if let text = reader.text("advertised.listeners") {
@@ -50,7 +50,7 @@ struct ListenerConfig {
     }
     if listener.host.isEmpty || listener.host == "0.0.0.0" || listener.host == "::" {
       throw .invalid(
-        "advertised.listeners", listener.description, "clients need an address to connect to, which \"all interfaces\" is not")
+        "advertised.listeners", listener.description, "clients cannot connect to a wildcard address; use a routable host")
     }
   }
 

@@ -27,7 +27,7 @@ public struct RewritingSettings: Hashable, Sendable {
     if self.compacts, self.keyMapBytes < Self.keyMapBytesMin {
       throw .invalid(
         "log.cleaner.dedupe.buffer.size", "\(try reader.int("log.cleaner.dedupe.buffer.size"))",
-        "each of the \(self.workers) log.cleaner.threads needs 1 MiB at least")
+        "each of the \(self.workers) log.cleaner.threads needs at least 1 MiB")
     }
   }
 

@@ -92,7 +92,7 @@ public struct TopicConfig: Sendable, Hashable {
         "min.compaction.lag.ms (\(self.minCompactionLag.wholeMilliseconds)) must not be greater than "
           + "max.compaction.lag.ms (\(self.maxCompactionLag.wholeMilliseconds))")
     }
-    if self.cleanupPolicy.isEmpty { throw .invalid("cleanup.policy", "", "must name delete, compact or both") }
+    if self.cleanupPolicy.isEmpty { throw .invalid("cleanup.policy", "", "must be delete, compact or both") }
   }
 
   /// Sets one config by its topic name.

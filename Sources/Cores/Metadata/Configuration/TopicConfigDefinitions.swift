@@ -3,24 +3,27 @@
 /// Where the broker has a config of the same meaning, it gives the topics their default (`brokerSynonyms`).
 let topicConfigDefinitions: [ConfigDefinition] = [
   .topic("cleanup.policy", .list, "delete", .elements(["compact", "delete"]),
-    "What happens to old segments: delete drops them by age and size, compact keeps each key's last record."),
+    "The cleanup policy for old segments: delete removes them by age and size; compact keeps the latest record for each key."),
   .topic("compression.gzip.level", .int, "-1", .range(-1...9),
-    "The level when the broker compresses with gzip: 1 to 9, or -1 for gzip's own default."),
+    "The level used when the broker compresses with gzip: 1 to 9, or -1 for the gzip default."),
   .topic("compression.lz4.level", .int, "9", .range(1...17),
-    "The level when the broker compresses with lz4."),
+    "The level used when the broker compresses with lz4."),
   .topic("compression.type", .string, "producer", .oneOf(compressionTypes),
-    "The codec batches are stored in, whatever they were sent in; producer keeps each as it was sent."),
+    "The compression codec for stored batches. The value producer keeps the codec that the producer used."),
   .topic("compression.zstd.level", .int, "3", .range(-131_072...22),
-    "The level when the broker compresses with zstd."),
+    "The level used when the broker compresses with zstd."),
   .topic("delete.retention.ms", .long, "86400000", .atLeast(0),
     "How long a compacted topic keeps a tombstone, in milliseconds."),
   .topic("file.delete.delay.ms", .long, "60000", .atLeast(0), "How long a removed segment's files stay on disk, in milliseconds."),
   .topic("flush.messages", .long, "9223372036854775807", .atLeast(1),
-    "Sync a partition to disk after this many records. Of use with flush.policy=os."),
+    "Sync a partition to disk after this many records. Useful with flush.policy=os."),
   .topic("flush.ms", .long, "9223372036854775807", .atLeast(0),
-    "Sync a partition to disk this many milliseconds after an append. Of use with flush.policy=os."),
+    "Sync a partition to disk this many milliseconds after an append. Useful with flush.policy=os."),
   .topic("flush.policy", .string, "fsync", .oneOf(flushPolicies),
-    "What acks=all waits for: fsync, the records are on disk; os, they are with the operating system, as in Kafka."),
+    """
+    When a record counts as written for acks=all. With fsync, it must be synced to disk. With os, it only has to reach the page cache, \
+    as in Kafka.
+    """),
   .topic("follower.replication.throttled.replicas", .list, "", .throttledReplicas,
     "Replicas whose replication is throttled on the followers' side: partition:broker pairs, or *."),
   .topic("index.interval.bytes", .int, "4096", .atLeast(0), "Bytes of log between two entries of the offset index."),
@@ -31,47 +34,63 @@ let topicConfigDefinitions: [ConfigDefinition] = [
   .topic("local.retention.ms", .long, "-2", .atLeast(-2),
     "Milliseconds kept on local disk under tiered storage; -2 is retention.ms."),
   .topic("max.compaction.lag.ms", .long, "9223372036854775807", .atLeast(1),
-    "The longest a record stays out of compaction, in milliseconds."),
+    "The maximum time a record remains ineligible for compaction, in milliseconds."),
   .topic("max.message.bytes", .int, "1048588", .atLeast(0),
-    "The largest record batch a producer may append, in bytes as it is stored."),
+    """
+    The maximum size of a record batch as stored, in bytes. Unlike Kafka, Apus also rejects a batch that decompresses to more than 128 \
+    MiB or this value, whichever is larger.
+    """),
   .topic("message.timestamp.after.max.ms", .long, "3600000", .atLeast(0),
-    "How far a record's timestamp may lie ahead of the broker's clock, in milliseconds."),
+    "How far a record's timestamp may be ahead of the broker's clock, in milliseconds."),
   .topic("message.timestamp.before.max.ms", .long, "9223372036854775807", .atLeast(0),
-    "How far a record's timestamp may lie behind the broker's clock, in milliseconds."),
+    "How far a record's timestamp may be behind the broker's clock, in milliseconds."),
   .topic("message.timestamp.type", .string, "CreateTime", .oneOf(timestampTypes),
-    "Whether records carry the producer's time or the time of the append."),
+    "Whether record timestamps are set by the producer (CreateTime) or by the broker (LogAppendTime)."),
   .topic("min.cleanable.dirty.ratio", .double, "0.5", .fraction(0, 1),
-    "The share of a log that must be uncompacted before it is compacted."),
+    "The fraction of a log that must be uncompacted before the log is eligible for compaction."),
   .topic("min.compaction.lag.ms", .long, "0", .atLeast(0),
-    "The shortest a record stays out of compaction, in milliseconds."),
-  .topic("min.insync.replicas", .int, "1", .atLeast(1), "In-sync replicas without which acks=all is refused."),
-  .topic("preallocate", .boolean, "false", "Whether a new segment's space is reserved on disk."),
+    "The minimum time a record remains uncompacted, in milliseconds."),
+  .topic("min.insync.replicas", .int, "1", .atLeast(1), "The minimum ISR size. Below it, produce requests with acks=all are rejected."),
+  .topic("preallocate", .boolean, "false", "Whether disk space is preallocated for new segments."),
   .topic("records.validation", .string, "records", .oneOf(recordValidations),
-    "How much of a compressed batch is checked: records, every record in it, as Kafka does; batch, its header and checksum."),
+    """
+    How compressed batches are validated. With records, the broker decompresses each batch and checks every record, as Kafka does. With \
+    batch, it checks only the header and checksum, which saves a third to a half of its CPU time for a compressed produce request. A \
+    malformed batch with a valid checksum is then detected only by consumers.
+    """),
   .topic("remote.log.copy.disable", .boolean, "false", "Whether a tiered topic stops copying segments to remote storage."),
-  .topic("remote.log.delete.on.disable", .boolean, "false", "Whether remote segments go when tiering is switched off."),
+  .topic("remote.log.delete.on.disable", .boolean, "false", "Whether remote segments are deleted when tiered storage is disabled."),
   .topic("remote.storage.enable", .boolean, "false", .any, status: .unsupported("tiered storage is not supported by this version"),
     "Whether segments move to remote storage."),
-  .topic("retention.bytes", .long, "-1", .any, "Bytes a partition keeps before old segments go; -1 is no limit."),
+  .topic("retention.bytes", .long, "-1", .any, "The partition size above which old segments are deleted, in bytes; -1 means no limit."),
   .topic("retention.ms", .long, "604800000", .atLeast(-1),
-    "Milliseconds a record is kept before its segment goes; -1 is for ever."),
-  .topic("segment.bytes", .int, "1073741824", .atLeast(14), "The size at which a segment is closed and the next begun, in bytes."),
+    "How long a record is kept before its segment is deleted, in milliseconds; -1 means no limit."),
+  .topic("segment.bytes", .int, "1073741824", .atLeast(14), "The size at which a segment is rolled, in bytes."),
   .topic("segment.compression", .string, "zstd", .oneOf(["zstd", "none"]),
-    "How segments that are no longer written are compressed on the disk. Clients see no difference."),
-  .topic("segment.index.bytes", .int, "10485760", .atLeast(4), "The largest an index file may grow, in bytes."),
+    "The on-disk compression of closed segments: zstd or none. It is transparent to clients."),
+  .topic("segment.index.bytes", .int, "10485760", .atLeast(4), "The maximum size of an index file, in bytes."),
   .topic("segment.jitter.ms", .long, "0", .atLeast(0),
-    "The most by which segment.ms is shortened at random, so that segments do not all roll at once."),
+    "The maximum random jitter subtracted from segment.ms, so that segments do not all roll at once."),
   .topic("segment.ms", .long, "604800000", .atLeast(1),
-    "The age at which a segment is closed even if it is not full, in milliseconds."),
+    "The age at which a segment is rolled even if it is not full, in milliseconds."),
   .topic("segment.zstd.frame.bytes", .int, "131072", .range(1_024...16_777_216),
-    "How much of a segment is compressed as one. Larger is smaller on the disk, and more to decompress for one record."),
+    """
+    The bytes of a segment compressed into one zstd frame. Larger frames use less disk space, but random reads must decompress more \
+    data.
+    """),
   .topic("segment.zstd.lag.ms", .long, "60000", .atLeast(0),
-    "How long a segment stays uncompressed once it is closed, in milliseconds, for those who read along."),
-  .topic("segment.zstd.level", .int, "1", .range(-131_072...22), "The level at which segments are compressed."),
+    """
+    How long a closed segment stays uncompressed, in milliseconds. The delay lets slightly lagging consumers read it without \
+    decompression.
+    """),
+  .topic("segment.zstd.level", .int, "1", .range(-131_072...22), "The zstd compression level for closed segments."),
   .topic("segment.zstd.recompress", .boolean, "false",
-    "Whether batches that producers have compressed with gzip, snappy or lz4 are decompressed before their segment is compressed."),
+    """
+    Whether batches that producers compressed with gzip, snappy or lz4 are decompressed before their segment is compressed. This saves \
+    disk space but sends more bytes to consumers.
+    """),
   .topic("unclean.leader.election.enable", .boolean, "false",
-    "Whether a replica that is not in sync may lead when no other is left, at the price of records."),
+    "Whether a replica outside the ISR can be elected leader as a last resort. Such an election can lose records."),
 ]
 
 let compressionTypes = ["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]

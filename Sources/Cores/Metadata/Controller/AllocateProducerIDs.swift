@@ -18,7 +18,7 @@ public struct AllocateProducerIDs: ControllerRequest {
     _ = try checkedBroker(self.nodeID, self.epoch, in: state.image)
     let first = state.image.nextProducerID
     let (next, overflow) = first.rawValue.addingReportingOverflow(Self.blockCount)
-    if overflow { throw ApiError(.unknownServerError, "No producer ids are left: the next block would pass the largest 64-bit number.") }
+    if overflow { throw ApiError(.unknownServerError, "Producer ids are exhausted: the next block would overflow a 64-bit integer.") }
     return Decision(
       [.producerIDs(broker: self.nodeID, epoch: self.epoch, next: ProducerID(next))], Block(first: first, count: Self.blockCount))
   }

@@ -53,7 +53,7 @@ public struct IncrementalAlterConfigs: ControllerRequest {
     if change.operation == .set { return value }
     let definition = resource.kind == .topic ? ConfigRegistry.topicConfig(change.name) : ConfigRegistry.brokerConfig(change.name)
     guard let definition, definition.type == .list else {
-      throw ApiError(.invalidConfig, "\(change.operation.name) works on lists only, and \(change.name) is not one.")
+      throw ApiError(.invalidConfig, "\(change.operation.name) is not allowed for \(change.name): it is not a list config.")
     }
     var elements = configList(current[change.name] ?? definition.defaultValue ?? "").filter { !$0.isEmpty }
     for element in configList(value) {
@@ -171,24 +171,24 @@ private func validateExists(_ resource: ConfigResource, _ image: MetadataImage) 
   switch resource.kind {
   case .topic:
     if resource.name.isEmpty {
-      throw ApiError(.invalidRequest, "A topic's name is needed: what holds for all topics is set on the brokers.")
+      throw ApiError(.invalidRequest, "A topic name is required. Set defaults for all topics in the broker config.")
     }
     if image.topicID(resource.name) == nil {
-      throw ApiError(.unknownTopicOrPartition, "There is no topic named \(resource.name).")
+      throw ApiError(.unknownTopicOrPartition, "Topic '\(resource.name)' does not exist.")
     }
   case .broker:
     if resource.name.isEmpty { return }
     guard let id = Int32(resource.name), String(id) == resource.name else {
-      throw ApiError(.invalidRequest, "A broker is named by its id, a decimal number, not \(resource.name).")
+      throw ApiError(.invalidRequest, "The broker id must be a decimal integer, not \(resource.name).")
     }
-    if image.broker(NodeID(id)) == nil { throw ApiError(.brokerIdNotRegistered, "There is no broker with id \(id).") }
+    if image.broker(NodeID(id)) == nil { throw ApiError(.brokerIdNotRegistered, "Broker \(id) is not registered.") }
   case .group:
     // Whether there is one only its coordinator knows, and configs may be set before.
     if resource.name.isEmpty {
-      throw ApiError(.invalidRequest, "A group's name is needed: what holds for all groups is set on the brokers.")
+      throw ApiError(.invalidRequest, "A group id is required. Set defaults for all groups in the broker config.")
     }
   case .brokerLogger, .clientMetrics:
-    throw ApiError(.invalidRequest, "Configs of resource type \(resource.kind) are not supported by this version.")
+    throw ApiError(.invalidRequest, "Configs of resource type \(resource.kind.displayName) are not supported by this version.")
   }
 }
 
@@ -210,7 +210,7 @@ private func validate(
   let minimum = ControllerConfig.minInSyncReplicas
   if state.keepsEligible && current[minimum] != proposed[minimum] {
     if resource != .defaultBroker {
-      throw ApiError(.invalidConfig, "\(minimum) cannot be set for single brokers while ELR is enabled; set it for the cluster or a topic.")
+      throw ApiError(.invalidConfig, "\(minimum) cannot be set per broker while ELR is enabled; set it for the cluster or a topic.")
     }
     if proposed[minimum] == nil { throw ApiError(.invalidConfig, "The cluster's \(minimum) cannot be removed while ELR is enabled.") }
   }

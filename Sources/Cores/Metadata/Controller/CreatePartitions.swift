@@ -36,7 +36,7 @@ public struct CreatePartitions: ControllerRequest {
       do throws(ApiError) {
         if counts[topic.name]! > 1 { throw ApiError(.invalidRequest, "Duplicate topic name.") }
         guard let image = state.image.topic(topic.name) else {
-          throw ApiError(.unknownTopicOrPartition, "There is no topic named \(topic.name).")
+          throw ApiError(.unknownTopicOrPartition, "Topic '\(topic.name)' does not exist.")
         }
         // Their number says which coordinator a group or transactional id belongs to.
         if TopicName.isInternal(topic.name) {
@@ -70,16 +70,16 @@ public struct CreatePartitions: ControllerRequest {
 
   private func additional(_ topic: Topic, _ existing: Int) throws(ApiError) -> Int {
     let wanted = Int(topic.count)
-    if wanted == existing { throw ApiError(.invalidPartitions, "The topic has \(existing) partition(s) already.") }
+    if wanted == existing { throw ApiError(.invalidPartitions, "The topic already has \(existing) partition(s).") }
     if wanted < existing {
       throw ApiError(
         .invalidPartitions,
-        "The topic has \(existing) partition(s); it cannot be cut down to \(wanted).")
+        "The topic has \(existing) partition(s); the count cannot be reduced to \(wanted).")
     }
     if let assignments = topic.assignments, assignments.count != wanted - existing {
       throw ApiError(
         .invalidReplicaAssignment,
-        "\(wanted - existing) partition(s) are to be added, but \(assignments.count) assignment(s) are given.")
+        "The request adds \(wanted - existing) partition(s) but specifies \(assignments.count) assignment(s).")
     }
     // Refused before anything is allocated for it.
     if wanted - existing > BoundedRecords.countMax { throw BoundedRecords.tooMany }

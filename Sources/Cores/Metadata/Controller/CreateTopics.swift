@@ -91,20 +91,20 @@ public struct CreateTopics: ControllerRequest {
       }
       if total > BoundedRecords.countMax {
         throw ApiError(
-          .policyViolation, "The request creates too many partitions: at most \(BoundedRecords.countMax) come to be at once.")
+          .policyViolation, "The request creates too many partitions: the limit is \(BoundedRecords.countMax) per request.")
       }
     }
   }
 
   private func validateName(_ name: String, _ image: MetadataImage, _ unified: [String: String]) throws(ApiError) {
     if name == TopicName.clusterMetadata {
-      throw ApiError(.invalidRequest, "The topic \(name) belongs to the cluster and cannot be created.")
+      throw ApiError(.invalidRequest, "The topic \(name) is reserved for internal use and cannot be created.")
     }
     if let problem = TopicName.problem(with: name) { throw ApiError(.invalidTopicException, "Topic name is invalid: \(problem)") }
     if image.topicID(name) != nil { throw ApiError(.topicAlreadyExists, "Topic '\(name)' already exists.") }
     let other = image.topicColliding(with: name) ?? (TopicName.canCollide(name) ? unified[TopicName.unified(name)] : nil)
     if let other {
-      throw ApiError(.invalidTopicException, "Topic '\(name)' collides with topic '\(other)': metrics cannot tell '.' from '_'.")
+      throw ApiError(.invalidTopicException, "Topic '\(name)' collides with topic '\(other)': metric names treat '.' and '_' alike.")
     }
   }
 
@@ -133,7 +133,7 @@ public struct CreateTopics: ControllerRequest {
     var configs = ConfigValues()
     let nulls = topic.configs.filter { $0.value == nil }.map(\.name)
     if !nulls.isEmpty {
-      throw ApiError(.invalidConfig, "A new topic's configs need values; these have none: \(nulls.joined(separator: ", "))")
+      throw ApiError(.invalidConfig, "Topic configs must not have null values: \(nulls.joined(separator: ", "))")
     }
     for config in topic.configs { configs[config.name] = config.value }
     do throws(ConfigError) { try TopicConfig.validate(configs, over: state.topicDefaults()) } catch {

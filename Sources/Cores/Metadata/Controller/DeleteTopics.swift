@@ -41,7 +41,7 @@ public struct DeleteTopics: ControllerRequest {
         }
         let image = try self.find(topic, state.image)
         if ids[image.id]! > 1 {
-          throw ApiError(.invalidRequest, "The topic is named twice, by its name and by its id.")
+          throw ApiError(.invalidRequest, "Duplicate topic: it is specified both by name and by id.")
         }
         try records.append(.removeTopic(id: image.id))
         results.append(TopicResult(name: image.name, id: image.id, error: nil))
@@ -55,14 +55,14 @@ public struct DeleteTopics: ControllerRequest {
 
   private func find(_ topic: Topic, _ image: MetadataImage) throws(ApiError) -> TopicImage {
     switch (topic.name, topic.id) {
-    case (nil, .zero): throw ApiError(.invalidRequest, "A topic needs a name or an id.")
+    case (nil, .zero): throw ApiError(.invalidRequest, "A topic name or id is required.")
     case (nil, let id):
-      guard let found = image.topic(id) else { throw ApiError(.unknownTopicId, "There is no topic with id \(id).") }
+      guard let found = image.topic(id) else { throw ApiError(.unknownTopicId, "Topic id \(id) does not exist.") }
       return found
     case (let name?, .zero):
-      guard let found = image.topic(name) else { throw ApiError(.unknownTopicOrPartition, "There is no topic named \(name).") }
+      guard let found = image.topic(name) else { throw ApiError(.unknownTopicOrPartition, "Topic '\(name)' does not exist.") }
       return found
-    case (_?, _): throw ApiError(.invalidRequest, "A topic is given by its name or by its id, not by both.")
+    case (_?, _): throw ApiError(.invalidRequest, "Specify a topic name or a topic id, not both.")
     }
   }
 }

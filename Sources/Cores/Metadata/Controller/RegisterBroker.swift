@@ -65,7 +65,7 @@ public struct RegisterBroker: ControllerRequest {
 
   private func validate(on state: ControllerMachine) throws(ApiError) {
     if self.clusterID != state.image.clusterID {
-      throw ApiError(.inconsistentClusterId, "This is cluster \(state.image.clusterID); the broker belongs to cluster \(self.clusterID).")
+      throw ApiError(.inconsistentClusterId, "Expected cluster id \(state.image.clusterID), but the broker has \(self.clusterID).")
     }
     if let existing = state.image.broker(self.nodeID), existing.incarnationID != self.incarnationID,
       state.sessions.isLive(self.nodeID, existing.epoch) || (!existing.isFenced && state.sessions.isWaiting),
@@ -73,14 +73,14 @@ public struct RegisterBroker: ControllerRequest {
     {
       throw ApiError(.duplicateBrokerRegistration, "Broker \(self.nodeID) is registered by another process, which may be alive.")
     }
-    if self.nodeID < NodeID(0) { throw ApiError(.invalidRegistration, "A broker's id cannot be negative, as \(self.nodeID) is.") }
+    if self.nodeID < NodeID(0) { throw ApiError(.invalidRegistration, "Broker id \(self.nodeID) must not be negative.") }
     if self.endpoints.isEmpty { throw ApiError(.invalidRegistration, "A broker needs at least one listener.") }
     if self.logDirectories.isEmpty { throw ApiError(.invalidRegistration, "A broker needs at least one log directory.") }
     for (index, directory) in self.logDirectories.enumerated() {
       // Kafka keeps the first hundred ids for itself; of them 0, 1 and 2 mean "unassigned", "lost" and "migrating".
       if directory.high == 0 && directory.low < 100 { throw ApiError(.invalidRegistration, "Log directory id \(directory) is reserved.") }
       if self.logDirectories[..<index].contains(directory) {
-        throw ApiError(.invalidRegistration, "Log directory id \(directory) is given twice.")
+        throw ApiError(.invalidRegistration, "Duplicate log directory id \(directory).")
       }
       if let owner = state.image.brokers.first(where: { $0.nodeID != self.nodeID && $0.logDirectories.contains(directory) }) {
         throw ApiError(.invalidRegistration, "Log directory \(directory) belongs to broker \(owner.nodeID).")
@@ -95,7 +95,7 @@ public struct RegisterBroker: ControllerRequest {
     // A feature that is off is at level 0. The level of kraft.version is not in the metadata.
     for range in self.features where range.name != KRaftVersion.feature && state.image.featureLevel(range.name) == nil {
       if !range.versions.contains(0) {
-        throw ApiError(.unsupportedVersion, "The cluster runs without \(range.name), and this broker cannot do without.")
+        throw ApiError(.unsupportedVersion, "This broker requires \(range.name), which is not enabled in the cluster.")
       }
     }
   }
@@ -164,7 +164,7 @@ func checkedBroker(_ id: NodeID, _ epoch: BrokerEpoch, in image: MetadataImage) 
     throw ApiError(.staleBrokerEpoch, "Broker \(id) is not registered.")
   }
   if registration.epoch != epoch {
-    throw ApiError(.staleBrokerEpoch, "Broker \(id) has epoch \(registration.epoch) now, and \(epoch) is another.")
+    throw ApiError(.staleBrokerEpoch, "Broker \(id) has epoch \(registration.epoch), but the request has epoch \(epoch).")
   }
   return registration
 }

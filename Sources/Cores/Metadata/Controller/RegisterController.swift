@@ -12,7 +12,7 @@ public struct RegisterController: ControllerRequest {
       throw ApiError(.unsupportedVersion, "The cluster's metadata.version is too low for controllers to register.")
     }
     if self.registration.nodeID < NodeID(0) {
-      throw ApiError(.invalidRegistration, "A controller's id cannot be negative, as \(self.registration.nodeID) is.")
+      throw ApiError(.invalidRegistration, "Controller id \(self.registration.nodeID) must not be negative.")
     }
     if self.registration.endpoints.isEmpty { throw ApiError(.invalidRegistration, "A controller needs at least one listener.") }
     // Said twice, it is true already: the answer to the first may have been lost.

@@ -48,7 +48,7 @@ struct ReplicaPlacer {
     if replicationFactor > self.brokerCount {
       throw ApiError(
         .invalidReplicationFactor,
-        "A replication factor of \(replicationFactor) cannot be reached: only \(self.brokerCount) broker(s) can be used.")
+        "A replication factor of \(replicationFactor) cannot be reached: only \(self.brokerCount) broker(s) are available.")
     }
     let leading = self.racks.count { !$0.active.isEmpty }
     if leading == 0 {

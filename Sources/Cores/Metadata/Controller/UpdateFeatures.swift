@@ -35,7 +35,7 @@ public struct UpdateFeatures: ControllerRequest {
     var eligible: [MetadataChange] = []
     var names: Set<String> = []
     for update in self.updates {
-      if !names.insert(update.name).inserted { throw Self.refusal(update, "It is named twice in one request.") }
+      if !names.insert(update.name).inserted { throw Self.refusal(update, "The feature appears twice in the request.") }
       let current = update.name == KRaftVersion.feature ? self.kraftVersion : state.image.featureLevel(update.name) ?? 0
       try self.validate(update, current, state)
       if update.level == current { continue }
@@ -46,7 +46,7 @@ public struct UpdateFeatures: ControllerRequest {
         try records.append(.featureLevel(name: update.name, level: update.level))
       case EligibleLeaderReplicasVersion.feature:
         if state.index.leaderless.contains(where: { state.image.partition($0)?.unconfirmedReplicas.isEmpty == false }) {
-          throw Self.refusal(update, "Partitions without a leader wait for their logs to be compared. Elect their leaders first.")
+          throw Self.refusal(update, "Leaderless partitions are waiting for a replica log comparison. Elect their leaders first.")
         }
         eligible = self.withoutEligible(state)
         try records.append(.featureLevel(name: update.name, level: update.level))
@@ -59,11 +59,11 @@ public struct UpdateFeatures: ControllerRequest {
   }
 
   private func validate(_ update: Update, _ current: Int16, _ state: ControllerMachine) throws(ApiError) {
-    guard let type = UpgradeType(rawValue: update.upgradeType) else { throw Self.refusal(update, "There is no such upgrade type.") }
+    guard let type = UpgradeType(rawValue: update.upgradeType) else { throw Self.refusal(update, "Unknown upgrade type.") }
     if update.level < 0 { throw Self.refusal(update, "A level cannot be negative.") }
     let range = update.name == KRaftVersion.feature ? self.kraftVersions : SupportedFeatures.range(update.name)
     guard let supported = range else {
-      throw Self.refusal(update, "This controller does not know the feature.")
+      throw Self.refusal(update, "This controller does not support the feature.")
     }
     // The controller may run with any level it knows; a level of 0 turns a feature off, which metadata.version cannot be.
     if !supported.contains(update.level) {
@@ -83,12 +83,12 @@ public struct UpdateFeatures: ControllerRequest {
       }
     }
     if update.level < current {
-      if update.name == KRaftVersion.feature { throw Self.refusal(update, "The level of this feature cannot be lowered.") }
+      if update.name == KRaftVersion.feature { throw Self.refusal(update, "This feature cannot be downgraded.") }
       if type == .upgrade {
-        throw Self.refusal(update, "The level is \(current) now; to lower it ask for a downgrade, safe or unsafe.")
+        throw Self.refusal(update, "The current level is \(current); request a safe or unsafe downgrade to lower it.")
       }
     } else if update.level > current && type != .upgrade {
-      throw Self.refusal(update, "The level is \(current) now, so that this is no downgrade.")
+      throw Self.refusal(update, "The current level is \(current), so this is not a downgrade.")
     }
   }
 

@@ -64,6 +64,17 @@ public struct BrokerRegistrationChange: Sendable, Hashable {
 public struct ConfigResource: Sendable, Hashable, Comparable, CustomStringConvertible {
   public enum Kind: Int8, Sendable, Hashable {
     case topic = 2, broker = 4, brokerLogger = 8, clientMetrics = 16, group = 32
+
+    /// The resource type as error messages spell it.
+    var displayName: String {
+      switch self {
+      case .topic: "topic"
+      case .broker: "broker"
+      case .brokerLogger: "broker-logger"
+      case .clientMetrics: "client-metrics"
+      case .group: "group"
+      }
+    }
   }
   public var kind: Kind
   /// A topic's name, a broker's id, or empty for the default of all brokers.
@@ -74,6 +85,6 @@ public struct ConfigResource: Sendable, Hashable, Comparable, CustomStringConver
   public static func broker(_ id: NodeID) -> ConfigResource { ConfigResource(.broker, String(id.rawValue)) }
   public static let defaultBroker = ConfigResource(.broker, "")
 
-  public var description: String { "\(self.kind) \(self.name.isEmpty ? "<default>" : self.name)" }
+  public var description: String { "\(self.kind.displayName) \(self.name.isEmpty ? "<default>" : self.name)" }
   public static func < (a: ConfigResource, b: ConfigResource) -> Bool { (a.kind.rawValue, a.name) < (b.kind.rawValue, b.name) }
 }

@@ -212,13 +212,13 @@ public enum ReplayError: Error, Sendable, Hashable, CustomStringConvertible {
 
   public var description: String {
     switch self {
-    case .topicExists(let name, let id): "a topic named \(name) or with id \(id) exists already"
+    case .topicExists(let name, let id): "a topic named \(name) or with id \(id) already exists"
     case .unknownTopic(let id): "there is no topic with id \(id)"
     case .unknownTopicName(let name): "there is no topic named \(name)"
     case .unknownPartition(let partition): "there is no partition \(partition)"
-    case .partitionOutOfOrder(let partition, let expected): "partition \(partition) comes where \(expected) is the next"
+    case .partitionOutOfOrder(let partition, let expected): "partition \(partition) is out of order, expected \(expected)"
     case .unknownBroker(let id, let epoch): "broker \(id) is not registered with epoch \(epoch)"
-    case .producerIDsWentBack(let next): "producer ids would go back to \(next)"
+    case .producerIDsWentBack(let next): "the next producer id would decrease to \(next)"
     }
   }
 }

@@ -87,7 +87,7 @@ public struct AlterPartition: ControllerRequest {
     var changed = partition
     changed.apply(change)
     if let leader = change.leader, leader != self.nodeID {
-      throw ApiError(.newLeaderElected, "The change completed a reassignment, and broker \(leader) leads now.")
+      throw ApiError(.newLeaderElected, "The change completed a reassignment, and broker \(leader) is the new leader.")
     }
     return (changed, true)
   }
@@ -98,32 +98,32 @@ public struct AlterPartition: ControllerRequest {
   ) throws(ApiError) -> PartitionImage.LeaderRecoveryState {
     // Whoever knows a later epoch heard it from a later controller.
     if request.leaderEpoch > partition.leaderEpoch || request.partitionEpoch > partition.partitionEpoch {
-      throw ApiError(.notController, "The leader knows a later epoch than this controller.")
+      throw ApiError(.notController, "The leader has a newer epoch than this controller.")
     }
     if request.leaderEpoch < partition.leaderEpoch {
       throw ApiError(.fencedLeaderEpoch, "The leader epoch is \(partition.leaderEpoch), not \(request.leaderEpoch).")
     }
     if self.nodeID != partition.leader {
-      throw ApiError(.invalidRequest, "Broker \(self.nodeID) does not lead the partition; \(partition.leader) does.")
+      throw ApiError(.invalidRequest, "Broker \(self.nodeID) is not the partition leader; the leader is \(partition.leader).")
     }
     if request.partitionEpoch < partition.partitionEpoch && !mutates(state.mutant, .staleAlterPartitionIsTaken) {
       throw ApiError(.invalidUpdateVersion, "The partition epoch is \(partition.partitionEpoch), not \(request.partitionEpoch).")
     }
     let members = request.inSyncReplicas.map(\.nodeID)
     if members.isEmpty || Set(members).count != members.count || !members.allSatisfy({ partition.isReplica($0) }) {
-      throw ApiError(.invalidRequest, "The ISR \(members) is not made of different replicas of the partition.")
+      throw ApiError(.invalidRequest, "The ISR \(members) must consist of distinct replicas of the partition.")
     }
     if !members.contains(partition.leader) {
-      throw ApiError(.invalidRequest, "The ISR \(members) does not have its leader, \(partition.leader).")
+      throw ApiError(.invalidRequest, "The ISR \(members) does not include the leader, \(partition.leader).")
     }
     guard let recoveryState = PartitionImage.LeaderRecoveryState(rawValue: request.leaderRecoveryState) else {
-      throw ApiError(.invalidRequest, "There is no leader recovery state \(request.leaderRecoveryState).")
+      throw ApiError(.invalidRequest, "Unknown leader recovery state \(request.leaderRecoveryState).")
     }
     if recoveryState == .recovering && members.count > 1 {
-      throw ApiError(.invalidRequest, "While the leader recovers from an unclean election it alone is in sync.")
+      throw ApiError(.invalidRequest, "The ISR must contain only the leader during recovery from an unclean election.")
     }
     if recoveryState == .recovering && partition.leaderRecoveryState == .recovered {
-      throw ApiError(.invalidRequest, "A leader that has recovered does not begin to recover.")
+      throw ApiError(.invalidRequest, "The leader recovery state cannot change from RECOVERED to RECOVERING.")
     }
     for member in request.inSyncReplicas {
       try self.checkEligible(member, state)
@@ -142,7 +142,7 @@ public struct AlterPartition: ControllerRequest {
     let problem: String
     if let broker = state.image.broker(member.nodeID) {
       if broker.isInControlledShutdown {
-        problem = "shuts down"
+        problem = "is shutting down"
       } else if broker.isFenced {
         problem = "is fenced"
       } else if member.epoch != .unknown && member.epoch != broker.epoch && !mutates(state.mutant, .brokerEpochsAreNotChecked) {

@@ -38,13 +38,13 @@ public struct AlterPartitionReassignments: ControllerRequest {
       var result = PartitionResult(topic: request.topic, partition: request.partition, error: nil)
       do throws(ApiError) {
         guard let topicID = state.image.topicID(request.topic) else {
-          throw ApiError(.unknownTopicOrPartition, "There is no topic named \(request.topic).")
+          throw ApiError(.unknownTopicOrPartition, "Topic '\(request.topic)' does not exist.")
         }
         let id = TopicIDPartition(topicID, request.partition)
         guard var plan = planner.plan(id, request.replicas == nil ? .reassignmentCancelled : .reassignmentStarted) else {
-          throw ApiError(.unknownTopicOrPartition, "There is no partition \(request.topic)-\(request.partition).")
+          throw ApiError(.unknownTopicOrPartition, "Partition \(request.topic)-\(request.partition) does not exist.")
         }
-        if !changed.insert(id).inserted { throw ApiError(.invalidRequest, "The partition is named twice in one request.") }
+        if !changed.insert(id).inserted { throw ApiError(.invalidRequest, "Duplicate partition in the request.") }
         if let replicas = request.replicas {
           try self.begin(replicas, state.image, &plan)
         } else {
@@ -63,14 +63,14 @@ public struct AlterPartitionReassignments: ControllerRequest {
 
   private func cancel(_ plan: inout PartitionPlan, allowsUnclean: Bool) throws(ApiError) {
     if plan.partition.assignedReplicas.allSatisfy({ plan.partition.addingReplicas.contains($0) }) {
-      throw ApiError(.invalidReplicaAssignment, "The move cannot be taken back: none of the old replicas is left.")
+      throw ApiError(.invalidReplicaAssignment, "The reassignment cannot be cancelled: no original replica remains.")
     }
     // A replica that leads now would go: somebody has to be there whose log can be the longest.
     let leavesNobody = plan.partition.hasLeader && !plan.original.contains(where: plan.mayLead)
     if plan.revert() || (allowsUnclean && !leavesNobody) { return }
     throw ApiError(
       .invalidReplicaAssignment,
-      "The move cannot be taken back: of the old replicas none is in sync, and an unclean election is not allowed.")
+      "The reassignment cannot be cancelled: no original replica is in the ISR, and unclean.leader.election.enable is false.")
   }
 
   private func begin(_ replicas: [NodeID], _ image: MetadataImage, _ plan: inout PartitionPlan) throws(ApiError) {
@@ -79,7 +79,7 @@ public struct AlterPartitionReassignments: ControllerRequest {
     if !self.allowsOtherFactor {
       let factor = current.count { !plan.partition.removingReplicas.contains($0) }
       if replicas.count != factor {
-        throw ApiError(.invalidReplicationFactor, "The replication factor is \(factor), and \(replicas.count) would be another.")
+        throw ApiError(.invalidReplicationFactor, "This request may not change the replication factor from \(factor) to \(replicas.count).")
       }
     }
     plan.removingReplicas = current.filter { !replicas.contains($0) }.sorted()

@@ -32,7 +32,7 @@ public struct ElectLeaders: ControllerRequest {
 
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<[PartitionResult]> {
     guard let type = ElectionType(rawValue: self.electionType) else {
-      throw ApiError(.invalidRequest, "There is no election type \(self.electionType): 0 is preferred, 1 is unclean.")
+      throw ApiError(.invalidRequest, "Unknown election type \(self.electionType): 0 is preferred, 1 is unclean.")
     }
     var planner = PartitionPlanner(state)
     var records: [MetadataChange] = []
@@ -60,12 +60,12 @@ public struct ElectLeaders: ControllerRequest {
     _ topic: String, _ number: PartitionID, _ type: ElectionType, _ state: ControllerMachine, _ planner: inout PartitionPlanner,
     _ records: inout [MetadataChange], _ elected: inout Set<TopicIDPartition>
   ) throws(ApiError) -> PartitionResult.Outcome {
-    guard let topicID = state.image.topicID(topic) else { throw ApiError(.unknownTopicOrPartition, "There is no topic named \(topic).") }
+    guard let topicID = state.image.topicID(topic) else { throw ApiError(.unknownTopicOrPartition, "Topic '\(topic)' does not exist.") }
     let id = TopicIDPartition(topicID, number)
     guard let partition = state.image.partition(id) else {
-      throw ApiError(.unknownTopicOrPartition, "There is no partition \(topic)-\(number).")
+      throw ApiError(.unknownTopicOrPartition, "Partition \(topic)-\(number) does not exist.")
     }
-    if elected.contains(id) { throw ApiError(.electionNotNeeded, "A leader was elected for another mention of the partition.") }
+    if elected.contains(id) { throw ApiError(.electionNotNeeded, "Duplicate partition in the request: a leader was already elected.") }
     switch type {
     case .preferred:
       if partition.hasPreferredLeader { throw ApiError(.electionNotNeeded) }

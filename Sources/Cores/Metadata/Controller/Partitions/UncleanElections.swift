@@ -167,11 +167,11 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
     guard let partition = state.image.partition(self.partition) else { throw ApiError(.unknownTopicOrPartition) }
     if partition.hasLeader { throw ApiError(.electionNotNeeded) }
     if partition.partitionEpoch != self.partitionEpoch {
-      throw ApiError(.invalidUpdateVersion, "The partition has changed since the replicas were asked.")
+      throw ApiError(.invalidUpdateVersion, "The partition changed after its replica logs were queried.")
     }
     var planner = PartitionPlanner(state)
     if state.someoneMayStillServe(partition) {
-      throw ApiError(.eligibleLeadersNotAvailable, "The last leader may not have stopped yet.")
+      throw ApiError(.eligibleLeadersNotAvailable, "The previous leader may still be active.")
     }
     guard var plan = planner.plan(self.partition, .election) else { throw ApiError(.unknownTopicOrPartition) }
     if let chosen = self.confirmed(plan) {

@@ -54,7 +54,7 @@ public struct KafkaError: Error, Hashable, Sendable, CustomStringConvertible {
   }
 
   public static func malformedAnswer(_ error: WireError, from address: String) -> KafkaError {
-    KafkaError(.malformed, "the answer of \(address) cannot be read: \(error)")
+    KafkaError(.malformed, "cannot decode the response from \(address): \(error)")
   }
 
   /// Any error that came up from an event loop, in this type.
@@ -73,24 +73,24 @@ extension ErrorCode {
     switch self {
     case .unknownTopicOrPartition: "no such topic or partition; create it first (`apus topic create`) or check the name"
     case .unknownTopicId: "the topic was deleted, or the broker does not know it yet"
-    case .topicAlreadyExists: "a topic of that name exists already"
+    case .topicAlreadyExists: "a topic of that name already exists"
     case .leaderNotAvailable: "the partition has no leader at the moment; try again"
-    case .notLeaderOrFollower: "the broker no longer leads the partition; the client looks up the new leader"
-    case .invalidTopicException: "the name is not allowed: 1 to 249 of a-z A-Z 0-9 . _ - and not . or .."
-    case .messageTooLarge: "larger than the broker takes; raise message.max.bytes (or the topic's max.message.bytes)"
+    case .notLeaderOrFollower: "the broker is no longer the partition leader; the client refreshes its metadata"
+    case .invalidTopicException: "invalid topic name: use 1 to 249 characters from a-z A-Z 0-9 . _ - and not . or .."
+    case .messageTooLarge: "the batch exceeds the broker's size limit; raise message.max.bytes (or the topic's max.message.bytes)"
     case .recordListTooLarge: "the batch is larger than a segment of the topic; raise segment.bytes"
-    case .notEnoughReplicas: "fewer replicas in sync than min.insync.replicas asks for"
-    case .notEnoughReplicasAfterAppend: "written, but to fewer replicas than min.insync.replicas asks for"
+    case .notEnoughReplicas: "the ISR size is below min.insync.replicas"
+    case .notEnoughReplicasAfterAppend: "written, but to fewer replicas than min.insync.replicas requires"
     case .offsetOutOfRange: "the offset is before the partition's first record or after its end"
-    case .topicAuthorizationFailed, .clusterAuthorizationFailed, .groupAuthorizationFailed: "not authorised"
-    case .requestTimedOut: "the broker did not finish in time"
+    case .topicAuthorizationFailed, .clusterAuthorizationFailed, .groupAuthorizationFailed: "not authorized"
+    case .requestTimedOut: "the request timed out on the broker"
     case .corruptMessage: "the checksum did not match on arrival"
-    case .unsupportedCompressionType: "the broker does not take this compression"
+    case .unsupportedCompressionType: "the broker does not support this compression type"
     case .policyViolation: "the cluster's policy does not allow it"
-    case .invalidReplicationFactor: "more replicas than there are brokers, or less than one"
-    case .invalidPartitions: "the number of partitions is not allowed; it can only grow"
+    case .invalidReplicationFactor: "the replication factor must be between 1 and the number of brokers"
+    case .invalidPartitions: "invalid partition count; the count can only increase"
     case .kafkaStorageError: "the broker's disk failed"
-    default: "refused by the broker"
+    default: "rejected by the broker"
     }
   }
 }

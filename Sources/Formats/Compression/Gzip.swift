@@ -12,7 +12,7 @@ final class GzipEncoder {
     let result = deflateInit2_(
       self.stream, Z_DEFAULT_COMPRESSION, Z_DEFLATED, gzipWindowBits, 8, Z_DEFAULT_STRATEGY, ZLIB_VERSION,
       Int32(MemoryLayout<z_stream>.size))
-    if result != Z_OK { throw .failed(.gzip, reason: "deflateInit2 answered \(result)") }
+    if result != Z_OK { throw .failed(.gzip, reason: "deflateInit2 returned \(result)") }
   }
 
   deinit {
@@ -28,7 +28,7 @@ final class GzipEncoder {
       result = deflateParams(self.stream, Int32(level), Z_DEFAULT_STRATEGY)
       self.level = Int32(level)
     }
-    if result != Z_OK { throw .failed(.gzip, reason: "deflateReset answered \(result)") }
+    if result != Z_OK { throw .failed(.gzip, reason: "deflateReset returned \(result)") }
     let bound = Int(deflateBound(self.stream, UInt(input.count)))
     try output.append(byteCount: bound) { (room) throws(CompressionError) -> Int in
       self.stream.pointee.next_in = UnsafeMutablePointer(mutating: input.baseAddress?.assumingMemoryBound(to: UInt8.self))
@@ -36,7 +36,7 @@ final class GzipEncoder {
       self.stream.pointee.next_out = room.baseAddress?.assumingMemoryBound(to: UInt8.self)
       self.stream.pointee.avail_out = UInt32(room.count)
       let result = deflate(self.stream, Z_FINISH)
-      if result != Z_STREAM_END { throw .failed(.gzip, reason: "deflate answered \(result)") }
+      if result != Z_STREAM_END { throw .failed(.gzip, reason: "deflate returned \(result)") }
       return room.count - Int(self.stream.pointee.avail_out)
     }
   }
@@ -50,7 +50,7 @@ final class GzipDecoder {
     self.stream = .allocate(capacity: 1)
     self.stream.initialize(to: z_stream())
     let result = inflateInit2_(self.stream, gzipWindowBits, ZLIB_VERSION, Int32(MemoryLayout<z_stream>.size))
-    if result != Z_OK { throw .failed(.gzip, reason: "inflateInit2 answered \(result)") }
+    if result != Z_OK { throw .failed(.gzip, reason: "inflateInit2 returned \(result)") }
   }
 
   deinit {
@@ -80,8 +80,8 @@ final class GzipDecoder {
         case Z_OK:
           if self.stream.pointee.avail_in == 0, self.stream.pointee.avail_out > 0 { throw .truncated(.gzip) }
         case Z_BUF_ERROR: throw .truncated(.gzip)
-        case Z_MEM_ERROR: throw .failed(.gzip, reason: "no memory")
-        default: throw .corrupt(.gzip, reason: self.stream.pointee.msg.map { String(cString: $0) } ?? "inflate answered \(result)")
+        case Z_MEM_ERROR: throw .failed(.gzip, reason: "out of memory")
+        default: throw .corrupt(.gzip, reason: self.stream.pointee.msg.map { String(cString: $0) } ?? "inflate returned \(result)")
         }
         return written
       }

@@ -7,7 +7,7 @@ final class LZ4Encoder {
   init() throws(CompressionError) {
     var context: OpaquePointer?
     let result = LZ4F_createCompressionContext(&context, UInt32(LZ4F_VERSION))
-    guard LZ4F_isError(result) == 0, let context else { throw .failed(.lz4, reason: "no memory for a context") }
+    guard LZ4F_isError(result) == 0, let context else { throw .failed(.lz4, reason: "cannot allocate a context") }
     self.context = context
   }
 
@@ -47,7 +47,7 @@ final class LZ4Decoder {
   init() throws(CompressionError) {
     var context: OpaquePointer?
     let result = LZ4F_createDecompressionContext(&context, UInt32(LZ4F_VERSION))
-    guard LZ4F_isError(result) == 0, let context else { throw .failed(.lz4, reason: "no memory for a context") }
+    guard LZ4F_isError(result) == 0, let context else { throw .failed(.lz4, reason: "cannot allocate a context") }
     self.context = context
   }
 
@@ -69,7 +69,7 @@ final class LZ4Decoder {
         consumed += sourceCount
         isInsideFrame = hint != 0
         if isInsideFrame, consumed == input.count, written < room.count { throw .truncated(.lz4) }
-        if sourceCount == 0, written == 0, isInsideFrame { throw .corrupt(.lz4, reason: "no progress") }
+        if sourceCount == 0, written == 0, isInsideFrame { throw .corrupt(.lz4, reason: "decompression made no progress") }
         return written
       }
       pacing.advance(by: written)

@@ -126,7 +126,7 @@ public final class SeekableFrames {
     _ input: UnsafeRawBufferPointer, level: Int, into output: inout some CompressionOutput
   ) throws(CompressionError) -> UInt32 {
     if self.compressor == nil { self.compressor = ZSTD_createCCtx() }
-    guard let context = self.compressor else { throw .failed(.zstd, reason: "no memory for a context") }
+    guard let context = self.compressor else { throw .failed(.zstd, reason: "cannot allocate a context") }
     try Self.check(ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, Int32(level)))
     try Self.check(ZSTD_CCtx_setParameter(context, ZSTD_c_checksumFlag, 1))
     var checksum: UInt32 = 0
@@ -144,15 +144,15 @@ public final class SeekableFrames {
     _ frame: UnsafeRawBufferPointer, byteCount: Int, into output: inout some CompressionOutput
   ) throws(CompressionError) {
     if self.decompressor == nil { self.decompressor = ZSTD_createDCtx() }
-    guard let context = self.decompressor else { throw .failed(.zstd, reason: "no memory for a context") }
+    guard let context = self.decompressor else { throw .failed(.zstd, reason: "cannot allocate a context") }
     // Before the memory is taken: one wrong bit in a seek table asks for gigabytes.
     guard ZSTD_getFrameContentSize(frame.baseAddress, frame.count) == UInt64(byteCount) else {
-      throw .corrupt(.zstd, reason: "the frame does not say that it has \(byteCount) bytes")
+      throw .corrupt(.zstd, reason: "the frame does not declare the expected \(byteCount) bytes")
     }
     try output.append(byteCount: byteCount) { (room) throws(CompressionError) -> Int in
       let count = ZSTD_decompressDCtx(context, room.baseAddress, room.count, frame.baseAddress, frame.count)
       if ZSTD_isError(count) != 0 { throw .corrupt(.zstd, reason: String(cString: ZSTD_getErrorName(count))) }
-      guard count == byteCount else { throw .corrupt(.zstd, reason: "\(count) bytes where \(byteCount) should be") }
+      guard count == byteCount else { throw .corrupt(.zstd, reason: "decompressed to \(count) bytes, expected \(byteCount)") }
       return count
     }
   }

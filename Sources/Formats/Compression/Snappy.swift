@@ -26,7 +26,7 @@ enum Snappy {
         let status = snappy_compress(
           (input.baseAddress! + start).assumingMemoryBound(to: CChar.self), count,
           (room.baseAddress! + position + 4).assumingMemoryBound(to: CChar.self), &written)
-        if status != SNAPPY_OK { throw .failed(.snappy, reason: "snappy_compress answered \(status.rawValue)") }
+        if status != SNAPPY_OK { throw .failed(.snappy, reason: "snappy_compress returned \(status.rawValue)") }
         room.storeBytes(of: Int32(written).bigEndian, toByteOffset: position, as: Int32.self)
         position += 4 + written
       }
@@ -55,7 +55,7 @@ enum Snappy {
       }
       guard rest.count >= 4 else { throw .truncated(.snappy) }
       let count = Int(Int32(bigEndian: input.loadUnaligned(fromByteOffset: position, as: Int32.self)))
-      guard count > 0 else { throw .corrupt(.snappy, reason: "a block of \(count) bytes") }
+      guard count > 0 else { throw .corrupt(.snappy, reason: "invalid block length \(count)") }
       guard count <= rest.count - 4 else { throw .truncated(.snappy) }
       let block = UnsafeRawBufferPointer(rebasing: input[(position + 4)..<(position + 4 + count)])
       try Self.decompressBlock(block, limit: limit, produced: &produced, into: &output)
@@ -75,7 +75,7 @@ enum Snappy {
     guard promised <= limit - produced else { throw .tooLarge(.snappy, limit: limit) }
     // A copy of 64 bytes takes 3 in the stream, so that nothing grows more than about 21 times: a promise of more is a lie, and
     // no memory is taken for it.
-    guard promised <= block.count * 22 else { throw .corrupt(.snappy, reason: "a block promises more than it can hold") }
+    guard promised <= block.count * 22 else { throw .corrupt(.snappy, reason: "a block's declared length is too large") }
     try output.append(byteCount: promised) { (room) throws(CompressionError) -> Int in
       // The library does not take a null pointer, which an empty room may have.
       var nothing: CChar = 0

@@ -5,7 +5,7 @@ final class ZstdEncoder {
   private let context: OpaquePointer
 
   init() throws(CompressionError) {
-    guard let context = ZSTD_createCCtx() else { throw .failed(.zstd, reason: "no memory for a context") }
+    guard let context = ZSTD_createCCtx() else { throw .failed(.zstd, reason: "cannot allocate a context") }
     self.context = context
   }
 
@@ -31,7 +31,7 @@ final class ZstdDecoder {
   private let context: OpaquePointer
 
   init() throws(CompressionError) {
-    guard let context = ZSTD_createDCtx() else { throw .failed(.zstd, reason: "no memory for a context") }
+    guard let context = ZSTD_createDCtx() else { throw .failed(.zstd, reason: "cannot allocate a context") }
     self.context = context
     // 128 MiB, zstd's own bound on what a stream may demand of its reader and what its highest level uses.
     _ = ZSTD_DCtx_setParameter(context, ZSTD_d_windowLogMax, 27)
@@ -64,7 +64,7 @@ final class ZstdDecoder {
         written = sink.pos
         // Room left and nothing more to read, inside a frame: the rest of it is missing.
         if isInsideFrame, source.pos == source.size, sink.pos < sink.size { throw .truncated(.zstd) }
-        if before == source.pos, written == 0, isInsideFrame { throw .corrupt(.zstd, reason: "no progress") }
+        if before == source.pos, written == 0, isInsideFrame { throw .corrupt(.zstd, reason: "decompression made no progress") }
         return written
       }
       pacing.advance(by: written)

@@ -18,7 +18,7 @@ public struct JSONParser {
     var parser = JSONParser(bytes)
     let value = try parser.value(depth: 0)
     parser.skipSpace()
-    guard parser.position == bytes.count else { throw parser.failure("more follows the value") }
+    guard parser.position == bytes.count else { throw parser.failure("unexpected data after the value") }
     return value
   }
 
@@ -44,7 +44,7 @@ public struct JSONParser {
   }
 
   private mutating func value(depth: Int) throws(Failure) -> JSONValue {
-    guard depth < Self.depthMax else { throw self.failure("more than \(Self.depthMax) arrays and objects within each other") }
+    guard depth < Self.depthMax else { throw self.failure("more than \(Self.depthMax) nested arrays and objects") }
     self.skipSpace()
     switch self.next {
     case UInt8(ascii: "{")?: return try self.object(depth: depth)
@@ -123,7 +123,7 @@ public struct JSONParser {
     if self.take(UInt8(ascii: "}")) { return .object(members) }
     while true {
       self.skipSpace()
-      guard self.next == UInt8(ascii: "\"") else { throw self.failure("a name in quotes is missing") }
+      guard self.next == UInt8(ascii: "\"") else { throw self.failure("expected a quoted key") }
       let name = try self.string()
       self.skipSpace()
       guard self.take(UInt8(ascii: ":")) else { throw self.failure("':' is missing") }
@@ -152,11 +152,11 @@ public struct JSONParser {
       default: text.append(byte)
       }
     }
-    throw self.failure("a string without end")
+    throw self.failure("unterminated string")
   }
 
   private mutating func escape(into text: inout [UInt8]) throws(Failure) {
-    guard let byte = self.next else { throw self.failure("a string without end") }
+    guard let byte = self.next else { throw self.failure("unterminated string") }
     self.position += 1
     switch byte {
     case UInt8(ascii: "\""), UInt8(ascii: "\\"), UInt8(ascii: "/"): text.append(byte)
@@ -168,12 +168,12 @@ public struct JSONParser {
     case UInt8(ascii: "u"):
       var scalar = try self.hexDigits()
       if (0xD800..<0xDC00).contains(scalar) {
-        guard self.take(UInt8(ascii: "\\")), self.take(UInt8(ascii: "u")) else { throw self.failure("half a surrogate pair") }
+        guard self.take(UInt8(ascii: "\\")), self.take(UInt8(ascii: "u")) else { throw self.failure("unpaired surrogate") }
         let low = try self.hexDigits()
-        guard (0xDC00..<0xE000).contains(low) else { throw self.failure("half a surrogate pair") }
+        guard (0xDC00..<0xE000).contains(low) else { throw self.failure("unpaired surrogate") }
         scalar = 0x10000 + (scalar - 0xD800) << 10 + (low - 0xDC00)
       }
-      guard let scalar = Unicode.Scalar(scalar) else { throw self.failure("half a surrogate pair") }
+      guard let scalar = Unicode.Scalar(scalar) else { throw self.failure("unpaired surrogate") }
       text.append(contentsOf: String(Character(scalar)).utf8)
     default: throw self.failure("an unknown escape")
     }

@@ -128,7 +128,7 @@ public enum RecordFault: Error, Hashable, Sendable, CustomStringConvertible {
     case .overlongInteger: "a variable-length integer is longer than its type"
     case .negativeLength: "a length is negative"
     case .trailingBytes(let count): "\(count) bytes follow its last field"
-    case .headerCount(let count): "it cannot have \(count) headers"
+    case .headerCount(let count): "invalid header count \(count)"
     case .nullHeaderKey: "a header has no key"
     }
   }

@@ -32,7 +32,7 @@ extension RecordBatchValidator {
     guard bytes.readableBytes <= min(self.rules.maximumByteCount, Int(Int32.max)) else {
       throw BatchRefusal(
         .messageTooLarge,
-        "As \(codec) the record batch has \(bytes.readableBytes) bytes; max.message.bytes allows \(self.rules.maximumByteCount).")
+        "Encoded as \(codec), the batch has \(bytes.readableBytes) bytes; max.message.bytes allows \(self.rules.maximumByteCount).")
     }
     var header = batch.header
     header.attributes.codecNumber = codec.rawValue

@@ -58,7 +58,7 @@ public struct RecordBatchValidator: Hashable, Sendable {
       throw BatchRefusal(.unsupportedMagic(magic))
     }
     guard let header = BatchHeader(reading: bytes) else {
-      throw BatchRefusal(.invalidRecord, "\(bytes.count) bytes are less than the header of a record batch.")
+      throw BatchRefusal(.invalidRecord, "\(bytes.count) bytes are too few for a record batch header.")
     }
     guard header.totalByteCount >= BatchHeader.byteCount else { throw BatchRefusal(.invalidLength(header.batchLength)) }
     guard header.totalByteCount <= bytes.count else {
@@ -86,7 +86,7 @@ public struct RecordBatchValidator: Hashable, Sendable {
         .unsupportedCompressionType, "zstd needs Produce version 7 or newer; the request has version \(produceVersion).")
     }
     guard header.baseOffset == .zero else {
-      throw BatchRefusal(.invalidRecord, "A produced batch has base offset 0, not \(header.baseOffset): the broker assigns offsets.")
+      throw BatchRefusal(.invalidRecord, "A produced batch must have base offset 0, not \(header.baseOffset): the broker assigns offsets.")
     }
     guard header.recordCount > 0, header.lastOffsetDelta >= 0, header.lastOffsetDelta == header.recordCount - 1 else {
       throw BatchRefusal(
@@ -103,11 +103,11 @@ public struct RecordBatchValidator: Hashable, Sendable {
       guard header.producerEpoch.rawValue >= 0, header.baseSequence >= 0 else {
         throw BatchRefusal(
           .invalidRecord,
-          "The batch of producer \(header.producerID) has epoch \(header.producerEpoch) and sequence \(header.baseSequence).")
+          "The batch of producer \(header.producerID) has an invalid epoch (\(header.producerEpoch)) or sequence (\(header.baseSequence)).")
       }
     } else {
       guard header.producerID == .none else {
-        throw BatchRefusal(.invalidRecord, "\(header.producerID) is not a producer id.")
+        throw BatchRefusal(.invalidRecord, "\(header.producerID) is not a valid producer id.")
       }
       if attributes.isTransactional { throw BatchRefusal(.invalidRecord, "A transactional batch needs a producer id.") }
     }

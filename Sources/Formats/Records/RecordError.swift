@@ -41,14 +41,14 @@ public enum RecordError: Error, Hashable, Sendable, CustomStringConvertible {
 
   public var description: String {
     switch self {
-    case .incomplete(let expected, let available): "A record batch of \(expected) bytes has only \(available)."
+    case .incomplete(let expected, let available): "The record batch is truncated: expected \(expected) bytes, got \(available)."
     case .invalidLength(let length): "A record batch cannot have a length of \(length)."
     case .unsupportedMagic(let magic) where magic == 0 || magic == 1:
       "Message format \(magic) (before Kafka 0.11) is not supported: only record batches of format 2 are."
-    case .unsupportedMagic(let magic): "There is no message format \(magic)."
+    case .unsupportedMagic(let magic): "Unknown message format \(magic)."
     case .checksumMismatch(let stored, let computed):
       "The record batch is corrupt: its CRC-32C is \(computed), but the header says \(stored)."
-    case .unknownCodec(let number): "There is no compression codec \(number)."
+    case .unknownCodec(let number): "Unknown compression codec \(number)."
     case .compression(let error): error.description
     case .invalidOffsets(let baseOffset, let lastOffsetDelta, let recordCount):
       "A record batch cannot have base offset \(baseOffset), last offset delta \(lastOffsetDelta) and \(recordCount) records."
@@ -56,7 +56,7 @@ public enum RecordError: Error, Hashable, Sendable, CustomStringConvertible {
     case .offsetDelta(let index, let delta): "Record \(index) of the batch has the offset delta \(delta), which is out of order."
     case .timestampDelta(let index, let delta): "Record \(index) of the batch has the timestamp delta \(delta), which overflows."
     case .trailingBytes(let count): "\(count) bytes follow the last record of the batch."
-    case .batchTooLarge(let byteCount): "A record batch of \(byteCount) bytes is more than its length field can say."
+    case .batchTooLarge(let byteCount): "A record batch of \(byteCount) bytes overflows its length field."
     case .malformedControlRecord(let reason): "The control record is malformed: \(reason)."
     }
   }

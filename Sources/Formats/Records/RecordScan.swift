@@ -85,7 +85,7 @@ struct RecordScan {
   }
 
   static func outOfRange(_ timestamp: Int64, _ accepted: ClosedRange<Int64>) -> String {
-    "the timestamp \(timestamp), outside the \(accepted.lowerBound) to \(accepted.upperBound) that the topic takes"
+    "the timestamp \(timestamp), outside the topic's allowed range of \(accepted.lowerBound) to \(accepted.upperBound)"
   }
 }
 
@@ -137,6 +137,6 @@ struct RecordRefusals {
     guard let first = self.listed.first else { return nil }
     return BatchRefusal(
       self.hasInvalidTimestamp ? .invalidTimestamp : .invalidRecord,
-      "\(self.count) of the batch's records are refused; record \(first.index): \(first.message)", records: self.listed)
+      "\(self.count) of the batch's records were rejected; record \(first.index): \(first.message)", records: self.listed)
   }
 }

@@ -17,10 +17,10 @@ public enum FramingError: Error, Hashable, Sendable, CustomStringConvertible {
 
   public var description: String {
     switch self {
-    case .nonPositiveLength(let length): "a frame of \(length) bytes: not the Kafka protocol, or the stream is out of step"
+    case .nonPositiveLength(let length): "a frame of \(length) bytes: not the Kafka protocol, or the stream is out of sync"
     case .tooLong(let length, let max): "a frame of \(length) bytes, more than the \(max) allowed"
     case .otherProtocol(let other): "\(other.rawValue), not the Kafka protocol"
-    case .lostRead: "the system reported data and then gave none"
+    case .lostRead: "the socket was readable but returned no data"
     }
   }
 

@@ -18,7 +18,7 @@ public enum TopicName {
       return "'\(name)' is longer than \(self.byteCountMax) characters"
     }
     if !name.utf8.allSatisfy(self.isAllowed) {
-      return "'\(name)' may hold ASCII letters, digits, '.', '_' and '-' only"
+      return "'\(name)' may contain only ASCII letters, digits, '.', '_' and '-'"
     }
     return nil
   }

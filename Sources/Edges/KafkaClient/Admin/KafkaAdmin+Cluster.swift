@@ -120,7 +120,7 @@ extension KafkaAdmin {
 
   private static func directory(_ text: String) throws(KafkaError) -> KafkaUUID {
     guard let directory = KafkaUUID(text) else {
-      throw KafkaError(.invalidArgument, "'\(text)' is no directory id: 22 characters, as directory.id in meta.properties has them")
+      throw KafkaError(.invalidArgument, "'\(text)' is not a directory id: use the 22-character directory.id from meta.properties")
     }
     return directory
   }

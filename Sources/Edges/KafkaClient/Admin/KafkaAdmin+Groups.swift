@@ -36,7 +36,7 @@ extension KafkaAdmin {
       let response = try await self.cluster.send(DescribeGroupsRequest(groups: [name]), to: .node(node))
       guard let group = response.groups.first else { throw Self.missing("group \(name)") }
       if group.errorCode != .none { throw KafkaError(group.errorCode, group.errorMessage, about: "group \(name)") }
-      if group.groupState == "Dead" { throw KafkaError(.groupIdNotFound, "there is no group \(name)") }
+      if group.groupState == "Dead" { throw KafkaError(.groupIdNotFound, "group \(name) does not exist") }
       return GroupDescription(
         name: name, state: group.groupState, type: "classic", assignor: group.protocolData, coordinator: node,
         members: group.members.map { member in

@@ -62,7 +62,7 @@ extension KafkaAdmin {
       guard let cursor = response.nextCursor else { return pages }
       // A cursor that does not move would be asked for ever.
       if let last = request.cursor, last.topicName == cursor.topicName, last.partitionIndex == cursor.partitionIndex {
-        throw KafkaError(.malformed, "the broker answers with the same page of partitions again and again")
+        throw KafkaError(.malformed, "the broker keeps returning the same page of partitions")
       }
       request.cursor = .init(topicName: cursor.topicName, partitionIndex: cursor.partitionIndex)
     }
@@ -105,9 +105,9 @@ extension KafkaAdmin {
     let response = try await self.cluster.retrying("elect leaders") { () throws(KafkaError) in
       let (response, version) = try await self.cluster.sendTellingVersion(asked, to: .controller)
       if version == 0, type == .unclean {
-        throw KafkaError(.unsupportedVersion, "the cluster is too old: it elects preferred leaders only")
+        throw KafkaError(.unsupportedVersion, "the cluster is too old: it supports only preferred leader elections")
       }
-      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "election of leaders") }
+      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "leader election") }
       return response
     }
     var results: [TopicPartition: KafkaError?] = [:]

@@ -62,7 +62,7 @@ extension KafkaAdmin {
     if response.errorCode != .none { throw KafkaError(response.errorCode, about: "transactions of broker \(node)") }
     if let unknown = response.unknownStateFilters.first {
       let states = "Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort"
-      throw KafkaError(.invalidArgument, "there is no state \(unknown): \(states)")
+      throw KafkaError(.invalidArgument, "unknown transaction state \(unknown): use \(states)")
     }
     return response.transactionStates.map {
       TransactionListing(id: $0.transactionalId, state: $0.transactionState, producerID: $0.producerId, coordinator: node)
@@ -74,7 +74,7 @@ extension KafkaAdmin {
     try await self.cluster.withCoordinator(of: id, "describe transaction", kind: .transaction) { node throws(KafkaError) in
       let response = try await self.cluster.send(DescribeTransactionsRequest(transactionalIds: [id]), to: .node(node))
       guard let found = response.transactionStates.first else { throw Self.missing("transactional id \(id)") }
-      if found.errorCode == .transactionalIdNotFound { throw KafkaError(found.errorCode, "nobody uses the transactional id \(id)") }
+      if found.errorCode == .transactionalIdNotFound { throw KafkaError(found.errorCode, "transactional id \(id) does not exist") }
       if found.errorCode != .none { throw KafkaError(found.errorCode, about: "transactional id \(id)") }
       return TransactionDescription(
         id: id, state: found.transactionState, producerID: found.producerId, producerEpoch: found.producerEpoch,
@@ -172,7 +172,7 @@ extension KafkaAdmin {
   /// The transactions of these producers, none left out. A partition of `__transaction_state` that goes from one broker to another while
   /// they are asked in turn could be missed at both.
   private func transactionsOfAllCoordinators(producers: [Int64]) async throws(KafkaError) -> [TransactionListing] {
-    try await self.cluster.retrying("ask all transaction coordinators") { () throws(KafkaError) -> [TransactionListing] in
+    try await self.cluster.retrying("query all transaction coordinators") { () throws(KafkaError) -> [TransactionListing] in
       try await self.refresh([])
       let brokers = try await self.metadata().brokers.keys.sorted()
       let before = try await self.transactionCoordinators(asToldBy: brokers)
@@ -200,7 +200,7 @@ extension KafkaAdmin {
         .sorted { $0.partition < $1.partition }
       if let orphan = leaders.first(where: { $0.leader < 0 }) {
         throw KafkaError(
-          .coordinatorNotAvailable, "\(name)-\(orphan.partition) has no leader, and nobody else knows which transactions are open there")
+          .coordinatorNotAvailable, "\(name)-\(orphan.partition) has no leader, so its open transactions cannot be listed")
       }
       if let agreed, agreed != leaders { throw Self.movingCoordinators }
       agreed = leaders
@@ -209,7 +209,7 @@ extension KafkaAdmin {
   }
 
   private static var movingCoordinators: KafkaError {
-    KafkaError(.coordinatorNotAvailable, "partitions of __transaction_state are getting other leaders; try again")
+    KafkaError(.coordinatorNotAvailable, "leadership of __transaction_state partitions is changing; try again")
   }
 
   /// Ends a transaction in a partition as its coordinator would. Only for one that hangs: otherwise the partition is torn out of it.

@@ -246,7 +246,7 @@ public final class KafkaAdmin: Sendable {
 
 extension KafkaAdmin {
   static func missing(_ subject: String) -> KafkaError {
-    KafkaError(.malformed, "the broker's answer says nothing about \(subject)")
+    KafkaError(.malformed, "the broker's response has no entry for \(subject)")
   }
 
   static func grouped(_ partitions: [TopicPartition]) -> [(topic: String, partitions: [TopicPartition])] {
@@ -254,7 +254,7 @@ extension KafkaAdmin {
   }
 
   func refresh(_ topics: [String]?) async throws(KafkaError) {
-    try await self.cluster.retrying("ask for metadata") { () throws(KafkaError) in
+    try await self.cluster.retrying("fetch metadata") { () throws(KafkaError) in
       try await self.cluster.onLoop { [cluster] in
         if let topics { for topic in topics { cluster.forget(topic: topic) } }
         return cluster.refreshMetadata(topics: topics.map(Set.init))

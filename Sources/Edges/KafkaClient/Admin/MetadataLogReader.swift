@@ -49,7 +49,7 @@ public struct MetadataLogReader {
     let response = try await self.onLoop { connection.send(asked, notAbove: 12, timeout: timeout) }
     if response.errorCode != .none { throw KafkaError(response.errorCode, about: "the metadata log") }
     guard let partition = response.responses.first?.partitions.first else {
-      throw KafkaError(.malformed, "\(connection.address) answers a fetch of the metadata log with nothing of it")
+      throw KafkaError(.malformed, "\(connection.address) sent a Fetch response without the metadata partition")
     }
     // OFFSET_OUT_OF_RANGE stands beside it, for those who know nothing of snapshots.
     if partition.snapshotId.epoch >= 0 {
@@ -64,7 +64,7 @@ public struct MetadataLogReader {
 
   private mutating func snapshot(_ end: Int64, _ epoch: Int32, on connection: BrokerConnection) async throws(KafkaError) -> Page {
     guard end > self.nextOffset else {
-      throw KafkaError(.malformed, "\(connection.address) offers a snapshot up to \(end) in place of records from \(self.nextOffset) on")
+      throw KafkaError(.malformed, "\(connection.address) returned a snapshot ending at \(end) for a fetch at offset \(self.nextOffset)")
     }
     var contents = ByteBuffer()
     var size = Int64.max
@@ -82,11 +82,11 @@ public struct MetadataLogReader {
       let response = try await self.onLoop { connection.send(request) }
       if response.errorCode != .none { throw KafkaError(response.errorCode, about: "a snapshot of the metadata log") }
       guard let partition = response.topics.first?.partitions.first else {
-        throw KafkaError(.malformed, "\(connection.address) answers a fetch of a snapshot with nothing of it")
+        throw KafkaError(.malformed, "\(connection.address) sent a FetchSnapshot response without the metadata partition")
       }
       if partition.errorCode != .none { throw KafkaError(partition.errorCode, about: "a snapshot of the metadata log") }
       guard case .bytes(var bytes) = partition.unalignedRecords, bytes.readableBytes > 0 || partition.size == position else {
-        throw KafkaError(.malformed, "\(connection.address) sends nothing of a snapshot at position \(position)")
+        throw KafkaError(.malformed, "\(connection.address) returned no snapshot data at position \(position)")
       }
       contents.writeBuffer(&bytes)
       size = partition.size

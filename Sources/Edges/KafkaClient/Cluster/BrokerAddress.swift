@@ -41,11 +41,11 @@ public struct BrokerAddress: Hashable, Sendable, CustomStringConvertible {
     var addresses: [BrokerAddress] = []
     for part in text.split(separator: ",", omittingEmptySubsequences: true) {
       guard let address = BrokerAddress(part) else {
-        throw KafkaError(.invalidArgument, "'\(part)' is not an address; write host:port, or several with commas between them")
+        throw KafkaError(.invalidArgument, "'\(part)' is not an address; use host:port, or a comma-separated list")
       }
       addresses.append(address)
     }
-    if addresses.isEmpty { throw KafkaError(.invalidArgument, "no broker address given; write host:port, for example 127.0.0.1:9092") }
+    if addresses.isEmpty { throw KafkaError(.invalidArgument, "no broker address given; use host:port, for example 127.0.0.1:9092") }
     return addresses
   }
 

@@ -82,7 +82,7 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
       return "the name '\(error.host)' cannot be resolved"
     case let error as IOError: return String(cString: strerror(error.errnoCode))
     case let error as ChannelError:
-      if case .connectTimeout(let amount) = error { return "no answer within \(amount.nanoseconds / 1_000_000) ms" }
+      if case .connectTimeout(let amount) = error { return "no response within \(amount.nanoseconds / 1_000_000) ms" }
       return "\(error)"
     default: return "\(error)"
     }
@@ -230,22 +230,22 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
   private func failure(of error: FramingError) -> KafkaError {
     switch error {
     case .otherProtocol(.tls):
-      KafkaError(.malformed, "\(self.address) speaks TLS, which this client does not: use a PLAINTEXT listener of the broker")
+      KafkaError(.malformed, "\(self.address) uses TLS, which this client does not support: use a PLAINTEXT listener")
     case .otherProtocol(let other):
-      KafkaError(.malformed, "\(self.address) speaks \(other.rawValue), not Kafka's protocol; check the address")
+      KafkaError(.malformed, "\(self.address) uses \(other.rawValue), not the Kafka protocol; check the address")
     case .nonPositiveLength, .tooLong, .lostRead:
       KafkaError(
-        .malformed, "\(self.address) does not answer like a Kafka broker (\(error)); check the address, and whether it expects TLS")
+        .malformed, "\(self.address) did not send a valid Kafka response (\(error)); check the address, and whether it expects TLS")
     }
   }
 
   private func receive(_ body: ByteBuffer) throws(KafkaError) {
     guard let correlationID = body.getInteger(at: body.readerIndex, as: Int32.self) else {
-      throw KafkaError(.malformed, "\(self.address) sent an answer of \(body.readableBytes) bytes")
+      throw KafkaError(.malformed, "\(self.address) sent a truncated response of \(body.readableBytes) bytes")
     }
     // The one that is due stays among those that wait until it is its turn, so that it fails with them.
     guard let request = self.pending.first, request.correlationID == correlationID else {
-      throw KafkaError(.malformed, "\(self.address) answered request \(correlationID), which is not the one that is due")
+      throw KafkaError(.malformed, "\(self.address) sent a response with unexpected correlation id \(correlationID)")
     }
     self.pending.removeFirst()
     request.complete(.success(body))
@@ -256,7 +256,7 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
   }
 
   public func errorCaught(context: ChannelHandlerContext, error: any Error) {
-    self.close(KafkaError(.connection, "the connection to \(self.address) broke: \(Self.reason(error))"))
+    self.close(KafkaError(.connection, "the connection to \(self.address) failed: \(Self.reason(error))"))
   }
 
   /// Closes the connection; every request that waits fails with `reason`. Later calls do nothing.
@@ -289,6 +289,6 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
     let now = NIODeadline.now()
     guard let earliest = self.pending.lazy.map(\.deadline).min() else { return }
     if earliest > now { return self.armTimer(for: earliest) }
-    self.close(KafkaError(.timeout, "\(self.address) did not answer in time"))
+    self.close(KafkaError(.timeout, "\(self.address) did not respond in time"))
   }
 }

@@ -51,7 +51,7 @@ extension ClusterClient {
   /// Ends the connections to silent brokers that the cluster goes on without, so that what waits for them goes elsewhere.
   private func closeAbandoned() {
     for connection in self.openConnections where connection.isSilent && self.isAbandoned(connection) {
-      connection.close(KafkaError(.connection, "\(connection.address) does not answer, and the cluster goes on without it"))
+      connection.close(KafkaError(.connection, "\(connection.address) is not responding, and the cluster has failed over"))
     }
   }
 }

@@ -78,7 +78,7 @@ public final class ClusterClient: @unchecked Sendable {
   /// The connection to a broker of the cluster. Fails with `.connection` if the broker is unknown or does not answer.
   public func connection(to node: Int32) -> EventLoopFuture<BrokerConnection> {
     guard let broker = self.metadata.brokers[node] else {
-      return self.eventLoop.makeFailedFuture(KafkaError(.connection, "broker \(node) is not among the brokers that the cluster names"))
+      return self.eventLoop.makeFailedFuture(KafkaError(.connection, "broker \(node) is not in the cluster metadata"))
     }
     return self.connection(to: broker.address)
   }
@@ -249,7 +249,7 @@ public final class ClusterClient: @unchecked Sendable {
     return connection.send(request).flatMapThrowing { response in
       if response.errorCode != .none { throw KafkaError(response.errorCode, about: "metadata") }
       // A broker that has just started may know nobody yet; an answer without brokers would cut us off.
-      if response.brokers.isEmpty { throw KafkaError(.leaderNotAvailable, "the broker does not know the cluster's brokers yet; try again") }
+      if response.brokers.isEmpty { throw KafkaError(.leaderNotAvailable, "the cluster metadata lists no brokers yet; try again") }
       self.metadata.merge(response, namesAllTopics: topics == nil)
       self.namedAddresses.formUnion(self.metadata.brokers.values.map(\.address))
     }
@@ -257,11 +257,11 @@ public final class ClusterClient: @unchecked Sendable {
 
   private func askForControllers(on connection: BrokerConnection) -> EventLoopFuture<Void> {
     guard connection.versions.commonVersion(of: DescribeClusterRequest.self) ?? 0 >= 1 else {
-      return self.eventLoop.makeFailedFuture(KafkaError(.unsupportedVersion, "the node is too old to tell of its cluster's controllers"))
+      return self.eventLoop.makeFailedFuture(KafkaError(.unsupportedVersion, "the node is too old to list the cluster's controllers"))
     }
     return connection.send(DescribeClusterRequest(endpointType: DescribeClusterRequest.controllers)).flatMapThrowing { response in
       if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "the controllers") }
-      if response.brokers.isEmpty { throw KafkaError(.leaderNotAvailable, "the controller does not know the others yet; try again") }
+      if response.brokers.isEmpty { throw KafkaError(.leaderNotAvailable, "the controller list is not available yet; try again") }
       self.metadata.merge(controllers: response)
     }
   }

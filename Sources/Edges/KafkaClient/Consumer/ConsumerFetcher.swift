@@ -200,7 +200,7 @@ final class ConsumerFetcher: @unchecked Sendable {
     var ends: [TopicPartition: Int64] = [:]
     for (order, start) in lookups {
       guard let answer = answers[order.partition] else {
-        failures.append((order, KafkaError(.connection, "the broker's answer says nothing about \(order.partition)"), false))
+        failures.append((order, KafkaError(.connection, "the broker's response has no entry for \(order.partition)"), false))
         continue
       }
       if answer.errorCode != .none {
@@ -282,7 +282,7 @@ final class ConsumerFetcher: @unchecked Sendable {
     var good: [(Order, FetchResponse.PartitionData)] = []
     for order in orders {
       guard let answer = answers[order.partition] else {
-        failures.append((order, KafkaError(.connection, "the broker's answer says nothing about \(order.partition)"), false))
+        failures.append((order, KafkaError(.connection, "the broker's response has no entry for \(order.partition)"), false))
         continue
       }
       if answer.errorCode == .none {

@@ -273,7 +273,7 @@ public struct ConsumerState: Sendable {
       }
     } catch {
       return self.giveUp(&reading, order.partition, KafkaError(.malformed, """
-        \(order.partition) is corrupt at offset \(reading.fetchOffset): \(error). Consume from behind it with another offset.
+        \(order.partition) is corrupt at offset \(reading.fetchOffset): \(error). Consume from a later offset to skip it.
         """))
     }
     if count == 0, answer.records.readableBytes > 0 {

@@ -31,7 +31,9 @@ extension KafkaProducer {
       throw KafkaError(.invalidArgument, "a producer needs a transactionalID for transactions")
     }
     let former = self.withState { $0.transaction }
-    if former != .none { throw former.refusal ?? KafkaError(.invalidArgument, "the transaction before has not been ended") }
+    if former != .none {
+      throw former.refusal ?? KafkaError(.invalidArgument, "the previous transaction is still open; commit or abort it")
+    }
     if self.withState({ $0.accumulator.identity == nil }) { try await self.takeOver(id) }
     self.withState { state in (state.transaction, state.transactionFailure) = (.open(hasRecords: false), nil) }
   }
@@ -98,7 +100,7 @@ extension KafkaProducer {
         self.withState { $0.transaction = former }
         // Whatever the reason, the same call would fail again: not a kind that says otherwise.
         let kind: KafkaError.Kind = Self.leavesOpen(failure) ? .invalidArgument : failure.kind
-        throw KafkaError(kind, "the transaction can only be aborted, as not all of it was written: \(failure)")
+        throw KafkaError(kind, "the transaction must be aborted because a write failed: \(failure)")
       }
       // The coordinator has never heard of it.
       if !hasRecords { return self.withState { $0.transaction = .none } }
@@ -130,7 +132,7 @@ extension KafkaProducer {
   }
 
   private static var tooOld: KafkaError {
-    KafkaError(.unsupportedVersion, "transactions need brokers that know KIP-890: Apus, or Kafka 4.0 and later")
+    KafkaError(.unsupportedVersion, "transactions require brokers that support KIP-890: Apus, or Kafka 4.0 and later")
   }
 
   /// Whether a coordinator may have done what was asked. Any other error says that it has refused, or was not asked.

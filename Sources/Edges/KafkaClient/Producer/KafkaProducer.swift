@@ -138,7 +138,7 @@ public final class KafkaProducer: Sendable {
     if !hasRoom {
       throw KafkaError(.timeout, """
         the buffer of \(self.configuration.bufferByteCount) bytes stayed full for \(self.configuration.blockTimeout): \
-        the brokers do not keep up, or do not answer
+        the brokers are too slow or are not responding
         """)
     }
   }

@@ -66,7 +66,7 @@ public struct ProducerConfiguration: Hashable, Sendable {
   /// Throws `.invalidArgument` for what contradicts itself.
   public func validate() throws(KafkaError) {
     if self.idempotence, self.acknowledgement != .all {
-      throw KafkaError(.invalidArgument, "idempotence needs acknowledgement by all replicas (acks=all); switch one of the two")
+      throw KafkaError(.invalidArgument, "idempotence requires acks=all; set acks=all or disable idempotence")
     }
     if self.idempotence, !(1...5).contains(self.inFlightMax) {
       throw KafkaError(.invalidArgument, "idempotence allows 1 to 5 requests in flight per connection, not \(self.inFlightMax)")
@@ -81,7 +81,7 @@ public struct ProducerConfiguration: Hashable, Sendable {
       throw KafkaError(.invalidArgument, "batch, request and buffer size must be positive")
     }
     if max(self.requestByteCountMax, self.recordByteCountMax, self.batchByteCount) > 1 << 30 {
-      throw KafkaError(.invalidArgument, "records, batches and requests beyond 1 GiB are not possible")
+      throw KafkaError(.invalidArgument, "records, batches and requests cannot exceed 1 GiB")
     }
     if let level = self.compressionLevel, !self.compression.codec.accepts(level: level) {
       throw KafkaError(.invalidArgument, "\(self.compression.rawValue) has no compression level \(level)")

@@ -45,7 +45,7 @@ final class ProducerSender: @unchecked Sendable {
     var leaders: [Int32] = []
     var reports: [DeliveryReport<DeliveryContinuation>] = []
     var needsIdentity = false
-    let reason = self.links.lastFailure.map { "\($0)" } ?? "the partition's leader is not known, or does not answer"
+    let reason = self.links.lastFailure.map { "\($0)" } ?? "the partition leader is unknown or is not responding"
     self.access { state in
       state.isWakePending = false
       state.accumulator.expire(now: now, reason: reason, into: &reports)
@@ -161,7 +161,7 @@ final class ProducerSender: @unchecked Sendable {
     var needsMetadata = false
     for batch in batches {
       guard let answer = answers[batch.partition] else {
-        let error = KafkaError(.connection, "the broker's answer says nothing about \(batch.partition)")
+        let error = KafkaError(.connection, "the broker's response has no entry for \(batch.partition)")
         outcomes.append((batch, .refused(error, promptly: false)))
         needsMetadata = true
         continue

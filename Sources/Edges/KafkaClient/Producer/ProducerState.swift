@@ -29,9 +29,9 @@ public struct ProducerState: Sendable {
       switch self {
       case .none: KafkaError(.invalidArgument, "begin a transaction first")
       case .open: nil
-      case .ending: KafkaError(.invalidArgument, "the transaction is being ended")
+      case .ending: KafkaError(.invalidArgument, "the transaction is being committed or aborted")
       case .undecided(let isCommit):
-        KafkaError(.invalidArgument, "how the transaction ended is not known: call \(isCommit ? "commit" : "abort")Transaction again")
+        KafkaError(.invalidArgument, "the transaction outcome is unknown: call \(isCommit ? "commit" : "abort")Transaction again")
       }
     }
   }

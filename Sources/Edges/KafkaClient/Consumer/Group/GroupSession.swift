@@ -194,7 +194,7 @@ struct GroupSession: Sendable {
         ConsumerGroupHeartbeatRequest.TopicPartitions(topicId: $0.id, partitions: partitions.map(\.partition))
       }
     }
-    let response = try await self.cluster.withCoordinator(of: self.group.name, "report to") { node throws(KafkaError) in
+    let response = try await self.cluster.withCoordinator(of: self.group.name, "heartbeat for group") { node throws(KafkaError) in
       var request = ConsumerGroupHeartbeatRequest(
         groupId: self.group.name, memberId: self.member, memberEpoch: self.epoch, instanceId: self.group.instanceID, topicPartitions: owned)
       // Who tells everything is told everything.
@@ -261,7 +261,7 @@ struct GroupSession: Sendable {
         return .failure(error)
       }
     } onCancel: {
-      connection.eventLoop.execute { connection.close(KafkaError(.connection, "the member no longer waits for the others")) }
+      connection.eventLoop.execute { connection.close(KafkaError(.connection, "the member stopped waiting for the rebalance")) }
     }
     return try result.get()
   }
@@ -270,7 +270,7 @@ struct GroupSession: Sendable {
     var members: [String: [String]] = [:]
     for member in joined.members {
       do throws(WireError) { members[member.memberId] = try RangeAssignor.topics(in: member.metadata) } catch {
-        throw KafkaError(.malformed, "the subscription of member \(member.memberId): \(error)")
+        throw KafkaError(.malformed, "cannot decode the subscription of member \(member.memberId): \(error)")
       }
     }
     let topics = Set(members.values.joined())
@@ -311,7 +311,7 @@ struct GroupSession: Sendable {
   private func beat() async throws(KafkaError) -> ErrorCode {
     let request = HeartbeatRequest(
       groupId: self.group.name, generationId: self.epoch, memberId: self.member, groupInstanceId: self.group.instanceID)
-    return try await self.cluster.withCoordinator(of: self.group.name, "report to") { node throws(KafkaError) in
+    return try await self.cluster.withCoordinator(of: self.group.name, "heartbeat for group") { node throws(KafkaError) in
       try await self.cluster.send(request, to: .node(node)).errorCode
     }
   }

@@ -401,7 +401,7 @@ public final class KafkaGroupConsumer: Sendable {
     }
     self.read(ends.mapValues { .offset($0) }, foundBy: search, countingAsRead: ends)
     if let missing = partitions.first(where: { ends[$0] == nil }) {
-      throw Self.weightiest(failures) ?? KafkaError(.connection, "the broker's answer says nothing about \(missing)")
+      throw Self.weightiest(failures) ?? KafkaError(.connection, "the broker's response has no entry for \(missing)")
     }
   }
 

@@ -1,30 +1,52 @@
-"""The cluster that README.md shows, from its start to its end, as it is written there."""
+"""Runs the manual's `sh cluster` blocks, each page against a new `make cluster`."""
 
 import os
 import re
+import socket
 import subprocess
 
 import pytest
 
 from apus_process import BINARY, ROOT
+from manual import PAGES, blocks
 
 SCRIPT = ROOT / "Tests/Cluster/three.sh"
 
 
-def test_the_cluster_of_the_readme(tmp_path):
-    """Its ports are fixed, so that it needs them free."""
-    blocks = re.findall(r"^```sh cluster\n(.*?)^```", (ROOT / "README.md").read_text(), re.MULTILINE | re.DOTALL)
-    assert len(blocks) >= 4
+def run_page(page, directory):
+    """Returns the output. The ports are fixed, so check them first: the examples must not modify a cluster that is already running."""
+    for port in [*range(9092, 9098), *range(9644, 9647)]:
+        try:
+            socket.create_server(("127.0.0.1", port)).close()
+        except OSError:
+            pytest.skip(f"port {port} of the cluster is in use")
+    text = "".join(blocks(page, "sh cluster"))
+    if not text.startswith("make cluster"):
+        text = "make cluster\n" + text
     # The same script, but with the binary that is tested.
-    text = "".join(blocks).replace("make cluster-down", f"'{SCRIPT}' down").replace("make cluster", f"'{SCRIPT}' up")
-    environment = {**os.environ, "APUS": str(BINARY), "PATH": f"{BINARY.parent}:{os.environ['PATH']}"}
+    text = text.replace("make cluster-down", f"'{SCRIPT}' down").replace("make cluster", f"'{SCRIPT}' up")
+    environment = {
+        **os.environ,
+        "APUS": str(BINARY),
+        "APUS_BOOTSTRAP": "127.0.0.1:9092",
+        "PATH": f"{BINARY.parent}:{os.environ['PATH']}",
+    }
     try:
-        done = subprocess.run(["bash", "-euxo", "pipefail", "-c", text], cwd=tmp_path, env=environment, capture_output=True, text=True,
+        done = subprocess.run(["bash", "-euxo", "pipefail", "-c", text], cwd=directory, env=environment, capture_output=True, text=True,
                               timeout=240)
     finally:
-        subprocess.run([SCRIPT, "down"], cwd=tmp_path, env=environment, timeout=120)
-    if "in use" in done.stderr:
-        pytest.skip("a port of the cluster is in use")
+        subprocess.run([SCRIPT, "down"], cwd=directory, env=environment, timeout=120)
     assert done.returncode == 0, f"{done.stdout}\n{done.stderr}"
-    assert ": healthy" in done.stdout and re.search(r"^\s*2000$", done.stdout, re.MULTILINE), done.stdout
-    assert "exit 1: 0 is healthy" in done.stdout and "its process is dead" in done.stdout
+    return done.stdout
+
+
+def test_the_cluster_of_the_readme(tmp_path):
+    assert len(blocks("README.md", "sh cluster")) >= 4
+    output = run_page("README.md", tmp_path)
+    assert ": healthy" in output and re.search(r"^\s*2000$", output, re.MULTILINE), output
+    assert "exit 1: 0 is healthy" in output and "its process is dead" in output
+
+
+@pytest.mark.parametrize("page", [page for page in PAGES if page != "README.md" and blocks(page, "sh cluster")])
+def test_cluster_commands_of(page, tmp_path):
+    assert ": healthy" in run_page(page, tmp_path)

@@ -35,21 +35,22 @@ up() {
       cat "$data/status"
       cat <<TEXT
 
-Three brokers run, with their data in $data:
+Three nodes are running, with their data in $data. Try:
   export APUS_BOOTSTRAP=$bootstrap
   $apus topic create orders --partitions 12
   $apus cluster leaders --topic orders
-  $apus cluster leaders --watch &            # what happens, as it happens
-  kill -9 \$(cat $data/node-1.pid)            # somebody else leads at once
-  $apus cluster explain orders 0             # and this is why
-  http://127.0.0.1:9645/                     # the same in a browser; each node has it, from 9644 on
-  make cluster                               # starts it again
-Logs are $data/node-*.log; \`make cluster-down\` stops them.
+  $apus cluster leaders --watch &            # follow leader changes
+  kill -9 \$(cat $data/node-1.pid)            # force a failover
+  $apus cluster explain orders 0             # show each change and its cause
+  make cluster                               # restart the killed node
+Web console: http://127.0.0.1:9645/ (nodes 1 to 3 use ports 9644 to 9646)
+Logs: $data/node-*.log
+Stop the cluster with \`make cluster-down\`.
 TEXT
       return
     fi
     for node in 1 2 3; do
-      running $node >/dev/null || { echo "three.sh: node $node has stopped:" >&2; tail -5 "$data/node-$node.log" >&2; exit 1; }
+      running $node >/dev/null || { echo "three.sh: node $node exited. Last log lines:" >&2; tail -5 "$data/node-$node.log" >&2; exit 1; }
     done
     sleep 0.1
   done
@@ -63,7 +64,7 @@ down() {
   for node in 1 2 3; do if pid=$(running $node); then kill "$pid" && pids+=("$pid"); fi; done
   for pid in ${pids[@]+"${pids[@]}"}; do
     for _ in $(seq 600); do kill -0 "$pid" 2>/dev/null || break; sleep 0.1; done
-    ! kill -0 "$pid" 2>/dev/null || { echo "three.sh: process $pid does not stop" >&2; exit 1; }
+    ! kill -0 "$pid" 2>/dev/null || { echo "three.sh: process $pid did not stop within 60 s" >&2; exit 1; }
   done
   rm -f "$data"/node-*.pid
 }

@@ -1,84 +1,155 @@
 #!/usr/bin/env bash
-# `make demo`: a broker on an empty directory, a real file through it and back, a kill that loses nothing, and what is on the disk.
+# `make demo`: starts three nodes, kills a leader under load, measures the pause and checks that nothing is lost.
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
-apus=${BROKER_BINARY:-$root/.build/release/apus}
-work=$(mktemp -d)
-broker=
-finish() {
-  [ -z "$broker" ] || kill "$broker" 2>/dev/null || true
+binary=$(realpath -m "${BROKER_BINARY:-$root/.build/release/apus}")
+file=README.md
+cd "$root"
+# APUS_* variables would reconfigure the nodes or point the clients at another cluster.
+unset "${!APUS_@}"
+
+apus() { "$binary" "$@"; }
+fail() { echo "demo: $1" >&2; exit 1; }
+heading() { if [ -t 1 ]; then printf '\n\033[1m== %s\033[0m\n' "$1"; else printf '\n== %s\n' "$1"; fi; }
+# Prints a command line and runs it.
+run() { printf '$ %s\n' "$1"; eval "$1"; }
+
+# largest KEY JSON: prints the largest integer stored under KEY.
+largest() {
+  local rest=$2 result=-1
+  while [[ $rest =~ \"$1\":\ ?([0-9]+)(.*) ]]; do
+    result=$((BASH_REMATCH[1] > result ? BASH_REMATCH[1] : result))
+    rest=${BASH_REMATCH[2]}
+  done
+  [ "$result" -ge 0 ] || fail "no $1 in: $2"
+  echo "$result"
+}
+
+# wait_for DESCRIPTION COMMAND...: retries the command for up to 60 s, as long as the nodes are running.
+wait_for() {
+  local deadline=$((SECONDS + 60)) id
+  until "${@:2}" >"$work/wait.log" 2>&1; do
+    for id in "${!pids[@]}"; do kill -0 "${pids[id]}" 2>/dev/null || fail "node $id exited"; done
+    [ "$SECONDS" -lt "$deadline" ] || fail "timed out waiting for $1"
+    sleep 0.1
+  done
+}
+
+# Picks six unused ports below the ephemeral range, where no outgoing connection takes one while its node is down.
+choose_ports() {
+  local sockets port hex
+  sockets=$(cat /proc/net/tcp*)
+  for ((port = 20000 + RANDOM % 10000; ${#ports[@]} < 6; port++)); do
+    printf -v hex ':%04X ' "$port"
+    [[ $sockets == *"$hex"* ]] || ports+=("$port")
+  done
+}
+
+start_node() {
+  : >"$work/node-$1.out"
+  "$binary" start --data "$work/node-$1" --set node.id="$1" --set controller.listener.names=CONTROLLER \
+    --set controller.quorum.voters="1@127.0.0.1:${ports[3]},2@127.0.0.1:${ports[4]},3@127.0.0.1:${ports[5]}" \
+    --set listeners="PLAINTEXT://127.0.0.1:${ports[$1 - 1]},CONTROLLER://127.0.0.1:${ports[$1 + 2]}" \
+    --set http.listener= --set default.replication.factor=3 --set min.insync.replicas=2 \
+    >"$work/node-$1.out" 2>>"$work/node-$1.log" &
+  pids[$1]=$!
+}
+
+wait_until_ready() {
+  wait_for "node $1" test -s "$work/node-$1.out"
+  cat "$work/node-$1.out"
+}
+
+current_leader() { largest leader "$(apus cluster leaders --topic file --brief --json)"; }
+writer_is_active() { [ -n "$(apus consume load --from-beginning --exit-at-end --count 1)" ]; }
+
+clean_up() {
+  local status=$? pid
+  {
+    for pid in $(jobs -p); do kill -9 "$pid" || true; done
+    wait
+  } 2>/dev/null
+  if [ "$status" -gt 0 ] && [ "$status" -lt 128 ]; then tail -n 15 "$work"/*.log >&2 || true; fi
   rm -rf "$work"
 }
-trap finish EXIT
-cd "$root"
 
-say() { if [ -t 1 ]; then printf '\n\033[1m== %s\033[0m\n' "$1"; else printf '\n== %s\n' "$1"; fi; }
-# show COMMAND: prints a shell command as it would be typed.
-show() { printf '$ %s\n' "$1"; }
-# run ARGUMENTS...: prints and runs one command of `apus`, arguments quoted only where a shell needs it.
-run() {
-  local line=apus argument
-  for argument; do
-    [[ $argument == *[!a-zA-Z0-9_./:=-]* ]] && line+=" '$argument'" || line+=" $argument"
-  done
-  show "$line"
-  "$apus" "$@"
-}
-# start LISTEN: a broker on $work/data; sets $broker and $address once it is ready.
-start() {
-  rm -f "$work/ready"
-  mkfifo "$work/ready"
-  show "apus start --data ./data --listen $1"
-  "$apus" start --data "$work/data" --listen "$1" >"$work/ready" 2>>"$work/log" &
-  broker=$!
-  read -r line <"$work/ready" || { cat "$work/log" >&2; exit 1; }
-  echo "$line"
-  address=${line#*listen=}
-  address=${address%% *}
-}
-come_back() {
-  show "apus consume demo --from-beginning --exit-at-end | cmp - README.md"
-  "$apus" consume demo --from-beginning --exit-at-end | cmp - README.md
-  echo "all $(wc -l <README.md) lines came back as they were sent"
-}
+[ -x "$binary" ] || fail "$binary is missing: run \`make demo\`"
+pids=() ports=()
+# /tmp is often in memory, where syncs cost nothing and failover looks faster than it is.
+work=$(mktemp -d "${DEMO_DIR:-/var/tmp}/apus-demo.XXXXXX")
+trap clean_up EXIT
+trap 'exit 130' INT
+trap 'exit 143' TERM
+filesystem=$(df --output=fstype "$work" | tail -n 1)
 
-say "A broker on an empty directory"
-start 127.0.0.1:0
-export APUS_BOOTSTRAP=$address
-show "export APUS_BOOTSTRAP=$address"
+heading "Start three nodes"
+echo "Data directory: $work ($filesystem)"
+case $filesystem in tmpfs | ramfs) echo "Warning: this is in memory. For realistic times, set DEMO_DIR to a directory on a disk." ;; esac
+choose_ports
+for node in 1 2 3; do start_node "$node"; done
+for node in 1 2 3; do wait_until_ready "$node"; done
+run "export APUS_BOOTSTRAP=127.0.0.1:${ports[0]},127.0.0.1:${ports[1]},127.0.0.1:${ports[2]}"
+wait_for "a healthy cluster" apus cluster status --timeout 2s
 
-say "A topic, and a file through produce and consume: a record per line"
-run topic create demo --partitions 1
-show "apus produce demo < README.md"
-"$apus" produce demo <README.md
-come_back
+heading "Send the first half of a file: three replicas, acks=all, synced to disk"
+line_count=$(wc -l <"$file")
+run "apus topic create file --partitions 1"
+run "head -n $((line_count / 2)) $file | apus produce file"
 
-say "Some of its records"
-run consume demo --offset 0 --count 3 --format '%t [%p] at offset %o: %s\n'
+heading "Start a writer: 1,000 numbered records per second, to one partition on each node"
+run "apus topic create load --partitions 3"
+echo '$ apus verify load --duration 5m --json &'
+"$binary" verify load --duration 5m --json >"$work/report.json" 2>"$work/writer.log" &
+writer=$!
+wait_for "the writer" writer_is_active
+sleep 1
+run "apus cluster leaders"
 
-say "kill -9, and a restart: what was acknowledged is on the disk"
-show "kill -9 $broker"
-kill -9 "$broker"
-wait "$broker" 2>/dev/null || true
-start "$address"
-come_back
+victim=$(current_leader)
+heading "Kill node $victim, the file's leader, and send the second half"
+disown "${pids[victim]}"
+killed_at=${EPOCHREALTIME//[!0-9]/}
+run "kill -9 ${pids[victim]}"
+run "tail -n +$((line_count / 2 + 1)) $file | apus produce file"
+failover_ms=$(((${EPOCHREALTIME//[!0-9]/} - killed_at) / 1000))
+sleep 1
+successor=$(current_leader)
+run "apus cluster explain file 0"
 
-say "The topic"
-run topic describe demo
+heading "Read everything back from the two remaining nodes"
+run "apus consume file --from-beginning --exit-at-end | cmp - $file"
+echo "The file is identical."
+# On SIGTERM, `apus verify` stops writing and checks the log against what was acknowledged.
+kill -TERM "$writer"
+wait "$writer" || fail "apus verify failed: $(<"$work/report.json")"
+report=$(<"$work/report.json")
+echo "apus verify found every acknowledged record, once and in order."
 
-say "Its files, which are Kafka's own"
-(cd "$work/data/demo-0" && ls -l | tail -n +2)
-show "apus log dump ./data/demo-0/00000000000000000000.log | head -4"
-"$apus" log dump "$work/data/demo-0/00000000000000000000.log" >"$work/dump"
-head -4 "$work/dump" | sed "s#$work#.#" | cut -c1-140
+heading "Restart node $victim: it catches up and rejoins the ISR"
+start_node "$victim"
+wait_until_ready "$victim"
+wait_for "a healthy cluster" apus cluster status --timeout 2s
+echo '$ apus cluster status'
+cat "$work/wait.log"
 
-say "A clean stop"
-show "kill -TERM $broker"
-kill -TERM "$broker"
-status=0
-wait "$broker" || status=$?
-broker=
-echo "the broker ended with exit $status"
-[ "$status" = 0 ] || { cat "$work/log" >&2; exit 1; }
-printf '\nNext: `make run` for a broker on 127.0.0.1:9092, and README.md for what to do with it.\n'
+heading "Stop the cluster"
+kill -TERM "${pids[@]}"
+for node in 1 2 3; do
+  wait "${pids[node]}" || fail "node $node stopped with exit $?"
+  echo "Node $node stopped with exit 0."
+done
+
+heading "Result"
+pause_ms=$(largest longestMs "$report")
+# `apus verify` records only pauses above 100 ms.
+if [ "$pause_ms" -gt 0 ]; then pause="longest pause $pause_ms ms"; else pause="no pause above 100 ms"; fi
+cat <<TEXT
+Leader:    node $victim was killed, node $successor took over
+Failover:  $failover_ms ms from the kill until the second half was acknowledged, including client startup
+Writer:    $(largest acknowledged "$report") records acknowledged, $(largest lost "$report") lost, \
+$(largest duplicated "$report") duplicated, $(largest reordered "$report") reordered; $pause
+File:      all $line_count lines came back as they were sent
+
+Next: \`make cluster\` starts three nodes and leaves them running. README.md shows what to try.
+TEXT

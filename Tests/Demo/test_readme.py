@@ -1,53 +1,94 @@
-"""The commands that README.md and ARCHITECTURE.md show are run here, as they are written there."""
+"""Runs the demo and the manual's `sh` blocks, and checks the manual's links, lengths, make targets and API table."""
 
 import os
 import re
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from apus_process import BINARY, ROOT
+from cluster import Cluster
+from manual import PAGES, anchors, blocks, code, links, read
+from raw import Connection, api_versions
 
-DOCUMENTS = ["README.md", "ARCHITECTURE.md"]
-
-
-def blocks(document):
-    """The shell blocks of a document. A block marked `sh no-test` is one that installs or starts something for good."""
-    text = (ROOT / document).read_text()
-    return re.findall(r"^```sh\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
+GENERATED = {"Docs/cli.md", "Docs/configuration.md"}
+WORD_LIMITS = {"README.md": 900, "CHANGELOG.md": 800}
 
 
 def test_demo():
     done = subprocess.run([ROOT / "Tests/Demo/demo.sh"], capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "came back as they were sent" in done.stdout and "exit 0" in done.stdout
+    assert "came back as they were sent" in done.stdout and done.stdout.count("exit 0") == 3
+    old, new = re.search(r"Leader: +node (\d) was killed, node (\d) took over", done.stdout).groups()
+    assert old != new
+    assert re.search(r"Failover: +[1-9]\d* ms", done.stdout), done.stdout
+    assert re.search(r"Writer: +[1-9]\d* records acknowledged, 0 lost, 0 duplicated, 0 reordered", done.stdout), done.stdout
+    assert not Path(re.search(r"Data directory: (.+) \(", done.stdout)[1]).exists()
 
 
-@pytest.mark.parametrize("document", DOCUMENTS)
+@pytest.mark.parametrize("document", [page for page in PAGES if blocks(page, "sh")])
 def test_commands_of(document, start, tmp_path):
-    """Runs every `sh` block in order against one broker, with `apus` on the PATH; each must succeed."""
-    running = start(settings={"offsets.topic.replication.factor": "1"})
+    """Runs a page's `sh` blocks in order, in one shell, against one broker; every command must succeed."""
+    running = start(settings={"offsets.topic.replication.factor": "1", "http.listener": ""})
     environment = {
         **os.environ,
         "APUS_BOOTSTRAP": running.address,
         "APUS_CONTEXTS": str(tmp_path / "contexts.json"),
         "PATH": f"{BINARY.parent}:{os.environ['PATH']}",
     }
-    assert document != "README.md" or blocks(document), "README.md shows no command"
-    for block in blocks(document):
-        block = block.replace("127.0.0.1:9092", running.address)
-        done = subprocess.run(
-            ["bash", "-euo", "pipefail", "-c", block], cwd=ROOT, env=environment, capture_output=True, text=True, timeout=120
-        )
-        assert done.returncode == 0, f"{block}\n{done.stdout}\n{done.stderr}"
+    script = "".join(blocks(document, "sh")).replace("127.0.0.1:9092", running.address)
+    done = subprocess.run(
+        ["bash", "-euxo", "pipefail", "-c", script], cwd=ROOT, env=environment, capture_output=True, text=True, timeout=240
+    )
+    assert done.returncode == 0, f"{done.stdout}\n{done.stderr}"
 
 
-def test_make_targets_named_in_the_readme_exist():
-    named = set(re.findall(r"\bmake ([a-z]+)(?:`|  +#)", (ROOT / "README.md").read_text()))
-    assert {"demo", "test", "run", "bench"} <= named
-    known = set(re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE))
-    assert named <= known
+def test_examples_are_marked_so_that_they_run():
+    assert blocks("Docs/usage.md", "sh") and blocks("Docs/operations.md", "sh cluster")
+    for page in PAGES:
+        assert set(re.findall(r"^ *```(?:sh|bash).*", read(page), re.MULTILINE)) <= {"```sh", "```sh cluster"}, page
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_links_and_anchors_resolve(page):
+    broken = [
+        f"{path}#{anchor}" for path, anchor in links(page)
+        if not path.exists() or (anchor and path.suffix == ".md" and anchor not in anchors(path))
+    ]
+    assert not broken
+
+
+def test_every_page_is_linked_from_the_readme_or_the_architecture():
+    linked = {path for index in ["README.md", "ARCHITECTURE.md"] for path, _ in links(index)}
+    assert not [page for page in PAGES if page != "README.md" and ROOT / page not in linked]
+
+
+@pytest.mark.parametrize("page", [page for page in PAGES if page not in GENERATED])
+def test_word_limit(page):
+    assert len(read(page).split()) <= WORD_LIMITS.get(page, 3000)
+
+
+def test_make_targets_named_in_the_manual_exist():
+    named = {page: set(re.findall(r"(?:^|\$ |sudo |&& )make ([a-z][a-z-]*)", code(page), re.MULTILINE)) for page in PAGES}
+    assert {"demo", "test", "run", "bench"} <= named["README.md"]
+    makefiles = ["Makefile", *re.findall(r"^include (\S+)", read("Makefile"), re.MULTILINE)]
+    known = {target for file in makefiles for target in re.findall(r"^([a-z-]+):", read(file), re.MULTILINE)}
+    # Help text is wrapped prose inside code blocks, where a line may begin with the verb "make".
+    assert not {page: targets - known for page, targets in named.items() if page not in GENERATED and targets - known}
+
+
+def test_api_table_matches_a_running_node(tmp_path):
+    rows = re.findall(r"^\| (\d+) \| (\w+) \| (\S+) \| (\S+) \|$", read("Docs/compatibility.md"), re.MULTILINE)
+    for key, name, *_ in rows:
+        assert f"api {key} {name}" in read(f"Sources/Formats/Wire/Schemas/{name}.wire").splitlines()
+    with Cluster(tmp_path, 1, {"http.listener": ""}) as cluster:
+        controller = SimpleNamespace(host_port=("127.0.0.1", int(cluster.voters.rsplit(":", 1)[1])))
+        for column, listener in [(2, cluster.nodes[1]), (3, controller)]:
+            with Connection(listener) as connection:
+                advertised = {key: f"{low}-{high}" if low < high else f"{low}" for key, (low, high) in api_versions(connection).items()}
+            assert {int(row[0]): row[column] for row in rows if row[column] != "no"} == advertised
 
 
 def test_help_of_every_command():

@@ -37,7 +37,7 @@ began=$(date +%s)
 ticks=$(cpu_ticks)
 # Done when nothing was compacted or sealed for a while.
 last=-1
-while now=$(grep -c ' compacted \| sealed \| being rewritten ' "$work/log" || true); [ "$now" != "$last" ] || [ "$now" = 0 ]; do last=$now; sleep "${QUIET:-60}"; done
+while now=$(grep -c ' compacted \| compression ' "$work/log" || true); [ "$now" != "$last" ] || [ "$now" = 0 ]; do last=$now; sleep "${QUIET:-60}"; done
 printf 'Compacted %s GB to %s GB in %s s (the last %s s idle), using %.0f CPU s. Peak RSS: %s MiB before, %s MiB after.\n' \
   "$written" "$(bytes)" "$(( $(date +%s) - began ))" "${QUIET:-60}" "$(awk -v t="$(( $(cpu_ticks) - ticks ))" -v hz="$(getconf CLK_TCK)" 'BEGIN { print t / hz }')" \
   "$before" "$(memory)" >"$work/summary"

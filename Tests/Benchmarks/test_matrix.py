@@ -10,6 +10,7 @@ import time
 
 import plan
 import pytest
+import run as matrix
 from apus_process import BINARY, ROOT, Apus
 from runs import Figure
 
@@ -60,9 +61,29 @@ def test_a_run_that_was_killed_goes_on(output):
     left = subprocess.run(["pgrep", "--full", f"bench.{first.pid}.matrix"], capture_output=True, text=True).stdout
     assert left == ""
     code, _, errors = finish(start(output, "--only", "flush os", "--rounds", "2"))
-    assert code == 0 and "going on after 1 runs" in errors
+    assert code == 0 and "resuming after 1 runs" in errors
     assert len((output / "runs.jsonl").read_text().splitlines()) == 3
     assert not (ROOT / f".build/bench.{first.pid}.matrix").exists()
+
+
+def test_a_finished_run_is_not_resumed(output):
+    for _ in range(2):
+        code, _, errors = finish(start(output, "--only", "flush os", "--rounds", "1"))
+        assert code == 0 and "round 1 of 1, flush os, apus" in errors and "resuming" not in errors
+
+
+@pytest.mark.parametrize("arguments, is_finished, directory", [
+    ([], True, "Benchmarks/results/matrix"),
+    (["--compare"], True, "Benchmarks/results/compare"),
+    ([], False, ".build/bench-matrix"),
+    (["--quick", "--compare"], True, ".build/bench-quick"),
+    (["--only", "base"], True, ".build/bench-partial"),
+    (["--rounds", "1"], True, ".build/bench-partial"),
+    (["--seconds", "1"], True, ".build/bench-partial"),
+])
+def test_only_a_full_run_replaces_the_result(monkeypatch, arguments, is_finished, directory):
+    monkeypatch.setattr(sys, "argv", ["run.py", *arguments])
+    assert matrix.report_directory(matrix.parse(), is_finished) == ROOT / directory
 
 
 def test_a_workload_that_fails_is_reported(output, tmp_path):
@@ -77,8 +98,8 @@ def test_a_workload_that_fails_is_reported(output, tmp_path):
 
 
 @pytest.mark.parametrize("arguments, says", [
-    (["--peer", "localhost:9092"], "NAME=HOST:PORT is wanted"),
-    (["--peer", "kafka=127.0.0.1:1"], "nobody speaks Kafka's protocol at 127.0.0.1:1"),
+    (["--peer", "localhost:9092"], "expected NAME=HOST:PORT"),
+    (["--peer", "kafka=127.0.0.1:1"], "no Kafka broker responds at 127.0.0.1:1"),
     (["--only", "nothing of the kind"], "no workload has nothing of the kind in its name"),
 ])
 def test_bad_input(output, arguments, says):

@@ -105,7 +105,7 @@ def test_slow_disk(bed):
 def test_fill_disk(bed):
     bed.chaos("fill-disk", "apus-1")
     # It may have ended for want of room.
-    assert bed.told()["apus-1"] in ["running: fill-disk", "stopped", "ending again and again"]
+    assert bed.told()["apus-1"] in ["running: fill-disk", "stopped", "crash-looping"]
     # Others lead what lies there, and take records for every partition.
     deadline = time.monotonic() + 20
     leaders = []
@@ -152,8 +152,8 @@ def test_a_run_that_is_interrupted_still_reports(bed):
 
 
 def test_what_cannot_be_done_is_refused(bed):
-    assert "there is no node apus-9: there are apus-1, apus-2, apus-3" in bed.refusal("kill", "apus-9")
-    assert "two nodes or more" in bed.refusal("partition", "apus-1")
-    assert "a test bed is up already" in bed.refusal("up")
+    assert "unknown node apus-9: choose from apus-1, apus-2, apus-3" in bed.refusal("kill", "apus-9")
+    assert "at least two nodes" in bed.refusal("partition", "apus-1")
+    assert "a test bed is already running" in bed.refusal("up")
     bed.chaos("loss", "apus-1")
-    assert "apus-1 has that already (loss 10%)" in bed.refusal("loss", "apus-1", "--by", "20%")
+    assert "apus-1 already has this fault (loss 10%)" in bed.refusal("loss", "apus-1", "--by", "20%")

@@ -50,4 +50,4 @@ def test_a_volume_that_cannot_be_written_to(bed, engine):
     engine.docker("run", "--rm", "--user", "root", "--volume", f"{volume}:/held", "--entrypoint", "sh", "apus-bed-test", "-c",
                   "touch /held/somebody-elses; chown root /held; chmod 755 /held")
     refusal = bed.refusal("up", "--keep")
-    assert "apus-1 is ending again and again" in refusal and "cannot open /var/lib/apus/.lock: permission denied" in refusal
+    assert "apus-1 is crash-looping" in refusal and "cannot open /var/lib/apus/.lock: permission denied" in refusal

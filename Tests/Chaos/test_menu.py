@@ -39,18 +39,23 @@ def test_a_directory_of_somebody_else_is_left_alone(no_bed, tmp_path):
     no_bed.environment["BED_DIRECTORY"] = str(tmp_path)
     (tmp_path / "precious").touch()
     refusal = no_bed.refusal("up", "--local")
-    assert f"{tmp_path} is there already" in refusal or "no test bed without Docker" in refusal
+    assert f"{tmp_path} exists but is not a test bed" in refusal or "cannot start a test bed without Docker" in refusal
     assert (tmp_path / "precious").exists()
 
 
 @pytest.mark.parametrize("read, text", [(milliseconds, "5"), (milliseconds, "fast"), (percent, "0%"), (percent, "101%"), (percent, "-1")])
 def test_amounts_that_say_nothing(read, text):
-    with pytest.raises(Refusal, match="write it as"):
+    with pytest.raises(Refusal, match="use a value .*such as"):
         read(text)
 
 
+@pytest.mark.parametrize("command", [[], ["loss"]])
+def test_help_shows_a_percentage_default(no_bed, command):
+    assert "10%)" in no_bed.chaos(*command, "--help")
+
+
 def test_a_fault_without_an_amount_takes_none():
-    with pytest.raises(Refusal, match="kill has no amount"):
+    with pytest.raises(Refusal, match="kill does not accept --by"):
         make("kill", [], "3s")
 
 
@@ -59,7 +64,7 @@ def test_an_advertised_address_that_nobody_reaches_is_named():
         held.bind(("127.0.0.1", 0))
         # Bound, but it does not listen.
         node = SimpleNamespace(name="apus-1", reached_at=held.getsockname())
-        with pytest.raises(Refusal, match=rf"apus-1 sends clients .* 127.0.0.1:{held.getsockname()[1]}, .*advertised.listeners"):
+        with pytest.raises(Refusal, match=rf"apus-1 advertises 127.0.0.1:{held.getsockname()[1]}, .*advertised.listeners"):
             check_advertised(SimpleNamespace(nodes={"apus-1": node}))
 
 

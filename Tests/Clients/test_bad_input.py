@@ -376,7 +376,7 @@ def test_running_out_of_file_descriptors(start, topic):
     log = running.log_text()
     assert "partition offline" not in log
     # Said once, and once more if something went through in between.
-    assert log.count("append refused") + log.count("flush put off") < 6, log
+    assert log.count("append failed") + log.count("flush delayed") < 6, log
     print(f"{refused} of 30 produces were refused while no descriptor was left")
     # Else nothing of this was put to the test.
     assert "cannot accept connections" in log, log
@@ -407,7 +407,7 @@ def test_many_logs_and_many_clients_leave_descriptors_to_the_node(start, topic, 
         assert not all(one_more_is_served() for _ in range(300))
         assert 800 < len(os.listdir(f"/proc/{running.process.pid}/fd")) < 895
     deadline = time.monotonic() + 20
-    while "the other descriptors are for files" not in (log := running.log_text()):
+    while "the remaining descriptors are reserved for files" not in (log := running.log_text()):
         assert time.monotonic() < deadline, log
         time.sleep(0.05)
     assert "too many open files" not in log.lower() and "cannot accept" not in log, log

@@ -47,11 +47,11 @@ def test_consume_tells_of_a_lost_broker_once_and_of_its_return(start, topic):
         assert [consumer.process.stdout.readline() for _ in range(2)] == ["one\n", "two\n"]
         broker.kill()
         lost = consumer.process.stderr.readline()
-        assert lost.startswith(f"Warning: lost broker {broker.address} (") and "trying again" in lost
+        assert lost.startswith(f"Warning: lost connection to broker {broker.address} (") and "retrying" in lost
         # Long enough for many attempts, of which nothing may be said.
         time.sleep(3)
         broker.start()
-        assert consumer.process.stderr.readline() == f"Note: broker {broker.address} is back\n"
+        assert consumer.process.stderr.readline() == f"Note: reconnected to broker {broker.address}\n"
         apus("produce", topic, "--bootstrap", broker.address, input="three\n")
         assert consumer.process.stdout.readline() == "three\n"
         assert consumer.process.poll() is None
@@ -64,10 +64,10 @@ def test_a_broker_with_two_addresses_is_told_of_by_the_one_it_advertises(start, 
     with Running("consume", topic, "--from-beginning", "--bootstrap", f"localhost:{port}") as consumer:
         assert [consumer.process.stdout.readline() for _ in range(2)] == ["one\n", "two\n"]
         broker.kill()
-        assert consumer.process.stderr.readline().startswith(f"Warning: lost broker {broker.address} (")
+        assert consumer.process.stderr.readline().startswith(f"Warning: lost connection to broker {broker.address} (")
         time.sleep(3)
         broker.start()
-        assert consumer.process.stderr.readline() == f"Note: broker {broker.address} is back\n"
+        assert consumer.process.stderr.readline() == f"Note: reconnected to broker {broker.address}\n"
         consumer.process.terminate()
         assert consumer.finish(30)[2] == ""
 
@@ -102,7 +102,7 @@ def test_consume_to_an_end_gives_up_after_its_timeout(start, topic, end):
         sent = "".join(lines)
         is_a_part, is_all = out in sent, sent.endswith(out)
         assert out and is_a_part and not is_all
-        assert f"lost broker {broker.address}" in err and "no broker could be reached for 2" in err
+        assert f"lost connection to broker {broker.address}" in err and "no broker could be reached for 2" in err
         assert broker.address.split(":")[1] in err.split("no broker could be reached")[1], "the last reason is named"
 
 
@@ -118,7 +118,7 @@ def test_produce_tells_of_a_lost_broker_and_fails_in_the_end(start, topic):
         producer.type("four\n")
         code, _, err = producer.finish(30)
         assert code == 1
-        assert f"lost broker {broker.address}" in err and "1 of 2 records were not delivered" in err
+        assert f"lost connection to broker {broker.address}" in err and "1 of 2 records were not delivered" in err
 
 
 def test_produce_goes_on_when_the_broker_is_back(start, topic):
@@ -131,10 +131,10 @@ def test_produce_goes_on_when_the_broker_is_back(start, topic):
             assert time.monotonic() < deadline
         broker.kill()
         producer.type("four\n")
-        assert producer.process.stderr.readline().startswith("Warning: lost broker")
+        assert producer.process.stderr.readline().startswith("Warning: lost connection to broker")
         broker.start()
         code, _, err = producer.finish()
-        assert code == 0 and "is back" in err
+        assert code == 0 and "reconnected to broker" in err
     assert apus("consume", topic, "--from-beginning", "--exit-at-end", "--bootstrap", broker.address).stdout == "one\ntwo\nthree\nfour\n"
 
 

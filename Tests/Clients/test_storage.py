@@ -233,18 +233,18 @@ def test_logs_are_sealed_compacted_and_verified_while_no_broker_runs(tmp_path):
         before = values(broker, "orders")
 
         running = apus("log", "seal", data / "orders-0", check=False)
-        assert running.returncode == 1 and "a broker runs on" in running.stderr
-        assert "all sound" in apus("log", "verify", data).stdout
+        assert running.returncode == 1 and "is in use by a running broker" in running.stderr
+        assert "all valid" in apus("log", "verify", data).stdout
         assert broker.stop() == 0
 
-    assert re.search(r"\d+ segments sealed, \d+ bytes in \d+", apus("log", "seal", data / "orders-0").stdout)
+    assert re.search(r"\d+ segments sealed, \d+ bytes compressed to \d+", apus("log", "seal", data / "orders-0").stdout)
     assert len(list((data / "orders-0").glob("*.log"))) == 1
     assert re.search(r"\d+ of \d+ records kept", apus("log", "compact", data / "accounts-0").stdout)
     refused = apus("log", "compact", data / "orders-0", check=False)
     assert refused.returncode == 1 and "cleanup.policy is not compact" in refused.stderr
     nothing = apus("log", "seal", data, check=False)
-    assert nothing.returncode == 1 and "it is not the directory of a partition" in nothing.stderr
-    assert "all sound" in apus("log", "verify", data).stdout
+    assert nothing.returncode == 1 and "not a partition directory" in nothing.stderr
+    assert "all valid" in apus("log", "verify", data).stdout
 
     with Apus(data) as broker:
         assert "recovered" not in broker.log_text(), "the start is a clean one"

@@ -116,9 +116,9 @@ REFUSED = {
         lambda d: d.rewrite(d.without_snapshots(), TOPIC, b"\x01\x02\x00\x7f"), r"record at offset \d+ of the metadata log.*malformed"),
     "a record that does not fit in the log": (
         lambda d: d.rewrite(d.without_snapshots(), TOPIC.replace(b"-0", b"-1"), TOPIC),
-        r"record at offset \d+ of the metadata log.*does not fit"),
+        r"record at offset \d+ of the metadata log.*cannot be replayed"),
     "a flipped byte in the snapshot": (lambda d: d.flip(d.snapshot(), b"written-0"), r"checkpoint.*CRC"),
-    "a snapshot that is cut short": (lambda d: d.cut(d.snapshot(), 10), r"checkpoint.*left at its end"),
+    "a snapshot that is cut short": (lambda d: d.cut(d.snapshot(), 10), r"checkpoint.*trailing bytes"),
     "a snapshot without its end": (lambda d: d.cut(d.snapshot(), d.last_batch(d.snapshot())[1]), r"checkpoint.*footer"),
     "an empty snapshot": (lambda d: d.snapshot().write_bytes(b""), r"checkpoint.*header"),
     "a record of no known type in the snapshot": (

@@ -61,7 +61,7 @@ def test_the_metadata_log_tells_the_same_from_every_broker_and_from_the_disk(thr
         told = json.loads(apus("cluster", "explain", topic, 0, "--only", "--json", "--log-dir", node.data).stdout)
         assert told["events"] == stories[0]
     done = three.apus("cluster", "explain", topic, 7, check=False)
-    assert done.returncode == 1 and "no partition 7" in done.stderr
+    assert done.returncode == 1 and "-7 was not found in the metadata log" in done.stderr
 
 
 class Watch:
@@ -152,11 +152,11 @@ def test_replicas_are_planned_moved_and_put_back(cluster, topic, tmp_path):
     assert moved and all(4 in each["from"] and 4 not in each["to"] and each["outcome"] == "moved" for each in moved)
     # The controller has said so; another broker may hear of it a moment later.
     four.wait_until(lambda: all(4 not in each for each in replicas().values()), "node 4 has no replica", timeout=5)
-    assert "every partition of the plan" in four.apus("cluster", "reassign", "status", plan).stdout
+    assert "all partitions match the plan" in four.apus("cluster", "reassign", "status", plan).stdout
     four.apus("cluster", "reassign", "apply", rollback, "--wait")
     four.wait_until(lambda: replicas() == before, "every replica is back", timeout=5)
     done = four.apus("cluster", "reassign", "status", plan, check=False)
-    assert done.returncode == 1 and "nothing moves it" in done.stderr
+    assert done.returncode == 1 and "is not being reassigned" in done.stderr
     assert "no reassignment" in four.apus("cluster", "reassign", "cancel", "--all").stdout
     assert json.loads(four.apus("cluster", "reassign", "cancel", "--all", "--json").stdout) == []
 
@@ -190,7 +190,7 @@ def test_a_move_is_throttled(cluster, topic, tmp_path):
     assert set_[(topic, "leader.replication.throttled.replicas")] == ",".join(f"0:{node}" for node in now)
     assert set_[(topic, "follower.replication.throttled.replicas")] == f"0:{target[1]}"
     assert {value for (_, name), value in set_.items() if name.endswith("rate")} <= {"1000000", "1048576"}
-    assert "under way" in four.apus("cluster", "reassign", "status", plan).stdout
+    assert "in progress" in four.apus("cluster", "reassign", "status", plan).stdout
     assert throttles(four, topic) == set_, "a move that is under way keeps its limit"
     # Meanwhile what is in sync is as fast as ever.
     slowest = 0

@@ -23,8 +23,8 @@ def test_damaged_records_come_back_from_another_replica(cluster, topic, compress
         path = segments()[1]
         sound = path.read_bytes()
         damage_the_middle(path)
-        three.wait_until(lambda: "damaged records repaired" in node.log_text(), "the repair")
-        assert "stored records are damaged" in node.log_text()
+        three.wait_until(lambda: "corrupt records repaired" in node.log_text(), "the repair")
+        assert "corrupt records found" in node.log_text()
         assert path.read_bytes() == sound
     consumed = three.apus("consume", topic, "--from-beginning", "--exit-at-end").stdout.splitlines()
     assert consumed == records

@@ -36,7 +36,7 @@ def test_others_lead_when_a_disk_fails(cluster, topic, tmp_path, failing_disk):
     took = time.monotonic() - began
     assert three.nodes[1].process.wait(20) != 0
     log = three.nodes[1].log_text()
-    assert "log directory failed" in log and "no other to serve from" in log, log
+    assert "log directory failed" in log and "cannot run without it" in log, log
     assert took < 10, f"producing through the failure took {took:.1f} s"
     # Node 1 may have been the controller: then the next one has to learn of it first.
     three.wait_until(
@@ -77,7 +77,7 @@ def test_a_broker_whose_metadata_hang_gives_up_what_it_leads(cluster, topic, tmp
         return any(each["id"] == victim and each["fenced"] for each in three.status(**at_controller).get("brokers", []))
 
     three.wait_until(is_fenced, "it is fenced", timeout=20)
-    three.wait_until(lambda: "the metadata are stuck" in three.nodes[victim].log_text(), "it says why", timeout=5)
+    three.wait_until(lambda: "metadata updates stalled" in three.nodes[victim].log_text(), "it says why", timeout=5)
     meanwhile = [f"meanwhile {number}" for number in range(6)]
     for partition, record in enumerate(meanwhile):
         three.apus("produce", topic, "--partition", partition, input=record + "\n", **at_controller)

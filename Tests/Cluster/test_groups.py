@@ -369,7 +369,7 @@ def test_commands(group, protocol):
     assert f"{topic}  " in nodes.apus("group", "describe", "group").stdout
     assert nodes.apus("group", "list").stdout.splitlines()[1].split() == ["group", "Stable", protocol]
     refused = nodes.apus("group", "reset-offsets", "group", "--to-earliest", check=False)
-    assert refused.returncode == 1 and "group group has 2 members, to be stopped before" in refused.stderr
+    assert refused.returncode == 1 and "group group has 2 members: stop all consumers" in refused.stderr
     assert "group group has 2 members" in nodes.apus("group", "reset-offsets", "group", "--to-earliest", "--dry-run").stderr
     refused = nodes.apus("group", "delete", "group", check=False)
     assert refused.returncode == 1 and "NON_EMPTY_GROUP" in refused.stderr

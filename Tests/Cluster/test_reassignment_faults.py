@@ -84,7 +84,7 @@ class Moves:
                         for number, each in self.cluster.partitions(self.topic).items()),
             f"replicas {wanted}", interval=0.2)
         if wanted is self.wanted:
-            assert "every partition of the plan" in self.cluster.apus("cluster", "reassign", "status", self.plan).stdout
+            assert "all partitions match the plan" in self.cluster.apus("cluster", "reassign", "status", self.plan).stdout
         assert "no reassignment" in self.cluster.apus("cluster", "reassign", "status").stdout
         self.cluster.wait_until(lambda: self.holders() == {number: set(each) for number, each in wanted.items()},
                                 "nobody keeps a replica that it was relieved of")
@@ -267,6 +267,6 @@ def test_a_drain_goes_elsewhere_when_its_target_stays_dead(cluster, topic):
         assert drain.returncode == 0, errors
     finally:
         drain.kill()
-    assert "another broker takes its place" in three.apus("cluster", "explain", topic, number).stdout
+    assert "target was replaced by another broker" in three.apus("cluster", "explain", topic, number).stdout
     read = three.apus("consume", topic, "--partition", number, "--from-beginning", "--exit-at-end").stdout
     assert list(map(int, read.split())) == list(range(BALLAST * 2))

@@ -77,7 +77,7 @@ def test_a_majority_of_empty_voters_does_not_begin_anew(stopped, topic):
         shutil.rmtree(stopped.nodes[node].data)
         stopped.nodes[node].spawn()
     # They know nothing, and wait for whoever does.
-    stopped.wait_until(lambda: "began with an empty disk" in stopped.nodes[2].log_text(), "node 2 says why it waits", timeout=30)
+    stopped.wait_until(lambda: "started with an empty disk" in stopped.nodes[2].log_text(), "node 2 says why it waits", timeout=30)
     assert stopped.status(timeout="1s")["health"] == "unavailable"
     stopped.nodes[1].spawn()
     for node in stopped.nodes.values():

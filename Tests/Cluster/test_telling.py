@@ -42,9 +42,9 @@ def test_a_crash_is_told_and_noticed_at_once(cluster):
     cluster.wait_until(lambda: "fenced: its process is dead" in apus(*explain, check=False).stdout, "the reason is told", 30)
     story = apus(*explain).stdout
     assert "fenced: its process is dead" in story, story
-    assert "hidden-plans-" in story and "leads partition" in story
+    assert "hidden-plans-" in story and "became partition leader" in story
     brief = apus("explain", "--brief", "--json", cluster.nodes[1].data).stdout
-    assert {"time", "node", "level", "text"} == json.loads(brief.splitlines()[0]).keys() and "leads partition" not in brief
+    assert {"time", "node", "level", "text"} == json.loads(brief.splitlines()[0]).keys() and "became partition leader" not in brief
     # Nobody holds its ports.
     victim.start()
     cluster.wait_healthy()
@@ -52,10 +52,10 @@ def test_a_crash_is_told_and_noticed_at_once(cluster):
 
 def test_explain_without_a_recording(tmp_path):
     done = apus("explain", tmp_path, check=False)
-    assert done.returncode == 1 and "there is no flight recording" in done.stderr
+    assert done.returncode == 1 and "no flight recording found" in done.stderr
     (tmp_path / "flight-1.log").write_text("something else\n")
     done = apus("explain", tmp_path / "flight-1.log", check=False)
-    assert done.returncode == 1 and "is no flight recording" in done.stderr
+    assert done.returncode == 1 and "is not a flight recording" in done.stderr
     assert "No such file" in apus("explain", tmp_path / "nowhere", check=False).stderr
 
 
@@ -69,7 +69,7 @@ def test_a_bundle_has_no_names(cluster, tmp_path):
         for member in archive:
             assert member.isfile() and abs(member.mtime - time.time()) < 120
             files[member.name.split("/", 1)[1]] = archive.extractfile(member).read().decode()
-    assert "not in here" not in files["about.txt"], files["about.txt"]
+    assert "not collected" not in files["about.txt"], files["about.txt"]
     assert {"cluster/status.json", "cluster/leaders.json", "cluster/events.json", "cluster/brokers/2.json", "node/metrics.txt",
             "node/flight-now.log", "doctor.txt"} <= files.keys()
     told = [name for name, text in files.items() if "hidden" in text]
@@ -77,7 +77,7 @@ def test_a_bundle_has_no_names(cluster, tmp_path):
     assert {each["topic"] for each in json.loads(files["cluster/leaders.json"])} >= {"topic-1"}
     # Who does not mind keeps the names; what cannot be had is said.
     done = cluster.apus("debug", "bundle", "--names", "--http", "127.0.0.1:1", "--output", path)
-    assert "Not in it: node/metrics.txt" in done.stderr
+    assert "Not collected: node/metrics.txt" in done.stderr
     with tarfile.open(path) as archive:
         assert b"hidden-plans" in archive.extractfile(next(each for each in archive if each.name.endswith("leaders.json"))).read()
 
@@ -88,7 +88,8 @@ def test_the_doctor_tries_the_advertised_address(cluster, tmp_path):
     nowhere = free_ports(1)[0]
     with Apus(tmp_path / "lost", {"advertised.listeners": f"PLAINTEXT://127.0.0.1:{nowhere}", "http.listener": ""}) as lost:
         done = apus("doctor", "--bootstrap", lost.address, "--data", tmp_path, check=False)
-    assert done.returncode == 1 and f"does not answer at 127.0.0.1:{nowhere}" in done.stdout and "advertised.listeners" in done.stdout
+    assert done.returncode == 1 and f"unreachable at advertised address 127.0.0.1:{nowhere}" in done.stdout
+    assert "advertised.listeners" in done.stdout
     done = apus("doctor", "--machine-only", "--data", tmp_path / "not/there/yet", check=False)
     assert "disk sync" in done.stdout and "\x1b" not in done.stdout
 

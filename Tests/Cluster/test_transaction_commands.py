@@ -200,7 +200,7 @@ def test_an_open_transaction_is_seen_and_aborted(three, created):
 
     # One that nobody knows does not keep the other from being aborted.
     aborted = three.apus("txn", "abort", "nobody", created, check=False)
-    assert aborted.returncode == 1 and "nobody uses the transactional id nobody" in aborted.stderr and created in aborted.stderr
+    assert aborted.returncode == 1 and "transactional id nobody does not exist" in aborted.stderr and created in aborted.stderr
     assert read(three, created, "--read-committed") == ["behind"]
     assert read(three, created) == ["behind", "open", "open"]
     after = json.loads(three.apus("txn", "describe", created, "--json").stdout)
@@ -242,7 +242,7 @@ def test_a_transaction_that_hangs_is_found_and_ended(three, created):
 
 def test_what_is_refused(three):
     for arguments, reason in [
-        (["txn", "describe", "nobody"], "nobody uses the transactional id nobody"), (["txn", "list", "--state", "Odd"], "no state Odd"),
+        (["txn", "describe", "nobody"], "transactional id nobody does not exist"), (["txn", "list", "--state", "Odd"], "unknown transaction state Odd"),
         (["txn", "list", "--hanging", "--topic", "no-such-topic"], "no-such-topic"),
     ]:
         done = three.apus(*arguments, check=False)

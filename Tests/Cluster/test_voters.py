@@ -32,7 +32,7 @@ def test_votes_are_given_and_taken(cluster, topic):
         three.apus("cluster", "voters", "add", node, "--endpoint", f"127.0.0.1:{controller_port(three, node)}")
     assert voters(three) == [1, 2, 3] and observers(three) == []
     again = three.apus("cluster", "voters", "add", 2, "--endpoint", f"127.0.0.1:{controller_port(three, 2)}", check=False)
-    assert again.returncode == 1 and "a voter already" in again.stderr
+    assert again.returncode == 1 and "already a voter" in again.stderr
     # Any of them may go now, the first one too.
     three.apus("topic", "create", topic, "--partitions", 3, "--replication-factor", 3)
     three.nodes[1].kill()

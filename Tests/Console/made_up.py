@@ -86,7 +86,7 @@ class MadeUp:
         partition.update(after, changed=now(), reason=reason, offlineSince=None if leader else now())
         what = f"leader {before['leader']} -> {leader}; " if moves else ""
         self.note(event="partition", topic=partition["topic"], partition=partition["partition"], reason=reason, before=before, after=after,
-                  leaderlessMs=None, text=f"{what}in sync {before['isr']} -> {isr}, because {because}")
+                  leaderlessMs=None, text=f"{what}ISR {before['isr']} -> {isr}, because {because}")
 
     def fence(self, broker):
         """The broker's process dies."""
@@ -97,19 +97,19 @@ class MadeUp:
                     isr = [other for other in each["isr"] if other != broker]
                     self.change(each, isr, "brokerFenced", f"broker {broker} was fenced: its process is dead")
             self.note(event="broker", node=broker, change="fenced", cause="processDead",
-                      text=f"broker {broker} was fenced: it may not lead, for its process is dead")
+                      text=f"broker {broker} was fenced: its process is dead")
 
     def unfence(self, broker):
         """It is back, at once in sync, and leads what it led."""
         with self.lock:
             del self.fenced[broker]
-            self.note(event="broker", node=broker, change="unfenced", text=f"broker {broker} may lead")
+            self.note(event="broker", node=broker, change="unfenced", text=f"broker {broker} was unfenced")
             for each in self.partitions:
                 if broker in each["replicas"]:
-                    self.change(each, [*each["isr"], broker], "isrExpand", f"the leader found broker {broker} caught up")
+                    self.change(each, [*each["isr"], broker], "isrExpand", f"broker {broker} caught up with the leader")
             for each in self.partitions:
                 if broker == each["replicas"][0] != each["leader"]:
-                    self.change(each, each["isr"], "preferredElection", "the preferred leader took over", leader=broker)
+                    self.change(each, each["isr"], "preferredElection", "the preferred leader was elected", leader=broker)
 
     # What is answered
 

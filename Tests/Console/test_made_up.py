@@ -35,7 +35,7 @@ def small():
 
 def shown(page):
     expect(page.get_by_role("heading", level=1)).to_be_visible()
-    expect(page.get_by_text("Asking the cluster…")).to_be_hidden()
+    expect(page.get_by_text("Loading…")).to_be_hidden()
 
 
 @pytest.mark.parametrize("name", PAGES)

@@ -76,7 +76,7 @@ def test_groups(cluster, records, open_page):
     page.get_by_role("link", name=MARKUP).click()
     described = json.loads(cluster.apus("group", "describe", MARKUP, "--json").stdout)
     lag = sum(each["lag"] or 0 for each in described["offsets"])
-    expect(page.locator(".answer")).to_contain_text(f"{lag} records behind" if lag > 1 else "1 record behind" if lag else "read everything")
+    expect(page.locator(".answer")).to_contain_text(f"{lag} records behind" if lag > 1 else "1 record behind" if lag else "No lag")
 
 
 def test_a_failover_explains_itself(cluster, open_page):
@@ -122,7 +122,7 @@ def test_changes_ask_first(cluster, open_page):
     dialog.locator("[name=name]").fill("made.here")
     dialog.get_by_role("button", name="Create a topic").click()
     expect(dialog).to_be_hidden()
-    page.get_by_role("link", name="messages of made.here").click()
+    page.get_by_role("link", name="messages in made.here").click()
     confirm("Produce a message", value=MARKUP, key="a key")
     expect(page.locator("tbody code")).to_have_text(["a key", MARKUP])
     page.get_by_role("link", name="Topic", exact=True).click()

@@ -42,7 +42,7 @@ def test_pages_of_others_get_nothing(cluster):
     """They could not read the answers, but have the broker make them."""
     for path in ["/api/topics", "/flight", "/api/records?topic=orders&partition=0"]:
         status, body = get(cluster, path, **{"Sec-Fetch-Site": "cross-site"})
-        assert status == 403 and "pages of others" in body
+        assert status == 403 and "cross-site requests" in body
     # A link may lead here.
     assert get(cluster, "/", **{"Sec-Fetch-Site": "cross-site"})[0] == 200
 

@@ -64,17 +64,17 @@ def test_real_processes(monkeypatch):
 
 
 @pytest.mark.parametrize("arguments, message", [
-    (["compare", "--algorithms", "raft,buly"], "there is no algorithm 'buly'.*did you mean bully?"),
-    (["compare", "--scenarios", "leader-crush"], "there is no scenario 'leader-crush'.*did you mean leader-crash?"),
-    (["compare", "--nodes", "0"], "2 nodes at least, not 0"),
-    (["compare", "--nodes", "5,1"], "2 nodes at least, not 1"),
-    (["compare", "--nodes", "102"], "101 nodes at most"),
-    (["compare", "--nodes", "many"], "'many' is no number"),
-    (["compare", "--backend", "process", "--nodes", "11"], "9 nodes at most"),
+    (["compare", "--algorithms", "raft,buly"], "unknown algorithm 'buly'.*did you mean bully?"),
+    (["compare", "--scenarios", "leader-crush"], "unknown scenario 'leader-crush'.*did you mean leader-crash?"),
+    (["compare", "--nodes", "0"], "at least 2 nodes, not 0"),
+    (["compare", "--nodes", "5,1"], "at least 2 nodes, not 1"),
+    (["compare", "--nodes", "102"], "at most 101 nodes"),
+    (["compare", "--nodes", "many"], "'many' is not a number"),
+    (["compare", "--backend", "process", "--nodes", "11"], "at most 9 nodes"),
     (["compare", "--seeds", "0"], "at least 1"),
     (["compare", "--seed", "18446744073709551615"], "too high"),
     (["compare", "--silence", "100ms"], "at least twice --heartbeat"),
-    (["replay", "--nodes", "1"], "2 nodes at least"),
+    (["replay", "--nodes", "1"], "at least 2 nodes"),
     (["replay", "--seed", "-1"], "seed"),
 ])
 def test_a_wrong_command_line_is_explained(arguments, message):
@@ -86,7 +86,7 @@ def test_a_wrong_command_line_is_explained(arguments, message):
 def test_replays_that_cannot_be_read(tmp_path):
     missing = elections("replay", tmp_path / "none.json")
     assert missing.returncode == 1 and "cannot read" in missing.stderr
-    for text, why in [("{", "is no replay"), ("[1]", "needs algorithm"), ('{"algorithm": 1}', "needs algorithm"), ("\xff", "is no replay")]:
+    for text, why in [("{", "not a replay"), ("[1]", "needs algorithm"), ('{"algorithm": 1}', "needs algorithm"), ("\xff", "not a replay")]:
         (tmp_path / "broken.json").write_text(text)
         broken = elections("replay", tmp_path / "broken.json")
         assert broken.returncode == 1 and why in broken.stderr, broken.stderr
@@ -148,4 +148,4 @@ def test_whole_clusters(tmp_path):
             assert algorithm != "apus" or row["unreadable_batches"] == "0" and row["unhealed_runs"] == "0", row
     assert int(rows["bully", "controller-isolated"]["diverged_runs"]) > 0
     wrong = elections("cluster", "--algorithms", "lease")
-    assert wrong.returncode == 64 and "needs a node of its own" in wrong.stderr
+    assert wrong.returncode == 64 and "needs a separate store node" in wrong.stderr

@@ -46,7 +46,7 @@ def damage_a_record(cluster, topic):
     cluster.wait_until(lambda: len(sealed()) > 3, "compressed segments")
     damage_the_middle(sealed()[3])
     cluster.apus("consume", topic, "--from-beginning", "--exit-at-end", check=False)
-    cluster.wait_until(lambda: "damaged records repaired" in node.log_text(), "the repair", timeout=20)
+    cluster.wait_until(lambda: "corrupt records repaired" in node.log_text(), "the repair", timeout=20)
 
 
 def silence_a_replica(cluster, topic):

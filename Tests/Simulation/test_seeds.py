@@ -213,7 +213,7 @@ def test_there_was_every_kind_of_trouble():
     total = sum((Counter(each) for each in coverage.values()), Counter())
     assert [kind for kind, sign in SIGNS.items() if not total[sign]] == []
     # Whoever adds a kind gives it a sign. One is there only where it is asked for.
-    kinds = re.search("there are (.*), and none", sim("--faults", "hail").stderr, re.DOTALL)[1]
+    kinds = re.search("valid values: (.*), none", sim("--faults", "hail").stderr, re.DOTALL)[1]
     assert set(re.split(r",\s+", kinds)) == {*SIGNS, "slow-opening"}
 
 
@@ -236,5 +236,5 @@ def test_every_seed_tells_its_story_where_it_is_asked_to():
     """Also where other processes run them."""
     done = sim("--seeds", 2, "--seed", 1, "--jobs", 2, "--nodes", 1, "--seconds", 20, "--faults", "none", "--verbose")
     assert done.returncode == 0, done.stderr
-    assert done.stdout.index("life 1 begins") < done.stdout.index("seed 1: every promise was kept") < done.stdout.index("seed 2: every")
+    assert done.stdout.index("life 1 begins") < done.stdout.index("seed 1: all invariants held") < done.stdout.index("seed 2: all")
     assert done.stdout.count("life 1 begins") == 2

@@ -46,7 +46,7 @@ import Testing
     let report = RetentionPreview.Report(
       topic: "t", limits: .init(byteCount: 3000), partitions: [.init(number: 0, log: log), .init(number: 1, log: nil)])
     #expect(report.lines.count == 5)
-    #expect(report.lines.first == "t would keep its records up to 2.93 KiB a partition. What is beyond that goes by whole segments: about")
+    #expect(report.lines.first == "t would retain records up to 2.93 KiB per partition. Retention deletes whole segments. Estimate:")
     #expect(report.lines.last == "40 records, about 1.95 KiB, would be deleted.")
     let parts = [
       #"{"topic":"t","compacted":false,"retentionMs":null,"retentionBytes":3000,"records":40,"size":2000,"partitions":["#,
@@ -55,6 +55,6 @@ import Testing
     ]
     #expect(report.json.text == parts.joined())
     let unlimited = RetentionPreview.Report(topic: "t", limits: .init())
-    #expect(unlimited.lines == ["Its records would be kept whatever their age and size."])
+    #expect(unlimited.lines == ["No time or size retention limit would apply."])
   }
 }

@@ -16,7 +16,7 @@ import Testing
     #expect(MachineCheck.memory(available: 1 << 31, total: 1 << 32).verdict == .good)
     #expect(MachineCheck.memory(available: 1 << 29, total: 1 << 32).verdict == .doubtful)
     #expect(MachineCheck.memory(available: nil, total: nil).verdict == .good)
-    #expect(MachineCheck.clock(errorMicroseconds: 1500).text == "right to within 1.5 ms")
+    #expect(MachineCheck.clock(errorMicroseconds: 1500).text == "synchronized to within 1.5 ms")
     #expect(MachineCheck.clock(errorMicroseconds: -1).verdict == .doubtful)
   }
 
@@ -29,7 +29,7 @@ import Testing
   @Test func syncs() {
     #expect(MachineCheck.sync([0.1, 0.2, 30], in: "/data").verdict == .good)
     let slow = MachineCheck.sync([5, 12, 30], in: "/data")
-    #expect(slow.verdict == .doubtful && slow.text.contains("12.00 ms, the slowest of 3 after 30.00 ms"))
+    #expect(slow.verdict == .doubtful && slow.text.contains("median 12.00 ms, max 30.00 ms over 3 small writes"))
   }
 
   @Test func aDirectoryThatIsNotThereYetIsLookedForAbove() {
@@ -41,8 +41,8 @@ import Testing
     let broker = BrokerDescription(id: 3, address: BrokerAddress(host: "localhost", port: 9092), rack: nil)
     let attempt = ClusterCheck.Attempt(broker: broker, failure: "refused")
     let elsewhere = ClusterCheck.finding(attempt, bootstrap: [BrokerAddress(host: "shop-1", port: 9092)])
-    #expect(elsewhere.verdict == .bad && elsewhere.fix?.contains("every machine's name for itself") == true)
+    #expect(elsewhere.verdict == .bad && elsewhere.fix?.contains("is a loopback address") == true)
     let here = ClusterCheck.finding(attempt, bootstrap: [BrokerAddress(host: "127.0.0.1", port: 9092)])
-    #expect(here.fix?.contains("every machine's name for itself") == false)
+    #expect(here.fix?.contains("is a loopback address") == false)
   }
 }

@@ -9,7 +9,7 @@ struct SimCommandTests {
     let arguments = "sim run --seed 1 --seeds 4 --jobs 2 --seconds 20 --faults none --mutant answersBeforeCommit"
     let end = try ApusProcess(arguments.components(separatedBy: " ")).finish(within: 300)
     let lines = end.output.components(separatedBy: "\n")
-    #expect(end.code == 1 && end.output.contains(" seeds/s, ") && end.output.contains("\nbroken in seed "), "\(end.errors)")
+    #expect(end.code == 1 && end.output.contains(" seeds/s, ") && end.output.contains("\nfailed seeds: "), "\(end.errors)")
     let problem = try #require(lines.firstIndex { $0.hasPrefix("seed ") })
     #expect(problem > 10, "the story comes first")
     let command = try #require(lines.first { $0.hasPrefix("again: apus ") }).components(separatedBy: " ").dropFirst(2)

@@ -80,7 +80,7 @@ struct ApiVersionsTests {
     #expect(closeReason(ByteBuffer())?.contains("header") == true)
     #expect(closeReason(frame(999, 0)) != nil)
     #expect(closeReason(frame(-1, 0)) != nil)
-    #expect(closeReason(frame(ApiKey.fetch.rawValue, 3))?.contains("not served") == true)
+    #expect(closeReason(frame(ApiKey.fetch.rawValue, 3))?.contains("not supported") == true)
     #expect(closeReason(frame(ApiKey.fetch.rawValue, 99, [0])) != nil)
     #expect(closeReason(frame(ApiKey.vote.rawValue, 0, [0])) != nil)
     #expect(closeReason(frame(ApiKey.metadata.rawValue, 1))?.contains("Metadata") == true)
@@ -137,14 +137,15 @@ struct ApiVersionsTests {
     var writer = WireWriter()
     RequestHeader(key, version: type.supportedVersions.upperBound + 1, correlationId: 7, clientId: "future").encode(into: &writer)
     _ = node.send(raw: writer.buffer, from: client)
-    #expect(client.sink.closeReason?.contains("not served") == true)
+    #expect(client.sink.closeReason?.contains("not supported") == true)
   }
 
   private func expectRefusal<Request: ApiRequest>(_: Request.Type, _ version: Int16, _ node: TestNode) throws {
     let refused = node.send(Request(), version: version)
     let behind = node.send(MetadataRequest(topics: nil))
     let response = try #require(try refused.response(), "\(Request.self) v\(version)")
-    let expected = Request().refusal(.unsupportedVersion, message: "\(Request.apiKey.name) is not served by this broker.", version: version)
+    let expected = Request().refusal(
+      .unsupportedVersion, message: "\(Request.apiKey.name) is not supported by this broker.", version: version)
     let read = try Request.Response(decoding: expected.encoded(version: version).buffer, version: version)
     #expect(response == read, "\(Request.self) v\(version)")
     #expect(try behind.response()?.brokers.count == 1)
@@ -167,7 +168,7 @@ struct ApiVersionsTests {
     let entries = Array(repeating: AlterClientQuotasRequest.EntryData(entity: []), count: 100_000)
     let (sink, slot) = node.send(raw: TestNode.frame(AlterClientQuotasRequest(entries: entries)))
     #expect(sink.frame(slot) == nil)
-    #expect(sink.closeReason?.contains("too many") == true)
+    #expect(sink.closeReason?.contains("too large") == true)
   }
 
   @Test("Random bytes end in an answer or a closed connection", arguments: UInt64(1)...40)

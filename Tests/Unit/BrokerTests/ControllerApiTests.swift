@@ -242,7 +242,7 @@ import Wire
       }
     }
     let endings = self.node.events.all.compactMap { event in if case .connectionRefused(_, _, let reason) = event { reason } else { nil } }
-    #expect(endings.count == 2 && endings[0].contains("vote") && endings[1].contains("brokerHeartbeat"), "\(endings)")
+    #expect(endings.count == 2 && endings[0].contains("Vote") && endings[1].contains("BrokerHeartbeat"), "\(endings)")
   }
 
   // MARK: - Controllers that register (KIP-919)

@@ -108,10 +108,10 @@ private struct MeteredOutput: CompressionOutput {
     let good = header + [0, 0, 0, 1, 0, 0, 0, 1]
     #expect(throws: CompressionError.truncated(.snappy)) { try decompressed(good + [0, 0, 1], .snappy) }
     #expect(throws: CompressionError.truncated(.snappy)) { try decompressed(good + [0, 0, 0, 2, 1], .snappy) }
-    #expect(throws: CompressionError.corrupt(.snappy, reason: "a block of -1 bytes")) {
+    #expect(throws: CompressionError.corrupt(.snappy, reason: "invalid block length -1")) {
       try decompressed(good + [0xFF, 0xFF, 0xFF, 0xFF, 1], .snappy)
     }
-    #expect(throws: CompressionError.corrupt(.snappy, reason: "a block of 0 bytes")) { try decompressed(good + [0, 0, 0, 0], .snappy) }
+    #expect(throws: CompressionError.corrupt(.snappy, reason: "invalid block length 0")) { try decompressed(good + [0, 0, 0, 0], .snappy) }
     #expect(throws: CompressionError.truncated(.snappy)) { try decompressed(good + [0x7F, 0xFF, 0xFF, 0xFF, 1], .snappy) }
   }
 

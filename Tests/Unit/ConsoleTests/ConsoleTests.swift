@@ -25,10 +25,10 @@ import Testing
 
   @Test(arguments: [
     ("explain", ["topic": "t"], "the parameter 'partition' is missing"),
-    ("explain", ["topic": "t", "partition": "-1"], "the parameter 'partition' is '-1': a number from 0 to 2147483647 is due"),
-    ("events", ["limit": "1000000"], "the parameter 'limit' is '1000000': a number from 1 to 10000 is due"),
+    ("explain", ["topic": "t", "partition": "-1"], "parameter 'partition' must be a number from 0 to 2147483647, not '-1'"),
+    ("events", ["limit": "1000000"], "parameter 'limit' must be a number from 1 to 10000, not '1000000'"),
     ("records", ["partition": "0"], "the parameter 'topic' is missing"),
-    ("../status", [:], "there is no /api/../status"),
+    ("../status", [:], "unknown endpoint GET /api/../status"),
   ])
   func whatIsWrongIsNamed(name: String, query: [String: String], reason: String) {
     let refusal = #expect(throws: ConsoleRefusal.self) { try self.question(name[...], query) }

@@ -78,7 +78,7 @@ import Wire
   }
 
   @Test(.timeLimit(.minutes(1)), arguments: [
-    ("HTTP/1.1 400 Bad Request\r\n\r\n", "speaks HTTP"), ("\u{15}\u{3}\u{3}\u{0}\u{2}\u{2}F", "speaks TLS"),
+    ("HTTP/1.1 400 Bad Request\r\n\r\n", "uses HTTP"), ("\u{15}\u{3}\u{3}\u{0}\u{2}\u{2}F", "uses TLS"),
   ])
   func otherProtocolsAreNamed(answer: String, words: String) async throws {
     let server = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
@@ -156,7 +156,7 @@ import Wire
     let none = #expect(throws: KafkaError.self) { try self.table([]).version(of: MetadataRequest.self) }
     #expect(none?.kind == .unsupportedVersion)
     let above = #expect(throws: KafkaError.self) { try self.table([(.metadata, 90...100)]).version(of: MetadataRequest.self) }
-    #expect(above?.message.contains("the broker speaks 90 to 100") == true)
+    #expect(above?.message.contains("the broker supports 90 to 100") == true)
     #expect(throws: KafkaError.self) { try self.table([(.produce, 0...2)]).version(of: ProduceRequest.self) }
   }
 

@@ -102,14 +102,14 @@ import Testing
     ("listeners=PLAINTEXT://::1:9092", "NAME://host:port"),
     ("listeners=PLAINTEXT://h:1,PLAINTEXT://h:2", "different name"),
     ("listeners=PLAINTEXT://h:1,A://h:1\nlistener.security.protocol.map=PLAINTEXT:PLAINTEXT,A:PLAINTEXT", "different address"),
-    ("advertised.listeners=PLAINTEXT://0.0.0.0:9092", "all interfaces"),
+    ("advertised.listeners=PLAINTEXT://0.0.0.0:9092", "wildcard address"),
     ("listener.security.protocol.map=A:TLS", "the protocol must be one of"),
     ("listener.security.protocol.map=A", "NAME:PROTOCOL"),
-    ("log.dirs=/a,/b,/a", "named twice"), ("log.dirs=/a,,/b", "name is empty"),
-    ("node.id=1\nbroker.id=2", "must be equal"), ("inter.broker.listener.name=X", "no listener of that name"),
+    ("log.dirs=/a,/b,/a", "listed twice"), ("log.dirs=/a,,/b", "name is empty"),
+    ("node.id=1\nbroker.id=2", "must equal it"), ("inter.broker.listener.name=X", "no listener of that name"),
     ("max.connections.per.ip.overrides=10.0.0.1", "address:limit"),
     ("log.cleaner.min.compaction.lag.ms=5\nlog.cleaner.max.compaction.lag.ms=4", "must not be greater"),
-    ("controller.listener.names=PLAINTEXT", "at least one listener for clients"),
+    ("controller.listener.names=PLAINTEXT", "at least one client listener"),
   ])
   func refused(_ text: String, _ words: String) throws {
     let error = try #require(throws: ConfigError.self) { try self.config(text) }

@@ -103,16 +103,16 @@ import Testing
   }
 
   @Test(arguments: [
-    ("process.roles=broker,broker", "each of them once"), ("process.roles=voter", "process.roles"),
+    ("process.roles=broker,broker", "without duplicates"), ("process.roles=voter", "process.roles"),
     ("controller.quorum.voters=a:1", "id@host:port"), ("controller.quorum.voters=1@a:0", "from 1 to 65535"),
-    ("controller.quorum.voters=1@a:1,1@b:1", "named twice"), ("controller.quorum.voters=1@a:1,2@a:1", "one address"),
+    ("controller.quorum.voters=1@a:1,1@b:1", "listed twice"), ("controller.quorum.voters=1@a:1,2@a:1", "the same address"),
     ("controller.quorum.voters=-1@a:1", "id@host:port"), ("controller.quorum.bootstrap.servers=a", "host:port"),
     (combined + "node.id=9", "the node id 9 must be included in the set of voters"),
     (combined + "controller.listener.names=", "no security protocol is defined for listener CONTROLLER"),
     (combined + "listeners=PLAINTEXT://:9092", "must contain at least one value appearing in the 'listeners'"),
     (combined + "process.roles=controller", "must only contain KRaft controller listeners"),
     (combined + "inter.broker.listener.name=CONTROLLER", "explicitly set inter.broker.listener.name"),
-    (combined + "controller.quorum.auto.join.enable=true", "dynamic quorum only"),
+    (combined + "controller.quorum.auto.join.enable=true", "requires a dynamic quorum"),
     (brokerOnly + "node.id=1", "the node id 1 must not be included"),
     (brokerOnly + "controller.quorum.voters=", "must know its controllers"),
     (brokerOnly + "controller.listener.names=", "when running KRaft with just the broker role"),

@@ -80,7 +80,7 @@ import Testing
         seen.append(line)
         if seen.count == 4 { link.close() }
       }
-      #expect(seen == ["opened", "got 10: xxxxxxxx", "got 3145728: xxxxxxxx", "got 1: x", "closed: closed here"])
+      #expect(seen == ["opened", "got 10: xxxxxxxx", "got 3145728: xxxxxxxx", "got 1: x", "closed: connection closed by this node"])
     }
   }
 
@@ -104,7 +104,7 @@ import Testing
       let events = Events()
       let link = network.connect(to: NodeAddress(host: "127.0.0.1", port: 1), for: .control) { events.note($0) }
       link.send(self.frame(1))
-      #expect(await events.all() == ["closed: connection refused: nothing listens there"])
+      #expect(await events.all() == ["closed: connection refused"])
     }
   }
 
@@ -121,7 +121,7 @@ import Testing
     try await self.withServer(closesAtOnce: true) { network, address in
       let events = Events()
       let link = network.connect(to: address, for: .control) { events.note($0) }
-      #expect(await events.all() == ["opened", "closed: the other side closed the connection"])
+      #expect(await events.all() == ["opened", "closed: connection closed by the peer"])
       link.send(self.frame(1))
     }
   }
@@ -132,7 +132,7 @@ import Testing
       let link = network.connect(to: address, for: .control) { events.note($0) }
       link.send(self.frame(4 << 20 | 1))
       let seen = await events.all()
-      #expect(seen.count == 2 && seen[1].hasPrefix("closed: not a Kafka node's answer"), "\(seen)")
+      #expect(seen.count == 2 && seen[1].hasPrefix("closed: invalid Kafka response"), "\(seen)")
     }
   }
 
@@ -143,7 +143,7 @@ import Testing
       link.close()
       link.close()
       let seen = await events.all()
-      #expect(seen.last == "closed: closed here", "\(seen)")
+      #expect(seen.last == "closed: connection closed by this node", "\(seen)")
     }
   }
 }

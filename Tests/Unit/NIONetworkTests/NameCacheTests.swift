@@ -190,10 +190,10 @@ import Testing
   /// The refusal of an old address may be another host's, and must not pass for the node's death.
   @Test func onlyACurrentAddressCanRefuse() async throws {
     try self.directory.put("node", "::1", "127.0.0.1")
-    #expect(await self.connect(to: "node") == ["closed: connection refused: nothing listens there"])
+    #expect(await self.connect(to: "node") == ["closed: connection refused"])
     self.directory.pass(.seconds(60))
     self.directory.remove("node")
-    #expect(await self.connect(to: "node") == ["closed: not reachable: refused at an address that the name may no longer stand for"])
+    #expect(await self.connect(to: "node") == ["closed: not reachable: connection refused at a cached address that may be stale"])
     #expect(await self.connect(to: "nobody") == ["closed: not reachable: the name 'nobody' cannot be resolved"])
   }
 }

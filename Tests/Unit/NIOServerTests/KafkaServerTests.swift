@@ -211,7 +211,7 @@ private func request(_ command: EchoHandler.Command, _ rest: [UInt8] = []) -> [U
   }
 
   @Test(arguments: [
-    (framed(-1, [1, 2, 3]), "a request of -1 bytes"), (framed(0, [1]), "a request of 0 bytes"),
+    (framed(-1, [1, 2, 3]), "invalid request size of -1 bytes"), (framed(0, [1]), "invalid request size of 0 bytes"),
     (framed(101 << 20, [1]), "socket.request.max.bytes=104857600"),
     ([0x16, 0x03, 0x01, 0x00, 0xA5, 0x01, 0x00], "TLS ClientHello on a PLAINTEXT listener"),
     (Array("GET / HTTP/1.1\r\n\r\n".utf8), "an HTTP request"), (request(.refuse), "refused by the test"),
@@ -258,7 +258,7 @@ private func request(_ command: EchoHandler.Command, _ rest: [UInt8] = []) -> [U
       #expect(client.receiveFrame() == [1])
     }
     #expect(fixture.client().isAtEnd)
-    #expect(fixture.eventually { fixture.events.contains("refused: 2 connections from 127.0.0.1 are open: max.connections.per.ip") })
+    #expect(fixture.eventually { fixture.events.contains("refused: max.connections.per.ip reached: 2 connections from 127.0.0.1") })
     clients.removeLast().end()
     #expect(fixture.eventually { fixture.server.connectionCount == 1 })
     let again = fixture.client()
@@ -274,7 +274,7 @@ private func request(_ command: EchoHandler.Command, _ rest: [UInt8] = []) -> [U
     client.send(request(.echo))
     #expect(client.receiveFrame() == [1])
     #expect(fixture.client().isAtEnd)
-    #expect(fixture.eventually { fixture.events.contains("refused: 1 connections are open, and the other descriptors") })
+    #expect(fixture.eventually { fixture.events.contains("refused: 1 connections are open; the remaining descriptors") })
     let node = TestClient(port: controllers.port)
     node.send(request(.echo))
     #expect(node.receiveFrame() == [1])

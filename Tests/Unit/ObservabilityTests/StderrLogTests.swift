@@ -78,7 +78,7 @@ private func systemRead(_ descriptor: CInt, _ buffer: UnsafeMutableRawPointer, _
     log.info("room again")
     let second = pipe.read().split(separator: "\n")
     #expect(second.count == 2)
-    #expect(second.first.map { $0.contains("lines of the log were dropped count=\(5_000 - first.count)") } == true)
+    #expect(second.first.map { $0.contains("log lines were dropped count=\(5_000 - first.count)") } == true)
     #expect(second.last.map { $0.hasSuffix("room again") } == true)
   }
 }

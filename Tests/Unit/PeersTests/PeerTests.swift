@@ -127,7 +127,7 @@ import Wire
     let server = Server(rig.b, .init(versions: 30...31))
     rig.ask()
     rig.world.run(for: .milliseconds(50))
-    #expect(rig.outcomes == ["no common version of describeCluster"])
+    #expect(rig.outcomes == ["no common version of DescribeCluster"])
     #expect(server.requests.withLock { $0.count } == 1)
     #expect(rig.peer.isConnected)
   }
@@ -140,11 +140,11 @@ import Wire
     rig.world.run(for: .milliseconds(50))
     rig.world.kill(rig.b.machine)
     rig.world.run(for: .milliseconds(10))
-    #expect(rig.outcomes == Array(repeating: "the other side closed the connection", count: 2))
+    #expect(rig.outcomes == Array(repeating: "connection closed by the peer", count: 2))
     #expect(rig.lost == [.closedByPeer])
     rig.ask()
     rig.world.run(for: .milliseconds(10))
-    #expect(rig.outcomes.last == "connection refused: nothing listens there")
+    #expect(rig.outcomes.last == "connection refused")
     #expect(rig.lost == [.closedByPeer, .refused])
     _ = server
   }
@@ -173,8 +173,8 @@ import Wire
     #expect(rig.outcomes.isEmpty)
     rig.world.run(for: .milliseconds(20))
     // An answer that came now would be taken for one to the second request, so both are given up.
-    #expect(rig.outcomes == ["no answer in time", "no answer in time"])
-    #expect(rig.lost == [.unreachable(reason: "no answer in time")])
+    #expect(rig.outcomes == ["request timed out", "request timed out"])
+    #expect(rig.lost == [.unreachable(reason: "request timed out")])
     server.plan.withLock { $0.isSilent = false }
     rig.ask()
     rig.world.run(for: .milliseconds(50))
@@ -186,7 +186,7 @@ import Wire
     let server = Server(rig.b, .init(versions: nil))
     rig.ask(timeout: .milliseconds(300))
     rig.world.run(for: .milliseconds(310))
-    #expect(rig.outcomes == ["no answer in time"])
+    #expect(rig.outcomes == ["request timed out"])
     _ = server
   }
 
@@ -197,7 +197,7 @@ import Wire
     rig.ask()
     rig.world.run(for: .milliseconds(50))
     #expect(rig.outcomes.count == 1)
-    #expect(rig.outcomes[0].hasPrefix("not a Kafka node's answer"), "\(rig.outcomes)")
+    #expect(rig.outcomes[0].hasPrefix("invalid Kafka response"), "\(rig.outcomes)")
     #expect(!rig.peer.isConnected)
     server.plan.withLock { $0 = Server.Plan() }
     rig.ask()
@@ -213,7 +213,7 @@ import Wire
     rig.peer.close()
     rig.ask()
     rig.world.run(for: .milliseconds(50))
-    #expect(rig.outcomes == ["closed here", "closed here"])
+    #expect(rig.outcomes == ["connection closed by this node", "connection closed by this node"])
     #expect(rig.lost.isEmpty)
     _ = server
   }

@@ -127,7 +127,7 @@ struct TransactionTests {
         var log = faulty.log
         #expect(throws: StorageError.self, "\(path), bit \(bit)") { try log.abortedTransactions(from: .zero, upTo: log.logEndOffset) }
         try self.scrub(&log, from: offset)
-        #expect(log.takeNotices() == [.indexRebuilt(path: path, reason: "an entry is damaged")])
+        #expect(log.takeNotices() == [.indexRebuilt(path: path, reason: "an entry is corrupt")])
         #expect(faulty.disk.contents(of: path) == written, "\(path), bit \(bit)")
         #expect(try log.abortedTransactions(from: .zero, upTo: log.logEndOffset) == expected, "\(path), bit \(bit)")
       }

@@ -86,7 +86,7 @@ import VirtualWorld
     link.close()
     link.send(self.frame("four"))
     world.run(for: .seconds(1))
-    #expect(notes.all.suffix(2) == ["client closed: closed here", "server closed: the other side closed the connection"])
+    #expect(notes.all.suffix(2) == ["client closed: connection closed by this node", "server closed: connection closed by the peer"])
   }
 
   @Test func aDeadProcessRefusesAndAMachineWithoutPowerIsSilent() {
@@ -97,10 +97,10 @@ import VirtualWorld
     world.run(for: .milliseconds(10))
     world.kill(b.machine)
     world.run(for: .milliseconds(10))
-    #expect(notes.all.last == "client closed: the other side closed the connection")
+    #expect(notes.all.last == "client closed: connection closed by the peer")
     let second = self.connect(a, to: "b", notes)
     world.run(for: .milliseconds(10))
-    #expect(notes.all.last == "client closed: connection refused: nothing listens there")
+    #expect(notes.all.last == "client closed: connection refused")
     world.cutPower(b.machine)
     let third = self.connect(a, to: "b", notes)
     world.run(for: .milliseconds(1_900))
@@ -123,7 +123,7 @@ import VirtualWorld
     self.listen(again, notes)
     link.send(self.frame("hello"))
     world.run(for: .milliseconds(10))
-    #expect(notes.all == ["client opened", "client closed: the other side closed the connection"])
+    #expect(notes.all == ["client opened", "client closed: connection closed by the peer"])
   }
 
   @Test func aCutWireHoldsBackInOneDirectionUntilItIsMended() {

@@ -77,19 +77,19 @@ private struct LogMaker {
     let (history, story) = try self.replay(try LogMaker.story())
     let report = try #require(PartitionReport(story, history, since: nil, only: false))
     let lines = report.lines.map { $0.split(separator: " ", omittingEmptySubsequences: true).joined(separator: " ") }
-    #expect(lines[0] == "orders-0: leader 2, epoch 3, replicas 1,2,3, in sync 2")
+    #expect(lines[0] == "orders-0: leader 2, epoch 3, replicas 1,2,3, ISR 2")
     let told = lines.dropFirst(3).map { $0.split(separator: " ", maxSplits: 2).last.map(String.init) ?? "" }
     #expect(told == [
       "node 3 became the active controller (quorum epoch 1)", "broker 1 registered", "broker 2 registered", "broker 3 registered",
-      "topic orders was created (id AAAAAAAAAAAAAAAAAAAABw)", "created: broker 1 leads (epoch 0), replicas 1,2,3, in sync 1,2,3",
-      "broker 1 was fenced: it may not lead, for its process is dead, its session ended, or it asked for it",
-      "leader 1 -> 2 (epoch 0 -> 1); in sync 1,2,3 -> 2,3, because broker 1 was fenced: dead, or silent for a whole session",
+      "topic orders was created (id AAAAAAAAAAAAAAAAAAAABw)", "created: leader 1 (epoch 0), replicas 1,2,3, ISR 1,2,3",
+      "broker 1 was fenced: cause not recorded (process exit, heartbeat timeout or its own request)",
+      "leader 1 -> 2 (epoch 0 -> 1); ISR 1,2,3 -> 2,3, because broker 1 was fenced: process exited or heartbeats timed out",
       "node 2 became the active controller (quorum epoch 2)",
-      "in sync 2,3 -> 2, because the leader found broker 3 lagging, or heard nothing of it",
-      "no leader any more, it was broker 2 (epoch 1 -> 2); in sync 2 -> none; eligible none -> 2, because broker 2 was fenced: "
-        + "dead, or silent for a whole session",
-      "broker 2 leads (epoch 2 -> 3); in sync none -> 2; eligible 2 -> none, because a replica that may lead without loss was elected; "
-        + "nobody led for 350 ms",
+      "ISR 2,3 -> 2, because broker 3 fell behind the leader or stopped fetching",
+      "leader 2 -> none (epoch 1 -> 2); ISR 2 -> none; ELR none -> 2, because broker 2 was fenced: "
+        + "process exited or heartbeats timed out",
+      "leader none -> 2 (epoch 2 -> 3); ISR none -> 2; ELR 2 -> none, because a replica with all committed records was elected; "
+        + "offline for 350 ms",
     ])
     #expect(report.json["events"]?.text.contains(#""reason":"isrShrink""#) == true)
     #expect(report.json["events"]?.text.contains(#""leaderlessMs":350"#) == true)
@@ -97,8 +97,9 @@ private struct LogMaker {
 
   /// The partitions come first in the log, and behind them the fencing, which knows the cause.
   @Test(arguments: [
-    (2, "processDead", "its process is dead", "silent"), (1, "sessionEnded", "it was silent for a whole session", "dead"),
-    (3, "ownWish", "it asked for it", "dead"),
+    (2, "processDead", "its process is dead", "heartbeat"),
+    (1, "sessionEnded", "no heartbeat within broker.session.timeout.ms", "process"),
+    (3, "ownWish", "it requested fencing", "process"),
   ] as [(Int8, String, String, String)])
   func theCauseOfAFencing(cause: Int8, name: String, words: String, others: String) throws {
     var log = LogMaker()
@@ -111,8 +112,8 @@ private struct LogMaker {
     let report = try #require(PartitionReport(story, history, since: nil, only: false))
     let moved = try #require(report.lines.first { $0.contains("leader 1 -> 2") })
     #expect(moved.hasSuffix("because broker 1 was fenced: \(words)") && !moved.contains(others))
-    #expect(report.lines.contains { $0.hasSuffix("broker 1 was fenced: it may not lead, for \(words)") })
-    #expect(report.lines.contains { $0.hasSuffix("because broker 2 was fenced: dead, or silent for a whole session") })
+    #expect(report.lines.contains { $0.hasSuffix("broker 1 was fenced: \(words)") })
+    #expect(report.lines.contains { $0.hasSuffix("because broker 2 was fenced: process exited or heartbeats timed out") })
     #expect(report.json["events"]?.text.contains(#""change":"fenced","cause":"\#(name)""#) == true)
   }
 
@@ -126,9 +127,9 @@ private struct LogMaker {
     }
     let (history, story) = try self.replay(log)
     let report = try #require(PartitionReport(story, history, since: nil, only: false))
-    #expect(report.lines.contains { $0.hasSuffix("broker 1 has shut down in an orderly way; it may not lead until it is back") })
+    #expect(report.lines.contains { $0.hasSuffix("broker 1 completed a controlled shutdown and is fenced") })
     #expect(report.lines.contains { $0.hasSuffix("min.insync.replicas of topic orders was set to 2") })
-    #expect(report.lines.last?.hasSuffix("min.insync.replicas of topic orders was taken off: the brokers' value holds") == true)
+    #expect(report.lines.last?.hasSuffix("min.insync.replicas of topic orders was removed: the broker default applies") == true)
     #expect(!report.lines.contains { $0.contains("other") })
     #expect(report.json["events"]?.text.contains(#""event":"topicConfigured","topic":"orders","config":"min.insync.replicas""#) == true)
   }
@@ -258,8 +259,8 @@ private struct LogMaker {
       let (history, story) = try self.replay(root)
       #expect(history.snapshot?.endOffset == 8 && history.snapshot?.time == 2500 && history.endOffset == log.end)
       let report = try #require(PartitionReport(story, history, since: nil, only: true))
-      #expect(report.lines[1] == "what happened before 1970-01-01T00:00:02.500Z (offset 8) is in a snapshot, which has no story")
-      #expect(report.lines.contains { $0.contains("in sync 1,2,3 -> 2") })
+      #expect(report.lines[1] == "no history before 1970-01-01T00:00:02.500Z (offset 8): a snapshot replaced those records")
+      #expect(report.lines.contains { $0.contains("ISR 1,2,3 -> 2") })
       // A torn snapshot is none.
       try self.write(try self.snapshot(), directory + "/00000000000000000008-0000000001.checkpoint", cut: 1)
       #expect(throws: CommandFailure.self) { try self.replay(root) }
@@ -294,7 +295,7 @@ private struct LogMaker {
     var after = ClusterStatusTests.partition(0, leader: 2, [1, 2], inSync: [2])
     after.leaderEpoch = 4
     let lines = ClusterWatch.differences([id: before], [id: after], at: 0, json: false)
-    #expect(lines == ["1970-01-01T00:00:00.000Z  t-0: leader 1 -> 2 (epoch 3 -> 4); in sync 1,2 -> 2"])
+    #expect(lines == ["1970-01-01T00:00:00.000Z  t-0: leader 1 -> 2 (epoch 3 -> 4); ISR 1,2 -> 2"])
     #expect(ClusterWatch.differences([id: before], [id: before], at: 0, json: false).isEmpty)
     #expect(ClusterWatch.differences([id: before], [:], at: 0, json: false) == ["1970-01-01T00:00:00.000Z  t-0: deleted"])
     let new = ClusterWatch.differences([:], [id: before], at: 0, json: false)

@@ -56,7 +56,7 @@ import Testing
     #expect(report.health.verdict == .healthy && report.health.reasons.isEmpty)
     #expect(report.health.leaders == [1: 1, 2: 1] && report.health.replicas == [1: 2, 2: 2, 3: 2])
     #expect(report.lines.first == "cluster c: healthy")
-    #expect(report.lines.contains { $0.contains("node 1 leads, epoch 7, committed to 99") })
+    #expect(report.lines.contains { $0.contains("leader 1, epoch 7, high watermark 99") })
     #expect(report.json["health"] == "healthy" && report.json["partitions"]?["total"] == 2)
     #expect(report.json["quorum"]?["leader"] == 1 && report.json["brokers"]?.text.contains("\"fenced\":false") == true)
   }
@@ -72,7 +72,7 @@ import Testing
     #expect(under.health.verdict == .degraded && under.health.counts.underReplicated == 1 && under.health.counts.notPreferred == 1)
     #expect(under.health.counts.underMinInSync == 0)
     let below = self.report { $0.topics[0].partitions[0] = Self.partition(0, leader: 2, [1, 2, 3], inSync: [2]) }
-    #expect(below.health.counts.underMinInSync == 1 && below.health.reasons.contains { $0.contains("acks=all is refused") })
+    #expect(below.health.counts.underMinInSync == 1 && below.health.reasons.contains { $0.contains("acks=all writes are rejected") })
     // One replica can never be two.
     let single = self.report { $0.topics[0].partitions[0] = Self.partition(0, leader: 2, [2]) }
     #expect(single.health.verdict == .healthy)
@@ -99,10 +99,10 @@ import Testing
 
   @Test func votersThatLagAreDegraded() throws {
     let behind = try self.quorum { $0.voters[2].lastCaughtUp = Self.now - 10_000; $0.voters[2].logEndOffset = 60 }
-    #expect(behind.health.verdict == .degraded && behind.health.reasons == ["voter 3 has been behind for 10.0 s"])
+    #expect(behind.health.verdict == .degraded && behind.health.reasons == ["voter 3 has been lagging for 10.0 s"])
     #expect(behind.json["quorum"]?.text.contains("\"lag\":40") == true)
     let unheard = try self.quorum { $0.voters[1] = QuorumReplica(id: 2, logEndOffset: nil) }
-    #expect(unheard.health.verdict == .degraded && unheard.health.reasons.first?.contains("not been heard of") == true)
+    #expect(unheard.health.verdict == .degraded && unheard.health.reasons.first?.contains("never caught up") == true)
     // Before KIP-836 nobody told times.
     let old = try self.quorum { quorum in
       for index in 0..<3 { (quorum.voters[index].lastFetch, quorum.voters[index].lastCaughtUp) = (nil, nil) }
@@ -147,8 +147,8 @@ import Testing
     // The newest epoch goes before the longest log.
     #expect(preview.candidates.map(\.lostCommitted) == [nil, 10, 0])
     #expect(preview.candidates.map(\.lostInAll) == [nil, 0, 0])
-    #expect(preview.outcome == "broker 2 has the longest log, and what only broker 1 has would be lost")
-    #expect(preview.rows[0].contains("no answer") && preview.json["candidates"]?.text.contains("\"problem\":\"refused\"") == true)
+    #expect(preview.outcome == "broker 2 has the longest log; records that only broker 1 has would be lost")
+    #expect(preview.rows[0].contains("no response") && preview.json["candidates"]?.text.contains("\"problem\":\"refused\"") == true)
   }
 
   @Test func whoIsInSyncOrEligibleLosesNothing() {
@@ -157,13 +157,13 @@ import Testing
       lastKnownEligibleLeaderReplicas: [])
     let preview = ElectionPreview(self.id, partition, .unclean, answers: [1: self.end(120, 9, 100), 2: self.end(100, 9, 90)])
     #expect(preview.candidates.map(\.lostCommitted) == [0, 0] && preview.candidates[1].lostInAll == 20)
-    #expect(preview.outcome == "broker 2 would lead; nothing is lost")
+    #expect(preview.outcome == "broker 2 would become leader with no data loss")
   }
 
   @Test func aPreferredElectionIsToldInWords() {
     let led = Self.partition(0, leader: 2, [1, 2], inSync: [2, 1])
     let ends = [Int32(1): self.end(5, 1, 5), 2: self.end(5, 1, 5)]
-    #expect(ElectionPreview(self.id, led, .preferred, answers: ends).outcome == "broker 1 would lead; nothing is lost")
+    #expect(ElectionPreview(self.id, led, .preferred, answers: ends).outcome == "broker 1 would become leader with no data loss")
     let out = Self.partition(0, leader: 2, [1, 2], inSync: [2])
     #expect(ElectionPreview(self.id, out, .preferred, answers: ends).outcome.hasPrefix("refused"))
     let there = Self.partition(0, leader: 1, [1, 2])

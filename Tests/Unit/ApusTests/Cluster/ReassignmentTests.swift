@@ -127,14 +127,15 @@ import Testing
   }
 
   @Test(arguments: [
-    ("", "not JSON"), ("[]", "no JSON object"), (#"{"version":2,"partitions":[]}"#, "version is 2"), (#"{"version":1}"#, "no array"),
+    ("", "not JSON"), ("[]", "not a JSON object"), (#"{"version":2,"partitions":[]}"#, "plan version 2"), (#"{"version":1}"#, "no array"),
     (#"{"version":1,"partitions":[{"partition":0,"replicas":[1]}]}"#, "partitions[0] has no topic"),
     (#"{"version":1,"partitions":[{"topic":"t","partition":-1,"replicas":[1]}]}"#, "no partition number"),
     (#"{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[]}]}"#, "no replicas"),
     (#"{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1,1]}]}"#, "broker 1 twice"),
-    (#"{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":["1"]}]}"#, "for a broker"),
+    (#"{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":["1"]}]}"#, "invalid broker ID"),
     (#"{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1],"log_dirs":["/d"]}]}"#, "log directory"),
-    (#"{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1]},{"topic":"t","partition":0,"replicas":[2]}]}"#, "there twice"),
+    (#"{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1]},{"topic":"t","partition":0,"replicas":[2]}]}"#,
+     "listed twice"),
   ])
   func mistakesInFilesAreNamed(text: String, words: String) {
     let error = #expect(throws: ReassignmentFile.Failure.self) { try self.parse(text) }
@@ -162,8 +163,8 @@ import Testing
     #expect(moves.moves.map(\.id) == [self.id(0), self.id(1)])
     #expect(moves.byteCount == 2048 && moves.replicaCount == 1)
     #expect(moves.summary == [
-      "broker 1: gives up 1 replica", "broker 3: gets 1 replica, 2.00 KiB",
-      "2 partitions change, 1 replica is copied, 2.00 KiB in all; 1 only change their order or drop replicas",
+      "broker 1: loses 1 replica", "broker 3: gains 1 replica, 2.00 KiB",
+      "2 partitions change, 1 replica is copied, 2.00 KiB in total; 1 only reorder or drop replicas",
     ])
     #expect(ReplicationThrottle.topicConfigs(moves) == [
       "t": ["leader.replication.throttled.replicas": .set("0:1,0:2"), "follower.replication.throttled.replicas": .set("0:3")]
@@ -199,8 +200,8 @@ import Testing
     let progress = survey.progress([self.id(0): reassignment])
     #expect(progress[0].done == 1250 && progress[0].total == 2000, "who has more than the leader has all")
     #expect(progress[0].json["percent"] == .number(62.5))
-    #expect(ReassignmentProgress.lines(progress).last == "1 under way: 1.22 KiB of 1.95 KiB copied, 62.5 %")
-    #expect(ReassignmentProgress.lines([]) == ["no reassignment is under way"])
+    #expect(ReassignmentProgress.lines(progress).last == "1 in progress: 1.22 KiB of 1.95 KiB copied, 62.5 %")
+    #expect(ReassignmentProgress.lines([]) == ["no reassignment is in progress"])
   }
 
   // MARK: Draining

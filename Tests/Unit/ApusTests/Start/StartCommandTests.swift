@@ -22,7 +22,7 @@ struct StartCommandTests {
     let end = node.finish()
     #expect(end.code == 0)
     #expect(end.output.isEmpty, "nothing but the one line goes to standard output")
-    #expect(end.errors.contains("shutdown ended"))
+    #expect(end.errors.contains("shutdown completed"))
     #expect(FileManager.default.fileExists(atPath: self.data + "/.kafka_cleanshutdown"))
   }
 
@@ -89,8 +89,8 @@ struct StartCommandTests {
 
   @Test(arguments: [
     (["--set", "log.retention.mss=1"], "unknown configuration key log.retention.mss (did you mean log.retention.ms?)"),
-    (["--set", "log.retention.ms=soon"], "log.retention.ms"), (["--set", "log.retention.ms"], "write it as KEY=VALUE"),
-    (["--listen", "nowhere"], "write it as HOST:PORT"), (["--config", "no-such.properties"], "no-such.properties: no such file"),
+    (["--set", "log.retention.ms=soon"], "log.retention.ms"), (["--set", "log.retention.ms"], "expected KEY=VALUE"),
+    (["--listen", "nowhere"], "expected HOST:PORT"), (["--config", "no-such.properties"], "no-such.properties: no such file"),
     (["--set", "listeners=SSL://127.0.0.1:0", "--set", "node.id=1"], "SSL listeners are not supported"),
   ] as [([String], String)])
   func wrongConfigurations(arguments: [String], message: String) throws {

@@ -55,6 +55,7 @@ public struct WireReader: Sendable {
 // MARK: - Numbers
 
 extension WireReader {
+  @inline(never)
   public mutating func readInteger<T: FixedWidthInteger>(_ field: StaticString, as type: T.Type = T.self) throws(WireError) -> T {
     guard let value = self.buffer.readInteger(as: T.self) else { throw self.truncated(field, needed: MemoryLayout<T>.size) }
     return value
@@ -65,15 +66,18 @@ extension WireReader {
   }
 
   /// One byte; as in Kafka, anything but 0 is true.
+  @inline(never)
   public mutating func readBool(_ field: StaticString) throws(WireError) -> Bool {
     try self.readInteger(field, as: UInt8.self) != 0
   }
 
   /// A number that this version does not know reads as `unknownServerError`.
+  @inline(never)
   public mutating func readErrorCode(_ field: StaticString) throws(WireError) -> ErrorCode {
     ErrorCode(wire: try self.readInteger(field))
   }
 
+  @inline(never)
   public mutating func readUUID(_ field: StaticString) throws(WireError) -> KafkaUUID {
     guard let (high, low) = self.buffer.readMultipleIntegers(as: (UInt64, UInt64).self) else {
       throw self.truncated(field, needed: 16)
@@ -122,6 +126,7 @@ extension WireReader {
 // MARK: - Strings and bytes
 
 extension WireReader {
+  @inline(never)
   public mutating func readString(_ field: StaticString, flexible: Bool) throws(WireError) -> String {
     guard let value = try self.readNullableString(field, flexible: flexible, nullable: false) else {
       throw .unexpectedNull(self.place(field))
@@ -130,6 +135,7 @@ extension WireReader {
   }
 
   /// Nil only where `nullable`; a null elsewhere is an error. A length of 16 bits, or compact.
+  @inline(never)
   public mutating func readNullableString(
     _ field: StaticString, flexible: Bool, nullable: Bool = true
   ) throws(WireError) -> String? {
@@ -147,6 +153,7 @@ extension WireReader {
     return text
   }
 
+  @inline(never)
   public mutating func readBytes(_ field: StaticString, flexible: Bool) throws(WireError) -> ByteBuffer {
     guard let value = try self.readNullableBytes(field, flexible: flexible, nullable: false) else {
       throw .unexpectedNull(self.place(field))
@@ -155,6 +162,7 @@ extension WireReader {
   }
 
   /// A view of the bytes, not a copy; its readable bytes are the field, wherever its reader index stands. A length of 32 bits, or compact.
+  @inline(never)
   public mutating func readNullableBytes(
     _ field: StaticString, flexible: Bool, nullable: Bool = true
   ) throws(WireError) -> ByteBuffer? {
@@ -196,6 +204,7 @@ extension WireReader {
 
 extension WireReader {
   /// The count of an array, nil for null. An element takes at least `elementBytes` bytes, so a count that cannot fit is refused at once.
+  @inline(never)
   private mutating func readCount(
     _ field: StaticString, flexible: Bool, nullable: Bool, elementBytes: Int
   ) throws(WireError) -> Int? {
@@ -233,10 +242,12 @@ extension WireReader {
     return elements
   }
 
+  @inline(never)
   public mutating func readIntegers<Element: FixedWidthInteger>(_ field: StaticString, flexible: Bool) throws(WireError) -> [Element] {
     try self.readNullableIntegers(field, flexible: flexible, nullable: false) ?? []
   }
 
+  @inline(never)
   public mutating func readNullableIntegers<Element: FixedWidthInteger>(
     _ field: StaticString, flexible: Bool, nullable: Bool = true
   ) throws(WireError) -> [Element]? {
@@ -248,6 +259,7 @@ extension WireReader {
     return elements
   }
 
+  @inline(never)
   public mutating func readStrings(_ field: StaticString, flexible: Bool) throws(WireError) -> [String] {
     try self.readNullableStrings(field, flexible: flexible, nullable: false) ?? []
   }
@@ -301,6 +313,7 @@ extension WireReader {
     fileprivate var outerEnd: Int?
   }
 
+  @inline(never)
   public mutating func beginTaggedFields(_ field: StaticString) throws(WireError) -> TaggedFields {
     let count = try self.readUnsignedVarint(field)
     // A tagged field takes two bytes at least: its tag and its size.
@@ -311,6 +324,7 @@ extension WireReader {
   }
 
   /// The next tag, or nil after the last.
+  @inline(never)
   public mutating func nextTaggedField(_ fields: inout TaggedFields, _ field: StaticString) throws(WireError) -> UInt32? {
     if let end = fields.outerEnd {
       if self.remaining > 0 { throw .taggedFieldTooLong(self.place(field), tag: fields.previous ?? 0, left: self.remaining) }
@@ -335,6 +349,7 @@ extension WireReader {
   public mutating func skipTaggedField() { self.buffer.moveReaderIndex(to: self.buffer.writerIndex) }
 
   /// Passes over all tagged fields of a structure that has none of its own.
+  @inline(never)
   public mutating func skipTaggedFields(_ field: StaticString) throws(WireError) {
     var fields = try self.beginTaggedFields(field)
     while try self.nextTaggedField(&fields, field) != nil { self.skipTaggedField() }

@@ -31,6 +31,7 @@ public struct WireWriter: Sendable {
 // MARK: - Numbers
 
 extension WireWriter {
+  @inline(never)
   public mutating func writeInteger<T: FixedWidthInteger>(_ value: T) {
     let (size, place) = (MemoryLayout<T>.size, self.buffer.writerIndex)
     // Where there is room one store does it: `ByteBuffer`'s own way is three calls, the last of them to `memmove`.
@@ -42,8 +43,10 @@ extension WireWriter {
   public mutating func writeDouble(_ value: Double) { self.writeInteger(value.bitPattern) }
   public mutating func writeBool(_ value: Bool) { self.writeInteger(UInt8(value ? 1 : 0)) }
   public mutating func writeErrorCode(_ value: ErrorCode) { self.writeInteger(value.rawValue) }
+  @inline(never)
   public mutating func writeUUID(_ value: KafkaUUID) { self.buffer.writeMultipleIntegers(value.high, value.low) }
 
+  @inline(never)
   public mutating func writeUnsignedVarint(_ value: UInt32) { self.writeVarint(bits: UInt64(value)) }
   public mutating func writeVarint(_ value: Int32) { self.writeVarint(bits: UInt64(UInt32(bitPattern: (value << 1) ^ (value >> 31)))) }
   public mutating func writeVarlong(_ value: Int64) { self.writeVarint(bits: UInt64(bitPattern: (value << 1) ^ (value >> 63))) }
@@ -64,6 +67,7 @@ extension WireWriter {
 // MARK: - Strings and bytes
 
 extension WireWriter {
+  @inline(never)
   public mutating func writeString(_ value: String, flexible: Bool) {
     let length = value.utf8.count
     if flexible {
@@ -84,6 +88,7 @@ extension WireWriter {
     self.writeString(String(value[..<end]), flexible: false)
   }
 
+  @inline(never)
   public mutating func writeNullableString(_ value: String?, flexible: Bool, nullable: Bool = true) {
     if let value {
       self.writeString(value, flexible: flexible)
@@ -94,6 +99,7 @@ extension WireWriter {
     }
   }
 
+  @inline(never)
   public mutating func writeBytes(_ value: ByteBuffer, flexible: Bool) {
     self.writeCount(value.readableBytes, flexible: flexible)
     self.buffer.writeImmutableBuffer(value)
@@ -118,11 +124,13 @@ extension WireWriter {
   }
 
   /// The length of bytes or the count of an array: 32 bits, or compact.
+  @inline(never)
   private mutating func writeCount(_ count: Int, flexible: Bool) {
     if flexible { self.writeUnsignedVarint(UInt32(count + 1)) } else { self.writeInteger(Int32(count)) }
   }
 
   /// Null, or empty where null is not allowed.
+  @inline(never)
   private mutating func writeNull(flexible: Bool, nullable: Bool) {
     if flexible { self.writeUnsignedVarint(nullable ? 0 : 1) } else { self.writeInteger(Int32(nullable ? -1 : 0)) }
   }
@@ -144,6 +152,7 @@ extension WireWriter {
     }
   }
 
+  @inline(never)
   public mutating func writeIntegers(_ elements: [some FixedWidthInteger], flexible: Bool) {
     self.writeCount(elements.count, flexible: flexible)
     for element in elements { self.writeInteger(element) }
@@ -153,6 +162,7 @@ extension WireWriter {
     if let elements { self.writeIntegers(elements, flexible: flexible) } else { self.writeNull(flexible: flexible, nullable: nullable) }
   }
 
+  @inline(never)
   public mutating func writeStrings(_ elements: [String], flexible: Bool) {
     self.writeCount(elements.count, flexible: flexible)
     for element in elements { self.writeString(element, flexible: flexible) }
@@ -183,6 +193,7 @@ extension WireWriter {
 
 extension WireWriter {
   /// Begins a tagged field (KIP-482) whose size is known only at its end, and returns the place to give to `endTaggedField`.
+  @inline(never)
   public mutating func beginTaggedField(_ tag: UInt32) -> Int {
     self.writeUnsignedVarint(tag)
     self.writeInteger(UInt8(0))
@@ -190,6 +201,7 @@ extension WireWriter {
   }
 
   /// Sets the size. One byte was left for it, as nearly every tagged field is shorter than 128 bytes; a longer one is moved.
+  @inline(never)
   public mutating func endTaggedField(_ start: Int) {
     let size = self.buffer.writerIndex - start
     if size < 0x80 {

@@ -126,6 +126,7 @@ public struct MetadataLogReader {
     try await self.cluster.onLoop { [cluster] in cluster.eventLoop.makeSucceededFuture(connection.isOpen) }
   }
 
+  @inline(never) @_semantics("optimize.sil.specialize.generic.never")
   private func onLoop<Value: Sendable>(
     _ body: @escaping @Sendable () -> EventLoopFuture<Value>
   ) async throws(KafkaError) -> Value {

@@ -105,6 +105,7 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
   ///
   /// `records` are the bodies that the request's encoding left out (`RecordData.external`), in order; they are written without a copy.
   /// Without `expectsAnswer` (produce with acks=0) the future completes, with an empty answer, once the bytes were handed to the system.
+  @inline(never) @_semantics("optimize.sil.specialize.generic.never")
   public func send<Request: ApiRequest>(
     _ request: Request, notAbove limit: Int16 = .max, timeout: Duration? = nil, records: [ByteBuffer] = [], expectsAnswer: Bool = true,
     isForLeader: Bool = false
@@ -118,6 +119,7 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
     }
   }
 
+  @inline(never) @_semantics("optimize.sil.specialize.generic.never")
   private func send<Request: ApiRequest>(
     _ request: Request, version: Int16, timeout: Duration?, records: [ByteBuffer], expectsAnswer: Bool, isForLeader: Bool
   ) -> EventLoopFuture<Request.Response> {

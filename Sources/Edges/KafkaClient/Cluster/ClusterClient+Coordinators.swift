@@ -18,6 +18,7 @@ extension ClusterClient {
   }
 
   /// Runs `body` with the broker that coordinates the group or transactional id, again after failures that pass.
+  @inline(never) @_semantics("optimize.sil.specialize.generic.never")
   func withCoordinator<Value: Sendable>(
     of key: String, _ what: String, kind: CoordinatorKind = .group, _ body: (Int32) async throws(KafkaError) -> Value
   ) async throws(KafkaError) -> Value {

@@ -279,6 +279,7 @@ public final class ClusterClient: @unchecked Sendable {
   // MARK: From async code
 
   /// Runs `body` on the loop and waits for its future.
+  @inline(never) @_semantics("optimize.sil.specialize.generic.never")
   public func onLoop<Value: Sendable>(
     _ body: @escaping @Sendable () -> EventLoopFuture<Value>
   ) async throws(KafkaError) -> Value {
@@ -290,6 +291,7 @@ public final class ClusterClient: @unchecked Sendable {
   }
 
   /// Sends one request and waits for its answer, without trying again.
+  @inline(never) @_semantics("optimize.sil.specialize.generic.never")
   public func send<Request: ApiRequest>(
     _ request: Request, to target: Target, timeout: Duration? = nil
   ) async throws(KafkaError) -> Request.Response {
@@ -297,6 +299,7 @@ public final class ClusterClient: @unchecked Sendable {
   }
 
   /// The same, with the version that was spoken: some answers mean less in older ones.
+  @inline(never) @_semantics("optimize.sil.specialize.generic.never")
   public func sendTellingVersion<Request: ApiRequest>(
     _ request: Request, to target: Target
   ) async throws(KafkaError) -> (response: Request.Response, version: Int16) {
@@ -308,11 +311,13 @@ public final class ClusterClient: @unchecked Sendable {
   }
 
   /// The version of a request that a node and this client speak; 0 if there is none.
+  @inline(never) @_semantics("optimize.sil.specialize.generic.never")
   public func commonVersion<Request: ApiRequest>(of request: Request.Type, with target: Target) async throws(KafkaError) -> Int16 {
     try await self.onLoop { self.connection(to: target).map { $0.versions.commonVersion(of: request) ?? 0 } }
   }
 
   /// Repeats `attempt` after retriable errors, with growing waits, until `operationTimeout` is over.
+  @inline(never) @_semantics("optimize.sil.specialize.generic.never")
   public func retrying<Value: Sendable>(
     _ operation: String, _ attempt: () async throws(KafkaError) -> Value
   ) async throws(KafkaError) -> Value {

@@ -3,6 +3,7 @@ import Wire
 
 extension VersionTable {
   /// The highest version that both sides speak and that is not above `limit`. Throws `.unsupportedVersion` if there is none.
+  @inline(never) @_semantics("optimize.sil.specialize.generic.never")
   public func version<Request: ApiRequest>(of request: Request.Type, notAbove limit: Int16 = .max) throws(KafkaError) -> Int16 {
     if let version = self.commonVersion(of: request, notAbove: limit) { return version }
     guard let theirs = self.range(of: Request.apiKey.rawValue) else {

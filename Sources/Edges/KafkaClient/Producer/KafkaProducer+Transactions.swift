@@ -141,6 +141,7 @@ extension KafkaProducer {
   }
 
   /// Asks a coordinator, unless it knows only versions of before KIP-890: it would act on those too, and they mean less.
+  @inline(never) @_semantics("optimize.sil.specialize.generic.never")
   private func ask<Request: ApiRequest>(
     _ node: Int32, _ request: Request, notBelow version: Int16
   ) async throws(KafkaError) -> Request.Response {

@@ -249,6 +249,7 @@ struct GroupSession: Sendable {
 
   /// Sends what is answered once the other members have done their part: they may take as long as they have for giving up partitions.
   /// Whoever is cancelled does not wait for them. Then the connection is closed, as the coordinator reads nothing more from it before.
+  @inline(never) @_semantics("optimize.sil.specialize.generic.never")
   private func sendAwaitingOthers<Request: ApiRequest>(
     _ request: Request, to node: Int32
   ) async throws(KafkaError) -> Request.Response {

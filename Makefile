@@ -2,18 +2,21 @@
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help demo test sim sweep mutants elections run cluster cluster-down failover bench bench-reference micro build image up down tidy fuzz clean
+.PHONY: help build build-apus demo test test-long lint docs sim sweep mutants elections run cluster cluster-down failover bench \
+  bench-reference micro image up down tidy fuzz clean
 
-# With cross-module optimization the engine is compiled for the server's own files, timers and connections instead of for any `Environment`:
-# a third less processor time for a replicated record (508 and 338 us, three brokers). Only public declarations take part in it.
-OPTIMIZED := swift build -c release --static-swift-stdlib -Xswiftc -cross-module-optimization
-RELEASE := $(OPTIMIZED) --product apus
+# Docs/internals/build.md explains these flags. DEBUG_INFO=dwarf adds line numbers to backtraces and profiles.
+DEBUG_INFO ?= none
+SWIFT_FLAGS := -debug-info-format $(DEBUG_INFO) --disable-index-store
+SWIFT_BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=67108864 swift build $(SWIFT_FLAGS)
+RELEASE := $(SWIFT_BUILD) -c release --static-swift-stdlib -Xswiftc -cross-module-optimization
 APUS := .build/release/apus
 PYTEST := .build/venv/bin/python -m pytest -c Tests/pytest.ini
 
 # Where the image's binary comes from: `build` compiles it in the image, `prebuilt` takes the release build of this machine.
 BINARY_FROM ?= build
 DOCKER ?= docker
+IMAGE_ARGUMENTS = --build-arg BINARY_FROM=$(BINARY_FROM) --build-arg SOURCE_COMMIT=$(shell git rev-parse --short=12 HEAD 2>/dev/null)
 
 # Tests with sockets and clocks of their own. They go apart from those that compute for seconds on end: Swift Testing runs all on as
 # many threads as there are processors, and a test that waits for its turn must not run out of time.
@@ -22,14 +25,18 @@ LIVE := ^((KafkaClientTests|NIONetworkTests|NIOServerTests|ApusTests|ConsoleTest
 SIM_SEEDS ?= 10000
 SWEEP_MINUTES ?= 60
 
-help: ## this list
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):[^#]*## (.*)/  make \1|\2/' | column -ts'|'
+help: ## list the targets
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-16s %s\n", $$1, $$2 }'
 
-build: ## the release binary, .build/release/apus
+build: ## build .build/release/apus and apus-lab, the simulator and election harness
 	@.ci/setup build
 	$(RELEASE)
 
-demo: build ## install what is missing, build, and show a broker at work
+build-apus: ## build only .build/release/apus
+	@.ci/setup build
+	$(RELEASE) --product apus
+
+demo: build-apus ## build, start three nodes, kill the leader and show that nothing is lost
 	@Tests/Demo/demo.sh
 
 # For half of its time the release build has work for one processor only. The tests that compute need no quiet, and run beside it.
@@ -43,49 +50,55 @@ test: ## install what the tests need, and run every test
 	swift test --skip-build --filter '$(LIVE)'
 	$(PYTEST) Tests/Benchmarks Tests/Chaos Tests/Clients Tests/Cluster Tests/Console Tests/Crash Tests/Demo Tests/Docker Tests/Elections Tests/Observe Tests/Simulation
 
-sim: build ## SIM_SEEDS (default 10,000) whole clusters in virtual time, half of them of five nodes; a failure prints its story and its seed
+lint: ## lint the files added after the first release
+	@.ci/setup test
+	.ci/lint
+
+docs: build ## regenerate the configuration and CLI references and the man page
+	python3 Docs/generate/generate.py
+
+sim: build ## simulate SIM_SEEDS (default 10,000) clusters in virtual time; a failure prints its trace and seed
 	for nodes in 3 5; do $(APUS) sim run --nodes $$nodes --seeds $$(( $(SIM_SEEDS) / 2 )) --seconds 75 --load mixed; done
 
-sweep: ## the long run of the simulation goes on for SWEEP_MINUTES (default 60), in a build of its own; see Docs/simulation.md
+sweep: ## simulate new seeds for SWEEP_MINUTES (default 60) and record them; see Docs/simulation.md
 	@.ci/setup build
-	for target in NIOCore Collections; do $(OPTIMIZED) --target $$target; done
-	python3 Tests/Sweep/build.py
+	$(RELEASE) --product apus-lab
+	Tests/Sweep/keep-worker.sh
 	python3 Tests/Sweep/sweep.py run --minutes $(SWEEP_MINUTES)
 
-mutants: ## deliberate bugs, one after the other: the simulation of whole clusters has to find each within its seeds
+mutants: ## check that the simulator finds every deliberate bug
 	@.ci/setup build
-	$(RELEASE) --scratch-path .build/mutants -Xswiftc -DAPUS_MUTANTS
-	.build/mutants/release/apus sim mutants
+	$(RELEASE) --product apus-lab --scratch-path .build/mutants -Xswiftc -DAPUS_MUTANTS
+	.build/mutants/release/apus-lab sim mutants
 
-run: build ## a broker on 127.0.0.1:9092 with its data in ./apus-data
+run: build-apus ## a broker on 127.0.0.1:9092 with its data in ./apus-data
 	exec $(APUS) start
 
-cluster: build ## three brokers on this machine that elect their leaders, with their data in ./apus-cluster; says how to use them
+cluster: build-apus ## start three nodes on this machine, with their data in ./apus-cluster
 	@Tests/Cluster/three.sh up
 
 cluster-down: ## stop the brokers of `make cluster`; their data stays
 	@Tests/Cluster/three.sh down
 
-failover: build ## how long partitions cannot be written to when a broker fails, 30 rounds of each fault; results under Benchmarks/results
+failover: build-apus ## measure the write pause when a broker fails; overwrites Benchmarks/results/failover.md
 	@.ci/setup test
-	.build/venv/bin/python Tests/Cluster/failover.py --client tuned --json failover.json \
-	  --markdown Benchmarks/results/$$(date -u +%F)-$$(uname -m)-failover.md
+	.build/venv/bin/python Tests/Cluster/failover.py --client tuned --json failover.json --markdown Benchmarks/results/failover.md
 
-elections: build ## ways to elect a leader under the same faults: tables, pictures and what follows, in Benchmarks/elections/report
+elections: build ## compare election algorithms under the same faults; overwrites Benchmarks/elections/report
 	@.ci/setup test
 	.build/venv/bin/python Benchmarks/elections/report.py
 
-bench: build ## many workloads, in 35 minutes at most; BENCH=--quick in 3; BENCH=--compare beside NATS and RabbitMQ; BENCH="--peer NAME=HOST:PORT"
+bench: build-apus ## many workloads, in 35 minutes at most; BENCH=--quick in 3; BENCH=--compare beside NATS and RabbitMQ; BENCH="--peer NAME=HOST:PORT"
 	@.ci/setup $(if $(findstring --compare,$(BENCH))$(findstring --beside,$(BENCH)),bench,test)
 	.build/venv/bin/python Benchmarks/matrix/run.py $(BENCH)
 
-bench-reference: build ## what the broker costs beside a plain C reference, and whether the project's targets are met
+bench-reference: build-apus ## compare the broker's CPU time with a plain C server's
 	Benchmarks/standard.sh
 
 image: $(if $(filter prebuilt,$(BINARY_FROM)),build) ## the images `apus` and, for the test bed, `apus-bed`; BINARY_FROM=prebuilt takes the release build of this machine
 	@[ "$(BINARY_FROM)" != prebuilt ] || Docker/stage
-	DOCKER_BUILDKIT=1 $(DOCKER) build --build-arg BINARY_FROM=$(BINARY_FROM) --file Docker/Dockerfile --tag apus .
-	DOCKER_BUILDKIT=1 $(DOCKER) build --build-arg BINARY_FROM=$(BINARY_FROM) --file Docker/Dockerfile --target bed --tag apus-bed .
+	DOCKER_BUILDKIT=1 $(DOCKER) build $(IMAGE_ARGUMENTS) --file Docker/Dockerfile --tag apus .
+	DOCKER_BUILDKIT=1 $(DOCKER) build $(IMAGE_ARGUMENTS) --file Docker/Dockerfile --target bed --tag apus-bed .
 	$(DOCKER) run --rm apus --version
 
 up: ## three nodes in containers, localhost:9092, 9094 and 9096, with their data in volumes; the image is built if it is missing
@@ -95,7 +108,7 @@ up: ## three nodes in containers, localhost:9092, 9094 and 9096, with their data
 down: ## stop the nodes of `make up`; their data stays
 	@Docker/chaos down
 
-fuzz: ## coverage-guided fuzzing of everything that reads foreign bytes; FUZZ_SECONDS for each target
+fuzz: ## fuzz every parser of untrusted bytes, for FUZZ_SECONDS each
 	@.ci/setup build
 	Tests/Fuzz/run.sh
 
@@ -104,7 +117,10 @@ micro: ## the microbenchmarks of codecs, batches, checksums, appends and reads
 	cd Benchmarks && swift package --allow-writing-to-package-directory benchmark
 
 tidy: ## only the checks of layering, size and style
-	swift test --filter Tidy
+	swift test $(SWIFT_FLAGS) --filter Tidy
 
 clean: ## remove everything that was built
 	rm -rf .build Benchmarks/.build Tests/Fuzz/.build
+
+# Absent when the image is built.
+-include Packaging/targets.mk

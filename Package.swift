@@ -14,15 +14,19 @@ let common: [SwiftSetting] = [
 let core: [SwiftSetting] = common + [.strictMemorySafety()]
 /// Deliberate bugs that tests can switch on to see whether they are found. Release builds have none of them.
 let mutants: [SwiftSetting] = [.define("APUS_MUTANTS", .when(configuration: .debug))]
+/// For build tools: optimizing them takes longer than running them.
+let unoptimized: [SwiftSetting] = [.unsafeFlags(["-Onone"])]
 
 let nioCore: Target.Dependency = .product(name: "NIOCore", package: "swift-nio")
 let nioPosix: Target.Dependency = .product(name: "NIOPosix", package: "swift-nio")
 let nioHTTP1: Target.Dependency = .product(name: "NIOHTTP1", package: "swift-nio")
-let collections: Target.Dependency = .product(name: "Collections", package: "swift-collections")
+let deque: Target.Dependency = .product(name: "DequeModule", package: "swift-collections")
+let hashTrees: Target.Dependency = .product(name: "HashTreeCollections", package: "swift-collections")
+let heap: Target.Dependency = .product(name: "HeapModule", package: "swift-collections")
+let orderedCollections: Target.Dependency = .product(name: "OrderedCollections", package: "swift-collections")
 let argumentParser: Target.Dependency = .product(name: "ArgumentParser", package: "swift-argument-parser")
 let logging: Target.Dependency = .product(name: "Logging", package: "swift-log")
 let metrics: Target.Dependency = .product(name: "CoreMetrics", package: "swift-metrics")
-let hummingbird: Target.Dependency = .product(name: "Hummingbird", package: "hummingbird")
 let histogram: Target.Dependency = .product(name: "Histogram", package: "hdrhistogram-swift")
 
 let package = Package(
@@ -30,6 +34,7 @@ let package = Package(
   platforms: [.macOS("26.0")],
   products: [
     .executable(name: "apus", targets: ["apus"]),
+    .executable(name: "apus-lab", targets: ["apus-lab"]),
     .library(name: "KafkaClient", targets: ["KafkaClient"]),
   ],
   dependencies: [
@@ -38,15 +43,13 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.0"),
     .package(url: "https://github.com/apple/swift-log", from: "1.16.0"),
     .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
-    // Without its default traits, which bring all of Foundation.
-    .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.0", traits: []),
     .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
   ],
   targets: [
     // Ground: values and the few algorithms everything stands on.
     .systemLibrary(name: "CISAL", path: "Sources/Ground/System/CISAL", pkgConfig: "libisal",
       providers: [.apt(["libisal-dev"]), .brew(["isa-l"])]),
-    .target(name: "Base", dependencies: ["CISAL", collections], path: "Sources/Ground/Base", swiftSettings: common),
+    .target(name: "Base", dependencies: ["CISAL"], path: "Sources/Ground/Base", swiftSettings: common),
     .target(name: "Model", dependencies: ["Base"], path: "Sources/Ground/Model", swiftSettings: core),
 
     // Formats: bytes <-> values, no policy.
@@ -67,20 +70,20 @@ let package = Package(
       swiftSettings: common, plugins: ["WirePlugin"]),
 
     // Cores: pure machines.
-    .target(name: "Metadata", dependencies: ["Base", "Model", collections], path: "Sources/Cores/Metadata",
+    .target(name: "Metadata", dependencies: ["Base", "Model", hashTrees], path: "Sources/Cores/Metadata",
       swiftSettings: core + mutants),
-    .target(name: "Replication", dependencies: ["Base", "Model", collections], path: "Sources/Cores/Replication",
+    .target(name: "Replication", dependencies: ["Base", "Model", orderedCollections], path: "Sources/Cores/Replication",
       swiftSettings: core + mutants),
-    .target(name: "Groups", dependencies: ["Base", "Model", collections], path: "Sources/Cores/Groups", swiftSettings: core + mutants),
+    .target(name: "Groups", dependencies: ["Base", "Model", orderedCollections], path: "Sources/Cores/Groups", swiftSettings: core + mutants),
     .target(name: "Transactions", dependencies: ["Base", "Model"], path: "Sources/Cores/Transactions", swiftSettings: core + mutants),
-    .target(name: "LogCore", dependencies: ["Base", "Model", collections], path: "Sources/Cores/LogCore", swiftSettings: core),
+    .target(name: "LogCore", dependencies: ["Base", "Model"], path: "Sources/Cores/LogCore", swiftSettings: core),
     .target(name: "Election", dependencies: ["Base", "Model"], path: "Sources/Cores/Election", swiftSettings: core),
     .target(name: "Raft", dependencies: ["Base", "Model", "Election"], path: "Sources/Cores/Raft", swiftSettings: core + mutants),
     .target(name: "ElectionVariants", dependencies: ["Base", "Model", "Election"], path: "Sources/Cores/ElectionVariants", swiftSettings: core),
 
     // Engine: drives the cores through ports.
     .target(name: "Environment", dependencies: ["Base", "Model", nioCore], path: "Sources/Engine/Environment", swiftSettings: common + mutants),
-    .target(name: "Storage", dependencies: ["Base", "Model", "Records", "Compression", "LogCore", "Environment", nioCore, collections],
+    .target(name: "Storage", dependencies: ["Base", "Model", "Records", "Compression", "LogCore", "Environment", nioCore],
       path: "Sources/Engine/Storage", swiftSettings: common + mutants),
     .target(name: "Peers", dependencies: ["Base", "Model", "Wire", "Environment", nioCore], path: "Sources/Engine/Peers", swiftSettings: common),
     .target(name: "Controller",
@@ -89,7 +92,7 @@ let package = Package(
       path: "Sources/Engine/Controller", swiftSettings: common + mutants),
     .target(name: "Broker",
       dependencies: ["Base", "Model", "Compression", "Records", "Wire", "Metadata", "Replication", "Groups", "Transactions", "LogCore",
-        "Environment", "Peers", "Raft", "Storage", "Controller", nioCore, collections],
+        "Environment", "Peers", "Raft", "Storage", "Controller", nioCore, hashTrees],
       path: "Sources/Engine/Broker", swiftSettings: common + mutants),
 
     // Edges: the only code that touches the operating system.
@@ -101,32 +104,46 @@ let package = Package(
       path: "Sources/Edges/NIONetwork", swiftSettings: common),
     .target(name: "Observability", dependencies: ["Base", "Model", "Environment", "CPosix", logging, metrics],
       path: "Sources/Edges/Observability", swiftSettings: common),
-    .target(name: "KafkaClient", dependencies: ["Base", "Model", "Compression", "Records", "Wire", nioCore, nioPosix, collections],
+    .target(name: "KafkaClient", dependencies: ["Base", "Model", "Compression", "Records", "Wire", nioCore, nioPosix, deque],
       path: "Sources/Edges/KafkaClient", swiftSettings: common),
 
     .target(name: "CPages", path: "Sources/Edges/System/CPages"),
-    .target(name: "Console", dependencies: ["Base", "JSON", "CPages", logging, hummingbird, nioCore, nioPosix],
+    .target(name: "Console", dependencies: ["Base", "JSON", "CPages", logging, nioCore, nioPosix, nioHTTP1],
       path: "Sources/Edges/Console", exclude: ["Pages"], swiftSettings: common),
 
     // Lab: the virtual environment, and what runs in it.
-    .target(name: "VirtualWorld", dependencies: ["Base", "Model", "Environment", nioCore, collections], path: "Sources/Lab/VirtualWorld", swiftSettings: common + mutants),
+    .target(name: "VirtualWorld", dependencies: ["Base", "Model", "Environment", nioCore], path: "Sources/Lab/VirtualWorld", swiftSettings: common + mutants),
     .target(name: "ClusterSimulation",
       dependencies: ["Base", "Model", "Compression", "Records", "Wire", "Election", "Raft", "Metadata", "Replication", "Groups",
-        "Transactions", "LogCore", "Environment", "Peers", "Storage", "Controller", "Broker", "VirtualWorld", "ElectionLab", nioCore,
-        collections],
+        "Transactions", "LogCore", "Environment", "Peers", "Storage", "Controller", "Broker", "VirtualWorld", "ElectionLab", nioCore],
       path: "Sources/Lab/ClusterSimulation", swiftSettings: common + mutants),
-    .target(name: "ElectionLab", dependencies: ["Base", "Model", "Election", "ElectionVariants", "Raft", collections],
+    .target(name: "ElectionLab", dependencies: ["Base", "Model", "Election", "ElectionVariants", "Raft", heap],
       path: "Sources/Lab/ElectionLab", swiftSettings: common),
 
     // Tools: thin mains.
-    .executableTarget(name: "wiregen", path: "Sources/Tools/wiregen", swiftSettings: common),
+    .executableTarget(name: "wiregen", path: "Sources/Tools/wiregen", swiftSettings: common + unoptimized),
     .plugin(name: "WirePlugin", capability: .buildTool(), dependencies: ["wiregen"], path: "Sources/Tools/WirePlugin"),
-    .executableTarget(name: "apus",
-      dependencies: ["Base", "Model", "Compression", "JSON", "Records", "Wire", "Election", "Raft", "Metadata", "Replication", "Groups",
-        "Transactions", "LogCore", "Environment", "Storage", "Controller", "Broker", "NIOServer", "NIONetwork", "PosixDisk", "CPosix", "Observability",
-        "KafkaClient", "Console", "ClusterSimulation", "ElectionLab", metrics,
+    .plugin(name: "CommitPlugin", capability: .buildTool(), path: "Sources/Tools/CommitPlugin"),
+    .target(name: "BuildInfo", path: "Sources/Tools/BuildInfo", exclude: ["write-commit.sh"], swiftSettings: common, plugins: ["CommitPlugin"]),
+    .target(name: "CommandSupport", dependencies: ["Metadata", "KafkaClient", "Observability", argumentParser],
+      path: "Sources/Tools/CommandSupport", swiftSettings: common),
+    // Server and Commands do not depend on each other: see Docs/internals/build.md.
+    .target(name: "Server",
+      dependencies: ["Base", "Model", "JSON", "Records", "Wire", "Election", "Raft", "Metadata", "Replication", "Groups", "Transactions",
+        "LogCore", "Environment", "Storage", "Controller", "Broker", "NIOServer", "NIONetwork", "PosixDisk", "Observability", "KafkaClient",
+        "Console", "BuildInfo", "CommandSupport", metrics, logging, nioCore, nioPosix],
+      path: "Sources/Tools/Server", swiftSettings: common + mutants),
+    .target(name: "Commands",
+      dependencies: ["Base", "Model", "Compression", "JSON", "Records", "Wire", "Metadata", "LogCore", "Environment", "Storage", "Controller",
+        "Broker", "NIOServer", "PosixDisk", "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport",
         argumentParser, logging, histogram, nioCore, nioPosix, nioHTTP1],
-      path: "Sources/Tools/apus", swiftSettings: common + mutants),
+      path: "Sources/Tools/Commands", swiftSettings: common),
+    .executableTarget(name: "apus", dependencies: ["BuildInfo", "CommandSupport", "Commands", "Server", argumentParser],
+      path: "Sources/Tools/apus", swiftSettings: common),
+    .executableTarget(name: "apus-lab",
+      dependencies: ["Base", "Model", "JSON", "Election", "Metadata", "ClusterSimulation", "ElectionLab", "BuildInfo", "CommandSupport",
+        argumentParser, nioCore, nioPosix],
+      path: "Sources/Tools/apus-lab", swiftSettings: common + mutants),
 
     // Tests. One unit target per target; the others are named for what they prove.
     .testTarget(name: "BaseTests", dependencies: ["Base", "Model"], path: "Tests/Unit/BaseTests", swiftSettings: common),
@@ -170,7 +187,7 @@ let package = Package(
       path: "Tests/Unit/KafkaClientTests", swiftSettings: common),
     .testTarget(name: "ApusTests",
       dependencies: ["apus", "Base", "Model", "Compression", "JSON", "Records", "Wire", "Metadata", "LogCore", "NIOServer", "KafkaClient",
-        argumentParser, nioCore],
+        "CommandSupport", "Commands", "Server", argumentParser, nioCore],
       path: "Tests/Unit/ApusTests", swiftSettings: common),
     .testTarget(name: "RaftTests", dependencies: ["Base", "Model", "Election", "Raft"], path: "Tests/Unit/RaftTests", swiftSettings: common),
     .testTarget(name: "RaftPaperTests", dependencies: ["Base", "Model", "Election", "Raft"], path: "Tests/Paper/Raft", swiftSettings: common),

@@ -11,7 +11,6 @@ let common: [SwiftSetting] = [
   .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
 ]
 let nioCore: Target.Dependency = .product(name: "NIOCore", package: "swift-nio")
-let collections: Target.Dependency = .product(name: "Collections", package: "swift-collections")
 
 let package = Package(
   name: "apus-benchmarks",
@@ -19,11 +18,10 @@ let package = Package(
   dependencies: [
     .package(url: "https://github.com/ordo-one/benchmark", from: "1.38.0", traits: []),
     .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
-    .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
   ],
   targets: [
     .systemLibrary(name: "CISAL", path: "Sources/Ground/System/CISAL", pkgConfig: "libisal"),
-    .target(name: "Base", dependencies: ["CISAL", collections], path: "Sources/Ground/Base", swiftSettings: common),
+    .target(name: "Base", dependencies: ["CISAL"], path: "Sources/Ground/Base", swiftSettings: common),
     .target(name: "Model", dependencies: ["Base"], path: "Sources/Ground/Model", swiftSettings: common),
     .systemLibrary(name: "CZstd", path: "Sources/Formats/System/CZstd", pkgConfig: "libzstd"),
     .systemLibrary(name: "CLZ4", path: "Sources/Formats/System/CLZ4", pkgConfig: "liblz4"),
@@ -37,9 +35,9 @@ let package = Package(
       exclude: ["Schemas/README.md"], swiftSettings: common, plugins: ["WirePlugin"]),
     .executableTarget(name: "wiregen", path: "Sources/Tools/wiregen", swiftSettings: common),
     .plugin(name: "WirePlugin", capability: .buildTool(), dependencies: ["wiregen"], path: "Sources/Tools/WirePlugin"),
-    .target(name: "LogCore", dependencies: ["Base", "Model", collections], path: "Sources/Cores/LogCore", swiftSettings: common),
+    .target(name: "LogCore", dependencies: ["Base", "Model"], path: "Sources/Cores/LogCore", swiftSettings: common),
     .target(name: "Environment", dependencies: ["Base", "Model", nioCore], path: "Sources/Engine/Environment", swiftSettings: common),
-    .target(name: "Storage", dependencies: ["Base", "Model", "Records", "Compression", "LogCore", "Environment", nioCore, collections],
+    .target(name: "Storage", dependencies: ["Base", "Model", "Records", "Compression", "LogCore", "Environment", nioCore],
       path: "Sources/Engine/Storage", swiftSettings: common),
     .target(name: "CPosix", path: "Sources/Edges/System/CPosix"),
     .target(name: "PosixDisk", dependencies: ["Base", "Environment", "CPosix", nioCore],

@@ -12,6 +12,7 @@ RUN .ci/setup build
 COPY Makefile Package.swift ./
 COPY Sources Sources
 COPY Tests Tests
+ARG SOURCE_COMMIT
 RUN make build
 COPY Docker Docker
 RUN Docker/stage && mv .build/image /image
@@ -27,11 +28,12 @@ RUN apt-get update \
   && rm -rf /var/lib/apt/lists/* \
   && useradd --system --user-group --home-dir /var/lib/apus --create-home --shell /usr/sbin/nologin apus
 COPY --from=binary /image/apus /usr/local/bin/apus
+COPY --from=binary /image/apus-lab /usr/local/libexec/apus/apus-lab
 # Only what the binary and BusyBox need: Debian's slim image has 75 MB besides.
 RUN mkdir -p /image/usr/bin /image/usr/lib /image/usr/lib64 /image/tmp && chmod 1777 /image/tmp \
   && ln -s usr/bin usr/lib usr/lib64 /image/ \
-  && cp --parents -a /etc/passwd /etc/group /etc/nsswitch.conf /usr/local/bin/apus /var/lib/apus /image/ \
-  && ldd /usr/local/bin/apus /bin/busybox | grep -o '/[^ :]*' | sort -u | xargs cp --parents -L -t /image \
+  && cp --parents -a /etc/passwd /etc/group /etc/nsswitch.conf /usr/local/bin/apus /usr/local/libexec/apus /var/lib/apus /image/ \
+  && ldd /usr/local/bin/apus /usr/local/libexec/apus/apus-lab /bin/busybox | grep -o '/[^ :]*' | sort -u | xargs cp --parents -L -t /image \
   && busybox --install -s /image/usr/bin
 
 FROM scratch AS apus

@@ -1,5 +1,5 @@
 # The test bed: three nodes that are broker and controller at once, and a client that keeps orders flowing. Clients of this machine begin
-# with localhost:9092, localhost:9094 or localhost:9096, containers of the same network with apus-1:19092. README.md says how to use it.
+# with localhost:9092, localhost:9094 or localhost:9096, containers of the same network with apus-1:19092. See Docs/testbed.md.
 #
 #   docker compose -f Docker/compose.yml up --detach
 #   docker compose -f Docker/compose.yml --profile observe up --detach       # with Prometheus and Grafana

@@ -81,3 +81,7 @@ def test_it_is_not_root_and_has_a_shell(broker):
 def test_a_volume_that_cannot_be_written_to_is_named(engine):
     done = engine.docker("run", "--rm", "--tmpfs", "/var/lib/apus:mode=0555", IMAGE, check=False)
     assert done.returncode == 74 and "/var/lib/apus" in done.stderr and "permission denied" in done.stderr, done.stderr
+
+
+def test_the_lab_commands_work(engine):
+    assert "raft" in engine.docker("run", "--rm", IMAGE, "elections", "list").stdout

@@ -47,7 +47,7 @@ def run_seeds(worker, first, count):
     """A seed in which the worker ends has failed; another worker goes on behind it."""
     outcomes = []
     while len(outcomes) < count:
-        command = [worker, *options_of(first + len(outcomes)), "--seeds", str(count - len(outcomes))]
+        command = [worker, "sim", "run", "--sweep", *options_of(first + len(outcomes)), "--seeds", str(count - len(outcomes))]
         done = subprocess.run(command, capture_output=True, text=True, errors="replace")
         if -done.returncode in (signal.SIGINT, signal.SIGTERM):
             raise KeyboardInterrupt

@@ -8,6 +8,7 @@ enum ImportTable {
   private static let cores = ["Election", "Raft", "ElectionVariants", "Metadata", "Replication", "Groups", "Transactions", "LogCore"]
   private static let engine = ["Environment", "Storage", "Peers", "Controller", "Broker"]
   private static let edges = ["NIOServer", "NIONetwork", "PosixDisk", "Observability", "KafkaClient", "Console"]
+  private static let production: [String] = [Self.ground, Self.formats, Self.cores, Self.engine, Self.edges].flatMap { $0 }
 
   /// Target to the modules it may import besides the standard library. A target that is not listed may not exist.
   static let allowed: [String: Set<String>] = [
@@ -38,17 +39,25 @@ enum ImportTable {
     "NIONetwork": ["Base", "Wire", "Environment", "NIOCore", "NIOPosix"],
     "Observability": ["Base", "Model", "Environment", "CPosix", "Logging", "CoreMetrics"],
     "KafkaClient": Set(Self.ground + Self.formats + ["NIOCore", "NIOPosix", "Collections", "DequeModule"]),
-    "Console": ["Base", "JSON", "CPages", "Logging", "Hummingbird", "HTTPTypes", "NIOCore", "NIOPosix"],
+    "Console": ["Base", "JSON", "CPages", "Logging", "NIOHTTP1", "NIOCore", "NIOPosix"],
     "VirtualWorld": ["Base", "Model", "Environment", "NIOCore", "Collections"],
     "ClusterSimulation": Set(
       Self.ground + Self.formats + Self.cores + Self.engine + ["VirtualWorld", "ElectionLab", "NIOCore", "Collections"]),
     "ElectionLab": ["Base", "Model", "Election", "ElectionVariants", "Raft", "Collections"],
     "wiregen": [],
     "WirePlugin": ["wiregen"],
-    "apus": Set(
-      Self.ground + Self.formats + Self.cores + Self.engine + Self.edges
-        + ["CPosix", "ClusterSimulation", "ElectionLab", "ArgumentParser", "Logging", "Histogram", "CoreMetrics"]
-        + ["NIOCore", "NIOPosix", "NIOHTTP1"]),
+    "CommitPlugin": [],
+    "BuildInfo": [],
+    "CommandSupport": ["Metadata", "KafkaClient", "Observability", "ArgumentParser"],
+    "Server": Set(Self.production + ["BuildInfo", "CommandSupport", "Logging", "CoreMetrics", "NIOCore", "NIOPosix"]),
+    "Commands": Set(
+      Self.production
+        + ["BuildInfo", "CommandSupport", "CPosix", "ArgumentParser", "Logging", "Histogram", "NIOCore", "NIOPosix", "NIOHTTP1"]),
+    "apus": ["BuildInfo", "CommandSupport", "Commands", "Server", "ArgumentParser"],
+    "apus-lab": [
+      "Base", "Model", "JSON", "Election", "Metadata", "ClusterSimulation", "ElectionLab", "BuildInfo", "CommandSupport", "ArgumentParser",
+      "NIOCore", "NIOPosix",
+    ],
   ]
 
   /// Modules that are parts of a product in the table.

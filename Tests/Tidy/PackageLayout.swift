@@ -15,7 +15,7 @@ struct PackageLayout {
     let constants = Dictionary(
       manifest.matches(of: #/let (\w+): Target\.Dependency = \.product\(name: "(\w+)"/#).map { (String($0.output.1), String($0.output.2)) },
       uniquingKeysWith: { first, _ in first })
-    let call = #/\.(?:target|executableTarget|testTarget|systemLibrary|plugin)\(\s*name:\s*"(\w+)"(?<rest>.*?)\bpath:\s*"(?<path>[^"]+)"/#
+    let call = #/\.(?:target|executableTarget|testTarget|systemLibrary|plugin)\(\s*name:\s*"([\w-]+)"(?<rest>.*?)\bpath:\s*"(?<path>[^"]+)"/#
       .dotMatchesNewlines()
     self.targets = manifest.matches(of: call).map { match in
       let rest = match.output.rest
@@ -46,7 +46,7 @@ struct PackageLayout {
         offences.append(Offence(path: manifest, line: target.line, message: "\(target.name) is missing in the import table"))
         continue
       }
-      for dependency in target.dependencies where !allowed.contains(dependency) {
+      for dependency in target.dependencies where !allowed.contains(ImportTable.products[dependency] ?? dependency) {
         offences.append(Offence(path: manifest, line: target.line, message: "\(target.name) may not depend on \(dependency)"))
       }
     }

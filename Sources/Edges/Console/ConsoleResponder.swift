@@ -1,11 +1,10 @@
-import HTTPTypes
-import Hummingbird
 import JSON
 import NIOCore
+import NIOHTTP1
 
 /// Finds out what a request is about, and answers it.
 struct ConsoleResponder: Sendable {
-  private static let bodyByteCountMax = 2 << 20
+  static let bodyByteCountMax = 2 << 20
 
   private let settings: ConsoleServer.Settings
   private let source: ConsoleSource
@@ -15,31 +14,25 @@ struct ConsoleResponder: Sendable {
     (self.settings, self.source, self.hosts) = (settings, source, HostRule(settings.hosts))
   }
 
-  func respond(to request: Request) async -> Response {
-    let response = await self.response(to: request)
-    return request.method == .head ? response.createHeadResponse() : response
-  }
-
-  private func response(to request: Request) async -> Response {
+  func respond(to request: HTTPRequest) async -> HTTPResponse {
     do throws(ConsoleRefusal) {
       return try await self.answer(request)
     } catch {
-      return Self.json(.object([("error", .string(error.reason))]), HTTPResponse.Status(code: error.status))
+      return Self.json(.object([("error", .string(error.reason))]), HTTPResponseStatus(statusCode: error.status))
     }
   }
 
-  private func answer(_ request: Request) async throws(ConsoleRefusal) -> Response {
-    let path = request.uri.path
-    let parameters = request.uri.queryParameters
-    func parameter(_ name: String) -> String? { parameters[name[...]].map(String.init) }
+  private func answer(_ request: HTTPRequest) async throws(ConsoleRefusal) -> HTTPResponse {
+    let path = request.path
+    func parameter(_ name: String) -> String? { request.parameter(name) }
     switch (request.method, path) {
-    case (.get, "/metrics"), (.head, "/metrics"):
+    case (.GET, "/metrics"), (.HEAD, "/metrics"):
       guard let detail = ConsoleSource.Detail(rawValue: parameter("by") ?? "cluster") else {
         throw ConsoleRefusal(400, "parameter 'by' must be 'cluster', 'topic' or 'partition'")
       }
       let (contentType, text) = await self.source.metrics(detail)
       return Self.response(.ok, contentType, ByteBuffer(string: text))
-    case (.get, "/healthz"), (.head, "/healthz"), (.get, "/readyz"), (.head, "/readyz"):
+    case (.GET, "/healthz"), (.HEAD, "/healthz"), (.GET, "/readyz"), (.HEAD, "/readyz"):
       let (isReady, report) = self.source.health()
       // Who answers lives.
       return Self.json(report, path == "/healthz" || isReady ? .ok : .serviceUnavailable)
@@ -48,42 +41,41 @@ struct ConsoleResponder: Sendable {
     guard let answer = self.source.answer else {
       throw ConsoleRefusal(404, "the console is disabled (console.enable); only /metrics, /healthz and /readyz are served")
     }
-    let host = request.head.authority ?? ""
+    let host = request.headers.first(name: "Host") ?? ""
     guard self.hosts.admits(host) else {
       throw ConsoleRefusal(421, "host '\(host)' is not allowed: \(self.settings.adviceOnHosts), or open the console by IP address")
     }
     // A page from elsewhere could not read the answer, but have it made.
-    if request.headers[HTTPField.Name("Sec-Fetch-Site")!] == "cross-site", path != "/" {
+    if request.headers.first(name: "Sec-Fetch-Site") == "cross-site", path != "/" {
       throw ConsoleRefusal(403, "cross-site requests are not allowed")
     }
-    if request.method == .get, path == "/api/console" {
+    if request.method == .GET, path == "/api/console" {
       return Self.json(.object([("writes", .bool(self.settings.allowsWrites))] + self.settings.about))
     }
-    if request.method == .get, path == "/flight", let flight = self.source.flight {
+    if request.method == .GET, path == "/flight", let flight = self.source.flight {
       return Self.response(.ok, "text/plain; charset=utf-8", ByteBuffer(string: flight()))
     }
     guard path.hasPrefix("/api/") else { return try self.page(request) }
     let name = path.dropFirst(5)
     let question: ConsoleQuestion
     switch request.method {
-    case .get: question = try ConsoleQuestion(name, parameter)
-    case .post: question = try await self.write(name, request)
+    case .GET: question = try ConsoleQuestion(name, parameter)
+    case .POST: question = try self.write(name, request)
     default: throw ConsoleRefusal(405, "only GET and POST are allowed")
     }
     return Self.json(try await answer(question))
   }
 
   /// Reads what is to be done, if anything may be.
-  private func write(_ name: Substring, _ request: Request) async throws(ConsoleRefusal) -> ConsoleQuestion {
+  private func write(_ name: Substring, _ request: HTTPRequest) throws(ConsoleRefusal) -> ConsoleQuestion {
     guard self.settings.allowsWrites else {
       throw ConsoleRefusal(403, "the console is read-only: enable writes with \(self.settings.adviceOnWrites)")
     }
     // A page of another origin cannot set it without being asked for its permission first.
-    guard request.headers[HTTPField.Name("X-Apus-Console")!] != nil else {
+    guard request.headers.first(name: "X-Apus-Console") != nil else {
       throw ConsoleRefusal(403, "the header X-Apus-Console is missing")
     }
-    let body: ByteBuffer
-    do { body = try await request.body.collect(upTo: Self.bodyByteCountMax) } catch {
+    guard let body = request.body else {
       throw ConsoleRefusal(413, "the request body exceeds \(Self.bodyByteCountMax) bytes")
     }
     let value: JSONValue
@@ -95,30 +87,30 @@ struct ConsoleResponder: Sendable {
     return try ConsoleQuestion(name, body: value)
   }
 
-  private func page(_ request: Request) throws(ConsoleRefusal) -> Response {
-    guard request.method == .get || request.method == .head else { throw ConsoleRefusal(405, "only GET and HEAD are allowed") }
-    guard let page = ConsolePage.all[request.uri.path] else { throw ConsoleRefusal(404, "page not found; the console is at /") }
+  private func page(_ request: HTTPRequest) throws(ConsoleRefusal) -> HTTPResponse {
+    guard request.method == .GET || request.method == .HEAD else { throw ConsoleRefusal(405, "only GET and HEAD are allowed") }
+    guard let page = ConsolePage.all[request.path] else { throw ConsoleRefusal(404, "page not found; the console is at /") }
     var response = Self.response(.ok, page.contentType, page.bytes)
-    response.headers[.eTag] = page.tag
-    if request.headers[.ifNoneMatch] == page.tag { response = Response(status: .notModified, headers: response.headers) }
+    response.headers.add(name: "ETag", value: page.tag)
+    if request.headers.first(name: "If-None-Match") == page.tag { response.status = .notModified }
     return response
   }
 
   // MARK: Answers
 
-  private static func json(_ value: JSONValue, _ status: HTTPResponse.Status = .ok) -> Response {
+  private static func json(_ value: JSONValue, _ status: HTTPResponseStatus = .ok) -> HTTPResponse {
     self.response(status, "application/json", ByteBuffer(bytes: value.bytes))
   }
 
   /// Nothing may be loaded from elsewhere, shown in somebody else's frame, or taken for another type.
-  private static func response(_ status: HTTPResponse.Status, _ contentType: String, _ body: ByteBuffer) -> Response {
-    Response(
+  private static func response(_ status: HTTPResponseStatus, _ contentType: String, _ body: ByteBuffer) -> HTTPResponse {
+    HTTPResponse(
       status: status,
       headers: [
-        .contentType: contentType, .cacheControl: "no-cache", .xContentTypeOptions: "nosniff",
-        .contentSecurityPolicy: "default-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'",
-        HTTPField.Name("Referrer-Policy")!: "no-referrer",
+        "Content-Type": contentType, "Cache-Control": "no-cache", "X-Content-Type-Options": "nosniff",
+        "Content-Security-Policy": "default-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'",
+        "Referrer-Policy": "no-referrer",
       ],
-      body: ResponseBody(byteBuffer: body))
+      body: body)
   }
 }

@@ -1,7 +1,7 @@
-import Hummingbird
 import JSON
 import Logging
 import NIOCore
+import NIOHTTP1
 import NIOPosix
 
 /// What a node says over HTTP.
@@ -40,6 +40,8 @@ public final class ConsoleServer: Sendable {
     /// How somebody lets it be opened by another name, and lets it write.
     public var adviceOnHosts = "add the name to console.hosts"
     public var adviceOnWrites = "console.writes.enable=true"
+    /// How long a client may take to send a request, and to read a response.
+    var timeout: TimeAmount = .seconds(30)
 
     public init(host: String, port: Int, allowsWrites: Bool, hosts: [String], about: [(String, JSONValue)]) {
       (self.host, self.port, self.allowsWrites, self.hosts, self.about) = (host, port, allowsWrites, hosts, about)
@@ -48,49 +50,45 @@ public final class ConsoleServer: Sendable {
 
   /// More wait in the system's queue: who opens thousands must not take the node's descriptors.
   private static let connectionsMax = 256
-  private static let idleMax = TimeAmount.seconds(30)
+
+  /// Never shut down: a request that is still running when the server stops must find its event loop.
+  private static let group: MultiThreadedEventLoopGroup = .init(numberOfThreads: 1)
 
   /// With the port that the system chose if it was 0.
   public let port: Int
-  private let group: MultiThreadedEventLoopGroup
-  private let running: Task<Void, any Error>
+  private let listener: any Channel
 
   /// Takes the port and serves. Throws what the system says if it cannot.
   public init(_ settings: Settings, _ source: ConsoleSource, log: Logger) async throws {
-    let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-    let (ports, port) = AsyncStream.makeStream(of: Int.self)
     let responder = ConsoleResponder(settings, source)
-    var quiet = log
-    // It tells of every connection that ends early.
-    quiet.logLevel = .critical
-    let application = Application(
-      responder: CallbackResponder<BasicRequestContext> { request, _ in await responder.respond(to: request) },
-      server: .http1(configuration: .init(idleTimeout: Self.idleMax)),
-      configuration: .init(
-        address: .hostname(settings.host, port: settings.port),
-        availableConnectionsDelegate: .maximum(Self.connectionsMax, logger: quiet)),
-      onServerRunning: { channel in
-        port.yield(channel.localAddress?.port ?? settings.port)
-        port.finish()
-      },
-      eventLoopGroupProvider: .shared(group), logger: quiet)
-    let running = Task {
-      defer { port.finish() }
-      try await application.run()
-    }
-    guard let bound = await ports.first(where: { _ in true }) else {
-      let result = await running.result
-      try? await group.shutdownGracefully()
-      try result.get()
-      throw CancellationError()
-    }
-    (self.group, self.running, self.port) = (group, running, bound)
+    // A read-only console has no use for request bodies.
+    let bodyByteCountMax: Int = settings.allowsWrites ? ConsoleResponder.bodyByteCountMax : 0
+    self.listener = try await ServerBootstrap(group: Self.group)
+      .serverChannelOption(ChannelOptions.socketOption(.so_reuseaddr), value: 1)
+      .serverChannelOption(ChannelOptions.backlog, value: 256)
+      .serverChannelOption(ChannelOptions.maxMessagesPerRead, value: 1)
+      .serverChannelInitializer { channel in
+        channel.eventLoop.makeCompletedFuture {
+          let backoff = AcceptBackoffHandler { error in
+            log.warning("http.listener cannot accept a connection; retrying in 1 s", metadata: ["error": "\(error)"])
+            return .seconds(1)
+          }
+          try channel.pipeline.syncOperations.addHandlers(backoff, AcceptLimiter(limit: Self.connectionsMax))
+        }
+      }
+      .childChannelOption(ChannelOptions.allowRemoteHalfClosure, value: true)
+      .childChannelOption(ChannelOptions.tcpOption(.tcp_nodelay), value: 1)
+      .childChannelInitializer { channel in
+        channel.eventLoop.makeCompletedFuture {
+          try channel.pipeline.syncOperations.configureHTTPServerPipeline()
+          try channel.pipeline.syncOperations.addHandler(
+            HTTPConnection(responder, bodyByteCountMax: bodyByteCountMax, timeout: settings.timeout))
+        }
+      }
+      .bind(host: settings.host, port: settings.port).get()
+    self.port = self.listener.localAddress?.port ?? settings.port
   }
 
-  /// Gives the port back and ends the thread.
-  public func stop() async {
-    self.running.cancel()
-    _ = await self.running.result
-    try? await self.group.shutdownGracefully()
-  }
+  /// Closes the port and all connections.
+  public func stop() async { try? await self.listener.close() }
 }

@@ -58,6 +58,8 @@ func readFile(_ path: String) -> String {
 }
 
 func writeFile(_ path: String, _ text: String) {
+  // SwiftPM reruns this tool whenever it plans a build. Rewriting an unchanged file would recompile Wire.
+  if access(path, F_OK) == 0, readFile(path) == text { return }
   guard let file = fopen(path, "wb") else { fail("\(path): \(String(cString: strerror(errno)))") }
   let bytes = Array(text.utf8)
   let written = fwrite(bytes, 1, bytes.count, file)

@@ -2,6 +2,8 @@ import ArgumentParser
 import KafkaClient
 import Testing
 
+@testable import CommandSupport
+@testable import Commands
 @testable import apus
 
 @Suite struct ArgumentTests {

@@ -6,7 +6,7 @@ import NIOCore
 import Records
 import Testing
 
-@testable import apus
+@testable import Commands
 
 @Suite struct BenchTests {
   @Test func percentilesOfKnownLatencies() {

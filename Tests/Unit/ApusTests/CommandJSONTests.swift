@@ -3,6 +3,7 @@ import JSON
 import KafkaClient
 import Testing
 
+@testable import Commands
 @testable import apus
 
 /// `--json`: which commands take it, and what they print.

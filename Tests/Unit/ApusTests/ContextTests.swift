@@ -2,7 +2,8 @@ import ArgumentParser
 import Foundation
 import Testing
 
-@testable import apus
+@testable import CommandSupport
+@testable import Commands
 
 /// Which cluster a command means.
 @Suite struct ContextTests {

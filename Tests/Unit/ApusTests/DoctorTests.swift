@@ -2,7 +2,7 @@ import Environment
 import KafkaClient
 import Testing
 
-@testable import apus
+@testable import Commands
 
 /// What the doctor makes of what was measured.
 @Suite struct DoctorTests {

@@ -2,7 +2,7 @@ import JSON
 import KafkaClient
 import Testing
 
-@testable import apus
+@testable import Commands
 
 @Suite struct JSONTests {
   private func escaped(_ bytes: [UInt8]) -> String {

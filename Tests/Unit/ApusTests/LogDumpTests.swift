@@ -9,7 +9,7 @@ import Records
 import Testing
 import Wire
 
-@testable import apus
+@testable import Commands
 
 /// Runs the dump on files made here and reads what it would print.
 @Suite struct LogDumpTests {

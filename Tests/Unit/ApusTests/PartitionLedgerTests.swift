@@ -1,7 +1,7 @@
 import Base
 import Testing
 
-@testable import apus
+@testable import Commands
 
 /// What `apus verify` makes of answers and of what it finds in the log.
 @Suite struct PartitionLedgerTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import apus
+@testable import CommandSupport
 
 /// What people see of long work.
 @Suite struct ProgressBarTests {

@@ -6,7 +6,7 @@ import NIOCore
 import Records
 import Testing
 
-@testable import apus
+@testable import Commands
 
 /// How records become text and text becomes records.
 @Suite struct RecordTextTests {

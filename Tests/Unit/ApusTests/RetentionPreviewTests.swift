@@ -1,7 +1,7 @@
 import KafkaClient
 import Testing
 
-@testable import apus
+@testable import Commands
 
 @Suite struct RetentionPreviewTests {
   @Test func limitsAreThoseAfterTheChange() {

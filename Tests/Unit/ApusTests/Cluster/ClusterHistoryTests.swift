@@ -9,7 +9,8 @@ import Records
 import Testing
 import Wire
 
-@testable import apus
+@testable import CommandSupport
+@testable import Commands
 
 /// A metadata log made by hand, as a controller would write it.
 private struct LogMaker {

@@ -4,7 +4,8 @@ import JSON
 import KafkaClient
 import Testing
 
-@testable import apus
+@testable import CommandSupport
+@testable import Commands
 
 @Suite struct ReassignmentTests {
   private typealias Broker = ReassignmentPlanner.Broker

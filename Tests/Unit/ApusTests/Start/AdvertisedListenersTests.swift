@@ -2,7 +2,7 @@ import Metadata
 import NIOServer
 import Testing
 
-@testable import apus
+@testable import Server
 
 @Suite struct AdvertisedListenersTests {
   private func advertised(_ listeners: String, _ advertised: String? = nil, bound port: Int, hostName: String? = "box") throws

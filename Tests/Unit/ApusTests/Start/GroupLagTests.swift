@@ -2,7 +2,8 @@ import KafkaClient
 import Observability
 import Testing
 
-@testable import apus
+@testable import CommandSupport
+@testable import Commands
 
 @Suite struct GroupLagTests {
   private func row(_ partition: Int32, committed: Int64?, end: Int64?, oldest: Int64?) -> GroupDescribe.Row {

@@ -1,0 +1,81 @@
+import NIOCore
+import NIOHTTP1
+
+/// Collects each request of a connection and writes its response. NIO's pipelining handler delivers one request at a time.
+final class HTTPConnection: ChannelDuplexHandler {
+  typealias InboundIn = HTTPServerRequestPart
+  typealias OutboundIn = HTTPServerResponsePart
+
+  private let responder: ConsoleResponder
+  private let bodyByteCountMax: Int
+  private let timeout: TimeAmount
+  private var head: HTTPRequestHead?
+  private var body: ByteBuffer?
+  private var timer: Scheduled<Void>?
+  private var task: Task<Void, Never>?
+
+  /// - Parameters:
+  ///   - bodyByteCountMax: a larger request body is read and discarded.
+  ///   - timeout: how long a client may take to send a request, and to read a response.
+  init(_ responder: ConsoleResponder, bodyByteCountMax: Int, timeout: TimeAmount) {
+    self.responder = responder
+    self.bodyByteCountMax = bodyByteCountMax
+    self.timeout = timeout
+  }
+
+  func channelActive(context: ChannelHandlerContext) { self.restartTimer(context.channel) }
+
+  func channelInactive(context: ChannelHandlerContext) {
+    self.timer?.cancel()
+    self.task?.cancel()
+  }
+
+  func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
+
+  func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+    // The pipelining handler delays this event until the last response has ended.
+    if event as? ChannelEvent == .inputClosed { context.close(promise: nil) }
+  }
+
+  func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+    switch self.unwrapInboundIn(data) {
+    case .head(let head):
+      self.head = head
+      self.body = ByteBuffer()
+    case .body(let part):
+      if (self.body?.readableBytes ?? 0) + part.readableBytes > self.bodyByteCountMax { self.body = nil }
+      self.body?.writeImmutableBuffer(part)
+    case .end:
+      guard let head = self.head.take() else { return }
+      self.timer?.cancel()
+      let request = HTTPRequest(head, body: self.body.take())
+      self.task = Task { [responder = self.responder, channel = context.channel] in
+        let response: HTTPResponse = await responder.respond(to: request)
+        let isSent: Bool = (try? await HTTPConnection.send(response, to: head, on: channel)) != nil
+        if !isSent || !head.isKeepAlive { channel.close(promise: nil) }
+      }
+    }
+  }
+
+  func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
+    self.restartTimer(context.channel)
+    context.write(data, promise: promise)
+  }
+
+  private static func send(_ response: HTTPResponse, to request: HTTPRequestHead, on channel: any Channel) async throws {
+    var head = HTTPResponseHead(version: .http1_1, status: response.status, headers: response.headers)
+    head.headers.add(name: "Content-Length", value: String(response.body.readableBytes))
+    head.headers.add(name: "Connection", value: request.isKeepAlive ? "keep-alive" : "close")
+    let body: ByteBuffer = request.method != .HEAD && response.status.mayHaveResponseBody ? response.body : ByteBuffer()
+    channel.write(HTTPServerResponsePart.head(head), promise: nil)
+    // Ending the response releases the next request. Waiting for the body first bounds the memory of a client that does not read.
+    try await channel.writeAndFlush(HTTPServerResponsePart.body(.byteBuffer(body))).get()
+    try await channel.writeAndFlush(HTTPServerResponsePart.end(nil)).get()
+  }
+
+  private func restartTimer(_ channel: any Channel) {
+    self.timer?.cancel()
+    guard channel.isActive else { return }
+    self.timer = channel.eventLoop.scheduleTask(in: self.timeout) { channel.close(promise: nil) }
+  }
+}

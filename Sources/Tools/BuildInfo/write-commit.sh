@@ -1,0 +1,20 @@
+#!/bin/sh
+# Usage: write-commit.sh PACKAGE_DIRECTORY OUTPUT_DIRECTORY
+# Generates the Swift function that names the commit. SOURCE_COMMIT supplies it for sources without a git repository.
+set -eu
+
+commit=${SOURCE_COMMIT:-}
+if [ -z "$commit" ] && [ -e "$1/.git" ]; then
+  commit=$(git -C "$1" rev-parse --short=12 HEAD 2>/dev/null) || commit=
+fi
+case $commit in
+  *[!0-9A-Za-z.+_-]*)
+    echo "error: SOURCE_COMMIT may contain only letters, digits and . + _ -" >&2
+    exit 1
+    ;;
+esac
+
+mkdir -p "$2"
+text="func sourceCommit() -> String { \"${commit:-unknown}\" }"
+# Rewriting an unchanged file would relink the executables.
+[ "$(cat "$2/SourceCommit.swift" 2>/dev/null)" = "$text" ] || echo "$text" >"$2/SourceCommit.swift"

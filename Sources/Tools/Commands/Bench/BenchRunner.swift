@@ -1,0 +1,141 @@
+import Base
+import CommandSupport
+import JSON
+import KafkaClient
+import NIOCore
+import NIOPosix
+
+/// What one lane did.
+struct LaneResult: Sendable {
+  var records = 0
+  var bytes = 0
+  var latency = LatencyHistogram()
+
+  mutating func merge(_ other: LaneResult) {
+    self.records += other.records
+    self.bytes += other.bytes
+    self.latency.merge(other.latency)
+  }
+}
+
+/// One connection's part of a benchmark. Lives on the connection's event loop.
+protocol BenchLane: AnyObject {
+  func run() -> EventLoopFuture<LaneResult>
+}
+
+/// Lanes with their connections, and the threads that drive them.
+final class BenchCrew {
+  typealias MakeLane = @Sendable (BrokerConnection, [Int32]) throws -> any BenchLane
+
+  private let group: MultiThreadedEventLoopGroup
+  private var connections: [BrokerConnection] = []
+  private var lanes: [NIOLoopBound<any BenchLane>] = []
+  private var running: [EventLoopFuture<LaneResult>] = []
+
+  init(threadCount: Int) { self.group = MultiThreadedEventLoopGroup(numberOfThreads: threadCount) }
+
+  /// Adds a lane for each place, which is a broker and what it does there.
+  func add(
+    _ places: [(address: BrokerAddress, partitions: [Int32])], _ configuration: ClientConfiguration, _ make: @escaping MakeLane
+  ) async throws {
+    for (address, partitions) in places {
+      let connection = try await BrokerConnection.connect(to: address, configuration, on: self.group.next()).get()
+      self.connections.append(connection)
+      self.lanes.append(
+        try await connection.eventLoop.submit {
+          NIOLoopBound(try make(connection, partitions), eventLoop: connection.eventLoop)
+        }.get())
+    }
+  }
+
+  func start() {
+    self.running = zip(self.connections, self.lanes).map { connection, lane in connection.eventLoop.flatSubmit { lane.value.run() } }
+  }
+
+  /// All lanes together, once each has ended. Throws what the first of them failed with.
+  func total() async throws -> LaneResult {
+    var total = LaneResult()
+    var failure: (any Error)?
+    for future in self.running {
+      do { total.merge(try await future.get()) } catch { failure = failure ?? error }
+    }
+    if let failure { throw failure }
+    return total
+  }
+
+  func close() async throws {
+    for connection in self.connections {
+      try? await connection.eventLoop.submit { connection.close(KafkaError(.closed, "the benchmark is over")) }.get()
+    }
+    // A lane that never ended ends now.
+    _ = try? await self.total()
+    try await self.group.shutdownGracefully()
+  }
+}
+
+/// Runs lanes side by side and measures around them.
+struct BenchRunner {
+  let target: BenchTarget
+  let options: BenchOptions
+  let name: String
+  let parameters: [(String, JSONValue)]
+  let latencyOf: String
+
+  /// Who reads what the lanes write, and how a reader's lane is made.
+  typealias Readers = (live: LiveReading, lane: BenchCrew.MakeLane)
+
+  func run(readers: Readers? = nil, lane: @escaping BenchCrew.MakeLane) async throws -> BenchReport {
+    let crew = BenchCrew(threadCount: min(self.options.threads, self.options.connections))
+    let audience = BenchCrew(threadCount: 1)
+    let outcome: Result<BenchReport, any Error>
+    do {
+      let configuration = try self.options.client.configuration()
+      try await crew.add(self.target.lanes(connections: self.options.connections), configuration, lane)
+      if let readers {
+        for _ in 0..<readers.live.readerCount { try await audience.add(self.target.lanes(connections: 1), configuration, readers.lane) }
+      }
+      outcome = .success(try await self.measure(crew, audience, readers?.live))
+    } catch {
+      outcome = .failure(error)
+    }
+    try await crew.close()
+    try await audience.close()
+    return try outcome.get()
+  }
+
+  /// Counts the seconds on the terminal, and no more: what the lanes do is not to be disturbed.
+  private static func showTime(of duration: Duration?) async {
+    guard StandardError.isTerminal else { return }
+    var (line, bar) = (StatusLine(), ProgressBar("seconds"))
+    for second in 0... {
+      if let duration { bar.show(second, of: Int(duration / .seconds(1))) } else { line.show("measuring for \(second) s") }
+      do { try await Task.sleep(for: .seconds(1)) } catch { break }
+    }
+    line.clear()
+    bar.clear()
+  }
+
+  private func measure(_ crew: BenchCrew, _ audience: BenchCrew, _ live: LiveReading?) async throws -> BenchReport {
+    let meter = self.options.brokerPid.map { ProcessMeter(pid: $0) }
+    let before = meter?.read()
+    let ownBefore = ProcessMeter.ownCPUSeconds()
+    let start = MonotonicClock.now()
+    audience.start()
+    crew.start()
+    let clock = Task { [duration = self.options.duration?.duration] in await Self.showTime(of: duration) }
+    defer { clock.cancel() }
+    let total = try await crew.total()
+    let end = MonotonicClock.now()
+    clock.cancel()
+    await clock.value
+    live?.endWriting(now: end)
+    let read = try await audience.total()
+    let own = ProcessMeter.ownCPUSeconds() - ownBefore
+    let after = meter?.read()
+    return BenchReport(
+      name: self.name, parameters: self.parameters, records: total.records, bytes: total.bytes,
+      seconds: Double((end - start).wholeNanoseconds) / 1e9, latency: total.latency, latencyOf: self.latencyOf, clientCPUSeconds: own,
+      brokerCPUSeconds: after.flatMap { after in before.map { after.cpuSeconds - $0.cpuSeconds } },
+      brokerPeakByteCount: after?.peakResidentByteCount, live: live?.report(read, since: start))
+  }
+}

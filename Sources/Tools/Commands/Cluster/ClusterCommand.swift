@@ -1,0 +1,79 @@
+import ArgumentParser
+import CommandSupport
+import JSON
+import KafkaClient
+
+/// `apus cluster`: looks at a cluster and changes who leads and who holds what.
+struct ClusterCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "cluster",
+    abstract: "Inspect a cluster, explain its elections, and manage leaders, replicas and voters.",
+    discussion: """
+      Works with any Kafka cluster. `explain` and the reasons in `leaders` read the metadata log, which only Apus brokers serve to \
+      clients. `explain` can also read it from a node's data directory.
+
+      Exit codes: 0 success; 1 rejected or failed, with the reason on stderr; 64 usage error. `status` has its own exit codes.
+      """,
+    subcommands: [
+      ClusterStatus.self, ClusterLeaders.self, ClusterExplain.self, ClusterElect.self, ClusterReassign.self, ClusterDrain.self,
+      ClusterVoters.self, ClusterControllers.self, ClusterUnregister.self,
+    ])
+
+  /// A client's configuration for looking at a cluster that may be ill: whoever does not answer must not keep the others waiting.
+  static func configuration(_ options: ClientOptions) throws -> ClientConfiguration { self.impatient(try options.configuration()) }
+  static func configuration(_ options: QuorumOptions) throws -> ClientConfiguration { self.impatient(try options.configuration()) }
+
+  private static func impatient(_ configuration: ClientConfiguration) -> ClientConfiguration {
+    var configuration = configuration
+    configuration.connectTimeout = min(configuration.connectTimeout, .seconds(2))
+    configuration.requestTimeout = min(configuration.requestTimeout, .seconds(10))
+    return configuration
+  }
+
+  static func withAdmin<Value>(
+    _ configuration: ClientConfiguration, _ body: (KafkaAdmin) async throws -> Value
+  ) async throws -> Value {
+    let admin = KafkaAdmin(configuration)
+    let result: Result<Value, any Error>
+    do { result = .success(try await body(admin)) } catch { result = .failure(error) }
+    await admin.close()
+    return try result.get()
+  }
+}
+
+/// `apus cluster unregister`
+struct ClusterUnregister: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "unregister", abstract: "Unregister a broker that is permanently removed.",
+    discussion: """
+      First move the broker's replicas with `apus cluster drain`, then stop the broker.
+
+      Exit codes: 0 success; 1 rejected; 64 usage error.
+      """)
+
+  @Argument(help: ArgumentHelp("The broker ID.", valueName: "node")) var node: Int32
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
+  @OptionGroup var client: QuorumOptions
+
+  func run() async throws {
+    try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { try await $0.unregisterBroker(self.node) }
+    if self.json { ClusterText.print(.object([("node", .integer(Int64(self.node))), ("outcome", .string("unregistered"))])) }
+  }
+}
+
+/// JSON and lists as the cluster commands write them.
+enum ClusterText {
+  static func list(_ nodes: [Int32]) -> String { nodes.isEmpty ? "none" : nodes.map { "\($0)" }.joined(separator: ",") }
+  static func print(_ value: JSONValue) { self.print(value.text) }
+  static func print(_ line: String) {
+    var output = StandardOutput()
+    output.line(line)
+    output.flush()
+  }
+  static func json(_ nodes: [Int32]) -> JSONValue { .array(nodes.map { .integer(Int64($0)) }) }
+  static func json(_ nodes: [Int32]?) -> JSONValue { nodes.map(Self.json) ?? .null }
+  static func json(_ value: Int64?) -> JSONValue { value.map(JSONValue.integer) ?? .null }
+  static func json(_ value: Int32?) -> JSONValue { value.map { .integer(Int64($0)) } ?? .null }
+  static func json(_ value: String?) -> JSONValue { value.map(JSONValue.string) ?? .null }
+  static func json(_ value: Bool?) -> JSONValue { value.map(JSONValue.bool) ?? .null }
+}

@@ -1,0 +1,133 @@
+import ArgumentParser
+import CommandSupport
+import JSON
+import KafkaClient
+
+/// `apus cluster voters`
+struct ClusterVoters: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "voters",
+    abstract: "Add or remove voters in the controller quorum (KIP-853).",
+    discussion: """
+      Requires a dynamic quorum. A static quorum, configured with controller.quorum.voters, cannot be changed with this command.
+
+      Exit codes: 0 success; 1 rejected; 64 usage error.
+      """,
+    subcommands: [VotersAdd.self, VotersRemove.self])
+}
+
+/// `NAME://host:port`, or `host:port` for a listener called CONTROLLER.
+struct EndpointArgument: ExpressibleByArgument, Hashable {
+  var listener: String
+  var address: BrokerAddress
+
+  init?(argument: String) {
+    var rest = argument[...]
+    self.listener = "CONTROLLER"
+    if let sign = argument.firstRange(of: "://") {
+      self.listener = String(argument[..<sign.lowerBound])
+      rest = argument[sign.upperBound...]
+    }
+    // Kafka's default port is a broker's: a controller's has to be said.
+    guard !self.listener.isEmpty, let address = BrokerAddress(rest), rest.hasSuffix(":\(address.port)") else { return nil }
+    self.address = address
+  }
+}
+
+/// A quorum that was started with a list of its voters.
+private enum FixedVoters {
+  static let failure = CommandFailure(
+    "the quorum is static: its voters are fixed by controller.quorum.voters; change that setting on one node at a time")
+
+  static func explained(_ body: () async throws(KafkaError) -> Void) async throws {
+    do throws(KafkaError) { try await body() } catch {
+      // UNSUPPORTED_VERSION: of `kraft.version`.
+      if case .broker(35, _) = error.kind { throw Self.failure }
+      throw error
+    }
+  }
+}
+
+private func voterJSON(_ node: Int32, _ directory: String, _ outcome: String) -> JSONValue {
+  .object([("node", .integer(Int64(node))), ("directoryId", .string(directory)), ("outcome", .string(outcome))])
+}
+
+/// `apus cluster voters add`
+struct VotersAdd: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "add", abstract: "Add a controller as a voter. It must already be running as an observer.",
+    discussion: "Exit codes: 0 success; 1 rejected; 64 usage error.")
+
+  @Argument(help: ArgumentHelp("The controller's node ID.", valueName: "node")) var node: Int32
+  @Option(
+    name: .long, parsing: .singleValue,
+    help: ArgumentHelp(
+      "The controller's endpoint; may be repeated. The listener name defaults to CONTROLLER.", valueName: "name://host:port"))
+  var endpoint: [EndpointArgument]
+  @Option(
+    name: .long, help: ArgumentHelp("The directory.id in its meta.properties. Default: the ID it reports.", valueName: "id"))
+  var directoryID: String?
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
+  @OptionGroup var client: QuorumOptions
+
+  func validate() throws {
+    if self.endpoint.isEmpty { throw ValidationError("--endpoint host:port is required.") }
+  }
+
+  func run() async throws {
+    try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { admin in
+      let directory: String
+      if let directoryID {
+        directory = directoryID
+      } else {
+        let quorum = try await admin.describeQuorum()
+        if quorum.voters.contains(where: { $0.id == self.node }) { throw CommandFailure("node \(self.node) is already a voter") }
+        guard let found = quorum.observers.first(where: { $0.id == self.node })?.directoryID else {
+          throw CommandFailure(
+            "node \(self.node) is not an observer of the quorum: start it with this cluster's controllers in its configuration, "
+              + "or specify --directory-id")
+        }
+        directory = found
+      }
+      let endpoints = self.endpoint.map { QuorumEndpoint(node: self.node, listener: $0.listener, address: $0.address) }
+      try await FixedVoters.explained { () async throws(KafkaError) in
+        try await admin.addVoter(self.node, directoryID: directory, endpoints: endpoints)
+      }
+      if self.json { ClusterText.print(voterJSON(self.node, directory, "added")) }
+    }
+  }
+}
+
+/// `apus cluster voters remove`
+struct VotersRemove: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "remove", abstract: "Remove a voter from the quorum. The controller may be offline.",
+    discussion: "Exit codes: 0 success; 1 rejected; 64 usage error.")
+
+  @Argument(help: ArgumentHelp("The controller's node ID.", valueName: "node")) var node: Int32
+  @Option(
+    name: .long, help: ArgumentHelp("The directory ID, if several voters have this node ID.", valueName: "id"))
+  var directoryID: String?
+  @Flag(name: .long, help: "Print a JSON object.") var json = false
+  @OptionGroup var client: QuorumOptions
+
+  func run() async throws {
+    try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { admin in
+      let directory: String
+      if let directoryID {
+        directory = directoryID
+      } else {
+        let found = try await admin.describeQuorum().voters.filter { $0.id == self.node }
+        guard let first = found.first else { throw CommandFailure("node \(self.node) is not a voter") }
+        guard found.count == 1 else {
+          let ids = found.map { $0.directoryID ?? "?" }.joined(separator: ", ")
+          throw CommandFailure("node \(self.node) matches several voters (directory IDs \(ids)): select one with --directory-id")
+        }
+        guard let known = first.directoryID else { throw FixedVoters.failure }
+        directory = known
+      }
+      try await FixedVoters.explained { () async throws(KafkaError) in try await admin.removeVoter(self.node, directoryID: directory) }
+      if self.json { ClusterText.print(voterJSON(self.node, directory, "removed")) }
+    }
+  }
+}

@@ -1,0 +1,49 @@
+import Console
+import JSON
+import KafkaClient
+import Observability
+import Synchronization
+
+/// Becomes a client of the cluster with the first question: a node that nobody looks at keeps no connections for it.
+package final class LazyConsoleAnswers: Sendable {
+  /// Each may take some megabytes.
+  private static let openMax = 16
+  private let openCount = Atomic(0)
+  private let answers = Mutex<ConsoleAnswers?>(nil)
+  private let bootstrap: @Sendable () -> [BrokerAddress]
+
+  /// - Parameter bootstrap: brokers to ask; empty while none is known.
+  package init(_ bootstrap: @escaping @Sendable () -> [BrokerAddress]) { self.bootstrap = bootstrap }
+
+  private var current: ConsoleAnswers? {
+    self.answers.withLock { answers in
+      if let answers { return answers }
+      let brokers = self.bootstrap()
+      if brokers.isEmpty { return nil }
+      var configuration = ClientConfiguration(bootstrap: brokers, clientID: "apus-console")
+      (configuration.connectTimeout, configuration.requestTimeout) = (.seconds(2), .seconds(5))
+      (configuration.operationTimeout, configuration.unreachableTimeout) = (.seconds(10), .seconds(2))
+      answers = ConsoleAnswers(configuration)
+      return answers
+    }
+  }
+
+  /// Nil while no broker is known.
+  var admin: KafkaAdmin? { self.current?.admin }
+
+  package func answer(_ question: ConsoleQuestion) async throws(ConsoleRefusal) -> JSONValue {
+    defer { self.openCount.subtract(1, ordering: .relaxed) }
+    guard self.openCount.add(1, ordering: .relaxed).newValue <= Self.openMax else {
+      throw ConsoleRefusal(503, "too many concurrent requests (limit \(Self.openMax)); retry later")
+    }
+    guard let answers = self.current else { throw ConsoleRefusal(503, "no broker has registered with the cluster yet") }
+    return try await answers.answer(question)
+  }
+
+  package func groupLagMetrics(coordinator: Int32) -> @Sendable () -> [MetricFamily] {
+    let lag = GroupLag(node: coordinator) { self.admin }
+    return { lag.families }
+  }
+
+  package func close() async { await self.answers.withLock { $0 }?.close() }
+}

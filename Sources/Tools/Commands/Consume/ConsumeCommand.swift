@@ -1,0 +1,221 @@
+import ArgumentParser
+import CommandSupport
+import Dispatch
+import KafkaClient
+import Records
+
+/// `apus consume`: prints records.
+struct ConsumeCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "consume",
+    abstract: "Print a topic's records.",
+    discussion: """
+      By default, starts at the latest offset and prints one value per line. --format and --json change the output.
+
+      Tokens of --format: %s value, %S its length (-1: null), %R the same as a big-endian int32, %k key, %K its length, %T timestamp in \
+      milliseconds, %h headers, %t topic, %p partition, %o offset, %% a percent sign; \\n \\r \\t \\0 \\\\ \\xHH as in C.
+
+      With --group, the consumer joins a consumer group and reads its assigned partitions. It commits the offsets of printed records every \
+      few seconds and on exit. The start position applies only to partitions without a committed offset.
+
+      Examples:
+        apus consume logs --from-beginning --exit-at-end | wc -l
+        apus consume orders --group billing --from-beginning --json
+        apus consume logs --from-time -10m --format '%T %p:%o %k=%s\\n'
+
+      Lost and restored broker connections are reported on stderr. With --count or --exit-at-end, the command fails when no broker has \
+      been reachable for --timeout. Otherwise it retries indefinitely.
+
+      Exit codes: 0 success or output pipe closed; 1 unknown topic, offset out of range, corrupt data or cluster unreachable; 64 usage \
+      error.
+      """)
+
+  @Argument(help: "The topic.") var topic: String
+  @Flag(name: .long, help: "Start at the earliest offset.") var fromBeginning = false
+  @Option(
+    name: .long, parsing: .unconditional,
+    help: ArgumentHelp("Start at this offset. A negative offset is relative to the end of each partition.", valueName: "n"))
+  var offset: Int64?
+  @Option(
+    name: .long, parsing: .unconditional,
+    help: ArgumentHelp(
+      "Start at the first record at or after this time: 2026-11-23T17:46:00Z, epoch milliseconds, or -10m.", valueName: "time"))
+  var fromTime: TimeArgument?
+  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("Partition to read; may be repeated. Default: all.", valueName: "n"))
+  var partition: [Int32] = []
+  @Option(name: .long, help: ArgumentHelp("Stop after this many records.", valueName: "n")) var count: Int?
+  @Flag(name: .long, help: "Exit after reaching the end of every partition.") var exitAtEnd = false
+  @Option(name: .long, help: ArgumentHelp("Output format of each record.", valueName: "format")) var format: String?
+  @Flag(name: .long, help: "Print one JSON object per line, like kcat -J. Invalid UTF-8 becomes replacement characters.")
+  var json = false
+  @Flag(name: .long, help: "Skip records of open and aborted transactions (read_committed).") var readCommitted = false
+  @Option(name: .long, help: ArgumentHelp("Read as a member of this consumer group.", valueName: "name")) var group: String?
+  @Option(
+    name: .long,
+    help: ArgumentHelp("Group protocol: consumer (server-side assignment, default) or classic (client-side).", valueName: "protocol"))
+  var groupProtocol: GroupConfiguration.Assignment?
+  @OptionGroup var client: ClientOptions
+
+  func validate() throws {
+    if [self.fromBeginning, self.offset != nil, self.fromTime != nil].filter({ $0 }).count > 1 {
+      throw ValidationError("Specify only one of --from-beginning, --offset or --from-time.")
+    }
+    if self.json, self.format != nil { throw ValidationError("Specify --json or --format, not both.") }
+    if self.group != nil, self.offset != nil || self.fromTime != nil || !self.partition.isEmpty || self.exitAtEnd {
+      throw ValidationError("--group cannot be used with --offset, --from-time, --partition or --exit-at-end.")
+    }
+    if self.group == nil, self.groupProtocol != nil { throw ValidationError("--group-protocol requires --group.") }
+    if let count, count < 0 { throw ValidationError("--count cannot be negative.") }
+    if self.partition.contains(where: { $0 < 0 }) { throw ValidationError("--partition cannot be negative.") }
+    if let format { do { _ = try RecordFormat(format) } catch { throw ValidationError("\(error).") } }
+  }
+
+  private var start: StartPosition {
+    if self.fromBeginning { return .earliest }
+    if let offset { return offset < 0 ? .fromEnd(-offset) : .offset(offset) }
+    if let fromTime { return .timestamp(fromTime.milliseconds) }
+    return .latest
+  }
+
+  func run() async throws {
+    if self.count == 0 { return }
+    var configuration = ConsumerConfiguration(try self.client.configuration())
+    configuration.readCommitted = self.readCommitted
+    // Who waits for an end is told that it will not come; who follows a topic waits for the broker.
+    if self.count != nil || self.exitAtEnd { configuration.outageTimeout = self.client.timeout.duration }
+    if let group { return try await self.consume(as: group, configuration) }
+    let consumer = KafkaConsumer(configuration) { ConnectivityReport.show($0) }
+    var output = StandardOutput()
+    var problem: (any Error)?
+    do {
+      try await self.consume(from: consumer, into: &output)
+    } catch {
+      problem = error
+    }
+    output.flush()
+    await consumer.close()
+    if let problem { throw problem }
+  }
+
+  private func consume(as group: String, _ base: ConsumerConfiguration) async throws {
+    var configuration = base
+    configuration.offsetReset = self.fromBeginning ? .earliest : .latest
+    var membership = GroupConfiguration(group)
+    membership.assignment = self.groupProtocol ?? .consumer
+    // Else a group would wait for the topic to be made.
+    let probe = KafkaConsumer(configuration)
+    defer { withExtendedLifetime(probe) {} }
+    _ = try await probe.partitionCount(of: self.topic)
+    let consumer = KafkaGroupConsumer(configuration, group: membership, topics: [self.topic]) { ConnectivityReport.show($0) }
+    let reading = Task { try await self.read(consumer) }
+    // Whoever stops it has seen what is printed: it is committed, and the group need not wait for this member's session to end.
+    let signals = StopSignals.install()
+    DispatchQueue(label: "signals").async {
+      if signals.wait() != nil { reading.cancel() }
+    }
+    let result = await reading.result
+    await consumer.close()
+    try result.get()
+  }
+
+  private func read(_ consumer: KafkaGroupConsumer) async throws {
+    var output = StandardOutput(endsProcess: false)
+    var printer = RecordPrinter(
+      format: self.json ? nil : try RecordFormat(self.format ?? "%s\\n"), topic: self.topic, limit: self.count ?? .max)
+    while printer.count != self.count, !Task.isCancelled, let event = try await consumer.next() {
+      guard case .batch(let batch) = event else { continue }
+      try printer.print(batch, to: &output)
+      output.flush()
+      // Nobody has read the last of it.
+      if output.isBroken { return }
+      // Of the last batch perhaps not all.
+      if printer.count == self.count || Task.isCancelled { try await consumer.commit([batch.partition: printer.nextOffset]) }
+    }
+  }
+
+  private func consume(from consumer: KafkaConsumer, into output: inout StandardOutput) async throws {
+    let partitions = try await self.partitions(of: consumer)
+    if partitions.isEmpty { throw KafkaError(.invalidArgument, "topic \(self.topic) has no partitions") }
+    consumer.assign(Dictionary(uniqueKeysWithValues: partitions.map { (TopicPartition(topic: self.topic, partition: $0), self.start) }))
+    var printer = RecordPrinter(
+      format: self.json ? nil : try RecordFormat(self.format ?? "%s\\n"), topic: self.topic, limit: self.count ?? .max)
+    var progress = ProgressLine(verb: "consumed")
+    var unfinished = Set(partitions)
+    while true {
+      var event = try consumer.nextIfReady()
+      if event == nil {
+        // Nothing is left to print: show what there is before waiting.
+        output.flush()
+        event = try await consumer.next()
+      }
+      switch event {
+      case nil: return
+      case .batch(let batch)?:
+        try printer.print(batch, to: &output)
+        progress.update(records: printer.count, bytes: printer.byteCount)
+        if printer.count == self.count {
+          progress.finish(records: printer.count, bytes: printer.byteCount)
+          return
+        }
+      case .endOfPartition(let partition, _)?:
+        unfinished.remove(partition.partition)
+        if self.exitAtEnd, unfinished.isEmpty {
+          output.flush()
+          progress.finish(records: printer.count, bytes: printer.byteCount)
+          return
+        }
+      }
+    }
+  }
+
+  private func partitions(of consumer: KafkaConsumer) async throws -> [Int32] {
+    let count = try await consumer.partitionCount(of: self.topic)
+    if self.partition.isEmpty { return Array(0..<count) }
+    for partition in self.partition where partition >= count {
+      throw KafkaError(.invalidArgument, "topic \(self.topic) has no partition \(partition): its partition count is \(count)")
+    }
+    return Set(self.partition).sorted()
+  }
+}
+
+extension GroupConfiguration.Assignment: ExpressibleByArgument {}
+
+/// Prints batches record by record, up to a limit.
+struct RecordPrinter {
+  /// Nil: JSON.
+  let format: RecordFormat?
+  let topic: [UInt8]
+  let limit: Int
+  private(set) var count = 0
+  private(set) var byteCount = 0
+  /// Behind the last record that was printed.
+  private(set) var nextOffset: Int64 = 0
+
+  init(format: RecordFormat?, topic: String, limit: Int) {
+    (self.format, self.topic, self.limit) = (format, Array(topic.utf8), limit)
+  }
+
+  mutating func print(_ batch: ConsumedBatch, to output: inout StandardOutput) throws {
+    let isLogAppendTime = batch.view.header.attributes.isLogAppendTime
+    let (format, topic, limit) = (self.format, self.topic, self.limit)
+    // Compaction may have left no record of it.
+    var (count, nextOffset) = (self.count, batch.lastOffset + 1)
+    var result: Result<Void, KafkaError> = .success(())
+    output.append { output in
+      do throws(KafkaError) {
+        try batch.forEachRaw { offset, timestamp, raw, bytes in
+          let record = StoredRecord(
+            partition: batch.partition, offset: offset, timestamp: timestamp, isLogAppendTime: isLogAppendTime, raw: raw, bytes: bytes)
+          if let format { format.append(record, topic: topic, to: &output) } else { RecordEnvelope.append(record, to: &output) }
+          (count, nextOffset) = (count + 1, offset + 1)
+          return count < limit
+        }
+      } catch {
+        result = .failure(error)
+      }
+    }
+    (self.count, self.nextOffset) = (count, nextOffset)
+    self.byteCount += batch.byteCount
+    try result.get()
+  }
+}

@@ -1,0 +1,80 @@
+import CommandSupport
+import FoundationEssentials
+import JSON
+import Metadata
+
+#if canImport(Glibc)
+  import Glibc
+#elseif canImport(Musl)
+  import Musl
+#else
+  import Darwin
+#endif
+
+/// The clusters that a person works with, by the names that they gave them, and which of them is meant when nothing else is said.
+struct ClientContexts: Hashable {
+  var bootstraps: [String: String] = [:]
+  var current: String?
+
+  /// `APUS_CONTEXTS`, or where configuration of the person's programs belongs.
+  static func path(_ environment: [String: String] = ProcessInfo.processInfo.environment) -> String {
+    func variable(_ name: String) -> String? { environment[name].flatMap { $0.isEmpty ? nil : $0 } }
+    if let path = variable("APUS_CONTEXTS") { return path }
+    return (variable("XDG_CONFIG_HOME") ?? (variable("HOME") ?? ".") + "/.config") + "/apus/contexts.json"
+  }
+
+  /// Nothing if there is no such file.
+  init(file path: String) throws(CommandFailure) {
+    let bytes: [UInt8]
+    do throws(SystemFailure) { bytes = try Descriptor.readAll(path, byteCountMax: 1 << 20) } catch {
+      if error.number == ENOENT || error.number == ENOTDIR { return }
+      throw CommandFailure("cannot read contexts file \(path): \(error)")
+    }
+    let failure = CommandFailure("\(path) is not a valid contexts file: fix it, or delete it and add the contexts again")
+    guard let value = try? JSONParser.parse(String(decoding: bytes, as: UTF8.self)), case .object(let members)? = value["contexts"] else {
+      throw failure
+    }
+    for (name, context) in members {
+      guard case .string(let bootstrap)? = context["bootstrap"] else { throw failure }
+      self.bootstraps[name] = bootstrap
+    }
+    if case .string(let name)? = value["current"] { self.current = name }
+  }
+
+  /// Reads the person's contexts, changes them, and writes them again.
+  static func change(_ body: (inout Self) throws -> Void) throws {
+    let path = Self.path()
+    var contexts = try Self(file: path)
+    try body(&contexts)
+    try contexts.write(to: path)
+  }
+
+  /// The file is replaced as a whole, so that no command finds half of it.
+  func write(to path: String) throws(CommandFailure) {
+    let contexts = self.bootstraps.sorted { $0.key < $1.key }.map { ($0.key, JSONValue.object([("bootstrap", .string($0.value))])) }
+    let document = JSONValue.object([("current", self.current.map(JSONValue.string) ?? .null), ("contexts", .object(contexts))])
+    do {
+      let file = URL(filePath: path)
+      try FileManager.default.createDirectory(at: file.deletingLastPathComponent(), withIntermediateDirectories: true)
+      try Data(document.bytes + [UInt8(ascii: "\n")]).write(to: file, options: .atomic)
+    } catch {
+      let cause = (error as? CocoaError)?.underlying as? POSIXError
+      let reason: String = cause.map { "\(SystemFailure(number: $0.code.rawValue))" } ?? "\(error)"
+      throw CommandFailure("cannot write contexts file \(path): \(reason)")
+    }
+  }
+
+  /// - Parameter name: nil means the one in use; nil is returned if there is none.
+  func bootstrap(of name: String?) throws(CommandFailure) -> String? {
+    guard let name = name ?? self.current else { return nil }
+    if let bootstrap = self.bootstraps[name] { return bootstrap }
+    throw CommandFailure(self.refusal(of: name))
+  }
+
+  func refusal(of name: String) -> String {
+    let names = self.bootstraps.keys.sorted()
+    if names.isEmpty { return "unknown context \(name): create it with `apus context add \(name) --bootstrap HOST:PORT`" }
+    let nearest = nearestMatch(to: name, among: names).map { "; did you mean \($0)?" } ?? ""
+    return "unknown context \(name); available contexts: \(names.joined(separator: ", "))\(nearest)"
+  }
+}

@@ -1,0 +1,146 @@
+import ArgumentParser
+import BuildInfo
+import CommandSupport
+import Console
+import FoundationEssentials
+import JSON
+import KafkaClient
+
+/// `apus debug`
+struct DebugCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "debug", abstract: "Collect diagnostics.",
+    discussion: "Exit codes: 0 success; 1 failure, with the reason on stderr; 64 invalid arguments.",
+    subcommands: [DebugBundle.self])
+}
+
+/// `apus debug bundle`
+struct DebugBundle: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "bundle",
+    abstract: "Write a support archive for the cluster and the local node, without record data.",
+    discussion: """
+      The archive contains the output of `cluster status`, `cluster leaders`, `group describe` and `doctor`, the cluster events and \
+      the broker configs. It also contains the local node's metrics, readiness and flight recordings.
+
+      Names of topics, groups, clients and hosts are replaced with consistent pseudonyms unless you pass --names. Records and secrets \
+      are never included. The archive is a .tar.gz of text files: review it before you share it.
+
+      Exit codes: 0 archive written (about.txt lists anything missing); 1 cannot write the archive; 64 invalid arguments.
+      """)
+
+  private static let groupsMax = 100
+
+  @Option(name: .long, help: ArgumentHelp("The file to write. Default: apus-debug-<time>.tar.gz.", valueName: "file")) var output: String?
+  @Option(name: .long, help: ArgumentHelp("The data directory of the node on this machine.", valueName: "dir")) var data = "./apus-data"
+  @Option(name: .long, help: ArgumentHelp("The HTTP address of the local node (http.listener).", valueName: "host:port"))
+  var http = ListenArgument(host: "127.0.0.1", port: 9644)
+  @Flag(name: .long, help: "Keep the real names of topics, groups, clients and hosts.") var names = false
+  @OptionGroup var client: ClientOptions
+
+  func run() async throws {
+    let now = WallClock.milliseconds()
+    let stamp = String(TimeArgument.text(milliseconds: now).filter { $0 != ":" && $0 != "-" }.prefix { $0 != "." })
+    let path = self.output ?? "apus-debug-\(stamp).tar.gz"
+    var gathering = Gathering()
+    await self.gatherCluster(into: &gathering)
+    await self.gatherNode(into: &gathering)
+    let findings = MachineCheck.all(data: self.data) + (await ClusterCheck.all(try self.client.configuration()))
+    gathering.files.append(("doctor.txt", .text(findings.flatMap(\.lines).joined(separator: "\n") + "\n")))
+
+    var archive = Archive(folder: "apus-debug-\(stamp)", time: now / 1000)
+    var about = "apus \(BuildInfo.versionAndCommit), \(TimeArgument.text(milliseconds: now))\n\(Self.machine)\n"
+    for missing in gathering.missing { about += "not collected: \(missing)\n" }
+    gathering.files.insert(("about.txt", .text(about)), at: 0)
+    for (_, contents) in gathering.files {
+      switch contents {
+      case .text(let text): gathering.pseudonyms.learn(from: text)
+      case .document(let value): gathering.pseudonyms.learn(from: value)
+      }
+    }
+    for (name, contents) in gathering.files {
+      switch contents {
+      case .text(let text): archive.add(name, Array((self.names ? text : gathering.pseudonyms.hide(in: text)).utf8))
+      case .document(let value): archive.add(name, (self.names ? value : gathering.pseudonyms.hide(in: value)).bytes)
+      }
+    }
+    do { try Descriptor.create(path, archive.compressed()) } catch { throw CommandFailure("\(path) cannot be written: \(error)") }
+    for missing in gathering.missing { StandardError.line("Not collected: \(missing)") }
+    var output = StandardOutput()
+    output.line(path)
+  }
+
+  private enum Contents {
+    case text(String)
+    case document(JSONValue)
+  }
+
+  private struct Gathering {
+    var files: [(name: String, contents: Contents)] = []
+    var missing: [String] = []
+    var pseudonyms = Pseudonyms()
+
+    mutating func add(_ name: String, _ get: () async throws -> Contents) async {
+      do { self.files.append((name, try await get())) } catch { self.missing.append("\(name): \(error)") }
+    }
+  }
+
+  // MARK: Gathering
+
+  private func gatherCluster(into gathering: inout Gathering) async {
+    guard let configuration = try? self.client.configuration() else { return }
+    let answers = ConsoleAnswers(configuration)
+    let admin = answers.admin
+    let cluster: ClusterDescription
+    do throws(KafkaError) { cluster = try await admin.describeCluster(includingFenced: true) } catch {
+      gathering.missing.append("cluster state: \(error)")
+      return await answers.close()
+    }
+    gathering.pseudonyms.add(cluster.brokers.map(\.address.host).filter { $0 != "localhost" && !$0.hasPrefix("127.") }, as: "host")
+    gathering.pseudonyms.add(cluster.brokers.compactMap(\.rack), as: "rack")
+    let topics = (try? await admin.describeTopics().compactMap { try? $0.get().name }) ?? []
+    gathering.pseudonyms.add(topics.sorted(), as: "topic")
+    let groups = ((try? await admin.listGroups()) ?? []).map(\.name)
+    gathering.pseudonyms.add(groups, as: "group")
+
+    let questions: [(String, ConsoleQuestion)] = [
+      ("status", .status), ("leaders", .leaders), ("topics", .topics), ("events", .events(limit: 5_000)), ("groups", .groups),
+    ]
+    for (name, question) in questions { await gathering.add("cluster/\(name).json") { .document(try await answers.answer(question)) } }
+    for (number, group) in groups.prefix(Self.groupsMax).enumerated() {
+      if let description = try? await admin.describeGroup(group) {
+        gathering.pseudonyms.add(description.members.map(\.clientID), as: "client")
+        // An id that the broker gave begins with the client's.
+        gathering.pseudonyms.add(description.members.map(\.id), as: "member")
+        gathering.pseudonyms.add(description.members.map { $0.host.filter { $0 != "/" } }.filter { !$0.hasPrefix("127.") }, as: "host")
+      }
+      await gathering.add("cluster/groups/\(number + 1).json") { .document(try await answers.answer(.group(group))) }
+    }
+    for broker in cluster.brokers where broker.isFenced != true {
+      await gathering.add("cluster/brokers/\(broker.id).json") {
+        .document(.object(try await admin.describeConfigs(.broker(broker.id)).map { entry in
+          (entry.name, entry.isSensitive ? .string("(secret)") : entry.value.map(JSONValue.string) ?? .null)
+        }))
+      }
+    }
+    await answers.close()
+  }
+
+  private func gatherNode(into gathering: inout Gathering) async {
+    let address = BrokerAddress(host: self.http.host, port: self.http.port)
+    for (name, path) in [("metrics.txt", "/metrics?by=topic"), ("readyz.json", "/readyz"), ("flight-now.log", "/flight")] {
+      await gathering.add("node/\(name)") { .text(String(decoding: try await HTTPQuestion.get(path, from: address), as: UTF8.self)) }
+    }
+    let recordings = (Descriptor.names(in: self.data) ?? []).filter { $0.hasPrefix(Recording.filePrefix) }.sorted()
+    for name in recordings {
+      await gathering.add("node/\(name)") {
+        .text(String(decoding: try Descriptor.readAll("\(self.data)/\(name)", byteCountMax: 256 << 20), as: UTF8.self))
+      }
+    }
+  }
+
+  private static var machine: String {
+    let system = ProcessInfo.processInfo
+    return "\(system.operatingSystemVersionString), \(system.processorCount) CPUs, \(Readable.bytes(Int64(system.physicalMemory)))"
+  }
+}

@@ -1,0 +1,40 @@
+import ArgumentParser
+import CommandSupport
+import JSON
+
+/// `apus doctor`: looks for what makes clusters fail or crawl.
+struct DoctorCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "doctor",
+    abstract: "Check the machine and broker connectivity, and suggest fixes.",
+    discussion: """
+      Checks this machine's open file limit, memory, clock, disk space and fsync latency, then connects to each broker at its advertised \
+      address. Run it on a broker machine and on a client machine.
+
+      For cluster health, use `apus cluster status`.
+
+      Exit codes: 0 every check is rated good or doubtful; 1 a check is rated bad; 64 usage error.
+      """)
+
+  @Option(name: .long, help: ArgumentHelp("The broker's data directory; it need not exist yet.", valueName: "dir")) var data = "./apus-data"
+  @Flag(name: .long, help: "Check only this machine and skip the cluster.") var machineOnly = false
+  @Flag(name: .long, help: "Print a JSON array.") var json = false
+  @OptionGroup var client: ClientOptions
+
+  func run() async throws {
+    let findings = try await self.findings()
+    var output = StandardOutput()
+    if self.json {
+      output.line(JSONValue.array(findings.map(\.json)).text)
+    } else {
+      for line in findings.flatMap(\.lines) { output.line(line) }
+    }
+    output.flush()
+    if findings.contains(where: { $0.verdict == .bad }) { throw ExitCode.failure }
+  }
+
+  func findings() async throws -> [Finding] {
+    let machine = MachineCheck.all(data: self.data)
+    return self.machineOnly ? machine : machine + (await ClusterCheck.all(try self.client.configuration()))
+  }
+}

@@ -1,0 +1,166 @@
+import ArgumentParser
+import Broker
+import CommandSupport
+import Environment
+import KafkaClient
+import LogCore
+import Metadata
+import Model
+import PosixDisk
+import Storage
+
+/// `apus log seal`
+struct LogSeal: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "seal", abstract: "Compress closed segments with zstd offline. A running broker does this in the background.",
+    discussion: """
+      Takes partition directories (DATA/TOPIC-PARTITION) of a stopped broker. Topic configs come from the broker's metadata log; --config \
+      overrides them. The active segment and segments that would not shrink are skipped.
+
+      Example: apus log seal apus-data/orders-0 --config segment.zstd.level=9
+
+      Exit codes: 0 success; 1 failure, with no data lost; 64 usage error.
+      """)
+
+  @OptionGroup var options: OfflineOptions
+
+  func run() async throws {
+    try self.options.run { log, now throws in
+      var (count, before, after) = (0, Int64(0), Int64(0))
+      while let base = log.sealingCandidate(highWatermark: log.logEndOffset, now: now), let rewrite = try log.beginSealing(base, now: now),
+        case .sealed(let report) = try log.complete(rewrite)
+      {
+        guard let stored = report.storedByteCount else { continue }
+        (count, before, after) = (count + 1, before + report.byteCount, after + stored)
+      }
+      return "\(count) segments sealed, \(before) bytes compressed to \(after)"
+    }
+  }
+}
+
+/// `apus log compact`
+struct LogCompact: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "compact", abstract: "Compact a log with cleanup.policy=compact offline, regardless of its dirty ratio.",
+    discussion: """
+      Takes partition directories (DATA/TOPIC-PARTITION) of a stopped broker. Topic configs come from the broker's metadata log; --config \
+      overrides them. A topic without cleanup.policy=compact is rejected. The active segment is skipped.
+
+      Example: apus log compact apus-data/accounts-0
+
+      Exit codes: 0 success; 1 failure, with no data lost; 64 usage error.
+      """)
+
+  @Option(name: .long, help: ArgumentHelp("Memory for the offset map. If it fills up, compaction takes several passes.", valueName: "size"))
+  var memory: ByteCountArgument = ByteCountArgument(128 << 20)
+  @OptionGroup var options: OfflineOptions
+
+  func validate() throws {
+    if self.memory.byteCount < 1 << 20 { throw ValidationError("--memory must be at least 1MiB.") }
+  }
+
+  func run() async throws {
+    try self.options.run { log, now throws in
+      guard log.config.compaction != nil else {
+        throw CommandFailure(
+          "the topic's cleanup.policy is not compact, and compaction would delete older records of each key; "
+            + "pass --config cleanup.policy=compact to compact it anyway")
+      }
+      var (read, written) = (Int64(0), Int64(0))
+      var end = Offset(-1)
+      while let candidate = try log.compactionCandidate(highWatermark: log.logEndOffset, now: now), candidate.firstDirtyOffset > end,
+        let rewrite = try log.beginCompaction(candidate, memory: self.memory.byteCount, loadFactor: 0.9, now: now),
+        case .compacted(let report) = try log.complete(rewrite)
+      {
+        end = candidate.firstDirtyOffset
+        read += report.readRecordCount
+        written += report.writtenRecordCount
+      }
+      return "\(written) of \(read) records kept"
+    }
+  }
+}
+
+/// What works on a partition's log while no broker does.
+struct OfflineOptions: ParsableArguments {
+  @Argument(help: "Partition directories.") var directories: [String]
+  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A topic config override; may be repeated.", valueName: "key=value"))
+  var config: [PairArgument] = []
+
+  /// Runs `body` on each log, and prints what it says.
+  func run(_ body: (inout PartitionLog<PosixDisk>, Timestamp) throws -> String) throws {
+    var hasFailed = false
+    for directory in self.directories {
+      do {
+        let text = try self.run(directory, body)
+        var output = StandardOutput()
+        output.line("\(directory): \(text)")
+      } catch {
+        StandardError.line("Error: \(directory): \(error)")
+        hasFailed = true
+      }
+    }
+    if hasFailed { throw ExitCode.failure }
+  }
+
+  private func run(_ directory: String, _ body: (inout PartitionLog<PosixDisk>, Timestamp) throws -> String) throws -> String {
+    let parts = directory.split(separator: "/", omittingEmptySubsequences: false).filter { !$0.isEmpty || directory.hasPrefix("/") }
+    guard let name = parts.last(where: { !$0.isEmpty }), let partition = LogFileName.partition(ofDirectory: String(name)),
+      Descriptor.isDirectory(directory)
+    else { throw CommandFailure("not a partition directory, such as apus-data/orders-0") }
+    guard partition.topic != "__cluster_metadata" else { throw CommandFailure("the metadata log cannot be sealed or compacted") }
+    let data = Self.parent(of: directory)
+    let config = try self.config(of: partition.topic, in: data)
+    let store = try Self.open(data)
+    // Also where something fails: the next start checks what there is, then.
+    defer { store.unlock() }
+    let now = Timestamp(WallClock.milliseconds())
+    var (log, report) = try PartitionLog.open(in: store, topicPartition: partition, config: config, now: now)
+    for notice in report.notices { StandardError.line("\(notice)") }
+    let result = Result { try body(&log, now) }
+    if case .failure(let error) = result, error is StorageError { throw error }
+    try log.closeCleanly()
+    try store.closeCleanly(brokerEpoch: store.cleanShutdownBrokerEpoch ?? .unknown)
+    return try result.get()
+  }
+
+  private static func parent(of directory: String) -> String {
+    var path = directory[...]
+    while path.count > 1, path.last == "/" { path.removeLast() }
+    guard let slash = path.lastIndex(of: "/") else { return "." }
+    return slash == path.startIndex ? "/" : String(path[..<slash])
+  }
+
+  private static func open(_ path: String) throws -> Storage.LogDirectory<PosixDisk> {
+    let file = path + "/" + LogDirectoryFile.metaProperties
+    let properties: MetaProperties
+    do {
+      let text = String(decoding: try Descriptor.readAll(file, byteCountMax: 1 << 20), as: UTF8.self)
+      properties = try MetaProperties(text: text, newDirectoryID: .zero)
+    } catch { throw CommandFailure("\(path) is not a broker data directory: \(file): \(error)") }
+    var generator = SystemRandomNumberGenerator()
+    do throws(StorageError) {
+      return try Storage.LogDirectory.open(
+        disk: PosixDisk(), path: path, nodeID: properties.nodeID, clusterID: properties.clusterID, newClusterID: properties.clusterID,
+        generator: &generator)
+    } catch {
+      guard case .directoryInUse = error else { throw error }
+      throw CommandFailure("\(path) is in use by a running broker, which does this in the background; stop the broker to do it offline")
+    }
+  }
+
+  /// The topic's configuration by the metadata log beside it.
+  private func config(of topic: String, in data: String) throws -> LogConfig {
+    var history = ClusterHistory()
+    if Descriptor.isDirectory(data + "/__cluster_metadata-0") { try MetadataLogFiles(data).replay(into: &history) { _ in } }
+    var values = ConfigValues()
+    for (name, value) in history.topicConfigs[topic] ?? [:] { values[name] = value }
+    for pair in self.config { values[pair.name] = pair.value }
+    do throws(ConfigError) { try TopicConfig.validate(values, over: TopicConfig()) } catch { throw CommandFailure("\(error)") }
+    var problems: [ConfigError] = []
+    var config = LogConfig(
+      TopicConfig(overrides: values, over: TopicConfig(), problems: &problems), producerIDExpiration: .seconds(86_400))
+    config.sealing?.lag = .zero
+    return config
+  }
+}

@@ -1,0 +1,184 @@
+import ArgumentParser
+import CommandSupport
+import JSON
+import KafkaClient
+
+/// `apus topic`: creates, lists, describes, alters and deletes topics.
+struct TopicCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "topic",
+    abstract: "Create, list, describe, alter and delete topics.",
+    discussion: "Exit codes: 0 success; 1 request rejected or cluster unreachable, with the reason on stderr; 64 usage error.",
+    subcommands: [TopicCreate.self, TopicList.self, TopicDescribe.self, TopicAlter.self, TopicDelete.self])
+
+  /// Runs `body` with an administration client and closes it afterwards.
+  static func withAdmin(_ options: ClientOptions, _ body: (KafkaAdmin) async throws -> Void) async throws {
+    let admin = KafkaAdmin(try options.configuration())
+    do {
+      try await body(admin)
+    } catch {
+      await admin.close()
+      throw error
+    }
+    await admin.close()
+  }
+}
+
+/// `apus topic create`
+struct TopicCreate: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "create", abstract: "Create topics.",
+    discussion: """
+      Example: apus topic create orders --partitions 6 --config retention.ms=86400000
+
+      Exit codes: 0 all topics created (or already exist, with --if-not-exists); 1 a topic was rejected; 64 usage error.
+      """)
+
+  @Argument(help: "Topic names.") var names: [String]
+  @Option(name: .long, help: ArgumentHelp("Partitions per topic. Default: the broker's num.partitions.", valueName: "n"))
+  var partitions: Int32?
+  @Option(name: .long, help: ArgumentHelp("Replication factor. Default: the broker's default.replication.factor.", valueName: "n"))
+  var replicationFactor: Int16?
+  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A topic config to set; may be repeated.", valueName: "key=value"))
+  var config: [PairArgument] = []
+  @Flag(name: .long, help: "Skip topics that already exist.") var ifNotExists = false
+  @Flag(name: .long, help: "Validate the request without applying it.") var validateOnly = false
+  @OptionGroup var client: ClientOptions
+
+  func validate() throws {
+    if self.names.isEmpty { throw ValidationError("Specify at least one topic.") }
+    if let partitions, partitions < 1 { throw ValidationError("--partitions must be at least 1.") }
+    if let replicationFactor, replicationFactor < 1 { throw ValidationError("--replication-factor must be at least 1.") }
+  }
+
+  func run() async throws {
+    try await TopicCommand.withAdmin(self.client) { admin in
+      let configs = Dictionary(self.config.map { ($0.name, $0.value) }) { $1 }
+      let topics = self.names.map {
+        NewTopic($0, partitions: self.partitions, replicationFactor: self.replicationFactor, configs: configs)
+      }
+      var hasFailed = false
+      for result in try await admin.createTopics(topics, validateOnly: self.validateOnly) {
+        guard case .failure(let error) = result else { continue }
+        if self.ifNotExists, error.kind == .broker(code: 36, name: "TOPIC_ALREADY_EXISTS") { continue }
+        StandardError.line("Error: \(error)")
+        hasFailed = true
+      }
+      if hasFailed { throw ExitCode.failure }
+    }
+  }
+}
+
+/// `apus topic list`
+struct TopicList: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "list", abstract: "List topics, one name per line.",
+    discussion: "Exit codes: 0 success; 1 cluster unreachable; 64 usage error.")
+
+  @Flag(name: .long, help: "Print a JSON array of names.") var json = false
+  @Flag(name: .long, help: "Exclude internal topics.") var excludeInternal = false
+  @OptionGroup var client: ClientOptions
+
+  func run() async throws {
+    try await TopicCommand.withAdmin(self.client) { admin in
+      let topics = try await admin.describeTopics().compactMap { try? $0.get() }
+      let names = topics.filter { !self.excludeInternal || !$0.isInternal }.map(\.name)
+      var output = StandardOutput()
+      if self.json {
+        output.line(JSONValue.array(names.map(JSONValue.string)).text)
+      } else {
+        for name in names { output.line(name) }
+      }
+    }
+  }
+}
+
+/// `apus topic alter`
+struct TopicAlter: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "alter", abstract: "Change a topic's configuration or add partitions.",
+    discussion: """
+      Example: apus topic alter orders --config retention.ms=3600000 --delete-config cleanup.policy --partitions 12
+
+      --dry-run changes nothing and shows what retention would delete.
+
+      Exit codes: 0 success; 1 request rejected; 64 usage error.
+      """)
+
+  @Argument(help: "Topic name.") var name: String
+  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A topic config to set; may be repeated.", valueName: "key=value"))
+  var config: [PairArgument] = []
+  @Option(
+    name: .long, parsing: .singleValue,
+    help: ArgumentHelp("A topic config to reset to its default; may be repeated.", valueName: "key"))
+  var deleteConfig: [String] = []
+  @Option(
+    name: .long, help: ArgumentHelp("New partition count. It can only increase, and keys may map to other partitions.", valueName: "n"))
+  var partitions: Int32?
+  @Flag(name: .long, help: "Validate the request without applying it.") var validateOnly = false
+  @Flag(name: .long, help: "Validate the request and show which records retention would delete.") var dryRun = false
+  @Flag(name: .long, help: "With --dry-run: print a JSON object.") var json = false
+  @OptionGroup var client: ClientOptions
+
+  func validate() throws {
+    if self.config.isEmpty, self.deleteConfig.isEmpty, self.partitions == nil {
+      throw ValidationError("Specify --config, --delete-config or --partitions.")
+    }
+    if self.json, !self.dryRun { throw ValidationError("--json requires --dry-run.") }
+    for pair in self.config where self.deleteConfig.contains(pair.name) {
+      throw ValidationError("'\(pair.name)' cannot be both set and deleted.")
+    }
+  }
+
+  private var changes: [String: ConfigChange] {
+    var changes = Dictionary(self.config.map { ($0.name, ConfigChange.set($0.value)) }) { $1 }
+    for name in self.deleteConfig { changes[name] = .delete }
+    return changes
+  }
+
+  func run() async throws {
+    try await TopicCommand.withAdmin(self.client) { admin in
+      let changes = self.changes
+      try await self.alter(changes, admin)
+      if self.dryRun { try await self.preview(changes, admin) }
+    }
+  }
+
+  private func alter(_ changes: [String: ConfigChange], _ admin: KafkaAdmin) async throws {
+    let validateOnly = self.validateOnly || self.dryRun
+    if !changes.isEmpty { try await admin.alterConfigs(.topic(self.name), changes, validateOnly: validateOnly) }
+    guard let partitions = self.partitions else { return }
+    try await admin.createPartitions(self.name, count: partitions, validateOnly: validateOnly)
+  }
+
+  private func preview(_ changes: [String: ConfigChange], _ admin: KafkaAdmin) async throws {
+    let report = try await RetentionPreview.report(self.name, after: changes, now: WallClock.milliseconds(), admin)
+    var output = StandardOutput()
+    for line in self.json ? [report.json.text] : report.lines { output.line(line) }
+  }
+}
+
+/// `apus topic delete`
+struct TopicDelete: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "delete", abstract: "Delete topics and their records.",
+    discussion: """
+      Exit codes: 0 all topics deleted (or missing, with --if-exists); 1 a deletion was rejected; 64 usage error.
+      """)
+
+  @Argument(help: "Topic names.") var names: [String]
+  @Flag(name: .long, help: "Skip topics that do not exist.") var ifExists = false
+  @OptionGroup var client: ClientOptions
+
+  func run() async throws {
+    try await TopicCommand.withAdmin(self.client) { admin in
+      var hasFailed = false
+      for case let error? in try await admin.deleteTopics(self.names) {
+        if self.ifExists, error.kind == .broker(code: 3, name: "UNKNOWN_TOPIC_OR_PARTITION") { continue }
+        StandardError.line("Error: \(error)")
+        hasFailed = true
+      }
+      if hasFailed { throw ExitCode.failure }
+    }
+  }
+}

@@ -1,0 +1,19 @@
+import Console
+import JSON
+import KafkaClient
+import Observability
+
+/// The admin client behind a node's web console and its consumer lag metrics.
+///
+/// The implementation shares code with the commands. The executable passes it in, so that editing a command does not recompile this target.
+package protocol ConsoleBackend: Sendable {
+  /// - Parameter bootstrap: returns the brokers to connect to; empty while none is registered.
+  init(_ bootstrap: @escaping @Sendable () -> [BrokerAddress])
+
+  func answer(_ question: ConsoleQuestion) async throws(ConsoleRefusal) -> JSONValue
+
+  /// Returns a function that reports the lag of the groups that `coordinator` coordinates.
+  func groupLagMetrics(coordinator: Int32) -> @Sendable () -> [MetricFamily]
+
+  func close() async
+}

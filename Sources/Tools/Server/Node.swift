@@ -1,0 +1,171 @@
+import Base
+import Broker
+import CommandSupport
+import Logging
+import Metadata
+import Model
+import NIOCore
+import NIONetwork
+import NIOServer
+import Observability
+import PosixDisk
+import Replication
+import Storage
+
+/// One node: its listeners, its broker, and the threads of both.
+struct Node {
+  typealias NodeBroker = Broker<ServerEnvironment>
+
+  private let server: KafkaServer
+  private let broker: NodeBroker
+  private let lanes: WorkLanes
+  private let console: NodeConsole?
+  /// The addresses that are bound, in the order of `listeners`, those of the controller last.
+  let bound: [ListenerAddress]
+
+  /// What a node is told of its cluster besides its configuration.
+  struct Identity {
+    /// Nil: what the data directory says.
+    var clusterID: String?
+    /// `--standalone`
+    var isFirst = false
+  }
+
+  var clusterID: String { self.broker.clusterID }
+
+  /// Takes the ports and the data directory, and begins to take part in its cluster: `status` tells what comes of it.
+  ///
+  /// - Parameter descriptorsMax: how many the process may have.
+  init(
+    _ config: NodeConfig, identity: Identity, descriptorsMax: Int, log: Logger, logLevels: any LogLevels, status: NodeStatus,
+    console backend: any ConsoleBackend.Type
+  ) throws(StartError) {
+    let metrics = EventMetrics()
+    let flight = NodeFlight(directory: config.broker.metadataLogDirectory, node: config.broker.nodeID)
+    CrashRecorder.install { flight.writeCrash("crashed with signal \($0)") }
+    let events = NodeEvents(log: BrokerEventLog(log: log), metrics: metrics, flight: flight, status: status)
+    var limits = ServerLimits(config.broker)
+    // The rest is for what must not wait for a client to leave: votes, checkpoints, connections to other nodes, the console.
+    limits.descriptorsMax = descriptorsMax - descriptorsMax / 16
+    let server = KafkaServer(
+      loopCount: config.broker.networkThreads ?? System.coreCount, limits: limits, openFileCount: { PosixFile.openCount }
+    ) { events.record($0) }
+    let lanes = WorkLanes()
+    do throws(StartError) {
+      // Before a directory is touched, as the other ports.
+      try NodeConsole.checkPort(config.broker)
+      let listeners: [Listener]
+      (self.bound, listeners, self.broker) = try Self.open(config, identity, server, lanes, events, log, logLevels, descriptorsMax)
+      self.console = try NodeConsole.open(
+        config.broker, self.broker, NodeMetrics(self.broker, server, metrics), flight, listeners: listeners, log: log, backend: backend)
+    } catch {
+      lanes.stop()
+      server.stop(grace: .zero)
+      throw error
+    }
+    self.server = server
+    self.lanes = lanes
+    let broker = self.broker
+    broker.start { result in
+      switch result {
+      case .success: status.noteReady()
+      case .failure(let error): status.noteFailure(StartError(error))
+      }
+    }
+    // Other nodes are answered before this one is ready: without that there is no quorum, and nobody could tell that it lives.
+    server.serve { BrokerFront(broker, $0) }
+  }
+
+  private static func open(
+    _ config: NodeConfig, _ identity: Identity, _ server: KafkaServer, _ lanes: WorkLanes, _ events: NodeEvents, _ log: Logger,
+    _ logLevels: any LogLevels, _ descriptorsMax: Int
+  ) throws(StartError) -> ([ListenerAddress], advertised: [Listener], NodeBroker) {
+    // The ports first: a second broker started by mistake should not touch a directory.
+    var bound: [ListenerAddress] = []
+    let cluster = config.broker.cluster
+    let all = config.broker.listeners.map { ($0, ListenerRole.broker) } + cluster.controllerListeners.map { ($0, ListenerRole.controller) }
+    for (listener, role) in all {
+      let address = ListenerAddress(name: listener.name, host: listener.host, port: Int(listener.port), role: role)
+      do throws(BindError) {
+        bound.append(try server.bind(address, backlog: max(config.broker.listenBacklog, Self.backlogMin)))
+      } catch {
+        throw StartError(.address, "\(error); choose another address with --listen, or stop the process that uses this one")
+      }
+    }
+    let endpoints = AdvertisedListeners(config.broker, bound: bound, hostName: { Process.resolvableHostName })
+    for warning in endpoints.warnings { log.warning("\(warning)") }
+    // An answer that is refused is asked for again and again: there is room for any batch, a full fetch, and what stands around them.
+    let answerBytesMax = max(config.broker.requestBytesMax, config.broker.replicaFetchResponseBytesMax) + (100 << 20)
+    let network = NIONetwork(controlGroup: server.controlGroup, dataGroup: server.dataGroup, frameByteCountMax: answerBytesMax)
+    // With more busy partitions than open files, each append, flush and fetch opens one and closes another.
+    let share = min(descriptorsMax / 3 * 2 / config.broker.logDirectories.count, Self.openFilesPerDirectoryMax)
+    // Files stop short of where clients are turned away, so that there is room for some more of these.
+    let openFilesMax = OpenFileLimit(share) { server.connectionCount + PosixFile.openCount < descriptorsMax - descriptorsMax / 8 }
+    let broker: NodeBroker
+    do throws(BrokerStartError) {
+      broker = try NodeBroker.open(
+        environment: ServerEnvironment(network: network, lanes: lanes, loop: server.controlLoop), staticConfig: config.settings,
+        endpoints: endpoints.listeners, controllerEndpoints: endpoints.controllers, clusterID: identity.clusterID,
+        isFirst: identity.isFirst, events: events, logLevels: logLevels, openFilesMax: openFilesMax)
+    } catch {
+      throw StartError(error)
+    }
+    return (bound, endpoints.listeners, broker)
+  }
+
+  /// However many descriptors there are: to close one file for good, the directory searches through all that are open.
+  private static let openFilesPerDirectoryMax = 16_384
+
+  /// Kafka's default of 50 is less than a herd of clients that come back after a restart.
+  private static let backlogMin = 4096
+
+  /// Leaves the cluster, answers what is being served, closes the logs and ends every thread. Blocks.
+  func stop() {
+    let isShutDown = self.server.controlLoop.makePromise(of: Void.self)
+    // Clients are served, and other nodes answered, until others lead.
+    self.broker.shutDown { isShutDown.succeed() }
+    try? isShutDown.futureResult.wait()
+    self.console?.stop()
+    self.server.stopAccepting()
+    self.server.closeConnections(grace: .seconds(2))
+    self.lanes.stop()
+    self.server.stop(grace: .zero)
+  }
+}
+
+extension Node {
+  /// Gives the ports back after a start that came to nothing. Blocks.
+  func abandon() {
+    self.console?.stop()
+    self.server.stopAccepting()
+    self.server.closeConnections(grace: .zero)
+  }
+}
+
+extension StartError {
+  init(_ error: BrokerStartError) {
+    let cause: Cause =
+      switch error {
+      case .config, .identity, .storage(.wrongNode(path: _, found: _, expected: _)),
+        .storage(.wrongCluster(path: _, found: _, expected: _)):
+        .configuration
+      case .storage, .controller, .membership(.directoriesFailed): .storage
+      case .membership(.registrationRefused(.inconsistentClusterId)): .configuration
+      case .membership: .other
+      }
+    self.init(cause, error.description)
+  }
+}
+
+extension ServerLimits {
+  init(_ config: BrokerConfig) {
+    self.init()
+    self.frameByteCountMax = config.requestBytesMax
+    self.idleMax = config.connectionsIdleMax ?? .nanoseconds(Int64.max)
+    self.connectionsMax = config.connectionsMax
+    self.connectionsPerAddressMax = config.connectionsPerAddressMax
+    self.connectionsPerAddressOverrides = config.connectionsPerAddressOverrides
+    self.receiveBufferByteCount = config.receiveBufferBytes
+    self.sendBufferByteCount = config.sendBufferBytes
+  }
+}

@@ -1,0 +1,125 @@
+import Broker
+import BuildInfo
+import Console
+import Controller
+import Dispatch
+import JSON
+import KafkaClient
+import Logging
+import Metadata
+import Model
+import NIOCore
+import NIOPosix
+import NIOServer
+import Observability
+import Synchronization
+
+/// What a node answers over HTTP: metrics, health, and the console's pages.
+struct NodeConsole {
+  private let server: ConsoleServer
+  private let answers: any ConsoleBackend
+
+  /// Nil if it is off, or if nobody asked for it and the port is somebody else's. Blocks.
+  ///
+  /// - Parameter listeners: where clients reach this node.
+  static func open(
+    _ config: BrokerConfig, _ broker: Node.NodeBroker, _ metrics: NodeMetrics, _ flight: NodeFlight, listeners: [Listener], log: Logger,
+    backend: any ConsoleBackend.Type
+  ) throws(StartError) -> NodeConsole? {
+    guard let address = config.console.address else { return nil }
+    let answers = backend.init { Self.brokers(broker, listeners) }
+    let answer: ConsoleSource.Answer = { (question) throws(ConsoleRefusal) in try await answers.answer(question) }
+    let lag = answers.groupLagMetrics(coordinator: config.nodeID.rawValue)
+    let source = ConsoleSource(
+      metrics: { detail in (PrometheusText.contentType, PrometheusText.render(await metrics.families(by: detail) + lag())) },
+      health: { Self.health(of: broker) },
+      flight: { flight.text(because: "requested over HTTP") }, answer: config.console.hasPages ? answer : nil)
+    let settings = ConsoleServer.Settings(
+      host: address.host, port: address.port, allowsWrites: config.console.allowsWrites, hosts: config.console.hosts,
+      about: [("version", .string(BuildInfo.version)), ("node", .integer(Int64(config.nodeID.rawValue)))])
+    do {
+      let server = try Blocking.wait { try await ConsoleServer(settings, source, log: log) }
+      log.info("console", metadata: ["url": "http://\(address.host.contains(":") ? "[\(address.host)]" : address.host):\(server.port)/"])
+      return NodeConsole(server: server, answers: answers)
+    } catch {
+      if config.console.isRequired { throw Self.refusal(address, error) }
+      log.warning("console and metrics disabled: \(Self.reason(address, error)); set http.listener to another address")
+      return nil
+    }
+  }
+
+  /// Throws if the port was asked for and cannot be had. Blocks.
+  static func checkPort(_ config: BrokerConfig) throws(StartError) {
+    guard let address = config.console.address, config.console.isRequired else { return }
+    do {
+      try ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+        .serverChannelOption(ChannelOptions.socketOption(.so_reuseaddr), value: 1)
+        .bind(host: address.host, port: address.port).flatMap { $0.close() }.wait()
+    } catch {
+      throw Self.refusal(address, error)
+    }
+  }
+
+  private static func reason(_ address: (host: String, port: Int), _ error: any Error) -> String {
+    "http.listener \(address.host):\(address.port) cannot be opened: \(KafkaServer.reason(error))"
+  }
+
+  private static func refusal(_ address: (host: String, port: Int), _ error: any Error) -> StartError {
+    let advice = "choose another address with --set http.listener=HOST:PORT, or disable it with --set http.listener="
+    return StartError(.address, "\(Self.reason(address, error)); \(advice)")
+  }
+
+  func stop() {
+    Blocking.wait {
+      await self.server.stop()
+      await self.answers.close()
+    }
+  }
+
+  private static func health(of broker: Node.NodeBroker) -> (isReady: Bool, report: JSONValue) {
+    let condition = broker.condition
+    return (
+      condition.isReady,
+      .object([
+        ("ready", .bool(condition.isReady)), ("state", .string("\(condition)")),
+        ("node", .integer(Int64(broker.config.nodeID.rawValue))), ("cluster", .string(broker.clusterID)),
+      ])
+    )
+  }
+
+  /// This node itself, if it is a broker, and those that the metadata knows.
+  private static func brokers(_ broker: Node.NodeBroker, _ listeners: [Listener]) -> [BrokerAddress] {
+    let name = broker.config.interBrokerListenerName
+    let others = broker.controller.image.brokers.filter { !$0.isFenced }.compactMap { $0.endpoint(name) }
+    return (listeners.filter { $0.name == name }.map { BrokerAddress(host: $0.host, port: Int($0.port)) }
+      + others.map { BrokerAddress(host: $0.host, port: Int($0.port)) })
+  }
+}
+
+/// For the main thread of a command that is not async.
+enum Blocking {
+  static func wait<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) throws -> Value {
+    let (done, result) = (DispatchSemaphore(value: 0), Box<Value>())
+    Task {
+      do { result.set(.success(try await body())) } catch { result.set(.failure(error)) }
+      done.signal()
+    }
+    done.wait()
+    return try result.value!.get()
+  }
+
+  static func wait(_ body: @escaping @Sendable () async -> Void) {
+    let done = DispatchSemaphore(value: 0)
+    Task {
+      await body()
+      done.signal()
+    }
+    done.wait()
+  }
+
+  private final class Box<Value: Sendable>: Sendable {
+    private let result = Mutex<Result<Value, any Error>?>(nil)
+    func set(_ value: Result<Value, any Error>) { self.result.withLock { $0 = value } }
+    var value: Result<Value, any Error>? { self.result.withLock { $0 } }
+  }
+}

@@ -1,0 +1,71 @@
+import Broker
+import CommandSupport
+import Logging
+import Metadata
+import NIOServer
+import Observability
+import PosixDisk
+
+/// Runs one node with the arguments of `apus start`.
+package struct NodeRunner {
+  private let config: String?
+  private let overrides: [String]
+  private let data: String?
+  private let listen: String?
+  private let clusterID: String?
+  private let standalone: Bool
+
+  package init(config: String?, overrides: [String], data: String?, listen: String?, clusterID: String?, standalone: Bool) {
+    self.config = config
+    self.overrides = overrides
+    self.data = data
+    self.listen = listen
+    self.clusterID = clusterID
+    self.standalone = standalone
+  }
+
+  /// Blocks until a signal stops the node or the node fails.
+  package func serve(until signals: StopSignals, console: any ConsoleBackend.Type) throws(StartError) {
+    let variables = Process.environment
+    let threshold = LogThreshold(try Self.logLevel(variables))
+    let log = Logger(label: "apus") { _ in StderrLog(threshold: threshold) }
+    let config = try NodeConfig(
+      file: self.config, overrides: self.overrides, data: self.data, listen: self.listen, environment: variables, disk: PosixDisk())
+    for note in config.settings.notes { log.warning("\(note)") }
+    let descriptorsMax = Process.raiseDescriptorLimit()
+    if descriptorsMax < 10_000 {
+      log.warning("the open file limit is low: raise the hard limit of ulimit -n", metadata: ["max": "\(descriptorsMax)"])
+    }
+    let status = NodeStatus()
+    let existing = self.standalone ? ExistingQuorum.clusterID(toJoinInsteadOf: self.clusterID, config.broker, log) : nil
+    let node = try Node(
+      config, identity: .init(clusterID: existing ?? self.clusterID, isFirst: self.standalone && existing == nil),
+      descriptorsMax: descriptorsMax, log: log, logLevels: ProcessLogLevels(threshold: threshold), status: status, console: console)
+    while true {
+      let name = signals.wait()
+      if let failure = status.failure {
+        // What the disk has is what the next start goes on from; there is nothing to close in good order.
+        if !status.hasStarted { node.abandon() }
+        throw failure
+      }
+      if let name {
+        log.info("stopping", metadata: ["signal": "\(name)"])
+        return node.stop()
+      }
+      guard status.isNewlyReady() else { continue }
+      // A controller alone has nothing for clients.
+      let forClients = node.bound.filter { $0.role == .broker }
+      let addresses = (forClients.isEmpty ? node.bound : forClients).map(\.hostAndPort).joined(separator: ",")
+      Process.write("apus ready node=\(config.broker.nodeID) listen=\(addresses) cluster=\(node.clusterID)\n", to: 1)
+    }
+  }
+
+  private static func logLevel(_ variables: [(name: String, value: String)]) throws(StartError) -> Logger.Level {
+    let text = variables.first { $0.name == NodeConfig.logLevelVariable }?.value ?? "info"
+    guard let level = Logger.Level(rawValue: text.lowercased()) else {
+      let known = Logger.Level.allCases.map(\.rawValue).joined(separator: ", ")
+      throw StartError(.configuration, "\(NodeConfig.logLevelVariable)=\(text): expected one of \(known)")
+    }
+    return level
+  }
+}

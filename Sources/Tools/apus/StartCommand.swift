@@ -1,0 +1,67 @@
+import ArgumentParser
+import CommandSupport
+import Commands
+import Server
+
+/// `apus start`: one node, until a signal stops it.
+struct StartCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "start",
+    abstract: "Start a node.",
+    discussion: """
+      Without arguments, starts a single node on 127.0.0.1:9092 with its data in ./apus-data.
+
+      When the node accepts clients, it prints one line to standard output:
+        apus ready node=<id> listen=<host:port> cluster=<id>
+      The log goes to standard error. APUS_LOG_LEVEL sets the level: trace, debug, info, notice, warning, error or critical. \
+      To change it at run time with Kafka's tools, alter the logger root of entity type broker-loggers.
+
+      Configuration sources, from lowest to highest precedence: the --config file, the environment (APUS_LOG_RETENTION_MS sets \
+      log.retention.ms), --set, then --data and --listen. Names, units and defaults follow Apache Kafka.
+
+      For a static quorum, set the same controller.quorum.voters=1@host:port,2@host:port,... on every node, and give each voter a \
+      controller listener (listeners, controller.listener.names). The cluster ID is derived from the voters. The cluster forms once \
+      all voters are running.
+
+      For a dynamic quorum, list some controllers in controller.quorum.bootstrap.servers instead. Start the first node with \
+      --standalone and the others with its --cluster-id.
+
+      SIGTERM or SIGINT starts a controlled shutdown, which moves leadership to other brokers. A further SIGINT more than a second \
+      later exits immediately, and the next start runs log recovery.
+
+      Exit codes: 0 clean shutdown; 64 invalid arguments; 69 cannot bind a listener; 70 other startup failure; \
+      74 unusable data directory; 78 invalid configuration; 130 interrupted by a second signal.
+      """)
+
+  @Option(name: .long, help: ArgumentHelp("A configuration file in Kafka's server.properties format.", valueName: "file"))
+  var config: String?
+  @Option(name: .long, help: ArgumentHelp("The data directory (log.dirs).", valueName: "dir"))
+  var data: String?
+  @Option(name: .long, help: ArgumentHelp("The address to listen on (listeners); port 0 picks a free one.", valueName: "host:port"))
+  var listen: String?
+  @Option(name: .customLong("set"), help: ArgumentHelp("Override one configuration key; may be repeated.", valueName: "key=value"))
+  var overrides: [String] = []
+
+  @Option(
+    name: .customLong("cluster-id"),
+    help: ArgumentHelp("The cluster ID. A new data directory is formatted with it.", valueName: "id"))
+  var clusterID: String?
+  @Flag(name: .long, help: ArgumentHelp(
+    "Bootstrap a cluster with this node as the only voter, if the data directory is new and no other bootstrap server has a quorum."))
+  var standalone = false
+
+  func run() throws {
+    let signals = StopSignals.install()
+    do throws(StartError) {
+      let runner = NodeRunner(
+        config: self.config, overrides: self.overrides, data: self.data, listen: self.listen, clusterID: self.clusterID,
+        standalone: self.standalone)
+      try runner.serve(until: signals, console: LazyConsoleAnswers.self)
+    } catch {
+      for line in error.message.split(separator: "\n") { Process.write("apus start: \(line)\n", to: 2) }
+      throw ExitCode(error.cause.rawValue)
+    }
+  }
+}
+
+extension LazyConsoleAnswers: ConsoleBackend {}

@@ -111,18 +111,18 @@ public struct Simulation {
   private func heal() {
     let began = self.world.now
     guard
-      self.wait(self.cluster.plan.healing, "node \(self.idleNodes) did not serve", until: { self.idleNodes.isEmpty }),
+      self.wait(self.cluster.plan.healing, "nodes \(self.idleNodes) were not ready", until: { self.idleNodes.isEmpty }),
       self.wait(
         self.cluster.plan.healing, "producers \(self.silentProducers(since: began)) got no acknowledgement",
         until: { self.silentProducers(since: began).isEmpty })
     else { return }
     guard
       self.wait(
-        self.cluster.plan.healing, "partitions are not as before: \(self.unhealedPartitions)", until: { self.unhealedPartitions.isEmpty })
+        self.cluster.plan.healing, "partitions \(self.unhealedPartitions) did not recover", until: { self.unhealedPartitions.isEmpty })
     else { return }
     guard
       self.wait(
-        self.cluster.plan.healing, "the partitions of \(self.unsettledGroups) do not have a member each",
+        self.cluster.plan.healing, "the partitions of \(self.unsettledGroups) were not all assigned",
         until: { self.unsettledGroups.isEmpty })
     else { return }
     // Work goes on for a while.
@@ -142,8 +142,8 @@ public struct Simulation {
           let log = node.logs.read(TopicPartition(topic, PartitionID(Int32(index))), durable: false)
           return "\(log.endOffset) of epoch \(log.batches.map(\.epoch).max() ?? .unknown)"
         }
-        return "\(topic)-\(index) (leader \(partition.leader) in epoch \(partition.leaderEpoch), in sync "
-          + "\(partition.inSyncReplicas) of \(partition.assignedReplicas), whose logs end at \(ends))"
+        return "\(topic)-\(index) (leader \(partition.leader) in epoch \(partition.leaderEpoch), ISR "
+          + "\(partition.inSyncReplicas), replicas \(partition.assignedReplicas), log end offsets \(ends))"
       }
     }
   }
@@ -165,12 +165,12 @@ public struct Simulation {
     let patience = self.cluster.plan.healing
     guard
       self.wait(patience, "\(self.openCount) batches were not acknowledged", until: { self.openCount == 0 }),
-      self.wait(patience, "not everything was read", until: { self.cluster.consumers.allSatisfy(\.isAtEnd) })
+      self.wait(patience, "consumers did not reach the log end", until: { self.cluster.consumers.allSatisfy(\.isAtEnd) })
     else { return }
     for consumer in self.cluster.consumers { consumer.stop() }
     let auditor = self.cluster.auditor()
     auditor.start()
-    guard self.wait(patience, "not everything was read again", until: { auditor.isAtEnd }) else { return }
+    guard self.wait(patience, "the verifying consumer did not reach the log end", until: { auditor.isAtEnd }) else { return }
     auditor.stop()
     if let image = self.cluster.metadataCheck.newest { ReplicaCheck(cluster: self.cluster).compare(image) }
     guard self.auditTransactions() else { return }
@@ -181,7 +181,7 @@ public struct Simulation {
   private func checkLeaders() -> Bool {
     var leaderless: [String] { self.cluster.metadataCheck.newest.map { PartitionCheck.leaderless(in: $0) } ?? ["the metadata"] }
     return self.wait(
-      self.cluster.plan.healing, "nobody leads \(leaderless.joined(separator: "; "))", until: { leaderless.isEmpty })
+      self.cluster.plan.healing, "no leader was elected for \(leaderless.joined(separator: "; "))", until: { leaderless.isEmpty })
   }
 
   /// Every transaction ends, if need be by its time, and is there whole or not at all.
@@ -190,17 +190,17 @@ public struct Simulation {
     let patience = self.cluster.plan.healing
     guard
       self.wait(
-        patience, "transactions go on: \(self.cluster.writers.map(\.summary).filter { !$0.isEmpty }.joined(separator: "; "))",
+        patience, "transactions (\(self.cluster.writers.map(\.summary).filter { !$0.isEmpty }.joined(separator: "; "))) did not complete",
         until: { self.cluster.writers.allSatisfy(\.isIdle) })
     else { return false }
     reader.lookAgain()
-    guard self.wait(patience, "not all transactions are decided: \(reader.summary)", until: { reader.isAtEnd })
+    guard self.wait(patience, "transactions (\(reader.summary)) were not committed or aborted", until: { reader.isAtEnd })
     else { return false }
     reader.stop()
     let offsets = Mutex<[UInt32: Int64]>([:])
     for writer in self.cluster.writers { writer.askOffset { offset in offsets.withLock { $0[writer.number] = offset } } }
     let count = self.cluster.writers.count
-    guard self.wait(patience, "offsets of transactions are not told", until: { offsets.withLock { $0.count } == count })
+    guard self.wait(patience, "transactional offsets were not returned", until: { offsets.withLock { $0.count } == count })
     else { return false }
     self.cluster.transactions.audit(offsets.withLock { $0 })
     return !self.board.hasViolations

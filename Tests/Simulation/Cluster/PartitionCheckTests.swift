@@ -32,9 +32,9 @@ struct PartitionCheckTests {
 
   @Test("A partition has a leader where one of its ISR or ELR lives")
   func live() throws {
-    #expect(try self.leaderless(inSync: [2], fenced: [1, 3]) == ["side-0, which [2] may lead"])
-    #expect(try self.leaderless(eligible: [3]) == ["side-0, which [3] may lead"])
-    #expect(try self.leaderless(leader: 1, inSync: [1, 2], fenced: [1]) == ["side-0, which [2] may lead"])
+    #expect(try self.leaderless(inSync: [2], fenced: [1, 3]) == ["side-0 (eligible replicas: [2])"])
+    #expect(try self.leaderless(eligible: [3]) == ["side-0 (eligible replicas: [3])"])
+    #expect(try self.leaderless(leader: 1, inSync: [1, 2], fenced: [1]) == ["side-0 (eligible replicas: [2])"])
     #expect(try self.leaderless(leader: 1, inSync: [1, 2]).isEmpty)
   }
 

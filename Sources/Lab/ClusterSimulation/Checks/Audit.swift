@@ -41,7 +41,7 @@ struct Audit: Sendable {
     while place < records.count {
       guard let index = places[records[place].id] else {
         self.cluster.board.violate(
-          .content, "\(partition) has \(records[place].id) at \(records[place].offset), which begins no batch sent there")
+          .content, "\(partition) has \(records[place].id) at \(records[place].offset), but no produced batch starts with it")
         return nil
       }
       copies.found.append((index, records[place].offset))
@@ -50,7 +50,7 @@ struct Audit: Sendable {
       for delta in 0..<count {
         let expected = RecordID(producer: batches[index].span.producer, number: batches[index].span.first + UInt32(delta))
         if place + delta >= records.count || records[place + delta].id != expected {
-          self.cluster.board.violate(.content, "\(partition) has not all of \(batches[index].span) at \(records[place].offset)")
+          self.cluster.board.violate(.content, "\(partition) is missing part of \(batches[index].span) at \(records[place].offset)")
           return nil
         }
       }
@@ -66,14 +66,14 @@ struct Audit: Sendable {
         if batch.acks == -1 && !self.cluster.ledger.isUnclean(partition) || !self.mayLose(batch, since: time) {
           return board.violate(
             .durability,
-            "\(batch.span), acknowledged with acks=\(batch.acks) at \(time.nanoseconds / 1_000_000) ms, is not in \(partition)")
+            "\(batch.span), acknowledged with acks=\(batch.acks) at \(time.nanoseconds / 1_000_000) ms, is missing from \(partition)")
         } else {
           board.count(.lostLeaderAcknowledged)
         }
       }
       if batch.acknowledged == nil, count == 0 { board.count(.lostUnacknowledged) }
       if count > (batch.isIdempotent ? 1 : batch.attempts) {
-        board.violate(.exactlyOnce, "\(batch.span), sent \(batch.attempts) times, is \(count) times in \(partition)")
+        board.violate(.exactlyOnce, "\(batch.span), sent \(batch.attempts) times, appears \(count) times in \(partition)")
       }
       if count > 1 { board.count(.keptTwice) }
     }
@@ -99,7 +99,7 @@ struct Audit: Sendable {
       seen[index] = true
       if let before = last[batch.span.producer], before.number > batch.span.first {
         self.cluster.board.violate(
-          .order, "\(batch.span) is in \(partition) at \(offset), behind p\(batch.span.producer):\(before.number) at \(before.offset)")
+          .order, "\(batch.span) is in \(partition) at \(offset), after p\(batch.span.producer):\(before.number) at \(before.offset)")
       }
       last[batch.span.producer] = (batch.span.first, offset)
     }

@@ -37,7 +37,7 @@ final class GroupBook: Sendable {
       state.present[member] = (epoch, partitions)
       for partition in partitions.sorted() {
         let owner = Owner(partition: partition, epoch: epoch)
-        if let other = state.owners[owner], other != member { return "\(partition) belongs to \(other) and \(member) in epoch \(epoch)" }
+        if let other = state.owners[owner], other != member { return "\(partition) is owned by \(other) and \(member) in epoch \(epoch)" }
         state.owners[owner] = member
       }
       return nil
@@ -100,7 +100,7 @@ final class GroupBook: Sendable {
   func fetched(_ partition: TopicPartition, _ offset: Int64, floor: Int64) {
     if offset < floor {
       self.board.violate(
-        .committedOffsets, "\(self.group) has committed \(floor) of \(partition), and its coordinator says \(offset)")
+        .committedOffsets, "\(self.group) committed offset \(floor) for \(partition), but its coordinator returned \(offset)")
     }
   }
 }

@@ -37,6 +37,6 @@ final class LeaseCheck: Sendable {
     let (lease, now) = (holder.lease.current, holder.environment.now())
     // A broker that has not heard of any other needs no lease, and nobody could lead what it leads.
     guard lease.isLive(at: now), lease.expiry < .distantFuture else { return }
-    self.board.violate(.oneLeader, "node \(node) is fenced, and may lead for \((lease.expiry - now).wholeMilliseconds) ms more")
+    self.board.violate(.oneLeader, "node \(node) is fenced, but its leader lease lasts \((lease.expiry - now).wholeMilliseconds) ms more")
   }
 }

@@ -141,12 +141,12 @@ final class Ledger: Sendable {
   private static func learn(
     _ id: RecordID, at offset: Offset, of partition: TopicPartition, from source: Source, _ state: inout State
   ) -> String? {
-    guard offset >= .zero, offset.rawValue < 1 << 24 else { return "\(partition) has an offset \(offset), \(source)" }
+    guard offset >= .zero, offset.rawValue < 1 << 24 else { return "\(partition) has invalid offset \(offset), \(source)" }
     let place = Int(offset.rawValue)
     let count = state.known[partition]?.count ?? 0
     if count <= place { state.known[partition, default: []].append(contentsOf: repeatElement(nil, count: place + 1 - count)) }
     if let known = state.known[partition]![place] {
-      return known.id == id ? nil : "\(partition) has \(id) at offset \(offset), \(source), and had \(known.id) there, \(known.source)"
+      return known.id == id ? nil : "\(partition) has \(id) at offset \(offset), \(source), but had \(known.id) there, \(known.source)"
     }
     state.known[partition]![place] = Known(id: id, source: source)
     return nil
@@ -186,7 +186,7 @@ final class Ledger: Sendable {
       state.leadersByID[id, default: [:]][epoch] = node
       return nil
     }
-    if let other { self.board.violate(.oneLeader, "\(partition) is led in epoch \(epoch) by node \(node) and was by node \(other)") }
+    if let other { self.board.violate(.oneLeader, "\(partition) has two leaders in epoch \(epoch): nodes \(node) and \(other)") }
   }
 
   /// The node has heard that another one leads.

@@ -36,7 +36,7 @@ final class MetadataCheck: Sendable {
         if state.images.count > Self.imagesMax { state.images.removeFirst(Self.imagesMax / 2) }
         return nil
       }
-      if let other { self.board.violate(.sameMetadata, "nodes \(node.id) and \(other) differ in their metadata at offset \(image.offset)") }
+      if let other { self.board.violate(.sameMetadata, "nodes \(node.id) and \(other) have different metadata at offset \(image.offset)") }
     }
   }
 
@@ -47,7 +47,7 @@ final class MetadataCheck: Sendable {
     // One that was deposed and does not know it yet has nothing to say.
     let active = controllers.first { $0.isActive && $0.quorum.machine.term == term }
     if let active, active.image.topic(topic) == nil {
-      self.board.violate(.durability, "the creation of \(topic) was acknowledged, and the active controller knows nothing of it")
+      self.board.violate(.durability, "the creation of \(topic) was acknowledged, but the active controller has no such topic")
     }
   }
 }

@@ -10,7 +10,7 @@ enum PartitionCheck {
         if let leader = image.broker(partition.leader), !leader.isFenced { return nil }
         let there = (partition.inSyncReplicas + partition.eligibleLeaderReplicas).filter { Self.isThere($0, partition, image) }
         // What was in sync only on disks that are gone nobody may ever lead again.
-        return there.isEmpty ? nil : "\(topic.name)-\(index), which \(there) may lead"
+        return there.isEmpty ? nil : "\(topic.name)-\(index) (eligible replicas: \(there))"
       }
     }
   }

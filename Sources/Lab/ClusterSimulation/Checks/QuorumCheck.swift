@@ -41,7 +41,7 @@ final class QuorumCheck: Sendable {
       defer { state.leaders[term] = state.leaders[term] ?? node }
       return state.leaders[term].flatMap { $0 == node ? nil : $0 }
     }
-    if let other { self.board.violate(.electionSafety, "term \(term) is led by node \(node) and by node \(other)") }
+    if let other { self.board.violate(.electionSafety, "quorum epoch \(term) has two leaders: nodes \(node) and \(other)") }
   }
 
   /// An operator was told that `kraft.version` is raised.
@@ -77,13 +77,13 @@ final class QuorumCheck: Sendable {
       var seen = state.seen[node.id].flatMap { $0.life == life ? $0 : nil } ?? Seen(life: life)
       defer { state.seen[node.id] = seen }
       if highWatermark < seen.highWatermark {
-        return (.stateMachineSafety, "node \(node.id) knew of commitment up to \(seen.highWatermark), now only up to \(highWatermark)")
+        return (.stateMachineSafety, "node \(node.id): metadata high watermark fell from \(seen.highWatermark) to \(highWatermark)")
       }
       seen.highWatermark = highWatermark
       if machine.role == .leader {
         if let before = seen.leading, before.term == machine.term.rawValue, log.endOffset < before.end {
           return (
-            .leaderAppendOnly, "node \(node.id), leader of term \(before.term), has cut its log from \(before.end) to \(log.endOffset)"
+            .leaderAppendOnly, "node \(node.id), leader in epoch \(before.term), truncated its log from \(before.end) to \(log.endOffset)"
           )
         }
         seen.leading = (machine.term.rawValue, log.endOffset)
@@ -95,7 +95,7 @@ final class QuorumCheck: Sendable {
           if known != batch {
             return (
               .stateMachineSafety,
-              "at offset \(batch.baseOffset) node \(node.id) has committed a batch of term \(batch.epoch), another one of \(known.epoch)"
+              "at offset \(batch.baseOffset) node \(node.id) committed epoch \(batch.epoch), but another node epoch \(known.epoch)"
             )
           }
         } else {
@@ -115,14 +115,14 @@ final class QuorumCheck: Sendable {
     let (end, term, raised) = self.state.withLock { ($0.committedEnd, $0.committedTerm, $0.raised) }
     if let raised, machine.term.rawValue >= raised.term, machine.log.version < raised.version {
       self.board.violate(
-        .leaderCompleteness, "node \(node.id) leads in term \(machine.term) with kraft.version \(machine.log.version), which was raised to "
+        .leaderCompleteness, "node \(node.id) leads epoch \(machine.term) with kraft.version \(machine.log.version) after an upgrade to "
           + "\(raised.version)")
     }
     guard term <= machine.term.rawValue else { return }
     let snapshotEnd = machine.log.latestSnapshot.map { Offset($0.id.index.rawValue) } ?? .zero
     if max(log.endOffset, snapshotEnd) < end {
       self.board.violate(
-        .leaderCompleteness, "node \(node.id) leads in term \(machine.term) with a log up to \(log.endOffset); committed is up to \(end)")
+        .leaderCompleteness, "node \(node.id) leads epoch \(machine.term) with log end offset \(log.endOffset) < high watermark \(end)")
     }
   }
 
@@ -143,7 +143,7 @@ final class QuorumCheck: Sendable {
         if let match, a != b {
           return self.board.violate(
             .logMatching,
-            "nodes \(first.id) and \(second.id) agree at offset \(match), term \(a.epoch) there, and differ at \(a.baseOffset)")
+            "logs of nodes \(first.id) and \(second.id) match at offset \(match), but diverge in epoch \(a.epoch) at \(a.baseOffset)")
         }
         (i, j) = (i - 1, j - 1)
       }

@@ -48,7 +48,7 @@ final class RecoveryCheck: Sendable {
       // One process ended while it deleted the replica, and another while it made the new one.
       if known.wasMovedAway, end == .zero { return self.held.withLock { $0[partition] = nil } }
       self.board.violate(
-        .durability, "\(partition) ends at \(end) on node \(self.node), which held it as committed below \(known.highWatermark)")
+        .durability, "\(partition) has log end offset \(end) on node \(self.node), below its earlier high watermark \(known.highWatermark)")
     // Of a deletion nothing is told if the process ends in it.
     case .partitionCreated(let partition, _), .partitionDeleted(let partition, _), .replica(let partition, .restarted):
       self.held.withLock { $0[partition] = nil }

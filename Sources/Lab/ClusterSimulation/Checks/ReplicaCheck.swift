@@ -23,8 +23,8 @@ struct ReplicaCheck: Sendable {
           if log.endOffset < end {
             return self.cluster.board.violate(
               .inSync,
-              "node \(replica) is in sync for \(name) (\(inSync.replicas), epoch \(inSync.epoch)) and has it up to "
-                + "\(log.endOffset) on its disk; committed is everything below \(end); there are, in bytes: "
+              "node \(replica) is in the ISR of \(name) (\(inSync.replicas), epoch \(inSync.epoch)) with log end offset "
+                + "\(log.endOffset) on disk, below the high watermark \(end); file sizes in bytes: "
                 + node.logs.describe(name, durable: topic.flushPolicy == "fsync"))
           }
         }
@@ -49,7 +49,7 @@ struct ReplicaCheck: Sendable {
           }
           if known.batches != batches {
             let place = zip(known.batches, batches).first { $0 != $1 }.map { " at \($0.0.baseOffset)" } ?? ", one of them is shorter"
-            return self.cluster.board.violate(.sameReplicas, "nodes \(known.node) and \(replica) differ in \(name)\(place)")
+            return self.cluster.board.violate(.sameReplicas, "replicas \(known.node) and \(replica) diverge in \(name)\(place)")
           }
         }
       }

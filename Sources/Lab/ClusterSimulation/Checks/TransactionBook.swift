@@ -62,11 +62,11 @@ final class TransactionBook: Sendable {
     self.board.count(.committedRead)
     self.tell(id, "is read in \(partition) at \(offset)")
     let violation = self.state.withLock { state -> String? in
-      guard let entry = state.entries[id] else { return "a record of \(id), which nobody began, is in \(partition)" }
-      if !entry.isCommitAsked { return "\(id) was not to be committed, and is read in \(partition)" }
-      if entry.isCommitted == false { return "\(id) was aborted, and is read in \(partition)" }
+      guard let entry = state.entries[id] else { return "a record of \(id), which was never started, is in \(partition)" }
+      if !entry.isCommitAsked { return "\(id) had no commit request, but is visible to read_committed in \(partition)" }
+      if entry.isCommitted == false { return "\(id) was aborted, but is visible to read_committed in \(partition)" }
       let seen = entry.seen[partition] ?? 0
-      if place != seen { return "\(id) goes on with record \(place) in \(partition), behind \(seen)" }
+      if place != seen { return "\(id) continues with record \(place) in \(partition), expected record \(seen)" }
       state.entries[id]!.seen[partition] = seen + 1
       return nil
     }
@@ -82,14 +82,14 @@ final class TransactionBook: Sendable {
       for (id, entry) in state.entries.sorted(by: { ($0.key.writer, $0.key.number) < ($1.key.writer, $1.key.number) }) {
         let isSeen = !entry.seen.isEmpty
         if isSeen { newest[id.writer] = id.number }
-        if entry.isCommitted == true, !isSeen { violations.append("\(id) was committed, and nothing of it is there") }
+        if entry.isCommitted == true, !isSeen { violations.append("\(id) was committed, but all of its records are missing") }
         if isSeen, entry.seen != entry.written {
-          violations.append("\(id) wrote \(Self.text(entry.written)), of which \(Self.text(entry.seen)) are there")
+          violations.append("\(id) wrote \(Self.text(entry.written)), but the consumer read \(Self.text(entry.seen))")
         }
       }
       for (writer, offset) in offsets.sorted(by: { $0.key < $1.key }) where offset != newest[writer].map({ Int64($0) }) ?? -1 {
         let last = newest[writer].map { "\($0)" } ?? "none"
-        violations.append("the last committed transaction of writer \(writer) is \(last), and its group committed \(offset)")
+        violations.append("the last committed transaction of writer \(writer) is \(last), but its group committed offset \(offset)")
       }
       return violations
     }

@@ -53,13 +53,13 @@ extension SimAdmin {
     let request = AddRaftVoterRequest(
       clusterId: nil, timeoutMs: 2_000, voterId: node.rawValue, voterDirectoryId: directory,
       listeners: [.init(name: "CONTROLLER", host: NodeSettings.host(node), port: NodeSettings.controllerPort)])
-    self.ask(request) { self.expect($0.errorCode, "a vote for node \(node)", .voterChange, isVoterChange: true) }
+    self.ask(request) { self.expect($0.errorCode, "adding voter \(node)", .voterChange, isVoterChange: true) }
   }
 
   private func removeVoter(_ node: NodeID, _ directory: KafkaUUID) {
     self.client.board.record(.note("takes the vote of node \(node)"), self.client.subject)
     let request = RemoveRaftVoterRequest(clusterId: nil, voterId: node.rawValue, voterDirectoryId: directory)
-    self.ask(request) { self.expect($0.errorCode, "the end of node \(node)'s vote", .voterChange, isVoterChange: true) }
+    self.ask(request) { self.expect($0.errorCode, "removing voter \(node)", .voterChange, isVoterChange: true) }
   }
 
   /// Moves the voters from the configuration into the log.
@@ -127,7 +127,7 @@ extension SimAdmin {
       let request = CreatePartitionsRequest(
         topics: [.init(name: name, count: Int32(3 + choice >> 16 % 4), assignments: nil)], timeoutMs: 2_000, validateOnly: false)
       self.ask(request) { response in
-        for topic in response.results { self.expect(topic.errorCode, "more partitions of \(name)", .partitionsAdded) }
+        for topic in response.results { self.expect(topic.errorCode, "adding partitions to \(name)", .partitionsAdded) }
       }
     default:
       self.ask(DeleteTopicsRequest(topics: [.init(name: name)], topicNames: [name], timeoutMs: 2_000)) { response in
@@ -149,10 +149,10 @@ extension SimAdmin {
     case .none: if let mark { self.client.board.count(mark) }
     // Voters of the configuration have no directories by which they could be named.
     case .unsupportedVersion where isVoterChange && self.beginsStatic, .invalidRequest where isVoterChange && self.beginsStatic:
-      self.client.board.record(.note("\(what) is refused: \(error)"), self.client.subject)
+      self.client.board.record(.note("\(what) was rejected: \(error)"), self.client.subject)
     case .unknownServerError, .invalidRequest, .unsupportedVersion:
-      self.client.board.violate(.process, "\(what) is refused: \(error)")
-    default: self.client.board.record(.note("\(what) is refused: \(error)"), self.client.subject)
+      self.client.board.violate(.process, "\(what) was rejected: \(error)")
+    default: self.client.board.record(.note("\(what) was rejected: \(error)"), self.client.subject)
     }
   }
 }

@@ -94,7 +94,7 @@ final class SimCommittedReader: Sendable {
           if batch.header.nextOffset <= position { continue }
           if batch.header.nextOffset > stable {
             self.client.board.violate(
-              .transactions, "\(partition) is given up to \(batch.header.nextOffset), and decided up to \(stable)")
+              .transactions, "\(partition) returned records up to \(batch.header.nextOffset), beyond the last stable offset \(stable)")
           }
           while let next = ahead.first, next.firstOffset <= batch.header.lastOffset.rawValue {
             aborted.insert(next.producerId)
@@ -125,7 +125,7 @@ final class SimCommittedReader: Sendable {
       if record.offset < position { continue }
       guard var value = record.value, let writer = value.readInteger(as: UInt32.self), let number = value.readInteger(as: UInt32.self),
         let place = value.readInteger(as: UInt32.self)
-      else { return self.client.board.violate(.content, "\(partition) has a record at \(record.offset) that nobody sent") }
+      else { return self.client.board.violate(.content, "\(partition) has a record at \(record.offset) that no producer sent") }
       self.book.read(.init(writer: writer, number: number), Int(place), of: partition, at: record.offset)
     }
   }

@@ -203,8 +203,8 @@ final class SimConsumer: Sendable {
       if self.ledger.isUnclean(order.partition) { return self.goBack(order, to: max(0, answer.divergingEpoch.endOffset)) }
       // It has read, as committed, everything below.
       self.client.board.violate(
-        .committedStays, "\(self.client.name) has read \(order.partition) up to \(order.position), and node \(node) says "
-          + (answer.errorCode == .none ? "that the logs part at \(answer.divergingEpoch.endOffset)" : "\(answer.errorCode)"))
+        .committedStays, "\(self.client.name) consumed \(order.partition) up to \(order.position), but node \(node) returned "
+          + (answer.errorCode == .none ? "a diverging epoch ending at \(answer.divergingEpoch.endOffset)" : "\(answer.errorCode)"))
     }
     let promptly = self.client.follow(leader: answer.currentLeader.leaderId, epoch: answer.currentLeader.leaderEpoch, of: order.partition)
     self.failed(order, promptly: promptly)
@@ -228,7 +228,7 @@ final class SimConsumer: Sendable {
       self.ledger.knew(node, ofTheEndOf: order.leaderEpoch, of: order.partition, at: order.asked)
     {
       self.client.board.violate(
-        .oneLeader, "node \(node) serves \(order.partition) in epoch \(order.leaderEpoch), though it knew that another leads")
+        .oneLeader, "node \(node) served \(order.partition) in epoch \(order.leaderEpoch) after it learned of a new leader")
     }
     guard case .bytes(let bytes)? = answer.records else { return }
     var batches = BatchSequence(bytes)
@@ -242,12 +242,12 @@ final class SimConsumer: Sendable {
         if batch.header.partitionLeaderEpoch < epoch {
           self.client.board.violate(
             .committedStays, "\(order.partition) has a batch of epoch \(batch.header.partitionLeaderEpoch) at \(batch.header.baseOffset), "
-              + "behind one of epoch \(epoch)")
+              + "after a batch of epoch \(epoch)")
         }
         epoch = batch.header.partitionLeaderEpoch
         if batch.header.nextOffset > Offset(answer.highWatermark) {
           self.client.board.violate(
-            .committedStays, "node \(node) gives records of \(order.partition) up to \(batch.header.nextOffset), beyond the high watermark "
+            .committedStays, "node \(node) served records of \(order.partition) up to \(batch.header.nextOffset), above the high watermark "
               + "\(answer.highWatermark)")
         }
         var iterator = try batch.records(using: decompressor)
@@ -256,7 +256,7 @@ final class SimConsumer: Sendable {
           if record.offset > position { self.gap(order, at: position, before: record.offset, node) }
           guard let value = record.value, let id = RecordID(of: value) else {
             self.client.board.violate(
-              .content, "\(order.partition) has a record at \(record.offset) that nobody sent, read from node \(node)")
+              .content, "\(order.partition) has a record at \(record.offset) that no producer sent, fetched from node \(node)")
             return
           }
           records.append(ReadRecord(offset: record.offset, id: id, epoch: epoch))
@@ -272,7 +272,7 @@ final class SimConsumer: Sendable {
   }
 
   private func gap(_ order: Order, at position: Offset, before offset: Offset, _ node: NodeID) {
-    self.client.board.violate(.durability, "\(order.partition) goes on at \(offset) behind \(position), read from node \(node)")
+    self.client.board.violate(.durability, "\(order.partition) skips to offset \(offset) from \(position), fetched from node \(node)")
   }
 
   private func note(
@@ -341,8 +341,8 @@ final class SimConsumer: Sendable {
       }
       if Offset(answer.offset) < end, !self.ledger.mayBeUnaware(known.leader, of: partition, now: asked) {
         self.client.board.violate(
-          .freshness, "node \(known.leader) says that \(partition) ends at \(answer.offset), asked at "
-            + "\(asked.nanoseconds / 1_000_000) ms, when what is below \(end) had been acknowledged or read")
+          .freshness, "node \(known.leader) reported that \(partition) ends at offset \(answer.offset), requested at "
+            + "\(asked.nanoseconds / 1_000_000) ms, after offsets below \(end) were acknowledged or consumed")
       }
     }
   }

@@ -88,7 +88,7 @@ final class SimMember: Sendable {
     case .illegalGeneration, .fencedMemberEpoch: self.beginAnew(keeping: true)
     // The last: the group has become a classic one while this member was out.
     case .unknownMemberId, .groupIdNotFound: self.beginAnew(keeping: false)
-    case let code?: self.client.board.violate(.process, "\(self.client.name) did nothing wrong, and is refused with \(code)")
+    case let code?: self.client.board.violate(.process, "a valid request of \(self.client.name) was rejected with \(code)")
     }
     self.again()
   }

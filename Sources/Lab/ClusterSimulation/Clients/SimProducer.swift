@@ -220,7 +220,7 @@ final class SimProducer: Sendable {
       let id = view.topics[partition.topic]?.id
       let topic = response.responses.first { $0.name == partition.topic || $0.topicId == id && $0.topicId != .zero }
       guard let answer = topic?.partitionResponses.first(where: { $0.index == partition.partition.rawValue }) else {
-        self.client.board.violate(.process, "a produce of \(batch.span) to \(partition) was answered without a word about it")
+        self.client.board.violate(.process, "the Produce response for \(batch.span) omits partition \(partition)")
         continue
       }
       switch answer.errorCode {
@@ -253,7 +253,7 @@ final class SimProducer: Sendable {
     case .outOfOrderSequenceNumber where self.isFirst(line, batch.span), .unknownProducerId, .invalidProducerEpoch:
       // Everything before it was acknowledged, so that the node should know it.
       self.client.board.violate(
-        .durability, "\(partition) refuses \(batch.span), sequence \(batch.sequence), whose predecessors it has acknowledged: "
+        .durability, "\(partition) rejected \(batch.span), sequence \(batch.sequence), after acknowledging all earlier sequences: "
           + "\(answer.errorCode) \(answer.errorMessage ?? "")")
       self.failed(line, batch.span, "\(answer.errorCode)", promptly: false, isOpen: false)
     case .notLeaderOrFollower, .unknownTopicOrPartition, .unknownTopicId, .leaderNotAvailable, .kafkaStorageError, .notEnoughReplicas,
@@ -262,7 +262,7 @@ final class SimProducer: Sendable {
       let isOpen = [.notEnoughReplicasAfterAppend, .requestTimedOut, .notLeaderOrFollower, .kafkaStorageError].contains(answer.errorCode)
       self.failed(line, batch.span, "\(answer.errorCode)", promptly: promptly, isOpen: isOpen)
     default:
-      self.client.board.violate(.process, "\(partition) refuses \(batch.span): \(answer.errorCode) \(answer.errorMessage ?? "")")
+      self.client.board.violate(.process, "\(partition) rejected \(batch.span): \(answer.errorCode) \(answer.errorMessage ?? "")")
       self.failed(line, batch.span, "\(answer.errorCode)", promptly: false, isOpen: true)
     }
   }

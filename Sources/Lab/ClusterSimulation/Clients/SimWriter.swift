@@ -205,7 +205,7 @@ final class SimWriter: Sendable {
     switch code {
     case .producerFenced, .invalidProducerEpoch, .invalidProducerIdMapping: self.fenced(process)
     // Without an epoch for each, a late copy of one transaction's EndTxn can end the next. With it there is no excuse.
-    case _ where self.isNew: self.client.board.violate(.transactions, "\(self.name) did nothing wrong, and is refused with \(code)")
+    case _ where self.isNew: self.client.board.violate(.transactions, "a valid request of \(self.name) was rejected with \(code)")
     default: self.end(process, id, isCommit: false, goesOn: true)
     }
   }

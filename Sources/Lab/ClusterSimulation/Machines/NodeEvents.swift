@@ -108,7 +108,7 @@ struct NodeEvents: BrokerEvents {
     // Changes that were put off may still be on their way.
     node.world.after(.seconds(5)) {
       guard node.isCurrent(life), isStray() else { return }
-      node.board.violate(.process, "node \(node.id) has given up \(partition), and begun it anew though it is not its")
+      node.board.violate(.process, "node \(node.id) removed \(partition), then recreated it although it is not an assigned replica")
     }
   }
 
@@ -131,16 +131,17 @@ struct NodeEvents: BrokerEvents {
       return nil
     case .strayPartition where self.node.settings.plan.movesPartitions: return nil
     // Of a log that was never synced a loss of power may leave records, and not the file that says whose they are.
-    case .strayPartition(_, let reason) where reason.hasSuffix("was ever synced") && self.node.settings.plan.losesPower: return nil
+    case .strayPartition(_, let reason) where reason.hasSuffix("none of its records was flushed") && self.node.settings.plan.losesPower:
+      return nil
     case .topicConfigIgnored, .connectionRefused, .strayPartition: return (.process, "\(event)")
     case .readFailed(_, _, cause: .corrupt), .damageFound, .damageRemains:
-      return self.node.hasRotted || self.node.hadDiskTrouble(self.life) ? nil : (.process, "without any trouble of its disk: \(event)")
+      return self.node.hasRotted || self.node.hadDiskTrouble(self.life) ? nil : (.process, "no disk fault was injected: \(event)")
     case .partitionOffline, .logDirectoryFailed, .checkpointFailed, .backgroundWorkFailed, .flushDeferred, .appendRefused, .readFailed,
       .rewritingFailed, .metadataCloseFailed, .controller(.failed), .controller(.commitDelayed), .controller(.snapshotFailed),
       .controller(.snapshotRefused):
-      return self.node.hadDiskTrouble(self.life) ? nil : (.process, "without any trouble of its disk: \(event)")
+      return self.node.hadDiskTrouble(self.life) ? nil : (.process, "no disk fault was injected: \(event)")
     case .failed(.membership(.registrationTimedOut)): return nil
-    case .failed: return self.node.hadDiskTrouble(self.life) ? nil : (.process, "without any trouble of its disk: \(event)")
+    case .failed: return self.node.hadDiskTrouble(self.life) ? nil : (.process, "no disk fault was injected: \(event)")
     case .replica(_, .refusedTruncation): return (.committedStays, "\(event)")
     default: return nil
     }

@@ -187,7 +187,7 @@ final class SimNode: Sendable {
     guard self.isAlive(number) else { return }
     self.board.count(.failedStart)
     self.board.record(.ended("cannot start: \(error)"), self.subject)
-    if !self.hadDiskTrouble(number), !Self.isUnfounded(error) { self.board.violate(.process, "node \(self.id) does not start: \(error)") }
+    if !self.hadDiskTrouble(number), !Self.isUnfounded(error) { self.board.violate(.process, "node \(self.id) startup failed: \(error)") }
     self.end(losingPower: false)
     // As whoever watches over processes does.
     self.world.after(.milliseconds(500)) { self.begin() }

@@ -12,7 +12,9 @@ final class HTTPConnection: ChannelDuplexHandler {
   private var head: HTTPRequestHead?
   private var body: ByteBuffer?
   private var timer: Scheduled<Void>?
+  /// Nil unless a response is in progress.
   private var task: Task<Void, Never>?
+  private var isInputClosed: Bool = false
 
   /// - Parameters:
   ///   - bodyByteCountMax: a larger request body is read and discarded.
@@ -33,8 +35,10 @@ final class HTTPConnection: ChannelDuplexHandler {
   func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
 
   func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-    // The pipelining handler delays this event until the last response has ended.
-    if event as? ChannelEvent == .inputClosed { context.close(promise: nil) }
+    // The pipelining handler delivers this event after the last request, whose response may still be in progress.
+    guard event as? ChannelEvent == .inputClosed else { return }
+    self.isInputClosed = true
+    if self.task == nil { context.close(promise: nil) }
   }
 
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {
@@ -59,7 +63,12 @@ final class HTTPConnection: ChannelDuplexHandler {
 
   func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
     self.restartTimer(context.channel)
+    guard case .end = self.unwrapOutboundIn(data) else { return context.write(data, promise: promise) }
+    // Writing the end can deliver the next request at once, so update the state first. The body is already flushed.
+    self.task = nil
+    let isLast: Bool = self.isInputClosed
     context.write(data, promise: promise)
+    if isLast { context.close(promise: nil) }
   }
 
   private static func send(_ response: HTTPResponse, to request: HTTPRequestHead, on channel: any Channel) async throws {

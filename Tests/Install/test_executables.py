@@ -28,7 +28,7 @@ def test_the_commit_of_sources_without_git(given, expected, tmp_path):
     assert f'"{expected}"' in (tmp_path / "SourceCommit.swift").read_text()
 
 
-@pytest.mark.parametrize("words", ["help sim run", "sim run --help", "--help sim run"])
+@pytest.mark.parametrize("words", ["help sim run", "sim run --help"])
 def test_help_reaches_the_lab(words):
     done = run(BINARY, *words.split())
     assert done.returncode == 0 and "USAGE: apus sim run" in done.stdout

@@ -81,10 +81,23 @@ struct NodeConsole {
     return (
       condition.isReady,
       .object([
-        ("ready", .bool(condition.isReady)), ("state", .string("\(condition)")),
+        ("ready", .bool(condition.isReady)), ("state", .string(Self.state(of: condition))), ("message", .string("\(condition)")),
         ("node", .integer(Int64(broker.config.nodeID.rawValue))), ("cluster", .string(broker.clusterID)),
       ])
     )
+  }
+
+  /// Programs match on these values, so they must not change. `message` has the text for people.
+  private static func state(of condition: BrokerCondition) -> String {
+    switch condition {
+    case .waitingForQuorum: "waits for a majority of the controllers"
+    case .registering: "waits to be registered by the active controller"
+    case .loadingPartitions(let done, let count): "opens its partitions: \(done) of \(count)"
+    case .catchingUp: "waits to be unfenced"
+    case .serving: "serves"
+    case .fenced: "has lost the controller, and others may lead: waits for its next heartbeat to be answered"
+    case .shuttingDown: "shuts down"
+    }
   }
 
   /// This node itself, if it is a broker, and those that the metadata knows.

@@ -12,7 +12,7 @@ import CommandSupport
 /// Runs `apus sim` and `apus elections` in the `apus-lab` executable.
 enum LabLauncher {
   static func handles(_ arguments: [String]) -> Bool {
-    guard let name = arguments.first(where: { !["help", "--help", "-h"].contains($0) }) else { return false }
+    guard let name = arguments.first(where: { $0 != "help" }) else { return false }
     return name == SimEntry.configuration.commandName || name == ElectionsEntry.configuration.commandName
   }
 

@@ -29,7 +29,7 @@ struct StartCommand: ParsableCommand {
       SIGTERM or SIGINT starts a controlled shutdown, which moves leadership to other brokers. A further SIGINT more than a second \
       later exits immediately, and the next start runs log recovery.
 
-      Exit codes: 0 clean shutdown; 64 invalid arguments; 69 cannot bind a listener; 70 other startup failure; \
+      Exit codes: 0 clean shutdown; 64 usage error; 69 cannot bind a listener; 70 other startup failure; \
       74 unusable data directory; 78 invalid configuration; 130 interrupted by a second signal.
       """)
 

@@ -112,7 +112,7 @@ function raft(voter, quorum) {
   if (!quorum) return 'quorum unreachable';
   if (!voter) return 'no';
   if (voter.id === quorum.leader) return h('strong', null, `active, epoch ${quorum.epoch}`);
-  if (voter.sinceCaughtUpMs === null) return 'voter, never caught up';
+  if (voter.sinceCaughtUpMs === null) return 'voter, not caught up in this epoch';
   if (voter.sinceCaughtUpMs < 2000) return 'voter, up to date';
   return `voter, ${count(voter.lag ?? 0)} records behind for ${duration(voter.sinceCaughtUpMs)}`;
 }

@@ -28,7 +28,7 @@ public enum BrokerCondition: Sendable, Hashable, CustomStringConvertible {
     case .registering: "registering with the active controller"
     case .loadingPartitions(let done, let count): "loading partitions: \(done) of \(count)"
     case .catchingUp: "waiting to be unfenced"
-    case .serving: "serves"
+    case .serving: "ready"
     case .fenced: "waiting for a heartbeat response from the controller; leadership may have moved to other brokers"
     case .shuttingDown: "shutting down"
     }

@@ -10,7 +10,7 @@ import KafkaClient
 struct DebugCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "debug", abstract: "Collect diagnostics.",
-    discussion: "Exit codes: 0 success; 1 failure, with the reason on stderr; 64 invalid arguments.",
+    discussion: "Exit codes: 0 success; 1 failure, with the reason on stderr; 64 usage error.",
     subcommands: [DebugBundle.self])
 }
 
@@ -26,7 +26,7 @@ struct DebugBundle: AsyncParsableCommand {
       Names of topics, groups, clients and hosts are replaced with consistent pseudonyms unless you pass --names. Records and secrets \
       are never included. The archive is a .tar.gz of text files: review it before you share it.
 
-      Exit codes: 0 archive written (about.txt lists anything missing); 1 cannot write the archive; 64 invalid arguments.
+      Exit codes: 0 archive written (about.txt lists anything missing); 1 cannot write the archive; 64 usage error.
       """)
 
   private static let groupsMax = 100

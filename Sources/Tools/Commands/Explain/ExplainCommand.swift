@@ -17,7 +17,7 @@ struct ExplainCommand: ParsableCommand {
 
       `apus cluster explain TOPIC PARTITION` shows the controller's decisions for a partition and needs no recording.
 
-      Exit codes: 0 success; 1 no recording found, or a recording is unreadable; 64 invalid arguments.
+      Exit codes: 0 success; 1 no recording found, or a recording is unreadable; 64 usage error.
       """)
 
   @Argument(help: ArgumentHelp("Flight recordings, or data directories that contain them.", valueName: "path")) var paths: [String]

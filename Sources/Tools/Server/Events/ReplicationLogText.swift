@@ -17,7 +17,7 @@ enum ReplicationLogText {
     case .staleAnswer(let epoch): "ignored a stale AlterPartition response for partition epoch \(epoch)"
     case .underMinInSync(let count, let minimum): "ISR size \(count) is below min.insync.replicas=\(minimum)"
     case .leaseEnded(let highWatermark):
-      "leader lease expired; the high watermark stays at \(highWatermark) until the controller responds to a heartbeat"
+      "no valid leader lease; the high watermark stays at \(highWatermark) until the controller responds to a heartbeat"
     case .slept(let delay): "the process stalled; the ISR check ran \(delay.wholeMilliseconds) ms late"
     case .following(let leader, let end, let highWatermark):
       "following leader \(leader.node) in epoch \(leader.epoch) from log end offset \(end), high watermark \(highWatermark)"
@@ -37,7 +37,7 @@ enum ReplicationLogText {
     case .timedOut: "controlled shutdown timed out"
     case .noController: "no active controller was reachable"
     case .notRegistered: "the broker was not registered"
-    case .unasked: "controlled shutdown was not requested"
+    case .unasked: "no leadership handover"
     }
   }
 

@@ -3,13 +3,14 @@ SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 .PHONY: help build build-apus demo test test-long lint docs sim sweep mutants elections run cluster cluster-down failover bench \
-  bench-reference micro image up down tidy fuzz clean
+  bench-reference micro image up down tidy fuzz clean test-swift test-compute build-tests
 
 # Docs/internals/build.md explains these flags. DEBUG_INFO=dwarf adds line numbers to backtraces and profiles.
 DEBUG_INFO ?= none
 SWIFT_FLAGS := -debug-info-format $(DEBUG_INFO) --disable-index-store
 SWIFT_BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=67108864 swift build $(SWIFT_FLAGS)
 RELEASE := $(SWIFT_BUILD) -c release --static-swift-stdlib -Xswiftc -cross-module-optimization
+SWIFT_TEST := swift test $(SWIFT_FLAGS) --scratch-path .build/tests --skip-build --disable-xctest
 APUS := .build/release/apus
 PYTEST := .build/venv/bin/python -m pytest -c Tests/pytest.ini
 
@@ -22,15 +23,18 @@ IMAGE_ARGUMENTS = --build-arg BINARY_FROM=$(BINARY_FROM) --build-arg SOURCE_COMM
 # many threads as there are processors, and a test that waits for its turn must not run out of time.
 LIVE := ^((KafkaClientTests|NIONetworkTests|NIOServerTests|ApusTests|ConsoleTests|ObservabilityTests)\.|BrokerTests\.FetcherChurnTests)
 
+MARKERS := $(if $(LONG_TESTS),,not long and)
+# Python tests mostly wait, so there can be more of them than cores.
+TEST_JOBS ?= 3
+FILTER ?= .
 SIM_SEEDS ?= 10000
 SWEEP_MINUTES ?= 60
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-16s %s\n", $$1, $$2 }'
 
-build: ## build .build/release/apus and apus-lab, the simulator and election harness
-	@.ci/setup build
-	$(RELEASE)
+build: build-apus ## build .build/release/apus and apus-lab, the simulator and election harness
+	$(RELEASE) --product apus-lab
 
 build-apus: ## build only .build/release/apus
 	@.ci/setup build
@@ -39,16 +43,27 @@ build-apus: ## build only .build/release/apus
 demo: build-apus ## build, start three nodes, kill the leader and show that nothing is lost
 	@Tests/Demo/demo.sh
 
-# For half of its time the release build has work for one processor only. The tests that compute need no quiet, and run beside it.
-test: ## install what the tests need, and run every test
+# The release build often has work for only one core, so the debug build and the compute-bound tests run beside it.
+test: ## install what the tests need, and run the quick suite
 	@.ci/setup test
-	swift build --build-tests
-	@echo "building the release, and testing meanwhile"
-	@mkdir -p .build; $(RELEASE) --ignore-lock > .build/release.log 2>&1 & build=$$!; trap 'kill $$build 2>/dev/null || true' EXIT; \
-	swift test --ignore-lock --skip-build --skip '$(LIVE)'; \
-	wait $$build || { cat .build/release.log; exit 1; }
-	swift test --skip-build --filter '$(LIVE)'
-	$(PYTEST) Tests/Benchmarks Tests/Chaos Tests/Clients Tests/Cluster Tests/Console Tests/Crash Tests/Demo Tests/Docker Tests/Elections Tests/Observe Tests/Simulation
+	$(MAKE) --no-print-directory --jobs=2 build test-compute
+	$(SWIFT_TEST) --filter '$(LIVE)'
+	$(PYTEST) Tests -m '$(MARKERS) not serial' --numprocesses=$(TEST_JOBS) --dist=loadfile
+	$(PYTEST) Tests -m '$(MARKERS) serial'
+
+test-long: ## run every test, with all seeds and the long campaigns
+	@.ci/setup long
+	LONG_TESTS=1 $(MAKE) --no-print-directory test
+
+test-swift: build-tests ## run the Swift tests that match FILTER
+	$(SWIFT_TEST) --filter '$(FILTER)'
+
+test-compute: build-tests
+	$(SWIFT_TEST) --skip '$(LIVE)'
+
+build-tests:
+	@.ci/setup build
+	$(SWIFT_BUILD) --scratch-path .build/tests --build-tests --disable-xctest
 
 lint: ## lint the files added after the first release
 	@.ci/setup test
@@ -116,8 +131,8 @@ micro: ## the microbenchmarks of codecs, batches, checksums, appends and reads
 	@.ci/setup build
 	cd Benchmarks && swift package --allow-writing-to-package-directory benchmark
 
-tidy: ## only the checks of layering, size and style
-	swift test $(SWIFT_FLAGS) --filter Tidy
+tidy: build-tests ## only the checks of layering, size and style
+	$(SWIFT_TEST) --filter Tidy
 
 clean: ## remove everything that was built
 	rm -rf .build Benchmarks/.build Tests/Fuzz/.build

@@ -11,6 +11,12 @@ def pytest_sessionstart(session):
         pytest.exit(f"{BINARY} is missing: build it with `make build`", returncode=3)
 
 
+def pytest_itemcollected(item):
+    quick = item.get_closest_marker("long_except")
+    if quick and item.callspec.id not in quick.args:
+        item.add_marker("long")
+
+
 @pytest.fixture(scope="session")
 def broker(tmp_path_factory):
     """One broker with default settings, except that large records are let in, shared by the tests that only need topics of their own."""

@@ -34,6 +34,8 @@ def broker(request, programs, tmp_path_factory):
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
+@pytest.mark.long
+@pytest.mark.serial
 def test_the_generator_is_not_the_limit(programs, protocol):
     """Of one processor's second it makes do with a fraction for as many records as any of these brokers takes in one."""
     sink = subprocess.Popen([programs / "sink", "100"], stdout=subprocess.PIPE, text=True)

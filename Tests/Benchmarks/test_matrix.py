@@ -51,6 +51,7 @@ def test_a_workload_beside_a_running_broker(output, tmp_path):
     assert "prefers-color-scheme: dark" in picture and "flush os" in picture
 
 
+@pytest.mark.long
 def test_a_run_that_was_killed_goes_on(output):
     first = start(output, "--only", "flush os", "--rounds", "2")
     assert "round 1 of 2, flush os, apus" in first.stderr.readline()
@@ -66,6 +67,7 @@ def test_a_run_that_was_killed_goes_on(output):
     assert not (ROOT / f".build/bench.{first.pid}.matrix").exists()
 
 
+@pytest.mark.long
 def test_a_finished_run_is_not_resumed(output):
     for _ in range(2):
         code, _, errors = finish(start(output, "--only", "flush os", "--rounds", "1"))

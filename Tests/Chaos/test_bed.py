@@ -132,6 +132,7 @@ def test_clock(bed):
         bed.chaos("heal", leader)
 
 
+@pytest.mark.long
 def test_run(bed):
     summary = json.loads(bed.chaos("run", "--minutes", 0.25, "--seed", 415, "--faults", "kill", "partition", "--json"))
     # A kill comes after it, if the machine is quick enough for both.

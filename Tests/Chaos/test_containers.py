@@ -8,7 +8,7 @@ import pytest
 
 from beds import in_containers
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.timeout(900), pytest.mark.serial]
 LISTEN = "import socket, time; held = socket.create_server(('127.0.0.1', int(input()))); print('listens', flush=True); time.sleep(600)"
 
 

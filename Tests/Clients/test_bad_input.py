@@ -342,6 +342,7 @@ def test_requests_on_one_connection_are_answered_in_order(broker, healthy):
         assert time.monotonic() - began > 0.6
 
 
+@pytest.mark.long
 def test_running_out_of_file_descriptors(start, topic):
     """Nobody can be let in and no file opened for a while: what fails may be tried again, and nothing goes out of service."""
     running = start(wrapper=["prlimit", "--nofile=120:120"])

@@ -135,6 +135,7 @@ def test_record_over_the_topics_limit_is_refused(broker, topic):
     assert [m.value() for m in read(broker, topic, 1)] == [b"small"]
 
 
+@pytest.mark.long
 def test_one_million_records_round_trip(broker, topic):
     create(broker, topic)
     producer = producer_for(

@@ -3,34 +3,12 @@
 import json
 import os
 import signal
-import socket
 import time
-from collections import deque
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 
 from apus_process import Apus, apus
-
-# Whoever was given one of these may not listen on it yet.
-RECENT_PORTS = deque(maxlen=100)
-
-
-def free_ports(count):
-    """Ports that nobody listens on now, and that nobody was given a moment ago. All are held at once, so that none is given twice."""
-    held, ports = [], []
-    try:
-        while len(ports) < count:
-            held.append(socket.socket())
-            # As the processes bind them: a port that lies in TIME_WAIT can be used again.
-            held[-1].setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            held[-1].bind(("127.0.0.1", 0))
-            if (port := held[-1].getsockname()[1]) not in RECENT_PORTS:
-                ports.append(port)
-        RECENT_PORTS.extend(ports)
-        return ports
-    finally:
-        for each in held:
-            each.close()
+from ports import free_ports
 
 
 class Node(Apus):

@@ -17,6 +17,8 @@ ROUNDS = int(os.environ.get("FAILOVER_ROUNDS", 1))
 # waits for a node that is gone would show: its own wait for an answer is a minute, and Kafka's session of a broker 9 s.
 LIMIT_MS = 5_000
 
+pytestmark = pytest.mark.serial
+
 
 def run(tmp_path, *arguments):
     out = tmp_path / "failover.json"
@@ -30,6 +32,7 @@ def run(tmp_path, *arguments):
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.long_except("kill-leader-and-controller")
 def test_nothing_is_lost(fault, tmp_path):
     if FAULTS[fault].needs_lab and (reason := unavailable()):
         pytest.skip(reason)
@@ -41,17 +44,20 @@ def test_nothing_is_lost(fault, tmp_path):
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.long
 def test_short_pauses_are_no_failures(tmp_path):
     result = run(tmp_path, "--faults", "pauses", "--pause-seconds", "10", "--client", "tuned")
     assert (result["quorum_elections"], result["partition_elections"]) == (0, 0) and not result["errors"]
 
 
+@pytest.mark.long
 def test_one_broker(tmp_path):
     result = run(tmp_path, "--single")
     assert not result["errors"] and result["records"]["acknowledged"] > 0
     assert result["unavailable_ms"]["p50"] >= result["restart_ms"]["p50"] * 0.5
 
 
+@pytest.mark.long
 def test_every_partition_of_many_takes_a_record_again():
     script = Path(__file__).with_name("failover_of_all.py")
     faults = ["none", "kill-leader-and-controller"]

@@ -177,6 +177,7 @@ def test_members_of_all_libraries_come_and_go(group, brokers):
 
 
 @pytest.mark.parametrize("brokers", [1, 3])
+@pytest.mark.long
 def test_fifty_members(group, brokers):
     everybody = group(brokers, partitions=60)
     everybody.produce(3)

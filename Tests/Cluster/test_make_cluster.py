@@ -7,6 +7,8 @@ import pytest
 
 from apus_process import BINARY
 
+pytestmark = pytest.mark.serial
+
 
 def test_make_cluster(tmp_path):
     script = os.path.join(os.path.dirname(__file__), "three.sh")

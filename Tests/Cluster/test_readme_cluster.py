@@ -12,6 +12,8 @@ from manual import PAGES, blocks
 
 SCRIPT = ROOT / "Tests/Cluster/three.sh"
 
+pytestmark = pytest.mark.serial
+
 
 def run_page(page, directory):
     """Returns the output. The ports are fixed, so check them first: the examples must not modify a cluster that is already running."""

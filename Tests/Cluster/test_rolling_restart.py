@@ -11,6 +11,8 @@ from probe import CLIENTS, INTERVAL, PYTHON_CLIENTS, Probe, check
 COUNTS = [int(count) for count in os.environ.get("ROLLING_NODES", "3").split(",")]
 PARTITIONS = 4
 
+pytestmark = pytest.mark.serial
+
 
 @pytest.mark.parametrize("count", COUNTS)
 def test_a_rolling_restart_costs_nothing(cluster, topic, count):

@@ -19,6 +19,8 @@ from test_groups import SETTINGS, coordinator_partition
 
 PARTITIONS = 6
 
+pytestmark = pytest.mark.serial
+
 
 class Applications:
     """Processes that transform `source` into `target`. The first of them finds a transaction that its former life has left open."""
@@ -87,6 +89,7 @@ def assert_each_once(nodes, sent, group):
 
 @pytest.mark.parametrize("brokers", [1, 3])
 @pytest.mark.parametrize("library", LIBRARIES)
+@pytest.mark.long_except("aiokafka-3")
 def test_each_record_counts_once(cluster, applications, library, brokers):
     """While records flow, an application dies, the coordinator of its transactions, that of its group, or a partition's leader: each at
     least once, in a random order and at random moments. KILL_SEED repeats the choices of a run."""

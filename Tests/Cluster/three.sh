@@ -12,7 +12,7 @@ bootstrap=127.0.0.1:9092,127.0.0.1:9094,127.0.0.1:9096
 # The process of a node, if it runs: a number from an earlier run may belong to somebody else by now.
 running() {
   local pid
-  pid=$(cat "$data/node-$1.pid" 2>/dev/null) && ps -o args= -p "$pid" | grep -qF -- "--data $data/node-$1 " && echo "$pid"
+  pid=$(cat "$data/node-$1.pid" 2>/dev/null) && ps -ww -o args= -p "$pid" | grep -qF -- "--data $data/node-$1 " && echo "$pid"
 }
 
 start() {

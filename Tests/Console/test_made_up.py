@@ -39,6 +39,7 @@ def shown(page):
 
 
 @pytest.mark.parametrize("name", PAGES)
+@pytest.mark.long_except(*list(PAGES)[:3])
 def test_everybody_can_use_it(small, open_page, name):
     page = open_page(small.url, PAGES[name])
     for width, scheme in [(1280, "light"), (400, "dark")]:

@@ -9,6 +9,8 @@ from playwright.sync_api import expect
 MARKUP = '<img src=x onerror="window.harmed = true">'
 VALUE = '{"id": 12345678901234567890, "price": 1.10, "items": [], "note": %s}' % json.dumps(MARKUP)
 
+pytestmark = pytest.mark.serial
+
 
 @pytest.fixture(scope="module")
 def records(cluster):

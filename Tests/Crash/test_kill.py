@@ -81,6 +81,7 @@ class Load:
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("idempotent", [True, False], ids=["idempotent", "plain"])
+@pytest.mark.long_except("idempotent")
 def test_kill_under_load(start, topic, idempotent):
     generator = random.Random(11)
     # Small segments, so that the kills also fall on rolls.

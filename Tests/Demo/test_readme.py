@@ -73,7 +73,7 @@ def test_word_limit(page):
 def test_make_targets_named_in_the_manual_exist():
     named = {page: set(re.findall(r"(?:^|\$ |sudo |&& )make ([a-z][a-z-]*)", code(page), re.MULTILINE)) for page in PAGES}
     assert {"demo", "test", "run", "bench"} <= named["README.md"]
-    makefiles = ["Makefile", *re.findall(r"^include (\S+)", read("Makefile"), re.MULTILINE)]
+    makefiles = ["Makefile", *re.findall(r"^-?include (\S+)", read("Makefile"), re.MULTILINE)]
     known = {target for file in makefiles for target in re.findall(r"^([a-z-]+):", read(file), re.MULTILINE)}
     # Help text is wrapped prose inside code blocks, where a line may begin with the verb "make".
     assert not {page: targets - known for page, targets in named.items() if page not in GENERATED and targets - known}

@@ -12,7 +12,7 @@ from cluster import free_ports
 from engine import run
 
 IMAGE, NAME = "apus-test", f"apus-test-{os.getpid()}"
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.timeout(900), pytest.mark.serial]
 
 
 class Broker:

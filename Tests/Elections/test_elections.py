@@ -45,6 +45,7 @@ def test_tables_can_be_read_by_other_programs(tmp_path):
     assert float(summary[0]["takeover_max_ms"]) == longest
 
 
+@pytest.mark.serial
 def test_real_processes(monkeypatch):
     """Killed, and stopped and let go on, by real signals."""
     # Votes and leases are synced there, and one slow sync of a real disk is longer than these timeouts.
@@ -114,6 +115,7 @@ def test_the_page_in_a_browser(tmp_path):
     assert shown.stdout.count('class="m"') > 10 and 'class="leads"' in shown.stdout and 'class="gone"' in shown.stdout
 
 
+@pytest.mark.long
 def test_the_quick_report(tmp_path):
     done = subprocess.run(
         [sys.executable, ROOT / "Benchmarks/elections/report.py", "--quick", "--binary", BINARY, "--output", tmp_path],

@@ -190,6 +190,7 @@ def sim(*arguments):
 
 
 @pytest.mark.parametrize(("seed", "nodes", "seconds", "load", "faults"), SEEDS, ids=[str(seed) for seed, *_ in SEEDS])
+@pytest.mark.long_except(*(str(seed) for seed, *_ in SEEDS[::-4]))
 def test_what_was_found_is_not_found_again(seed, nodes, seconds, load, faults):
     cluster = ["--roles" if nodes == "separate" else "--nodes", nodes]
     done = sim("--seeds", 1, "--seed", seed, *cluster, "--seconds", seconds, "--load", load, "--faults", ",".join(faults), "--json")
@@ -206,6 +207,7 @@ def test_what_is_open(case):
     test_what_was_found_is_not_found_again(*case)
 
 
+@pytest.mark.long
 def test_there_was_every_kind_of_trouble():
     """A simulation in which nothing happens proves nothing."""
     if len(coverage) < len(SEEDS):
@@ -217,6 +219,7 @@ def test_there_was_every_kind_of_trouble():
     assert set(re.split(r",\s+", kinds)) == {*SIGNS, "slow-opening"}
 
 
+@pytest.mark.long
 def test_with_upkeep_leaders_are_balanced_unasked():
     def elections(faults):
         lines = sim("--seeds", 12, "--seed", 1, "--load", "varied", "--faults", faults, "--json").stdout.splitlines()[:12]

@@ -3,11 +3,13 @@ import Testing
 /// Reads the sources as text and reports every broken rule as `file:line: what`.
 @Suite struct TidyTests {
   let repository = Repository()
+  /// Read once for all rules.
+  static let files = Result { try Repository().swiftFiles(in: ["Sources", "Tests", "Benchmarks"]) }
 
   @Test(arguments: Rules.all.map(\.name))
   func everyFile(keeps name: String) throws {
     let rule = try #require(Rules.all.first { $0.name == name })
-    let files = try self.repository.swiftFiles(in: ["Sources", "Tests", "Benchmarks"])
+    let files = try Self.files.get()
     #expect(files.count > 30, "the sources were not found")
     for offence in files.flatMap(rule.check) { Issue.record("\(offence)") }
   }

@@ -1,4 +1,5 @@
 import ClusterSimulation
+import TestSupport
 import Testing
 
 #if APUS_MUTANTS
@@ -6,7 +7,7 @@ import Testing
   /// are those that a debug build finds in a few seconds.
   @Suite("Mutants in a cluster")
   struct ClusterMutantTests {
-    @Test("Every bug is found within its seeds", arguments: MutantCase.all.filter(\.isQuick))
+    @Test("Every bug is found within its seeds", arguments: Campaign.cases(MutantCase.all.filter(\.isQuick)))
     func found(_ mutant: MutantCase) {
       let report = mutant.find()
       #expect(report != nil, "nothing was found in seeds \(mutant.seeds)")

@@ -1,4 +1,5 @@
 import ClusterSimulation
+import TestSupport
 import Testing
 
 /// Whole clusters, their clients and their troubles in virtual time. A seed that fails prints its story and the command that shows it
@@ -44,7 +45,7 @@ struct SimulationTests {
     for mark in [.kill, .groupAssigned, .offsetCommitted] as [Coverage.Mark] { #expect(coverage[mark] > 0, "no \(mark.name)") }
   }
 
-  @Test("What applications write in transactions is read as a whole, once, or never")
+  @Test("What applications write in transactions is read as a whole, once, or never", .enabled(if: Campaign.isLong))
   func transactions() {
     var options = Self.options
     options.load = .transactions
@@ -85,7 +86,7 @@ struct SimulationTests {
     #expect(report.trace.contains { $0.contains("acknowledged") })
   }
 
-  @Test("Seeds that nobody has seen before")
+  @Test("Seeds that nobody has seen before", .enabled(if: Campaign.isLong))
   func fresh() {
     let first = UInt64.random(in: 0..<1 << 48)
     let options = SimulationOptions(nodeCount: 3, duration: .seconds(40))

@@ -1,6 +1,7 @@
 import Base
 import Model
 import Raft
+import TestSupport
 import Testing
 
 #if APUS_MUTANTS
@@ -43,7 +44,7 @@ struct MutantTests {
       properties: ["one voter change", "voter change"]),
   ]
 
-  @Test("Every bug is found within 100 seeds", arguments: cases)
+  @Test("Every bug is found within 100 seeds", arguments: Campaign.cases(cases))
   func found(_ mutant: Case) {
     for seed in 0..<Self.seedsMax {
       guard let violation = SimRun(seed: seed, focus: mutant.focus, mutants: mutant.mutant).violation else { continue }

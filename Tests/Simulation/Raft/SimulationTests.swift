@@ -1,6 +1,7 @@
 import Base
 import Model
 import Raft
+import TestSupport
 import Testing
 
 #if canImport(Glibc)
@@ -17,7 +18,7 @@ import Musl
 struct SimulationTests {
   static var seeds: Range<UInt64> {
     let parts = getenv("RAFT_SEEDS").map { String(cString: $0) }?.split(separator: "-").compactMap { UInt64($0) } ?? []
-    return parts.count == 2 && parts[0] < parts[1] ? parts[0]..<parts[1] : 0..<100
+    return parts.count == 2 && parts[0] < parts[1] ? parts[0]..<parts[1] : Campaign.seeds(0..<100)
   }
 
   @Test("Keeps Raft's promises whatever happens, and recovers when it is over")
@@ -53,13 +54,13 @@ struct SimulationTests {
     if run.violation != nil { Issue.record("\(SimRun.story(of: regression.seed))") }
   }
 
-  @Test("Reads stay linearizable with leaders that do not know that they are deposed", arguments: 0..<20 as Range<UInt64>)
+  @Test("Reads stay linearizable with leaders that do not know that they are deposed", arguments: Campaign.seeds(0..<20))
   func reads(_ seed: UInt64) {
     let run = SimRun(seed: seed, focus: .reads)
     if run.violation != nil { Issue.record("\(SimRun.story(of: seed, focus: .reads))") }
   }
 
-  @Test("Leaders that die as soon as they lead lose nothing", arguments: 0..<20 as Range<UInt64>)
+  @Test("Leaders that die as soon as they lead lose nothing", arguments: Campaign.seeds(0..<20))
   func elections(_ seed: UInt64) {
     let run = SimRun(seed: seed, focus: .elections)
     if run.violation != nil { Issue.record("\(SimRun.story(of: seed, focus: .elections))") }

@@ -3,6 +3,7 @@ import Broker
 import Environment
 import Model
 import NIOCore
+import TestSupport
 import Testing
 import VirtualWorld
 import Wire
@@ -38,7 +39,7 @@ struct DamagedDirectoryTests {
 
   @Test(
     "Whatever bit of it has changed, a node starts or says which file is wrong, and gives out no wrong byte",
-    arguments: 0..<6 as Range<UInt64>)
+    arguments: Campaign.seeds(0..<6))
   func everyKindOfFile(seed: UInt64) throws {
     var generator = SeededGenerator(seed: seed)
     for round in 0..<30 as Range<UInt64> {

@@ -4,6 +4,7 @@ import Environment
 import Model
 import NIOCore
 import Records
+import TestSupport
 import Testing
 import VirtualWorld
 import Wire
@@ -154,7 +155,7 @@ struct PowerFailureTests {
     }
   }
 
-  @Test("At any change of the disk it costs nothing that was acknowledged", arguments: [LossMode.all, .scattered])
+  @Test("At any change of the disk it costs nothing that was acknowledged", arguments: Campaign.cases([LossMode.all, .scattered]))
   func everyChange(mode: LossMode) throws {
     var change = 0
     while true {

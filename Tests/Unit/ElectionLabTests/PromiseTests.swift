@@ -1,5 +1,6 @@
 import Base
 import ElectionLab
+import TestSupport
 import Testing
 
 /// What the algorithms promise they keep in every scenario, and what they do not promise is seen to break: a laboratory that could not see
@@ -75,7 +76,7 @@ import Testing
     }
   }
 
-  @Test(arguments: [2, 7, 25]) func anyNumberOfNodes(count: Int) throws {
+  @Test(arguments: Campaign.isLong ? [2, 7, 25] : [2, 7]) func anyNumberOfNodes(count: Int) throws {
     // A quorum's lease is slow in debug builds.
     for contender in Contender.all where count < 10 || !contender.name.hasPrefix("lease-quorum") {
       let row = try self.row(contender.name, "leader-crash", nodes: count, seeds: 1...1)

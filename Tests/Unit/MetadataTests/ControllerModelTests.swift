@@ -1,6 +1,7 @@
 import Base
 import Model
 import Replication
+import TestSupport
 import Testing
 
 @testable import Metadata
@@ -11,7 +12,7 @@ import Testing
   static let seeds = 60 as UInt64
   static let steps = 400
 
-  @Test(arguments: 0..<Self.seeds) func anyLife(_ seed: UInt64) {
+  @Test(arguments: Campaign.seeds(0..<Self.seeds)) func anyLife(_ seed: UInt64) {
     let world = Self.live(seed: seed, mutant: nil)
     #expect(world.violations.isEmpty, "seed \(seed)")
   }
@@ -42,7 +43,7 @@ import Testing
 
   #if DEBUG
     /// Each mistake is noticed within eight times as many lives as the other test lives.
-    @Test(arguments: ControllerMutant.allCases) func mutantsAreFound(_ mutant: ControllerMutant) {
+    @Test(arguments: Campaign.cases(ControllerMutant.allCases)) func mutantsAreFound(_ mutant: ControllerMutant) {
       let finder = (0..<8 * Self.seeds).first { !Self.live(seed: $0, mutant: mutant).violations.isEmpty }
       #expect(finder != nil)
     }

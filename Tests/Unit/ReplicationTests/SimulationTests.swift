@@ -1,11 +1,12 @@
 import Base
 import Model
 import Replication
+import TestSupport
 import Testing
 
 @Suite("A cluster of replicas under faults")
 struct SimulationTests {
-  @Test("Whatever goes wrong, what is promised holds, and all is well again soon after", arguments: 0..<20)
+  @Test("Whatever goes wrong, what is promised holds, and all is well again soon after", arguments: Campaign.seeds(0..<20))
   func seeds(part: UInt64) {
     for seed in part * 4..<(part + 1) * 4 {
       let outcome = Simulation.run(seed: seed)

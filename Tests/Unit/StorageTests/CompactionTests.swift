@@ -5,6 +5,7 @@ import Model
 import NIOCore
 import Records
 import Storage
+import TestSupport
 import Testing
 import VirtualWorld
 
@@ -71,7 +72,7 @@ struct CompactionTests {
   @Test("A loss of power at any moment leaves the old segments or the new ones")
   func power() { self.run(0..<80, .init()) }
 
-  @Test("A loss of power at every single change of the disk does so too", arguments: LossMode.allCases)
+  @Test("A loss of power at every single change of the disk does so too", arguments: Campaign.cases(LossMode.allCases.reversed()))
   func everyChange(mode: LossMode) {
     for seed in [UInt64(0)] {
       var change = 0

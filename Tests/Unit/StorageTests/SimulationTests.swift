@@ -1,5 +1,6 @@
 import Foundation
 import Storage
+import TestSupport
 import Testing
 import VirtualWorld
 
@@ -7,7 +8,7 @@ import VirtualWorld
 /// time for.
 @Suite struct SimulationTests {
   private func run(_ usual: Range<UInt64>, _ options: LogSimulation.Options) {
-    var seeds = usual
+    var seeds = Campaign.seeds(usual)
     if let text = ProcessInfo.processInfo.environment["APUS_SEEDS"] {
       let bounds = text.split(separator: ".").compactMap { UInt64($0.drop { $0 == "<" }) }
       if bounds.count == 2 { seeds = bounds[0]..<bounds[1] }

@@ -1,12 +1,13 @@
 import Base
 import Controller
 import Model
+import TestSupport
 import Testing
 import VirtualWorld
 
 /// The metadata log's replicas on disks and wires that fail.
 @Suite struct QuorumSimulationTests {
-  @Test(arguments: 1...12 as ClosedRange<UInt64>)
+  @Test(arguments: Campaign.seeds(1..<13))
   func whateverHappensNothingAcknowledgedIsLost(_ seed: UInt64) {
     let simulation = QuorumSimulation(seed: seed, nodeCount: seed.isMultiple(of: 3) ? 5 : 3)
     simulation.run(trouble: .seconds(8))

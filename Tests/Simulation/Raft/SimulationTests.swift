@@ -18,7 +18,7 @@ import Musl
 struct SimulationTests {
   static var seeds: Range<UInt64> {
     let parts = getenv("RAFT_SEEDS").map { String(cString: $0) }?.split(separator: "-").compactMap { UInt64($0) } ?? []
-    return parts.count == 2 && parts[0] < parts[1] ? parts[0]..<parts[1] : Campaign.seeds(0..<100)
+    return parts.count == 2 && parts[0] < parts[1] ? parts[0]..<parts[1] : 0..<100
   }
 
   @Test("Keeps Raft's promises whatever happens, and recovers when it is over")

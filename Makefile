@@ -10,7 +10,9 @@ DEBUG_INFO ?= none
 SWIFT_FLAGS := -debug-info-format $(DEBUG_INFO) --disable-index-store
 SWIFT_BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=67108864 swift build $(SWIFT_FLAGS)
 RELEASE := $(SWIFT_BUILD) -c release --static-swift-stdlib -Xswiftc -cross-module-optimization
-SWIFT_TEST := swift test $(SWIFT_FLAGS) --scratch-path .build/tests --skip-build --disable-xctest
+SWIFT_TEST := swift test $(SWIFT_FLAGS) --scratch-path .build/tests --skip-build --disable-xctest --enable-swift-testing
+# `swift test` also succeeds when it runs nothing.
+REQUIRE_TESTS := 2>&1 | awk '{ print; fflush() } /Test run with [1-9]/ { ran = 1 } END { if (!ran) { print "no Swift test ran"; exit 1 } }'
 APUS := .build/release/apus
 PYTEST := .build/venv/bin/python -m pytest -c Tests/pytest.ini
 
@@ -47,7 +49,7 @@ demo: build-apus ## build, start three nodes, kill the leader and show that noth
 test: ## install what the tests need, and run the quick suite
 	@.ci/setup test
 	$(MAKE) --no-print-directory --jobs=2 build test-compute
-	$(SWIFT_TEST) --filter '$(LIVE)'
+	$(SWIFT_TEST) --filter '$(LIVE)' $(REQUIRE_TESTS)
 	$(PYTEST) Tests -m '$(MARKERS) not serial' --numprocesses=$(TEST_JOBS) --dist=loadfile
 	$(PYTEST) Tests -m '$(MARKERS) serial'
 
@@ -56,10 +58,10 @@ test-long: ## run every test, with all seeds and the long campaigns
 	LONG_TESTS=1 $(MAKE) --no-print-directory test
 
 test-swift: build-tests ## run the Swift tests that match FILTER
-	$(SWIFT_TEST) --filter '$(FILTER)'
+	$(SWIFT_TEST) --filter '$(FILTER)' $(REQUIRE_TESTS)
 
 test-compute: build-tests
-	$(SWIFT_TEST) --skip '$(LIVE)'
+	$(SWIFT_TEST) --skip '$(LIVE)' $(REQUIRE_TESTS)
 
 build-tests:
 	@.ci/setup build
@@ -132,7 +134,7 @@ micro: ## the microbenchmarks of codecs, batches, checksums, appends and reads
 	cd Benchmarks && swift package --allow-writing-to-package-directory benchmark
 
 tidy: build-tests ## only the checks of layering, size and style
-	$(SWIFT_TEST) --filter Tidy
+	$(SWIFT_TEST) --filter Tidy $(REQUIRE_TESTS)
 
 clean: ## remove everything that was built
 	rm -rf .build Benchmarks/.build Tests/Fuzz/.build

@@ -13,7 +13,7 @@ import Musl
 #endif
 
 /// Whole quorums in virtual time. A seed that fails prints what happened; `RAFT_SEEDS=from-to` runs others, and a release build runs
-/// them ten times faster: `RAFT_SEEDS=0-20000 swift test -c release --filter RaftSimulation`.
+/// them ten times faster: `RAFT_SEEDS=0-20000 swift test -c release --disable-xctest --enable-swift-testing --filter RaftSimulation`.
 @Suite("A quorum in trouble")
 struct SimulationTests {
   static var seeds: Range<UInt64> {

@@ -59,7 +59,9 @@ class Setting:
 
     def create_topics(self):
         for topic, count in {TOPIC: self.partitions, **self.others}.items():
-            self.cluster.apus("topic", "create", topic, "--partitions", count, "--replication-factor", 3, "--config", "min.insync.replicas=2")
+            # A create that the broker retries towards the controller may find its own topic.
+            self.cluster.apus("topic", "create", topic, "--if-not-exists", "--partitions", count, "--replication-factor", 3,
+                              "--config", "min.insync.replicas=2")
 
     def settle(self):
         """Every replica in sync, and every partition led by its preferred leader: each node leads as many as the others."""

@@ -14,6 +14,9 @@ from installation import PLAIN_ENVIRONMENT, background, check_file_survives_lead
 UNIT = "usr/lib/systemd/system/apus.service"
 CONFIGURATION = "/etc/apus/server.properties"
 
+# Copying the executables delays the fsync calls of other clusters.
+pytestmark = pytest.mark.serial
+
 
 def require(program):
     if not shutil.which(program):

@@ -16,6 +16,9 @@ MODES = {
     "share/fish/vendor_completions.d/apus.fish": 0o644,
 }
 
+# Copying the executables delays the fsync calls of other clusters.
+pytestmark = pytest.mark.serial
+
 
 def file_modes(directory):
     return {str(path.relative_to(directory)): path.stat().st_mode & 0o777 for path in directory.rglob("*") if path.is_file()}

@@ -59,9 +59,7 @@ class Setting:
 
     def create_topics(self):
         for topic, count in {TOPIC: self.partitions, **self.others}.items():
-            # A create that the broker retries towards the controller may find its own topic.
-            self.cluster.apus("topic", "create", topic, "--if-not-exists", "--partitions", count, "--replication-factor", 3,
-                              "--config", "min.insync.replicas=2")
+            self.cluster.apus("topic", "create", topic, "--partitions", count, "--replication-factor", 3, "--config", "min.insync.replicas=2")
 
     def settle(self):
         """Every replica in sync, and every partition led by its preferred leader: each node leads as many as the others."""
@@ -427,7 +425,9 @@ def measured(options):
     if in_lab and (reason := unavailable()):
         yield from ({"fault": name, "skipped": reason} for name in in_lab)
     elif in_lab:
-        yield from run_in_lab(options, in_lab)
+        # One process per fault: the clusters share addresses, so a leftover producer would auto-create the next topic.
+        for name in in_lab:
+            yield from run_in_lab(options, [name])
 
 
 def main():

@@ -22,7 +22,7 @@ DOCKER ?= docker
 IMAGE_ARGUMENTS = --build-arg BINARY_FROM=$(BINARY_FROM) --build-arg SOURCE_COMMIT=$(shell git rev-parse --short=12 HEAD 2>/dev/null)
 
 # Tests with sockets and clocks of their own. They go apart from those that compute for seconds on end: Swift Testing runs all on as
-# many threads as there are processors, and a test that waits for its turn must not run out of time.
+# many threads as there are processors, and a test that waits for its turn must not run out of time. They also run one at a time.
 LIVE := ^((KafkaClientTests|NIONetworkTests|NIOServerTests|ApusTests|ConsoleTests|ObservabilityTests)\.|BrokerTests\.FetcherChurnTests)
 
 MARKERS := $(if $(LONG_TESTS),,not long and)
@@ -49,7 +49,7 @@ demo: build-apus ## build, start three nodes, kill the leader and show that noth
 test: ## install what the tests need, and run the quick suite
 	@.ci/setup test
 	$(MAKE) --no-print-directory --jobs=2 build test-compute
-	$(SWIFT_TEST) --filter '$(LIVE)' $(REQUIRE_TESTS)
+	$(SWIFT_TEST) --no-parallel --filter '$(LIVE)' $(REQUIRE_TESTS)
 	$(PYTEST) Tests -m '$(MARKERS) not serial' --numprocesses=$(TEST_JOBS) --dist=loadfile
 	$(PYTEST) Tests -m '$(MARKERS) serial'
 

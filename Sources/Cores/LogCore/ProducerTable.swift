@@ -209,12 +209,12 @@ public struct ProducerTable: Hashable, Sendable {
   /// Forgets producers that were silent for `expiration`, unless they have a transaction open. Returns how many.
   @discardableResult
   public mutating func expire(now: Timestamp, after expiration: Duration) -> Int {
-    let limit = expiration.components.seconds.multipliedReportingOverflow(by: 1000)
-    if limit.overflow { return 0 }
+    let limit = expiration.exactMilliseconds
+    if limit == .max { return 0 }
     let before = self.entries.count
     // What stays is the same in any order.
     self.entries = self.entries.filter { _, entry in
-      entry.transactionFirstOffset != nil || now.rawValue - entry.lastTimestamp.rawValue < limit.partialValue
+      entry.transactionFirstOffset != nil || entry.lastTimestamp.rawValue > now.rawValue - limit
     }
     return before - self.entries.count
   }

@@ -43,7 +43,7 @@ public struct RollRule: Hashable, Sendable {
     let age =
       self.firstTimestamp.rawValue >= 0 && maxTimestamp.rawValue >= 0
       ? maxTimestamp.rawValue - self.firstTimestamp.rawValue : now.rawValue - self.createdAt.rawValue
-    if age > config.segmentAge.wholeMilliseconds - config.segmentJitter.wholeMilliseconds { return .age }
+    if age > config.segmentAge.exactMilliseconds - config.segmentJitter.wholeMilliseconds { return .age }
     if (self.offsetIndexEntryCount + 1) * OffsetIndexEntry.byteCount > config.segmentIndexBytes
       || (self.timeIndexEntryCount + 1) * TimeIndexEntry.byteCount > config.segmentIndexBytes
     {

@@ -31,6 +31,9 @@ public struct RecordBatchValidator: Hashable, Sendable {
       }
       var header = received
       let body = UnsafeRawBufferPointer(rebasing: bytes[BatchHeader.byteCount...])
+      if codec == .lz4, let feature = LZ4Frame.unsupportedFeature(in: body) {
+        throw BatchRefusal(.invalidRecord, "The lz4 data has \(feature.rawValue): Kafka requires one frame of independent blocks.")
+      }
       if codec == .none {
         var scan = self.scan(received, now: now)
         try scan.read(body)
@@ -124,7 +127,7 @@ public struct RecordBatchValidator: Hashable, Sendable {
     guard self.rules.timestampType == .createTime else { return .min ... .max }
     let (earliest, before) = now.rawValue.subtractingReportingOverflow(self.rules.timestampBeforeMaximum)
     let (latest, after) = now.rawValue.addingReportingOverflow(self.rules.timestampAfterMaximum)
-    let lower = before ? .min : earliest
+    let lower = before || self.rules.timestampBeforeMaximum == .max ? .min : earliest
     return lower...max(lower, after ? .max : latest)
   }
 

@@ -98,7 +98,8 @@ extension BatchHeader {
   func timestamp(of record: RawRecord, index: Int) throws(RecordError) -> Timestamp {
     if self.attributes.isLogAppendTime { return self.maxTimestamp }
     let (timestamp, overflow) = self.baseTimestamp.rawValue.addingReportingOverflow(record.timestampDelta)
-    guard !overflow else { throw .timestampDelta(index: index, delta: record.timestampDelta) }
+    // Compaction makes deltas relative to the delete horizon, which wraps for the lowest timestamps.
+    guard !overflow || self.attributes.hasDeleteHorizon else { throw .timestampDelta(index: index, delta: record.timestampDelta) }
     return Timestamp(timestamp)
   }
 }

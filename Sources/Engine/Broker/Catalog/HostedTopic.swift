@@ -1,6 +1,7 @@
 import Base
 import Compression
 import Environment
+import LogCore
 import Metadata
 import Model
 import Records
@@ -72,7 +73,7 @@ extension TopicConfig {
   var batchRules: BatchRules {
     BatchRules(
       maximumByteCount: self.maxMessageBytes, timestampType: self.timestampType == .logAppendTime ? .logAppendTime : .createTime,
-      timestampBeforeMaximum: self.timestampBeforeMax.wholeMilliseconds, timestampAfterMaximum: self.timestampAfterMax.wholeMilliseconds,
+      timestampBeforeMaximum: self.timestampBeforeMax.exactMilliseconds, timestampAfterMaximum: self.timestampAfterMax.exactMilliseconds,
       isCompacted: self.cleanupPolicy.contains(.compact),
       // What is compressed anew is opened anyway, and would be ours if it were broken.
       scansCompressedRecords: self.recordsValidation == .records || self.compressionType != .producer,

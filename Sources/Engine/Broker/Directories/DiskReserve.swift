@@ -33,7 +33,7 @@ extension Broker {
       do throws(StorageError) { space = try directory.store.space() } catch { continue }
       directory.reserve.note(space)
       // A quarter more than the reserve ends it: at the edge replicas would come and go.
-      let isShort = space.usableByteCount < (directory.reserve.isShort ? reserve + reserve / 4 : reserve)
+      let isShort = space.usableByteCount - (directory.reserve.isShort ? reserve / 4 : 0) < reserve
       guard directory.reserve.note(isShort: isShort) else { continue }
       self.events.record(.diskReserve(path: directory.path, isShort: isShort, usableByteCount: space.usableByteCount, reserve: reserve))
       self.membership.tell(.directoriesFull(self.directories.forPartitions.filter { $0.reserve.isShort }.map { $0.id }))

@@ -82,6 +82,17 @@ public struct PosixDisk: DiskPort {
     return Int64(status.st_size)
   }
 
+  public func status(of path: String) throws(DiskError) -> FileStatus {
+    var status = stat()
+    guard stat(path, &status) == 0 else { throw lastError("get the size of", path) }
+    #if os(Linux)
+      let time = status.st_mtim
+    #else
+      let time = status.st_mtimespec
+    #endif
+    return FileStatus(byteCount: Int64(status.st_size), modificationTime: Int64(time.tv_sec) &* 1000 &+ Int64(time.tv_nsec) / 1_000_000)
+  }
+
   public func createDirectory(_ path: String) throws(DiskError) {
     if mkdir(path, 0o755) == 0 { return }
     switch errno {
@@ -114,15 +125,12 @@ public struct PosixDisk: DiskPort {
   }
 
   public func removeTree(_ path: String) throws(DiskError) {
+    // A symbolic link goes itself, never what it points to.
+    var status = stat()
+    if lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFLNK { return try self.removeFile(path) }
     for entry in try self.list(path) {
-      // A symbolic link goes itself, never what it points to.
       let child = path + "/" + entry.name
-      var status = stat()
-      if entry.kind == .directory, lstat(child, &status) == 0, status.st_mode & S_IFMT == S_IFDIR {
-        try self.removeTree(child)
-      } else {
-        try self.removeFile(child)
-      }
+      if entry.kind == .directory { try self.removeTree(child) } else { try self.removeFile(child) }
     }
     guard rmdir(path) == 0 else { throw lastError("remove the directory", path) }
   }
@@ -143,14 +151,18 @@ public struct PosixDisk: DiskPort {
 
   public var syncsFileSystemsSafely: Bool { Self.tellsOfFailedWrites }
 
-  /// Linux tells of it since 5.8; macOS does not.
+  public func syncsFileSystemSafely(at path: String) -> Bool {
+    self.syncsFileSystemsSafely && FileSystemType(at: path)?.reportsSyncErrors == true
+  }
+
+  /// Linux reports writeback errors since 5.8, and errors of the journal commit and the cache flush since 5.17. macOS reports none.
   private static let tellsOfFailedWrites: Bool = {
     #if os(Linux)
       var system = utsname()
       guard uname(&system) == 0 else { return false }
       let release = withUnsafeBytes(of: &system.release) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
       let numbers = release.split(separator: ".").prefix(2).compactMap { Int($0) }
-      return numbers.count == 2 && (numbers[0], numbers[1]) >= (5, 8)
+      return numbers.count == 2 && (numbers[0], numbers[1]) >= (5, 17)
     #else
       return false
     #endif
@@ -158,7 +170,9 @@ public struct PosixDisk: DiskPort {
 
   public func lock(_ path: String) throws(DiskError) -> PosixLock {
     let fd = try Self.descriptor(path, O_RDWR | O_CREAT)
-    guard uninterrupted({ flock(fd, LOCK_EX | LOCK_NB) }) == 0 else {
+    // Linux keeps the two kinds of lock apart. Earlier Apus versions use flock, and Kafka uses fcntl.
+    let needsRecordLock = FileSystemType(at: path)?.emulatesFlock != true
+    guard uninterrupted({ flock(fd, LOCK_EX | LOCK_NB) }) == 0, !needsRecordLock || uninterrupted({ apus_lock_records(fd) }) == 0 else {
       let error = lastError("lock", path)
       _ = close(fd)
       throw error
@@ -173,7 +187,7 @@ public struct PosixDisk: DiskPort {
   }
 }
 
-/// A file lock (flock), held until the last reference goes or the process ends, however it ends.
+/// A file lock (flock and fcntl), held until the last reference goes or the process ends, however it ends.
 public final class PosixLock: Sendable {
   private let fd: CInt
   init(fd: CInt) { self.fd = fd }

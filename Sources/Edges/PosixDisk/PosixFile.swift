@@ -15,6 +15,8 @@ import Synchronization
 public final class PosixFile: DiskFile {
   private let fd: CInt
   private let path: String
+  /// Flushes, checkpoints and truncations share a descriptor.
+  private let syncErrors = SyncErrorLatch()
   private static let opened = Atomic(0)
 
   /// How many of them the process has open now.
@@ -105,6 +107,13 @@ public final class PosixFile: DiskFile {
   }
 
   public func sync() throws(DiskError) {
-    guard uninterrupted({ apus_sync_data(self.fd) }) == 0 else { throw lastError("sync", self.path) }
+    try self.syncErrors.run { () throws(DiskError) in
+      guard uninterrupted({ apus_sync_data(self.fd) }) == 0 else { throw lastError("sync", self.path) }
+    }
+  }
+
+  public func setModificationTime(_ time: Int64) {
+    let value = timespec(tv_sec: Int(time / 1000), tv_nsec: Int(time % 1000) * 1_000_000)
+    _ = futimens(self.fd, [value, value])
   }
 }

@@ -18,6 +18,8 @@ public protocol DiskPort: Sendable {
   func kind(of path: String) throws(DiskError) -> EntryKind?
   /// The size of the file at `path` in bytes, without opening it.
   func byteCount(of path: String) throws(DiskError) -> Int64
+  /// The size and modification time of the file at `path`, without opening it.
+  func status(of path: String) throws(DiskError) -> FileStatus
   /// Creates the directory and those above it; no error if it is there.
   func createDirectory(_ path: String) throws(DiskError)
   /// Replaces what stands at `to`, atomically.
@@ -29,6 +31,8 @@ public protocol DiskPort: Sendable {
   func syncDirectory(_ path: String) throws(DiskError)
   /// Whether `DiskFile.syncFileSystem` fails if anything could not be written: then it can stand for a `sync` of many files.
   var syncsFileSystemsSafely: Bool { get }
+  /// The same for the file system that holds `path`: some hide errors on any kernel.
+  func syncsFileSystemSafely(at path: String) -> Bool
   /// Takes an exclusive lock on the file (created if missing), held until the value is released.
   /// Throws `.locked` if another process has it.
   func lock(_ path: String) throws(DiskError) -> Lock
@@ -40,6 +44,20 @@ public protocol DiskPort: Sendable {
 
 extension DiskPort {
   public func forEach(below count: Int, _ body: @Sendable (Int) -> Void) { for number in 0..<count { body(number) } }
+  public func syncsFileSystemSafely(at path: String) -> Bool { self.syncsFileSystemsSafely }
+  /// For a disk that keeps no file times.
+  public func status(of path: String) throws(DiskError) -> FileStatus {
+    FileStatus(byteCount: try self.byteCount(of: path), modificationTime: nil)
+  }
+}
+
+/// A file's size and modification time.
+public struct FileStatus: Sendable, Hashable {
+  public var byteCount: Int64
+  /// In milliseconds since 1970; nil on a disk that keeps no file times.
+  public var modificationTime: Int64?
+
+  public init(byteCount: Int64, modificationTime: Int64?) { (self.byteCount, self.modificationTime) = (byteCount, modificationTime) }
 }
 
 /// The room of a file system, in bytes.
@@ -76,6 +94,13 @@ public protocol DiskFile: AnyObject, Sendable {
   func syncFileSystem() throws(DiskError)
   /// The descriptor for `sendfile`, where there is one. Nil in simulation.
   var descriptor: CInt? { get }
+  /// Sets the modification time, in milliseconds since 1970. Best effort: only the file's owner may, and a later time loses no data.
+  func setModificationTime(_ time: Int64)
+}
+
+extension DiskFile {
+  /// For a disk that keeps no file times.
+  public func setModificationTime(_ time: Int64) {}
 }
 
 /// What `open` does with a file that is there, or is not.

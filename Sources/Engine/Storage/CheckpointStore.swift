@@ -1,3 +1,4 @@
+import Base
 import Environment
 import LogCore
 import Model
@@ -140,6 +141,7 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
   }
   /// Notes where a log ended when it was closed. Not a recovery point yet: what it wrote is not synced.
   func setClosed(_ partition: TopicPartition, at offset: Offset) { self.tables.withLock { $0.closed[partition] = offset } }
+  var closedPartitions: [TopicPartition] { self.tables.withLock { Array($0.closed.keys) }.ordered() }
   /// Everything was synced since the logs were closed.
   func commitClosed() {
     self.tables.withLock { tables in

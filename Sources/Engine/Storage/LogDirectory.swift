@@ -26,6 +26,9 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   private let lock: Mutex<Disk.Lock?>
   /// Open for as long as the directory is, to sync all of it by.
   private let anchor: Disk.File
+  private let anchorErrors = SyncErrorLatch()
+  /// Whether one sync of the file system reports every write error. If not, only the sync of each file counts.
+  public let trustsFileSystemSync: Bool
   #if APUS_MUTANTS
     private let mutant: EngineMutant?
   #endif
@@ -88,7 +91,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
       for partition in partitions[(share * shareCount)..<min((share + 1) * shareCount, partitions.count)] {
         do throws(StorageError) {
           try rewrite.run(
-            self.directory(of: partition), recoveryPoint: self.checkpoints.recoveryPoint(of: partition), synced: false)
+            self.directory(of: partition), recoveryPoint: self.checkpoints.recoveryPoint(of: partition), synced: !self.trustsFileSystemSync)
         } catch {
           // It is tried again when the log is opened, and one log is no reason to keep the others out of service.
           self.unfinished.withLock { _ = $0.insert(partition) }
@@ -119,6 +122,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
     self.notices = notices
     self.lock = Mutex(lock)
     self.anchor = anchor
+    self.trustsFileSystemSync = disk.syncsFileSystemSafely(at: path)
     #if APUS_MUTANTS
       self.mutant = mutant
     #endif
@@ -257,7 +261,34 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   public func unlock() { self.lock.withLock { $0 = nil } }
 
   /// Makes durable whatever was written to the disk of this directory, by anybody. Blocks: as long as that takes.
-  public func syncEverything() throws(StorageError) { try onDisk { () throws(DiskError) in try self.anchor.syncFileSystem() } }
+  ///
+  /// Once the file system has reported an error, every call fails. Without `trustsFileSystemSync`, success is certain only for closed logs
+  /// and for the names in this directory.
+  public func syncEverything() throws(StorageError) {
+    try onDisk { () throws(DiskError) in
+      try self.anchorErrors.run { () throws(DiskError) in
+        try self.anchor.syncFileSystem()
+        if self.trustsFileSystemSync { return }
+        for partition in self.checkpoints.closedPartitions { try self.syncFiles(of: partition) }
+        try self.names.sync()
+      }
+    }
+  }
+
+  /// Syncs what a closed log may have written since its recovery point.
+  private func syncFiles(of partition: TopicPartition) throws(DiskError) {
+    let (directory, point) = (self.directory(of: partition), self.checkpoints.recoveryPoint(of: partition))
+    // It was set aside.
+    guard try self.disk.kind(of: directory) != nil else { return }
+    let names = try self.disk.list(directory).map { $0.name }
+    let files = names.compactMap { LogFileName.parse($0) }
+    let first = files.filter { $0.kind == .log && $0.offset < point }.map { $0.offset }.max() ?? point
+    let unsynced =
+      files.filter { $0.offset >= first }.map { LogFileName.name($0.offset, $0.kind) }
+      + names.filter { $0 == LogFileName.partitionMetadata || $0 == LogFileName.leaderEpochCheckpoint }
+    for name in unsynced { try self.disk.open(directory + "/" + name, .readWrite).sync() }
+    try self.disk.syncDirectory(directory)
+  }
 
   /// A partition's directory, or this one.
   func syncDirectory(_ path: String) throws(DiskError) {
@@ -284,11 +315,15 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
       case .other:
         listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "it is neither a file nor a directory"))
       case .directory:
-        if entry.name.hasSuffix(LogFileName.deletedDirectorySuffix) || entry.name.hasSuffix(LogFileName.futureDirectorySuffix) {
+        if LogFileName.isLeftoverDirectory(entry.name) {
           listing.deleted.append("\(self.path)/\(entry.name)")
         } else if let partition = LogFileName.partition(ofDirectory: entry.name) {
-          listing.partitions.append(partition)
-        } else if entry.name.hasSuffix(LogFileName.strayDirectorySuffix) {
+          if self.isUnrelatedDirectory(partition) {
+            listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "it holds no partition log files"))
+          } else {
+            listing.partitions.append(partition)
+          }
+        } else if LogFileName.isStrayDirectory(entry.name) {
           listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "stray partition; delete it to free disk space"))
         } else if entry.name != "lost+found" {
           listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "its name is not <topic>-<partition>"))
@@ -299,6 +334,20 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   }
 
   public func directory(of partition: TopicPartition) -> String { "\(self.path)/\(partition)" }
+
+  /// Whether a directory only has a partition's name, as `backup-2024` does: it holds files, and none is the broker's. False if it cannot
+  /// be read, which opening the log then reports.
+  public func isUnrelatedDirectory(_ partition: TopicPartition) -> Bool {
+    let directory = self.directory(of: partition)
+    do throws(DiskError) {
+      if partition.topic == TopicName.clusterMetadata { return false }
+      if try self.disk.kind(of: directory + "/" + LogFileName.partitionMetadata) != nil { return false }
+      let entries = try self.disk.list(directory).filter { $0.name != "lost+found" }
+      return !entries.isEmpty && !entries.contains { LogFileName.isBrokerFile($0.name) }
+    } catch {
+      return false
+    }
+  }
 
   /// Whose a partition's directory is, by its `partition.metadata`.
   public enum Owner: Hashable, Sendable {

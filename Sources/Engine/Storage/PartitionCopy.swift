@@ -43,7 +43,9 @@ public struct PartitionCopy<Disk: DiskPort>: Sendable {
   }
 
   private func copy(_ name: String) throws(DiskError) -> Int64 {
-    let source = try self.source.disk.open(self.source.directory(of: self.partition) + "/" + name, .read)
+    let sourcePath = self.source.directory(of: self.partition) + "/" + name
+    let modificationTime = try self.source.disk.status(of: sourcePath).modificationTime
+    let source = try self.source.disk.open(sourcePath, .read)
     let temporary = self.path + "/" + name + LogFileName.temporarySuffix
     let target = try self.target.disk.open(temporary, .create)
     try target.truncate(to: 0)
@@ -54,6 +56,7 @@ public struct PartitionCopy<Disk: DiskPort>: Sendable {
       try SmallFile.write(bytes, to: target, at: position)
       position += Int64(bytes.count)
     }
+    if let modificationTime { target.setModificationTime(modificationTime) }
     try target.sync()
     try self.target.disk.rename(temporary, to: self.path + "/" + name)
     return position

@@ -38,11 +38,16 @@ extension PartitionLog {
     for base in files.logs {
       var segment = Segment(
         baseOffset: base, directory: directory, files: store.files, isNew: false, isSealed: files.sealed.contains(base), now: now)
+      let status = try onDisk { () throws(DiskError) in try store.disk.status(of: segment.log.path) }
+      if let modified = status.modificationTime, modified < now.rawValue {
+        segment.lastTouched = Timestamp(max(modified, 0))
+        segment.createdAt = segment.lastTouched
+      }
       if let sealed = segment.sealed {
         segment.byteCount = try sealed.byteCount()
-        segment.sealedByteCount = try sealed.storedByteCount()
+        segment.sealedByteCount = status.byteCount
       } else {
-        segment.byteCount = try onDisk { () throws(DiskError) in try store.disk.byteCount(of: segment.log.path) }
+        segment.byteCount = status.byteCount
       }
       segments.append(segment)
     }
@@ -66,7 +71,10 @@ extension PartitionLog {
     if wasClean {
       do { try log.readCleanTail() } catch {
         guard let (path, reason) = error.damage else { throw error }
-        report.notices.append(.indexRebuilt(path: path, reason: reason))
+        // An index gets its file with its first entry, so a small segment may have none.
+        let isSmall = log.activeSegmentByteCount <= config.indexIntervalBytes
+        let exists = try onDisk { () throws(DiskError) in try store.disk.kind(of: path) != nil }
+        if exists || !isSmall { report.notices.append(.indexRebuilt(path: path, reason: reason)) }
         wasClean = false
       }
     }
@@ -177,12 +185,10 @@ struct DirectoryContents {
         case .producerSnapshot: self.snapshots.append(offset)
         case .offsetIndex, .timeIndex, .transactionIndex: break
         }
+      } else if !LogFileName.isBrokerFile(entry.name) {
+        report.notices.append(.strangeEntry(path: directory + "/" + entry.name, reason: "not a partition log file"))
       } else if entry.name.hasSuffix(LogFileName.deletedSuffix) || entry.name.hasSuffix(LogFileName.temporarySuffix) {
         try onDisk { () throws(DiskError) in try disk.removeFile(directory + "/" + entry.name) }
-      } else if entry.name != LogFileName.leaderEpochCheckpoint, entry.name != LogFileName.partitionMetadata,
-        !LogFileName.isOfQuorum(entry.name)
-      {
-        report.notices.append(.strangeEntry(path: directory + "/" + entry.name, reason: "not a partition log file"))
       }
     }
     for offset in self.sealed.intersection(self.logs).ordered() {

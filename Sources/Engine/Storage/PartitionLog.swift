@@ -112,7 +112,9 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
     let disk = store.disk
     if try onDisk({ () throws(DiskError) in try disk.kind(of: directory) }) != nil {
       let names = try onDisk { () throws(DiskError) in try disk.list(directory) }.map { $0.name }
-      guard names.allSatisfy({ LogFileName.parse($0) == nil }) else { throw .alreadyExists(path: directory) }
+      guard names.allSatisfy({ LogFileName.parse($0) == nil }), !store.isUnrelatedDirectory(topicPartition) else {
+        throw .alreadyExists(path: directory)
+      }
     }
     // If this fails half way, whoever opens what it made must not take it for durable.
     _ = store.beginOpening(topicPartition)

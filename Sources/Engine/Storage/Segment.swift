@@ -28,7 +28,7 @@ struct Segment<Disk: DiskPort>: Sendable {
   private var lastIndexedTimestamp = Timestamp.none
   /// The maximum timestamp of the first batch; nil until it is read.
   var firstTimestamp: Timestamp?
-  /// When the segment was made, opened or last written by this process, by the wall clock.
+  /// When the segment was made or last appended to, by the wall clock. The file's modification time keeps it across restarts.
   var lastTouched: Timestamp
   var createdAt: Timestamp
   /// It was tried to seal it, and it would not have shrunk.
@@ -189,7 +189,9 @@ struct Segment<Disk: DiskPort>: Sendable {
   /// Gives blocks that were reserved beyond the end back.
   mutating func trim() throws(DiskError) {
     guard self.reservedByteCount > self.byteCount else { return }
-    try self.file().truncate(to: self.byteCount)
+    let file = try self.file()
+    try file.truncate(to: self.byteCount)
+    file.setModificationTime(self.lastTouched.rawValue)
     self.reservedByteCount = 0
   }
 

@@ -55,7 +55,7 @@ struct TailRewrite<Disk: DiskPort> {
   /// Changes a directory and changes it back, so that a sync writes it, with whatever names an earlier one may have lost.
   static func touch(_ directory: String, on disk: Disk) throws(DiskError) {
     // Found by the next start, it is removed.
-    let path = directory + "/touch" + LogFileName.temporarySuffix
+    let path = directory + "/" + LogFileName.touch + LogFileName.temporarySuffix
     _ = try disk.open(path, .create)
     try disk.removeFile(path)
   }
@@ -64,7 +64,8 @@ struct TailRewrite<Disk: DiskPort> {
   private mutating func rewrite(_ path: String, from start: Int64, synced: Bool) throws(StorageError) {
     do throws(DiskError) {
       let file = try self.disk.open(path, .readWrite)
-      let end = try file.byteCount()
+      let status = try self.disk.status(of: path)
+      let end = status.byteCount
       let needed = Int(min(Int64(Self.chunkByteCount), end - min(start, end)))
       if self.chunk.count < needed { self.chunk = [UInt8](repeating: 0, count: needed) }
       var position = min(start, end)
@@ -76,6 +77,7 @@ struct TailRewrite<Disk: DiskPort> {
         position += Int64(done)
       }
       try file.truncate(to: end)
+      if let time = status.modificationTime { file.setModificationTime(time) }
       if synced { try file.sync() }
     } catch { throw .disk(error) }
   }

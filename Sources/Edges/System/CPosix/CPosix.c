@@ -10,6 +10,7 @@
 #include <sys/statvfs.h>
 #ifdef __linux__
 #include <sys/timex.h>
+#include <sys/vfs.h>
 #endif
 #include <unistd.h>
 
@@ -37,11 +38,36 @@ int apus_sync_data(int fd) {
 
 int apus_sync_file_system(int fd) {
 #ifdef __linux__
-  return syncfs(fd);
+  // On some kernels syncfs succeeds on an ext4 that was shut down. fdatasync fails there.
+  return syncfs(fd) == 0 ? fdatasync(fd) : -1;
 #else
   // No call says when all of it is done; a full sync of one file drains the device's queue behind what sync() scheduled.
   sync();
   return apus_sync_data(fd);
+#endif
+}
+
+uint32_t apus_file_system_type(const char *path) {
+#ifdef __linux__
+  struct statfs figures;
+  return statfs(path, &figures) == 0 ? (uint32_t)figures.f_type : 0;
+#else
+  (void)path;
+  return 0;
+#endif
+}
+
+int apus_lock_records(int fd) {
+#ifdef __linux__
+  struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+  // EINVAL: the kernel has no such locks.
+  if (fcntl(fd, F_OFD_SETLK, &whole) == 0 || errno == EINVAL) return 0;
+  if (errno == EACCES) errno = EWOULDBLOCK;
+  return -1;
+#else
+  // flock and fcntl locks already exclude each other here.
+  (void)fd;
+  return 0;
 #endif
 }
 

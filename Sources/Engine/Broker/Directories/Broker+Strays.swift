@@ -64,7 +64,9 @@ extension Broker {
   ) throws(StorageError) -> String? {
     switch try directory.store.owner(of: partition) {
     case .topic(let stored): stored == topicID ? nil : "it belongs to another topic of this name, with ID \(stored)"
-    case .unknown, .unfinished(hasRecords: false): nil
+    // Deleting the topic would delete those files too.
+    case .unknown: directory.store.isUnrelatedDirectory(partition) ? "it holds unrelated files, and a partition needs its name" : nil
+    case .unfinished(hasRecords: false): nil
     // They may be another topic's of this name, and whoever wrote them never counted on them.
     case .unfinished(hasRecords: true): "its creation did not complete, and none of its records was flushed"
     }

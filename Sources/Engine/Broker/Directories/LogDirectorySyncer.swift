@@ -58,7 +58,7 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
       return state.wanting
     }
     let before = self.environment.now()
-    let goesTogether = self.environment.disk.syncsFileSystemsSafely && self.state.withLock { $0.pace.isQuickerTogether(batch.count) }
+    let goesTogether = self.store.trustsFileSystemSync && self.state.withLock { $0.pace.isQuickerTogether(batch.count) }
     if goesTogether { self.flushTogether(batch) } else { for (partition, sealedOnly) in batch { partition.flush(sealedOnly: sealedOnly) } }
     let took = self.environment.now() - before
     self.state.withLock { state in

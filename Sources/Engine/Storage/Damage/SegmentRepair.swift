@@ -47,7 +47,7 @@ public final class SegmentRepair<Disk: DiskPort>: Sendable {
     let segment = plan.segments[index]
     let writer = SegmentWriter<Disk>(
       baseOffset: segment.baseOffset, directory: plan.directory, files: plan.store.files, interval: plan.indexInterval,
-      sealing: segment.sealed == nil ? nil : plan.sealing, now: plan.now)
+      sealing: segment.sealed == nil ? nil : plan.sealing, lastTouched: segment.lastTouched)
     self.state = Mutex(State(scan: SegmentScan(segment, plan.expectedHeaders(of: index)), writer: writer))
   }
 

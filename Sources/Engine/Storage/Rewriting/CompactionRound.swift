@@ -179,7 +179,8 @@ struct CompactionRound<Disk: DiskPort>: ~Copyable {
     if self.writer == nil {
       self.writer = SegmentWriter(
         baseOffset: self.segments[group.lowerBound].baseOffset, directory: self.plan.directory, files: self.plan.store.files,
-        interval: self.plan.indexInterval, sealing: self.plan.sealing, now: self.plan.now)
+        interval: self.plan.indexInterval, sealing: self.plan.sealing,
+        lastTouched: self.segments[group].map { $0.lastTouched }.max() ?? self.plan.now)
     }
     if self.reader == nil, try !self.open(before: group.upperBound) { return false }
     guard let batch = try self.read() else { return true }

@@ -34,7 +34,7 @@ struct SealingRound<Disk: DiskPort> {
     self.reader = plan.reader(of: index)
     self.writer = SegmentWriter(
       baseOffset: self.segment.baseOffset, directory: plan.directory, files: plan.store.files, interval: plan.indexInterval,
-      sealing: config, now: plan.now)
+      sealing: config, lastTouched: self.segment.lastTouched)
   }
 
   mutating func step(_ byteCount: Int64) throws(StorageError) -> LogRewrite<Disk>.Outcome {

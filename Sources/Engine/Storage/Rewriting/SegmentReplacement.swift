@@ -74,7 +74,7 @@ public struct SegmentReplacement<Disk: DiskPort>: Sendable {
   /// - Returns: whether there was any, so that the names are others now.
   static func finishAll(_ names: [String], in directory: String, on disk: Disk) throws(DiskError) -> Bool {
     let markers = names.compactMap { LogFileName.replacement(marker: $0) }
-    let cleaned = names.filter { $0.hasSuffix(LogFileName.cleanedSuffix) }
+    let cleaned = names.filter { $0.hasSuffix(LogFileName.cleanedSuffix) && LogFileName.isBrokerFile($0) }
     if markers.isEmpty && cleaned.isEmpty { return false }
     for (range, isSealed) in markers {
       for name in cleaned {

@@ -29,13 +29,14 @@ struct SegmentWriter<Disk: DiskPort> {
   /// - Parameters:
   ///   - baseOffset: of the segment that is written.
   ///   - sealing: nil: the segment is written as it is.
+  ///   - lastTouched: of the segments that it replaces. It becomes the file time, by which records without a timestamp expire.
   init(
-    baseOffset: Offset, directory: String, files: OpenFileCache<Disk>, interval: Int, sealing: SealingConfig?, now: Timestamp
+    baseOffset: Offset, directory: String, files: OpenFileCache<Disk>, interval: Int, sealing: SealingConfig?, lastTouched: Timestamp
   ) {
     (self.directory, self.files, self.interval, self.sealing) = (directory, files, interval, sealing)
     self.isSealed = sealing == nil ? false : nil
     self.segment = Segment(
-      baseOffset: baseOffset, directory: directory, files: files, isNew: true, now: now, suffix: LogFileName.cleanedSuffix)
+      baseOffset: baseOffset, directory: directory, files: files, isNew: true, now: lastTouched, suffix: LogFileName.cleanedSuffix)
   }
 
   /// Of the batches, without compression.
@@ -73,6 +74,7 @@ struct SegmentWriter<Disk: DiskPort> {
     try onDisk { () throws(DiskError) in
       // There is always one, so that it takes the place of one that is there.
       try self.segment.transactionIndex.write(evenIfEmpty: true)
+      try self.segment.log.open().setModificationTime(self.segment.lastTouched.rawValue)
       for slot in self.segment.slots { try slot.open().sync() }
     }
     self.segment.release()

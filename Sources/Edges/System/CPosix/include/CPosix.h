@@ -12,6 +12,12 @@ int apus_sync_data(int fd);
 /// Makes everything written to the file system that holds the open file `fd` durable. 0, or -1 with errno.
 int apus_sync_file_system(int fd);
 
+/// The magic number of the file system that holds `path`, as in statfs(2); 0 if it is unknown.
+uint32_t apus_file_system_type(const char *path);
+
+/// Locks the whole file against fcntl locks until `fd` is closed. 0, or -1 with errno, which is EWOULDBLOCK if the lock is taken.
+int apus_lock_records(int fd);
+
 /// Bytes that the file system which holds `path` has in all, and those an unprivileged process can still write. 0, or -1 with errno.
 int apus_space(const char *path, int64_t *total, int64_t *usable);
 

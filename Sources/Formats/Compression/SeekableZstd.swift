@@ -7,6 +7,8 @@ import CZstd
 /// 0x184D2A5E u32 | size u32 | { compressedSize u32 | decompressedSize u32 | checksum u32 }... | frameCount u32 | 0x80 u8 | 0x8F92EAB1 u32
 /// ```
 /// All little-endian. The checksum is the lower half of the XXH64 of the frame's contents, which the frame has at its end as well.
+///
+/// One skippable frame, the trailer, lies between the data and the table. It has the last entry, and is not among `frames`.
 public struct SeekTable: Hashable, Sendable {
   public struct Frame: Hashable, Sendable {
     /// Where it begins in the file, and in what was compressed.
@@ -51,21 +53,28 @@ public struct SeekTable: Hashable, Sendable {
   private static let headerByteCount = 8
   private static let entryByteCount = 12
   public static let footerByteCount = 9
+  /// The checksum of no bytes.
+  private static let emptyChecksum: UInt32 = 0x51D8_E999
+  /// The first release wrote a trailer of this size and no entry for it.
+  private static let unlistedTrailerByteCount: Int64 = 24
 
   /// Of the table itself.
-  public var encodedByteCount: Int { Self.headerByteCount + self.frames.count * Self.entryByteCount + Self.footerByteCount }
+  public var encodedByteCount: Int { Self.headerByteCount + (self.frames.count + 1) * Self.entryByteCount + Self.footerByteCount }
 
-  public var encoded: [UInt8] {
+  public func encoded(trailerByteCount: Int) -> [UInt8] {
     var bytes: [UInt8] = []
     func append(_ value: UInt32) { withUnsafeBytes(of: value.littleEndian) { bytes += $0 } }
     append(Self.skippableMagic)
-    append(UInt32(self.frames.count * Self.entryByteCount + Self.footerByteCount))
+    append(UInt32(self.encodedByteCount - Self.headerByteCount))
     for frame in self.frames {
       append(UInt32(frame.compressedByteCount))
       append(UInt32(frame.byteCount))
       append(frame.checksum)
     }
-    append(UInt32(self.frames.count))
+    append(UInt32(trailerByteCount))
+    append(0)
+    append(Self.emptyChecksum)
+    append(UInt32(self.frames.count + 1))
     bytes.append(0x80)
     append(Self.seekableMagic)
     return bytes
@@ -77,7 +86,7 @@ public struct SeekTable: Hashable, Sendable {
     return self.headerByteCount + Int(self.word(footer, 0)) * self.entryByteCount + self.footerByteCount
   }
 
-  /// Nil if the bytes are no such table, or it does not fit what is in front of it.
+  /// Nil if the bytes are no such table, or it does not fit what is in front of it: all frames, with the trailer.
   public init?(decoding bytes: [UInt8], precededBy framesByteCount: Int64) {
     let count = (bytes.count - Self.headerByteCount - Self.footerByteCount) / Self.entryByteCount
     guard bytes.count >= Self.headerByteCount + Self.footerByteCount,
@@ -91,7 +100,13 @@ public struct SeekTable: Hashable, Sendable {
         compressedByteCount: Int(Self.word(bytes, place)), byteCount: Int(Self.word(bytes, place + 4)),
         checksum: Self.word(bytes, place + 8))
     }
-    guard self.compressedByteCount == framesByteCount, !self.frames.contains(where: { $0.byteCount == 0 }) else { return nil }
+    var end = self.compressedByteCount
+    if let last = self.frames.last, last.byteCount == 0, last.checksum == Self.emptyChecksum {
+      self.frames.removeLast()
+    } else {
+      end += Self.unlistedTrailerByteCount
+    }
+    guard end == framesByteCount, !self.frames.contains(where: { $0.byteCount == 0 }) else { return nil }
   }
 
   /// What a frame tells of itself that has its size and a checksum, as all of these have. Nil if the bytes do not begin with a whole one.

@@ -34,7 +34,7 @@ struct SealedDamageTests {
   }
 
   /// From the file's end: the highest byte of the frame's size in the seek table, and of the segment's in front of that.
-  @Test("A size that has become huge is not believed", arguments: [14, 30])
+  @Test("A size that has become huge is not believed", arguments: [26, 42])
   func size(fromEnd: Int) throws {
     let damaged = try self.log(damagedAt: { $0 - fromEnd })
     var log = damaged.log

@@ -23,7 +23,9 @@ final class SealedFile<Disk: DiskPort>: Sendable {
   // MARK: The file's end
 
   /// What comes behind the frames.
-  static func ending(_ table: SeekTable) -> [UInt8] { SealedLogInfo(byteCount: table.byteCount).encoded + table.encoded }
+  static func ending(_ table: SeekTable) -> [UInt8] {
+    SealedLogInfo(byteCount: table.byteCount).encoded + table.encoded(trailerByteCount: SealedLogInfo.encodedByteCount)
+  }
 
   /// How many bytes the segment has without compression.
   func byteCount() throws(StorageError) -> Int64 {
@@ -32,9 +34,6 @@ final class SealedFile<Disk: DiskPort>: Sendable {
       return try self.table().byteCount
     }
   }
-
-  /// How many bytes the file has.
-  func storedByteCount() throws(StorageError) -> Int64 { try self.file().byteCount }
 
   /// Throws `.corrupt` if what stands behind the frames is not what was written there.
   func checkEnding() throws(StorageError) {
@@ -46,11 +45,11 @@ final class SealedFile<Disk: DiskPort>: Sendable {
 
   private func info() throws(StorageError) -> SealedLogInfo {
     let (file, end, tableByteCount) = try self.layout()
-    let position = end - Int64(tableByteCount + SealedLogInfo.encodedByteCount)
+    let position = end - Int64(tableByteCount + SealedLogInfo.legacyByteCount)
     let bytes = position < 0 ? [] : try onDisk { () throws(DiskError) in
-      try SmallFile.bytes(of: file, at: position, count: SealedLogInfo.encodedByteCount)
+      try SmallFile.bytes(of: file, at: position, count: SealedLogInfo.legacyByteCount)
     }
-    guard let info = SealedLogInfo(decoding: bytes) else { throw self.corrupt(position, "its size record is missing or invalid") }
+    guard let info = SealedLogInfo(endOf: bytes[...]) else { throw self.corrupt(position, "its size record is missing or invalid") }
     return info
   }
 
@@ -90,9 +89,8 @@ final class SealedFile<Disk: DiskPort>: Sendable {
   private func storedTable() throws(StorageError) -> SeekTable {
     let (file, end, byteCount) = try self.layout()
     let start = end - Int64(byteCount)
-    let framesEnd = start - Int64(SealedLogInfo.encodedByteCount)
-    let bytes = framesEnd < 0 ? [] : try onDisk { () throws(DiskError) in try SmallFile.bytes(of: file, at: start, count: byteCount) }
-    guard let table = SeekTable(decoding: bytes, precededBy: framesEnd) else { throw self.corrupt(start, "its seek table is corrupt") }
+    let bytes = start < 0 ? [] : try onDisk { () throws(DiskError) in try SmallFile.bytes(of: file, at: start, count: byteCount) }
+    guard let table = SeekTable(decoding: bytes, precededBy: start) else { throw self.corrupt(start, "its seek table is corrupt") }
     return table
   }
 
@@ -150,14 +148,8 @@ final class SealedFile<Disk: DiskPort>: Sendable {
     let (file, end) = try self.file()
     let start = max(framesEnd, end - Self.tableByteCountMax)
     let bytes = try self.readable(file, at: start, count: Int(end - start))
-    var place = bytes.count - SealedLogInfo.encodedByteCount
-    while place >= 0 {
-      if bytes[place] == SealedLogInfo.firstByte,
-        let info = SealedLogInfo(decoding: Array(bytes[place..<place + SealedLogInfo.encodedByteCount]))
-      {
-        return info.byteCount
-      }
-      place -= 1
+    for last in bytes.indices.reversed() {
+      if let info = SealedLogInfo(endOf: bytes[...last]) { return info.byteCount }
     }
     return nil
   }

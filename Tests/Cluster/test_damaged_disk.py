@@ -7,7 +7,7 @@ from damage import damage_the_middle
 
 @pytest.mark.parametrize("compression", ["none", "zstd"])
 def test_damaged_records_come_back_from_another_replica(cluster, topic, compression):
-    settings = {"log.scrub.interval.ms": 2_000, "log.cleaner.backoff.ms": 50, "log.flush.offset.checkpoint.interval.ms": 100}
+    settings = {"log.scrub.interval.ms": 2_000, "log.flush.offset.checkpoint.interval.ms": 3_600_000}
     three = cluster(settings=settings)
     configs = {"segment.bytes": 20_000, "segment.compression": compression, "segment.zstd.lag.ms": 0}
     flags = [part for name, value in configs.items() for part in ("--config", f"{name}={value}")]

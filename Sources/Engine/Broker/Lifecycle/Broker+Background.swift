@@ -13,6 +13,7 @@ extension Broker {
     self.scrubber.start({ [weak self] in self?.catalog.hostedPartitions ?? [] }, image: { [weak self] in self?.catalog.image })
     self.background.every(self.config.retentionCheckInterval) { self.applyRetention() }
     self.background.every(Self.diskSpaceInterval, on: .prompt) { self.checkDiskSpace() }
+    self.background.every(Self.noticeInterval) { self.reportNotices() }
     self.watchFollowers()
     self.background.every(self.config.highWatermarkCheckpointInterval) {
       self.writeCheckpoints()
@@ -34,6 +35,15 @@ extension Broker {
       } catch {
         self.events.record(.backgroundWorkFailed(what: "retention of \(partition.topicPartition)", cause: error))
       }
+    }
+    self.reportNotices()
+  }
+
+  private static var noticeInterval: Duration { .seconds(15) }
+
+  /// Logs what was repaired while logs were read.
+  private func reportNotices() {
+    for partition in self.catalog.hostedPartitions {
       for notice in partition.takeNotices() { self.events.record(.storageNotice(notice)) }
     }
   }

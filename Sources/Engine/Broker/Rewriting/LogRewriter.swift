@@ -16,6 +16,7 @@ final class LogRewriter<Env: Environment>: Sendable {
     var partitions: @Sendable () -> [Partition<Env>] = { [] }
     var isStopped = false
     var settings: RewritingSettings
+    var schedule = RewriteSchedule()
     /// Those that are at work or will look for some.
     var workers: Set<Int> = []
     /// Logs that a worker has.
@@ -59,6 +60,7 @@ final class LogRewriter<Env: Environment>: Sendable {
   func start(_ partitions: @escaping @Sendable () -> [Partition<Env>]) {
     self.state.withLock { $0.partitions = partitions }
     self.startWorkers()
+    self.wake(within: RewriteSchedule.sealingDelayMin)
   }
 
   /// Takes over what was changed while the broker runs.
@@ -69,7 +71,25 @@ final class LogRewriter<Env: Environment>: Sendable {
       // Not before the start.
       return !state.workers.isEmpty
     }
-    if isNews { self.startWorkers() }
+    guard isNews else { return }
+    self.wake(within: .zero)
+    self.startWorkers()
+  }
+
+  /// A segment was closed. May be called under its partition's lock.
+  func segmentClosed(_ config: LogConfig) {
+    if let sealing = config.sealing { self.wake(within: max(sealing.lag, RewriteSchedule.sealingDelayMin)) }
+  }
+
+  /// Makes idle workers look for work now: a log that was held for long is free for a moment.
+  func lookNow() {
+    self.state.withLock { $0.schedule.endBackoff() }
+    self.wake(within: .zero)
+  }
+
+  private func wake(within delay: Duration) {
+    let deadline = self.environment.now() + delay
+    for worker in self.state.withLock({ $0.schedule.shortenSleep(to: deadline) }) { self.setTimer(worker, deadline) }
   }
 
   private func startWorkers() {
@@ -94,10 +114,24 @@ final class LogRewriter<Env: Environment>: Sendable {
     if self.isStopped { return }
     let isSuperfluous = self.state.withLock { state in worker >= state.settings.workers && state.workers.remove(worker) != nil }
     if isSuperfluous { return }
+    let (now, wallClock) = (self.environment.now(), self.environment.wallClock())
+    let compacts = self.state.withLock { $0.schedule.timeUntilCompaction(backoff: $0.settings.backoff, now: now) == .zero }
     let (partitions, taken) = self.state.withLock { ($0.partitions, $0.busy.union($0.failed)) }
     let free = partitions().filter { !taken.contains($0.key) }
-    guard let job = self.compaction(of: free, worker) ?? self.sealing(of: free, worker) else { return self.rest(worker) }
-    self.work(job)
+    self.checkpoint(free, compacting: compacts && self.settings.compacts, now: wallClock)
+    if compacts {
+      if let job = self.compaction(of: free, worker) { return self.work(job) }
+      self.state.withLock { $0.schedule.beginBackoff(now: now) }
+    }
+    if let job = self.sealing(of: free, worker) { return self.work(job) }
+    self.sleep(worker, timeUntilSealing: free.compactMap { $0.timeUntilSealing(now: wallClock) }.min())
+  }
+
+  /// Only segments below the recovery point are rewritten, and the periodic checkpoint may be a long way off.
+  private func checkpoint(_ partitions: [Partition<Env>], compacting: Bool, now: Timestamp) {
+    for partition in partitions where !self.isStopped {
+      do throws(StorageError) { try partition.checkpointForRewrite(compacting: compacting, now: now) } catch { self.fail(partition, error) }
+    }
   }
 
   private func compaction(of partitions: [Partition<Env>], _ worker: Int) -> Job? {
@@ -153,7 +187,25 @@ final class LogRewriter<Env: Environment>: Sendable {
   /// Tries again to rewrite a log that has been repaired.
   func forgive(_ partition: TopicIDPartition) { self.state.withLock { _ = $0.failed.remove(partition) } }
 
-  private func rest(_ worker: Int) { self.background.after(self.settings.backoff) { self.look(worker) } }
+  private func rest(_ worker: Int) {
+    let now = self.environment.now()
+    self.state.withLock { $0.schedule.beginBackoff(now: now) }
+    self.sleep(worker, timeUntilSealing: nil)
+  }
+
+  private func sleep(_ worker: Int, timeUntilSealing: Duration?) {
+    let now = self.environment.now()
+    let deadline = self.state.withLock { state in
+      state.schedule.sleep(worker, backoff: state.settings.backoff, timeUntilSealing: timeUntilSealing, now: now)
+    }
+    self.setTimer(worker, deadline)
+  }
+
+  private func setTimer(_ worker: Int, _ deadline: Instant) {
+    self.background.after(max(deadline - self.environment.now(), .zero)) {
+      if self.state.withLock({ $0.schedule.wake(worker, at: deadline) }) { self.look(worker) }
+    }
+  }
 
   /// Puts a segment that was written anew in its place, and sees to the removal of what that leaves over. False: the log was cut meanwhile,
   /// and nothing came of it.
@@ -178,6 +230,7 @@ final class LogRewriter<Env: Environment>: Sendable {
 
   private func end(_ job: Job, looksAgain: Bool) {
     self.state.withLock { _ = $0.busy.remove(job.partition.key) }
+    if looksAgain, job.compacts { self.state.withLock { $0.schedule.endBackoff() } }
     if looksAgain { self.background.soon { self.look(job.worker) } } else { self.rest(job.worker) }
   }
 

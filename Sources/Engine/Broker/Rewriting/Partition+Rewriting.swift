@@ -7,6 +7,23 @@ import Synchronization
 // What compaction and sealing do to a partition's log. All of it on the background lane, one piece after the other; only a truncation may
 // come in between.
 extension Partition {
+  /// Advances the recovery point if a rewrite waits only for that. Blocks.
+  func checkpointForRewrite(compacting: Bool, now: Timestamp) throws(StorageError) {
+    let isNeeded = try self.state.withLock { state throws(StorageError) in
+      guard state.isInService else { return false }
+      return try state.log.rewriteNeedsCheckpoint(compacting: compacting, highWatermark: state.highWatermark, now: now)
+    }
+    guard isNeeded else { return }
+    if self.state.withLock({ $0.log.flushedOffset < $0.log.activeSegmentBaseOffset }) {
+      self.surroundings.directory.syncer.request(self, sealedOnly: true)
+    }
+    try self.checkpoint()
+  }
+
+  func timeUntilSealing(now: Timestamp) -> Duration? {
+    self.state.withLock { $0.isInService ? $0.log.timeUntilSealing(now: now) : nil }
+  }
+
   /// What there is to compact; nil if nothing is due.
   func compactionCandidate(now: Timestamp) throws(StorageError) -> CompactionCandidate? {
     try self.state.withLock { state throws(StorageError) in

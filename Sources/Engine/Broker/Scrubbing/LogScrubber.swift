@@ -71,16 +71,16 @@ final class LogScrubber<Env: Environment>: Sendable {
   private static var patience: Duration { .seconds(2) }
   /// For how long nobody else gets at a log that has many segments.
   private static var turn: Duration { .seconds(60) }
+  /// Until everybody who waits for a log has looked whether it is free.
+  private static var pauseBetweenTurns: Duration { .seconds(2) }
   /// Until readers are believed again whose suspicion came to nothing.
   private static var doubtInterval: Duration { .seconds(60) }
 
   private let environment: Env
   private let node: NodeID
   private let settings: ScrubSettings
-  /// Until everybody who waits for a log has looked whether it is free.
-  private let pauseBetweenTurns: Duration
   private let background: BackgroundWork<Env>
-  private let rewriter: LogRewriter<Env>
+  let rewriter: LogRewriter<Env>
   private let peers: BrokerPeers<Env>
   private let events: any BrokerEvents
   private let state = Mutex(State())
@@ -90,7 +90,6 @@ final class LogScrubber<Env: Environment>: Sendable {
   ) {
     self.environment = environment
     (self.node, self.settings) = (config.nodeID, config.scrubbing)
-    self.pauseBetweenTurns = max(config.rewriting.backoff, .seconds(1)) + .seconds(1)
     (self.background, self.rewriter, self.events) = (background, rewriter, events)
     self.peers = BrokerPeers("repair", config: config, environment: environment)
   }
@@ -220,7 +219,8 @@ final class LogScrubber<Env: Environment>: Sendable {
       state.round?.places.insert(place, at: 0)
       return state.round?.places.count == 1
     }
-    if mustRest { self.background.after(self.pauseBetweenTurns) { self.submit { self.begin() } } } else { self.submit { self.begin() } }
+    if mustRest { self.rewriter.lookNow() }
+    if mustRest { self.background.after(Self.pauseBetweenTurns) { self.submit { self.begin() } } } else { self.submit { self.begin() } }
   }
 
   /// Goes on in a moment.
@@ -351,7 +351,11 @@ final class LogScrubber<Env: Environment>: Sendable {
     }
     do throws(StorageError) {
       let now = self.environment.wallClock()
-      guard let repair = try partition.beginRepair(of: report.baseOffset, now: now) else { return done(.postponed) }
+      guard let repair = try partition.beginRepair(of: report.baseOffset, now: now) else {
+        // The recovery point must pass the segment first.
+        partition.scheduleCheckpoint()
+        return done(.postponed)
+      }
       DamageRepair(partition: partition, repair: repair, scrubber: self, sources: sources, done: done).step()
     } catch {
       done(.failed(reason: "\(error)"))

@@ -10,11 +10,27 @@ extension PartitionLog {
   ///
   /// - Parameter highWatermark: nothing at or above it is touched.
   public mutating func compactionCandidate(highWatermark: Offset, now: Timestamp) throws(StorageError) -> CompactionCandidate? {
+    // A recovery finds no gaps in what it has to check.
+    try self.compactionCandidate(below: self.recoveryPoint, highWatermark: highWatermark, now: now)
+  }
+
+  /// Whether compaction or sealing is due for segments that the recovery point has not passed yet.
+  public mutating func rewriteNeedsCheckpoint(compacting: Bool, highWatermark: Offset, now: Timestamp) throws(StorageError) -> Bool {
+    guard self.recoveryPoint < min(self.activeSegmentBaseOffset, highWatermark) else { return false }
+    if self.timeUntilSealing(now: now) == .zero, self.sealingCandidate(highWatermark: highWatermark, now: now) == nil { return true }
+    guard compacting, let config = self.config.compaction,
+      let candidate = try self.compactionCandidate(below: highWatermark, highWatermark: highWatermark, now: now)
+    else { return false }
+    return candidate.isDue(config) && candidate.endOffset > self.recoveryPoint
+  }
+
+  private mutating func compactionCandidate(
+    below end: Offset, highWatermark: Offset, now: Timestamp
+  ) throws(StorageError) -> CompactionCandidate? {
     guard let config = self.config.compaction, self.segments.count > 1, self.replacementMarker == nil else { return nil }
     try self.requireOnline()
     let compactedEnd = self.store.checkpoints.compactedEnd(of: self.topicPartition)
-    // A recovery finds no gaps in what it has to check.
-    var limit = min(highWatermark, self.recoveryPoint)
+    var limit = min(highWatermark, end)
     if let unstable = try self.firstUnstableOffset(highWatermark: highWatermark) { limit = min(limit, unstable) }
     if limit <= max(compactedEnd, self.segments[0].baseOffset) { return nil }
     var summaries: [SegmentSummary] = []
@@ -30,12 +46,16 @@ extension PartitionLog {
       segments: summaries, compactedEnd: compactedEnd, limit: limit, oldestDirtyTimestamp: oldest, config: config, now: now)
   }
 
-  /// The time of the first batch of the first segment with records at or after `offset`.
+  /// The time of the first batch of the first segment with records at or after `offset`; the file time if it has none.
   private func oldestTimestamp(from offset: Offset) throws(StorageError) -> Timestamp {
     for index in self.segmentIndex(for: offset)..<self.segments.count where self.segments[index].byteCount > 0 {
-      if let known = self.segments[index].firstTimestamp { return known }
-      var cursor = try self.segments[index].cursor(from: 0)
-      return try cursor.peek()?.maxTimestamp ?? .none
+      var first = self.segments[index].firstTimestamp
+      if first == nil {
+        var cursor = try self.segments[index].cursor(from: 0)
+        first = try cursor.peek()?.maxTimestamp
+      }
+      if let first, first.rawValue >= 0 { return first }
+      return self.segments[index].lastTouched
     }
     return .none
   }
@@ -77,10 +97,15 @@ extension PartitionLog {
     let limit = min(highWatermark, self.recoveryPoint)
     for (segment, next) in zip(self.segments, self.segments.dropFirst()) {
       guard next.baseOffset <= limit else { return nil }
-      if segment.sealed != nil || segment.resistsSealing || segment.byteCount < config.segmentByteCountMin { continue }
-      if now.rawValue - segment.lastTouched.rawValue >= config.lag.wholeMilliseconds { return segment.baseOffset }
+      if segment.timeUntilSealing(config, now: now) == .zero { return segment.baseOffset }
     }
     return nil
+  }
+
+  /// The time until a closed segment is old enough to be sealed; nil if none waits for that.
+  public func timeUntilSealing(now: Timestamp) -> Duration? {
+    guard let config = self.config.sealing else { return nil }
+    return self.segments.dropLast().compactMap { $0.timeUntilSealing(config, now: now) }.min()
   }
 
   /// Begins to seal the segment that `sealingCandidate` has found. One rewrite at a time.
@@ -103,5 +128,12 @@ extension PartitionLog {
       segments: self.segments, expectedAtEnd: self.expectedHeaders(of: self.activeIndex),
       indexInterval: self.config.indexIntervalBytes, sealing: self.config.sealing, now: now, generation: self.gate.generation,
       gate: self.gate, directory: self.directory, store: self.store)
+  }
+}
+
+extension Segment {
+  fileprivate func timeUntilSealing(_ config: SealingConfig, now: Timestamp) -> Duration? {
+    if self.sealed != nil || self.resistsSealing || self.byteCount < config.segmentByteCountMin { return nil }
+    return max(config.lag - .milliseconds(now.rawValue - self.lastTouched.rawValue), .zero)
   }
 }

@@ -64,7 +64,12 @@ extension ControllerDriver {
         let answer = ConfirmedAnswer<BrokerHeartbeat.Answer> { result in
           completion(result.map { HeartbeatOutcome(answer: $0, session: session) })
         }
-        self.decide(request, &state, &aftermath) { answer.decided($0) }
+        let ahead = state.active.flatMap { $0.pending.isEmpty ? nil : request.responseBeforeCommit(on: $0.machine, committed: state.image) }
+        if let ahead {
+          aftermath.append { answer.decided(.success(ahead)) }
+        } else {
+          self.decide(request, &state, &aftermath) { answer.decided($0) }
+        }
         if self.environment.makes(.answersHeartbeatsUnconfirmed) { return answer.confirmed(.success(.zero)) }
         aftermath.append { self.quorum.confirmRead { answer.confirmed($0) } }
       }
@@ -73,9 +78,10 @@ extension ControllerDriver {
 
   /// Elects leaders; where that is possible only with loss, and wished, the replicas are asked for the ends of their logs first.
   public func elect(
-    _ request: ElectLeaders, completion: @escaping @Sendable (Result<[ElectLeaders.PartitionResult], ApiError>) -> Void
+    _ request: ElectLeaders, id: KafkaUUID = .zero,
+    completion: @escaping @Sendable (Result<[ElectLeaders.PartitionResult], ApiError>) -> Void
   ) {
-    self.submit(request) { result in
+    self.submit(Deduplicated(request, id: id)) { result in
       guard case .success(let results) = result else { return completion(result) }
       let questions = results.indices.compactMap { place -> (Int, UncleanElections.Question)? in
         if case .needsLogEnds(let question) = results[place].outcome { (place, question) } else { nil }
@@ -141,7 +147,7 @@ extension ControllerDriver {
     upkeep.activate(now: now)
     let isNew = machine.image.featureLevel(MetadataVersion.feature) == nil
     state.active = Active(
-      epoch: epoch, machine: machine, upkeep: upkeep, elections: UncleanElections(answerTimeout: self.setup.probeTimeout))
+      epoch: epoch, machine: machine, upkeep: upkeep, elections: UncleanElections(answerTimeout: self.probeTimeout))
     aftermath.append { self.listener.controllerEvent(.becameActive(epoch: epoch, took: now - since)) }
     if isNew {
       self.appendOwn(
@@ -262,6 +268,7 @@ extension ControllerDriver {
     active.pending.append(
       Pending(endOffset: first + Int64(records.count), published: (active.machine.image, delta)) { if !isHasty { answer($0) } })
     state.snapshot.bytes += encoded.reduce(0) { $0 + Int64($1.readableBytes) }
+    active.upkeep.changed(delta, on: active.machine, now: self.environment.now())
     // Also where a broker was fenced or came back: who is waited for, and who can be asked, may be others now.
     if delta.transitions.contains(where: { !$0.after.hasLeader }) || !delta.changedConfigs.isEmpty || !delta.changedBrokers.isEmpty {
       active.upkeep.leaderLost(now: self.environment.now())
@@ -323,7 +330,9 @@ extension ControllerDriver {
       if let controller = new.controller(id) { events.append(.controllerRegistered(id, incarnationID: controller.incarnationID)) }
     }
     for transition in delta.transitions {
-      guard transition.leaderChanged || transition.inSyncReplicasChanged || transition.reason == .reassignmentReplanned else { continue }
+      let isGrowing = transition.reason == .internalTopicGrowth && transition.after.isReassigning
+      guard transition.leaderChanged || transition.inSyncReplicasChanged || transition.reason == .reassignmentReplanned || isGrowing
+      else { continue }
       guard let topic = new.topic(transition.partition.topicID) else { continue }
       events.append(.partitionChanged(TopicPartition(topic.name, transition.partition.partition), transition))
     }

@@ -58,6 +58,7 @@ extension ControllerDriver {
           self.quorum.perform { self.step { state, _ in state.active?.upkeep.balanced(answer, now: self.environment.now()) } }
         }
       case .giveUpTargets(let request): self.decide(request, &state, &aftermath) { _ in }
+      case .grow(let request): self.decide(request, &state, &aftermath) { _ in }
       case .ask(let questions):
         var effects: [UncleanElections.Effect] = []
         for question in questions { state.active?.elections.handle(.begin(question, isForced: false), now: now, into: &effects) }
@@ -108,6 +109,7 @@ extension ControllerDriver {
     return endpoint.map { NodeAddress(host: $0.host, port: $0.port) }
   }
 
+  var probeTimeout: Duration { self.setup.probeTimeout + self.quorum.networkAllowance }
   private static var probeAttempts: Int { 3 }
   /// A process that dies may still take a connection that ends with it. So soon after, nothing listens there any more.
   private static var probePause: Duration { .milliseconds(5) }
@@ -116,7 +118,7 @@ extension ControllerDriver {
   private func probe(_ id: NodeID, _ epoch: BrokerEpoch, at address: NodeAddress?, attemptsLeft: Int) {
     guard let address else { return self.told(.probeFailed(id, epoch, .unanswered)) }
     let peer = self.peer(address)
-    peer.call(ApiVersionsRequest(clientSoftwareName: Self.softwareName, clientSoftwareVersion: "0"), timeout: self.setup.probeTimeout) {
+    peer.call(ApiVersionsRequest(clientSoftwareName: Self.softwareName, clientSoftwareVersion: "0"), timeout: self.probeTimeout) {
       result in
       peer.close()
       switch result {
@@ -126,7 +128,7 @@ extension ControllerDriver {
       // Its name may take a moment to be looked up, and until then a refusal may be another host's.
       case .failure(.disconnected(.unreachable)) where attemptsLeft > 1: self.probe(id, epoch, at: address, attemptsLeft: attemptsLeft - 1)
       case .failure(.disconnected(.closedByPeer)) where attemptsLeft > 1:
-        _ = self.environment.schedule(after: Self.probePause) {
+        _ = self.environment.scheduleControl(after: Self.probePause) {
           self.probe(id, epoch, at: address, attemptsLeft: attemptsLeft - 1)
         }
       case .success, .failure: self.told(.probeFailed(id, epoch, .unanswered))
@@ -204,7 +206,7 @@ extension ControllerDriver {
     let request = GetReplicaLogInfoRequest(
       topicPartitions: byTopic.map { .init(topicId: $0.key, partitions: $0.value.map { $0.partition.partition.rawValue }) })
     let peer = self.peer(address)
-    peer.call(request, timeout: self.setup.probeTimeout) { result in
+    peer.call(request, timeout: self.probeTimeout) { result in
       peer.close()
       var ends: [TopicIDPartition: UncleanElections.LogEnd] = [:]
       var withoutLog: Set<TopicIDPartition> = []

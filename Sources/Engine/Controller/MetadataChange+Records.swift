@@ -27,6 +27,10 @@ extension MetadataChange {
     case .producerIDs(let broker, let epoch, let next):
       .producerIds(ProducerIdsRecord(brokerId: broker.rawValue, brokerEpoch: epoch.rawValue, nextProducerId: next.rawValue))
     case .clearEligibleLeaderReplicas(let name): .clearElr(ClearElrRecord(topicName: name ?? ""))
+    case .receipt(let receipt):
+      .noOp(
+        NoOpRecord(
+          requestId: receipt.requestID, appliedItems: receipt.items.map { .init(name: $0.name, number: $0.number, topicId: $0.topicID) }))
     case .noOp: .noOp(NoOpRecord())
     }
   }
@@ -66,6 +70,9 @@ extension MetadataChange {
       self = .producerIDs(
         broker: NodeID(record.brokerId), epoch: BrokerEpoch(record.brokerEpoch), next: ProducerID(record.nextProducerId))
     case .clearElr(let record): self = .clearEligibleLeaderReplicas(topicName: record.topicName.isEmpty ? nil : record.topicName)
+    case .noOp(let record) where record.requestId != .zero:
+      let items = record.appliedItems.map { RequestReceipt.Item(name: $0.name, number: $0.number, topicID: $0.topicId) }
+      self = .receipt(RequestReceipt(requestID: record.requestId, items: items))
     case .noOp: self = .noOp
     case .delegationToken, .userScramCredential, .clientQuota, .accessControlEntry, .removeAccessControlEntry, .zkMigrationState,
       .removeUserScramCredential, .beginTransaction, .endTransaction, .abortTransaction, .removeDelegationToken:

@@ -26,7 +26,8 @@ extension PartitionRecord {
       eligibleLeaderReplicas: image.eligibleLeaderReplicas.isEmpty ? nil : numbers(image.eligibleLeaderReplicas),
       lastKnownElr: image.lastKnownEligibleLeaderReplicas.isEmpty ? nil : numbers(image.lastKnownEligibleLeaderReplicas),
       reason: image.reason.rawValue, uncleanLeaderEpoch: image.uncleanLeaderEpoch.rawValue,
-      unconfirmedReplicas: image.unconfirmedReplicas.isEmpty ? nil : numbers(image.unconfirmedReplicas))
+      unconfirmedReplicas: image.unconfirmedReplicas.isEmpty ? nil : numbers(image.unconfirmedReplicas),
+      targetReplicationFactor: image.targetReplicationFactor)
   }
 }
 
@@ -43,12 +44,14 @@ extension PartitionImage {
     self.reason = changeReason(record.reason)
     self.uncleanLeaderEpoch = LeaderEpoch(record.uncleanLeaderEpoch)
     self.unconfirmedReplicas = nodes(record.unconfirmedReplicas ?? [])
+    self.targetReplicationFactor = record.targetReplicationFactor
   }
 }
 
 /// What stands for "unchanged" in a PartitionChangeRecord.
 private let sameLeader: Int32 = -2
 private let sameRecoveryState: Int8 = -1
+private let sameTarget: Int16 = -1
 
 extension PartitionChangeRecord {
   init(_ partition: TopicIDPartition, _ change: PartitionChange) {
@@ -58,7 +61,8 @@ extension PartitionChangeRecord {
       removingReplicas: change.removingReplicas.map(numbers), addingReplicas: change.addingReplicas.map(numbers),
       leaderRecoveryState: change.leaderRecoveryState?.rawValue ?? sameRecoveryState, directories: change.directories,
       eligibleLeaderReplicas: change.eligibleLeaderReplicas.map(numbers), lastKnownElr: change.lastKnownEligibleLeaderReplicas.map(numbers),
-      reason: change.reason.rawValue, unconfirmedReplicas: change.unconfirmedReplicas.map(numbers))
+      reason: change.reason.rawValue, unconfirmedReplicas: change.unconfirmedReplicas.map(numbers),
+      targetReplicationFactor: change.targetReplicationFactor ?? sameTarget)
   }
 }
 
@@ -77,6 +81,7 @@ extension PartitionChange {
     self.eligibleLeaderReplicas = record.eligibleLeaderReplicas.map(nodes)
     self.lastKnownEligibleLeaderReplicas = record.lastKnownElr.map(nodes)
     self.unconfirmedReplicas = record.unconfirmedReplicas.map(nodes)
+    self.targetReplicationFactor = record.targetReplicationFactor == sameTarget ? nil : record.targetReplicationFactor
     self.reason = changeReason(record.reason)
   }
 }

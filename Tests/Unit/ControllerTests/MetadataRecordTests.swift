@@ -20,6 +20,7 @@ import Wire
     full.eligibleLeaderReplicas = [NodeID(1)]
     full.lastKnownEligibleLeaderReplicas = [NodeID(4)]
     full.reason = .isrShrink
+    full.targetReplicationFactor = 3
     var change = PartitionChange()
     change.inSyncReplicas = []
     change.leader = NodeID.none
@@ -31,6 +32,7 @@ import Wire
     change.eligibleLeaderReplicas = [NodeID(8)]
     change.lastKnownEligibleLeaderReplicas = []
     change.reason = .uncleanElection
+    change.targetReplicationFactor = 0
     var leader = PartitionChange()
     leader.leader = NodeID(4)
     var fence = BrokerRegistrationChange(NodeID(1), epoch: BrokerEpoch(5))
@@ -66,6 +68,7 @@ import Wire
       .config(.defaultBroker, name: "a", value: nil),
       .config(ConfigResource(.group, "g"), name: "a", value: ""), .featureLevel(name: "metadata.version", level: 29),
       .producerIDs(broker: NodeID(1), epoch: BrokerEpoch(2), next: ProducerID(1000)), .noOp,
+      .receipt(RequestReceipt(requestID: topicID, items: [.init(name: "t", number: 3, topicID: topicID)])),
       .clearEligibleLeaderReplicas(topicName: nil), .clearEligibleLeaderReplicas(topicName: "t"),
     ]
   }()

@@ -10,6 +10,8 @@ extension ClusterWorld {
     if !records.isEmpty {
       for transition in self.harness.delta.transitions { self.check(transition, after: before) }
     }
+    self.upkeep.changed(self.harness.delta, on: self.harness.machine, now: self.now)
+    self.checkGrowth()
     self.count("records", records.count)
     for (id, partition) in self.partitions { self.check(id, partition) }
     if self.harness.machine.index != ReplicaIndex(self.image) { self.fail("the index is not that of the image") }
@@ -124,7 +126,7 @@ extension ClusterWorld {
     case .unspecified, .created, .brokerUnfenced, .controlledShutdown, .logDirectoryFailed, .isrShrink, .isrExpand, .leaderRecovered,
       .preferredElection, .election, .lastKnownLeaderElection, .uncleanElection, .reassignmentStarted, .reassignmentCompleted,
       .reassignmentCancelled, .minInSyncReplicasChanged, .eligibleLeaderReplicasDisabled, .directoryAssigned, .diskFull, .logsCompared,
-      .reassignmentReplanned:
+      .reassignmentReplanned, .internalTopicGrowth:
       break
     }
   }

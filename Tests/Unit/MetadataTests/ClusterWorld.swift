@@ -57,6 +57,8 @@ struct ClusterWorld {
   var elections = UncleanElections()
   var upkeep = ControllerUpkeep()
   var nextRecord = 0
+  /// Partitions whose replicas the operator has chosen, by a replication factor or a reassignment.
+  var pinned: Set<TopicIDPartition> = []
   /// What the controller did wrong.
   var violations: [String] = []
   /// What happened how often.

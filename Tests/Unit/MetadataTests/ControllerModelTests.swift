@@ -44,7 +44,8 @@ import Testing
   #if DEBUG
     /// Each mistake is noticed within eight times as many lives as the other test lives.
     @Test(arguments: Campaign.cases(ControllerMutant.allCases)) func mutantsAreFound(_ mutant: ControllerMutant) {
-      let finder = (0..<8 * Self.seeds).first { !Self.live(seed: $0, mutant: mutant).violations.isEmpty }
+      let live = GrowthModelTests.mutants.contains(mutant) ? GrowthModelTests.live : Self.live
+      let finder = (0..<8 * Self.seeds).first { !live($0, mutant).violations.isEmpty }
       #expect(finder != nil)
     }
   #endif
@@ -100,6 +101,7 @@ extension ClusterWorld {
       switch work {
       case .balance(let request): self.run(request)
       case .giveUpTargets(let request): self.run(request)
+      case .grow(let request): self.grow(request)
       case .ask(let questions): for question in questions { self.ask(question, isForced: false) }
       }
     }
@@ -248,12 +250,12 @@ extension ClusterWorld {
       self.run(IncrementalAlterConfigs([.init(.defaultBroker, [.init("min.insync.replicas", .set, value)])]))
     case 13, 14: self.elect(name)
     case 15...18:
-      guard let (topic, id, _) = self.anyPartition() else { return }
+      guard let (_, id, _) = self.anyPartition() else { return }
       let target = self.replicas(Int.random(in: 1...3, using: &self.generator))
-      self.run(AlterPartitionReassignments([.init(topic.name, id.partition, target)]))
+      self.reassign(id, to: target)
     case 19:
       guard let id = self.harness.machine.index.reassigning.randomElement(using: &self.generator) else { return }
-      self.run(AlterPartitionReassignments([.init(self.image.topic(id.topicID)!.name, id.partition, nil)]))
+      self.reassign(id, to: nil)
     case 20:
       let id = self.anyBroker()
       if !self.brokers[id]!.isUp { self.run(UnregisterBroker(nodeID: id)) }

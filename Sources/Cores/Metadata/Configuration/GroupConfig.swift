@@ -15,9 +15,6 @@ public struct GroupConfig: Hashable, Sendable {
   public var offsetMetadataBytesMax: Int
   public var offsetRetention: Duration
   public var offsetRetentionCheckInterval: Duration
-  /// How `__consumer_offsets` is made when the first group comes.
-  public var offsetsTopicPartitions: Int32
-  public var offsetsTopicReplicationFactor: Int16
   public var offsetsTopicSegmentBytes: Int
   public var offsetsLoadBufferBytes: Int
 
@@ -46,8 +43,6 @@ public struct GroupConfig: Hashable, Sendable {
     self.offsetMetadataBytesMax = try reader.int("offset.metadata.max.bytes")
     self.offsetRetention = .seconds(60 * (try reader.int("offsets.retention.minutes")))
     self.offsetRetentionCheckInterval = try reader.duration("offsets.retention.check.interval.ms")
-    self.offsetsTopicPartitions = Int32(try reader.int("offsets.topic.num.partitions"))
-    self.offsetsTopicReplicationFactor = Int16(try reader.int("offsets.topic.replication.factor"))
     self.offsetsTopicSegmentBytes = try reader.int("offsets.topic.segment.bytes")
     self.offsetsLoadBufferBytes = try reader.int("offsets.load.buffer.size")
   }
@@ -87,7 +82,10 @@ let groupConfigs: [ConfigDefinition] = [
     "How often the coordinator removes expired offsets, in milliseconds."),
   .broker("offsets.topic.num.partitions", .int, "50", .atLeast(1), "The number of partitions of __consumer_offsets at creation."),
   .broker("offsets.topic.replication.factor", .short, "3", .range(1...32_767),
-    "The replication factor of __consumer_offsets at creation. Apus caps it at the number of brokers."),
+    """
+    The replication factor of __consumer_offsets. If set, the topic is not created until that many brokers are registered. If not \
+    set, Apus starts with the available brokers and adds replicas, up to 3, as brokers join.
+    """),
   .broker("offsets.topic.segment.bytes", .int, "104857600", .atLeast(1),
     "The segment size of __consumer_offsets, in bytes."),
   .broker("offsets.load.buffer.size", .int, "5242880", .atLeast(1),

@@ -5,11 +5,6 @@ public struct TransactionConfig: Hashable, Sendable {
   public var idExpirationCheckInterval: Duration
   /// Whether a partition's leader asks the coordinator before it lets a transaction begin there (KIP-890).
   public var verifiesPartitions: Bool
-  /// How `__transaction_state` is made when the first producer comes.
-  public var topicPartitions: Int32
-  public var topicReplicationFactor: Int16
-  public var topicMinInSyncReplicas: Int
-  public var topicSegmentBytes: Int
   public var loadBufferBytes: Int
 
   init(_ reader: BrokerConfigReader) throws(ConfigError) {
@@ -17,10 +12,6 @@ public struct TransactionConfig: Hashable, Sendable {
     self.idExpiration = try reader.duration("transactional.id.expiration.ms")
     self.idExpirationCheckInterval = try reader.duration("transaction.remove.expired.transaction.cleanup.interval.ms")
     self.verifiesPartitions = try reader.boolean("transaction.partition.verification.enable")
-    self.topicPartitions = Int32(try reader.int("transaction.state.log.num.partitions"))
-    self.topicReplicationFactor = Int16(try reader.int("transaction.state.log.replication.factor"))
-    self.topicMinInSyncReplicas = try reader.int("transaction.state.log.min.isr")
-    self.topicSegmentBytes = try reader.int("transaction.state.log.segment.bytes")
     self.loadBufferBytes = try reader.int("transaction.state.log.load.buffer.size")
   }
 }
@@ -36,9 +27,12 @@ let transactionConfigs: [ConfigDefinition] = [
     "Whether a partition leader verifies a transaction with its coordinator before accepting its first write (KIP-890)."),
   .broker("transaction.state.log.num.partitions", .int, "50", .atLeast(1), "The number of partitions of __transaction_state at creation."),
   .broker("transaction.state.log.replication.factor", .short, "3", .range(1...32_767),
-    "The replication factor of __transaction_state at creation. Apus caps it at the number of brokers."),
+    """
+    The replication factor of __transaction_state. If set, the topic is not created until that many brokers are registered. If not \
+    set, Apus starts with the available brokers and adds replicas, up to 3, as brokers join.
+    """),
   .broker("transaction.state.log.min.isr", .int, "2", .atLeast(1),
-    "The min.insync.replicas of __transaction_state at creation. Apus caps it at the replication factor."),
+    "The min.insync.replicas of __transaction_state. If not set, a topic created with one replica gets it once it has grown to 3."),
   .broker("transaction.state.log.segment.bytes", .int, "104857600", .atLeast(1),
     "The segment size of __transaction_state, in bytes."),
   .broker("transaction.state.log.load.buffer.size", .int, "5242880", .atLeast(1),

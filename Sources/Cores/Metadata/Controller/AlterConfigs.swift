@@ -1,7 +1,7 @@
 import Model
 
 /// Changes single configs of topics and brokers, each resource all or none (KIP-339).
-public struct IncrementalAlterConfigs: ControllerRequest {
+public struct IncrementalAlterConfigs: RetriableRequest {
   /// The numbers are Kafka's.
   public enum Operation: Int8, Sendable, Hashable {
     case set = 0, delete = 1, append = 2, subtract = 3
@@ -34,8 +34,14 @@ public struct IncrementalAlterConfigs: ControllerRequest {
 
   public typealias Response = [AlterConfigsResult]
 
-  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<[AlterConfigsResult]> {
-    try decideResources(self.resources.map { ($0.resource, $0.changes) }, state, validateOnly: self.validateOnly) {
+  public func appliedItems(in response: [AlterConfigsResult]) -> [RequestReceipt.Item] {
+    response.filter { $0.error == nil }.map { $0.resource.receiptItem }
+  }
+
+  public func decide(
+    on state: ControllerMachine, nextOffset: Offset, applied: [RequestReceipt.Item]
+  ) throws(ApiError) -> Decision<[AlterConfigsResult]> {
+    try decideResources(self.resources.map { ($0.resource, $0.changes) }, state, applied: Set(applied), validateOnly: self.validateOnly) {
       (resource, changes, current) throws(ApiError) in
       var proposed = current
       var names: Set<String> = []
@@ -68,7 +74,7 @@ public struct IncrementalAlterConfigs: ControllerRequest {
 }
 
 /// Replaces all configs of topics and brokers: what is not named goes back to its default (the API that KIP-339 deprecates).
-public struct AlterConfigs: ControllerRequest {
+public struct AlterConfigs: RetriableRequest {
   public struct Resource: Sendable, Hashable {
     public var resource: ConfigResource
     public var configs: [CreateTopics.Topic.Config]
@@ -81,8 +87,14 @@ public struct AlterConfigs: ControllerRequest {
 
   public typealias Response = [AlterConfigsResult]
 
-  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<[AlterConfigsResult]> {
-    try decideResources(self.resources.map { ($0.resource, $0.configs) }, state, validateOnly: self.validateOnly) {
+  public func appliedItems(in response: [AlterConfigsResult]) -> [RequestReceipt.Item] {
+    response.filter { $0.error == nil }.map { $0.resource.receiptItem }
+  }
+
+  public func decide(
+    on state: ControllerMachine, nextOffset: Offset, applied: [RequestReceipt.Item]
+  ) throws(ApiError) -> Decision<[AlterConfigsResult]> {
+    try decideResources(self.resources.map { ($0.resource, $0.configs) }, state, applied: Set(applied), validateOnly: self.validateOnly) {
       (_, configs, _) throws(ApiError) in
       var proposed = ConfigValues()
       for config in configs {
@@ -101,9 +113,13 @@ public struct AlterConfigsResult: Sendable, Hashable {
   public var error: ApiError?
 }
 
+extension ConfigResource {
+  fileprivate var receiptItem: RequestReceipt.Item { .init(name: self.name, number: Int32(self.kind.rawValue)) }
+}
+
 /// What both APIs share: `propose` gives what the resource's configs shall be; they are checked, and the difference is written.
 private func decideResources<Changes>(
-  _ resources: [(ConfigResource, Changes)], _ state: ControllerMachine, validateOnly: Bool,
+  _ resources: [(ConfigResource, Changes)], _ state: ControllerMachine, applied: Set<RequestReceipt.Item>, validateOnly: Bool,
   propose: (ConfigResource, Changes, ConfigValues) throws(ApiError) -> ConfigValues
 ) throws(ApiError) -> Decision<[AlterConfigsResult]> {
   var counts: [ConfigResource: Int] = [:]
@@ -112,6 +128,10 @@ private func decideResources<Changes>(
   var results: [AlterConfigsResult] = []
   var minChanges = MinInSyncReplicasChange()
   for (resource, changes) in resources {
+    if applied.contains(resource.receiptItem) {
+      results.append(AlterConfigsResult(resource: resource, error: nil))
+      continue
+    }
     do throws(ApiError) {
       if counts[resource]! > 1 { throw ApiError(.invalidRequest, "A resource may appear only once in a request.") }
       try validateExists(resource, state.image)

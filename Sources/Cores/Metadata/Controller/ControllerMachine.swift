@@ -66,7 +66,7 @@ public struct ControllerMachine: Sendable {
     case .fenceBroker(let id, let epoch): self.noteFencing(id, epoch, true, offset)
     case .unfenceBroker(let id, let epoch): self.noteFencing(id, epoch, false, offset)
     case .topic, .partition, .partitionChange, .removeTopic, .config, .featureLevel, .producerIDs, .clearEligibleLeaderReplicas,
-      .registerController, .noOp:
+      .registerController, .receipt, .noOp:
       break
     }
   }
@@ -179,9 +179,15 @@ public struct Decision<Response: Sendable>: Sendable {
     invariant(atomic <= Self.batchCountMax, "\(atomic) records in one batch")
   }
 
+  /// Adds the receipt to the batch that completes the change. It does not count towards `batchCountMax`.
+  mutating func append(_ receipt: RequestReceipt) {
+    self.records.append(.receipt(receipt))
+    self.atomicTail = min(max(self.atomicTail, 1) + 1, self.records.count)
+  }
+
   /// The records by batch, to be appended in this order, each all or none.
   public var batches: [[MetadataChange]] {
-    if self.records.count <= Self.batchCountMax { return self.records.isEmpty ? [] : [self.records] }
+    if !self.isDivisible || self.records.count <= Self.batchCountMax { return self.records.isEmpty ? [] : [self.records] }
     let head = self.records.count - self.atomicTail
     var batches = stride(from: 0, to: head, by: Self.batchCountMax).map {
       Array(self.records[$0..<min($0 + Self.batchCountMax, head)])

@@ -22,6 +22,10 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case uncleanTakesTheFirst
   case snapshotForgetsEpochs
   case registrationKeepsSync
+  case retryIsDecidedAgain
+  case internalTopicNeverGrows
+  case growthOverridesOperator
+  case growthRaisesMinimumEarly
 }
 
 /// Whether this build makes the mistake.

@@ -1,12 +1,13 @@
 import Base
 import Model
 
-/// What the active controller does of its own accord, and when: preferred leaders, unclean elections where they are allowed, and
-/// reassignments whose targets are gone. Volatile, like `BrokerSessions`.
+/// What the active controller does of its own accord, and when: preferred leaders, unclean elections where they are allowed,
+/// reassignments whose targets are gone, and the growth of internal topics. Volatile, like `BrokerSessions`.
 public struct ControllerUpkeep: Sendable {
   public enum Work: Sendable {
     case balance(BalanceLeaders)
     case giveUpTargets(GiveUpReassignmentTargets)
+    case grow(GrowInternalTopics)
     /// Begin an unclean election of each.
     case ask([UncleanElections.Question])
   }
@@ -30,6 +31,8 @@ public struct ControllerUpkeep: Sendable {
   private static var roundInterval: Duration { .milliseconds(50) }
   /// How often replicas are asked until a leader is found.
   private static var comparisonInterval: Duration { .seconds(1) }
+  /// Lets one round of growth cover a burst of changes.
+  private static var growthDelay: Duration { .milliseconds(200) }
 
   public var settings: Settings
   private var balanceAt: Instant?
@@ -39,12 +42,13 @@ public struct ControllerUpkeep: Sendable {
   /// Soon after the last round the first comes again: a replica that is there and did not answer in time will, or something has changed.
   private var mustAskAgain = false
   private var targetsAt: Instant?
+  private var growthAt: Instant?
   /// Targets of reassignments that are not there, and since when.
   private var goneSince: [NodeID: Instant] = [:]
 
   public init(_ settings: Settings = Settings()) { self.settings = settings }
 
-  public var nextDeadline: Instant? { [self.balanceAt, self.uncleanAt, self.targetsAt].compactMap { $0 }.min() }
+  public var nextDeadline: Instant? { [self.balanceAt, self.uncleanAt, self.targetsAt, self.growthAt].compactMap { $0 }.min() }
 
   public mutating func activate(now: Instant) {
     self.goneSince = [:]
@@ -52,11 +56,12 @@ public struct ControllerUpkeep: Sendable {
     (self.askedUpTo, self.mustAskAgain) = (nil, false)
     // A partition without a leader does not wait for the interval once there is a controller.
     self.uncleanAt = now
+    self.growthAt = now
     self.targetsAt = now + self.targetCheckInterval
   }
 
   public mutating func deactivate() {
-    (self.balanceAt, self.uncleanAt, self.targetsAt) = (nil, nil, nil)
+    (self.balanceAt, self.uncleanAt, self.targetsAt, self.growthAt) = (nil, nil, nil, nil)
     self.goneSince = [:]
   }
 
@@ -65,6 +70,12 @@ public struct ControllerUpkeep: Sendable {
     if let due = self.uncleanAt { self.uncleanAt = min(due, now) }
     // It may be one that this time was asked about already.
     if self.askedUpTo != nil { self.mustAskAgain = true }
+  }
+
+  /// Schedules the next round of growth if the change may allow one.
+  public mutating func changed(_ delta: MetadataDelta, on state: ControllerMachine, now: Instant) {
+    guard self.growthAt == nil, !delta.changedBrokers.isEmpty || !delta.transitions.isEmpty, !state.growingTopics.isEmpty else { return }
+    self.growthAt = now + Self.growthDelay
   }
 
   /// The outcome of `balance`.
@@ -96,6 +107,12 @@ public struct ControllerUpkeep: Sendable {
       self.targetsAt = now + self.targetCheckInterval
       let gone = self.goneTargets(state, now)
       if !gone.isEmpty { tasks.append(.giveUpTargets(GiveUpReassignmentTargets(gone))) }
+      // A disk can fill up or regain space without any record.
+      self.growthAt = now
+    }
+    if let due = self.growthAt, due <= now {
+      self.growthAt = nil
+      if !state.growingTopics.isEmpty { tasks.append(.grow(GrowInternalTopics())) }
     }
     return tasks
   }

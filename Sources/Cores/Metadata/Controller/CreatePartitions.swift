@@ -1,7 +1,7 @@
 import Model
 
 /// Adds partitions to topics, each independently of the others' fate.
-public struct CreatePartitions: ControllerRequest {
+public struct CreatePartitions: RetriableRequest {
   public struct Topic: Sendable, Hashable {
     public var name: String
     /// Partitions the topic shall have in all.
@@ -25,7 +25,14 @@ public struct CreatePartitions: ControllerRequest {
   /// In the order of the request; a name that comes twice is answered once.
   public typealias Response = [TopicResult]
 
-  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<[TopicResult]> {
+  public func appliedItems(in response: [TopicResult]) -> [RequestReceipt.Item] {
+    response.filter { $0.error == nil }.map { .init(name: $0.name) }
+  }
+
+  public func decide(
+    on state: ControllerMachine, nextOffset: Offset, applied: [RequestReceipt.Item]
+  ) throws(ApiError) -> Decision<[TopicResult]> {
+    let earlier = Set(applied)
     var counts: [String: Int] = [:]
     for topic in self.topics { counts[topic.name, default: 0] += 1 }
     var records = BoundedRecords()
@@ -33,6 +40,10 @@ public struct CreatePartitions: ControllerRequest {
     var answered: Set<String> = []
     var generator = state.generator(at: nextOffset)
     for topic in self.topics where answered.insert(topic.name).inserted {
+      if earlier.contains(.init(name: topic.name)) {
+        results.append(TopicResult(name: topic.name, error: nil))
+        continue
+      }
       do throws(ApiError) {
         if counts[topic.name]! > 1 { throw ApiError(.invalidRequest, "Duplicate topic name.") }
         guard let image = state.image.topic(topic.name) else {

@@ -2,7 +2,7 @@ import Base
 import Model
 
 /// Creates topics, each independently of the others' fate, all that succeed in one batch.
-public struct CreateTopics: ControllerRequest {
+public struct CreateTopics: RetriableRequest {
   public struct Topic: Sendable, Hashable {
     public struct Assignment: Sendable, Hashable {
       public var partition: PartitionID
@@ -54,7 +54,16 @@ public struct CreateTopics: ControllerRequest {
   /// In the order of the request; a name that comes twice is answered once.
   public typealias Response = [TopicResult]
 
-  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<[TopicResult]> {
+  public func appliedItems(in response: [TopicResult]) -> [RequestReceipt.Item] {
+    response.compactMap { result in
+      (try? result.outcome.get()).map { .init(name: result.name, number: $0.numPartitions, topicID: $0.topicID) }
+    }
+  }
+
+  public func decide(
+    on state: ControllerMachine, nextOffset: Offset, applied: [RequestReceipt.Item]
+  ) throws(ApiError) -> Decision<[TopicResult]> {
+    let earlier = Dictionary(applied.map { ($0.name, $0) }) { first, _ in first }
     try self.checkPartitionTotal(state)
     var generator = state.generator(at: nextOffset)
     var records = BoundedRecords()
@@ -65,6 +74,10 @@ public struct CreateTopics: ControllerRequest {
     /// Names with `.` or `_` that this request creates, by their unified form.
     var unified: [String: String] = [:]
     for topic in self.topics where answered.insert(topic.name).inserted {
+      if let item = earlier[topic.name] {
+        results.append(TopicResult(name: topic.name, outcome: .success(self.createdEarlier(topic, item, state))))
+        continue
+      }
       do throws(ApiError) {
         if counts[topic.name]! > 1 { throw ApiError(.invalidRequest, "Duplicate topic name.") }
         try self.validateName(topic.name, state.image, unified)
@@ -80,10 +93,21 @@ public struct CreateTopics: ControllerRequest {
     return Decision(self.validateOnly ? [] : records.records, results)
   }
 
+  /// The topic may have been deleted since.
+  private func createdEarlier(_ topic: Topic, _ item: RequestReceipt.Item, _ state: ControllerMachine) -> Created {
+    let image = state.image.topic(item.topicID)
+    let overrides = image == nil ? try? self.configs(of: topic, state) : state.image.configs(of: .topic(topic.name))
+    return Created(
+      topicID: item.topicID, numPartitions: item.number,
+      replicationFactor: image?.partitions.first.map { Int16($0.assignedReplicas.count) } ?? topic.replicationFactor,
+      configs: ConfigDescription.topic(overrides: overrides ?? [:], broker: state.layers))
+  }
+
   /// Refused before anything is allocated for it.
   private func checkPartitionTotal(_ state: ControllerMachine) throws(ApiError) {
     var total = 0
-    for topic in self.topics {
+    for requested in self.topics {
+      let topic = InternalTopic(rawValue: requested.name)?.configured(requested, by: state.settings.staticConfig) ?? requested
       if topic.assignments.isEmpty {
         total += Int(topic.numPartitions == -1 ? state.settings.numPartitions : max(0, topic.numPartitions))
       } else {
@@ -111,9 +135,11 @@ public struct CreateTopics: ControllerRequest {
   private func create(
     _ topic: Topic, _ state: ControllerMachine, _ generator: inout SeededGenerator
   ) throws(ApiError) -> ([MetadataChange], Created) {
+    let (topic, target) = try InternalTopic(rawValue: topic.name)?.resolve(topic, on: state) ?? (topic, 0)
     let configs = try self.configs(of: topic, state)
-    let partitions = topic.assignments.isEmpty
+    var partitions = topic.assignments.isEmpty
       ? try self.placed(topic, state, &generator) : try self.assigned(topic, state.image)
+    for index in partitions.indices { partitions[index].targetReplicationFactor = target }
     var id = KafkaUUID.random(using: &generator)
     while state.image.topic(id) != nil { id = KafkaUUID.random(using: &generator) }
 

@@ -1,7 +1,7 @@
 import Model
 
 /// Deletes topics, named or by id. With deletion switched off the request is refused as a whole.
-public struct DeleteTopics: ControllerRequest {
+public struct DeleteTopics: RetriableRequest {
   /// What a client wrote: exactly one of the two must be there (`.zero` is no id).
   public struct Topic: Sendable, Hashable {
     public var name: String?
@@ -21,9 +21,20 @@ public struct DeleteTopics: ControllerRequest {
   /// In the order of the request.
   public typealias Response = [TopicResult]
 
-  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<[TopicResult]> {
+  public func appliedItems(in response: [TopicResult]) -> [RequestReceipt.Item] {
+    response.filter { $0.error == nil }.map { .init(name: $0.name ?? "", topicID: $0.id) }
+  }
+
+  public func decide(
+    on state: ControllerMachine, nextOffset: Offset, applied: [RequestReceipt.Item]
+  ) throws(ApiError) -> Decision<[TopicResult]> {
     if !state.settings.deleteTopicsEnabled {
       throw ApiError(.topicDeletionDisabled, "Topics cannot be deleted: delete.topic.enable is false.")
+    }
+    var earlier: [Topic: RequestReceipt.Item] = [:]
+    for item in applied {
+      earlier[Topic(name: item.name)] = item
+      earlier[Topic(name: nil, id: item.topicID)] = item
     }
     var counts: [Topic: Int] = [:]
     var ids: [KafkaUUID: Int] = [:]
@@ -35,6 +46,11 @@ public struct DeleteTopics: ControllerRequest {
     var results: [TopicResult] = []
     var answered: Set<Topic> = []
     for topic in self.topics where answered.insert(topic).inserted {
+      // A new topic may have taken the name since. It must not be deleted.
+      if let item = earlier[topic] {
+        results.append(TopicResult(name: item.name, id: item.topicID, error: nil))
+        continue
+      }
       do throws(ApiError) {
         if counts[topic]! > 1 {
           throw ApiError(.invalidRequest, topic.name == nil ? "Duplicate topic id." : "Duplicate topic name.")

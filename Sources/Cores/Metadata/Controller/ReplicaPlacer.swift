@@ -19,8 +19,7 @@ struct ReplicaPlacer {
   private let brokerCount: Int
 
   init(_ brokers: [BrokerRegistration], using generator: inout SeededGenerator) {
-    // Who is about to go gets nothing; who is gone may come back.
-    let usable = brokers.filter { $0.isFenced || !$0.isInControlledShutdown }
+    let usable = Self.usable(brokers)
     for broker in usable {
       let place: Int
       if let known = self.racks.firstIndex(where: { $0.name == broker.rack }) {
@@ -41,6 +40,11 @@ struct ReplicaPlacer {
     let leading = self.racks.count { !$0.active.isEmpty }
     self.start = leading == 0 ? 0 : Int(generator.next() % UInt64(leading))
     self.brokerCount = usable.count
+  }
+
+  /// A broker that is shutting down gets no replicas. A fenced one may come back.
+  static func usable(_ brokers: [BrokerRegistration]) -> [BrokerRegistration] {
+    brokers.filter { $0.isFenced || !$0.isInControlledShutdown }
   }
 
   /// The replicas of `count` partitions, the leader first.

@@ -1,7 +1,7 @@
 import Model
 
 /// Sets feature levels, all or none (KIP-584). Every registered broker and controller must support what is set.
-public struct UpdateFeatures: ControllerRequest {
+public struct UpdateFeatures: RetriableRequest {
   /// The numbers are Kafka's.
   public enum UpgradeType: Int8, Sendable, Hashable { case upgrade = 1, safeDowngrade = 2, unsafeDowngrade = 3 }
   public struct Update: Sendable, Hashable {
@@ -29,7 +29,14 @@ public struct UpdateFeatures: ControllerRequest {
   /// The level that the quorum must now be raised to; nil: it stays as it is.
   public typealias Response = Int16?
 
-  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Int16?> {
+  public func appliedItems(in response: Int16?) -> [RequestReceipt.Item] {
+    self.updates.map { .init(name: $0.name) }
+  }
+
+  public func decide(
+    on state: ControllerMachine, nextOffset: Offset, applied: [RequestReceipt.Item]
+  ) throws(ApiError) -> Decision<Int16?> {
+    if !applied.isEmpty { return Decision([], nil) }
     var records = BoundedRecords()
     var kraftVersion: Int16?
     var eligible: [MetadataChange] = []

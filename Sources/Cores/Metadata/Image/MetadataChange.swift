@@ -19,6 +19,8 @@ public enum MetadataChange: Sendable, Hashable {
   case producerIDs(broker: NodeID, epoch: BrokerEpoch, next: ProducerID)
   /// Empties the ELR and the last known ELR of every partition of one topic, or of all topics if the name is nil.
   case clearEligibleLeaderReplicas(topicName: String?)
+  /// Stored in tagged fields of a NoOpRecord, which older nodes and Kafka skip.
+  case receipt(RequestReceipt)
   case noOp
 }
 
@@ -35,6 +37,7 @@ public struct PartitionChange: Sendable, Hashable {
   public var eligibleLeaderReplicas: [NodeID]?
   public var lastKnownEligibleLeaderReplicas: [NodeID]?
   public var unconfirmedReplicas: [NodeID]?
+  public var targetReplicationFactor: Int16?
   /// Says nothing about the partition itself: it goes along with the change.
   public var reason: PartitionChangeReason = .unspecified
   public init() {}

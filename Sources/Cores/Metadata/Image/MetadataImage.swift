@@ -23,6 +23,7 @@ public struct MetadataImage: Sendable, Hashable {
   public private(set) var features: [FeatureLevel] = []
   /// The first producer id not given out yet.
   public private(set) var nextProducerID = ProducerID(0)
+  public private(set) var receipts = RequestReceipts()
 
   public struct FeatureLevel: Sendable, Hashable {
     public var name: String
@@ -101,6 +102,7 @@ public struct MetadataImage: Sendable, Hashable {
       guard next >= self.nextProducerID else { throw .producerIDsWentBack(next) }
       self.nextProducerID = next
     case .clearEligibleLeaderReplicas(let name): try self.clearEligibleLeaderReplicas(name, &delta)
+    case .receipt(let receipt): self.receipts.append(receipt)
     case .noOp: break
     }
     self.offset = offset

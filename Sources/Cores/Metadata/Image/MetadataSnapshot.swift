@@ -3,9 +3,9 @@ import Model
 /// An image as records that give it again: the content of a snapshot of the metadata log, one record at a time.
 ///
 /// The order is fixed: features, brokers, controllers, topics with their partitions, configs, producer ids; each by name or number. Equal
-/// images give equal streams, whatever history they have.
+/// images give equal streams, whatever history they have. Request receipts come last, oldest first.
 public struct MetadataSnapshot: Sequence, IteratorProtocol, Sendable {
-  private enum Stage { case features, brokers, controllers, topics, configs, producerIDs, end }
+  private enum Stage { case features, brokers, controllers, topics, configs, producerIDs, receipts, end }
 
   private let image: MetadataImage
   private let topics: [TopicImage]
@@ -67,6 +67,9 @@ public struct MetadataSnapshot: Sequence, IteratorProtocol, Sendable {
         // Who got the last block is of no interest any more.
         self.pending = [.producerIDs(broker: .none, epoch: .unknown, next: self.image.nextProducerID)]
       }
+      _ = self.advance(to: .receipts)
+    case .receipts:
+      self.pending = self.image.receipts.all.map { .receipt($0) }
       _ = self.advance(to: .end)
     case .end: return false
     }

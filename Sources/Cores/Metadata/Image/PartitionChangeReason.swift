@@ -48,6 +48,8 @@ public enum PartitionChangeReason: Int8, Sendable, Hashable, CaseIterable {
   case logsCompared = 23
   /// A reassignment goes to another broker, since the one that it was to go to has stayed away.
   case reassignmentReplanned = 24
+  /// The controller is growing an internal topic to its default replication factor.
+  case internalTopicGrowth = 25
 }
 
 /// A change of one partition as it was replayed: what an operator is told when asking why a leader or an ISR is what it is.

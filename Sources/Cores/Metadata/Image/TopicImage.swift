@@ -26,6 +26,8 @@ public struct PartitionImage: Sendable, Hashable {
   public var unconfirmedReplicas: [NodeID] = []
   /// The log directory of each assigned replica, in their order; `.zero` where it is not known (KIP-858).
   public var directories: [KafkaUUID]
+  /// The controller adds replicas until there are this many (`GrowInternalTopics`). 0 means that it adds none.
+  public var targetReplicationFactor: Int16 = 0
   /// Of the last change.
   public var reason: PartitionChangeReason = .created
 
@@ -54,6 +56,9 @@ public struct PartitionImage: Sendable, Hashable {
   }
 
   public mutating func apply(_ change: PartitionChange) {
+    // An operator's reassignment ends automatic growth, even if an older controller wrote it and did not clear the target.
+    let isManual = change.reason == .reassignmentStarted || (change.reason == .reassignmentCompleted && !self.isReassigning)
+    self.targetReplicationFactor = change.targetReplicationFactor ?? (isManual ? 0 : self.targetReplicationFactor)
     if let replicas = change.inSyncReplicas { self.inSyncReplicas = replicas }
     if let replicas = change.assignedReplicas { self.assignedReplicas = replicas }
     if let replicas = change.addingReplicas { self.addingReplicas = replicas }

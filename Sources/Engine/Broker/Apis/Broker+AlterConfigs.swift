@@ -31,7 +31,7 @@ extension Broker {
     }
     let named = request.resources.map { ($0.resourceType, $0.resourceName) }
     let decision = IncrementalAlterConfigs(resources, validateOnly: request.validateOnly)
-    self.decide(decision, for: exchange, timeoutMs: Self.alterConfigsTimeoutMs) { [settled] result in
+    self.decideOnce(decision, for: exchange, timeoutMs: Self.alterConfigsTimeoutMs) { [settled] result in
       var response = IncrementalAlterConfigsResponse()
       response.responses = Self.merge(named, settled, result).map { outcome, type, name in
         .init(errorCode: outcome.code, errorMessage: outcome.message, resourceType: type, resourceName: name)
@@ -70,10 +70,7 @@ extension Broker {
       exchange.respond(response)
     }
     if rest.resources.isEmpty { return finish([]) }
-    self.askController(
-      rest, timeout: .milliseconds(Int64(Self.alterConfigsTimeoutMs)),
-      isUndecided: { $0.responses.contains { $0.errorCode == .notController } }
-    ) { [rest] result in
+    self.forward(part: rest, of: exchange) { [rest] result in
       switch result {
       case .success(let response): finish(response.responses)
       case .failure(let error):
@@ -99,7 +96,7 @@ extension Broker {
     }
     let named = request.resources.map { ($0.resourceType, $0.resourceName) }
     let decision = AlterConfigs(resources, validateOnly: request.validateOnly)
-    self.decide(decision, for: exchange, timeoutMs: Self.alterConfigsTimeoutMs) { [settled] result in
+    self.decideOnce(decision, for: exchange, timeoutMs: Self.alterConfigsTimeoutMs) { [settled] result in
       var response = AlterConfigsResponse()
       response.responses = Self.merge(named, settled, result).map { outcome, type, name in
         .init(errorCode: outcome.code, errorMessage: outcome.message, resourceType: type, resourceName: name)

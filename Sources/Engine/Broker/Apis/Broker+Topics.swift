@@ -6,15 +6,8 @@ import Wire
 // CreateTopics, DeleteTopics, CreatePartitions: decided by the controller, answered when the decision is committed.
 extension Broker {
   func handleCreateTopics(_ exchange: Exchange<Env.Disk.File>, _ request: CreateTopicsRequest) {
-    let topics = request.topics.map { topic in
-      CreateTopics.Topic(
-        topic.name, numPartitions: topic.numPartitions, replicationFactor: topic.replicationFactor,
-        assignments: topic.assignments.map {
-          .init(partition: PartitionID($0.partitionIndex), replicas: $0.brokerIds.map { NodeID($0) })
-        },
-        configs: topic.configs.map { .init(name: $0.name, value: $0.value) })
-    }
-    self.decide(CreateTopics(topics, validateOnly: request.validateOnly), for: exchange, timeoutMs: request.timeoutMs) { result in
+    let topics = request.topics.map { CreateTopics.Topic($0) }
+    self.decideOnce(CreateTopics(topics, validateOnly: request.validateOnly), for: exchange, timeoutMs: request.timeoutMs) { result in
       var response = CreateTopicsResponse()
       switch result {
       case .success(let results): response.topics = results.map(Self.createdTopic)
@@ -46,7 +39,7 @@ extension Broker {
       exchange.version >= 6
       ? request.topics.map { DeleteTopics.Topic(name: $0.name, id: $0.topicId) }
       : request.topicNames.map { DeleteTopics.Topic(name: $0) }
-    self.decide(DeleteTopics(topics), for: exchange, timeoutMs: request.timeoutMs) { result in
+    self.decideOnce(DeleteTopics(topics), for: exchange, timeoutMs: request.timeoutMs) { result in
       var response = DeleteTopicsResponse()
       switch result {
       case .success(let results):
@@ -67,7 +60,7 @@ extension Broker {
       CreatePartitions.Topic(
         topic.name, count: topic.count, assignments: topic.assignments.map { $0.map { $0.brokerIds.map { NodeID($0) } } })
     }
-    self.decide(CreatePartitions(topics, validateOnly: request.validateOnly), for: exchange, timeoutMs: request.timeoutMs) { result in
+    self.decideOnce(CreatePartitions(topics, validateOnly: request.validateOnly), for: exchange, timeoutMs: request.timeoutMs) { result in
       var response = CreatePartitionsResponse()
       switch result {
       case .success(let results):
@@ -81,14 +74,16 @@ extension Broker {
 
   /// Creates topics that a client asked for by name, with the broker's defaults. `answer` gets the names that could not be created and why.
   func createTopicsAutomatically(_ names: [String], answer: @escaping @Sendable ([String: ErrorCode]) -> Void) {
-    self.createTopics(names.map { .init(name: $0, numPartitions: -1, replicationFactor: -1) }) { problems in
+    self.createTopics(names) { problems in
       // The client asks again where nobody has decided; the topic may be there by then.
       answer(problems.mapValues { $0.code == .requestTimedOut ? .leaderNotAvailable : $0.code })
     }
   }
 
   /// Creates topics that this broker itself needs, or its client. `answer` gets the names of those that are not there after it, and why.
-  func createTopics(_ topics: [CreateTopicsRequest.CreatableTopic], answer: @escaping @Sendable ([String: ApiError]) -> Void) {
+  func createTopics(_ names: [String], answer: @escaping @Sendable ([String: ApiError]) -> Void) {
+    let (defaults, image) = (TopicCreationDefaults(config: self.config, staticConfig: self.staticConfig), self.catalog.image)
+    let topics = names.map { defaults.automatic($0, in: image) }
     self.askController(
       CreateTopicsRequest(topics: topics, timeoutMs: Self.autoCreationTimeoutMs), timeout: .milliseconds(Int64(Self.autoCreationTimeoutMs)),
       isUndecided: { $0.topics.contains { $0.errorCode == .notController } }
@@ -99,6 +94,10 @@ extension Broker {
         // Somebody else made it meanwhile: it is there, and that is what was asked for.
         for topic in response.topics where topic.errorCode != .none && topic.errorCode != .topicAlreadyExists {
           problems[topic.name] = ApiError(topic.errorCode, topic.errorMessage)
+          // Clients retry COORDINATOR_NOT_AVAILABLE silently, so the log must name the cause.
+          if TopicName.isInternal(topic.name), self.controlRefusals.isNews(creationOf: topic.name, now: self.environment.now()) {
+            self.events.record(.configWarning("cannot create an internal topic: \(topic.errorMessage ?? "\(topic.errorCode)")"))
+          }
         }
       case .failure(let error): for topic in topics { problems[topic.name] = error }
       }

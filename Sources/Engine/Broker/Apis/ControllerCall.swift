@@ -56,6 +56,14 @@ extension Broker {
     self.controller.submit(request) { call.complete($0) }
   }
 
+  /// Like `decide`, but a broker's retry of a forwarded request gets the outcome of the attempt that took effect.
+  func decideOnce<Request: RetriableRequest>(
+    _ request: Request, for exchange: Exchange<Env.Disk.File>, timeoutMs: Int32,
+    answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
+  ) {
+    self.decide(Deduplicated(request, id: exchange.requestID), for: exchange, timeoutMs: timeoutMs, answer: answer)
+  }
+
   /// Whoever passed the request on is told as much, and tries another node.
   static func noteNotController(_ error: ApiError, _ exchange: Exchange<Env.Disk.File>) {
     if error.code == .notController { (exchange.reply.sink as? CapturedReply<Env.Disk.File>)?.noteNotController() }

@@ -28,10 +28,11 @@ extension Broker {
     // Whatever makes no sense is this broker's to refuse.
     let request = try Request(from: &reader, version: exchange.version)
     let timeout = Self.timeout(of: request).map { $0 + Self.forwardGrace } ?? Self.forwardTimeout
-    let envelope = EnvelopeRequest(
-      // The frame is a part of a read buffer that others need.
-      requestData: ByteBuffer(bytes: frame.readableBytesView), requestPrincipal: Self.anonymous,
-      clientHostAddress: ByteBuffer(bytes: addressBytes(exchange.client.host)))
+    let completed = (request as? CreateTopicsRequest).flatMap {
+      TopicCreationDefaults(config: self.config, staticConfig: self.staticConfig).completing($0)
+    }
+    // The frame is a part of a read buffer that others need.
+    let envelope = self.envelope(completed.map { exchange.frame(for: $0) } ?? ByteBuffer(bytes: frame.readableBytesView), exchange)
     self.askController(envelope, timeout: timeout, isUndecided: { $0.errorCode == .notController }) { result in
       switch result {
       case .success(let response) where response.errorCode == .none:
@@ -43,6 +44,28 @@ extension Broker {
         exchange.respond(request.refusal(error.code, message: error.message, version: exchange.version))
       }
     }
+  }
+
+  /// Forwards the part of a client's request that this broker does not handle itself.
+  func forward<Request: ApiRequest>(
+    part request: Request, of exchange: Exchange<Env.Disk.File>, answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
+  ) {
+    let envelope = self.envelope(exchange.frame(for: request), exchange)
+    self.askController(envelope, timeout: Self.forwardTimeout, isUndecided: { $0.errorCode == .notController }) { result in
+      answer(
+        result.flatMap { response in
+          guard response.errorCode == .none else { return .failure(ApiError(response.errorCode)) }
+          let bytes = response.responseData ?? ByteBuffer()
+          return Result { try RequestFrame.decodeAnswer(to: Request.self, version: exchange.version, from: bytes) }
+            .mapError { ApiError(.unknownServerError, "The controller's response is malformed: \($0)") }
+        })
+    }
+  }
+
+  private func envelope(_ frame: ByteBuffer, _ exchange: Exchange<Env.Disk.File>) -> EnvelopeRequest {
+    EnvelopeRequest(
+      requestData: frame, requestPrincipal: Self.anonymous, clientHostAddress: ByteBuffer(bytes: addressBytes(exchange.client.host)),
+      requestId: self.channel.nextRequestID(incarnationID: self.incarnationID))
   }
 
   /// Has the active controller decide `request`, whoever that is in the course of `timeout`.
@@ -104,7 +127,7 @@ extension Broker {
       return exchange.respond(EnvelopeResponse(errorCode: .unsupportedVersion))
     }
     if !self.controller.isActive { return exchange.respond(EnvelopeResponse(errorCode: .notController)) }
-    let sink = CapturedReply<Env.Disk.File> { outcome in
+    let sink = CapturedReply<Env.Disk.File>(requestID: request.requestId) { outcome in
       switch outcome {
       case .frame(let bytes): exchange.respond(EnvelopeResponse(responseData: bytes, errorCode: .none))
       case .notController: exchange.respond(EnvelopeResponse(errorCode: .notController))
@@ -116,6 +139,17 @@ extension Broker {
 }
 
 extension Exchange {
+  /// The ID that the forwarding broker gave the request, or `.zero`.
+  var requestID: KafkaUUID { (self.reply.sink as? CapturedReply<File>)?.requestID ?? .zero }
+
+  /// `request` behind the client's own header.
+  func frame(for request: some ApiRequest) -> ByteBuffer {
+    var writer = WireWriter()
+    self.header.encode(into: &writer)
+    request.encode(into: &writer, version: self.version)
+    return writer.buffer
+  }
+
   /// Answers with what another node has answered, header and all; it names the request by the number that the client gave it.
   func respond(withAnswer answer: ByteBuffer) {
     var frame = ByteBufferAllocator().buffer(capacity: answer.readableBytes + Frame.prefixByteCount)

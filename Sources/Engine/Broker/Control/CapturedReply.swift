@@ -1,4 +1,5 @@
 import Environment
+import Model
 import NIOCore
 import Synchronization
 
@@ -17,9 +18,14 @@ final class CapturedReply<File: DiskFile>: ResponseSink {
     var isNotController = false
   }
   private let state: Mutex<State>
+  /// The ID in the request's envelope, or `.zero`.
+  let requestID: KafkaUUID
 
   /// `complete` runs once, on any thread.
-  init(_ complete: @escaping @Sendable (Outcome) -> Void) { self.state = Mutex(State(complete: complete)) }
+  init(requestID: KafkaUUID = .zero, _ complete: @escaping @Sendable (Outcome) -> Void) {
+    self.requestID = requestID
+    self.state = Mutex(State(complete: complete))
+  }
 
   /// What the answer would say in many places is said of it as a whole (as Kafka's controller answers an envelope).
   func noteNotController() { self.state.withLock { $0.isNotController = true } }

@@ -28,6 +28,7 @@ final class QuorumChannel<Env: Environment>: ControllerChannel {
   /// Serves a request of this process to itself.
   private let serve: @Sendable (ByteBuffer, Reply<Env.Disk.File>) -> Void
   private let state = Mutex(State())
+  private let requestCount = Atomic<UInt64>(0)
 
   init(
     node: NodeID, environment: Env, address: @escaping @Sendable (NodeID) -> NodeAddress?,
@@ -51,6 +52,11 @@ final class QuorumChannel<Env: Environment>: ControllerChannel {
     // What waits there would wait in vain; whoever asked asks again.
     for peer in old { peer.close() }
     return former
+  }
+
+  /// An ID for a forwarded request. It is unique in the cluster because each process draws a random incarnation ID.
+  func nextRequestID(incarnationID: KafkaUUID) -> KafkaUUID {
+    KafkaUUID(high: incarnationID.high, low: incarnationID.low &+ self.requestCount.add(1, ordering: .relaxed).newValue)
   }
 
   func close() {
@@ -106,6 +112,8 @@ final class QuorumChannel<Env: Environment>: ControllerChannel {
       let once = FirstOutcome<Result<Request.Response, PeerError>, Env.Timer>(complete)
       once.setTimer(self.environment.schedule(after: timeout) { once.end(.failure(.timedOut)) })
       peer.call(request, timeout: max(timeout, Broker<Env>.forwardTimeout)) { once.end($0) }
+    // Connecting takes two more round trips. Without time for them, no heartbeat would ever get through a slow link.
+    case .there(let peer) where line == .heartbeats && !peer.isConnected: peer.call(request, timeout: timeout * 2, complete)
     case .there(let peer): peer.call(request, timeout: timeout, complete)
     case .here: self.ask(request, timeout, complete)
     }

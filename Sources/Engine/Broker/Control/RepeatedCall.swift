@@ -4,8 +4,8 @@ import Model
 import Peers
 import Wire
 
-/// A request to the active controller that is sent again until one decides it, or its time is over. What a controller did that is gone
-/// before it could answer may be done twice, or be refused as done already: as with Kafka's brokers.
+/// A request to the active controller that is sent again until one decides it, or its time is over. An attempt whose response is lost
+/// may have taken effect, so the request must be idempotent or carry an ID (`Deduplicated`).
 final class RepeatedCall<Env: Environment, Request: ApiRequest>: Sendable {
   private let channel: any ControllerChannel
   private let environment: Env

@@ -51,7 +51,10 @@ extension Broker {
     case .alterConfigs: self.handleAlterConfigs(exchange, try AlterConfigsRequest(from: &reader, version: version))
     case .incrementalAlterConfigs:
       self.handleIncrementalAlterConfigs(exchange, try IncrementalAlterConfigsRequest(from: &reader, version: version))
-    case .describeConfigs: self.handleDescribeConfigs(exchange, try DescribeConfigsRequest(from: &reader, version: version))
+    case .describeConfigs:
+      let request = try DescribeConfigsRequest(from: &reader, version: version)
+      // A client sees the change that it has just made.
+      self.metadata.afterChanges { self.handleDescribeConfigs(exchange, request) }
     case .describeCluster: self.handleDescribeCluster(exchange, try DescribeClusterRequest(from: &reader, version: version))
     // Not in `ServedApis`, so that they do not come here.
     default: self.handleUnserved(exchange, body)
@@ -107,12 +110,8 @@ extension Broker {
         self.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, request.replicaId, exchange)
         exchange.respond(response)
       }
-    case .addRaftVoter:
-      let request = try AddRaftVoterRequest(from: &reader, version: version)
-      quorum.serve(request) { self.note($0.errorCode, request.voterId, exchange); exchange.respond($0) }
-    case .removeRaftVoter:
-      let request = try RemoveRaftVoterRequest(from: &reader, version: version)
-      quorum.serve(request) { self.note($0.errorCode, request.voterId, exchange); exchange.respond($0) }
+    case .addRaftVoter: self.handleAddRaftVoter(exchange, try AddRaftVoterRequest(from: &reader, version: version))
+    case .removeRaftVoter: self.handleRemoveRaftVoter(exchange, try RemoveRaftVoterRequest(from: &reader, version: version))
     case .updateRaftVoter:
       let request = try UpdateRaftVoterRequest(from: &reader, version: version)
       quorum.serve(request) { self.note($0.errorCode, request.voterId, exchange); exchange.respond($0) }

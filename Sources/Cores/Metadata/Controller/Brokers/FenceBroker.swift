@@ -32,12 +32,19 @@ public struct FenceBroker: ControllerRequest {
 ///
 /// Kafka does so to a broker that is alive, too, and lets others lead while it still does. Here it is refused (INVALID_REQUEST) until the
 /// broker has stopped.
-public struct UnregisterBroker: ControllerRequest {
+public struct UnregisterBroker: RetriableRequest {
   public var nodeID: NodeID
   public init(nodeID: NodeID) { self.nodeID = nodeID }
   public typealias Response = Void
 
-  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Void> {
+  public func appliedItems(in response: Void) -> [RequestReceipt.Item] {
+    [.init(number: self.nodeID.rawValue)]
+  }
+
+  public func decide(
+    on state: ControllerMachine, nextOffset: Offset, applied: [RequestReceipt.Item]
+  ) throws(ApiError) -> Decision<Void> {
+    if !applied.isEmpty { return Decision([], ()) }
     guard let broker = state.image.broker(self.nodeID) else {
       throw ApiError(.brokerIdNotRegistered, "Broker \(self.nodeID) is not registered.")
     }

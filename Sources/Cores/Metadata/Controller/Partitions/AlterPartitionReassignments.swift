@@ -2,7 +2,7 @@ import Model
 
 /// Moves partitions to other replicas, or takes a move back (KIP-455). The new replicas are added to the old, and when all are in sync
 /// those that are not wanted any more go.
-public struct AlterPartitionReassignments: ControllerRequest {
+public struct AlterPartitionReassignments: RetriableRequest {
   public struct Partition: Sendable, Hashable {
     public var topic: String
     public var partition: PartitionID
@@ -29,13 +29,25 @@ public struct AlterPartitionReassignments: ControllerRequest {
   /// In the order of the request.
   public typealias Response = [PartitionResult]
 
-  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<[PartitionResult]> {
+  public func appliedItems(in response: [PartitionResult]) -> [RequestReceipt.Item] {
+    response.filter { $0.error == nil }.map { .init(name: $0.topic, number: $0.partition.rawValue) }
+  }
+
+  public func decide(
+    on state: ControllerMachine, nextOffset: Offset, applied: [RequestReceipt.Item]
+  ) throws(ApiError) -> Decision<[PartitionResult]> {
+    var earlier = Set(applied)
     var planner = PartitionPlanner(state)
     var records = BoundedRecords()
     var results: [PartitionResult] = []
     var changed: Set<TopicIDPartition> = []
     for request in self.partitions {
       var result = PartitionResult(topic: request.topic, partition: request.partition, error: nil)
+      if earlier.remove(.init(name: request.topic, number: request.partition.rawValue)) != nil {
+        if let topicID = state.image.topicID(request.topic) { changed.insert(TopicIDPartition(topicID, request.partition)) }
+        results.append(result)
+        continue
+      }
       do throws(ApiError) {
         guard let topicID = state.image.topicID(request.topic) else {
           throw ApiError(.unknownTopicOrPartition, "Topic '\(request.topic)' does not exist.")
@@ -51,6 +63,7 @@ public struct AlterPartitionReassignments: ControllerRequest {
           if !plan.partition.isReassigning { throw ApiError(.noReassignmentInProgress) }
           try self.cancel(&plan, allowsUnclean: planner.rules(topicID)?.allowsUnclean ?? false)
         }
+        if !mutates(state.mutant, .growthOverridesOperator) { plan.targetReplicationFactor = 0 }
         if let change = plan.change() { try records.append(.partitionChange(id, change)) }
       } catch {
         if error == BoundedRecords.tooMany { throw error }

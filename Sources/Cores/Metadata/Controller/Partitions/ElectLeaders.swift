@@ -2,7 +2,7 @@ import Model
 
 /// Elects leaders at an administrator's wish. An unclean election cannot be decided at once: the replicas' logs must be compared first.
 /// The answer names the partitions for which that is to be done, and `UncleanElection` carries it out.
-public struct ElectLeaders: ControllerRequest {
+public struct ElectLeaders: RetriableRequest {
   public enum ElectionType: Int8, Sendable, Hashable { case preferred = 0, unclean = 1 }
   public struct Topic: Sendable, Hashable {
     public var name: String
@@ -29,8 +29,19 @@ public struct ElectLeaders: ControllerRequest {
 
   /// In the order of the request, or of names and numbers.
   public typealias Response = [PartitionResult]
+  public static var writesReceiptAhead: Bool { true }
 
-  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<[PartitionResult]> {
+  public func appliedItems(in response: [PartitionResult]) -> [RequestReceipt.Item] {
+    response.compactMap { result in
+      if case .refused = result.outcome { return nil }
+      return .init(name: result.topic, number: result.partition.rawValue)
+    }
+  }
+
+  public func decide(
+    on state: ControllerMachine, nextOffset: Offset, applied: [RequestReceipt.Item]
+  ) throws(ApiError) -> Decision<[PartitionResult]> {
+    let earlier = Set(applied)
     guard let type = ElectionType(rawValue: self.electionType) else {
       throw ApiError(.invalidRequest, "Unknown election type \(self.electionType): 0 is preferred, 1 is unclean.")
     }
@@ -47,8 +58,9 @@ public struct ElectLeaders: ControllerRequest {
         do throws(ApiError) {
           outcome = try self.elect(topic.name, partition, type, state, &planner, &records, &elected)
         } catch {
-          if self.topics == nil && error.code == .electionNotNeeded { continue }
-          outcome = .refused(error)
+          let wasElected = error.code == .electionNotNeeded && earlier.contains(.init(name: topic.name, number: partition.rawValue))
+          if self.topics == nil && error.code == .electionNotNeeded && !wasElected { continue }
+          outcome = wasElected ? .elected : .refused(error)
         }
         results.append(PartitionResult(topic: topic.name, partition: partition, outcome: outcome))
       }

@@ -38,6 +38,7 @@ struct PartitionPlan {
   var assignedReplicas: [NodeID]
   var addingReplicas: [NodeID]
   var removingReplicas: [NodeID]
+  var targetReplicationFactor: Int16
   var leaderRecoveryState: PartitionImage.LeaderRecoveryState
   /// A replica whose log may have lost its end: neither in the ISR nor in the ELR, and no leader.
   var uncleanReplica: NodeID?
@@ -64,6 +65,7 @@ struct PartitionPlan {
     self.assignedReplicas = partition.assignedReplicas
     self.addingReplicas = partition.addingReplicas
     self.removingReplicas = partition.removingReplicas
+    self.targetReplicationFactor = partition.targetReplicationFactor
     self.leaderRecoveryState = partition.leaderRecoveryState
   }
 
@@ -123,6 +125,9 @@ struct PartitionPlan {
     if self.assignedReplicas != self.partition.assignedReplicas { change.assignedReplicas = self.assignedReplicas }
     if self.addingReplicas != self.partition.addingReplicas { change.addingReplicas = self.addingReplicas }
     if self.removingReplicas != self.partition.removingReplicas { change.removingReplicas = self.removingReplicas }
+    if self.targetReplicationFactor != self.partition.targetReplicationFactor {
+      change.targetReplicationFactor = self.targetReplicationFactor
+    }
     let directories = self.assignedReplicas.map { node -> KafkaUUID in
       if let given = self.directories.first(where: { $0.node == node }) { return given.directory }
       return self.partition.isReplica(node) ? self.partition.directory(of: node) : self.newDirectory(node)

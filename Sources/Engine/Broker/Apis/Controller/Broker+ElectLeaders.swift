@@ -15,13 +15,16 @@ extension Broker {
       case .failure(let error):
         Self.noteNotController(error, exchange)
         exchange.respond(request.refusal(error.code, message: error.message, version: exchange.version))
-      case .success(let results): exchange.respond(Self.electLeadersResponse(results))
+      case .success(let results):
+        // The controller can be deposed while an unclean election waits for the replicas.
+        for case .refused(let error) in results.map({ $0.outcome }) { Self.noteNotController(error, exchange) }
+        exchange.respond(Self.electLeadersResponse(results))
       }
     }
     call.start(timeout: .milliseconds(Int64(max(0, request.timeoutMs))), now: self.environment.now())
     // Version 0 knows preferred elections only.
     let type = exchange.version >= 1 ? request.electionType : ElectLeaders.ElectionType.preferred.rawValue
-    self.controller.elect(ElectLeaders(electionType: type, topics)) { call.complete($0) }
+    self.controller.elect(ElectLeaders(electionType: type, topics), id: exchange.requestID) { call.complete($0) }
   }
 
   private static func electLeadersResponse(_ results: [ElectLeaders.PartitionResult]) -> ElectLeadersResponse {

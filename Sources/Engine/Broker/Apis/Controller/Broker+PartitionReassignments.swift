@@ -14,7 +14,7 @@ extension Broker {
       }
     }
     let decision = AlterPartitionReassignments(partitions, allowsOtherFactor: request.allowReplicationFactorChange)
-    self.decide(decision, for: exchange, timeoutMs: request.timeoutMs) { result in
+    self.decideOnce(decision, for: exchange, timeoutMs: request.timeoutMs) { result in
       switch result {
       case .failure(let error):
         exchange.respond(request.refusal(error.code, message: error.message, version: exchange.version))

@@ -41,7 +41,7 @@ extension Broker {
   private func decideFeatures(
     _ decision: Metadata.UpdateFeatures, _ exchange: Exchange<Env.Disk.File>, _ request: UpdateFeaturesRequest
   ) {
-    self.decide(decision, for: exchange, timeoutMs: request.timeoutMs) { result in
+    self.decideOnce(decision, for: exchange, timeoutMs: request.timeoutMs) { result in
       switch result {
       case .failure(let error):
         exchange.respond(request.refusal(error.code, message: error.message, version: exchange.version))

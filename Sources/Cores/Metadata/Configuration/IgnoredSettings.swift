@@ -1,0 +1,25 @@
+/// Finds settings of a broker that do not take effect because the controller's value counts.
+public enum IgnoredSettings {
+  private static let controllerKeys = [
+    "auto.leader.rebalance.enable", "delete.topic.enable", "leader.imbalance.check.interval.seconds", "reassignment.target.timeout.ms",
+    "unclean.leader.election.enable", "unclean.leader.election.interval.ms",
+  ]
+
+  /// One warning for each such setting.
+  public static func warnings(for config: StaticConfig, isController: Bool, in image: MetadataImage) -> [String] {
+    var warnings: [String] = []
+    for key in Self.controllerKeys where !isController {
+      guard let value = config[key], value != ConfigRegistry.brokerConfig(key)?.defaultValue else { continue }
+      warnings.append("\(key)=\(value) takes effect only if it is set on the controllers")
+    }
+    let key = ControllerConfig.minInSyncReplicas
+    if let own = config[key].flatMap({ Int(trimmed($0)) }),
+      let cluster = image.configs(of: .defaultBroker)[key].flatMap({ Int(trimmed($0)) }), cluster < own
+    {
+      warnings.append(
+        "\(key)=\(own) has no effect: the cluster-wide value \(cluster) overrides it. Raise that with kafka-configs.sh "
+          + "--bootstrap-server HOST:PORT --alter --entity-type brokers --entity-default --add-config \(key)=\(own)")
+    }
+    return warnings
+  }
+}

@@ -1,0 +1,78 @@
+import Model
+
+/// A coordinator's topic, and the settings that it is created with on every path.
+///
+/// Each step fills in only what the request leaves open, so a value that a client names always wins.
+public enum InternalTopic: String, Sendable, CaseIterable {
+  case offsets = "__consumer_offsets"
+  case transactions = "__transaction_state"
+
+  private static let minInSyncKey = "transaction.state.log.min.isr"
+  private var keyPrefix: String { self == .offsets ? "offsets.topic." : "transaction.state.log." }
+  private var factorKey: String { self.keyPrefix + "replication.factor" }
+
+  var defaultFactor: Int { Self.defaultValue(self.factorKey) }
+  /// Nil if the topic uses the cluster's `min.insync.replicas`.
+  var defaultMinInSyncReplicas: Int? { self == .transactions ? Self.defaultValue(Self.minInSyncKey) : nil }
+
+  func explicitFactor(in config: StaticConfig) -> Int? { Self.number(config[self.factorKey]) }
+
+  /// Fills in the configs that the topic always has, and the settings that `config` names explicitly.
+  public func configured(_ requested: CreateTopics.Topic, by config: StaticConfig) -> CreateTopics.Topic {
+    var topic = requested
+    topic.fill(partitions: Self.number(config[self.keyPrefix + "num.partitions"]), factor: self.explicitFactor(in: config))
+    topic.fill("cleanup.policy", "compact")
+    topic.fill("compression.type", self == .offsets ? "producer" : "uncompressed")
+    topic.fill("segment.bytes", config[self.keyPrefix + "segment.bytes"])
+    if self == .transactions {
+      topic.fill(ControllerConfig.uncleanLeaderElection, "false")
+      topic.fill(ControllerConfig.minInSyncReplicas, config[Self.minInSyncKey])
+    }
+    return topic
+  }
+
+  /// Fills in the defaults for a cluster of `brokerCount` brokers.
+  public func withDefaults(_ requested: CreateTopics.Topic, brokerCount: Int) -> CreateTopics.Topic {
+    var topic = requested
+    topic.fill(partitions: Self.defaultValue(self.keyPrefix + "num.partitions"), factor: max(1, min(self.defaultFactor, brokerCount)))
+    topic.fill("segment.bytes", String(Self.defaultValue(self.keyPrefix + "segment.bytes")))
+    // On a single replica, the default minimum would block writes while the second replica catches up. `GrowInternalTopics` sets it later.
+    let factor = topic.assignments.first?.replicas.count ?? Int(topic.replicationFactor)
+    if let minimum = self.defaultMinInSyncReplicas, factor >= minimum { topic.fill(ControllerConfig.minInSyncReplicas, String(minimum)) }
+    return topic
+  }
+
+  /// The topic as the controller creates it, and its `PartitionImage.targetReplicationFactor`.
+  func resolve(_ requested: CreateTopics.Topic, on state: ControllerMachine) throws(ApiError) -> (CreateTopics.Topic, Int16) {
+    let topic = self.configured(requested, by: state.settings.staticConfig)
+    let brokerCount = ReplicaPlacer.usable(state.image.brokers).count
+    if topic.assignments.isEmpty, topic.replicationFactor > brokerCount {
+      throw ApiError(
+        .invalidReplicationFactor,
+        "\(topic.name) needs \(topic.replicationFactor) replicas, but only \(brokerCount) broker(s) are available. "
+          + "Start more brokers, or lower \(self.factorKey).")
+    }
+    let grows = topic.assignments.isEmpty && topic.replicationFactor == -1 && brokerCount < self.defaultFactor
+    return (self.withDefaults(topic, brokerCount: brokerCount), grows ? Int16(self.defaultFactor) : 0)
+  }
+
+  /// Values were validated at startup.
+  private static func number(_ text: String?) -> Int? { text.flatMap { Int(trimmed($0)) } }
+
+  private static func defaultValue(_ key: String) -> Int {
+    guard let value = Self.number(ConfigRegistry.brokerConfig(key)?.defaultValue) else { preconditionFailure("\(key) has no default") }
+    return value
+  }
+}
+
+extension CreateTopics.Topic {
+  fileprivate mutating func fill(partitions: Int?, factor: Int?) {
+    guard self.assignments.isEmpty else { return }
+    if self.numPartitions == -1, let partitions { self.numPartitions = Int32(partitions) }
+    if self.replicationFactor == -1, let factor { self.replicationFactor = Int16(factor) }
+  }
+
+  fileprivate mutating func fill(_ name: String, _ value: String?) {
+    if let value, !self.configs.contains(where: { $0.name == name }) { self.configs.append(Config(name: name, value: value)) }
+  }
+}

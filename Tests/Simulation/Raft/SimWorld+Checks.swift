@@ -119,7 +119,7 @@ extension SimWorld {
       }
       let quorum = heard.sorted(by: >)[needed - 1]
       if self.now < max(node.pausedUntil, node.jumpedAt) + node.config.fetchTimeout / 4 + .milliseconds(50) { continue }
-      if self.localTime(index) > quorum + node.config.checkQuorumTimeout + .milliseconds(50) {
+      if self.localTime(index) > quorum + node.config.checkQuorumTimeout + node.machine.networkAllowance + .milliseconds(50) {
         self.checker.fail("check quorum", "node \(index) leads at \(self.localTime(index)), a majority fetched last at \(quorum)")
       }
     }

@@ -7,13 +7,13 @@ extension RaftMachine {
   // MARK: Unattached
 
   var unattachedDeadline: Instant {
-    self.search.call == nil ? min(self.electionDeadline, self.search.askAt) : self.electionDeadline
+    min(self.unlessSaving(self.electionDeadline), self.search.call == nil ? self.search.askAt : .distantFuture)
   }
 
   mutating func advanceUnattached() {
-    if self.now >= self.electionDeadline {
+    if self.now >= self.unlessSaving(self.electionDeadline) {
       if self.mayStand { return self.becomePreCandidate(self.failedRounds > 0 ? .roundLost : .noLeader) }
-      self.electionDeadline = self.now + self.config.electionTimeout.spread(using: &self.generator)
+      self.electionDeadline = self.drawElectionDeadline()
     }
     if self.search.call == nil, self.now >= self.search.askAt { self.askForLeader() }
   }
@@ -35,7 +35,7 @@ extension RaftMachine {
   // MARK: Standing
 
   var campaignDeadline: Instant {
-    self.campaign.ballots.reduce(self.campaign.deadline) { next, ballot in
+    self.campaign.ballots.reduce(self.unlessSaving(self.campaign.deadline)) { next, ballot in
       self.isToBeAsked(ballot) ? min(next, ballot.askAt) : next
     }
   }
@@ -55,13 +55,13 @@ extension RaftMachine {
   mutating func advanceCampaign() {
     // Its own vote counts, as any other, once it is on disk.
     if self.pendingState == nil, !self.stateIsDirty { self.grantOwnBallot() }
-    if self.campaign.grantedCount >= self.campaign.majority {
+    if self.campaign.grantedCount >= self.campaign.majority, !self.isTruncating {
       if self.role == .candidate { return self.becomeLeader() }
       if self.mayStand { return self.becomeCandidate(.preVoteWon) }
       return self.becomeUnattached(self.term, .electionLost)
     }
     if self.campaign.isLost { return self.loseRound(.refused) }
-    if self.now >= self.campaign.deadline { return self.loseRound(.timedOut) }
+    if self.now >= self.unlessSaving(self.campaign.deadline) { return self.loseRound(.timedOut) }
     for place in self.campaign.ballots.indices {
       let ballot = self.campaign.ballots[place]
       guard self.isToBeAsked(ballot), self.now >= ballot.askAt, let destination = self.destination(of: ballot.voter) else { continue }
@@ -75,7 +75,10 @@ extension RaftMachine {
   /// Waits for a random while that grows with every lost round, and looks for a leader meanwhile.
   private mutating func loseRound(_ cause: LossCause) {
     self.trace(.electionLost(self.term, isPreVote: self.role == .preCandidate, cause))
-    let pause = Duration.drawn(below: self.pauseMax(step: self.failedRounds), using: &self.generator)
+    if self.role == .candidate { self.latency.timedOutElectionStart = cause == .timedOut ? self.campaign.startedAt : nil }
+    // Without pre-vote, candidates that start within one disk write of each other split the vote again.
+    let spread = self.networkAllowance + (self.config.usesPreVote ? .zero : self.diskAllowance * 3)
+    let pause = Duration.drawn(below: self.pauseMax(step: self.failedRounds) + spread, using: &self.generator)
     self.failedRounds += 1
     self.becomeUnattached(self.term, .electionLost, electionDeadline: self.now + pause)
   }

@@ -56,11 +56,11 @@ extension RaftMachine {
     let due: Instant? =
       switch self.role {
       case .unattached: self.electionDeadline
-      case .preCandidate, .candidate: self.campaign.deadline
+      case .preCandidate, .candidate: min(self.campaign.deadline, self.now + self.config.electionTimeout * 2 + self.networkAllowance)
       case .follower, .leader, .resigned: nil
       }
     self.enter(.unattached, term > self.term ? HardState(term: term) : self.hardState)
-    let drawn = self.now + self.config.electionTimeout.spread(using: &self.generator)
+    let drawn = self.drawElectionDeadline()
     self.electionDeadline = electionDeadline ?? due.flatMap { $0 == .distantFuture ? nil : $0 } ?? drawn
     if wasLeader { self.trace(.resigned(self.term, .higherTerm)) }
     self.trace(.becameUnattached(self.term, cause))
@@ -72,6 +72,7 @@ extension RaftMachine {
     state.leader = leader
     self.enter(.follower, state)
     self.failedRounds = 0
+    self.latency.timedOutElectionStart = nil
     self.isWantedAsVoter = false
     self.following.leader = leader
     self.following.address = address
@@ -79,6 +80,7 @@ extension RaftMachine {
     let patience = self.config.fetchTimeout + .drawn(below: self.config.electionTimeout / 2, using: &self.generator)
     self.following.silence = SilenceDetector(timeout: patience, heard: self.now)
     self.following.askAt = self.now
+    self.following.keepAliveAt = self.now + self.keepAliveInterval
     self.following.joinAt = self.now + self.config.fetchTimeout
     if wasLeader { self.trace(.resigned(self.term, .higherTerm)) }
     self.trace(.followed(leader, term))
@@ -132,7 +134,8 @@ extension RaftMachine {
     let voters = self.log.voters
     self.campaign.ballots = voters.voters.map { Ballot(voter: $0, askAt: self.now) }
     self.campaign.majority = self.isMutated(.countsMinority) ? max(1, voters.majority - 1) : voters.majority
-    self.campaign.deadline = self.now + self.config.electionTimeout.spread(using: &self.generator)
+    self.campaign.startedAt = self.now
+    self.campaign.deadline = self.drawElectionDeadline() + (self.role == .candidate ? self.slowVoterAllowance : .zero)
   }
 
   mutating func becomeLeader() {
@@ -143,6 +146,7 @@ extension RaftMachine {
     self.isNewcomer = false
     self.enter(.leader, state)
     self.failedRounds = 0
+    self.latency.timedOutElectionStart = nil
     self.trace(.elected(self.term, grantedBy: granted.map(\.node)))
     self.leading.startIndex = self.log.endIndex
     self.refreshVoters()
@@ -162,7 +166,7 @@ extension RaftMachine {
     self.enter(.resigned, self.hardState)
     self.resigning.successors = successors
     self.resigning.notices = self.otherVoters.map { Ballot(voter: $0, askAt: self.now) }
-    self.resigning.deadline = self.now + self.config.electionTimeout.spread(using: &self.generator)
+    self.resigning.deadline = self.drawElectionDeadline()
     self.trace(.resigned(self.term, cause))
   }
 }

@@ -11,6 +11,7 @@ extension RaftMachine {
     if let (error, why) = self.refusal(of: vote) { return self.refuse(request, kind, error, why) }
     if vote.term > self.term { self.becomeUnattached(vote.term, .higherTerm) }
     if self.isNewcomer { self.hear(vote) }
+    if self.role == .candidate, !vote.isPreVote { self.noteSplitVote() }
     if let why = self.voteRefusal(for: vote) {
       self.trace(.voteRefused(to: vote.candidate, vote.term, isPreVote: vote.isPreVote, why))
       if case .logIsBehind = why, vote.voter == self.config.local { self.isWantedAsVoter = true }
@@ -22,13 +23,13 @@ extension RaftMachine {
       state.votedFor = vote.candidate
       self.change(state)
       // The candidate gets its time.
-      self.becomeUnattached(
-        self.term, .voted, electionDeadline: self.now + self.config.electionTimeout.spread(using: &self.generator))
+      self.becomeUnattached(self.term, .voted, electionDeadline: self.drawElectionDeadline())
     }
     if vote.isPreVote, self.role == .follower, self.following.leaderIsGone, let standAt = self.following.standAt {
       // That one came first: two that stand at one moment split the votes.
       self.following.standAt = max(standAt, self.now + self.pauseMax(step: 0))
     }
+    if vote.isPreVote { self.giveWay(to: vote) }
     self.answer(request, .vote(isGranted: true))
   }
 
@@ -61,6 +62,7 @@ extension RaftMachine {
         }
       case .unattached, .preCandidate, .candidate, .resigned: break
       }
+      if self.awaitsElectionResult, let voted = self.hardState.votedFor, voted != vote.candidate { return .votedForAnother(voted) }
     } else {
       if let leader = self.hardState.leader { return .leaderIsKnown(leader) }
       if let voted = self.hardState.votedFor, voted != vote.candidate { return .votedForAnother(voted) }
@@ -90,7 +92,7 @@ extension RaftMachine {
   func unheard(before candidate: NodeID, _ logEnd: LogEnd, _ term: Term) -> [NodeID] {
     guard self.isNewcomer, self.isStatic, self.config.leadership == .votes else { return [] }
     // Who has no leader stands at least that often.
-    let patience = (self.config.electionTimeout + self.config.electionBackoffMax) * 3
+    let patience = (self.config.electionTimeout + self.config.electionBackoffMax + self.networkAllowance + self.diskAllowance) * 3
     return self.otherVoters.map(\.key.node).filter { voter in
       guard voter != candidate else { return false }
       guard let heard = self.heardVoters[voter], heard.at + patience > self.now else { return true }

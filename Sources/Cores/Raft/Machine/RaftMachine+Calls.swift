@@ -6,7 +6,7 @@ import Model
 extension RaftMachine {
   mutating func call(_ destination: Destination, _ purpose: PendingCall.Purpose, _ request: RaftRequest) -> CallID {
     self.lastCall = CallID(self.lastCall.rawValue + 1)
-    let deadline = self.now + self.config.requestTimeout
+    let deadline = self.now + self.requestTimeout
     self.calls.append(PendingCall(id: self.lastCall, kind: request.kind, purpose: purpose, deadline: deadline))
     self.outbox.append(.call(self.lastCall, destination, request))
     return self.lastCall
@@ -26,7 +26,7 @@ extension RaftMachine {
   }
 
   mutating func expireCalls() {
-    while let place = self.calls.firstIndex(where: { $0.deadline <= self.now }) {
+    while let place = self.calls.firstIndex(where: { self.unlessSaving($0.deadline) <= self.now }) {
       let call = self.calls.remove(at: place)
       self.trace(.answerIgnored(call.kind, .callFailed))
       self.fail(call)
@@ -34,13 +34,14 @@ extension RaftMachine {
   }
 
   mutating func receive(_ answer: IncomingAnswer, to id: CallID) {
+    self.latency.roundTrip.received(id, at: self.now)
     guard let call = self.endCall(id) else { return }
     switch call.purpose {
     case .versions: return self.handleVersions(answer, call)
     case .survey(let node): return self.handleSurveyed(answer, node, call)
     // These answers carry neither term nor leader in Kafka's protocol.
     case .join: return self.handleJoin(answer, call)
-    case .vote, .announce, .confirm, .resign, .search, .fetch, .fetchSnapshot: break
+    case .vote, .announce, .confirm, .resign, .search, .fetch, .keepAlive, .fetchSnapshot: break
     }
     guard self.observe(answer.status, call) else { return }
     switch call.purpose {
@@ -50,6 +51,7 @@ extension RaftMachine {
     case .resign(let voter): self.handleResignAnswer(answer, voter, call)
     case .search: self.fail(call)
     case .fetch: self.handleFetchAnswer(answer, call)
+    case .keepAlive: self.handleKeepAliveResponse(answer, call)
     case .fetchSnapshot: self.handleFetchSnapshotAnswer(answer, call)
     case .versions, .survey, .join: break
     }
@@ -114,6 +116,9 @@ extension RaftMachine {
     case .fetch, .fetchSnapshot:
       self.following.call = nil
       self.following.askAt = retryAt
+      self.noteFailedFetch(failure)
+    case .keepAlive:
+      self.following.keepAliveCall = nil
       self.noteFailedFetch(failure)
     case .versions: self.abandonChange(.requestTimedOut, .notReachable)
     case .survey: self.failSurvey(call)

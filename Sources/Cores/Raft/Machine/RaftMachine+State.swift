@@ -57,21 +57,27 @@ extension RaftMachine {
       invariant(self.hardState.votedFor == nil || self.hardState.votedFor == state.votedFor, "\(state) after \(self.hardState)")
       invariant(self.hardState.leader == nil || self.hardState.leader == state.leader, "\(state) after \(self.hardState)")
     }
+    if state.term != self.term || state.votedFor != self.hardState.votedFor { self.termOrVoteIsDirty = true }
     self.hardState = state
     self.stateIsDirty = true
   }
 
   mutating func completeState(_ token: PersistToken) {
-    guard token == self.pendingState else { return self.trace(.stalePersistToken) }
+    guard let last = self.lastStateWrite, token <= last, token >= self.pendingState ?? last else { return self.trace(.stalePersistToken) }
+    if token == last { self.lastStateWrite = nil }
     self.pendingState = nil
+    self.resumeTimers()
   }
 
   // MARK: Writes to the log
 
+  /// Nothing is appended or read until a truncation completes, so that the driver can run it on another thread.
+  var isTruncating: Bool { self.pendingWrites.first?.isTruncation ?? false }
+
   /// Gives a token to a write after which the log ends where it ends now.
-  mutating func beginWrite() -> PersistToken {
+  mutating func beginWrite(isTruncation: Bool = false) -> PersistToken {
     let token = self.nextToken()
-    self.pendingWrites.append(PendingWrite(token: token, endIndex: self.log.endIndex))
+    self.pendingWrites.append(PendingWrite(token: token, endIndex: self.log.endIndex, isTruncation: isTruncation))
     return token
   }
 
@@ -104,7 +110,7 @@ extension RaftMachine {
     #if APUS_MUTANTS
     if self.isMutated(.keepsTruncatedVoters) { self.log.keep(voters) }
     #endif
-    self.effects.append(.truncate(to: index, self.beginWrite()))
+    self.effects.append(.truncate(to: index, self.beginWrite(isTruncation: true)))
     if self.log.voters != voters { self.trace(.votersChanged(self.log.voters, index: self.log.voterHistory.latestIndex)) }
   }
 

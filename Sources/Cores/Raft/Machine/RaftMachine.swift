@@ -47,9 +47,13 @@ public struct RaftMachine: Sendable, Equatable {
   var pendingWrites: [PendingWrite] = []
   /// The snapshot that is taking the log's place; nothing is written to the log meanwhile.
   var installing: (token: PersistToken, info: SnapshotInfo)?
-  /// The latest write of the hard state, while it is not on disk.
+  /// The latest write of a new term or vote, while it is not on disk. Messages wait for it.
   var pendingState: PersistToken?
+  /// The latest write of the hard state. No message depends on the leader's id: a replica that forgets it never leads that term again.
+  var lastStateWrite: PersistToken?
   var stateIsDirty = false
+  var termOrVoteIsDirty = false
+  var latency = ObservedLatency()
   var lastToken = PersistToken.none
   var lastCall = CallID(0)
 
@@ -105,7 +109,7 @@ public struct RaftMachine: Sendable, Equatable {
     if log.lastTerm > hardState.term {
       // The log was synced and the state was not: nothing that rests on the term has left.
       self.hardState = HardState(term: log.lastTerm, isNewcomer: self.isNewcomer)
-      self.stateIsDirty = true
+      (self.stateIsDirty, self.termOrVoteIsDirty) = (true, true)
     }
     if let latest = log.latestSnapshot {
       invariant(latest.id.index <= log.endIndex, "the log ends at \(log.end), before its snapshot \(latest.id)")
@@ -139,7 +143,9 @@ public struct RaftMachine: Sendable, Equatable {
     case .timerFired: break
     case .request(let id, let request): self.receive(request, id)
     case .answer(let call, let answer): self.receive(answer, to: call)
-    case .callFailed(let call, let failure): self.endCall(call).map { self.fail($0, failure) }
+    case .callFailed(let call, let failure):
+      self.latency.roundTrip.failed(call)
+      self.endCall(call).map { self.fail($0, failure) }
     case .statePersisted(let token): self.completeState(token)
     case .logPersisted(let token): self.completeWrite(token)
     case .snapshotInstalled(let token, let summary): self.completeInstallation(token, summary)
@@ -196,7 +202,7 @@ public struct RaftMachine: Sendable, Equatable {
 
   public var nextDeadline: Instant? {
     var next = Instant.distantFuture
-    for call in self.calls { next = min(next, call.deadline) }
+    for call in self.calls { next = min(next, self.unlessSaving(call.deadline)) }
     switch self.role {
     case .unattached: next = min(next, self.unattachedDeadline)
     case .preCandidate, .candidate: next = min(next, self.campaignDeadline)
@@ -214,13 +220,20 @@ public struct RaftMachine: Sendable, Equatable {
     if self.stateIsDirty {
       self.stateIsDirty = false
       let token = self.nextToken()
-      self.pendingState = token
+      self.lastStateWrite = token
+      if self.termOrVoteIsDirty {
+        self.termOrVoteIsDirty = false
+        self.pendingState = token
+        self.latency.saveStartedAt = self.latency.saveStartedAt ?? self.now
+      }
       self.effects.append(.persist(self.hardState, token))
     }
     let after = self.isMutated(.sendsBeforePersist) ? nil : self.pendingState
     for message in self.outbox {
       switch message {
-      case .call(let id, let destination, let request): self.effects.append(.call(id, destination, request, after: after))
+      case .call(let id, let destination, let request):
+        if after == nil { self.timeRoundTrip(id, request) }
+        self.effects.append(.call(id, destination, request, after: after))
       case .answer(let id, let answer): self.effects.append(.answer(id, answer, after: after))
       }
     }

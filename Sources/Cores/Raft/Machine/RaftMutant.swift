@@ -38,6 +38,8 @@ public struct RaftMutant: OptionSet, Hashable, Sendable {
   public static let countsMinority = RaftMutant(rawValue: 1 << 15)
   /// A leader starts voter changes before an entry of its term is committed (the bug found in Raft's single-server changes in 2015).
   public static let changesVotersEarly = RaftMutant(rawValue: 1 << 16)
+  /// Timeouts stay as configured, however slow the disk or the network is.
+  public static let timeoutsDoNotAdapt = RaftMutant(rawValue: 1 << 17)
 
   /// By their names.
   public static let named: [String: RaftMutant] = [
@@ -58,5 +60,6 @@ public struct RaftMutant: OptionSet, Hashable, Sendable {
     "keepsTruncatedVoters": .keepsTruncatedVoters,
     "countsMinority": .countsMinority,
     "changesVotersEarly": .changesVotersEarly,
+    "timeoutsDoNotAdapt": .timeoutsDoNotAdapt,
   ]
 }

@@ -30,6 +30,7 @@ struct Ballot: Hashable, Sendable {
 struct Campaign: Hashable, Sendable {
   var ballots: [Ballot] = []
   var majority = 0
+  var startedAt = Instant.origin
   /// The end of the round.
   var deadline = Instant.distantFuture
 
@@ -74,6 +75,11 @@ struct Following: Hashable, Sendable {
   /// The request under way, and when to send the next one if there is none.
   var call: CallID?
   var askAt = Instant.origin
+  /// The keep-alive fetch in flight, and when the next is due if the disk is still busy.
+  var keepAliveCall: CallID?
+  var keepAliveAt = Instant.origin
+  /// This replica starts no election before then, because another one has.
+  var givesWayUntil: Instant?
   var download: SnapshotDownload?
   /// A voter change that this replica asks for itself.
   var joinCall: CallID?
@@ -189,6 +195,7 @@ struct PendingCall: Hashable, Sendable {
     case resign(ReplicaKey)
     case search
     case fetch
+    case keepAlive
     case fetchSnapshot
     case versions
     case survey(NodeID)
@@ -205,4 +212,5 @@ struct PendingWrite: Hashable, Sendable {
   var token: PersistToken
   /// Where the log ends with it.
   var endIndex: LogIndex
+  var isTruncation = false
 }

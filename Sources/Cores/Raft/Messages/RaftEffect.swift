@@ -38,7 +38,7 @@ public enum RaftEffect: Hashable, Sendable {
 
   /// Append, sync, report the token.
   case append(LogAppend)
-  /// Remove everything from `to` on, sync, report the token.
+  /// Remove everything from `to` on, sync, report the token. No append follows before that.
   case truncate(to: LogIndex, PersistToken)
   /// Write a chunk of a download; the first one, at position 0, begins the file anew.
   case writeSnapshot(SnapshotChunk)

@@ -4,21 +4,30 @@ import Model
 
 // Replication as the follower sees it: one fetch at a time, and none before what came by the last is on disk.
 extension RaftMachine {
-  var isWriting: Bool { !self.pendingWrites.isEmpty && !self.isMutated(.countsUnsynced) }
+  var isWriting: Bool { !self.pendingWrites.isEmpty && (self.isTruncating || !self.isMutated(.countsUnsynced)) }
   private var mayFetch: Bool { self.following.call == nil && self.installing == nil && !self.isWriting }
 
-  private var silenceDeadline: Instant { max(self.following.silence.deadline, self.suspicionStart) }
+  private var silenceDeadline: Instant {
+    let deadline = max(self.following.silence.deadline + self.networkAllowance, self.suspicionStart)
+    return self.unlessSaving(max(deadline, self.following.givesWayUntil ?? .origin))
+  }
+  private var standAt: Instant? { self.following.standAt.map { max($0, self.following.givesWayUntil ?? .origin) } }
+  private var needsKeepAlive: Bool {
+    self.isWriting && self.installing == nil && self.following.keepAliveCall == nil && self.adaptsTimeouts
+  }
+  var keepAliveInterval: Duration { self.config.fetchTimeout / 4 }
 
   var followerDeadline: Instant {
     var next = self.silenceDeadline
-    if let standAt = self.following.standAt { next = min(next, standAt) }
+    if let standAt = self.standAt { next = min(next, standAt) }
+    if self.needsKeepAlive { next = min(next, self.following.keepAliveAt) }
     if self.mayFetch { next = min(next, self.following.askAt) }
     if self.following.joinCall == nil, self.wantedChange != nil { next = min(next, self.following.joinAt) }
     return next
   }
 
   mutating func advanceFollower() {
-    if let standAt = self.following.standAt, self.now >= standAt {
+    if let standAt = self.standAt, self.now >= standAt {
       let leader = self.following.leader
       guard self.mayStand else { return self.becomeUnattached(self.term, .leaderSilent) }
       // The leader itself wants this replica to be elected, so nobody need be asked first whether an election does harm
@@ -31,6 +40,7 @@ extension RaftMachine {
       return self.mayStand ? self.becomePreCandidate(.leaderSilent(leader)) : self.becomeUnattached(self.term, .leaderSilent)
     }
     if self.mayFetch, self.now >= self.following.askAt { self.sendFetch() }
+    if self.needsKeepAlive, self.now >= self.following.keepAliveAt { self.sendKeepAlive() }
     if self.following.joinCall == nil, self.now >= self.following.joinAt, let change = self.wantedChange { self.sendChange(change) }
   }
 
@@ -54,7 +64,25 @@ extension RaftMachine {
     }
   }
 
+  /// Fetches from the flushed offset while a slow write holds back the next fetch, so that leader and follower stay in contact.
+  private mutating func sendKeepAlive() {
+    let end = self.log.durableEnd
+    var fetch = self.fetchRequest(by: self.config.local, waitMax: .zero)
+    fetch.position = LogEnd(term: self.log.term(at: end - 1) ?? self.log.base.term, index: end)
+    fetch.bytesMax = 1
+    self.following.keepAliveCall = self.call(self.leaderDestination, .keepAlive, .fetch(fetch))
+    self.following.keepAliveAt = self.now + self.keepAliveInterval
+  }
+
+  /// Only the contact counts: the records are already being written.
+  mutating func handleKeepAliveResponse(_ response: IncomingAnswer, _ call: PendingCall) {
+    guard response.status.error == .none else { return self.handleFetchError(response.status, call) }
+    self.following.keepAliveCall = nil
+    self.hearLeader()
+  }
+
   mutating func hearLeader() {
+    self.following.givesWayUntil = nil
     self.following.hasHeard = true
     self.following.hasRetriedAtOnce = false
     if self.following.leaderIsGone, !self.following.leaderResigned {
@@ -93,6 +121,7 @@ extension RaftMachine {
     self.hearLeader()
     self.following.call = nil
     self.following.askAt = self.now
+    self.following.keepAliveAt = self.now + self.keepAliveInterval
     if !accepted {
       self.trace(.answerIgnored(call.kind, .contradictsCommitted))
       self.fail(call)

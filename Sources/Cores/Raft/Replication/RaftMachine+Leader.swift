@@ -27,7 +27,7 @@ extension RaftMachine {
   }
   /// When that will be the check-quorum timeout.
   var quorumDeadline: Instant? {
-    self.quorumLastHeard.map { max($0 + self.config.checkQuorumTimeout, self.suspicionStart) }
+    self.quorumLastHeard.map { max($0 + self.config.checkQuorumTimeout + self.networkAllowance, self.suspicionStart) }
   }
 
   var leaderDeadline: Instant {

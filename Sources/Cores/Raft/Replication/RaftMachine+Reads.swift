@@ -19,7 +19,7 @@ extension RaftMachine {
     if !self.leading.roundIsOpen { self.openRound() }
     // A round that is under way began before this read, unless it began just now.
     let round = self.leading.reads.isEmpty ? self.leading.round : self.leading.round + 1
-    self.leading.reads.append(WaitingRead(id: id, index: index, round: round, deadline: self.now + self.config.requestTimeout))
+    self.leading.reads.append(WaitingRead(id: id, index: index, round: round, deadline: self.now + self.requestTimeout))
   }
 
   private mutating func openRound() {

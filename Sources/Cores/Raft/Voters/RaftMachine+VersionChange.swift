@@ -27,7 +27,7 @@ extension RaftMachine {
       calls.append(self.call(destination, .survey(voter.key.node), .versions))
     }
     self.leading.change = VoterChange(
-      request: request, kind: .raiseVersion, version: version, stage: .surveying(calls), deadline: self.now + self.config.requestTimeout)
+      request: request, kind: .raiseVersion, version: version, stage: .surveying(calls), deadline: self.now + self.commitTimeout)
     if calls.isEmpty { self.raise() }
   }
 

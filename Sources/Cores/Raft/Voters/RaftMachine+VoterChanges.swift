@@ -19,7 +19,7 @@ extension RaftMachine {
     let voter = Voter(key: add.voter, endpoints: add.endpoints, versions: SupportedVersions(.staticVoters, .staticVoters))
     self.leading.change = VoterChange(
       request: request, kind: .addVoter, voter: voter, answersWhenCommitted: add.answersWhenCommitted,
-      stage: .asking(call), deadline: self.now + self.config.requestTimeout)
+      stage: .asking(call), deadline: self.now + self.commitTimeout)
   }
 
   mutating func handleVersions(_ answer: IncomingAnswer, _ call: PendingCall) {
@@ -39,7 +39,7 @@ extension RaftMachine {
     guard let progress = self.leading.observers.first(where: { $0.replica == replica }), let caughtUp = progress.lastCaughtUp else {
       return false
     }
-    return self.now < caughtUp + self.config.fetchTimeout
+    return self.now < caughtUp + self.config.fetchTimeout + self.networkAllowance
   }
 
   mutating func handleRemoveVoter(_ remove: RemoveVoterRequest, _ request: RequestID) {
@@ -90,7 +90,7 @@ extension RaftMachine {
 
   private mutating func begin(_ kind: RequestKind, _ voters: VoterSet, _ request: RequestID?) {
     self.leading.change = VoterChange(
-      request: request, kind: kind, stage: .committing(self.log.endIndex), deadline: self.now + self.config.requestTimeout)
+      request: request, kind: kind, stage: .committing(self.log.endIndex), deadline: self.now + self.commitTimeout)
     self.commit(voters)
   }
 

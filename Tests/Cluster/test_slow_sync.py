@@ -1,0 +1,25 @@
+"""Real nodes make progress on slow disks. The simulator checks the time bounds, and slow_sync.py measures them."""
+
+import pytest
+from cluster import Cluster
+from slow_sync import TOPIC, SlowDisk, connect, recovery_seconds, write_to_all
+
+
+@pytest.mark.long_except("400")
+@pytest.mark.parametrize("delay_ms", [30, 100, 400, 2000])
+def test_writes_resume_after_the_controller_is_killed(cluster, tmp_path, delay_ms):
+    disk = SlowDisk(tmp_path)
+    assert recovery_seconds(cluster(wrappers=[disk.wrapper] * 3), disk, delay_ms, timeout=150) is not None
+
+
+@pytest.mark.long_except("100")
+@pytest.mark.parametrize("delay_ms", [100, 400, 2000])
+def test_a_new_cluster_forms(tmp_path, delay_ms):
+    disk = SlowDisk(tmp_path)
+    disk.set_delay(delay_ms)
+    three = Cluster(tmp_path / "cluster", wrappers=[disk.wrapper] * 3).start(timeout=150)
+    try:
+        three.apus("topic", "create", TOPIC, "--partitions", 3)
+        assert write_to_all(connect(three), 3, timeout=120), three.logs()
+    finally:
+        three.end()

@@ -8,6 +8,10 @@ import NIOCore
 extension ControllerDriver {
   func takeCommitted(upTo end: Offset, _ state: inout State, _ aftermath: inout Aftermath) {
     if state.active != nil { return self.publishDecided(upTo: end, &state, &aftermath) }
+    if let loading = state.snapshot.loading {
+      if end > loading, state.leading == nil { state.hasFollowed = true }
+      return state.snapshot.deferredCommit = end
+    }
     guard state.failure == nil, state.position < end, var machine = state.standby else { return }
     // Beyond what this node's own snapshot says only a leader knows what is committed.
     if state.leading == nil { state.hasFollowed = true }
@@ -49,26 +53,48 @@ extension ControllerDriver {
   /// Takes the state from a snapshot: this node's own after a start, or the leader's where records are no longer there.
   func load(snapshotAt end: Offset, _ epoch: LeaderEpoch, _ state: inout State, _ aftermath: inout Aftermath) {
     guard state.failure == nil, end > state.position else { return }
-    let records: [ByteBuffer]
-    do throws(MetadataLogError) { records = try self.quorum.snapshotRecords(endOffset: end, epoch: epoch) } catch {
-      return self.fail(.log(error), &state, &aftermath)
-    }
-    let image: MetadataImage
-    do throws(ControllerLoadError) { image = try .decoding(snapshot: records, end: end, clusterID: state.image.clusterID) } catch {
-      return self.fail(error, &state, &aftermath)
-    }
-    if let error = Self.unsupportedVersion(of: image) { return self.fail(error, &state, &aftermath) }
-    let before = state.image
-    state.standby = self.machine(of: image, keeping: state.standby)
-    state.image = image
-    state.position = end
-    (state.snapshot.bytes, state.snapshot.end) = (0, end)
-    if state.isLoaded {
-      aftermath.append {
-        self.listener.controllerEvent(.snapshotLoaded(endOffset: end))
-        self.publish(image, MetadataDelta(from: before, to: image))
+    state.snapshot.loading = end
+    let (clusterID, published) = (state.image.clusterID, state.isLoaded ? state.image : nil)
+    aftermath.append {
+      self.environment.submit(to: .metadata) {
+        do throws(ControllerLoadError) {
+          let image = try self.readSnapshot(at: end, epoch, clusterID: clusterID)
+          let (machine, delta) = (self.machine(of: image, keeping: nil), published.map { MetadataDelta(from: $0, to: image) })
+          self.quorum.performAfterTruncation { self.step { self.applySnapshot(machine, delta, end: end, &$0, &$1) } }
+        } catch {
+          self.quorum.perform { self.step { self.fail(error, &$0, &$1) } }
+        }
       }
     }
+  }
+
+  /// Blocks.
+  private func readSnapshot(at end: Offset, _ epoch: LeaderEpoch, clusterID: String) throws(ControllerLoadError) -> MetadataImage {
+    let records: [ByteBuffer]
+    do throws(MetadataLogError) { records = try self.quorum.snapshotRecords(endOffset: end, epoch: epoch) } catch { throw .log(error) }
+    let image = try MetadataImage.decoding(snapshot: records, end: end, clusterID: clusterID)
+    if let error = Self.unsupportedVersion(of: image) { throw error }
+    return image
+  }
+
+  /// Does nothing if a newer snapshot is being loaded. `delta` is nil until the first image has been published.
+  private func applySnapshot(
+    _ decoded: ControllerMachine, _ delta: MetadataDelta?, end: Offset, _ state: inout State, _ aftermath: inout Aftermath
+  ) {
+    guard state.failure == nil, state.snapshot.loading == end else { return }
+    var machine = decoded
+    if let old = state.standby { machine.sessions = old.sessions }
+    let image = machine.image
+    (state.standby, state.image, state.position) = (machine, image, end)
+    (state.snapshot.bytes, state.snapshot.end, state.snapshot.loading) = (0, end, nil)
+    if let delta {
+      aftermath.append {
+        self.listener.controllerEvent(.snapshotLoaded(endOffset: end))
+        self.publish(image, delta)
+      }
+    }
+    self.takeCommitted(upTo: state.snapshot.deferredCommit, &state, &aftermath)
+    if state.snapshot.deferredCaughtUp { self.finishLoading(&state, &aftermath) }
     self.activateIfReady(&state, &aftermath)
   }
 
@@ -90,6 +116,7 @@ extension ControllerDriver {
   /// The node knows what it did not know when it started: the first that anybody hears of the metadata.
   func finishLoading(_ state: inout State, _ aftermath: inout Aftermath) {
     guard state.failure == nil, !state.isLoaded else { return }
+    if state.snapshot.loading != nil { return state.snapshot.deferredCaughtUp = true }
     if let error = Self.unsupportedVersion(of: state.image) { return self.fail(error, &state, &aftermath) }
     state.isLoaded = true
     let (image, recordCount, loaded) = (state.image, state.recordCount, state.whenLoaded)

@@ -12,6 +12,11 @@ struct SnapshotState: Sendable {
   /// When there is one by time, if there is anything new; nil: never.
   var dueAt: Instant?
   var isUnderWay = false
+  /// The end of the snapshot that is being decoded. Committed records wait for it.
+  var loading: Offset?
+  /// What the quorum reported during that time.
+  var deferredCommit = Offset.zero
+  var deferredCaughtUp = false
 }
 
 extension ControllerDriver.State {
@@ -20,7 +25,8 @@ extension ControllerDriver.State {
   var snapshotEnd: Offset { self.image.offset + 1 }
 
   var snapshotDeadline: Instant? {
-    self.isLoaded && !self.snapshot.isUnderWay && self.snapshotEnd > self.snapshot.end ? self.snapshot.dueAt : nil
+    if self.snapshot.loading != nil { return nil }
+    return self.isLoaded && !self.snapshot.isUnderWay && self.snapshotEnd > self.snapshot.end ? self.snapshot.dueAt : nil
   }
 }
 
@@ -30,6 +36,7 @@ extension ControllerDriver {
 
   func takeSnapshotIfDue(_ state: inout State) {
     guard state.failure == nil, state.isLoaded, !state.snapshot.isUnderWay, state.snapshotEnd > state.snapshot.end else { return }
+    guard state.snapshot.loading == nil else { return }
     let began = self.environment.now()
     guard state.snapshot.bytes >= self.setup.snapshots.bytes || state.snapshot.dueAt.map({ $0 <= began }) ?? false else { return }
     let (image, end, bytes) = (state.image, state.snapshotEnd, state.snapshot.bytes)

@@ -9,8 +9,7 @@ import Wire
 
 // Requests of this replica to others, and what they answer.
 extension RaftDriver {
-  func call(_ peer: Peer<Env>, _ id: CallID, _ request: RaftRequest) {
-    let timeout = self.config.requestTimeout
+  func call(_ peer: Peer<Env>, _ id: CallID, _ request: RaftRequest, timeout: Duration) {
     switch request {
     case .vote(let vote):
       peer.call(Wire.VoteRequest(vote), timeout: timeout) {

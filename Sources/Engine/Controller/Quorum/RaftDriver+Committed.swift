@@ -1,5 +1,4 @@
 import Base
-import Compression
 import Environment
 import LogCore
 import Model
@@ -99,15 +98,17 @@ extension RaftDriver {
   }
 
   /// The first committed record that is not older than `timestamp`, or with nil the first of the youngest.
-  public func committedOffset(
-    notOlderThan timestamp: Timestamp?, epoch: LeaderEpoch, using decompressor: Decompressor
-  ) throws(MetadataLogError) -> TimestampedOffset? {
-    try self.state.withLock { state throws(MetadataLogError) in
+  /// Blocks, without the lock that the control thread needs.
+  public func committedOffset(notOlderThan timestamp: Timestamp?, epoch: LeaderEpoch) throws(MetadataLogError) -> TimestampedOffset? {
+    var search = try self.state.withLock { state throws(MetadataLogError) in
       if let refusal = Self.refusal(epoch, state) { throw refusal }
-      let end = Self.committedEnd(state)
+      return state.log.beginSearch(for: timestamp, upTo: Self.committedEnd(state))
+    }
+    search.run()
+    return try self.state.withLock { state throws(MetadataLogError) in
+      if let refusal = Self.refusal(epoch, state) { throw refusal }
       do throws(StorageError) {
-        guard let timestamp else { return try state.log.offsetOfMaxTimestamp(upTo: end, using: decompressor) }
-        return try state.log.offset(forTimestamp: timestamp, upTo: end, using: decompressor)
+        return try state.log.completeSearch(search)
       } catch { throw MetadataLogError("\(error)", code: error.errorCode) }
     }
   }
@@ -117,6 +118,7 @@ extension RaftDriver {
 
   private static func refusal(_ epoch: LeaderEpoch, _ state: State) -> MetadataLogError? {
     if state.hasFailed || state.isClosed { return MetadataLogError("the metadata log is closed") }
+    if state.isTruncating { return MetadataLogError("the metadata log is being truncated", code: .notLeaderOrFollower) }
     let current = Self.epoch(state)
     if epoch == .unknown || epoch == current { return nil }
     return MetadataLogError("the quorum is in epoch \(current)", code: epoch < current ? .fencedLeaderEpoch : .unknownLeaderEpoch)

@@ -18,14 +18,17 @@ extension RaftDriver {
     case .persist(let hardState, let token): self.save(hardState, token, &state, &aftermath)
     case .call(let id, let destination, let request, let after):
       let peer = self.peer(at: destination.address, for: request, &state)
-      self.hold(until: after, &state, &aftermath) { self.call(peer, id, request) }
+      let timeout = state.machine.requestTimeout
+      self.hold(until: after, &state, &aftermath) { self.call(peer, id, request, timeout: timeout) }
     case .answer(let id, let answer, let after):
       guard let send = state.requests.removeValue(forKey: id) else { return }
       // Read now: what the answer speaks of may be gone when it leaves.
       let (filled, bytes) = try self.filled(answer, &state)
       self.hold(until: after, &state, &aftermath) { send(filled, bytes) }
     case .append(let append): try self.append(append, &state, &aftermath)
-    case .truncate(let index, let token): try self.truncate(to: index, token, &state, &aftermath)
+    case .truncate(let index, let token):
+      state.isTruncating = true
+      aftermath.append { self.environment.submit(to: .metadata) { self.truncate(to: Offset(index.rawValue), token) } }
     case .writeSnapshot(let chunk):
       guard case .chunk(let bytes)? = state.payloads.removeValue(forKey: chunk.payload) else { return }
       do throws(DiskError) { try self.snapshots.write(bytes, at: chunk.position, of: chunk.snapshot.id) } catch {
@@ -72,14 +75,14 @@ extension RaftDriver {
     state.unsavedState = (hardState, token)
     if state.isSaving { return }
     state.isSaving = true
-    aftermath.append { self.environment.submit(to: .metadata) { self.writeState() } }
+    aftermath.append { self.environment.submit(to: .quorumState) { self.writeState() } }
   }
 
-  /// On the metadata lane. A newer state takes the place of one that was not written yet.
+  /// On its own lane. A newer state takes the place of one that was not written yet.
   private func writeState() {
     let next = self.state.withLock { state in
       defer { state.unsavedState = nil }
-      return state.unsavedState.map { ($0, $1, state.machine.log.version) }
+      return state.isClosing ? nil : state.unsavedState.map { ($0, $1, state.machine.log.version) }
     }
     guard let (hardState, token, version) = next else { return }
     do throws(DiskError) { try self.stateFile.write(hardState, version: version) } catch {
@@ -95,7 +98,7 @@ extension RaftDriver {
         for held in ready { aftermath.append(held.send) }
         self.take(.statePersisted(token), &state, &aftermath)
         state.isSaving = state.unsavedState != nil
-        if state.isSaving { aftermath.append { self.environment.submit(to: .metadata) { self.writeState() } } }
+        if state.isSaving { aftermath.append { self.environment.submit(to: .quorumState) { self.writeState() } } }
         return aftermath
       }
       for action in aftermath { action() }
@@ -110,14 +113,14 @@ extension RaftDriver {
       return !state.isSaveDelayed
     }
     if isNew { self.work.add { self.listener.quorumEvent(.delayed(MetadataLogError("\(cause)"))) } }
-    self.tryAgain { $0.writeState() }
+    self.tryAgain(on: .quorumState) { $0.writeState() }
   }
 
-  /// On the metadata lane, once there may be descriptors again.
-  private func tryAgain(_ body: @escaping @Sendable (RaftDriver) -> Void) {
+  /// Once there may be descriptors again.
+  private func tryAgain(on lane: WorkLane, _ body: @escaping @Sendable (RaftDriver) -> Void) {
     _ = self.environment.schedule(after: Self.descriptorRetryInterval) { [weak self] in
       guard let self else { return }
-      self.environment.submit(to: .metadata) { body(self) }
+      self.environment.submit(to: lane) { body(self) }
     }
   }
 
@@ -164,21 +167,6 @@ extension RaftDriver {
     }
   }
 
-  private func truncate(
-    to index: LogIndex, _ token: PersistToken, _ state: inout State, _ aftermath: inout Aftermath
-  ) throws(MetadataLogError) {
-    let end = Offset(index.rawValue)
-    do throws(StorageError) { try state.log.truncate(to: end, now: self.environment.wallClock()) } catch {
-      throw MetadataLogError("\(error)")
-    }
-    guard state.log.logEndOffset == end else {
-      throw MetadataLogError("the log ends at \(state.log.logEndOffset) after truncation to \(end): the leader's offset is inside a batch")
-    }
-    for place in state.unsynced.indices { state.unsynced[place].end = min(state.unsynced[place].end, end) }
-    state.unsynced.append(Unsynced(token: token, end: end))
-    self.flushSoon(&state, &aftermath)
-  }
-
   func flushSoon(_ state: inout State, _ aftermath: inout Aftermath) {
     if state.isFlushing { return }
     state.isFlushing = true
@@ -196,11 +184,12 @@ extension RaftDriver {
       }
       if let ticket {
         do throws(DiskError) { try ticket.run() } catch { throw .disk(error) }
-        self.state.withLock { state in
+        let isCheckpointDue = self.state.withLock { state in
           _ = state.log.completeFlush(ticket)
           state.isFlushDelayed = false
+          return state.bytesSinceCheckpoint >= Self.checkpointBytes
         }
-        self.checkpointIfDue()
+        if isCheckpointDue { self.checkpoint() }
       }
     } catch {
       if error.isTransient { return self.putFlushOff(error) }
@@ -231,19 +220,23 @@ extension RaftDriver {
       return !state.isFlushDelayed
     }
     if isNew { self.work.add { self.listener.quorumEvent(.delayed(MetadataLogError("\(cause)"))) } }
-    self.tryAgain { $0.flush() }
+    self.tryAgain(on: .metadata) { $0.flush() }
   }
 
   /// Moves the recovery point up if anything was appended. Below it, what is damaged is told from what a crash has torn.
-  public func checkpoint() { self.environment.submit(to: .metadata) { self.checkpointIfDue(byteCountMin: 1) } }
+  public func checkpoint() {
+    let isQueued = self.state.withLock { exchange(&$0.isCheckpointQueued, with: true) }
+    if !isQueued { self.environment.submit(to: .background) { self.checkpointIfDue() } }
+  }
 
   /// Moves the recovery point up, so that a start after a crash need not check the whole log. It reaches the disk with the directory's
-  /// checkpoints, which the directory's owner writes. On the metadata lane.
-  private func checkpointIfDue(byteCountMin: Int? = nil) {
+  /// checkpoints, which the directory's owner writes. On the background lane, so that no commit waits for its syncs.
+  private func checkpointIfDue() {
     // A checkpoint that fails, or cannot begin, costs time at the next start and nothing else: the log itself is synced. But where a sync
     // failed the disk is not to be trusted any more.
     let ticket = self.state.withLock { state -> CheckpointTicket<Env.Disk>? in
-      guard state.bytesSinceCheckpoint >= byteCountMin ?? Self.checkpointBytes, !state.hasFailed, !state.isClosed else { return nil }
+      state.isCheckpointQueued = false
+      guard state.bytesSinceCheckpoint > 0, !state.hasFailed, !state.isClosing, !state.isTruncating else { return nil }
       state.bytesSinceCheckpoint = 0
       do throws(StorageError) { return try state.log.beginCheckpoint() } catch { return nil }
     }
@@ -254,7 +247,7 @@ extension RaftDriver {
       failed = false
     } catch { failed = true }
     let hasFailedSync = self.state.withLock { state in
-      state.log.completeCheckpoint(ticket, failed: failed)
+      state.log.completeCheckpoint(ticket, failed: failed || state.isTruncating)
       return state.log.hasFailedSync
     }
     if hasFailedSync { self.fail(MetadataLogError("a checkpoint of \(Self.topicPartition) could not be synced")) }
@@ -305,18 +298,8 @@ extension RaftDriver {
         }
       }
       self.work.add {
-        let aftermath = self.state.withLock { state -> Aftermath in
-          var aftermath: Aftermath = []
-          do throws(StorageError) {
-            try state.log.truncateFully(to: end, now: self.environment.wallClock())
-            state.unsynced = []
-            self.take(.snapshotInstalled(token, summary), &state, &aftermath)
-          } catch {
-            self.fail(MetadataLogError("\(error)"), &state, &aftermath)
-          }
-          return aftermath
-        }
-        for action in aftermath { action() }
+        self.state.withLock { $0.isTruncating = true }
+        self.environment.submit(to: .metadata) { self.replaceLog(with: summary, token) }
       }
     }
   }
@@ -352,13 +335,14 @@ extension RaftDriver {
     do {
       try self.snapshots.removeOlder(than: snapshot)
       let ticket = try self.state.withLock { state throws(StorageError) in
-        state.hasFailed || state.isClosed
+        state.hasFailed || state.isClosed || state.isTruncating
           ? nil : try state.log.beginRetention(highWatermark: state.log.logStartOffset, now: self.environment.wallClock())
       }
       guard let ticket else { return }
       let isCheckpointed = try ticket.run()
       var hole: MetadataLogError?
       let removal = try self.state.withLock { state throws(StorageError) -> SegmentRemoval<Env.Disk>? in
+        if state.isTruncating { return nil }
         let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed)
         // Under the lock: nobody may make the same paths anew before.
         do throws(DiskError) { try removal?.mark() } catch {

@@ -157,6 +157,12 @@ extension RaftDriver {
 
   /// Closes the log; the replica takes part no more. Blocks: on the metadata lane. Nil if all is on disk.
   public func close(_ completion: @escaping @Sendable (MetadataLogError?) -> Void) {
+    // After any checkpoint or write of the hard state that is in progress.
+    self.state.withLock { $0.isClosing = true }
+    self.environment.submit(to: .background) { self.environment.submit(to: .quorumState) { self.closeLog(completion) } }
+  }
+
+  private func closeLog(_ completion: @escaping @Sendable (MetadataLogError?) -> Void) {
     self.environment.submit(to: .metadata) {
       let (result, peers, readers) = self.state.withLock { state -> (MetadataLogError?, [Peer<Env>], Aftermath) in
         state.isClosed = true

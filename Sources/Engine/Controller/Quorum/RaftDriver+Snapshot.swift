@@ -35,7 +35,7 @@ extension RaftDriver {
           let contents = try self.snapshotContents(plan.id, plan.voters, plan.version, records())
           let info = try self.snapshots.write(contents, as: plan.id)
           try self.syncDirectory()
-          self.work.add { self.addSnapshot(info) }
+          self.performAfterTruncation { self.addSnapshot(info) }
           completion(nil)
         } catch {
           completion(error as? MetadataLogError ?? MetadataLogError("\(error)"))
@@ -93,9 +93,12 @@ extension RaftDriver {
         }
       }
       if target != nil {
-        try self.state.withLock { state throws(StorageError) in
-          if !state.hasFailed, !state.isClosed { try state.log.advanceLogStart(to: begin) }
+        let hasAdvanced = try self.state.withLock { state throws(StorageError) in
+          if state.hasFailed || state.isClosed || state.isTruncating { return false }
+          try state.log.advanceLogStart(to: begin)
+          return true
         }
+        if !hasAdvanced { return }
       }
       // Those that the leader's snapshot replaced lie before the log.
       if let target = target ?? snapshots.first(where: { $0.index.rawValue >= start.rawValue }) { self.removeExpendable(below: target) }

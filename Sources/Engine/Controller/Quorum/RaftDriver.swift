@@ -15,7 +15,7 @@ import Synchronization
 /// back what became of it. No decision of Raft is made here.
 ///
 /// Every step runs on the node's control line (`SerialWork`). Appends go to the page cache in the step; syncs of the log and of the hard
-/// state run on the metadata lane, and each covers everything before it. A disk that fails stops the replica for good.
+/// state run on a lane each, and each covers everything before it. A disk that fails stops the replica for good.
 public final class RaftDriver<Env: Environment>: Sendable {
   public static var topicPartition: TopicPartition { TopicPartition(TopicName.clusterMetadata, PartitionID(0)) }
 
@@ -57,7 +57,12 @@ public final class RaftDriver<Env: Environment>: Sendable {
     var isFlushing = false
     /// The last flush had to be put off.
     var isFlushDelayed = false
+    /// The metadata lane works on a copy of `log`, which must be neither read nor changed. Set and cleared on the control line.
+    var isTruncating = false
+    /// At most one snapshot being taken and one being loaded.
+    var afterTruncation: Aftermath = []
     var bytesSinceCheckpoint = 0
+    var isCheckpointQueued = false
     var hasCaughtUp = false
     /// The leader's snapshot that was last found unusable.
     var refusedSnapshot: LogEnd?
@@ -66,6 +71,8 @@ public final class RaftDriver<Env: Environment>: Sendable {
     var timer: Env.Timer?
     var armedFor: Instant?
     var hasFailed = false
+    /// No further checkpoint or write of the hard state begins.
+    var isClosing = false
     var isClosed = false
   }
   /// Fetches wait at the leader, and answers leave in the order of their requests: nothing else may wait behind them.
@@ -193,6 +200,8 @@ public final class RaftDriver<Env: Environment>: Sendable {
 
   /// The state of the machine, to look at.
   public var machine: RaftMachine { self.state.withLock { $0.machine } }
+  /// What to add to a timeout for the measured round trip to other nodes.
+  public var networkAllowance: Duration { self.state.withLock { $0.machine.networkAllowance } }
   public var logEndOffset: Offset { self.state.withLock { $0.log.logEndOffset } }
   /// Everything below is on this node's disk.
   public var flushedOffset: Offset { self.state.withLock { $0.log.flushedOffset } }

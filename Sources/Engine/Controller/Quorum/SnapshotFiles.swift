@@ -57,7 +57,7 @@ struct SnapshotFiles<Disk: DiskPort>: Sendable {
 
   /// Removes downloads that a crash interrupted. Only before the replica is set to work.
   func removeDownloads() throws(DiskError) {
-    for entry in try self.disk.list(self.directory) where entry.name.hasSuffix(Self.partSuffix) {
+    for entry in try self.disk.list(self.directory) where entry.name.hasSuffix(Self.partSuffix) && LogFileName.isBrokerFile(entry.name) {
       try self.disk.removeFile(self.directory + "/" + entry.name)
     }
   }

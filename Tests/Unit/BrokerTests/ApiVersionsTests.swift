@@ -20,6 +20,7 @@ struct ApiVersionsTests {
     .consumerGroupHeartbeat: 0...1, .consumerGroupDescribe: 0...1, .addPartitionsToTxn: 0...5, .addOffsetsToTxn: 0...4, .endTxn: 0...5,
     .writeTxnMarkers: 1...2, .txnOffsetCommit: 0...5, .describeProducers: 0...0, .describeTransactions: 0...0, .listTransactions: 0...2,
   ]
+  private static let advertised = Self.kafka.filter { $0.key != .getReplicaLogInfo }
 
   @Test("Lists exactly what is served, in every version", arguments: Int16(0)...4)
   func ranges(version: Int16) throws {
@@ -27,16 +28,29 @@ struct ApiVersionsTests {
     let response = try node.ask(
       ApiVersionsRequest(clientSoftwareName: "apus-test", clientSoftwareVersion: "1.0"), version: version)
     #expect(response.errorCode == .none)
-    #expect(response.apiKeys.count == Self.kafka.count)
+    #expect(response.apiKeys.count == Self.advertised.count)
     for api in response.apiKeys {
       let key = try #require(ApiKey(rawValue: api.apiKey))
-      #expect(Self.kafka[key] == api.minVersion...api.maxVersion, "\(key)")
+      #expect(Self.advertised[key] == api.minVersion...api.maxVersion, "\(key)")
     }
     // The level 0 of a feature was not foreseen before version 4.
     let features = ["eligible.leader.replicas.version", "metadata.version", "transaction.version"]
     let supported = features + ["kraft.version"]
     #expect(response.supportedFeatures.map(\.name) == (version >= 4 ? supported : version == 3 ? ["metadata.version"] : []))
     #expect(response.finalizedFeatures.map(\.name) == (version >= 3 ? features : []))
+  }
+
+  @Test("Key 93 is listed for Apus alone, and used only if Apus lists it")
+  func privateKey() throws {
+    let node = try TestNode()
+    var response = try node.ask(ApiVersionsRequest(clientSoftwareName: "apus", clientSoftwareVersion: "0"))
+    #expect(VersionTable(response).commonVersion(of: GetReplicaLogInfoRequest.self) == 0)
+    let request = GetReplicaLogInfoRequest(topicPartitions: [.init(topicId: try node.createTopic("t"), partitions: [0])])
+    #expect(try node.produce("t", ["a"]).errorCode == .none)
+    #expect(try node.ask(request).topicPartitionLogInfoList.first?.partitionLogInfo.first?.logEndOffset == 1)
+    // Kafka's response has the key, but not Apus's tagged field.
+    response.brokerIncarnationId = .zero
+    #expect(VersionTable(response).commonVersion(of: GetReplicaLogInfoRequest.self) == nil)
   }
 
   @Test("A newer version is answered in version 0, with the ranges")
@@ -50,7 +64,7 @@ struct ApiVersionsTests {
     let pending = Pending<ApiVersionsResponse>(sink: sink, slot: slot, version: 0, responseKey: .apiVersions)
     let response = try #require(try pending.response())
     #expect(response.errorCode == .unsupportedVersion)
-    #expect(response.apiKeys.count == Self.kafka.count)
+    #expect(response.apiKeys.count == Self.advertised.count)
   }
 
   @Test("Software names and versions that are no words are refused", arguments: ["", "-x", "a b", "a_", "é"])

@@ -16,7 +16,8 @@ extension Broker {
     if exchange.version >= 3, !Self.isValidSoftware(request.clientSoftwareName) || !Self.isValidSoftware(request.clientSoftwareVersion) {
       return exchange.respond(self.apiVersionsResponse(.invalidRequest, version: exchange.version, exchange.client.role))
     }
-    exchange.respond(self.apiVersionsResponse(.none, version: exchange.version, exchange.client.role))
+    let isApus = request.clientSoftwareName == "apus"
+    exchange.respond(self.apiVersionsResponse(.none, version: exchange.version, exchange.client.role, isApus: isApus))
   }
 
   /// A version newer than ours: the client learns which there are, in the version that everybody reads.
@@ -24,10 +25,10 @@ extension Broker {
     exchange.respond(self.apiVersionsResponse(.unsupportedVersion, version: 0, exchange.client.role), version: 0)
   }
 
-  private func apiVersionsResponse(_ error: ErrorCode, version: Int16, _ role: ListenerRole) -> ApiVersionsResponse {
+  private func apiVersionsResponse(_ error: ErrorCode, version: Int16, _ role: ListenerRole, isApus: Bool = false) -> ApiVersionsResponse {
     var response = ApiVersionsResponse(errorCode: error)
     if error == .invalidRequest { return response }
-    response.apiKeys = ServedApis.all(for: role).map {
+    response.apiKeys = ServedApis.all(for: role).filter { isApus || !$0.isPrivate }.map {
       .init(apiKey: $0.key.rawValue, minVersion: $0.advertisedMin, maxVersion: $0.versions.upperBound)
     }
     if error != .none { return response }

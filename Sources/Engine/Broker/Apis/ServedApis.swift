@@ -11,6 +11,9 @@ enum ServedApis {
     var advertisedMin: Int16
     /// The active controller serves it, for whatever broker was asked.
     var isForwarded = false
+
+    /// Kafka uses this key for another API, so only Apus's own nodes and commands see it listed. They send nothing that is not listed.
+    var isPrivate: Bool { self.key == .getReplicaLogInfo }
   }
 
   static func all(for role: ListenerRole) -> [Entry] {

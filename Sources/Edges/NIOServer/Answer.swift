@@ -18,22 +18,26 @@ public struct Answer: Sendable {
   private let content: Content
   /// Bytes on the wire.
   public let byteCount: Int
+  /// The part of `byteCount` that is not in files.
+  let memoryByteCount: Int
 
   public init(_ bytes: ByteBuffer) {
     self.content = .bytes(bytes)
     self.byteCount = bytes.readableBytes
+    self.memoryByteCount = bytes.readableBytes
   }
 
   public init(_ pieces: [Piece]) {
-    var byteCount = 0
+    var (memoryByteCount, fileByteCount) = (0, 0)
     for piece in pieces {
       switch piece {
-      case .bytes(let bytes): byteCount += bytes.readableBytes
-      case .file(_, position: _, byteCount: let count): byteCount += count
+      case .bytes(let bytes): memoryByteCount += bytes.readableBytes
+      case .file(_, position: _, byteCount: let count): fileByteCount += count
       }
     }
     self.content = .pieces(pieces)
-    self.byteCount = byteCount
+    self.byteCount = memoryByteCount + fileByteCount
+    self.memoryByteCount = memoryByteCount
   }
 
   public init<File: DiskFile>(_ frame: OutgoingFrame<File>) {

@@ -16,6 +16,8 @@ struct AnswerQueue {
   private(set) var parkedByteCount = 0
   /// Bytes of requests whose answers have not come.
   private(set) var waitingByteCount = 0
+  /// The part of `waitingByteCount` that the broker may still hold in memory.
+  private(set) var retainedByteCount = 0
 
   /// The slot of the next request.
   var nextSlot: UInt64 { self.firstUnsent + UInt64(self.count) }
@@ -26,6 +28,7 @@ struct AnswerQueue {
     let slot = self.nextSlot
     self.slots.append(.waiting(request))
     self.waitingByteCount += request.byteCount
+    if request.isRetained { self.retainedByteCount += request.byteCount }
     return slot
   }
 
@@ -36,6 +39,7 @@ struct AnswerQueue {
     let index = self.head + Int(slot - self.firstUnsent)
     guard case .waiting(let request) = self.slots[index] else { return nil }
     self.waitingByteCount -= request.byteCount
+    if request.isRetained { self.retainedByteCount -= request.byteCount }
     if index > self.head {
       self.slots[index] = .answered(answer)
       self.parkedByteCount += answer?.byteCount ?? 0

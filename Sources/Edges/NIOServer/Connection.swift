@@ -27,16 +27,20 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   private var isClosing = false
   private var slotBeingServed: UInt64?
   private var outgoing: [Answer] = []
+  private let responses: ResponseBudget.Account
+  private var memory: ConnectionMemory
 
   init(
     client: ClientContext, loop: DataLoop, makeFront: @escaping FrontMaker, source: ReadBufferSource,
-    report: @escaping @Sendable (ServerEvent) -> Void
+    requests: RequestBudget, responses: ResponseBudget, report: @escaping @Sendable (ServerEvent) -> Void
   ) {
     self.client = client
     self.loop = loop
     self.makeFront = makeFront
     self.source = source
     self.report = report
+    self.responses = ResponseBudget.Account(responses)
+    self.memory = ConnectionMemory(requests: requests, responses: self.responses)
   }
 
   // MARK: Channel events
@@ -55,6 +59,9 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
     self.loop.remove(self)
     self.context = nil
     self.pin = nil
+    // A request that is still open keeps this object alive, but must not keep its buffers.
+    self.source.machine = ConnectionMachine(limits: self.source.machine.limits, now: self.loop.now)
+    self.memory.release(self)
     self.front?.disconnected()
     self.front = nil
     if !self.isClosing { self.report(.closed(self.client, reason: "closed by the client", isError: false)) }
@@ -63,12 +70,13 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   public func channelRead(context: ChannelHandlerContext, data: NIOAny) {
     let buffer = self.unwrapInboundIn(data)
     if self.pin == nil { self.pin = buffer }
+    self.memory.noteRead(byteCount: buffer.readableBytes)
     self.source.machine.receive(buffer, now: self.loop.now)
     self.serve()
   }
 
   public func channelReadComplete(context: ChannelHandlerContext) {
-    if self.source.machine.wantsRead { context.read() }
+    if self.wantsRead { context.read() }
   }
 
   public func channelWritabilityChanged(context: ChannelHandlerContext) {
@@ -96,16 +104,20 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
     self.isServing = true
     self.loop.beginServing()
     let now = self.loop.now
+    self.applyBackPressure()
     repeat {
       while let front = self.front, case .request(let slot, let frame) = self.source.machine.next(now: now) {
         self.slotBeingServed = slot
         front.handle(frame, slot: slot)
+        self.applyBackPressure()
       }
       self.slotBeingServed = nil
       self.writeReady()
+      self.applyBackPressure()
       // What was written may have made room for a request that had to wait; nobody else would come back for it.
     } while self.context != nil && (self.source.machine.hasReady || self.front != nil && self.source.machine.canServe)
     self.source.machine.splitter.settle(to: self.loop.buffers)
+    if self.context != nil { self.memory.settle(self.source.machine, of: self) }
     self.isServing = false
     self.closeIfDone()
     self.loop.endServing()
@@ -115,7 +127,16 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   private func resume() {
     guard !self.isServing, let context = self.context else { return }
     self.serve()
-    if self.context != nil, self.source.machine.wantsRead { context.read() }
+    if self.context != nil, self.wantsRead { context.read() }
+  }
+
+  /// Memory has become available. From any thread.
+  func wake() { self.loop.eventLoop.execute { self.resume() } }
+
+  private var wantsRead: Bool { !self.memory.isWaiting && self.source.machine.wantsRead }
+
+  private func applyBackPressure() {
+    self.source.machine.isPaused = self.memory.mustPause(retainedByteCount: self.source.machine.retainedByteCount)
   }
 
   private func closeIfDone() {
@@ -136,7 +157,13 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
 
   /// Called now and then by the loop.
   func closeIfOverdue(now: Instant) {
-    if let reason = self.source.machine.overdue(now: now) { self.abort(reason) }
+    if let reason = self.source.machine.overdue(now: now) { return self.abort(reason) }
+    let stall = self.memory.stall(self.source.machine, now: now) {
+      (try? self.context?.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
+    }
+    if let stall { return self.abort(.limit(stall)) }
+    // Other connections may have freed memory.
+    if self.source.machine.isPaused { self.resume() }
   }
 
   func beginShutdown() {
@@ -152,7 +179,13 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   // MARK: Answers
 
   /// Completes `slot`, from any thread, exactly once. Nil: no answer is due.
-  public func deliver(_ answer: Answer?, slot: UInt64) { self.loop.deliver(answer, slot: slot, to: self) }
+  public func deliver(_ answer: Answer?, slot: UInt64) {
+    self.responses.add(answer?.memoryByteCount ?? 0)
+    self.loop.deliver(answer, slot: slot, to: self)
+  }
+
+  /// See `ResponseSink.recordMemoryAllowance`. From any thread.
+  public var recordMemoryAllowance: Int { self.responses.recordAllowance }
 
   /// Closes the connection once the answers before the request that is being served have been written. From any thread.
   public func close(reason: String) {
@@ -163,7 +196,11 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
 
   /// On the loop. True if the connection must be flushed by somebody: it is not serving, and not yet in line.
   func accept(_ answer: Answer?, slot: UInt64) -> Bool {
-    guard self.context != nil else { return false }
+    self.memory.noteAccepted(memoryByteCount: answer?.memoryByteCount ?? 0)
+    guard self.context != nil else {
+      self.memory.release(self)
+      return false
+    }
     if let request = self.source.machine.answer(slot, answer) {
       let now = self.loop.now
       self.loop.meter.note(request, answerByteCount: answer?.byteCount ?? 0, now: now)
@@ -190,8 +227,19 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
     guard let context = self.context, self.source.machine.hasReady else { return }
     self.source.machine.takeReady(&self.outgoing, now: self.loop.now)
     FrameWriter(context: context).write(self.outgoing)
+    if self.context != nil, let byteCount = self.memory.noteWritten(self.outgoing) {
+      // An empty write completes after everything before it, or fails when the connection closes.
+      context.write(self.wrapOutboundOut(.byteBuffer(ByteBuffer()))).whenComplete { result in
+        self.responses.add(-byteCount)
+        if case .success = result, !self.isServing, self.source.machine.isPaused { self.wake() }
+      }
+    }
     self.outgoing.removeAll(keepingCapacity: self.outgoing.count <= 64)
     context.flush()
+    if self.responses.isOverdrawn, self.client.role == .broker {
+      let limit = self.source.machine.limits.responseBudgetByteCount
+      self.abort(.limit("the node's unsent responses exceed twice queued.max.response.bytes=\(limit)"))
+    }
   }
 }
 
@@ -199,7 +247,7 @@ extension ConnectionMachine.CloseReason {
   /// Worth a warning: the peer did something wrong. What the broker refused it has reported itself, and it knows more about it.
   var isError: Bool {
     switch self {
-    case .framing, .closingTooSlow: true
+    case .framing, .closingTooSlow, .limit: true
     case .refused, .peerClosed, .idle, .shutdown: false
     }
   }

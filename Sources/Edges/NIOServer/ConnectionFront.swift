@@ -32,4 +32,5 @@ final class HandlerFront<Handler: RequestHandler>: ConnectionFront, ResponseSink
   func disconnected() { self.handler.disconnected(self.connection.client) }
   func deliver(_ frame: OutgoingFrame<File>?, slot: UInt64) { self.connection.deliver(frame.map { Answer($0) }, slot: slot) }
   func close(reason: String) { self.connection.close(reason: reason) }
+  var recordMemoryAllowance: Int { self.connection.recordMemoryAllowance }
 }

@@ -25,13 +25,15 @@ public struct ConnectionMachine {
     case idle
     /// The peer did not take its last answers in time.
     case closingTooSlow
+    /// The connection stalled or exceeded a memory budget. The text names the limit.
+    case limit(String)
     /// The node stops.
     case shutdown
 
     public var description: String {
       switch self {
       case .framing(let error): Self.describe(error)
-      case .refused(let reason): reason
+      case .refused(let reason), .limit(let reason): reason
       case .peerClosed: "closed by the client"
       case .idle: "idle for longer than connections.max.idle.ms"
       case .closingTooSlow: "timed out waiting for the client to read its last responses"
@@ -65,6 +67,8 @@ public struct ConnectionMachine {
   /// Set when the end is decided: answers of slots before it still leave, the others are dropped.
   private var closing: (reason: CloseReason, before: UInt64, since: Instant)?
   private var lastActivity: Instant
+  /// Back-pressure from the node's memory budgets: no request is served or read.
+  var isPaused = false
 
   public init(limits: ServerLimits, now: Instant) {
     self.limits = limits
@@ -79,9 +83,12 @@ public struct ConnectionMachine {
   /// Bytes of answers held here, not yet handed to the socket.
   public var outboundByteCount: Int { self.readyByteCount + self.answers.parkedByteCount }
 
+  var retainedByteCount: Int { self.answers.retainedByteCount }
+  var nextSlot: UInt64 { self.answers.nextSlot }
+
   /// A further request may be served.
   private var mayServe: Bool {
-    self.closing == nil && self.isWritable && self.answers.count < self.limits.inFlightRequestsMax
+    self.closing == nil && !self.isPaused && self.isWritable && self.answers.count < self.limits.inFlightRequestsMax
       && self.outboundByteCount < self.limits.outboundByteCountMax && self.answers.waitingByteCount < self.limits.inFlightByteCountMax
   }
 
@@ -105,7 +112,9 @@ public struct ConnectionMachine {
     switch self.splitter.next() {
     case .frame(let frame):
       let apiKey = frame.getInteger(at: frame.readerIndex, as: Int16.self) ?? -1
-      return .request(slot: self.answers.open(OpenRequest(byteCount: frame.readableBytes, apiKey: apiKey, since: now)), frame: frame)
+      let request = OpenRequest(
+        byteCount: frame.readableBytes, apiKey: apiKey, since: now, isRetained: OpenRequest.isRetained(frame, apiKey: apiKey))
+      return .request(slot: self.answers.open(request), frame: frame)
     case .incomplete: return .pause
     case .broken(let error):
       self.close(.framing(error), before: self.answers.nextSlot, now: now)

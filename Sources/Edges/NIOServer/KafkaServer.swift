@@ -16,6 +16,8 @@ public final class KafkaServer: Sendable {
   private let loops: [DataLoop]
   private let limits: ServerLimits
   private let quota = ConnectionQuota()
+  private let requests: RequestBudget
+  private let responses: ResponseBudget
   private let openFileCount: @Sendable () -> Int
   private let nextConnectionID = Atomic<UInt64>(1)
   private let report: @Sendable (ServerEvent) -> Void
@@ -36,6 +38,8 @@ public final class KafkaServer: Sendable {
     let control = DataLoop(eventLoop: self.ownGroup.next(), readByteCount: min(readByteCount, 1 << 16))
     self.loops = (0..<loopCount).map { [dataGroup] _ in DataLoop(eventLoop: dataGroup.next(), readByteCount: readByteCount) } + [control]
     self.limits = limits
+    self.requests = RequestBudget(byteCountMax: limits.requestBudgetByteCount)
+    self.responses = ResponseBudget(byteCountMax: limits.responseBudgetByteCount)
     self.openFileCount = openFileCount
     self.report = report
   }
@@ -47,6 +51,11 @@ public final class KafkaServer: Sendable {
 
   /// Connections that are open now.
   public var connectionCount: Int { self.quota.total }
+  /// The bytes in use of `queued.max.request.bytes` and of `queued.max.response.bytes`.
+  public var queuedRequestByteCount: Int { self.requests.byteCount }
+  public var queuedResponseByteCount: Int { self.responses.byteCount }
+  /// Connections whose next request does not fit into `queued.max.request.bytes`.
+  public var waitingConnectionCount: Int { self.requests.waitingCount }
 
   /// What all loops have counted since the start.
   public func requestMeter() async throws -> RequestMeter {
@@ -97,7 +106,7 @@ public final class KafkaServer: Sendable {
   /// Begins to accept connections on every listener and to give their requests to fronts that `makeFront` makes.
   public func serve(_ makeFront: @escaping FrontMaker) {
     self.makeFront.withLock { $0 = makeFront }
-    let interval = max(.milliseconds(1), min(.seconds(1), self.limits.idleMax / 4))
+    let interval = max(.milliseconds(1), min(.seconds(1), self.limits.idleMax / 4, self.limits.stallMax / 12))
     for loop in self.loops { loop.eventLoop.execute { loop.startSweeping(every: interval) } }
     for channel in self.channels.withLock({ $0 }) { channel.setOption(.autoRead, value: true).whenSuccess { channel.read() } }
   }
@@ -137,11 +146,13 @@ public final class KafkaServer: Sendable {
   private func prepare(_ channel: any Channel, listener: String, _ role: ListenerRole) throws {
     let host = channel.remoteAddress?.ipAddress ?? "unknown"
     guard let makeFront = self.makeFront.withLock({ $0 }) else { throw ChannelError.alreadyClosed }
-    if let reason = self.quota.admit(host, self.limits, role, openFileCount: self.openFileCount()) {
+    let address = AddressOverrides.canonical(host)
+    let isClient = role == .broker && listener != self.limits.exemptListener
+    if let reason = self.quota.admit(address, self.limits, role, isClient: isClient, openFileCount: self.openFileCount()) {
       self.report(.refused(host: host, listener: listener, reason: reason))
       throw ChannelError.alreadyClosed
     }
-    channel.closeFuture.whenComplete { [quota] _ in quota.release(host) }
+    channel.closeFuture.whenComplete { [quota] _ in quota.release(address, isClient: isClient) }
     do { try self.setUp(channel, host: host, listener: listener, role, makeFront) } catch {
       self.report(.refused(host: host, listener: listener, reason: "the connection cannot be set up: \(Self.reason(error))"))
       throw error
@@ -156,7 +167,7 @@ public final class KafkaServer: Sendable {
       connectionID: self.nextConnectionID.add(1, ordering: .relaxed).oldValue, listener: listener, host: host,
       port: channel.remoteAddress?.port ?? 0, role: role)
     let source = ReadBufferSource(
-      machine: ConnectionMachine(limits: self.limits, now: loop.now), buffers: loop.buffers)
+      machine: ConnectionMachine(limits: self.limits, now: loop.now), buffers: loop.buffers, budget: self.requests)
     let options = channel.syncOptions
     try options?.setOption(.tcpOption(.tcp_nodelay), value: 1)
     if let size = self.limits.receiveBufferByteCount { try options?.setOption(.socketOption(.so_rcvbuf), value: .init(size)) }
@@ -168,7 +179,9 @@ public final class KafkaServer: Sendable {
     let high = self.limits.outboundByteCountMax
     try options?.setOption(.writeBufferWaterMark, value: .init(low: max(1, high / 2), high: max(2, high)))
     try channel.pipeline.syncOperations.addHandler(
-      Connection(client: client, loop: loop, makeFront: makeFront, source: source, report: self.report))
+      Connection(
+        client: client, loop: loop, makeFront: makeFront, source: source, requests: self.requests, responses: self.responses,
+        report: self.report))
   }
 
   public static func reason(_ error: any Error) -> String {

@@ -8,16 +8,19 @@ import Wire
 final class ReadBufferSource: RecvByteBufferAllocator, @unchecked Sendable {
   var machine: ConnectionMachine
   private let buffers: ReceiveBuffers
+  private let budget: RequestBudget
   private var hasPinned = false
   /// Room for the first read of a connection, which NIO's pool then keeps: as small as possible.
   private static var pinByteCount: Int { 16 }
 
-  init(machine: ConnectionMachine, buffers: ReceiveBuffers) {
+  init(machine: ConnectionMachine, buffers: ReceiveBuffers, budget: RequestBudget) {
+    self.budget = budget
     self.machine = machine
     self.buffers = buffers
   }
 
   func buffer(allocator: ByteBufferAllocator) -> ByteBuffer {
+    self.machine.splitter.savesMemory = self.budget.isScarce
     if self.hasPinned { return self.machine.splitter.bufferForRead(from: self.buffers) }
     self.hasPinned = true
     return allocator.buffer(capacity: Self.pinByteCount)

@@ -1,4 +1,6 @@
 import Base
+import NIOCore
+import Wire
 
 /// Counts the requests of one event loop: how many, how large, and how long until they were answered. Nobody else counts in it, so that
 /// it costs no lock and no shared cache line.
@@ -50,6 +52,19 @@ struct OpenRequest: Hashable, Sendable {
   var apiKey: Int16
   /// When it was given out to be served.
   var since: Instant
+  /// The broker may keep the request's bytes until it responds.
+  var isRetained = false
+
+  /// A Fetch is copied as it is decoded, and a Produce is appended at once unless its transaction must be verified first.
+  static func isRetained(_ frame: ByteBuffer, apiKey: Int16) -> Bool {
+    guard apiKey == ApiKey.produce.rawValue else { return apiKey != ApiKey.fetch.rawValue }
+    let start = frame.readerIndex
+    guard let version: Int16 = frame.getInteger(at: start + 2), let clientIDLength: Int16 = frame.getInteger(at: start + 8) else {
+      return true
+    }
+    // After the client id, a null transactional id is -1. From version 9 it is a zero byte, after a zero count of tagged fields.
+    return frame.getInteger(at: start + 10 + max(0, Int(clientIDLength)), as: Int16.self) != (version >= 9 ? 0 : -1)
+  }
 
   /// From here on a request is worth a word.
   static let slowMin = Duration.milliseconds(500)

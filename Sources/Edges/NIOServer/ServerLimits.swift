@@ -11,6 +11,14 @@ public struct ServerLimits: Hashable, Sendable {
   public var outboundByteCountMax = 8 << 20
   /// `connections.max.idle.ms`: a connection on which nothing moved for so long is closed.
   public var idleMax: Duration = .seconds(600)
+  /// `queued.max.request.bytes`, for the whole node.
+  public var requestBudgetByteCount = 256 << 20
+  /// `queued.max.response.bytes`, for the whole node.
+  public var responseBudgetByteCount = 128 << 20
+  /// `connections.max.stall.ms`.
+  public var stallMax: Duration = .seconds(30)
+  /// The broker listener to which `max.connections` does not apply.
+  public var exemptListener: String?
   /// `max.connections`.
   public var connectionsMax = Int(Int32.max)
   /// With so many connections and open files together no more clients are taken, whatever the configuration allows.
@@ -27,4 +35,8 @@ public struct ServerLimits: Hashable, Sendable {
   public var closingMax: Duration = .seconds(5)
 
   public init() {}
+
+  /// The budgets count a connection's memory in whole units, so small requests and responses never wait for them.
+  static var budgetUnit: Int { 64 << 10 }
+  static func budgeted(_ byteCount: Int) -> Int { byteCount - byteCount % Self.budgetUnit }
 }

@@ -24,6 +24,13 @@ public protocol ResponseSink<File>: AnyObject, Sendable {
   func deliver(_ frame: OutgoingFrame<File>?, slot: UInt64)
   /// Closes the connection once everything before has been written: the peer broke the protocol.
   func close(reason: String)
+  /// How many bytes of records the next response may hold in memory, from any thread. Any value above 0 allows one whole batch.
+  var recordMemoryAllowance: Int { get }
+}
+
+extension ResponseSink {
+  /// A sink that queues no responses needs no limit.
+  public var recordMemoryAllowance: Int { .max }
 }
 
 /// The right to answer one request.

@@ -36,10 +36,13 @@ public struct FrameSplitter {
   /// The last frame was a large one, so the next read is kept short: then most of the next large frame goes straight into its own buffer.
   private var expectsLargeFrame = false
   public let frameByteCountMax: Int
+  /// Set while memory is scarce: reads into the loop's buffer are short, so that a connection that must then wait holds little.
+  public var savesMemory = false
 
   static let prefixByteCount = Frame.prefixByteCount
   private static let sliceStartMax = 1 << 24
   private static let shortReadByteCount = 4096
+  private static let savingReadByteCount = 32 << 10
   /// Promised bytes are believed up to here: pages that nothing arrives in are never touched.
   private static let largeBufferByteCountMin = 1 << 20
 
@@ -49,6 +52,11 @@ public struct FrameSplitter {
   public var pendingByteCount: Int { self.input.readableBytes }
   /// Bytes of memory held between turns.
   public var heldByteCount: Int { self.input.capacity }
+
+  /// The declared size of the next frame, prefix included; nil until a valid prefix has arrived.
+  public var nextFrameByteCount: Int? { self.input.frameByteCount }
+  /// The API key of the next frame, if it is a request; nil until it has arrived.
+  public var nextApiKey: Int16? { self.input.getInteger(at: self.input.readerIndex + Self.prefixByteCount) }
 
   // MARK: Reading
 
@@ -62,10 +70,12 @@ public struct FrameSplitter {
     case .shared:
       var buffer = pool.take()
       if self.expectsLargeFrame { buffer.narrow(to: Self.shortReadByteCount) }
+      if self.savesMemory { buffer.narrow(to: Self.savingReadByteCount) }
       return buffer
     case .remainder:
       var buffer = pool.take()
       buffer.writeImmutableBuffer(self.input)
+      if self.savesMemory { buffer.narrow(to: buffer.writerIndex + Self.savingReadByteCount) }
       return buffer
     case .growing:
       var buffer = ByteBuffer()
@@ -152,7 +162,7 @@ public struct FrameSplitter {
     let left = self.input
     let total = left.frameByteCount ?? have
     let isLarge = max(total, have) > pool.byteCount / 2
-    let capacity = isLarge ? max(have, min(total, max(4 * have, Self.largeBufferByteCountMin))) : have
+    let capacity = isLarge && !self.savesMemory ? max(have, min(total, max(4 * have, Self.largeBufferByteCountMin))) : have
     var own = ByteBufferAllocator().buffer(capacity: capacity)
     own.writeImmutableBuffer(left)
     if isLarge { own.narrow(to: capacity) }

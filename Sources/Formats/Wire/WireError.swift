@@ -19,6 +19,8 @@ public indirect enum WireError: Error, Hashable, Sendable {
   case countBeyondMessage(Place, count: Int, available: Int)
   /// All arrays of one message together hold more elements than `WireReader.elementCountMax`.
   case tooManyElements(Place, max: Int)
+  /// A request that decodes to more than `WireReader.decodedByteCountMax`.
+  case decodedTooLarge(Place, max: Int)
   /// Null in a field that cannot be null in this version.
   case unexpectedNull(Place)
   /// A string that is not well-formed UTF-8.
@@ -53,6 +55,7 @@ extension WireError: CustomStringConvertible {
     case .countBeyondMessage(let place, let count, let available):
       "\(place): \(count) elements cannot fit into the \(available) bytes left"
     case .tooManyElements(let place, let max): "\(place): the message holds more than \(max) array elements"
+    case .decodedTooLarge(let place, let max): "\(place): the decoded request exceeds socket.request.max.decoded.bytes=\(max)"
     case .unexpectedNull(let place): "\(place): null is not allowed in this version"
     case .invalidUTF8(let place): "\(place): the string is not UTF-8"
     case .varintTooLong(let place): "\(place): the variable-length integer is too long for its type"

@@ -20,6 +20,12 @@ public struct WireReader: Sendable {
   private var elementCount = 0
   /// Longer strings are refused. What clients say may be `requestStringByteCountMax` long.
   public var stringByteCountMax = Int.max
+  /// The limit on the decoded size: the bytes of all strings, plus `decodedElementByteCount` for each array element.
+  public var decodedByteCountMax = Int.max
+  private var stringByteCount = 0
+
+  /// The same for every type, because even an integer in a request usually becomes a structure in the response.
+  public static let decodedElementByteCount = 64
 
   /// As in Kafka, also where the encoding would allow more: names are repeated in answers and in the metadata log.
   public static let requestStringByteCountMax = Int(Int16.max)
@@ -41,6 +47,12 @@ public struct WireReader: Sendable {
   /// Throws unless everything was read.
   public func finish(_ message: StaticString) throws(WireError) {
     if self.remaining > 0 { throw .trailingBytes(self.place(message), count: self.remaining) }
+  }
+
+  private func checkDecodedSize(_ field: StaticString) throws(WireError) {
+    if self.stringByteCount + self.elementCount * Self.decodedElementByteCount > self.decodedByteCountMax {
+      throw .decodedTooLarge(self.place(field), max: self.decodedByteCountMax)
+    }
   }
 
   @inline(never)
@@ -143,6 +155,8 @@ extension WireReader {
     guard try self.checkLength(length, field, nullable: nullable) else { return nil }
     if length > self.stringByteCountMax { throw .invalidLength(self.place(field), length: length) }
     if length == 0 { return "" }
+    self.stringByteCount += length
+    try self.checkDecodedSize(field)
     let text = self.buffer.withUnsafeReadableBytes { all -> String? in
       let bytes = UnsafeRawBufferPointer(rebasing: all[..<length])
       // Names are ASCII as a rule, and `String(validating:)` is not specialized: it looks up types at every call.
@@ -218,6 +232,7 @@ extension WireReader {
       throw .countBeyondMessage(self.place(field), count: count, available: self.remaining)
     }
     self.elementCount += count
+    try self.checkDecodedSize(field)
     guard self.elementCount <= Self.elementCountMax else { throw .tooManyElements(self.place(field), max: Self.elementCountMax) }
     return count
   }

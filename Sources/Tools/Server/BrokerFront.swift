@@ -26,4 +26,5 @@ final class BrokerFront: ConnectionFront, ResponseSink, Sendable {
   func disconnected() { self.broker.disconnected(self.connection.client) }
   func deliver(_ frame: OutgoingFrame<PosixFile>?, slot: UInt64) { self.connection.deliver(frame.map { Answer($0) }, slot: slot) }
   func close(reason: String) { self.connection.close(reason: reason) }
+  var recordMemoryAllowance: Int { self.connection.recordMemoryAllowance }
 }

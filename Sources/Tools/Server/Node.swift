@@ -45,6 +45,9 @@ struct Node {
     CrashRecorder.install { flight.writeCrash("crashed with signal \($0)") }
     let events = NodeEvents(log: BrokerEventLog(log: log), metrics: metrics, flight: flight, status: status)
     var limits = ServerLimits(config.broker)
+    let overrides = AddressOverrides(config.broker.connectionsPerAddressOverrides)
+    limits.connectionsPerAddressOverrides = overrides.limits
+    for host in overrides.unresolved { log.warning("max.connections.per.ip.overrides: cannot resolve \(host); its override is ignored") }
     // The rest is for what must not wait for a client to leave: votes, checkpoints, connections to other nodes, the console.
     limits.descriptorsMax = descriptorsMax - descriptorsMax / 16
     let server = KafkaServer(
@@ -164,7 +167,11 @@ extension ServerLimits {
     self.idleMax = config.connectionsIdleMax ?? .nanoseconds(Int64.max)
     self.connectionsMax = config.connectionsMax
     self.connectionsPerAddressMax = config.connectionsPerAddressMax
-    self.connectionsPerAddressOverrides = config.connectionsPerAddressOverrides
+    // As in Kafka: a broker's only listener is not exempt, or the limit would never apply.
+    self.exemptListener = config.listeners.count > 1 ? config.interBrokerListenerName : nil
+    self.requestBudgetByteCount = config.queuedRequestBytesMax ?? .max
+    self.responseBudgetByteCount = config.queuedResponseBytesMax ?? .max
+    self.stallMax = config.connectionsStallMax
     self.receiveBufferByteCount = config.receiveBufferBytes
     self.sendBufferByteCount = config.sendBufferBytes
   }

@@ -20,7 +20,7 @@ import Testing
     #expect(config.numPartitions == 1)
     #expect(config.autoCreateTopics)
     #expect(config.connectionsIdleMax == .seconds(600))
-    #expect(config.queuedRequestBytesMax == nil)
+    #expect(config.queuedRequestBytesMax == 256 << 20)
     #expect(config.networkThreads == nil)
   }
 

@@ -16,6 +16,8 @@ public struct BrokerConfig: Sendable, Hashable {
   /// What clients are told, by listener name; a host of `""` and a port of 0 stand for what was bound.
   public var advertisedListeners: [Listener]
   public var interBrokerListenerName: String
+  /// The first listener, if the inter-broker listener is another one and is not set explicitly. Older versions replicate over it.
+  public var interBrokerFallbackName: String?
   /// Event loops for clients; nil is one per processor.
   public var networkThreads: Int?
   public var requestBytesMax: Int
@@ -27,10 +29,13 @@ public struct BrokerConfig: Sendable, Hashable {
   public var connectionsIdleMax: Duration?
   public var connectionsMax: Int
   public var connectionsPerAddressMax: Int
-  /// By address as text.
+  /// By address or host name.
   public var connectionsPerAddressOverrides: [String: Int]
   /// Nil: no limit over all connections.
   public var queuedRequestBytesMax: Int?
+  public var queuedResponseBytesMax: Int?
+  public var connectionsStallMax: Duration
+  public var decodedRequestBytesMax: Int
 
   public var autoCreateTopics: Bool
   public var deleteTopicsEnabled: Bool
@@ -89,6 +94,7 @@ public struct BrokerConfig: Sendable, Hashable {
     let listeners = try ListenerConfig(reader)
     (self.listeners, self.advertisedListeners) = (listeners.bound, listeners.advertised)
     self.interBrokerListenerName = listeners.interBrokerName
+    self.interBrokerFallbackName = listeners.interBrokerFallbackName
     self.cluster = try ClusterConfig(reader, nodeID: self.nodeID, listeners: listeners)
     self.networkThreads = reader.isSet("num.network.threads") ? try reader.int("num.network.threads") : nil
     self.console = try ConsoleConfig(reader)
@@ -100,7 +106,11 @@ public struct BrokerConfig: Sendable, Hashable {
     self.connectionsMax = try reader.int("max.connections")
     self.connectionsPerAddressMax = try reader.int("max.connections.per.ip")
     self.connectionsPerAddressOverrides = try reader.connectionOverrides()
-    self.queuedRequestBytesMax = try reader.limit("queued.max.request.bytes")
+    // As in Kafka, 0 disables the limit too.
+    self.queuedRequestBytesMax = try reader.limit("queued.max.request.bytes").flatMap { $0 > 0 ? $0 : nil }
+    self.queuedResponseBytesMax = try reader.limit("queued.max.response.bytes").flatMap { $0 > 0 ? $0 : nil }
+    self.connectionsStallMax = try reader.duration("connections.max.stall.ms")
+    self.decodedRequestBytesMax = try reader.int("socket.request.max.decoded.bytes")
 
     self.autoCreateTopics = try reader.boolean("auto.create.topics.enable")
     self.deleteTopicsEnabled = try reader.boolean("delete.topic.enable")

@@ -13,8 +13,6 @@ let brokerConfigDefinitions: [ConfigDefinition] = (
 private let withoutEffect: [String: String] = {
   let tiering = "tiered storage is not supported by this version"
   return [
-    "security.inter.broker.protocol": "only PLAINTEXT listeners are supported by this version",
-    "queued.max.request.bytes": "in-flight requests are limited per connection in this version",
     "log.local.retention.bytes": tiering, "log.local.retention.ms": tiering,
     "log.preallocate": "space is reserved as a log grows",
   ]
@@ -46,9 +44,11 @@ private let networkConfigs: [ConfigDefinition] = [
   .broker("advertised.listeners", .list, nil, "The addresses advertised to clients. Defaults to listeners."),
   .broker("listener.security.protocol.map", .string, defaultSecurityProtocolMap,
     "Maps listener names to security protocols. Only PLAINTEXT is supported."),
-  .broker("inter.broker.listener.name", .string, nil, "The listener for traffic between brokers. Defaults to the first listener."),
+  .broker("inter.broker.listener.name", .string, nil,
+    "The listener for traffic between brokers. Defaults to the one named by security.inter.broker.protocol. "
+      + "If that one is missing or unreachable, Apus uses the first listener."),
   .broker("security.inter.broker.protocol", .string, "PLAINTEXT", .oneOf(securityProtocols),
-    "The security protocol between brokers, if inter.broker.listener.name is not set."),
+    "The name of the listener between brokers, if inter.broker.listener.name is not set."),
   .broker("num.network.threads", .int, "3", .atLeast(1),
     "The number of event loop threads for client connections. Default in Apus: one per CPU."),
   .broker("socket.request.max.bytes", .int, "104857600", .atLeast(1), "The largest request accepted, in bytes."),
@@ -59,11 +59,25 @@ private let networkConfigs: [ConfigDefinition] = [
   .broker("socket.listen.backlog.size", .int, "50", .atLeast(1), "The maximum number of connections waiting to be accepted."),
   .broker("connections.max.idle.ms", .long, "600000",
     "Connections with no request for this many milliseconds are closed. A negative value disables the timeout."),
-  .broker("max.connections", .int, "2147483647", .atLeast(0), "The maximum number of connections to the broker."),
+  .broker("max.connections", .int, "2147483647", .atLeast(0),
+    "The maximum number of client connections. The inter-broker listener is exempt if the broker has another listener for clients."),
   .broker("max.connections.per.ip", .int, "2147483647", .atLeast(0), "The maximum number of connections from one IP address."),
-  .broker("max.connections.per.ip.overrides", .string, "", "Overrides of max.connections.per.ip, as comma-separated address:limit pairs."),
-  .broker("queued.max.request.bytes", .long, "-1",
-    "The maximum bytes of in-flight requests across all connections; -1 leaves only the per-connection limits."),
+  .broker("max.connections.per.ip.overrides", .string, "",
+    "Overrides of max.connections.per.ip, as comma-separated host:limit pairs. Host names are resolved at startup."),
+  .broker("queued.max.request.bytes", .long, "268435456",
+    """
+    The memory for requests across all connections, in bytes. A request over 64 KiB waits until it fits. -1 disables the limit. \
+    Default in Apus: 256 MiB.
+    """),
+  .broker("queued.max.response.bytes", .long, "134217728", .atLeast(-1),
+    "The memory for unsent responses across all connections, in bytes. Fetch responses shrink as it fills. -1 disables the limit."),
+  .broker("connections.max.stall.ms", .int, "30000", .atLeast(1),
+    """
+    A connection is closed if a partial request, or a response held in memory, makes no progress for this many milliseconds. While \
+    memory is scarce, a sixth of this time applies.
+    """),
+  .broker("socket.request.max.decoded.bytes", .int, "16777216", .atLeast(1_048_576),
+    "The largest decoded size of a request: its strings, plus 64 bytes per array element. Record batches do not count."),
 ]
 
 private let consoleConfigs: [ConfigDefinition] = [
@@ -206,7 +220,7 @@ private let logConfigs: [ConfigDefinition] = [
     "Whether record timestamps are set by the producer (CreateTime) or by the broker (LogAppendTime)."),
   .dynamic("log.preallocate", .boolean, "false", .any, "Whether disk space is preallocated for new segments."),
   .dynamic("log.retention.bytes", .long, "-1", .any,
-    "The partition size above which old segments are deleted, in bytes; -1 means no limit."),
+    "The partition size above which old segments are deleted, in bytes before segment compression; -1 means no limit."),
   .broker("log.retention.check.interval.ms", .long, "300000", .atLeast(1),
     "How often the broker checks for segments past retention, in milliseconds."),
   .broker("log.retention.hours", .int, "168",

@@ -21,14 +21,18 @@ extension Broker {
       return exchange.respond(FetchResponse(errorCode: code))
     }
     let maxBytes = max(0, min(Int(request.maxBytes), self.config.fetchBytesMax))
-    let limits = FetchLimits(
+    var limits = FetchLimits(
       minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes,
       maxWait: self.isShuttingDown ? .zero : .milliseconds(Int64(request.maxWaitMs)),
-      consumer: self.consumer(request, exchange))
+      consumer: self.consumer(request, exchange), memoryByteCountMax: exchange.recordMemoryAllowance)
     let targets = self.targets(of: plan.interests)
     let reads = FetchReads(targets, limits: limits)
     if limits.maxWait <= .zero || targets.isEmpty || reads.isEnough(limits) {
       return self.answerFetch(exchange, plan: plan, targets: targets, reads: reads, limits: limits)
+    }
+    // Nothing wakes a fetch when memory is freed, so one that was denied records tries again soon.
+    if limits.memoryByteCountMax == 0, zip(targets, reads.reads).contains(where: { $0.interest.fetchOffset < $1.readableEnd }) {
+      limits.maxWait = min(limits.maxWait, .milliseconds(100))
     }
     PendingFetch(broker: self, exchange: exchange, plan: plan, targets: targets, limits: limits, reads: reads).start(after: reads)
   }
@@ -95,13 +99,18 @@ extension Broker {
   ) {
     let cold = reads.cold
     if !cold.isEmpty {
-      return self.warm(cold, near: exchange.client.connectionID) {
+      return self.warm([], near: exchange.client.connectionID) { [planned = limits] in
+        // The fetches queued before this one may have used up the memory. Load no more than can be sent.
+        var limits = planned
+        limits.memoryByteCountMax = min(planned.memoryByteCountMax, exchange.recordMemoryAllowance)
+        let needed = limits.memoryByteCountMax < planned.memoryByteCountMax ? FetchReads(targets, limits: limits).cold : cold
+        for read in needed { do throws(StorageError) { try read.load() } catch {} }
         let reads = FetchReads(targets, limits: limits, isPatient: true)
         self.answerFetch(exchange, plan: plan, targets: targets, reads: reads, limits: limits)
       }
     }
     var reads = reads.reads
-    let copies = self.copySmall(&reads, targets)
+    let copies = self.copySmall(&reads, targets, byteCountMax: limits.memoryByteCountMax)
 
     var response = FetchResponse()
     var isIncluded: [Bool]?
@@ -160,10 +169,14 @@ extension Broker {
   }
 
   /// Reads what is small into memory. That is done before anything else is decided, since it may fail.
-  func copySmall(_ reads: inout [FetchRead<Env.Disk.File>], _ targets: [FetchTarget<Env>]) -> [ByteBuffer?] {
+  /// Beyond `byteCountMax` in all, records stay in their files.
+  func copySmall(_ reads: inout [FetchRead<Env.Disk.File>], _ targets: [FetchTarget<Env>], byteCountMax: Int = .max) -> [ByteBuffer?] {
+    var left = byteCountMax
     var copies = [ByteBuffer?](repeating: nil, count: reads.count)
     for index in reads.indices {
       guard case .file(let slice)? = reads[index].slice, slice.byteCount <= FetchReads<Env>.copiedByteCountMax else { continue }
+      left -= slice.byteCount
+      if left < 0 { break }
       do {
         copies[index] = try slice.file.readWhole(at: slice.position, byteCount: slice.byteCount)
         reads[index].slice = nil

@@ -50,7 +50,9 @@ extension Broker {
   func handleFollowerFetch(_ exchange: Exchange<Env.Disk.File>, _ request: FetchRequest, from replica: FetchingReplica) {
     let usesTopicIDs = exchange.version >= 13
     let connectionID = exchange.client.connectionID
-    let maxBytes = max(0, min(Int(request.maxBytes), self.config.fetchBytesMax))
+    var maxBytes = max(0, min(Int(request.maxBytes), self.config.fetchBytesMax))
+    // A follower never waits for response memory. While there is none, it gets smaller responses.
+    if exchange.recordMemoryAllowance == 0 { maxBytes = min(maxBytes, 1 << 20) }
     let limits = FetchLimits(
       minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes,
       maxWait: self.isShuttingDown ? .zero : .milliseconds(Int64(request.maxWaitMs)))
@@ -63,6 +65,10 @@ extension Broker {
       }
       if let refusal = session.refusal(ofEpoch: request.sessionEpoch, from: replica) {
         return exchange.respond(FetchResponse(errorCode: refusal))
+      }
+      // The follower starts over with a full request, whose decoded size is limited.
+      if session.partitionCount > self.config.decodedRequestBytesMax / WireReader.decodedElementByteCount {
+        return exchange.respond(FetchResponse(errorCode: .fetchSessionIdNotFound))
       }
       return session.serve(exchange, interests, forgotten: forgotten, limits, isFull: false)
     }

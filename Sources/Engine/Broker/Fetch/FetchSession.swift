@@ -138,6 +138,8 @@ public enum FetchPlan: Sendable {
 public struct FetchSessionCache: Sendable {
   /// How long a session is safe from eviction, as in Kafka.
   public static let protectedSpan = Duration.seconds(120)
+  /// Partitions that the sessions of one cache may follow together. Beyond that, clients send full requests.
+  public static let partitionsMax = 125_000
 
   private struct Entry: Sendable {
     var session: FetchSession
@@ -176,8 +178,14 @@ public struct FetchSessionCache: Sendable {
     guard let entry = self.entries[sessionID] else { return .refuse(.fetchSessionIdNotFound) }
     guard entry.session.epoch == epoch else { return .refuse(.invalidFetchSessionEpoch) }
     guard entry.session.usesTopicIDs == usesTopicIDs else { return .refuse(.fetchSessionTopicIdError) }
+    guard interests.allSatisfy(Self.isCacheable) else { return .refuse(.fetchSessionIdNotFound) }
+    let countBefore = entry.session.count
     for interest in interests { self.entries[sessionID]!.session.follow(interest) }
     for key in forgotten { self.entries[sessionID]!.session.forget(key) }
+    if self.entries[sessionID]!.session.count > countBefore, self.partitionCount > Self.partitionsMax {
+      self.entries[sessionID] = nil
+      return .refuse(.fetchSessionIdNotFound)
+    }
     if self.entries[sessionID]!.session.count == 0 {
       self.entries[sessionID] = nil
       return .sessionless([])
@@ -190,8 +198,10 @@ public struct FetchSessionCache: Sendable {
 
   /// Makes a session of a full answer; 0 if there is no room for it.
   public mutating func create(_ answered: [(FetchInterest, FetchOutcome)], usesTopicIDs: Bool, now: Instant) -> Int32 {
-    if answered.isEmpty { return 0 }
-    if self.entries.count >= self.sessionsMax, !self.evict(for: answered.count, now: now) { return 0 }
+    if answered.isEmpty || answered.count > Self.partitionsMax || !answered.allSatisfy({ Self.isCacheable($0.0) }) { return 0 }
+    while self.entries.count >= self.sessionsMax || self.partitionCount + answered.count > Self.partitionsMax {
+      if !self.evict(for: answered.count, now: now) { return 0 }
+    }
     var id: Int32
     repeat {
       id = Int32.random(in: 0..<(Int32.max / self.shardCount), using: &self.generator) * self.shardCount + self.shard
@@ -213,6 +223,11 @@ public struct FetchSessionCache: Sendable {
     news.reserveCapacity(outcomes.count)
     for (slot, outcome) in outcomes { news.append(self.entries.values[index].session.mustTell(outcome, about: slot)) }
     return news
+  }
+
+  /// A name that is too long for any topic would let a session hold far more memory than its partition count suggests.
+  private static func isCacheable(_ interest: FetchInterest) -> Bool {
+    if case .name(let name) = interest.topic { name.utf8.count <= TopicName.byteCountMax } else { true }
   }
 
   private mutating func evict(for newCount: Int, now: Instant) -> Bool {

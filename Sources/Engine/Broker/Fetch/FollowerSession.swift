@@ -73,6 +73,8 @@ final class FollowerSession<Env: Environment>: Expirable {
     (self.broker, self.id, self.replica) = (broker, id, replica)
   }
 
+  var partitionCount: Int { self.state.withLock { $0.slotByKey.count } }
+
   /// Whether a request that carries this belongs to the session as it is.
   func refusal(ofEpoch epoch: Int32, from replica: FetchingReplica) -> ErrorCode? {
     if replica != self.replica { return .fetchSessionIdNotFound }

@@ -56,7 +56,9 @@ final class PendingFetch<Env: Environment>: WaitingFetch {
   func wake(_ index: Int) {
     guard self.limits.minBytes > 1, case .success(let partition) = self.targets[index].partition else { return self.finish() }
     let interest = self.targets[index].interest
-    let read = partition.read(interest, for: self.limits.consumer, maxBytes: interest.maxByteCount, takesOversizedBatch: true)
+    let read = partition.read(
+      interest, for: self.limits.consumer, maxBytes: interest.maxByteCount, takesOversizedBatch: true,
+      memoryByteCountMax: self.limits.memoryByteCountMax)
     if read.isUrgent || read.cold != nil { return self.finish() }
     let isEnough = self.state.withLock { state in
       state.total += read.byteCount - state.available[index]
@@ -91,8 +93,10 @@ final class PendingFetch<Env: Environment>: WaitingFetch {
   private func finish() {
     guard self.end() else { return }
     // Read again: what was there at the beginning may have grown, and other partitions with it.
-    let reads = FetchReads(self.targets, limits: self.limits)
-    self.broker.answerFetch(self.exchange, plan: self.plan, targets: self.targets, reads: reads, limits: self.limits)
+    var limits = self.limits
+    limits.memoryByteCountMax = self.exchange.recordMemoryAllowance
+    let reads = FetchReads(self.targets, limits: limits)
+    self.broker.answerFetch(self.exchange, plan: self.plan, targets: self.targets, reads: reads, limits: limits)
   }
 
   private func cancelWaits() {

@@ -1,4 +1,5 @@
 import Environment
+import Metadata
 import Model
 import NIOCore
 import Wire
@@ -18,6 +19,7 @@ extension Broker: RequestHandler {
   public func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply<Env.Disk.File>) {
     var reader = WireReader(frame)
     reader.stringByteCountMax = WireReader.requestStringByteCountMax
+    reader.decodedByteCountMax = self.config.decodedRequestBytesMax
     let header: RequestHeader
     do { header = try RequestHeader(from: &reader) } catch {
       let reason = "request header: \(error)"

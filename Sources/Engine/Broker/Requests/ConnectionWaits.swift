@@ -13,6 +13,8 @@ final class ConnectionWaits: Sendable {
   /// Partitions that the waiting fetches of one connection may watch, all together; one fetch may always wait. A fetch session makes
   /// many partitions of a request of a few bytes, so that the size of the requests is no bound for what they hold.
   static var partitionsMax: Int { 10_000 }
+  /// The same for the whole node. It applies only to fetches of more than `partitionsMax` partitions, so that others can always wait.
+  static var nodePartitionsMax: Int { 500_000 }
 
   private struct Waits {
     var fetches: [any WaitingFetch] = []
@@ -25,6 +27,11 @@ final class ConnectionWaits: Sendable {
     self.connections.withLock { connections in
       let held = connections[connectionID]?.partitionCount ?? 0
       if held > 0, held + fetch.partitionCount > Self.partitionsMax { return false }
+      if fetch.partitionCount > Self.partitionsMax,
+        connections.values.reduce(fetch.partitionCount, { $0 + $1.partitionCount }) > Self.nodePartitionsMax
+      {
+        return false
+      }
       connections[connectionID, default: Waits()].fetches.append(fetch)
       connections[connectionID]?.partitionCount += fetch.partitionCount
       return true

@@ -22,7 +22,9 @@ enum RecordSlice<File: DiskFile>: Sendable {
     if let file = slice.file {
       self = .file(FileSlice(file: file, position: slice.position, byteCount: slice.byteCount))
     } else if let memory = slice.memory, memory.readableBytes > 0 {
-      self = .memory(memory)
+      // A small slice would keep its whole decompressed frame alive until the client reads it.
+      let isSmall = memory.readableBytes < memory.storageCapacity / 4
+      self = .memory(isSmall ? memory.withUnsafeReadableBytes { ByteBuffer(bytes: $0) } : memory)
     } else {
       return nil
     }
@@ -46,6 +48,7 @@ struct Exchange<File: DiskFile>: Sendable {
 
   var version: Int16 { self.header.apiVersion }
   var clientID: String? { self.header.clientId }
+  var recordMemoryAllowance: Int { self.reply.sink.recordMemoryAllowance }
 
   /// Answers with `response` in the request's version.
   func respond<Response: WireMessage>(_ response: Response) { self.respond(response, version: self.version) }

@@ -12,6 +12,7 @@ public enum StartPosition: Hashable, Sendable {
 }
 
 /// What a consumer does when its offset is not in the partition: it was deleted, or never was (`auto.offset.reset`).
+/// After a log truncation, `earliest` and `latest` both resume at the first offset that differs.
 public enum OffsetReset: Hashable, Sendable {
   case earliest, latest
   /// `next` throws `OFFSET_OUT_OF_RANGE`.

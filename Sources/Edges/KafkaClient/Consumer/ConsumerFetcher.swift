@@ -258,9 +258,12 @@ final class ConsumerFetcher: @unchecked Sendable {
         if id == .zero { hasIDs = false }
         request.topics.append(.init(topic: partition.topic, topicId: id))
       }
+      // A stale leader does not know later epochs. It would return OFFSET_OUT_OF_RANGE and reset a valid position.
+      let leaderEpoch = self.leaderEpoch(of: partition)
       request.topics[index].partitions.append(
         .init(
-          partition: partition.partition, currentLeaderEpoch: self.leaderEpoch(of: partition), fetchOffset: order.offset,
+          partition: partition.partition, currentLeaderEpoch: leaderEpoch, fetchOffset: order.offset,
+          lastFetchedEpoch: order.lastFetchedEpoch <= leaderEpoch ? order.lastFetchedEpoch : -1,
           partitionMaxBytes: Int32(clamping: order.byteCountMax)))
     }
     return (request, hasIDs)
@@ -292,7 +295,13 @@ final class ConsumerFetcher: @unchecked Sendable {
       }
     }
     self.access { state in
-      for (order, answer) in good { state.fetched(order, ConsumerState.Fetched(answer), pool: self.pool) }
+      for (order, answer) in good {
+        if answer.divergingEpoch.endOffset >= 0 {
+          state.diverged(order, epoch: answer.divergingEpoch.epoch, endOffset: answer.divergingEpoch.endOffset)
+        } else {
+          state.fetched(order, ConsumerState.Fetched(answer), pool: self.pool)
+        }
+      }
     }
     self.fail(failures)
   }

@@ -17,6 +17,9 @@ public struct ConsumerState: Sendable {
     var fetchOffset: Int64 = -1
     /// Behind what was taken.
     var position: Int64 = -1
+    /// The leader epochs of the batches that end at `fetchOffset` and at `position`, or -1 if unknown (KIP-320).
+    var fetchEpoch: Int32 = -1
+    var positionEpoch: Int32 = -1
     var isBusy = false
     var isFailed = false
     var isPaused = false
@@ -37,6 +40,8 @@ public struct ConsumerState: Sendable {
     var byteCount: Int
     /// The position once the event was taken; nil leaves it.
     var nextOffset: Int64?
+    /// The leader epoch of the batch that ends at `nextOffset`.
+    var epoch: Int32 = -1
   }
 
   /// A partition to fetch or to look up.
@@ -45,6 +50,7 @@ public struct ConsumerState: Sendable {
     public var generation: UInt64
     public var offset: Int64
     public var byteCountMax: Int
+    var lastFetchedEpoch: Int32 = -1
   }
 
   public let configuration: ConsumerConfiguration
@@ -120,7 +126,20 @@ public struct ConsumerState: Sendable {
       guard let reading = self.readings[partition], reading.isPaused != isPaused else { continue }
       _ = self.seek(partition, to: reading.position >= 0 ? .offset(reading.position) : reading.start ?? .earliest)
       self.readings[partition]?.isPaused = isPaused
+      self.setStartEpoch(reading.positionEpoch, of: partition)
     }
+  }
+
+  /// Sets the leader epoch of the record before the start offset. Call it right after `add` or `seek`.
+  mutating func setStartEpoch(_ epoch: Int32, of partition: TopicPartition) {
+    self.readings[partition]?.fetchEpoch = epoch
+    self.readings[partition]?.positionEpoch = epoch
+  }
+
+  /// The leader epoch of the record before `offset`. It is known only for the current position, and is -1 otherwise.
+  func epoch(before offset: Int64, of partition: TopicPartition) -> Int32 {
+    guard let reading = self.readings[partition], reading.position == offset else { return -1 }
+    return reading.positionEpoch
   }
 
   /// The offset of the next record that will be handed out. Nil if the partition is not assigned or its start is still being looked up.
@@ -170,7 +189,9 @@ public struct ConsumerState: Sendable {
       guard accepts(partition) else { continue }
       self.readings[partition]!.isBusy = true
       orders.append(
-        Order(partition: partition, generation: reading.generation, offset: reading.fetchOffset, byteCountMax: reading.byteCountMax))
+        Order(
+          partition: partition, generation: reading.generation, offset: reading.fetchOffset, byteCountMax: reading.byteCountMax,
+          lastFetchedEpoch: reading.fetchEpoch))
     }
     if self.order.count > 1 { self.order.append(self.order.removeFirst()) }
     return orders
@@ -197,6 +218,23 @@ public struct ConsumerState: Sendable {
     self.readings[order.partition]!.position = offset
     self.readings[order.partition]!.unknownSince = nil
     self.readings[order.partition]!.backoff.reset()
+    self.setStartEpoch(-1, of: order.partition)
+  }
+
+  /// The leader's log differs from what was fetched: there, `epoch` ends at `endOffset` (KIP-320). Prefetched batches are dropped.
+  /// If the application has consumed truncated records, the consumer resumes at `endOffset`, or fails if it has no reset policy.
+  mutating func diverged(_ order: Order, epoch: Int32, endOffset: Int64) {
+    let partition = order.partition
+    guard let old = self.readings[partition], old.generation == order.generation else { return }
+    let mustFail = endOffset < old.position && self.configuration.offsetReset == .fail
+    _ = self.seek(partition, to: .offset(mustFail ? old.position : min(old.position, endOffset)))
+    self.setStartEpoch(mustFail ? old.positionEpoch : min(old.positionEpoch, epoch), of: partition)
+    guard mustFail, var reading = self.readings[partition] else { return }
+    self.giveUp(&reading, partition, KafkaError(.offsetOutOfRange, """
+      \(partition) was truncated to offset \(endOffset), but the consumer had read up to \(old.position); \
+      seek to \(endOffset) to read the records written since
+      """))
+    self.readings[partition] = reading
   }
 
   /// The request for the partition failed. Passing failures are tried again after a wait, others are thrown by `next`.
@@ -267,6 +305,7 @@ public struct ConsumerState: Sendable {
         // The first batch may begin before the offset that was asked for.
         guard batch.header.nextOffset.rawValue > reading.fetchOffset else { continue }
         let hidden = try filter.hides(batch, isActive: self.configuration.readCommitted)
+        reading.fetchEpoch = batch.header.partitionLeaderEpoch.rawValue
         if !hidden { self.enqueue(batch, &reading, order.partition, pool) }
         reading.fetchOffset = batch.header.nextOffset.rawValue
         if hidden { self.skip(to: reading.fetchOffset, &reading, order.partition) }
@@ -285,7 +324,7 @@ public struct ConsumerState: Sendable {
       reading.toldEnd = reading.fetchOffset
       self.queue.append(Queued(
         event: .success(.endOfPartition(order.partition, offset: reading.fetchOffset)), partition: order.partition,
-        generation: reading.generation, byteCount: 0, nextOffset: reading.fetchOffset))
+        generation: reading.generation, byteCount: 0, nextOffset: reading.fetchOffset, epoch: reading.fetchEpoch))
     }
   }
 
@@ -298,15 +337,17 @@ public struct ConsumerState: Sendable {
     self.queuedByteCount += byteCount
     self.queue.append(Queued(
       event: .success(.batch(consumed)), partition: partition, generation: reading.generation, byteCount: byteCount,
-      nextOffset: batch.header.nextOffset.rawValue))
+      nextOffset: batch.header.nextOffset.rawValue, epoch: reading.fetchEpoch))
   }
 
   /// Records that nobody sees still move the position, once those before them were taken.
   private mutating func skip(to offset: Int64, _ reading: inout Reading, _ partition: TopicPartition) {
     if let last = self.queue.lastIndex(where: { $0.partition == partition }) {
       self.queue[last].nextOffset = offset
+      self.queue[last].epoch = reading.fetchEpoch
     } else {
       reading.position = offset
+      reading.positionEpoch = reading.fetchEpoch
     }
   }
 
@@ -321,7 +362,10 @@ public struct ConsumerState: Sendable {
     self.queuedByteCount -= queued.byteCount
     if self.readings[queued.partition]?.generation == queued.generation {
       self.readings[queued.partition]!.queuedByteCount -= queued.byteCount
-      if let nextOffset = queued.nextOffset { self.readings[queued.partition]!.position = nextOffset }
+      if let nextOffset = queued.nextOffset {
+        self.readings[queued.partition]!.position = nextOffset
+        self.readings[queued.partition]!.positionEpoch = queued.epoch
+      }
     }
     return queued.event
   }

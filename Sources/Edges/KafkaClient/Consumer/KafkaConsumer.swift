@@ -93,6 +93,11 @@ public final class KafkaConsumer: Sendable {
   /// The offset of the next record to be handed out; nil while the start is being looked up.
   public func position(of partition: TopicPartition) -> Int64? { self.state.withLock { $0.consumer.position(of: partition) } }
 
+  /// See `ConsumerState.epoch(before:of:)`.
+  func epoch(before offset: Int64, of partition: TopicPartition) -> Int32 {
+    self.state.withLock { $0.consumer.epoch(before: offset, of: partition) }
+  }
+
   /// The partition's end as last heard; nil before the first answer.
   public func highWatermark(of partition: TopicPartition) -> Int64? { self.state.withLock { $0.consumer.highWatermark(of: partition) } }
 

@@ -32,8 +32,8 @@ public final class KafkaGroupConsumer: Sendable {
     var startFailure: KafkaError?
     var failure: KafkaError?
 
-    mutating func handOut(_ partition: TopicPartition, upTo offset: Int64) {
-      self.offsets.handOut(partition, upTo: offset)
+    mutating func handOut(_ partition: TopicPartition, upTo offset: Int64, epoch: Int32) {
+      self.offsets.handOut(partition, upTo: offset, epoch: epoch)
       self.held = (partition, !self.offsets.reads(partition))
     }
   }
@@ -103,9 +103,12 @@ public final class KafkaGroupConsumer: Sendable {
     if event == nil, let failure = self.state.withLock({ $0.failure }) { throw failure }
     switch event {
     case .batch(let batch)?:
-      self.state.withLock { $0.handOut(batch.partition, upTo: batch.view.header.nextOffset.rawValue) }
+      let header = batch.view.header
+      self.state.withLock { $0.handOut(batch.partition, upTo: header.nextOffset.rawValue, epoch: header.partitionLeaderEpoch.rawValue) }
     // Behind the last record there may be what nobody is handed, such as the end of a transaction.
-    case .endOfPartition(let partition, let offset)?: self.state.withLock { $0.handOut(partition, upTo: offset) }
+    case .endOfPartition(let partition, let offset)?:
+      let epoch = self.consumer.epoch(before: offset, of: partition)
+      self.state.withLock { $0.handOut(partition, upTo: offset, epoch: epoch) }
     case nil: break
     }
     return event
@@ -204,7 +207,9 @@ public final class KafkaGroupConsumer: Sendable {
           .init(
             name: topic, topicId: cluster.metadata.topics[topic]?.id ?? .zero,
             partitions: partitions.map {
-              .init(partitionIndex: $0.partition, committedOffset: commit.offsets[$0]!, committedMetadata: "")
+              .init(
+                partitionIndex: $0.partition, committedOffset: commit.offsets[$0]!, committedLeaderEpoch: commit.epochs[$0] ?? -1,
+                committedMetadata: "")
             })
         }
         return connection.send(request).map { (commit, membership.epoch, $0) }
@@ -284,7 +289,8 @@ public final class KafkaGroupConsumer: Sendable {
   /// - Parameter ends: what counts as read, and so is committed: whoever has the partitions next must not begin at their end once more,
   ///   behind what came meanwhile.
   private func read(
-    _ starts: [TopicPartition: StartPosition], foundBy search: UInt64, countingAsRead ends: [TopicPartition: Int64] = [:]
+    _ starts: [TopicPartition: StartPosition], foundBy search: UInt64, countingAsRead ends: [TopicPartition: Int64] = [:],
+    epochs: [TopicPartition: Int32] = [:]
   ) {
     self.searches.withLock { searches in
       let begun = searches.found(starts.keys, by: search)
@@ -292,7 +298,10 @@ public final class KafkaGroupConsumer: Sendable {
       self.state.withLock { state in
         for partition in begun { state.offsets.begin(partition, readTo: ends[partition]) }
       }
-      self.consumer.change { $0.add(Dictionary(uniqueKeysWithValues: begun.map { ($0, starts[$0]!) })) }
+      self.consumer.change { state in
+        state.add(Dictionary(uniqueKeysWithValues: begun.map { ($0, starts[$0]!) }))
+        for partition in begun { state.setStartEpoch(epochs[partition] ?? -1, of: partition) }
+      }
       self.onAssignment?(.began(begun))
     }
   }
@@ -304,17 +313,20 @@ public final class KafkaGroupConsumer: Sendable {
     let metadata = try await self.cluster.knownMetadata()
     let offsets = try await self.committedOffsets(of: partitions, metadata, askingNode: node)
     var starts: [TopicPartition: StartPosition] = [:]
+    var epochs: [TopicPartition: Int32] = [:]
     var new: [TopicPartition] = []
     var failures: [KafkaError] = []
     for partition in partitions {
-      switch offsets[partition] ?? .success(-1) {
+      switch offsets[partition] ?? .success((offset: -1, epoch: -1)) {
       case .failure(let error): failures.append(error)
-      case .success(let offset) where offset >= 0: starts[partition] = .offset(offset)
+      case .success(let committed) where committed.offset >= 0:
+        starts[partition] = .offset(committed.offset)
+        epochs[partition] = committed.epoch
       case .success where self.consumer.configuration.offsetReset == .earliest: starts[partition] = .earliest
       case .success: new.append(partition)
       }
     }
-    self.read(starts, foundBy: search)
+    self.read(starts, foundBy: search, epochs: epochs)
     // Each leader is asked by itself: one that does not answer holds up no partition of another.
     for led in Dictionary(grouping: new, by: { Self.leader(of: $0, metadata) }).values { self.searchEnds(of: led, from: search) }
     if let failure = Self.weightiest(failures) { throw failure }
@@ -323,7 +335,7 @@ public final class KafkaGroupConsumer: Sendable {
   /// What the group has committed, below 0 if nothing, or why that cannot be told now.
   private func committedOffsets(
     of partitions: [TopicPartition], _ metadata: ClusterMetadata, askingNode node: Int32
-  ) async throws(KafkaError) -> [TopicPartition: Result<Int64, KafkaError>] {
+  ) async throws(KafkaError) -> [TopicPartition: Result<(offset: Int64, epoch: Int32), KafkaError>] {
     let group = self.group.name
     let topics = KafkaAdmin.grouped(partitions)
     func id(of topic: String) -> KafkaUUID { metadata.topics[topic]?.id ?? .zero }
@@ -335,10 +347,10 @@ public final class KafkaGroupConsumer: Sendable {
           topics: topics.map { .init(name: $0.topic, topicId: id(of: $0.topic), partitionIndexes: $0.partitions.map(\.partition)) })
       ], requireStable: true)
     let response = try await self.cluster.send(request, to: .node(node))
-    var offsets: [TopicPartition: Result<Int64, KafkaError>] = [:]
-    func note(_ topic: String, _ partition: Int32, _ offset: Int64, _ code: ErrorCode) {
+    var offsets: [TopicPartition: Result<(offset: Int64, epoch: Int32), KafkaError>] = [:]
+    func note(_ topic: String, _ partition: Int32, _ offset: Int64, _ epoch: Int32, _ code: ErrorCode) {
       offsets[TopicPartition(topic: topic, partition: partition)] =
-        code == .none ? .success(offset) : .failure(KafkaError(code, about: "offsets of group \(group)"))
+        code == .none ? .success((offset, epoch)) : .failure(KafkaError(code, about: "offsets of group \(group)"))
     }
     if let found = response.groups.first {
       if found.errorCode != .none { throw KafkaError(found.errorCode, about: "group \(group)") }
@@ -346,13 +358,17 @@ public final class KafkaGroupConsumer: Sendable {
         // One that goes by its id is known by what was asked: all whose ids are not known here have the same.
         let names = topic.name.isEmpty ? topics.filter { id(of: $0.topic) == topic.topicId }.map { $0.topic } : [topic.name]
         for name in names {
-          for partition in topic.partitions { note(name, partition.partitionIndex, partition.committedOffset, partition.errorCode) }
+          for partition in topic.partitions {
+            note(name, partition.partitionIndex, partition.committedOffset, partition.committedLeaderEpoch, partition.errorCode)
+          }
         }
       }
     } else {
       if response.errorCode != .none { throw KafkaError(response.errorCode, about: "group \(group)") }
       for topic in response.topics {
-        for partition in topic.partitions { note(topic.name, partition.partitionIndex, partition.committedOffset, partition.errorCode) }
+        for partition in topic.partitions {
+          note(topic.name, partition.partitionIndex, partition.committedOffset, partition.committedLeaderEpoch, partition.errorCode)
+        }
       }
     }
     return offsets

@@ -7,11 +7,14 @@ struct ReadOffsets: Sendable {
   struct Commit: Sendable {
     fileprivate let number: UInt64
     fileprivate(set) var offsets: [TopicPartition: Int64] = [:]
+    /// The leader epoch of the record before each offset, or -1. It lets the next member detect truncation (KIP-320).
+    fileprivate(set) var epochs: [TopicPartition: Int32] = [:]
   }
 
   private struct Progress: Sendable {
     /// Behind the last record that the application is done with. Nil: nothing is read yet.
     var read: Int64?
+    var readEpoch: Int32 = -1
     /// Nil while it is not known: the last request that named the partition is on its way, or failed, which does not mean that it was not
     /// carried out.
     var committed: Int64?
@@ -25,7 +28,7 @@ struct ReadOffsets: Sendable {
 
   private var partitions: [TopicPartition: Progress] = [:]
   /// Up to where partitions were handed out, and are read once `next` is called again.
-  private var handedOut: [TopicPartition: Int64] = [:]
+  private var handedOut: [TopicPartition: (offset: Int64, epoch: Int32)] = [:]
   private var commitCount: UInt64 = 0
 
   // MARK: Partitions
@@ -54,13 +57,17 @@ struct ReadOffsets: Sendable {
 
   func reads(_ partition: TopicPartition) -> Bool { self.partitions[partition] != nil }
 
-  mutating func handOut(_ partition: TopicPartition, upTo offset: Int64) {
-    if self.partitions[partition] != nil { self.handedOut[partition] = offset }
+  mutating func handOut(_ partition: TopicPartition, upTo offset: Int64, epoch: Int32 = -1) {
+    if self.partitions[partition] != nil { self.handedOut[partition] = (offset, epoch) }
   }
 
   /// The application asks for more: it is done with what it has.
   mutating func countAsRead() {
-    for (partition, offset) in self.handedOut { self.partitions[partition]?.read = offset }
+    for (partition, end) in self.handedOut {
+      if self.partitions[partition]?.readEpoch != end.epoch { self.partitions[partition]?.committed = nil }
+      self.partitions[partition]?.read = end.offset
+      self.partitions[partition]?.readEpoch = end.epoch
+    }
     self.handedOut = [:]
   }
 
@@ -68,6 +75,12 @@ struct ReadOffsets: Sendable {
   mutating func setRead(_ offsets: [TopicPartition: Int64]) -> Set<TopicPartition> {
     let own = Set(offsets.keys.filter { self.partitions[$0] != nil })
     for partition in own {
+      if let end = self.handedOut[partition], offsets[partition]! <= end.offset {
+        // A later epoch than the record's own never causes a false truncation.
+        self.partitions[partition]!.readEpoch = end.epoch
+      } else if self.partitions[partition]!.read != offsets[partition] {
+        self.partitions[partition]!.readEpoch = -1
+      }
       self.partitions[partition]!.read = offsets[partition]
       self.handedOut[partition] = nil
     }
@@ -88,6 +101,7 @@ struct ReadOffsets: Sendable {
     var commit = Commit(number: self.commitCount)
     for (partition, progress) in self.partitions where partitions?.contains(partition) ?? true {
       commit.offsets[partition] = progress.news
+      commit.epochs[partition] = progress.readEpoch
     }
     for partition in commit.offsets.keys {
       self.partitions[partition]!.committed = nil

@@ -54,10 +54,13 @@ function draw() {
   const { parts: [section = '', ...parts], choices } = here();
   const page = pages[section]?.[parts.length] ?? nowhere;
   const sources = page.sources(parts, choices, live.documents);
-  live.follow({ about: { path: '/api/console', every: 60_000 }, ...sources });
+  // Pages that show leaders must say when these are stale.
+  const showsLeaders = page === topic || ['leaders', 'partitions'].includes(section);
+  const status = showsLeaders && { status: { path: '/api/status', every: 2000 } };
+  live.follow({ about: { path: '/api/console', every: 60_000 }, ...status, ...sources });
   about = live.documents.about ?? about;
 
-  const title = page.title(parts, live.documents, live.lostSince);
+  const title = page.title(parts, live.documents, live.lostSince || live.errors.status);
   document.title = `${title} · Apus`;
   render(header, bar(section), connection());
   const isThere = Object.entries(sources).every(([name, source]) => source.optional || name in live.documents);
@@ -83,6 +86,9 @@ const connection = () => h('div', { role: 'alert' }, live.lostSince && h('p', { 
 
 function troubles() {
   const messages = Object.entries(live.errors).map(([name, message]) => (name in live.documents ? `Not up to date: ${message}` : message));
+  if (live.documents.status?.stale) {
+    messages.unshift('The controller quorum is lost. The leaders and ISRs shown are stale: they are the last known ones.');
+  }
   return messages.length > 0 && h('div', { class: 'trouble', role: 'alert', key: 'trouble' },
     [...new Set(messages)].map((message) => h('p', null, message)));
 }

@@ -16,7 +16,7 @@ const LOOKED_AT = 500;
 const concerned = [
   [/without a leader/, 'leaderless', (partition) => partition.leader === null],
   [/under-replicated/, 'short', isShort],
-  [/min\.insync\.replicas/, 'short', null],
+  [/below min\.insync\.replicas/, 'short', null],
 ];
 
 export default {
@@ -32,7 +32,7 @@ export default {
       h('div', { class: 'columns' },
         h('section', { 'aria-label': 'State' },
           status.reasons.length > 0
-            ? h('ul', { class: 'findings' }, findings(status.reasons, leaders, events))
+            ? h('ul', { class: 'findings' }, findings(status, leaders, events))
             : h('p', null, 'Every partition has a leader, and all its replicas are in sync.'),
           status.partitions && counts(status.partitions)),
         h('section', { 'aria-labelledby': 'last' },
@@ -50,9 +50,9 @@ export default {
 };
 
 /** The cluster's own reasons, with the way to the partitions concerned. First the brokers that failed: the rest mostly follows from it. */
-function findings(reasons, leaders, events) {
+function findings({ reasons, repairs = [], stale }, leaders, events) {
   const isCause = (reason) => reason.startsWith('fenced: ');
-  return reasons.toSorted((a, b) => isCause(b) - isCause(a)).map((reason) => {
+  return reasons.toSorted((a, b) => (stale ? 0 : isCause(b) - isCause(a))).map((reason) => {
     const fencings = isCause(reason) ? reason.match(/\d+/g).map((broker) => fencing(Number(broker), events)).filter(Boolean) : [];
     const [, show, isMeant] = concerned.find(([pattern]) => pattern.test(reason)) ?? [];
     const link = (text) => h('a', { href: place('partitions', { show }) }, text);
@@ -60,6 +60,7 @@ function findings(reasons, leaders, events) {
       // The event says why.
       fencings.map((event) => h('p', null, h('strong', null, sentence(event.text)), ` ${ago(event.time)}`)),
       fencings.length === 0 && h('p', null, h('strong', null, sentence(reason))),
+      repairs.filter(({ problem }) => problem === reason).map(({ command }) => h('p', null, 'Fix: ', h('code', null, command))),
       show && h('p', null, isMeant ? some(leaders.filter(isMeant), link) : link('Partitions with the smallest ISR')));
   });
 }
@@ -102,6 +103,7 @@ function card({ id, broker, voter }, quorum, leaders) {
 }
 
 function standing(broker, quorum) {
+  if (broker.state === 'unreachable' || (!quorum && broker.reachable === false)) return 'unreachable';
   // Without a controller nobody notices who fails.
   if ((quorum?.leader ?? null) === null) return 'unknown';
   return broker.fenced ? 'fenced' : broker.inControlledShutdown ? 'shutting down' : 'alive';

@@ -26,10 +26,19 @@ public struct ClusterDescription: Hashable, Sendable {
   public var controllerID: Int32?
   /// By id.
   public var brokers: [BrokerDescription]
+  /// The partition leaders that the responding broker cannot connect to. Only Apus brokers report them.
+  package var replicationFailures: [ReplicationFailure] = []
 
   public init(id: String?, controllerID: Int32?, brokers: [BrokerDescription]) {
     (self.id, self.controllerID, self.brokers) = (id, controllerID, brokers)
   }
+}
+
+/// A follower that cannot connect to a partition leader.
+package struct ReplicationFailure: Hashable, Sendable {
+  package var follower: Int32
+  package var leader: Int32
+  package var reason: String
 }
 
 /// One replica of the metadata log, as the quorum's leader sees it.

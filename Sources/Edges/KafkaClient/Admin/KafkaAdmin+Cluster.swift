@@ -25,9 +25,13 @@ extension KafkaAdmin {
           isFenced: version >= 2 ? broker.isFenced : nil,
           isInControlledShutdown: broker.shutdownState < 0 ? nil : broker.shutdownState == 1)
       }
-      return ClusterDescription(
+      var description = ClusterDescription(
         id: response.clusterId.isEmpty ? nil : response.clusterId, controllerID: response.controllerId < 0 ? nil : response.controllerId,
         brokers: brokers)
+      description.replicationFailures = response.replicationFailures.map {
+        ReplicationFailure(follower: $0.followerId, leader: $0.leaderId, reason: $0.reason)
+      }
+      return description
     } catch {
       guard error.kind == .unsupportedVersion else { throw error }
     }

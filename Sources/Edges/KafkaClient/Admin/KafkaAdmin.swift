@@ -12,6 +12,12 @@ public final class KafkaAdmin: Sendable {
 
   public init(_ configuration: ClientConfiguration) { self.cluster = ClusterClient(configuration) }
 
+  /// Sends every request to one node, without retries.
+  package convenience init(_ configuration: ClientConfiguration, pinnedTo address: BrokerAddress) {
+    self.init(configuration)
+    self.cluster.pinnedAddress = address
+  }
+
   deinit {
     let cluster = self.cluster
     cluster.eventLoop.execute { cluster.close() }

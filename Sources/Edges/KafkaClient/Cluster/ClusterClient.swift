@@ -28,6 +28,9 @@ public final class ClusterClient: @unchecked Sendable {
   /// Runs on the loop after a broker was lost, or found to be unreachable, or came back.
   public var onConnectivity: ((ConnectivityChange) -> Void)?
 
+  /// If set, every request goes to this address and is tried once. Set it before the first request.
+  var pinnedAddress: BrokerAddress?
+
   private var slots: [BrokerAddress: ConnectionSlot] = [:]
   private var generator: SeededGenerator
   private(set) var topicsOfInterest: Set<String> = []
@@ -117,7 +120,7 @@ public final class ClusterClient: @unchecked Sendable {
       if self.isClosed { return connection.close(KafkaError(.closed, "the client is closed")) }
       self.slots[address]?.connection = connection
       self.slots[address]?.backoff.reset()
-      self.watchForSilence()
+      if self.pinnedAddress == nil { self.watchForSilence() }
       connection.onClose = { [weak self] reason, wasBusy in
         guard let self else { return }
         self.wait(beforeReconnectingTo: address)
@@ -151,6 +154,7 @@ public final class ClusterClient: @unchecked Sendable {
   /// An open connection with little to do, or else the first address that answers: known brokers, then the bootstrap list. Brokers that owe
   /// an answer for long come last, and so does the one at `last`.
   public func anyConnection(last: BrokerAddress? = nil) -> EventLoopFuture<BrokerConnection> {
+    if let pinnedAddress { return self.connection(to: pinnedAddress) }
     let avoided = self.openConnections.filter { $0.address == last || $0.isSilent }.map(\.address)
     let open = self.openConnections.filter { !avoided.contains($0.address) }
     if let connection = open.min(by: { $0.pendingCount < $1.pendingCount }) { return self.eventLoop.makeSucceededFuture(connection) }
@@ -161,7 +165,7 @@ public final class ClusterClient: @unchecked Sendable {
   }
 
   public func connection(to target: Target) -> EventLoopFuture<BrokerConnection> {
-    switch target {
+    switch self.pinnedAddress == nil ? target : .any {
     case .any: self.anyConnection()
     case .node(let node): self.connection(to: node)
     case .preferably(let node):
@@ -331,7 +335,7 @@ public final class ClusterClient: @unchecked Sendable {
       do throws(KafkaError) {
         return try await attempt()
       } catch {
-        guard error.isRetriable else { throw error }
+        guard error.isRetriable, self.pinnedAddress == nil else { throw error }
         let wait = backoff.next(using: &generator)
         let next = NIODeadline.now() + .nanoseconds(wait.wholeNanoseconds)
         if error.kind == .connection, next > connectionDeadline { throw error }

@@ -12,6 +12,23 @@ struct ClusterState {
   var reassignments: [TopicPartition: Reassignment] = [:]
   /// Milliseconds since 1970.
   var now: Int64
+  /// The broker whose metadata this is.
+  var source: BrokerAddress?
+  /// By broker: the response time at its advertised address, or why there was no response.
+  var latencies: [Int32: Duration] = [:]
+  var probeFailures: [Int32: String] = [:]
+  /// Unfenced brokers that neither responded nor fetched from the active controller.
+  var unreachableBrokers: [Int32] = []
+  var replicationFailures: [ReplicationFailure] = []
+  var internalTopics = InternalTopicCheck()
+
+  /// Without an active controller, leaders and ISRs are only the last known ones.
+  var isStale: Bool {
+    switch self.quorum {
+    case .success(let quorum): quorum.leader == nil
+    case .failure(let error): error.isRetriable
+    }
+  }
 }
 
 /// Counts, and a verdict.
@@ -35,7 +52,9 @@ struct ClusterHealth {
   private(set) var verdict = Verdict.healthy
   /// Why it is not healthy, worst first.
   var reasons: [String] { self.found.sorted { $0.verdict > $1.verdict }.map(\.text) }
-  private var found: [(verdict: Verdict, text: String)] = []
+  /// `fix` is set for the problems that do not go away without an operator.
+  private(set) var found: [(verdict: Verdict, text: String, fix: String?)] = []
+  private(set) var repairs: [ClusterRepair] = []
   private(set) var counts = Counts()
   /// By broker: partitions that it leads, and that it holds.
   private(set) var leaders: [Int32: Int] = [:]
@@ -45,15 +64,18 @@ struct ClusterHealth {
   init(_ state: ClusterState, lagMax: Int64) {
     self.judgeQuorum(state, lagMax)
     self.judgeBrokers(state)
+    self.judgeConnectivity(state)
     for topic in state.topics {
       for partition in topic.partitions { self.count(partition, of: topic.name, state) }
     }
     self.judgePartitions()
+    self.repairs = state.internalTopics.repairs(for: state.topics, brokerCount: state.cluster.brokers.count, bootstrap: state.source)
+    for repair in self.repairs { self.note(.degraded, repair.problem, fix: repair.command) }
   }
 
-  private mutating func note(_ verdict: Verdict, _ text: String) {
+  private mutating func note(_ verdict: Verdict, _ text: String, fix: String? = nil) {
     self.verdict = max(self.verdict, verdict)
-    self.found.append((verdict, text))
+    self.found.append((verdict, text, fix))
   }
 
   private mutating func judgeQuorum(_ state: ClusterState, _ lagMax: Int64) {
@@ -61,7 +83,10 @@ struct ClusterHealth {
     case .failure(let error):
       // A cluster without KRaft has no quorum to tell of.
       if error.kind == .unsupportedVersion { return }
-      self.note(.unavailable, "cannot describe the controller quorum: \(error)")
+      guard state.isStale else { return self.note(.unavailable, "cannot describe the controller quorum: \(error)") }
+      self.note(
+        .unavailable, "controller quorum lost: \(error)",
+        fix: "start a majority of the controllers, and check that they and the brokers can reach each other")
     case .success(let quorum):
       guard quorum.leader != nil else {
         return self.note(.unavailable, "no active controller: metadata changes and leader elections are blocked")
@@ -83,6 +108,24 @@ struct ClusterHealth {
     let stopping = state.cluster.brokers.filter { $0.isInControlledShutdown == true && $0.isFenced != true }.map(\.id)
     if !stopping.isEmpty {
       self.note(.degraded, "shutting down: \(stopping.count == 1 ? "broker" : "brokers") \(ClusterText.list(stopping))")
+    }
+  }
+
+  private mutating func judgeConnectivity(_ state: ClusterState) {
+    let down = state.unreachableBrokers
+    if !down.isEmpty { self.note(.degraded, "unreachable: \(down.count == 1 ? "broker" : "brokers") \(ClusterText.list(down))") }
+    let stranded = state.topics.reduce(0) { $0 + $1.partitions.count { $0.leader.map(down.contains) == true } }
+    if stranded > 0, (try? state.quorum.get()) != nil {
+      self.note(.unavailable, "\(Readable.count(stranded)) \(stranded == 1 ? "partition" : "partitions") led by an unreachable broker")
+    }
+    let alive = state.cluster.brokers.filter { $0.isFenced != true && !down.contains($0.id) }.map(\.id)
+    if !alive.isEmpty, alive.allSatisfy({ state.probeFailures[$0] != nil }) {
+      self.note(.unavailable, "no broker is reachable at its advertised address", fix: "check advertised.listeners and firewalls")
+    }
+    for failure in state.replicationFailures where alive.contains(failure.leader) {
+      self.note(
+        .degraded, "follower \(failure.follower) cannot connect to leader \(failure.leader) (\(failure.reason)): acks=all writes can stall",
+        fix: "set inter.broker.listener.name to a listener whose advertised address every broker can reach, and check firewalls")
     }
   }
 

@@ -13,21 +13,26 @@ struct ClusterStatus: AsyncParsableCommand {
       LAG is the number of metadata log records that a controller or broker is behind. FETCHED is the time since its last fetch. CAUGHT UP \
       is the time since it was last caught up.
 
-      Exit codes: 0 healthy; 1 degraded (an under-replicated partition, a fenced or stopping broker, or a lagging voter); 2 unavailable \
-      (an offline partition, no active controller, or no reachable broker); 64 usage error.
+      Every broker is probed. Without an active controller, the last known metadata is shown and marked as stale. A damaged internal \
+      topic is reported with the commands that repair it; run them in order.
+
+      Exit codes: 0 healthy; 1 degraded (an under-replicated partition, a fenced, stopping or unreachable broker, a lagging voter, a \
+      follower that cannot connect, or a damaged internal topic); 2 unavailable (a partition without a live leader, no active \
+      controller, or no reachable broker); 64 usage error.
       """)
 
   @Flag(name: .long, help: "Print a JSON object.") var json = false
   @Option(name: .long, help: ArgumentHelp("How long a voter may lag before the cluster counts as degraded.", valueName: "duration"))
   var lagMax = DurationArgument(.seconds(2))
+  @OptionGroup var probe: ProbeOptions
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
     let configuration = try ClusterCommand.configuration(self.client)
     let state: ClusterState
-    do {
-      state = try await ClusterCommand.withAdmin(configuration) { try await Self.gather($0) }
-    } catch let error as KafkaError {
+    do throws(KafkaError) {
+      state = try await ClusterState.gather(configuration, probeTimeout: self.probe.probeTimeout.duration)
+    } catch {
       if self.json {
         var output = StandardOutput()
         output.line(ClusterStatusReport.unavailable("\(error)").text)
@@ -40,21 +45,6 @@ struct ClusterStatus: AsyncParsableCommand {
     if self.json { output.line(report.json.text) } else { for line in report.lines { output.line(line) } }
     output.flush()
     if report.health.verdict != .healthy { throw ExitCode(report.health.verdict.rawValue) }
-  }
-
-  /// Asks for everything. Throws only if nobody answers.
-  static func gather(_ admin: KafkaAdmin) async throws(KafkaError) -> ClusterState {
-    let cluster = try await admin.describeCluster(includingFenced: true)
-    let quorum: Result<QuorumDescription, KafkaError>
-    do throws(KafkaError) { quorum = .success(try await admin.describeQuorum()) } catch { quorum = .failure(error) }
-    let topics = try await admin.describePartitions().compactMap { try? $0.get() }
-    var state = ClusterState(cluster: cluster, quorum: quorum, topics: topics, now: WallClock.milliseconds())
-    // What is left is a courtesy: a broker that does not tell it does not make the rest worthless.
-    if let configs = try? await admin.topicConfigs(topics.map(\.name), names: ["min.insync.replicas"]) {
-      state.minInSyncReplicas = configs.compactMapValues { $0["min.insync.replicas"].flatMap { Int($0) } }
-    }
-    if (try? state.quorum.get().leader) ?? nil != nil { state.reassignments = (try? await admin.listReassignments()) ?? [:] }
-    return state
   }
 }
 
@@ -72,7 +62,14 @@ struct ClusterStatusReport {
 
   var lines: [String] {
     let id = self.state.cluster.id.map { "cluster \($0): " } ?? ""
-    var lines = [id + "\(self.health.verdict)"] + self.health.reasons.map { "  " + $0 }
+    var lines = [id + "\(self.health.verdict)"]
+    for (_, text, fix) in self.health.found.sorted(by: { $0.verdict > $1.verdict }) {
+      lines += ["  " + text] + (fix.map { ["    fix: " + $0] } ?? [])
+    }
+    if self.state.isStale {
+      let source = self.state.source.map { " to \($0)" } ?? ""
+      lines += ["", "stale data: the leaders and partition counts below are the last ones known\(source)"]
+    }
     lines += [""] + self.quorumLines + [""] + self.brokerLines + [""] + self.partitionLines
     return lines
   }
@@ -101,7 +98,8 @@ struct ClusterStatusReport {
   }
 
   private func standing(_ broker: BrokerDescription) -> String {
-    broker.isFenced == true ? "fenced" : broker.isInControlledShutdown == true ? "stopping" : "alive"
+    if self.state.unreachableBrokers.contains(broker.id) { return "unreachable" }
+    return broker.isFenced == true ? "fenced" : broker.isInControlledShutdown == true ? "stopping" : "alive"
   }
 
   private var brokerLines: [String] {
@@ -114,12 +112,13 @@ struct ClusterStatusReport {
         "\(self.health.replicas[broker.id] ?? 0)",
       ])
     }
-    return table.lines
+    let hidden = self.state.cluster.brokers.filter { self.standing($0) == "alive" && self.state.probeFailures[$0.id] != nil }
+    return table.lines + hidden.map { "broker \($0.id) is running, but this machine cannot reach it at \($0.address)" }
   }
 
   private var partitionLines: [String] {
     let counts = self.health.counts
-    var table = TextTable([("PARTITIONS", .left), ("", .right)])
+    var table = TextTable([(self.state.isStale ? "PARTITIONS (stale)" : "PARTITIONS", .left), ("", .right)])
     let rows = [
       ("all", counts.total), ("without a leader", counts.offline), ("under-replicated", counts.underReplicated),
       ("below min.insync.replicas", counts.underMinInSync), ("not led by the preferred leader", counts.notPreferred),
@@ -146,6 +145,7 @@ struct ClusterStatusReport {
         ("underReplicated", .integer(Int64(counts.underReplicated))), ("underMinIsr", .integer(Int64(counts.underMinInSync))),
         ("notPreferred", .integer(Int64(counts.notPreferred))), ("reassigning", .integer(Int64(counts.reassigning))),
       ])),
+      ("stale", .bool(self.state.isStale)), ("repairs", .array(self.health.repairs.map(\.json))),
     ])
   }
 
@@ -173,6 +173,7 @@ struct ClusterStatusReport {
       ("fenced", ClusterText.json(broker.isFenced)), ("inControlledShutdown", ClusterText.json(broker.isInControlledShutdown)),
       ("leaders", .integer(Int64(self.health.leaders[broker.id] ?? 0))),
       ("replicas", .integer(Int64(self.health.replicas[broker.id] ?? 0))),
+      ("state", .string(self.standing(broker))), ("reachable", .bool(self.state.probeFailures[broker.id] == nil)),
     ])
   }
 }

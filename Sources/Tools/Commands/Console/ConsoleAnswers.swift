@@ -3,12 +3,15 @@ import JSON
 import KafkaClient
 import Metadata
 import Model
+import Synchronization
 
 /// Answers the console's questions as any client of the cluster would: with the documents of the commands' `--json`.
 final class ConsoleAnswers: Sendable {
   private let configuration: ClientConfiguration
   let admin: KafkaAdmin
   private let chronicle: ClusterChronicle
+  /// The brokers of the last status, so that the console keeps working when its bootstrap brokers fail.
+  private let knownBrokers = Mutex<[BrokerAddress]>([])
 
   init(_ configuration: ClientConfiguration) {
     self.configuration = configuration
@@ -40,7 +43,7 @@ final class ConsoleAnswers: Sendable {
 
   private func document(_ question: ConsoleQuestion) async throws -> JSONValue {
     switch question {
-    case .status: return try await ClusterStatusReport(ClusterStatus.gather(self.admin), lagMax: 2_000).json
+    case .status: return try await self.clusterStatus()
     case .leaders:
       let topics = try await self.admin.describePartitions().compactMap { try? $0.get() }
       // Of a cluster that does not show its log, reasons and times are missing.
@@ -60,6 +63,20 @@ final class ConsoleAnswers: Sendable {
     case .records(let query): return try await ConsoleRecords(self.configuration).read(query)
     case .elect, .createTopic, .deleteTopic, .produce: return try await self.change(question)
     }
+  }
+
+  private func clusterStatus() async throws -> JSONValue {
+    var configuration = self.configuration
+    let known = self.knownBrokers.withLock { $0 }
+    configuration.bootstrap += known
+    let state = try await ClusterState.gather(configuration)
+    let brokers = state.cluster.brokers.filter { $0.isFenced != true }.map(\.address)
+    if brokers != known {
+      self.knownBrokers.withLock { $0 = brokers }
+      // The shared client learns the brokers from a Metadata response.
+      Task { [admin] in _ = try? await admin.describeTopics([]) }
+    }
+    return ClusterStatusReport(state, lagMax: 2_000).json
   }
 
   private static func summary(_ topic: TopicDescription) -> JSONValue {

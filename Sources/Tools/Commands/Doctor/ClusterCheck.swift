@@ -1,9 +1,8 @@
 import CommandSupport
 import KafkaClient
-import NIOCore
-import NIOPosix
 
 /// Whether this machine reaches the cluster as its clients must: at the addresses that the brokers themselves name.
+/// Also reports the problems that `apus cluster status` finds.
 enum ClusterCheck {
   struct Attempt: Hashable {
     var broker: BrokerDescription
@@ -12,35 +11,31 @@ enum ClusterCheck {
     var milliseconds = 0.0
   }
 
-  static func all(_ configuration: ClientConfiguration) async -> [Finding] {
-    let admin = KafkaAdmin(configuration)
-    defer { Task { await admin.close() } }
+  static func all(_ configuration: ClientConfiguration, probeTimeout: Duration = LivenessProber.defaultTimeout) async -> [Finding] {
     let asked = configuration.bootstrap.map { "\($0)" }.joined(separator: ", ")
     do throws(KafkaError) {
-      let cluster = try await admin.describeCluster()
-      var findings = [Finding.good("cluster", "\(cluster.id ?? "(no cluster id)") is reachable at \(asked)")]
-      for broker in cluster.brokers {
-        findings.append(Self.finding(await Self.attempt(broker, configuration), bootstrap: configuration.bootstrap))
+      let state = try await ClusterState.gather(configuration, probeTimeout: probeTimeout)
+      var findings = [Finding.good("cluster", "\(state.cluster.id ?? "(no cluster id)") is reachable at \(asked)")]
+      for broker in state.cluster.brokers where broker.isFenced != true {
+        let milliseconds = (state.latencies[broker.id] ?? .zero) / .milliseconds(1)
+        let attempt = Attempt(broker: broker, failure: state.probeFailures[broker.id], milliseconds: milliseconds)
+        findings.append(Self.finding(attempt, bootstrap: configuration.bootstrap))
       }
-      return findings
+      return findings + Self.health(state)
     } catch {
       let fix = "start a node with `apus start`, or set its address with --bootstrap HOST:PORT"
       return [.bad("cluster", "no broker is reachable at \(asked): \(error)", fix: fix)]
     }
   }
 
-  private static func attempt(_ broker: BrokerDescription, _ configuration: ClientConfiguration) async -> Attempt {
-    let start = ContinuousClock.now
-    do {
-      // It asks for the versions, so that something that is no broker fails as well.
-      let loop = MultiThreadedEventLoopGroup.singleton.next()
-      let connection = try await BrokerConnection.connect(to: broker.address, configuration, on: loop).get()
-      let took = (ContinuousClock.now - start) / .milliseconds(1)
-      try? await connection.eventLoop.submit { connection.close(KafkaError(.closed, "the connectivity check finished")) }.get()
-      return Attempt(broker: broker, milliseconds: took)
-    } catch {
-      return Attempt(broker: broker, failure: "\(error)")
+  private static func health(_ state: ClusterState) -> [Finding] {
+    let problems = ClusterHealth(state, lagMax: 2_000).found.map { verdict, text, fix in
+      Finding(
+        verdict: verdict == .unavailable || fix != nil ? .bad : .doubtful, subject: "health", text: text,
+        fix: fix ?? "see `apus cluster status`")
     }
+    guard state.isStale else { return problems }
+    return problems + [.doubtful("metadata", "stale: leaders and ISRs are the last known ones", fix: "restore the controller quorum")]
   }
 
   static func finding(_ attempt: Attempt, bootstrap: [BrokerAddress]) -> Finding {

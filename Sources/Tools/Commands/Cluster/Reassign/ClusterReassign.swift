@@ -47,10 +47,18 @@ struct ReassignPlan: AsyncParsableCommand {
   @Option(name: .long, help: ArgumentHelp("The brokers to assign replicas to. Default: all live brokers.", valueName: "ids"))
   var brokers: BrokerListArgument?
   @Option(name: .long, help: ArgumentHelp("Brokers to empty.", valueName: "ids")) var drain: BrokerListArgument?
+  @Option(name: .long, help: ArgumentHelp("Only add replicas, until each partition has at least this many.", valueName: "n"))
+  var replicationFactor: Int?
   @Option(name: .long, help: ArgumentHelp("Write the plan to this file.", valueName: "file")) var out: String?
   @Option(name: .long, help: ArgumentHelp("Save the current assignment as a rollback plan.", valueName: "file")) var rollback: String?
   @Flag(name: .long, help: "Print the plan and its summary as a JSON object.") var json = false
   @OptionGroup var client: ClientOptions
+
+  func validate() throws {
+    guard let replicationFactor else { return }
+    if replicationFactor < 1 { throw ValidationError("--replication-factor must be greater than 0.") }
+    if self.drain != nil { throw ValidationError("Specify --replication-factor or --drain, not both.") }
+  }
 
   func run() async throws {
     try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { admin in
@@ -59,7 +67,12 @@ struct ReassignPlan: AsyncParsableCommand {
       let survey = try await ReplicaSurvey.take(admin, topics: self.topic.isEmpty ? nil : self.topic)
       let plan: [TopicPartition: [Int32]]
       do throws(ReassignmentPlanner.Failure) {
-        plan = try ReassignmentPlanner.plan(survey.assignments, targets: targets, byteCounts: survey.byteCountsByPartition)
+        if let factor = self.replicationFactor {
+          let all = cluster.brokers.map { ReassignmentPlanner.Broker($0.id, rack: $0.rack) }
+          plan = try ReassignmentPlanner.growing(survey.assignments, to: factor, targets: targets, among: all)
+        } else {
+          plan = try ReassignmentPlanner.plan(survey.assignments, targets: targets, byteCounts: survey.byteCountsByPartition)
+        }
       } catch { throw CommandFailure("\(error)") }
       let moves = ReassignmentMoves(from: survey.assignments, to: plan, byteCounts: survey.byteCountsByPartition)
       try self.write(moves, survey)

@@ -49,6 +49,24 @@ struct ReassignmentPlanner {
     return planner.assignments
   }
 
+  /// Adds replicas until every partition has at least `factor`. Existing replicas and preferred leaders stay.
+  static func growing(
+    _ current: [TopicPartition: [Int32]], to factor: Int, targets: [Broker], among all: [Broker] = []
+  ) throws(Failure) -> [TopicPartition: [Int32]] {
+    var planner = ReassignmentPlanner(current, targets, [:])
+    for other in all { planner.racks[other.id] = other.rack }
+    for id in planner.partitions {
+      while let replicas = planner.assignments[id], replicas.count < factor {
+        guard let best = planner.best(beside: replicas) else {
+          throw Failure(description: "replication factor \(factor) exceeds the number of brokers available to \(id) (\(replicas.count))")
+        }
+        planner.assignments[id] = replicas + [best]
+        planner.loads[best]! += 1
+      }
+    }
+    return planner.assignments
+  }
+
   /// Only gives the replicas of one broker to others: nothing else moves. The preferred leader stays, unless it is that broker.
   static func replacing(
     _ broker: Int32, in current: [TopicPartition: [Int32]], targets: [Broker], among all: [Broker] = []

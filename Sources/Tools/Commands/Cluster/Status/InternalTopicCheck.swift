@@ -1,0 +1,90 @@
+import JSON
+import KafkaClient
+
+/// A setting that puts data at risk, and the shell command that repairs it.
+struct ClusterRepair: Equatable {
+  var problem: String
+  var command: String
+
+  var json: JSONValue { .object([("problem", .string(self.problem)), ("command", .string(self.command))]) }
+}
+
+/// Compares `__consumer_offsets` and `__transaction_state` with the broker configuration that they should have been created from.
+///
+/// The partition count is not checked. Any count works, and a change would map groups to partitions that lack their offsets.
+struct InternalTopicCheck {
+  private static let transactions = "__transaction_state"
+  private static let configPrefixes = ["__consumer_offsets": "offsets.topic", Self.transactions: "transaction.state.log"]
+  private static let minISRKey = "transaction.state.log.min.isr"
+
+  var topicConfigs: [String: [String: String]] = [:]
+  var brokerConfigs: [ConfigEntry] = []
+
+  /// The repairs, in the order in which to run them: raising `min.insync.replicas` before the replicas exist would block writes.
+  func repairs(for topics: [TopicDescription], brokerCount: Int, bootstrap: BrokerAddress?) -> [ClusterRepair] {
+    let target = bootstrap.map { " --bootstrap \(Self.shellWord("\($0)"))" } ?? ""
+    return topics.flatMap { self.repairs(for: $0, brokerCount: brokerCount, target) }
+  }
+
+  private func repairs(for topic: TopicDescription, brokerCount: Int, _ target: String) -> [ClusterRepair] {
+    guard let prefix = Self.configPrefixes[topic.name] else { return [] }
+    let configs = self.topicConfigs[topic.name] ?? [:]
+    let contents = topic.name == Self.transactions ? "transaction state" : "committed offsets"
+    var repairs: [ClusterRepair] = []
+    func alter(_ settings: String, because problem: String) {
+      repairs.append(
+        .init(problem: "\(topic.name) has \(problem)", command: "apus topic alter \(topic.name) --config \(settings)\(target)"))
+    }
+
+    if let policy = configs["cleanup.policy"], policy != "compact" {
+      let segment = self.setting("\(prefix).segment.bytes").map { " --config segment.bytes=\($0.value)" } ?? ""
+      let effect = policy.contains("delete") ? "retention deletes \(contents)" : "it grows without limit"
+      alter("cleanup.policy=compact" + segment, because: "cleanup.policy=\(policy): \(effect)")
+    }
+    guard let configured = self.setting("\(prefix).replication.factor"), let actual = topic.partitions.map(\.replicas.count).min() else {
+      return repairs
+    }
+    let factor = configured.isExplicit ? configured.value : min(configured.value, brokerCount)
+    if actual < factor {
+      let advice = factor > brokerCount ? "add brokers before the repair, or lower that key" : "\(contents) can be lost with a broker"
+      repairs.append(
+        ClusterRepair(
+          problem: "\(topic.name) has replication factor \(actual) instead of \(factor) (\(prefix).replication.factor): \(advice)",
+          command: "apus cluster reassign plan --topic \(topic.name) --replication-factor \(factor)\(target)"
+            + " | apus cluster reassign apply - --wait\(target)"))
+    }
+    guard topic.name == Self.transactions else { return repairs }
+    if let minISR = self.setting(Self.minISRKey), let current = configs["min.insync.replicas"].flatMap({ Int($0) }) {
+      // By default, the topic stays writable with one replica down.
+      let wanted = min(minISR.value, max(actual, factor) - (minISR.isExplicit ? 0 : 1))
+      if current < wanted {
+        alter("min.insync.replicas=\(wanted)", because: "min.insync.replicas=\(current) instead of \(wanted) (\(Self.minISRKey))")
+      }
+    }
+    if configs["unclean.leader.election.enable"] == "true" {
+      alter("unclean.leader.election.enable=false", because: "unclean.leader.election.enable=true: an election can lose \(contents)")
+    }
+    return repairs
+  }
+
+  private func setting(_ name: String) -> (value: Int, isExplicit: Bool)? {
+    guard let entry = self.brokerConfigs.first(where: { $0.name == name }), let value = entry.value.flatMap({ Int($0) }) else { return nil }
+    return (value, entry.source != .defaultValue)
+  }
+
+  private static func shellWord(_ text: String) -> String {
+    if text.allSatisfy({ $0.isLetter || $0.isNumber || ".:-_".contains($0) }) { return text }
+    return "'" + text.replacing("'", with: #"'\''"#) + "'"
+  }
+}
+
+extension InternalTopicCheck {
+  /// Reads the configuration from `broker`. What it does not return is not checked.
+  init(_ admin: KafkaAdmin, broker: Int32) async {
+    let topicKeys = ["cleanup.policy", "min.insync.replicas", "unclean.leader.election.enable"]
+    let brokerKeys = Self.configPrefixes.values.flatMap { ["\($0).replication.factor", "\($0).segment.bytes"] } + [Self.minISRKey]
+    self.init(
+      topicConfigs: (try? await admin.topicConfigs(Self.configPrefixes.keys.sorted(), names: topicKeys)) ?? [:],
+      brokerConfigs: (try? await admin.describeConfigs(.broker(broker), names: brokerKeys)) ?? [])
+  }
+}

@@ -32,15 +32,23 @@ package struct NodeRunner {
     let config = try NodeConfig(
       file: self.config, overrides: self.overrides, data: self.data, listen: self.listen, environment: variables, disk: PosixDisk())
     for note in config.settings.notes { log.warning("\(note)") }
+    if let fallback = config.broker.interBrokerFallbackName, !config.broker.cluster.isAlone {
+      let name = config.broker.interBrokerListenerName
+      log.notice("inter.broker.listener.name is not set: replicating over listener \(name), or over \(fallback) if that is unreachable")
+    }
     let descriptorsMax = Process.raiseDescriptorLimit()
     if descriptorsMax < 10_000 {
       log.warning("the open file limit is low: raise the hard limit of ulimit -n", metadata: ["max": "\(descriptorsMax)"])
     }
     let status = NodeStatus()
     let existing = self.standalone ? ExistingQuorum.clusterID(toJoinInsteadOf: self.clusterID, config.broker, log) : nil
+    let discovery = self.standalone && !config.broker.cluster.isStatic ? nil : ClusterIDDiscovery(config.broker)
+    let clusterID = try discovery?.resolve(explicitID: self.clusterID, log) ?? self.clusterID
     let node = try Node(
-      config, identity: .init(clusterID: existing ?? self.clusterID, isFirst: self.standalone && existing == nil),
+      config, identity: .init(clusterID: existing ?? clusterID, isFirst: self.standalone && existing == nil),
       descriptorsMax: descriptorsMax, log: log, logLevels: ProcessLogLevels(threshold: threshold), status: status, console: console)
+    let watch = Task { [clusterID = node.clusterID] in await discovery?.watch(clusterID: clusterID, status) }
+    defer { watch.cancel() }
     while true {
       let name = signals.wait()
       if let failure = status.failure {

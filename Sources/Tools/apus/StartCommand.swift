@@ -20,8 +20,8 @@ struct StartCommand: ParsableCommand {
       log.retention.ms), --set, then --data and --listen. Names, units and defaults follow Apache Kafka.
 
       For a static quorum, set the same controller.quorum.voters=1@host:port,2@host:port,... on every node, and give each voter a \
-      controller listener (listeners, controller.listener.names). The cluster ID is derived from the voters. The cluster forms once \
-      all voters are running.
+      controller listener (listeners, controller.listener.names). A new cluster derives its ID from the voters, and forms once \
+      all of them are running. A node with an empty disk takes the ID from a majority of the voters, or from --cluster-id.
 
       For a dynamic quorum, list some controllers in controller.quorum.bootstrap.servers instead. Start the first node with \
       --standalone and the others with its --cluster-id.

@@ -38,12 +38,14 @@ public final class Peer<Env: Environment>: Sendable {
     var timer: Env.Timer?
     var timerDeadline = Instant.distantFuture
     var isClosed = false
+    var usesFallback = false
   }
   private typealias Completion = @Sendable (Result<ByteBuffer, PeerError>) -> Void
   /// What is to run once the lock is released.
   private typealias Effects = [@Sendable () -> Void]
 
   public let address: NodeAddress
+  public let fallback: NodeAddress?
   private let environment: Env
   private let traffic: Traffic
   private let clientID: String
@@ -51,13 +53,15 @@ public final class Peer<Env: Environment>: Sendable {
   private let state = Mutex(State())
 
   /// - Parameters:
+  ///   - fallback: a second address of the node. After a failed attempt to connect, the next attempt uses the other address.
   ///   - clientID: how this node names itself in its requests.
   ///   - onDisconnect: a connection ended that this side did not close, or could not be made.
   public init(
-    _ address: NodeAddress, for traffic: Traffic, clientID: String, environment: Env,
+    _ address: NodeAddress, fallback: NodeAddress? = nil, for traffic: Traffic, clientID: String, environment: Env,
     onDisconnect: @escaping @Sendable (LinkFailure) -> Void = { _ in }
   ) {
     self.address = address
+    self.fallback = fallback
     self.traffic = traffic
     self.clientID = clientID
     self.environment = environment
@@ -66,6 +70,11 @@ public final class Peer<Env: Environment>: Sendable {
 
   /// Whether a connection stands and the other node's versions are known.
   public var isConnected: Bool { self.state.withLock { $0.versions != nil } }
+
+  /// The address of the open connection, or of the next attempt.
+  public var currentAddress: NodeAddress { self.state.withLock { self.target($0) } }
+
+  private func target(_ state: State) -> NodeAddress { state.usesFallback ? self.fallback ?? self.address : self.address }
 
   private func step(_ body: (inout State, inout Effects) -> Void) {
     let effects = self.state.withLock { state in
@@ -138,7 +147,8 @@ public final class Peer<Env: Environment>: Sendable {
   private func connect(_ state: inout State) {
     state.generation += 1
     let generation = state.generation
-    state.link = self.environment.network.connect(to: self.address, for: self.traffic) { [weak self] in self?.receive($0, generation) }
+    let address = self.target(state)
+    state.link = self.environment.network.connect(to: address, for: self.traffic) { [weak self] in self?.receive($0, generation) }
   }
 
   private func receive(_ event: LinkEvent, _ generation: UInt64) {
@@ -169,6 +179,7 @@ public final class Peer<Env: Environment>: Sendable {
   }
 
   private func drop(_ state: inout State, _ error: PeerError, _ effects: inout Effects) {
+    if state.link != nil, state.versions == nil { state.usesFallback.toggle() }
     let (link, timer, waiting, drafts) = (state.link, state.timer, state.waiting, state.drafts)
     (state.link, state.versions, state.timer, state.waiting, state.drafts) = (nil, nil, nil, [], [])
     timer?.cancel()
@@ -223,7 +234,10 @@ public final class Peer<Env: Environment>: Sendable {
     if state.timer != nil, state.timerDeadline <= deadline { return }
     state.timer?.cancel()
     state.timerDeadline = deadline
-    state.timer = self.environment.schedule(after: max(.zero, deadline - self.environment.now())) { [weak self] in self?.timerFired() }
+    let delay = max(.zero, deadline - self.environment.now())
+    let fire: @Sendable () -> Void = { [weak self] in self?.timerFired() }
+    state.timer =
+      self.traffic == .control ? self.environment.scheduleControl(after: delay, fire) : self.environment.schedule(after: delay, fire)
   }
 
   private func timerFired() {

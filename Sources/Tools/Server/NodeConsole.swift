@@ -102,7 +102,12 @@ struct NodeConsole {
 
   /// This node itself, if it is a broker, and those that the metadata knows.
   private static func brokers(_ broker: Node.NodeBroker, _ listeners: [Listener]) -> [BrokerAddress] {
-    let name = broker.config.interBrokerListenerName
+    [broker.config.interBrokerListenerName, broker.config.interBrokerFallbackName].compactMap { $0 }.flatMap {
+      Self.brokers(broker, listeners, on: $0)
+    }
+  }
+
+  private static func brokers(_ broker: Node.NodeBroker, _ listeners: [Listener], on name: String) -> [BrokerAddress] {
     let others = broker.controller.image.brokers.filter { !$0.isFenced }.compactMap { $0.endpoint(name) }
     return (listeners.filter { $0.name == name }.map { BrokerAddress(host: $0.host, port: Int($0.port)) }
       + others.map { BrokerAddress(host: $0.host, port: Int($0.port)) })

@@ -8,6 +8,7 @@ struct ListenerConfig {
   var controllers: [Listener]
   var advertisedControllers: [Listener]
   var interBrokerName: String
+  var interBrokerFallbackName: String?
 
   init(_ reader: BrokerConfigReader) throws(ConfigError) {
     let text = reader.layers.value("listeners") ?? ""
@@ -42,6 +43,9 @@ struct ListenerConfig {
       self.advertisedControllers = self.controllers.map { bound in advertised.first { $0.name == bound.name } ?? bound }
     }
     self.interBrokerName = try Self.interBrokerName(reader, self.bound, names)
+    if reader.text("inter.broker.listener.name") == nil, self.bound.first?.name != self.interBrokerName {
+      self.interBrokerFallbackName = self.bound.first?.name
+    }
   }
 
   private static func check(advertised listener: Listener, _ bound: [Listener]) throws(ConfigError) {
@@ -57,7 +61,11 @@ struct ListenerConfig {
   private static func interBrokerName(
     _ reader: BrokerConfigReader, _ bound: [Listener], _ controllers: [String]
   ) throws(ConfigError) -> String {
-    guard let name = reader.text("inter.broker.listener.name")?.uppercased() else { return bound.first?.name ?? "PLAINTEXT" }
+    guard let name = reader.text("inter.broker.listener.name")?.uppercased() else {
+      // Kafka uses the listener that is named after the protocol, and fails to start if there is none.
+      let name = reader.text("security.inter.broker.protocol")?.uppercased() ?? "PLAINTEXT"
+      return bound.contains { $0.name == name } ? name : bound.first?.name ?? name
+    }
     if controllers.contains(name) {
       throw ConfigError(
         "inter.broker.listener.name",

@@ -35,6 +35,9 @@ extension Broker {
   ) {
     let catalog = self.catalog
     response.clusterId = catalog.image.clusterID
+    response.replicationFailures = self.fetchers.unreachableLeaders.map {
+      .init(followerId: self.config.nodeID.rawValue, leaderId: $0.leader.rawValue, reason: $0.reason)
+    }
     response.controllerId = self.advertisedController(catalog.endpoints(listener: exchange.client.listener))
     response.brokers = catalog.image.brokers.compactMap { broker in
       guard !broker.isFenced || request.includeFencedBrokers, let endpoint = broker.endpoint(exchange.client.listener) else { return nil }

@@ -46,6 +46,9 @@ extension Broker {
   /// Those of `measures` for which no disk is asked.
   public var partitionMeasures: [BrokerMeasures.Partition] { self.catalog.hostedPartitions.map { $0.measures } }
 
+  /// The number of partition leaders that this broker follows but cannot connect to.
+  public var unreachableLeaderCount: Int { self.fetchers.unreachableLeaders.count }
+
   public var measures: BrokerMeasures {
     BrokerMeasures(
       partitions: self.partitionMeasures, offlineCount: self.catalog.offlinePartitionCount,

@@ -33,6 +33,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
     /// When the last request went out.
     var sentAt = Instant.origin
     var armedFor: Instant?
+    var outage: LeaderOutage?
     var isClosed = false
   }
 
@@ -67,6 +68,13 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
       if state.partitions.isEmpty { state.isClosed = true }
       return state.isClosed
     }
+  }
+
+  /// Why there is no connection to the leader. Nil if there is one, or if it was lost only a moment ago.
+  var connectionFailure: String? {
+    let (outage, place, peer) = self.state.withLock { ($0.partitions.isEmpty ? nil : $0.outage, $0.place, $0.peer) }
+    guard let outage, let place, outage.isLasting(at: self.environment.now()), peer?.isConnected != true else { return nil }
+    return outage.reason(place.route)
   }
 
   // MARK: - Inputs
@@ -130,6 +138,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
     let old: Peer<Env>? = self.state.withLock { state in
       guard place != state.place else { return nil }
       state.place = place
+      state.outage = nil
       defer { state.peer = nil }
       return state.peer
     }
@@ -226,10 +235,13 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
 
   private func peer(_ state: inout State) -> Peer<Env>? {
     if let peer = state.peer { return peer }
-    guard let address = state.place?.address else { return nil }
+    guard let route = state.place?.route else { return nil }
+    state.outage = state.outage ?? LeaderOutage(start: self.environment.now())
     let name = "broker-\(self.node)-fetcher-\(self.index)"
     let (doubts, leader) = (self.owner.doubts, self.leader)
-    let peer = Peer(address, for: .data, clientID: name, environment: self.environment) { _ in doubts.connectionEnded(with: leader) }
+    let peer = Peer(route.address, fallback: route.fallback, for: .data, clientID: name, environment: self.environment) { _ in
+      doubts.connectionEnded(with: leader)
+    }
     state.peer = peer
     return peer
   }
@@ -278,6 +290,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
   func conclude(_ number: UInt64, _ result: Result<FetchResponse, PeerError>) {
     guard case .success(let response) = result else {
       self.step { state in
+        if case .failure(let error) = result { self.noteFailure(error, &state) }
         self.handle(.failed(number: number), &state)
         self.handle(.turnEnded, &state)
       }
@@ -286,6 +299,10 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
     self.owner.doubts.settled(CollectionOfOne(self.leader))
     var told: [Told] = []
     self.step { state in
+      if let outage = state.outage {
+        if outage.isLogged { self.owner.events.record(.leaderReachable(self.leader)) }
+        state.outage = nil
+      }
       guard state.machine.awaits(number) else { return }
       if response.errorCode == .none { told = self.told(response, number, state) }
       self.handle(
@@ -296,6 +313,18 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
     self.owner.inOneTurn {
       for told in told { told.partition.answered(told.data, to: told.position) }
     }
+  }
+
+  private func noteFailure(_ error: PeerError, _ state: inout State) {
+    guard error != .disconnected(.closedHere), let place = state.place else { return }
+    let now = self.environment.now()
+    var outage = state.outage ?? LeaderOutage(start: now)
+    outage.lastError = error
+    if outage.isLasting(at: now), !outage.isLogged {
+      outage.isLogged = true
+      self.owner.events.record(.leaderUnreachable(self.leader, reason: outage.reason(place.route)))
+    }
+    state.outage = outage
   }
 
   private func told(_ response: FetchResponse, _ number: UInt64, _ state: State) -> [Told] {
@@ -318,9 +347,10 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
     guard let place = self.state.withLock({ $0.isClosed ? nil : $0.place }) else {
       return partition.leaderOffsetsLearned(Self.offsets(epoch, .networkException))
     }
+    let address = self.state.withLock { $0.peer }?.currentAddress ?? place.route.address
     let peer = self.state.withLock { state -> Peer<Env> in
       let known = state.offsetPeers[place]
-      let peer = known?.peer ?? Peer(place.address, for: .data, clientID: "broker-\(self.node)-offsets", environment: self.environment)
+      let peer = known?.peer ?? Peer(address, for: .data, clientID: "broker-\(self.node)-offsets", environment: self.environment)
       state.offsetPeers[place] = (peer, (known?.userCount ?? 0) + 1)
       return peer
     }

@@ -18,11 +18,12 @@ struct ReplicaFetcherSettings: Sendable {
   var timeout: Duration
   var backoff: Duration
   var backoffMax: Duration
+  var fallbackListener: String?
 }
 
 /// Where a leader is reached, and which of its processes that is.
 struct LeaderPlace: Sendable, Hashable {
-  var address: NodeAddress
+  var route: BrokerRoute
   var brokerEpoch: BrokerEpoch
 }
 
@@ -34,6 +35,8 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
     /// Which fetcher has each partition, and which object that is: one may take the place of another.
     var places: [TopicIDPartition: (place: Place, owner: ObjectIdentifier)] = [:]
     var leaders: [NodeID: LeaderPlace] = [:]
+    /// Registered brokers without a usable address, and why.
+    var routeFailures: [NodeID: String] = [:]
     var brokerEpoch = BrokerEpoch.unknown
     var isClosed = false
     /// Callers that will say when their turn is over: until then nothing is sent.
@@ -203,13 +206,21 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
   /// Where the brokers are reached by other brokers. Those that are gone, or elsewhere now, lose their connection.
   func update(_ brokers: [BrokerRegistration], listener: String) {
     var leaders: [NodeID: LeaderPlace] = [:]
+    var failures: [NodeID: String] = [:]
+    let known = self.state.withLock { $0.routeFailures }
+    let local = brokers.first { $0.nodeID == self.node }
     for broker in brokers {
-      guard let endpoint = broker.endpoint(listener) else { continue }
-      let address = NodeAddress(host: endpoint.host, port: endpoint.port)
-      leaders[broker.nodeID] = LeaderPlace(address: address, brokerEpoch: broker.epoch)
+      if let route = BrokerRoute(to: broker, from: local, listener: listener, fallback: self.settings.fallbackListener) {
+        leaders[broker.nodeID] = LeaderPlace(route: route, brokerEpoch: broker.epoch)
+      } else if !broker.isFenced, broker.nodeID != self.node {
+        let reason = BrokerRoute.failure(to: broker, listener: listener)
+        failures[broker.nodeID] = reason
+        if known[broker.nodeID] != reason { self.events.record(.leaderUnreachable(broker.nodeID, reason: reason)) }
+      }
     }
     let fetchers = self.state.withLock { state in
       state.leaders = leaders
+      state.routeFailures = failures
       return Self.sorted(state)
     }
     for fetcher in fetchers { fetcher.move(to: leaders[fetcher.leader]) }
@@ -233,6 +244,16 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
       return Self.sorted(state)
     }
     for fetcher in fetchers { fetcher.close() }
+  }
+
+  /// The leaders that this broker follows but cannot connect to, by node ID.
+  var unreachableLeaders: [(leader: NodeID, reason: String)] {
+    let (fetchers, routeFailures) = self.state.withLock { (Self.sorted($0), $0.routeFailures) }
+    var found: [(leader: NodeID, reason: String)] = []
+    for fetcher in fetchers where found.last?.leader != fetcher.leader {
+      if let reason = routeFailures[fetcher.leader] ?? fetcher.connectionFailure { found.append((fetcher.leader, reason)) }
+    }
+    return found
   }
 
   var fetcherCount: Int { self.state.withLock { $0.fetchers.count } }

@@ -9,7 +9,7 @@ extension ReplicaFetcherSettings {
     self.init(
       fetchersPerLeader: config.replicaFetchers, minBytes: config.replicaFetchBytesMin, maxBytes: config.replicaFetchResponseBytesMax,
       partitionBytesMax: config.replicaFetchBytesMax, maxWait: config.replicaFetchWaitMax, timeout: config.replicaSocketTimeout,
-      backoff: min(backoff, .milliseconds(50)), backoffMax: backoff)
+      backoff: min(backoff, .milliseconds(50)), backoffMax: backoff, fallbackListener: config.interBrokerFallbackName)
   }
 }
 

@@ -36,6 +36,11 @@ struct NodeMetrics: Sendable {
       build, MetricFamily("apus_ready", .gauge, "1 if the node is ready (see /readyz), else 0.", self.broker.condition.isReady ? 1 : 0),
     ]
     if let meter = try? await self.server.requestMeter() { families += Self.requests(meter, self.server.connectionCount) }
+    families += [
+      MetricFamily("apus_queued_request_bytes", .gauge, "Bytes in use of queued.max.request.bytes.", self.server.queuedRequestByteCount),
+      MetricFamily("apus_queued_response_bytes", .gauge, "Bytes in use of queued.max.response.bytes.", self.server.queuedResponseByteCount),
+      MetricFamily("apus_waiting_connections", .gauge, "Connections waiting for request memory.", self.server.waitingConnectionCount),
+    ]
     families += Self.traffic(measures) + Self.partitions(measures) + Self.storage(measures) + self.quorum()
     var unavailable = MetricFamily(
       "apus_partition_unavailable_seconds_total", .counter,
@@ -43,6 +48,9 @@ struct NodeMetrics: Sendable {
     let image = self.broker.controller.image
     unavailable.add(self.events.unavailable { image.topic($0.topic) != nil } / .seconds(1))
     families.append(unavailable)
+    families.append(
+      MetricFamily(
+        "apus_unreachable_leaders", .gauge, "Brokers that this broker follows but cannot connect to.", self.broker.unreachableLeaderCount))
     families += self.events.registry.families
     switch detail {
     case .cluster: break

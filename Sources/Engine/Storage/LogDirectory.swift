@@ -266,12 +266,10 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   /// and for the names in this directory.
   public func syncEverything() throws(StorageError) {
     try onDisk { () throws(DiskError) in
-      try self.anchorErrors.run { () throws(DiskError) in
-        try self.anchor.syncFileSystem()
-        if self.trustsFileSystemSync { return }
-        for partition in self.checkpoints.closedPartitions { try self.syncFiles(of: partition) }
-        try self.names.sync()
-      }
+      try self.anchorErrors.run { () throws(DiskError) in try self.anchor.syncFileSystem() }
+      if self.trustsFileSystemSync { return }
+      for partition in self.checkpoints.closedPartitions { try self.syncFiles(of: partition) }
+      try self.names.sync()
     }
   }
 
@@ -286,8 +284,18 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
     let unsynced =
       files.filter { $0.offset >= first }.map { LogFileName.name($0.offset, $0.kind) }
       + names.filter { $0 == LogFileName.partitionMetadata || $0 == LogFileName.leaderEpochCheckpoint }
-    for name in unsynced { try self.disk.open(directory + "/" + name, .readWrite).sync() }
-    try self.disk.syncDirectory(directory)
+    for name in unsynced {
+      let file: Disk.File
+      do throws(DiskError) { file = try self.disk.open(directory + "/" + name, .readWrite) } catch {
+        // It was deleted or moved since the listing.
+        if error.kind == .notFound { continue }
+        throw error
+      }
+      try self.anchorErrors.run { () throws(DiskError) in try file.sync() }
+    }
+    try self.anchorErrors.run { () throws(DiskError) in
+      do throws(DiskError) { try self.disk.syncDirectory(directory) } catch { if error.kind != .notFound { throw error } }
+    }
   }
 
   /// A partition's directory, or this one.

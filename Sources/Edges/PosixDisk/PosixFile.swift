@@ -30,8 +30,7 @@ public final class PosixFile: DiskFile {
 
   deinit {
     // An error of close after writes says nothing that a sync would not have said; and the descriptor is gone either way.
-    _ = close(self.fd)
-    Self.opened.subtract(1, ordering: .relaxed)
+    FileCloser.release(self.fd) { PosixFile.opened.subtract(1, ordering: .relaxed) }
   }
 
   public var descriptor: CInt? { self.fd }

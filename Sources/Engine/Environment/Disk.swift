@@ -92,6 +92,8 @@ public protocol DiskFile: AnyObject, Sendable {
   /// is quicker than a `sync` of each. Of what could not be written it knows from the file's opening on, so that the file has to be
   /// opened before anything is written that counts. Blocks.
   func syncFileSystem() throws(DiskError)
+  /// Whether reading `range` is expected not to wait for the device. Does not wait itself.
+  func isCached(_ range: Range<Int64>) -> Bool
   /// The descriptor for `sendfile`, where there is one. Nil in simulation.
   var descriptor: CInt? { get }
   /// Sets the modification time, in milliseconds since 1970. Best effort: only the file's owner may, and a later time loses no data.
@@ -101,6 +103,10 @@ public protocol DiskFile: AnyObject, Sendable {
 extension DiskFile {
   /// For a disk that keeps no file times.
   public func setModificationTime(_ time: Int64) {}
+}
+
+extension DiskFile {
+  public func isCached(_ range: Range<Int64>) -> Bool { true }
 }
 
 /// What `open` does with a file that is there, or is not.

@@ -23,7 +23,7 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
     var compactedEnds = Table()
     /// Up to where logs may have gaps that they were copied with.
     var gapsEnds = Table()
-    /// What of them a crash is certain to leave: this process has written it, and no write has been begun since.
+    /// What of them a crash is certain to leave: this process has written it, and no write begun since has lowered it.
     var durableGapsEnds: [TopicPartition: Offset] = [:]
     /// A file could not be understood that says below which offsets a log may have gaps.
     var mayMissGaps = false
@@ -123,7 +123,12 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
   ///
   /// - Parameter foreseen: where more will end that come soon, so that this is not written again for each.
   func allowGaps(below end: Offset, foreseen: Offset, in partition: TopicPartition) throws(StorageError) {
-    let isNew = self.tables.withLock { tables in
+    if self.noteGaps(below: end, foreseen: foreseen, in: partition) { try self.write() }
+  }
+
+  /// The part of `allowGaps` that does not block. Returns whether a `write` has to follow.
+  func noteGaps(below end: Offset, foreseen: Offset, in partition: TopicPartition) -> Bool {
+    self.tables.withLock { tables in
       let noted = tables.gapsEnds.offsets[partition] ?? .zero
       // That it is noted is not enough: the write may have failed.
       guard min(noted, tables.durableGapsEnds[partition] ?? .zero) < end else { return false }
@@ -133,7 +138,6 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
       tables.gapsEnds.isChanged = true
       return true
     }
-    if isNew { try self.write() }
   }
 
   func setRecoveryPoint(_ offset: Offset, of partition: TopicPartition) {
@@ -197,7 +201,9 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
   }
 
   /// Forgets a partition, durably: one of the same name that comes later must not inherit anything.
-  func forget(_ partition: TopicPartition) throws(StorageError) {
+  ///
+  /// - Parameter writes: false leaves the files to the next `write` or `forget`.
+  func forget(_ partition: TopicPartition, writes: Bool = true) throws(StorageError) {
     let mustWrite = self.tables.withLock { tables in
       tables.recoveryPoints.set(nil, of: partition)
       tables.logStartOffsets.set(nil, of: partition)
@@ -208,7 +214,7 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
       return tables.isInDoubt || tables.writtenRecoveryPoints[partition] != nil || tables.writtenLogStartOffsets[partition] != nil
         || tables.writtenHighWatermarks[partition] ?? .zero > .zero
     }
-    if mustWrite { try self.write() }
+    if mustWrite, writes { try self.write() }
   }
 
   /// Writes the tables that changed. Blocks.
@@ -229,7 +235,9 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
           if let recovery = taken.0 { tables.writtenRecoveryPoints.merge(recovery) { max($0, $1) } }
           if let starts = taken.1 { tables.writtenLogStartOffsets.merge(starts) { max($0, $1) } }
           if let marks = taken.2 { tables.writtenHighWatermarks.merge(marks) { max($0, $1) } }
-          if taken.4 != nil { tables.durableGapsEnds = [:] }
+          if let gaps = taken.4 {
+            for (partition, end) in tables.durableGapsEnds { tables.durableGapsEnds[partition] = gaps[partition].map { min($0, end) } }
+          }
           return taken
         }
         do throws(DiskError) {

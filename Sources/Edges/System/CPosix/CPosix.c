@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <sys/socket.h>
 #include <sys/statvfs.h>
+#include <sys/uio.h>
 #ifdef __linux__
 #include <sys/timex.h>
 #include <sys/vfs.h>
@@ -87,6 +88,18 @@ int64_t apus_clock_error(void) {
   return standing == TIME_ERROR || (state.status & STA_UNSYNC) ? -1 : state.maxerror;
 #else
   return -2;
+#endif
+}
+
+int apus_is_cached(int fd, int64_t offset) {
+#ifdef RWF_NOWAIT
+  char byte;
+  struct iovec vector = {&byte, 1};
+  return preadv2(fd, &vector, 1, offset, RWF_NOWAIT) >= 0 || errno != EAGAIN;
+#else
+  (void)fd;
+  (void)offset;
+  return 1;
 #endif
 }
 

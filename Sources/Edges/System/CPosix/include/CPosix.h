@@ -21,6 +21,9 @@ int apus_lock_records(int fd);
 /// Bytes that the file system which holds `path` has in all, and those an unprivileged process can still write. 0, or -1 with errno.
 int apus_space(const char *path, int64_t *total, int64_t *usable);
 
+/// 0 if reading the byte at `offset` would wait for the device. 1 otherwise, also where the system cannot tell.
+int apus_is_cached(int fd, int64_t offset);
+
 /// Ends all connections and listeners of this process, and leaves its files alone. A signal handler may call it.
 void apus_shut_sockets(void);
 

@@ -16,6 +16,9 @@ READY = re.compile(r"^apus ready node=(?P<node>\d+) listen=(?P<listen>\S+) clust
 class Apus:
     """`apus start`, from the ready line to its exit."""
 
+    # Upgrade tests set another one on an instance.
+    binary = BINARY
+
     def __init__(self, data, settings=None, listen="127.0.0.1:0", environment=None, wrapper=(), arguments=()):
         self.data = Path(data)
         self.settings = dict(settings or {})
@@ -32,7 +35,7 @@ class Apus:
 
     def spawn(self):
         """Starts the process without waiting for it: a node of a cluster is not ready before others are there."""
-        command = [*self.wrapper, str(BINARY), "start"]
+        command = [*self.wrapper, str(self.binary), "start"]
         if "log.dirs" not in self.settings:
             command += ["--data", str(self.data)]
         if self.listen:

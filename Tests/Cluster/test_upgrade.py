@@ -1,0 +1,156 @@
+"""Compatibility with commit 309f17b: its data directories open, and its nodes work in one cluster with current ones."""
+
+import os
+import subprocess
+from contextlib import closing
+
+import pytest
+from confluent_kafka import TopicPartition
+from confluent_kafka.admin import ConfigResource
+
+import first_release as old
+from apus_process import BINARY, Apus, apus
+from batches import batch, produce
+from cluster import Cluster
+from probe import CLIENTS, Probe, check
+from test_librdkafka import admin_for, create, producer_for, read, send
+from test_storage import SOON, alter, wait_until
+
+
+@pytest.fixture
+def old_data(tmp_path):
+    subprocess.run(["tar", "-xzf", old.ARCHIVE, "-C", tmp_path], check=True)
+    return tmp_path / "data"
+
+
+@pytest.fixture
+def old_binary():
+    assert "OLD_BROKER_BINARY" in os.environ, "set OLD_BROKER_BINARY to the path that Tests/Cluster/build-first-release.sh prints"
+    return os.environ["OLD_BROKER_BINARY"]
+
+
+def pairs(broker, topic, count):
+    return [(message.key(), message.value()) for message in read(broker, topic, count)]
+
+
+def values(broker, topic):
+    """Read with Apus's client, which decodes every LZ4 batch that the first release accepted."""
+    return apus("consume", topic, "--from-beginning", "--exit-at-end", "--bootstrap", broker.address, text=False).stdout.splitlines()
+
+
+def configs(broker, kind, name):
+    admin, resource = admin_for(broker), ConfigResource(kind, name)
+    return {(key, entry.value) for key, entry in admin.describe_configs([resource])[resource].result(30).items()}
+
+
+def committed_offset(broker, group):
+    with closing(old.consumer_for(broker, group)) as consumer:
+        return consumer.committed([TopicPartition("sealed", 0)], 60)[0].offset
+
+
+@pytest.mark.parametrize("shutdown", ["clean", "unclean"])
+def test_a_data_directory_of_the_first_release_opens_whole(start, old_data, shutdown):
+    assert list(old_data.glob("sealed-0/*.log.zst")) and list(old_data.glob("__cluster_metadata-0/*.checkpoint"))
+    apus("log", "verify", old_data)
+    if shutdown == "unclean":
+        (old_data / ".kafka_cleanshutdown").unlink()
+    broker = start(old.SETTINGS)
+
+    assert pairs(broker, "sealed", len(old.SEALED)) == old.SEALED
+    assert [(each.offset(), each.key(), each.value()) for each in read(broker, "compacted", 4)] == old.COMPACTED
+    assert {group: committed_offset(broker, group) for group in old.GROUP_OFFSETS} == old.GROUP_OFFSETS
+    assert old.BROKER_CONFIG in configs(broker, "broker", str(broker.node))
+    for topic, config in old.TOPICS.items():
+        assert config.items() <= configs(broker, "topic", topic)
+    with closing(old.consumer_for(broker, "none")) as consumer:
+        assert consumer.offsets_for_times([TopicPartition("sealed", 0, old.FIRST_TIMESTAMP + 33)], 60)[0].offset == 33
+
+    producer = producer_for(broker, **{"transactional.id": "writer"})
+    producer.init_transactions(60)
+    producer.begin_transaction()
+    send(producer, "transactions", [(None, b"new", None)])
+    producer.commit_transaction(60)
+    for level, expected in (("read_committed", [b"committed", b"committed again", b"new"]), ("read_uncommitted", old.TRANSACTIONS)):
+        assert [each.value() for each in read(broker, "transactions", 3, **{"isolation.level": level})] == expected
+
+    assert broker.stop() == 0
+    broker.drain()
+    assert not [line for line in broker.log if any(word in line for word in ("corrupt", "rebuilt", "ignored", "stray"))]
+    (old_data / "flight-20260101T000000000Z.log").write_text("A flight recording is not a segment.\n")
+    apus("log", "verify", old_data)
+
+
+def test_stored_lz4_batches_are_read_and_compacted(start, old_data):
+    broker = start(old.SETTINGS)
+    assert values(broker, "lz4") == [value for _, value in old.LZ4]
+    assert produce(broker, "lz4", batch([(b"c", b"new")], old.FIRST_TIMESTAMP + 2000)) == 0
+    alter(broker, "lz4", cleanup_policy="compact")
+    wait_until("compacted", lambda: values(broker, "lz4") == [b"linked", b"concatenated", b"new"])
+
+
+def test_an_old_sealed_segment_with_a_corrupt_seek_table_is_read(start, old_data):
+    segment = min(old_data.glob("sealed-0/*.log.zst"))
+    segment.write_bytes(segment.read_bytes()[:-20] + bytes(20))
+    assert pairs(start(old.SETTINGS), "sealed", len(old.SEALED)) == old.SEALED
+
+
+@pytest.mark.long
+def test_the_first_release_reads_newly_sealed_segments(tmp_path, old_binary):
+    with Apus(tmp_path / "data", old.SETTINGS) as broker:
+        create(broker, "sealed", config=old.TOPICS["sealed"])
+        old.write_sealed(broker)
+        assert broker.stop() == 0
+        broker.binary = old_binary
+        assert pairs(broker.start(), "sealed", len(old.SEALED)) == old.SEALED
+
+
+def wait_for_progress(nodes, load):
+    def counts():
+        return [sum(moment > 0 for moment in partition.acknowledged) for partition in load.partitions.values()]
+
+    before = counts()
+    nodes.wait_until(lambda: all(now >= then + 200 for then, now in zip(before, counts(), strict=True)), "all partitions accept writes")
+
+
+@pytest.mark.long
+@pytest.mark.serial
+@pytest.mark.parametrize("controller", ["first", "last"])
+def test_a_rolling_upgrade_under_load_loses_nothing(tmp_path, old_binary, controller):
+    nodes = Cluster(tmp_path, settings={**SOON, "min.insync.replicas": 2, "log.retention.ms": -1, "offsets.topic.num.partitions": 3})
+    for node in nodes.nodes.values():
+        node.binary = old_binary
+    with nodes:
+        nodes.apus("topic", "create", "sealed", "--partitions", 3, *(f"--config={k}={v}" for k, v in old.TOPICS["sealed"].items()))
+        nodes.apus("topic", "create", "lz4", "--partitions", 1)
+        nodes.wait_replicated("sealed")
+        with closing(old.consumer_for(nodes.nodes[1], "group")) as consumer:
+            consumer.commit(offsets=[TopicPartition("sealed", 0, 5)], asynchronous=False)
+        active = nodes.controller()
+        order = sorted(nodes.nodes, key=lambda number: number == active, reverse=controller == "first")
+        load = Probe(nodes.bootstrap, "sealed", range(3), CLIENTS["idempotent"]).start()
+        try:
+            for number in order:
+                wait_for_progress(nodes, load)
+                node = nodes.nodes[number]
+                assert node.stop() == 0, node.log_text()
+                if number == order[0]:
+                    # The upgraded node has to replicate these from an old one.
+                    wait_for_progress(nodes, load)
+                    old.write_lz4(nodes.nodes[nodes.leader("lz4", 0)])
+                node.binary = BINARY
+                nodes.start(number)
+                nodes.apus("topic", "create", f"after-{number}", "--partitions", 3, bootstrap=node.address)
+                for topic in ("sealed", "lz4", f"after-{number}"):
+                    nodes.wait_replicated(topic)
+                # Old nodes now follow upgraded leaders too.
+                nodes.apus("cluster", "elect", "--preferred", "--all")
+            wait_for_progress(nodes, load)
+        finally:
+            load.stop()
+
+        totals = check(load, nodes.bootstrap, "sealed", once=True)
+        assert not load.errors() and totals["acknowledged"] == totals["sent"] == totals["stored"]
+        assert committed_offset(nodes.nodes[1], "group") == 5
+        assert values(nodes.nodes[1], "lz4") == [value for _, value in old.LZ4]
+        assert len({(node.data / f"lz4-0/{0:020}.log").read_bytes() for node in nodes.nodes.values()}) == 1
+        assert all(list(node.data.glob("sealed-*/*.log.zst")) for node in nodes.nodes.values())

@@ -97,7 +97,8 @@ extension ControllerDriver {
       case .probe(let id, let epoch, _):
         guard let active = state.active else { continue }
         let address = self.address(of: id, active.machine.image)
-        aftermath.append { self.probe(id, epoch, at: address, attemptsLeft: Self.probeAttempts) }
+        let fallback = self.fallbackAddress(of: id, active.machine.image)
+        aftermath.append { self.probe(id, epoch, at: address, fallback: fallback, attemptsLeft: Self.probeAttempts) }
       }
     }
   }
@@ -106,7 +107,19 @@ extension ControllerDriver {
   private func address(of id: NodeID, _ image: MetadataImage) -> NodeAddress? {
     guard let broker = image.broker(id) else { return nil }
     let endpoint = broker.endpoints.first { $0.name == self.setup.interBrokerListener } ?? broker.endpoints.first
+    // An address that several brokers advertise, such as localhost:9092, does not identify this one.
+    if let endpoint, let fallback = self.fallbackAddress(of: id, image),
+      image.brokers.contains(where: { $0.nodeID != id && $0.endpoints.contains(endpoint) })
+    {
+      return fallback
+    }
     return endpoint.map { NodeAddress(host: $0.host, port: $0.port) }
+  }
+
+  /// See `BrokerConfig.interBrokerFallbackName`.
+  private func fallbackAddress(of id: NodeID, _ image: MetadataImage) -> NodeAddress? {
+    guard let name = self.setup.broker.interBrokerFallbackName, let endpoint = image.broker(id)?.endpoint(name) else { return nil }
+    return NodeAddress(host: endpoint.host, port: endpoint.port)
   }
 
   var probeTimeout: Duration { self.setup.probeTimeout + self.quorum.networkAllowance }
@@ -115,7 +128,10 @@ extension ControllerDriver {
   private static var probePause: Duration { .milliseconds(5) }
 
   /// Connects anew, since an old connection says nothing of now, and asks which incarnation answers.
-  private func probe(_ id: NodeID, _ epoch: BrokerEpoch, at address: NodeAddress?, attemptsLeft: Int) {
+  /// A refusal counts only if the broker does not respond at `fallback` either; `wasRefused` carries it over to that attempt.
+  private func probe(
+    _ id: NodeID, _ epoch: BrokerEpoch, at address: NodeAddress?, fallback: NodeAddress?, wasRefused: Bool = false, attemptsLeft: Int
+  ) {
     guard let address else { return self.told(.probeFailed(id, epoch, .unanswered)) }
     let peer = self.peer(address)
     peer.call(ApiVersionsRequest(clientSoftwareName: Self.softwareName, clientSoftwareVersion: "0"), timeout: self.probeTimeout) {
@@ -124,14 +140,17 @@ extension ControllerDriver {
       switch result {
       case .success(let response) where response.brokerIncarnationId != .zero:
         self.told(.probeAnswered(id, epoch, incarnationID: response.brokerIncarnationId))
+      case .failure(.disconnected(.refused)) where fallback != nil:
+        self.probe(id, epoch, at: fallback, fallback: nil, wasRefused: true, attemptsLeft: 1)
       case .failure(.disconnected(.refused)): self.told(.probeFailed(id, epoch, .refused))
       // Its name may take a moment to be looked up, and until then a refusal may be another host's.
-      case .failure(.disconnected(.unreachable)) where attemptsLeft > 1: self.probe(id, epoch, at: address, attemptsLeft: attemptsLeft - 1)
+      case .failure(.disconnected(.unreachable)) where attemptsLeft > 1:
+        self.probe(id, epoch, at: address, fallback: fallback, attemptsLeft: attemptsLeft - 1)
       case .failure(.disconnected(.closedByPeer)) where attemptsLeft > 1:
         _ = self.environment.scheduleControl(after: Self.probePause) {
-          self.probe(id, epoch, at: address, attemptsLeft: attemptsLeft - 1)
+          self.probe(id, epoch, at: address, fallback: fallback, attemptsLeft: attemptsLeft - 1)
         }
-      case .success, .failure: self.told(.probeFailed(id, epoch, .unanswered))
+      case .success, .failure: self.told(.probeFailed(id, epoch, wasRefused ? .refused : .unanswered))
       }
     }
   }
@@ -194,12 +213,13 @@ extension ControllerDriver {
     guard let image = state.active?.machine.image else { return }
     for (replica, questions) in asked.ordered(by: { $0.key < $1.key }) {
       let (address, epoch) = (self.address(of: replica, image), image.broker(replica)?.epoch)
-      aftermath.append { self.ask(replica, epoch, at: address, questions) }
+      let fallback = self.fallbackAddress(of: replica, image)
+      aftermath.append { self.ask(replica, epoch, at: address, fallback: fallback, questions) }
     }
   }
 
   /// Asks a replica for the ends of its logs. It need not lead, so that of Kafka's requests only GetReplicaLogInfo will do.
-  private func ask(_ replica: NodeID, _ epoch: BrokerEpoch?, at address: NodeAddress?, _ questions: [LogQuestion]) {
+  private func ask(_ replica: NodeID, _ epoch: BrokerEpoch?, at address: NodeAddress?, fallback: NodeAddress?, _ questions: [LogQuestion]) {
     guard let address else { return self.hear([:], [], of: replica, questions) }
     let now = questions.prefix(UncleanElections.questionsMax), later = Array(questions.dropFirst(UncleanElections.questionsMax))
     let byTopic = Dictionary(grouping: now, by: { $0.partition.topicID }).ordered { $0.key < $1.key }
@@ -208,6 +228,7 @@ extension ControllerDriver {
     let peer = self.peer(address)
     peer.call(request, timeout: self.probeTimeout) { result in
       peer.close()
+      if case .failure = result, let fallback { return self.ask(replica, epoch, at: fallback, fallback: nil, questions) }
       var ends: [TopicIDPartition: UncleanElections.LogEnd] = [:]
       var withoutLog: Set<TopicIDPartition> = []
       // Another incarnation than the one that was asked may have lost its logs' ends, and is asked anew once it is registered.
@@ -224,7 +245,7 @@ extension ControllerDriver {
         }
       }
       self.hear(ends, withoutLog, of: replica, Array(now))
-      if !later.isEmpty { self.ask(replica, epoch, at: address, later) }
+      if !later.isEmpty { self.ask(replica, epoch, at: address, fallback: fallback, later) }
     }
   }
 

@@ -199,7 +199,11 @@ extension ClusterWorld {
     // Another controller that took over meanwhile knows nothing of the stop.
     for (partition, before) in known where self.counts["controller change"] == changeCount {
       let there = before.assignedReplicas.filter { present.contains($0) && self.image.isActive($0) }
-      guard there.count * 2 > before.assignedReplicas.count, there.contains(where: { isWhole($0, partition, before) }) else { continue }
+      // A replica that is being added may be empty, so it does not count towards the majority that compares logs.
+      let original = before.assignedReplicas.filter { !before.addingReplicas.contains($0) }
+      let witnesses = original.isEmpty ? before.assignedReplicas : original
+      guard there.count(where: witnesses.contains) * 2 > witnesses.count, there.contains(where: { isWhole($0, partition, before) })
+      else { continue }
       self.count("led after a loss of power")
       let after = self.image.partition(partition)!
       if !after.hasLeader { self.fail("\(partition): nobody leads, and \(there) are there; it was \(before), and is \(after)") }

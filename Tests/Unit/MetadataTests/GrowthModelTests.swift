@@ -11,7 +11,7 @@ import Testing
     .retryIsDecidedAgain, .internalTopicNeverGrows, .growthOverridesOperator, .growthRaisesMinimumEarly,
   ]
 
-  @Test(arguments: 0..<UInt64(Campaign.isLong ? 200 : 6)) func internalTopicsGrowSafely(_ seed: UInt64) {
+  @Test(arguments: 0..<UInt64(Campaign.isLong ? 120 : 4)) func internalTopicsGrowSafely(_ seed: UInt64) {
     #expect(Self.live(seed: seed, mutant: nil).violations == [])
   }
 

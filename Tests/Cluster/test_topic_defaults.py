@@ -34,6 +34,11 @@ class DedicatedCluster(Cluster):
             self.nodes[number].spawn()
         for number in numbers:
             self.nodes[number].wait_until_ready()
+        # A broker can be ready just before it lists itself, and librdkafka's admin client stalls on an empty list.
+        self.wait_until(lambda: self.broker_count() > 0, "a broker is listed")
+
+    def broker_count(self):
+        return struct.unpack_from(">i", self.request(header(3, 1) + struct.pack(">i", 0)))[0]
 
     @property
     def bootstrap(self):

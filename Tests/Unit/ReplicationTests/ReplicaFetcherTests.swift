@@ -91,6 +91,15 @@ struct ReplicaFetcherTests {
     #expect(fetcher.machine.nextDeadline == nil)
   }
 
+  @Test("A partition that returns at the same position, as after a move between log directories, is requested again")
+  func returnAtSamePosition() {
+    var fetcher = FetcherHarness()
+    fetcher.open(2)
+    fetcher.does(.removed(1), .ready(1, position(0), notBefore: nil))
+    let plan = fetcher.does(fetcher.answered([]))
+    #expect(plan?.keys == [1] && plan?.forgotten == [])
+  }
+
   @Test("The next request waits a little for partitions that are being flushed, and then goes without them")
   func patience() {
     var fetcher = FetcherHarness()

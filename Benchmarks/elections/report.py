@@ -160,6 +160,12 @@ for {at("lease", "slow-clock", "two_write_ms_per_run")} ms. Fencing tokens reduc
 {at("lease-fenced", "slow-clock", "two_believe_ms_per_run")} ms. That zero holds by definition: the model assumes that the storage knows the
 newest token.
 
+**Slow disks.** When a sync takes 400 ms, the median election takes {at("raft", "very-slow-disk", "takeover_p50_ms")} ms with Raft,
+{at("paxos", "very-slow-disk", "takeover_p50_ms")} ms with Multi-Paxos and {at("zookeeper", "very-slow-disk", "takeover_p50_ms")} ms with
+ZooKeeper's election. Bully and Ring write nothing. A lease cannot be renewed once a sync exceeds the request timeout: with 100 ms syncs
+there is no leader for {at("lease", "slow-disk", "leaderless_ms_per_run")} ms per run. That is a limit of these
+short timeouts, not of leases.
+
 **Bully as a fallback.** Raft has no leader while a majority is down: {at("raft", "majority-lost", "leaderless_ms_per_run")} ms per run.
 With Bully as a fallback, a node takes over after {at("raft-bully", "majority-lost", "takeover_p50_ms")} ms. But an isolated leader then also
 keeps writing alongside the majority's leader, for {at("raft-bully", "leader-isolated", "two_write_ms_per_run")} ms, against

@@ -64,6 +64,15 @@ def test_real_processes(monkeypatch):
     assert rows[2]["scenario"] == "leader-paused" and rows[2]["takeover_p50_ms"] > 120
 
 
+@pytest.mark.long
+@pytest.mark.serial
+def test_real_processes_with_slow_disks():
+    done = elections(
+        "compare", "--backend", "process", "--algorithms", "paxos", "--scenarios", "very-slow-disk", "--nodes", 3, "--seeds", 1, "--json")
+    assert done.returncode == 0, done.stderr
+    assert json.loads(done.stdout)["takeover_p50_ms"] >= 400, "an election waits for a sync"
+
+
 @pytest.mark.parametrize("arguments, message", [
     (["compare", "--algorithms", "raft,buly"], "unknown algorithm 'buly'.*did you mean bully?"),
     (["compare", "--scenarios", "leader-crush"], "unknown scenario 'leader-crush'.*did you mean leader-crash?"),

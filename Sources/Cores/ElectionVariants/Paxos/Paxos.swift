@@ -52,6 +52,7 @@ public struct Paxos: ElectionAlgorithm {
   private var lastToken = PersistToken.none
   /// The promise is not on disk yet.
   private var pending: PersistToken?
+  private var preparedAt = Instant.origin
   private var generator: SeededGenerator
   private var reported: LeaderClaim?
   private static let rankBits = 16
@@ -99,7 +100,7 @@ public struct Paxos: ElectionAlgorithm {
     case .received(let message, let peer): self.receive(message, from: peer, now, &effects)
     case .timerFired: self.advance(now, &effects)
     case .peerGone(let peer): if case .following(peer, _) = self.role { self.pause(now) }
-    case .saved(let token): if token == self.pending { self.pending = nil }
+    case .saved(let token): if token == self.pending { self.promiseSaved(now) }
     }
     if self.leaderClaim != self.reported {
       self.reported = self.leaderClaim
@@ -152,6 +153,18 @@ public struct Paxos: ElectionAlgorithm {
     effects.append(.save(Saved(promised: ballot), self.lastToken))
   }
 
+  /// Timeouts count from here, because the messages that waited for the save leave only now.
+  private mutating func promiseSaved(_ now: Instant) {
+    self.pending = nil
+    switch self.role {
+    case .preparing(let promisedBy, _):
+      // An acceptor may finish an earlier save before it saves this promise.
+      self.role = .preparing(promisedBy: promisedBy, deadline: now + self.settings.answerTimeout + (now - self.preparedAt) * 2)
+    case .following(nil, _): self.follow(nil, now)
+    case .idle, .following, .pausing, .leading: break
+    }
+  }
+
   private mutating func follow(_ leader: NodeID?, _ now: Instant) {
     self.role = .following(leader, SilenceDetector(timeout: self.settings.silenceTimeout, heard: now))
   }
@@ -162,6 +175,9 @@ public struct Paxos: ElectionAlgorithm {
     guard let deadline = self.nextDeadline, now >= deadline else { return }
     switch self.role {
     case .idle: break
+    case .preparing(let promisedBy, _) where self.pending != nil:
+      self.role = .preparing(promisedBy: promisedBy, deadline: now + self.settings.answerTimeout)
+    case .following(nil, _) where self.pending != nil: self.follow(nil, now)
     case .following, .preparing: self.pause(now)
     case .pausing: self.prepare(now, &effects)
     case .leading(_, let heard):
@@ -181,6 +197,7 @@ public struct Paxos: ElectionAlgorithm {
     let round = (self.highest >> Self.rankBits) + 1
     self.promise(round << Self.rankBits | Int64(self.settings.rank(of: self.settings.node)), &effects)
     self.highest = self.promisedBallot
+    self.preparedAt = now
     self.role = .preparing(promisedBy: [], deadline: now + self.settings.answerTimeout)
     for peer in self.settings.others { effects.append(.send(.prepare(self.promisedBallot), to: peer, after: self.pending)) }
     if self.settings.majority == 1 { self.lead(now, &effects) }

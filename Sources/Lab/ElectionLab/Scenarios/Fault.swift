@@ -36,6 +36,8 @@ public enum Fault: Hashable, Sendable {
   case delay(perMille: Int, upTo: Duration)
   /// How much too fast its clock is, in parts per million; never as slow as to stand still.
   case drift(Target, partsPerMillion: Int64)
+  /// From now on every sync takes this much longer, on all nodes. Writes that wait for the disk share one sync.
+  case slowDisks(by: Duration)
 }
 
 /// Faults that happen at one moment of a scenario.

@@ -66,6 +66,8 @@ public protocol ElectionCluster {
   mutating func pause(_ node: Int)
   mutating func resume(_ node: Int)
   mutating func setDrift(_ node: Int, partsPerMillion: Int64)
+  /// Applies to all nodes, also after a restart.
+  mutating func setSyncDelay(_ delay: Duration)
 
   mutating func run(until end: Instant)
   /// The same, until there is an agreed leader. False if there was none by `end`.
@@ -195,6 +197,9 @@ extension ElectionCluster {
       self.observer.note("\(perMille / 10) % of all messages are delayed", nodes: [])
       (self.network.quality.tailPerMille, self.network.quality.tail) = (perMille, longest)
       self.wiresChanged()
+    case .slowDisks(let delay):
+      self.observer.note("every sync takes \(delay.wholeMilliseconds) ms longer", nodes: [])
+      self.setSyncDelay(delay)
     case .drift(let target, let partsPerMillion):
       let nodes = self.nodes(target, &generator)
       self.observer.note("clock drifts", nodes: nodes)

@@ -88,7 +88,15 @@ public struct Scenario: Sendable {
         FaultStep(.after(unit * 10), [.restartAll]),
       ]
     },
+    Self.slowDisk("slow-disk", percent: 20), Self.slowDisk("very-slow-disk", percent: 80),
   ]
+
+  /// The disks stay slow until the end.
+  private static func slowDisk(_ name: String, percent: Int) -> Scenario {
+    Scenario(name, "every sync takes \(percent) % of the failure detection timeout, and the leader is killed", tail: 40) { _, unit, _ in
+      [FaultStep(.after(.zero), [.slowDisks(by: unit * percent / 100), .kill(.leader)], isMeasured: true)]
+    }
+  }
 
   private static func loss(_ name: String, percent: Int) -> Scenario {
     Scenario(name, "\(percent) % of all messages are lost", tail: 0) { _, unit, _ in

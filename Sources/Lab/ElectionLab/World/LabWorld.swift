@@ -34,6 +34,8 @@ struct LabWorld<Algorithm: ElectionAlgorithm>: ElectionCluster {
     var clockSince = Instant.origin
     var clockThen = Instant.origin
     var diskFreeAt = Instant.origin
+    /// When the sync begins that ends at `diskFreeAt`.
+    var lastSyncAt = Instant.origin
     /// Whether it has a machine.
     var isAlive: Bool { self.condition == .running || self.condition == .paused }
   }
@@ -48,6 +50,7 @@ struct LabWorld<Algorithm: ElectionAlgorithm>: ElectionCluster {
   private let maker: Maker
   private var effects: [Algorithm.Effect] = []
   private var bytes = MessageBytes()
+  private var syncDelay = Duration.zero
   /// How long a write takes until it is on disk.
   private static var diskLatency: ClosedRange<Int64> { 200_000...1_000_000 }
 
@@ -185,9 +188,12 @@ struct LabWorld<Algorithm: ElectionAlgorithm>: ElectionCluster {
 
   private mutating func save(_ node: Int, _ saved: Algorithm.Saved, _ token: PersistToken) {
     let latency = Duration.nanoseconds(Int64.random(in: Self.diskLatency, using: &self.generator))
-    // One write after the other.
-    let done = max(self.now, self.nodes[node].diskFreeAt) + latency
-    self.nodes[node].diskFreeAt = done
+    // One sync after the other. On a slow disk, a write joins a sync that has not begun.
+    if self.syncDelay == .zero || self.nodes[node].lastSyncAt <= self.now {
+      self.nodes[node].lastSyncAt = max(self.now, self.nodes[node].diskFreeAt)
+      self.nodes[node].diskFreeAt = self.nodes[node].lastSyncAt + latency + self.syncDelay
+    }
+    let done = self.nodes[node].diskFreeAt
     self.queue.add(.saved(saved, token, by: node, life: self.nodes[node].life), at: done)
   }
 
@@ -245,6 +251,8 @@ struct LabWorld<Algorithm: ElectionAlgorithm>: ElectionCluster {
     self.nodes[node].clockSince = self.now
     self.nodes[node].drift = partsPerMillion
   }
+
+  mutating func setSyncDelay(_ delay: Duration) { self.syncDelay = delay }
 
   mutating func wiresChanged() { self.look(at: 0) }
 

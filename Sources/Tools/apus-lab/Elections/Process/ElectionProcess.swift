@@ -30,6 +30,10 @@ final class ElectionProcess<Algorithm: ElectionAlgorithm>: Sendable {
     var lossPerMille = 0
     var tailPerMille = 0
     var tail = Duration.zero
+    var syncDelay = Duration.zero
+    var lastQueued = PersistToken.none
+    /// The writes up to this one have waited for a delayed sync.
+    var lastDelayed = PersistToken.none
     /// What its clock is too fast by, since it showed `clockThen` at `clockSince`.
     var partsPerMillion = 0.0
     var clockSince = Instant.origin
@@ -71,7 +75,7 @@ final class ElectionProcess<Algorithm: ElectionAlgorithm>: Sendable {
   // MARK: - What is wrong with its wires
 
   /// `cut HEARS-NOT IS-NOT-HEARD-BY`, each ids by commas or `-`; `wires LOSS TAIL NANOSECONDS`, both per mille; `drift PARTS-PER-MILLION`;
-  /// `count`: say how much was sent.
+  /// `disk NANOSECONDS`: the delay of each sync; `count`: say how much was sent.
   func obey(_ line: String) {
     let words = line.split(separator: " ").map(String.init)
     @Sendable func nodes(_ text: String) -> Set<NodeID> { Set(text.split(separator: ",").compactMap { Int32($0) }.map { NodeID($0) }) }
@@ -85,6 +89,7 @@ final class ElectionProcess<Algorithm: ElectionAlgorithm>: Sendable {
         case "drift" where words.count == 2:
           (state.clockThen, state.clockSince) = (self.clock(state), ElectionClock.now)
           state.partsPerMillion = Double(words[1]) ?? 0
+        case "disk" where words.count == 2: state.syncDelay = .nanoseconds(Int64(words[1]) ?? 0)
         default: state.reported = nil
         }
       }
@@ -149,7 +154,9 @@ final class ElectionProcess<Algorithm: ElectionAlgorithm>: Sendable {
     var bytes = MessageBytes()
     saved.write(to: &bytes)
     let data = Data(bytes.bytes)
+    self.state.withLock { $0.lastQueued = token }
     self.disk.async {
+      self.delaySync(of: token)
       let (path, new) = (self.statePath, self.statePath + ".new")
       guard FileManager.default.createFile(atPath: new, contents: data), let file = FileHandle(forUpdatingAtPath: new) else {
         return StandardError.line("cannot write \(new)")
@@ -170,6 +177,16 @@ final class ElectionProcess<Algorithm: ElectionAlgorithm>: Sendable {
         self.step(.saved(token))
       }
     }
+  }
+
+  /// Blocks the disk's queue. All writes that are queued now share the delay.
+  private func delaySync(of token: PersistToken) {
+    let delay: Duration = self.state.withLock { state in
+      guard token > state.lastDelayed else { return .zero }
+      state.lastDelayed = state.lastQueued
+      return state.syncDelay
+    }
+    if delay > .zero { Thread.sleep(forTimeInterval: delay / .seconds(1)) }
   }
 
   // MARK: - Wires

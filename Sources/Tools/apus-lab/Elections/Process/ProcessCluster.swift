@@ -37,6 +37,7 @@ struct ProcessCluster: ElectionCluster {
   private let directory: URL
   private let ports: [Int]
   private var problem: String?
+  private var syncDelay = Duration.zero
 
   /// Plays one scenario on new processes.
   static func run(_ contender: Contender, _ scenario: Scenario, _ settings: LabSettings, seed: UInt64) throws -> LabResult {
@@ -90,6 +91,7 @@ struct ProcessCluster: ElectionCluster {
       return
     }
     self.nodes[node] = Node(process: process, input: input.fileHandleForWriting, condition: .running)
+    self.setSyncDelay(self.syncDelay)
     self.tellWires()
   }
 
@@ -135,6 +137,11 @@ struct ProcessCluster: ElectionCluster {
   }
 
   mutating func setDrift(_ node: Int, partsPerMillion: Int64) { self.tell(node, "drift \(partsPerMillion)") }
+
+  mutating func setSyncDelay(_ delay: Duration) {
+    self.syncDelay = delay
+    for node in self.nodes.indices { self.tell(node, "disk \(delay.wholeNanoseconds)") }
+  }
 
   mutating func wiresChanged() {
     self.tellWires()

@@ -6,6 +6,7 @@ import sys
 import pytest
 
 from apus_process import ROOT
+from test_conditions import REGRESSIONS
 from test_seeds import OPEN, SEEDS
 
 SWEEP = ROOT / "Tests/Sweep"
@@ -72,6 +73,15 @@ def test_later_seeds_have_all_faults(sweep, tmp_path):
     assert "--seed 9025299 --seconds 75 --load mixed\n" in told and "--seed 9025300 --seconds 75 --load mixed --faults all\n" in told
 
 
+def test_later_chunks_have_lasting_conditions(sweep, tmp_path):
+    (tmp_path / "worker").write_text(WORKER.replace("9_000_007", "9_296_199, 9_296_250, 9_296_300"))
+    (tmp_path / "tally.tsv").write_text("first_seed\tseeds\tcommit\tleast_virtual_seconds\tfailed\n9296150\t0\tabc\t63\t\n")
+    output = sweep("run", "--seeds", "200").stdout
+    assert "--seed 9296199 --seconds 75 --load mixed --faults all\n" in output
+    assert "--seed 9296250 --seconds 75 --load varied --faults all --conditions slow-sync\n" in output
+    assert "--seed 9296300 --seconds 75 --load mixed --faults all --conditions log-dirs\n" in output
+
+
 def test_a_worker_that_never_works_counts_for_nothing(sweep, tmp_path):
     (tmp_path / "worker").write_text("#!/bin/sh\nexit 3\n")
     done = sweep("run")
@@ -98,4 +108,4 @@ def test_builds_that_differ_are_found_out(sweep, tmp_path):
 
 def test_every_seed_that_ever_failed_is_pinned():
     rows = [line.split("\t") for line in (SWEEP / "tally.tsv").read_text().splitlines()[1:]]
-    assert {int(seed) for row in rows for seed in row[-1].split()} <= {seed for seed, *_ in SEEDS + OPEN}
+    assert {int(seed) for row in rows for seed in row[-1].split()} <= {seed for seed, *_ in SEEDS + OPEN + REGRESSIONS}

@@ -29,6 +29,9 @@ ROOT = HERE.parent.parent
 FIRST_SEED = 9_000_000
 # Earlier seeds had the usual faults only, and are shown again with those.
 FIRST_WITH_ALL_FAULTS = 9_025_300
+# From this seed on, chunks take turns in these. Their number is coprime to ten, so each meets every kind of cluster.
+FIRST_WITH_CONDITIONS = 9_296_200
+CONDITIONS = ["", "slow-sync", "log-dirs", "", "slow-network,slow-sync", "log-dirs,retention", "", "slow-network", "retention"]
 # Seeds of one process, and of one kind of cluster.
 CHUNK = 50
 COLUMNS = ["first_seed", "seeds", "commit", "least_virtual_seconds", "failed"]
@@ -40,7 +43,9 @@ def options_of(seed):
     """Of ten chunks one has five nodes, and one has controllers apart from its brokers."""
     cluster = {4: ["--nodes", "5"], 9: ["--roles", "separate"]}.get(seed // CHUNK % 10, [])
     faults = ["--faults", "all"] if seed >= FIRST_WITH_ALL_FAULTS else []
-    return ["--seed", str(seed), "--seconds", "75", "--load", "mixed", *cluster, *faults]
+    names = CONDITIONS[(seed - FIRST_WITH_CONDITIONS) // CHUNK % len(CONDITIONS)] if seed >= FIRST_WITH_CONDITIONS else ""
+    conditions = ["--conditions", names] if names else []
+    return ["--seed", str(seed), "--seconds", "75", "--load", "varied" if "slow" in names else "mixed", *cluster, *faults, *conditions]
 
 
 def run_seeds(worker, first, count):

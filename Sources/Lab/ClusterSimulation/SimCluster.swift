@@ -18,6 +18,8 @@ final class SimCluster: Sendable {
   let brokers: [SimNode]
   let admin: SimAdmin
   let producers: [SimProducer]
+  /// Writes only when a checker asks it to.
+  let probe: SimProducer
   let consumers: [SimConsumer]
   /// A group of each protocol, where there are any.
   let groups: [GroupBook]
@@ -28,6 +30,7 @@ final class SimCluster: Sendable {
   let ledgerReader: SimCommittedReader?
   let quorumCheck: QuorumCheck
   let metadataCheck: MetadataCheck
+  let retentionCheck: RetentionCheck
   /// The machines of the clients.
   let clientMachines: [Int]
   private let clientEnvironments: [WorldNode]
@@ -52,6 +55,7 @@ final class SimCluster: Sendable {
     let brokers = self.nodes.filter(\.settings.isBroker)
     self.brokers = brokers
     self.quorumCheck = quorumCheck
+    self.retentionCheck = RetentionCheck(plan, ledger: ledger, board: board)
     self.metadataCheck = MetadataCheck(self.nodes, board: board)
     // Some clients may be cut off from a node while others are not.
     self.clientEnvironments = (0..<2).map { number in
@@ -62,16 +66,17 @@ final class SimCluster: Sendable {
     self.bootstrap = bootstrap
     let environments = self.clientEnvironments
     let topics = plan.topics.map(\.name)
-    func client(_ name: String, _ number: Int) -> SimClient {
+    func client(_ name: String, _ number: Int, retryMax: Int64? = nil) -> SimClient {
       SimClient(
-        name, environments[number % environments.count], bootstrap: bootstrap, topics: topics, retryMax: plan.retryMax,
-        seed: seed &* 31 &+ UInt64(number), board: board)
+        name, environments[number % environments.count], bootstrap: bootstrap, topics: topics, retryMax: retryMax ?? plan.retryMax,
+        extraTimeout: plan.delays.extraTimeout, seed: seed &* 31 &+ UInt64(number), board: board)
     }
     self.admin = SimAdmin(
       client("admin", 0), plan.clientTopics, beginsStatic: plan.isRaised, self.metadataCheck)
     self.producers = plan.producers.enumerated().map { index, producer in
       SimProducer(producer, client("producer-\(producer.number)", index + 1), ledger, seed: seed &* 17 &+ UInt64(index))
     }
+    self.probe = SimProducer(plan.probe, client("probe", 9, retryMax: 100), ledger, seed: seed)
     let partitions = plan.topics.flatMap(\.partitions)
     self.consumers = (0..<plan.consumerCount).map { SimConsumer(client("consumer-\($0)", 10 + $0), partitions, ledger) }
     self.groups = plan.groups.map { group in
@@ -119,7 +124,7 @@ final class SimCluster: Sendable {
   func auditor() -> SimConsumer {
     let client = SimClient(
       "auditor", self.clientEnvironments[0], bootstrap: self.bootstrap, topics: self.plan.topics.map(\.name), retryMax: self.plan.retryMax,
-      seed: self.seed, board: self.board)
+      extraTimeout: self.plan.delays.extraTimeout, seed: self.seed, board: self.board)
     return SimConsumer(client, self.plan.topics.flatMap(\.partitions), self.ledger, keepsRecords: true)
   }
 }

@@ -9,7 +9,7 @@ import VirtualWorld
 /// A run has four parts: the cluster comes up and topics are made; trouble, while clients work; all is made well and must heal within a
 /// bounded time, still with work; the work ends, what is left is delivered and read, and everything is audited.
 public struct Simulation {
-  private let cluster: SimCluster
+  let cluster: SimCluster
   private let options: SimulationOptions
 
   private init(seed: UInt64, options: SimulationOptions) {
@@ -45,6 +45,12 @@ public struct Simulation {
     for node in self.cluster.nodes { node.begin() }
     self.cluster.admin.start()
     guard self.wait(self.cluster.plan.healing, "the topics were not created", until: { self.cluster.admin.isReady }) else { return }
+    if self.cluster.plan.delays.isSlow || self.cluster.plan.directories.hasSeveral {
+      self.cluster.probe.connect()
+      guard self.waitForRecovery(), self.probeWrites("in the new cluster") else { return }
+      LogDirectoryCheck(simulation: self).checkBalance()
+    }
+    let formed = self.board.coverage
     for producer in self.cluster.producers { producer.start() }
     for consumer in self.cluster.consumers { consumer.start() }
     for member in self.cluster.members { member.start() }
@@ -57,6 +63,7 @@ public struct Simulation {
     let injector = FaultInjector(cluster: self.cluster)
     injector.begin()
     self.advance(by: self.cluster.plan.trouble)
+    ProgressCheck(simulation: self).checkStability(since: formed)
     injector.makeAllWell()
     self.heal()
     self.finish()
@@ -93,7 +100,7 @@ public struct Simulation {
   private static var step: Duration { .milliseconds(100) }
 
   /// Lets time pass until `condition` holds, which it must within `patience`.
-  private func wait(
+  func wait(
     _ patience: Duration, _ complaint: @autoclosure () -> String, until condition: () -> Bool
   ) -> Bool {
     let end = self.world.now + patience
@@ -127,6 +134,20 @@ public struct Simulation {
     else { return }
     // Work goes on for a while.
     self.advance(by: .seconds(1))
+  }
+
+  /// Waits until every node serves and every partition has a leader and a full ISR.
+  func waitForRecovery() -> Bool {
+    self.wait(
+      self.cluster.plan.healing, "nodes \(self.idleNodes) and partitions \(self.unhealedPartitions) were not ready",
+      until: { self.idleNodes.isEmpty && self.unhealedPartitions.isEmpty })
+  }
+
+  /// Writes to every partition of the probe with `acks=all`, and waits for the acknowledgements.
+  func probeWrites(_ when: String) -> Bool {
+    let probe = self.cluster.probe
+    probe.writeToEveryPartition()
+    return self.wait(self.cluster.plan.healing, "\(probe.openCount) partitions accepted no write \(when)", until: { probe.openCount == 0 })
   }
 
   /// Without a leader, or without some of their replicas in sync.
@@ -165,6 +186,7 @@ public struct Simulation {
     let patience = self.cluster.plan.healing
     guard
       self.wait(patience, "\(self.openCount) batches were not acknowledged", until: { self.openCount == 0 }),
+      ProgressCheck(simulation: self).checkFailover(), LogDirectoryCheck(simulation: self).checkFailure(),
       self.wait(patience, "consumers did not reach the log end", until: { self.cluster.consumers.allSatisfy(\.isAtEnd) })
     else { return }
     for consumer in self.cluster.consumers { consumer.stop() }
@@ -175,6 +197,8 @@ public struct Simulation {
     if let image = self.cluster.metadataCheck.newest { ReplicaCheck(cluster: self.cluster).compare(image) }
     guard self.auditTransactions() else { return }
     Audit(cluster: self.cluster).check(self.cluster.plan.topics.flatMap(\.partitions).map { ($0, auditor.records(of: $0)) })
+    var overdue: [String] { self.cluster.retentionCheck.overdue(in: self.cluster) }
+    _ = self.wait(patience + self.cluster.retentionCheck.expiry, "retention did not trim \(overdue)", until: { overdue.isEmpty })
   }
 
   /// False if a partition stays without a leader that could have one.

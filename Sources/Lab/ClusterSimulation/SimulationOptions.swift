@@ -10,6 +10,7 @@ public struct SimulationOptions: Sendable {
   /// What may be done to the cluster; each seed takes a part of it. Nil: `FaultKind.usual`.
   public var faults: Set<FaultKind>?
   public var load: ClientLoad
+  public var conditions = Conditions()
   /// Entries of the trace that are kept.
   public var traceCapacity: Int
   /// A good run tells its story, too.
@@ -57,6 +58,7 @@ public struct SimulationOptions: Sendable {
     if self.roles != .combined { command += " --roles \(self.roles.rawValue)" }
     if let faults { command += " --faults \(faults.isEmpty ? "none" : faults.map(\.rawValue).sorted().joined(separator: ","))" }
     if self.load != .busy { command += " --load \(self.load.rawValue)" }
+    for argument in self.conditions.arguments { command += " " + argument }
     if let name = self.mutantName { command += " --mutant \(name)" }
     return command
   }

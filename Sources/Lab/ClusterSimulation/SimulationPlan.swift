@@ -13,7 +13,10 @@ struct SimulationPlan: Sendable {
     var segmentBytes: Int
     /// It may lose what was acknowledged, rather than stay without a leader.
     var isUnclean = false
+    var retentionMilliseconds: Int64?
+    var retentionBytes: Int?
 
+    var hasRetention: Bool { self.retentionMilliseconds != nil || self.retentionBytes != nil }
     var partitions: [TopicPartition] { (0..<self.partitionCount).map { TopicPartition(self.name, PartitionID($0)) } }
   }
   struct Producer: Sendable {
@@ -61,7 +64,7 @@ struct SimulationPlan: Sendable {
   var checkpointInterval: Int64
   /// `replica.lag.time.max.ms`
   var replicaLag: Int64
-  /// Lines of `server.properties`, for `FaultKind.upkeep`.
+  /// Lines of `server.properties`, for `FaultKind.upkeep` and for retention.
   var upkeep: [String] = []
   /// `broker.heartbeat.interval.ms`
   var heartbeat: Int64 = 100
@@ -74,6 +77,8 @@ struct SimulationPlan: Sendable {
   /// `metadata.log.max.record.bytes.between.snapshots`
   var snapshotBytes: Int64
   var faults: FaultPlan
+  var delays = Delays()
+  var directories = LogDirectoryPlan()
   /// Of ten thousand answers with parts of files, how many find the socket full.
   var stallShare: UInt64
   /// Before the trouble begins.
@@ -149,6 +154,7 @@ struct SimulationPlan: Sendable {
         "metadata.log.segment.bytes=\(1 << Int.random(in: 12...14, using: &generator))",
       ]
     }
+    self.apply(options, seed: seed)
   }
 
   private mutating func addGroups(using generator: inout SeededGenerator) {
@@ -241,6 +247,6 @@ struct SimulationPlan: Sendable {
       ? "\(self.clocks.count) nodes" : "\(self.clocks.count - self.brokerCount) controllers and \(self.brokerCount) brokers"
     return "\(nodes)\(quorum)\(upgraded); topics \(topics.joined(separator: ", ")); "
       + "producers \(producers.joined(separator: ", ")); "
-      + "faults \(self.faults.kinds.isEmpty ? "none" : self.faults.kinds.map(\.rawValue).joined(separator: " "))"
+      + "faults \(self.faults.kinds.isEmpty ? "none" : self.faults.kinds.map(\.rawValue).joined(separator: " "))" + self.conditionsSummary
   }
 }

@@ -13,9 +13,11 @@ struct Audit: Sendable {
 
   private func check(_ partition: TopicPartition, _ records: [SimConsumer.ReadRecord]) {
     let board = self.cluster.board
-    for (place, known) in self.cluster.ledger.known(of: partition).enumerated() {
+    let start = self.cluster.ledger.logStart(of: partition)
+    let first = Int(min(records.first?.offset ?? start, start).rawValue)
+    for (place, known) in self.cluster.ledger.known(of: partition).enumerated().dropFirst(first) {
       guard let known else { continue }
-      let found = place < records.count ? records[place].id : nil
+      let found = place - first < records.count ? records[place - first].id : nil
       if found != known.id {
         return board.violate(
           .durability, "\(partition) has \(found.map { "\($0)" } ?? "nothing") at offset \(place), where \(known.id) was \(known.source)")
@@ -61,8 +63,10 @@ struct Audit: Sendable {
 
   private func check(_ partition: TopicPartition, _ copies: Copies) {
     let board = self.cluster.board
+    let start = Int(self.cluster.ledger.logStart(of: partition).rawValue)
+    let expired = Set(self.cluster.ledger.known(of: partition).prefix(start).compactMap { $0?.id })
     for (batch, count) in zip(copies.batches, copies.counts) {
-      if let time = batch.acknowledged, count == 0 {
+      if let time = batch.acknowledged, count == 0, !expired.contains(RecordID(producer: batch.span.producer, number: batch.span.first)) {
         if batch.acks == -1 && !self.cluster.ledger.isUnclean(partition) || !self.mayLose(batch, since: time) {
           return board.violate(
             .durability,

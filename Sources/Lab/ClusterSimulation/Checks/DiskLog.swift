@@ -14,6 +14,7 @@ struct DiskLog: Sendable {
     var epoch: LeaderEpoch
     /// Of all of its bytes.
     var checksum: UInt32
+    var byteCount: Int
   }
 
   fileprivate(set) var batches: [Batch] = []
@@ -21,6 +22,9 @@ struct DiskLog: Sendable {
   fileprivate(set) var startOffset = Offset.zero
   /// Where whole batches end.
   fileprivate(set) var endOffset = Offset.zero
+
+  /// Before segment compression.
+  var byteCount: Int { self.batches.reduce(0) { $0 + $1.byteCount } }
 }
 
 /// Reads the logs on one disk. Bytes that lie as they lay when they were read before are not read again.
@@ -42,26 +46,36 @@ final class DiskLogReader: Sendable {
     var isSealed: Bool
   }
   private struct Place: Hashable {
-    var path: String
+    /// Within the log directory, so that it stays the same when the replica moves.
+    var path: Substring
     var isDurable: Bool
+
+    init(path: String, isDurable: Bool) { (self.path, self.isDurable) = (path.drop { $0 != "/" }, isDurable) }
   }
   private struct State: Sendable {
-    var directories: [TopicPartition: Directory] = [:]
+    var directories: [String: Directory] = [:]
     var segments: [Place: Segment] = [:]
   }
 
   private let disk: FaultyDisk
+  private let logDirectories: [String]
   private let state = Mutex(State())
 
-  init(_ disk: FaultyDisk) { self.disk = disk }
+  init(_ disk: FaultyDisk, logDirectories: [String]) { (self.disk, self.logDirectories) = (disk, logDirectories) }
 
   /// - Parameters:
   ///   - durable: only what would be left if the power went now.
   ///   - lastSegmentOnly: enough to know where the log ends.
   func read(_ partition: TopicPartition, durable: Bool, lastSegmentOnly: Bool = false) -> DiskLog {
+    // An interrupted move leaves a duplicate. `RecoveryCheck` notices if the broker opens the older one.
+    let logs = self.logDirectories.map { self.read("\($0)/\(partition)", durable: durable, lastSegmentOnly: lastSegmentOnly) }
+    return logs.max { ($0.endOffset, $0.startOffset) < ($1.endOffset, $1.startOffset) } ?? DiskLog()
+  }
+
+  private func read(_ directory: String, durable: Bool, lastSegmentOnly: Bool) -> DiskLog {
     self.state.withLock { state in
       var log = DiskLog()
-      var segments = self.segments(of: partition, &state)[...]
+      var segments = self.segments(in: directory, &state)[...]
       guard let first = segments.first else { return log }
       log.startOffset = first.offset
       log.endOffset = first.offset
@@ -110,17 +124,16 @@ final class DiskLogReader: Sendable {
   /// The partition's segments and how long each is, for a report.
   func describe(_ partition: TopicPartition, durable: Bool) -> String {
     self.state.withLock { state in
-      self.segments(of: partition, &state).map { file in
+      self.logDirectories.flatMap { self.segments(in: "\($0)/\(partition)", &state) }.map { file in
         let name = file.path.split(separator: "/").last ?? ""
         return "\(name) \(self.disk.look(at: file.path, durable: durable).map { "\($0.bytes.count)" } ?? "none")"
       }.joined(separator: ", ")
     }
   }
 
-  private func segments(of partition: TopicPartition, _ state: inout State) -> [SegmentFile] {
-    let directory = "\(NodeSettings.dataDirectory)/\(partition)"
+  private func segments(in directory: String, _ state: inout State) -> [SegmentFile] {
     guard let edition = self.disk.edition(of: directory) else { return [] }
-    if let known = state.directories[partition], known.edition == edition { return known.segments }
+    if let known = state.directories[directory], known.edition == edition { return known.segments }
     var segments: [SegmentFile] = []
     // In their order, so that the sealed one comes behind the other while both are there: it counts.
     for name in self.disk.names(in: directory) {
@@ -128,7 +141,7 @@ final class DiskLogReader: Sendable {
       if segments.last?.offset == offset { segments.removeLast() }
       segments.append(SegmentFile(offset: offset, path: "\(directory)/\(name)", isSealed: kind == .sealedLog))
     }
-    state.directories[partition] = Directory(edition: edition, segments: segments)
+    state.directories[directory] = Directory(edition: edition, segments: segments)
     return segments
   }
 
@@ -137,7 +150,7 @@ final class DiskLogReader: Sendable {
     guard let tableByteCount = SeekTable.encodedByteCount(footer: Array(contents.suffix(SeekTable.footerByteCount))),
       let table = SeekTable(
         decoding: Array(contents.suffix(tableByteCount)),
-        precededBy: Int64(contents.count - tableByteCount - SealedLogInfo.encodedByteCount))
+        precededBy: Int64(contents.count - tableByteCount))
     else { return [] }
     let decoder = SeekableFrames()
     var bytes: [UInt8] = []
@@ -169,7 +182,7 @@ final class DiskLogReader: Sendable {
         segment.batches.append(
           DiskLog.Batch(
             baseOffset: header.baseOffset, nextOffset: header.nextOffset, epoch: header.partitionLeaderEpoch,
-            checksum: CRC32C.checksum(whole)))
+            checksum: CRC32C.checksum(whole), byteCount: whole.count))
         segment.byteCount += header.totalByteCount
       }
     }

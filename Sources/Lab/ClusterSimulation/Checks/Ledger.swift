@@ -14,6 +14,8 @@ final class Ledger: Sendable {
     /// Whether it comes behind the batches of its producer that have smaller numbers, in the same partition.
     var keepsOrder: Bool
     var attempts = 0
+    /// When it was first sent, which is the timestamp of its records.
+    var firstSent = Instant.origin
     /// When it was acknowledged; nil if it was not.
     var acknowledged: Instant?
   }
@@ -47,6 +49,7 @@ final class Ledger: Sendable {
     var batches: [[Batch]] = []
     /// By offset.
     var known: [TopicPartition: [Known?]] = [:]
+    var logStarts: [TopicPartition: Offset] = [:]
     var leaders: [TopicPartition: [LeaderEpoch: Leadership]] = [:]
     /// The same for each of the topics that have had a name.
     var leadersByID: [TopicIDPartition: [LeaderEpoch: NodeID]] = [:]
@@ -91,9 +94,10 @@ final class Ledger: Sendable {
   }
 
   /// A batch goes out, the first time or again. Returns which attempt it is, from 1.
-  func sends(_ span: RecordSpan) -> Int {
+  func sends(_ span: RecordSpan, now: Instant = .origin) -> Int {
     self.state.withLock { state in
       guard let index = Self.index(of: span.first, in: state.batches[Int(span.producer)]) else { return 0 }
+      if state.batches[Int(span.producer)][index].attempts == 0 { state.batches[Int(span.producer)][index].firstSent = now }
       state.batches[Int(span.producer)][index].attempts += 1
       return state.batches[Int(span.producer)][index].attempts
     }
@@ -156,6 +160,23 @@ final class Ledger: Sendable {
   func committedEnd(of partition: TopicPartition) -> Offset { self.state.withLock { Offset(Int64($0.known[partition]?.count ?? 0)) } }
 
   func known(of partition: TopicPartition) -> [Known?] { self.state.withLock { $0.known[partition] ?? [] } }
+
+  // MARK: - Retention
+
+  /// The offset below which `RetentionCheck` has seen and approved a deletion.
+  func logStart(of partition: TopicPartition) -> Offset { self.state.withLock { $0.logStarts[partition] ?? .zero } }
+
+  func setLogStart(_ offset: Offset, of partition: TopicPartition) { self.state.withLock { $0.logStarts[partition] = offset } }
+
+  /// Of the acknowledged or consumed records at these offsets, in true time.
+  func newestTimestamp(in offsets: Range<Offset>, of partition: TopicPartition) -> Instant? {
+    let records = self.known(of: partition).prefix(Int(offsets.upperBound.rawValue)).dropFirst(Int(offsets.lowerBound.rawValue))
+    let batches = self.state.withLock { $0.batches }
+    return records.compactMap { record -> Instant? in
+      guard let id = record?.id, let index = Self.index(of: id.number, in: batches[Int(id.producer)]) else { return nil }
+      return batches[Int(id.producer)][index].firstSent
+    }.max()
+  }
 
   // MARK: - Leaders
 

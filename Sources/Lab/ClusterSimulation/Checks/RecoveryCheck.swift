@@ -52,8 +52,8 @@ final class RecoveryCheck: Sendable {
     // Of a deletion nothing is told if the process ends in it.
     case .partitionCreated(let partition, _), .partitionDeleted(let partition, _), .replica(let partition, .restarted):
       self.held.withLock { $0[partition] = nil }
-    case .strayPartition(let path, _):
-      self.held.withLock { $0 = $0.filter { !path.hasPrefix("\(NodeSettings.dataDirectory)/\($0.key).") } }
+    case .strayPartition(let path, let reason) where !LogDirectoryPlan.isDuplicate(strayReason: reason):
+      self.held.withLock { $0 = $0.filter { !path.drop { $0 != "/" }.hasPrefix("/\($0.key).") } }
     default: break
     }
   }

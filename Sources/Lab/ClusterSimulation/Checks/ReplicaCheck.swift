@@ -39,10 +39,11 @@ struct ReplicaCheck: Sendable {
       for (index, partition) in registered.partitions.enumerated() {
         let name = TopicPartition(topic.name, PartitionID(Int32(index)))
         let end = topic.isUnclean ? self.commonEnd(of: name, partition) : self.cluster.ledger.committedEnd(of: name)
+        let start = self.cluster.ledger.logStart(of: name)
         var reference: (node: NodeID, batches: [DiskLog.Batch])?
         for replica in partition.inSyncReplicas {
           guard let node = self.cluster.node(replica) else { continue }
-          let batches = node.logs.read(name, durable: false).batches.filter { $0.nextOffset <= end }
+          let batches = node.logs.read(name, durable: false).batches.filter { $0.baseOffset >= start && $0.nextOffset <= end }
           guard let known = reference else {
             reference = (replica, batches)
             continue

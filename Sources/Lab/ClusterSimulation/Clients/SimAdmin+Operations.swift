@@ -1,4 +1,5 @@
 import Base
+import Environment
 import Metadata
 import Model
 import Peers
@@ -26,6 +27,23 @@ extension SimAdmin {
       for topic in response.responses { for answer in topic.partitions { self.expect(answer.errorCode, "a reassignment") } }
     }
     return isCancelled ? nil : replicas.randomElement(using: &generator).map { NodeID($0) }
+  }
+
+  /// Moves one of a broker's replicas, of any topic, to the log directory `path`.
+  func moveReplica(_ choice: UInt64, on node: NodeID, to path: String) {
+    guard let image = self.metadata.newest else { return }
+    let replicas = image.topicsByName.flatMap { topic in
+      topic.partitions.enumerated().filter { $0.element.isReplica(node) }.map { (topic.name, Int32($0.offset)) }
+    }
+    if replicas.isEmpty { return }
+    let (topic, partition) = replicas[Int(choice % UInt64(replicas.count))]
+    self.client.board.record(.note("moves \(topic)-\(partition) on node \(node) to \(path)"), self.client.subject)
+    let request = AlterReplicaLogDirsRequest(dirs: [.init(path: path, topics: [.init(name: topic, partitions: [partition])])])
+    let peer = self.client.peer(at: NodeAddress(host: NodeSettings.host(node), port: NodeSettings.clientPort))
+    peer.call(request, timeout: .seconds(4) + self.client.extraTimeout) { result in
+      guard case .success(let response) = result else { return }
+      for result in response.results.flatMap(\.partitions) { self.expect(result.errorCode, "a move to \(path)") }
+    }
   }
 
   // MARK: - Voters
@@ -119,6 +137,7 @@ extension SimAdmin {
       self.ask(request) { response in
         for topic in response.topics {
           self.expect(topic.errorCode, "the creation of \(name)", .topicCreated)
+          if topic.errorCode == .topicAlreadyExists { board.violate(.process, "the new topic \(name) was reported to exist already") }
           // It may have been deleted before the answer came.
           if topic.errorCode == .none, self.side.withLock({ $0.names.contains(name) }) { self.metadata.created(name) }
         }
@@ -138,7 +157,7 @@ extension SimAdmin {
   }
 
   private func ask<Request: ApiRequest>(_ request: Request, _ body: @escaping @Sendable (Request.Response) -> Void) {
-    self.client.anyPeer().call(request, timeout: .seconds(4)) { result in
+    self.client.anyPeer().call(request, timeout: .seconds(4) + self.client.extraTimeout) { result in
       if case .success(let response) = result { body(response) }
     }
   }

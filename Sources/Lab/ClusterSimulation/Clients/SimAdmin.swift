@@ -38,17 +38,19 @@ final class SimAdmin: Sendable {
     if missing.isEmpty { return }
     let request = CreateTopicsRequest(
       topics: self.topics.filter { missing.contains($0.name) }.map { topic in
-        .init(
+        var created = CreateTopicsRequest.CreatableTopic(
           name: topic.name, numPartitions: topic.partitionCount, replicationFactor: topic.replicationFactor,
           configs: [
             .init(name: "min.insync.replicas", value: "\(topic.minInSyncReplicas)"),
             .init(name: "flush.policy", value: topic.flushPolicy),
             .init(name: "segment.bytes", value: "\(topic.segmentBytes)"),
-            .init(name: "retention.ms", value: "-1"),
+            .init(name: "retention.ms", value: "\(topic.retentionMilliseconds ?? -1)"),
             .init(name: "unclean.leader.election.enable", value: "\(topic.isUnclean)"),
           ])
-      }, timeoutMs: 1_000)
-    self.client.anyPeer().call(request, timeout: .seconds(2)) { result in
+        if let limit = topic.retentionBytes { created.configs.append(.init(name: "retention.bytes", value: "\(limit)")) }
+        return created
+      }, timeoutMs: 1_000 + Int32(self.client.extraTimeout.wholeMilliseconds))
+    self.client.anyPeer().call(request, timeout: .seconds(2) + self.client.extraTimeout) { result in
       if case .success(let response) = result {
         for topic in response.topics {
           switch topic.errorCode {

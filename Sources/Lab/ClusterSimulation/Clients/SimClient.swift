@@ -25,6 +25,8 @@ final class SimClient: Sendable {
   let name: String
   let environment: WorldNode
   let board: Board
+  /// Added to request timeouts where disks or the network are slow.
+  let extraTimeout: Duration
   private let topics: [String]
   private let bootstrap: [NodeAddress]
   /// Milliseconds that it waits at most before it tries again.
@@ -32,9 +34,11 @@ final class SimClient: Sendable {
   private let state: Mutex<State>
 
   init(
-    _ name: String, _ environment: WorldNode, bootstrap: [NodeAddress], topics: [String], retryMax: Int64, seed: UInt64, board: Board
+    _ name: String, _ environment: WorldNode, bootstrap: [NodeAddress], topics: [String], retryMax: Int64, extraTimeout: Duration = .zero,
+    seed: UInt64, board: Board
   ) {
     self.name = name
+    self.extraTimeout = extraTimeout
     self.retryMax = retryMax
     self.environment = environment
     self.bootstrap = bootstrap
@@ -104,7 +108,7 @@ final class SimClient: Sendable {
     self.state.withLock { state in (state.isPlanned, state.isAsking) = (false, true) }
     let request = MetadataRequest(
       topics: self.topics.map { .init(name: $0) }, allowAutoTopicCreation: false, includeTopicAuthorizedOperations: false)
-    self.anyPeer().call(request, timeout: .seconds(1)) { result in
+    self.anyPeer().call(request, timeout: .seconds(1) + self.extraTimeout) { result in
       let (onNews, isComplete) = self.state.withLock { state -> ((@Sendable () -> Void)?, Bool) in
         state.isAsking = false
         var isComplete = false

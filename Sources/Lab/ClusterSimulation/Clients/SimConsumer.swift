@@ -151,7 +151,7 @@ final class SimConsumer: Sendable {
           fetchOffset: order.position.rawValue, lastFetchedEpoch: self.state.withLock { $0.lines[order.line].epoch.rawValue },
           partitionMaxBytes: 1 << 16))
     }
-    peer.call(request, timeout: .seconds(2)) { result in
+    peer.call(request, timeout: .seconds(2) + self.client.extraTimeout) { result in
       self.state.withLock { state in
         state.asking.remove(node)
         for order in orders { state.lines[order.line].isInFlight = false }
@@ -199,6 +199,8 @@ final class SimConsumer: Sendable {
   }
 
   private func refused(_ order: Order, _ answer: FetchResponse.PartitionData, _ node: NodeID) {
+    let start = self.ledger.logStart(of: order.partition)
+    if answer.errorCode == .offsetOutOfRange, order.position < start { return self.skip(order, to: start) }
     if answer.errorCode == .offsetOutOfRange || answer.divergingEpoch.endOffset >= 0 {
       if self.ledger.isUnclean(order.partition) { return self.goBack(order, to: max(0, answer.divergingEpoch.endOffset)) }
       // It has read, as committed, everything below.
@@ -208,6 +210,13 @@ final class SimConsumer: Sendable {
     }
     let promptly = self.client.follow(leader: answer.currentLeader.leaderId, epoch: answer.currentLeader.leaderEpoch, of: order.partition)
     self.failed(order, promptly: promptly)
+  }
+
+  /// Retention deleted the next records.
+  private func skip(_ order: Order, to start: Offset) {
+    self.client.board.count(.consumerReset)
+    self.client.board.record(.note("skips from \(order.position) to \(start) in \(order.partition)"), self.client.subject)
+    self.state.withLock { $0.lines[order.line] = Line(partition: order.partition, position: start) }
   }
 
   /// Records that it has read are no more.
@@ -335,7 +344,7 @@ final class SimConsumer: Sendable {
           partitions: [.init(partitionIndex: partition.partition.rawValue, currentLeaderEpoch: known.epoch.rawValue, timestamp: -1)])
       ])
     self.client.board.count(.latestAsked)
-    peer.call(request, timeout: .seconds(2)) { result in
+    peer.call(request, timeout: .seconds(2) + self.client.extraTimeout) { result in
       guard case .success(let response) = result, let answer = response.topics.first?.partitions.first, answer.errorCode == .none else {
         return self.client.board.count(.latestRefused)
       }

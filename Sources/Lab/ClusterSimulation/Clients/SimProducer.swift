@@ -64,8 +64,18 @@ final class SimProducer: Sendable {
 
   func start() {
     guard !self.plan.partitions.isEmpty else { return }
-    self.client.start { self.pump() }
+    self.connect()
     self.round()
+  }
+
+  /// Starts without making records.
+  func connect() { self.client.start { self.pump() } }
+
+  func writeToEveryPartition() {
+    self.state.withLock { state in
+      for line in state.lines.indices { self.addBatch(to: line, &state) }
+    }
+    self.pump()
   }
 
   /// Makes no new records; what is there is sent until it is acknowledged.
@@ -82,18 +92,22 @@ final class SimProducer: Sendable {
       for _ in 0..<Int.random(in: self.plan.batchesPerRound, using: &state.generator) {
         let line = Int.random(in: 0..<state.lines.count, using: &state.generator)
         guard state.lines[line].batches.count < Self.lineMax else { continue }
-        let count = Int.random(in: self.plan.recordsPerBatch, using: &state.generator)
-        let span = RecordSpan(producer: self.plan.number, first: state.nextNumber, count: Int32(count))
-        state.nextNumber += UInt32(count)
-        state.lines[line].batches.append(Batch(span: span, place: state.lines[line].madeCount))
-        state.lines[line].madeCount += 1
-        self.ledger.makes(span, for: state.lines[line].partition, self.plan)
+        self.addBatch(to: line, &state)
       }
       return Int64.random(in: self.plan.interval, using: &state.generator)
     }
     guard let delay else { return }
     self.pump()
     _ = self.client.environment.schedule(after: .nanoseconds(delay)) { self.round() }
+  }
+
+  private func addBatch(to line: Int, _ state: inout State) {
+    let count = Int.random(in: self.plan.recordsPerBatch, using: &state.generator)
+    let span = RecordSpan(producer: self.plan.number, first: state.nextNumber, count: Int32(count))
+    state.nextNumber += UInt32(count)
+    state.lines[line].batches.append(Batch(span: span, place: state.lines[line].madeCount))
+    state.lines[line].madeCount += 1
+    self.ledger.makes(span, for: state.lines[line].partition, self.plan)
   }
 
   private func encode(_ batch: Batch, _ identity: Identity?) -> ByteBuffer {
@@ -178,7 +192,7 @@ final class SimProducer: Sendable {
     var request = ProduceRequest(acks: self.plan.acks, timeoutMs: Int32(clamping: timeout.wholeMilliseconds * 3 / 4))
     for (line, batch) in parts {
       let partition = self.partition(line)
-      let attempt = self.ledger.sends(batch.span)
+      let attempt = self.ledger.sends(batch.span, now: self.client.environment.worldTime)
       self.client.board.count(attempt == 1 ? .sent : .resent)
       self.client.board.record(.sent(batch.span, partition, to: node, attempt: attempt), self.client.subject)
       if request.topicData.last?.name != partition.topic {
@@ -299,7 +313,7 @@ final class SimProducer: Sendable {
 
   private func askForIdentity() {
     let request = InitProducerIdRequest(transactionalId: nil, transactionTimeoutMs: .max)
-    self.client.anyPeer().call(request, timeout: .seconds(2)) { result in
+    self.client.anyPeer().call(request, timeout: .seconds(2) + self.client.extraTimeout) { result in
       if case .success(let response) = result, response.errorCode == .none {
         self.state.withLock {
           $0.identity = Identity(id: ProducerID(response.producerId), epoch: ProducerEpoch(response.producerEpoch))

@@ -13,6 +13,7 @@ struct FaultInjector: Sendable {
   /// From now on, on the world's own time.
   func begin() {
     for event in self.cluster.plan.faults.events { self.world.after(event.time) { self.perform(event) } }
+    self.cluster.plan.directories.schedule(in: self.cluster)
   }
 
   private func perform(_ event: FaultPlan.Event) {

@@ -55,6 +55,10 @@ struct NodeEvents: BrokerEvents {
     case .controller(let event): self.count(event)
     case .replica(let partition, .inSyncReplicasChanged(let replicas, let epoch)):
       self.node.ledger.isInSync(partition, in: epoch, replicas)
+    case .logDirectoryFailed: self.node.board.count(.directoryFailed)
+    case .replicaMoved: self.node.board.count(.replicaMoved)
+    case .recordsDeleted: self.node.retentionCheck.look(at: self.node)
+    case .replica(_, .restarted): self.node.board.count(.followerReset)
     case .compacted: self.node.board.count(.logCompacted)
     case .sealed(_, let report): if report.storedByteCount != nil { self.node.board.count(.segmentSealed) }
     case .damageFound: self.node.board.count(.damageFound)
@@ -130,6 +134,8 @@ struct NodeEvents: BrokerEvents {
       if case .syncedDataMissing = notice { return (.durability, "\(notice)") }
       return nil
     case .strayPartition where self.node.settings.plan.movesPartitions: return nil
+    // A move between log directories was interrupted.
+    case .strayPartition(_, let reason) where LogDirectoryPlan.isDuplicate(strayReason: reason): return nil
     // Of a log that was never synced a loss of power may leave records, and not the file that says whose they are.
     case .strayPartition(_, let reason) where reason.hasSuffix("none of its records was flushed") && self.node.settings.plan.losesPower:
       return nil
@@ -159,7 +165,7 @@ struct NodeEvents: BrokerEvents {
   private func askForRestart() {
     let (node, life) = (self.node, self.life)
     node.world.after(.milliseconds(node.world.draw(500...3_000))) {
-      guard node.isCurrent(life) else { return }
+      guard node.isCurrent(life), !node.isUnattended else { return }
       node.board.count(.restartedByOperator)
       node.stop { node.world.after(.milliseconds(200)) { node.begin() } }
     }

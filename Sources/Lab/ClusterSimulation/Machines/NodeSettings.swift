@@ -49,7 +49,7 @@ struct NodeSettings: Sendable {
     let lines = [
       "process.roles=\(roles)",
       "node.id=\(self.id)",
-      "log.dirs=\(Self.dataDirectory)",
+      "log.dirs=\(self.plan.directories.paths.joined(separator: ","))",
       "listeners=\(listeners)",
       "controller.listener.names=CONTROLLER",
       "auto.create.topics.enable=false",

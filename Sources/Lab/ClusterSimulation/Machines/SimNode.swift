@@ -34,6 +34,7 @@ final class SimNode: Sendable {
     var hasRotted = false
     /// Another disk has taken the place of the one that it served with last.
     var isDiskNew = false
+    var isUnattended = false
     /// Of a shutdown under way: what to do when the process has ended.
     var onStopped: (@Sendable () -> Void)?
     var nextConnection: UInt64 = 1
@@ -52,6 +53,7 @@ final class SimNode: Sendable {
   let quorumCheck: QuorumCheck
   let leaseCheck: LeaseCheck
   let recoveryCheck: RecoveryCheck
+  let retentionCheck: RetentionCheck
   private let staticConfig: StaticConfig
   private let clock: ClockError
   private let usualLatency: WorkLatency
@@ -68,9 +70,11 @@ final class SimNode: Sendable {
     self.quorumCheck = quorumCheck
     self.leaseCheck = leaseCheck
     self.recoveryCheck = RecoveryCheck(of: settings.id, settings.plan, board: board)
+    self.retentionCheck = RetentionCheck(settings.plan, ledger: ledger, board: board)
     self.machine = world.addMachine()
     self.disk = FaultyDisk(seed: seed &+ UInt64(settings.id.rawValue) &* 0x9E37_79B9_7F4A_7C15)
-    self.logs = DiskLogReader(self.disk)
+    self.disk.setMounts(settings.plan.directories.paths)
+    self.logs = DiskLogReader(self.disk, logDirectories: settings.plan.directories.paths)
     self.clock = settings.plan.clocks[Int(settings.id.rawValue) - 1]
     self.usualLatency = settings.plan.diskLatency
     do { self.staticConfig = try settings.parse() } catch { fatalError("the configuration of node \(settings.id): \(error)") }
@@ -98,11 +102,18 @@ final class SimNode: Sendable {
     set { self.state.withLock { $0.electorState = newValue } }
   }
 
+  /// No operator restarts the process after a disk failure.
+  var isUnattended: Bool {
+    get { self.state.withLock { $0.isUnattended } }
+    set { self.state.withLock { $0.isUnattended = newValue } }
+  }
+
   var hasRotted: Bool { self.state.withLock { $0.hasRotted } }
   var isDiskNew: Bool { self.state.withLock { $0.isDiskNew } }
 
   /// Notes what the process holds as committed, unless it has died in this moment and its memory is ahead of its disk.
   func lookAtPartitions() {
+    self.retentionCheck.look(at: self)
     guard let life = self.life, life.environment.isAlive, let broker = life.broker else { return }
     self.recoveryCheck.look(at: broker.partitionMeasures)
   }
@@ -113,7 +124,9 @@ final class SimNode: Sendable {
   func begin() {
     if self.state.withLock({ $0.life != nil }) { return }
     let latency = self.state.withLock { $0.latency }
-    let environment = WorldNode(self.machine, host: self.host, disk: self.disk, clock: self.clock, latency: latency, in: self.world)
+    let environment = WorldNode(
+      self.machine, host: self.host, disk: self.disk, clock: self.clock, latency: latency,
+      syncDelay: self.settings.plan.delays.sync(of: self.id), in: self.world)
     environment.setOpeningLatency(self.settings.plan.openingLatency)
     #if APUS_MUTANTS
       environment.mutant = self.settings.mutant
@@ -323,7 +336,8 @@ final class SimNode: Sendable {
   /// Changes one bit of a sealed segment of what clients write, if there is one, and one of `brokers` has its records too: with
   /// `min.insync.replicas=1` they may be only here, and then nothing is promised.
   func rot(_ choice: UInt64, among brokers: [SimNode]) {
-    let data = NodeSettings.dataDirectory
+    let paths = self.settings.plan.directories.paths
+    let data = paths[Int(choice >> 8 % UInt64(paths.count))]
     let files = self.disk.names(in: data).sorted().filter { !$0.hasPrefix("_") }.flatMap { directory in
       self.disk.names(in: data + "/" + directory).sorted().filter { $0.hasSuffix(".log.zst") }.map { data + "/" + directory + "/" + $0 }
     }
@@ -340,6 +354,12 @@ final class SimNode: Sendable {
     self.state.withLock { $0.hasRotted = true }
     self.board.count(.rot)
     self.disk.corrupt(path, at: Int(choice >> 16 % UInt64(byteCount)), flipping: 1 << UInt8(choice >> 40 % 8))
+  }
+
+  func failLogDirectory(_ path: String) {
+    self.board.record(.fault("log directory \(path) fails"), self.subject)
+    self.state.withLock { $0.life?.hadDiskTrouble = true }
+    self.disk.setFailedMount(path)
   }
 
   func inject(_ fault: DiskFault) {

@@ -7,15 +7,16 @@
     var seconds: Int64
     var faults: Set<FaultKind>?
     var load: ClientLoad
+    var conditions: Conditions
     /// Found by one of its first seeds, so that every run of the tests can look for it.
     public var isQuick: Bool
 
     init(
       _ mutant: String, _ seeds: Range<UInt64>, nodes: Int = 3, seconds: Int64 = 40, faults: Set<FaultKind>? = nil,
-      load: ClientLoad = .busy, quick: Bool = false
+      load: ClientLoad = .busy, conditions: Conditions = Conditions(), quick: Bool = false
     ) {
       (self.mutant, self.seeds, self.nodeCount, self.seconds, self.faults) = (mutant, seeds, nodes, seconds, faults)
-      (self.load, self.isQuick) = (load, quick)
+      (self.load, self.conditions, self.isQuick) = (load, conditions, quick)
     }
 
     public var description: String { self.mutant }
@@ -23,6 +24,7 @@
     /// What the first seed that shows it has to say; nil if none does.
     public func find() -> SimulationReport? {
       var options = SimulationOptions(nodeCount: self.nodeCount, duration: .seconds(self.seconds), faults: self.faults, load: self.load)
+      options.conditions = self.conditions
       guard options.setMutant(self.mutant) else { return nil }
       for seed in self.seeds {
         let report = Simulation.run(seed: seed, options: options)
@@ -59,6 +61,9 @@
       MutantCase("closesUnchecked", 20..<35, seconds: 60, faults: [.bitFlip, .isolate, .restart, .slowDisk]),
       // Partitions that move away from a node while it opens its logs.
       MutantCase("actsOnMetadataBackwards", 258..<260, nodes: 5, seconds: 60, faults: [.kill, .reassign, .slowOpening]),
+      MutantCase("expiresRecordsEarly", 1..<7, seconds: 25, faults: [], load: .varied, conditions: Conditions([.retention]), quick: true),
+      MutantCase(
+        "hidesReplicaDirectories", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.logDirectories]), quick: true),
       // The coordinators'.
       MutantCase("answersCoordinatedEarly", 20..<24, load: .groups),
       MutantCase("startsCoordinatorsEmpty", 20..<24, load: .groups, quick: true),
@@ -89,6 +94,7 @@
       MutantCase("anyReplicaIsElected", 43..<54, faults: Self.most),
       MutantCase("fencedStaysInSync", 455..<479, faults: Self.most),
       // Raft's.
+      MutantCase("timeoutsDoNotAdapt", 1..<3, seconds: 20, faults: [], conditions: Conditions(syncDelayMilliseconds: 400), quick: true),
       MutantCase("skipsLogMatching", 20..<24, faults: Self.most),
       MutantCase("countsMinority", 20..<24, faults: Self.most, quick: true),
       MutantCase("ignoresLogEnd", 20..<24, faults: Self.most, quick: true),

@@ -13,6 +13,8 @@ public struct Coverage: Sendable, Hashable {
     case sent, resent, acknowledged, acknowledgedByLeader, refused, disconnected, duplicateAnswer, staleAnswer, followedHint
     case read, readAgain, latestAsked, latestRefused, lostUnacknowledged, lostLeaderAcknowledged, keptTwice, sequenceGap
     case groupAssigned, offsetCommitted, transactionCommitted, transactionAborted, writerFenced, committedRead
+    // Lasting conditions.
+    case timedFailover, replicaMoved, directoryFailed, deletedByAge, deletedBySize, consumerReset, followerReset
 
     /// As reports show it: `crash-at-write`.
     public var name: String {

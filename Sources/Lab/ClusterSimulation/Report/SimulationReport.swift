@@ -39,6 +39,12 @@ public struct Violation: Sendable, Hashable, CustomStringConvertible {
     case healing
     /// No process ends or gives up without a cause.
     case process
+    /// The cluster stays available under a condition that is not healed.
+    case progress
+    /// New replicas are spread evenly over a broker's log directories.
+    case placement
+    /// Only records beyond `retention.ms` or `retention.bytes` are deleted.
+    case retention
   }
   public var property: Property
   public var text: String

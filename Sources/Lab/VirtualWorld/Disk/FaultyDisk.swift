@@ -22,11 +22,16 @@ public final class FaultyDisk: DiskPort {
     var nextLock: UInt64 = 0
     var changeCount = 0
     var bytesWritten = 0
+    var syncCount = 0
+    /// Top-level directories that are file systems of their own.
+    var mounts: [String] = []
+    var failedMount: String?
     /// Pages of files that cannot be read, by node.
     var lostPages: [Int: Set<Int64>] = [:]
   }
   private static var pageByteCount: Int64 { 4096 }
   private let state: Mutex<State>
+  public let probe = DiskProbe()
 
   public init(seed: UInt64) { self.state = Mutex(State(generator: SeededGenerator(seed: seed))) }
 
@@ -76,11 +81,20 @@ public final class FaultyDisk: DiskPort {
   /// The bytes that were written to files so far.
   public var bytesWritten: Int { self.state.withLock { $0.bytesWritten } }
 
+  /// The syncs of files, directories and file systems so far.
+  public var syncCount: Int { self.state.withLock { $0.syncCount } }
+
+  /// Makes each of these top-level directories a file system of its own: a sync of one does not cover the others.
+  public func setMounts(_ directories: [String]) { self.state.withLock { $0.mounts = directories } }
+
+  /// Every call on a path in this top-level directory fails with an I/O error. Nil ends the failure.
+  public func setFailedMount(_ directory: String?) { self.state.withLock { $0.failedMount = directory } }
+
   public func inject(_ fault: DiskFault) { self.state.withLock { $0.faults.append(fault) } }
 
   /// Whether calls of now may fail, or such that come.
   public var isInTrouble: Bool {
-    self.state.withLock { state in !state.faults.isEmpty || state.capacity != .max || state.isReadOnly }
+    self.state.withLock { state in !state.faults.isEmpty || state.capacity != .max || state.isReadOnly || state.failedMount != nil }
   }
 
   /// What was injected and has not happened yet does not happen.
@@ -190,6 +204,7 @@ public final class FaultyDisk: DiskPort {
   }
 
   public func createDirectory(_ path: String) throws(DiskError) {
+    self.probe.note(.createDirectory, path)
     try self.locked { state throws(DiskError) in
       try state.checkPower("create the directory", path)
       var parent = state.system.find("")!
@@ -209,6 +224,7 @@ public final class FaultyDisk: DiskPort {
   }
 
   public func rename(_ from: String, to: String) throws(DiskError) {
+    self.probe.note(.rename, from)
     try self.locked { state throws(DiskError) in
       try state.check(.rename, from, changes: true)
       guard let node = state.system.find(from), let old = state.system.parent(of: from), let new = state.system.parent(of: to) else {
@@ -224,6 +240,7 @@ public final class FaultyDisk: DiskPort {
   }
 
   public func removeFile(_ path: String) throws(DiskError) {
+    self.probe.note(.remove, path)
     try self.locked { state throws(DiskError) in
       try state.check(.remove, path, changes: true)
       guard let node = state.system.find(path), let file = state.system.file(node), let parent = state.system.parent(of: path) else {
@@ -246,10 +263,12 @@ public final class FaultyDisk: DiskPort {
   }
 
   public func syncDirectory(_ path: String) throws(DiskError) {
+    self.probe.note(.sync, path)
     try self.locked { state throws(DiskError) in
       guard let node = state.system.find(path), state.system.directory(node) != nil else {
         throw DiskError(.notFound, operation: "sync the directory", path: path)
       }
+      state.syncCount += 1
       do throws(DiskError) { try state.check(.syncDirectory, path, changes: true) } catch {
         // For want of a descriptor nothing was begun; any other failure may have lost what was to be synced.
         if !state.isOff, !error.isTransient { state.system.sync(node, failing: true) }
@@ -262,10 +281,15 @@ public final class FaultyDisk: DiskPort {
   public var syncsFileSystemsSafely: Bool { true }
 
   fileprivate func syncFileSystem(of path: String) throws(DiskError) {
+    self.probe.note(.sync, path)
     try self.locked { state throws(DiskError) in
+      state.syncCount += 1
+      try state.checkMount("sync", path)
+      let otherMounts = state.mounts.filter { $0 != state.system.parts(path).first }
+      let elsewhere = state.system.reachable(from: otherMounts.compactMap { state.system.find($0) })
       // A sync of much is no single moment: the power may go after any part of it.
       for node in state.system.nodes.indices {
-        guard state.system.isUnsynced(node) else { continue }
+        guard state.system.isUnsynced(node), !elsewhere.contains(node) else { continue }
         do throws(DiskError) { try state.check(.sync, path, changes: true) } catch {
           if !state.isOff { state.system.sync(node, failing: true) }
           throw error
@@ -326,6 +350,7 @@ public final class FaultyDisk: DiskPort {
   }
 
   fileprivate func read(into buffer: UnsafeMutableRawBufferPointer, at position: Int64, from file: FaultyFile) throws(DiskError) -> Int {
+    self.probe.noteRead(file.path)
     let bytes = try self.locked { state throws(DiskError) in
       let contents = try state.contents(of: file, "read")
       try state.check(.read, file.path, changes: false)
@@ -353,8 +378,10 @@ public final class FaultyDisk: DiskPort {
   }
 
   fileprivate func sync(_ file: FaultyFile) throws(DiskError) {
+    self.probe.note(.sync, file.path)
     try self.locked { state throws(DiskError) in
       _ = try state.contents(of: file, "sync")
+      state.syncCount += 1
       do throws(DiskError) { try state.check(.sync, file.path, changes: true) } catch {
         if !state.isOff, !error.isTransient { state.system.sync(file.node, failing: true) }
         throw error
@@ -381,6 +408,11 @@ extension FaultyDisk.State {
 
   fileprivate func checkPower(_ operation: String, _ path: String) throws(DiskError) {
     if self.isOff { throw DiskError(.io, operation: operation, path: path) }
+    try self.checkMount(operation, path)
+  }
+
+  fileprivate func checkMount(_ operation: String, _ path: String) throws(DiskError) {
+    if let failed = self.failedMount, self.system.parts(path).first == failed { throw DiskError(.io, operation: operation, path: path) }
   }
 
   /// Counts a change. Throws on a read-only disk, and when the power goes with this one.
@@ -434,6 +466,7 @@ public final class FaultyFile: DiskFile {
   }
 
   public var descriptor: CInt? { nil }
+  public func isCached(_ range: Range<Int64>) -> Bool { self.disk.probe.isCached(self.path) }
   public func byteCount() throws(DiskError) -> Int64 { try self.disk.size(self) }
   public func write(_ bytes: UnsafeRawBufferPointer, at position: Int64) throws(DiskError) {
     try self.disk.write(Array(bytes), at: position, to: self)

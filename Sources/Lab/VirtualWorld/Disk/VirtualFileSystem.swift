@@ -313,13 +313,19 @@ struct VirtualFileSystem: Sendable {
     }
   }
 
-  private mutating func removeUnreachable() {
+  /// These nodes and all below them.
+  func reachable(from roots: [Int]) -> Set<Int> {
     var reachable: Set<Int> = []
-    var open = [Self.root]
+    var open = roots
     while let node = open.popLast() {
       guard reachable.insert(node).inserted else { continue }
       if case .directory(let directory)? = self.nodes[node] { open += directory.names.values }
     }
+    return reachable
+  }
+
+  private mutating func removeUnreachable() {
+    let reachable = self.reachable(from: [Self.root])
     for node in self.nodes.indices where self.nodes[node] != nil && !reachable.contains(node) { self.nodes[node] = nil }
     self.usedByteCount = self.nodes.reduce(0) { sum, node in
       if case .file(let file)? = node { sum + file.contents.count } else { sum }

@@ -37,6 +37,7 @@ public final class WorldNode: Environment {
   let owner: World.Owner
   private let clock: ClockError
   private let bootTime: Timestamp
+  private let syncDelay: Duration
 
   private struct State: Sendable {
     var latency: WorkLatency
@@ -44,6 +45,7 @@ public final class WorldNode: Environment {
     var openingLatency: WorkLatency?
     /// When each lane is free again, in true nanoseconds.
     var lanes: [WorkLane: Int64] = [:]
+    var slowLanes: [WorkLane: SlowSyncLane] = [:]
   }
   private let state: Mutex<State>
   #if APUS_MUTANTS
@@ -58,16 +60,18 @@ public final class WorldNode: Environment {
   ///
   /// - Parameters:
   ///   - host: the name under which other nodes find this machine.
+  ///   - syncDelay: added to blocking work for each sync that it makes.
   ///   - origin: what a right wall clock shows when the world begins.
   public init(
     _ machine: Int, host: String, disk: FaultyDisk, clock: ClockError = ClockError(), latency: WorkLatency = .usual,
-    origin: Timestamp = Timestamp(1_700_000_000_000), in world: World
+    syncDelay: Duration = .zero, origin: Timestamp = Timestamp(1_700_000_000_000), in world: World
   ) {
     self.machine = machine
     self.disk = disk
     self.world = world
     self.clock = clock
     self.bootTime = origin
+    self.syncDelay = syncDelay
     self.owner = world.begin(machine)
     self.network = WorldNetwork(world: world, owner: self.owner, host: host)
     self.state = Mutex(State(latency: latency))
@@ -119,7 +123,9 @@ public final class WorldNode: Environment {
       if case .loading = lane, let opening = state.openingLatency { return opening.range }
       return state.latency.range
     }
+    let body = self.disk.probe.attributing(to: lane, body)
     let latency = self.world.draw(range)
+    if self.syncDelay > .zero { return self.slowLane(lane).submit(latency: latency, body) }
     let now = self.world.now.nanoseconds
     let end = self.state.withLock { state in
       let end = max(now, state.lanes[lane] ?? 0) + latency
@@ -127,6 +133,15 @@ public final class WorldNode: Environment {
       return end
     }
     self.world.plan(after: end - now, owner: self.owner, body)
+  }
+
+  private func slowLane(_ lane: WorkLane) -> SlowSyncLane {
+    self.state.withLock { state in
+      if let known = state.slowLanes[lane] { return known }
+      let slow = SlowSyncLane(lane, world: self.world, owner: self.owner, disk: self.disk, syncTime: self.syncDelay.wholeNanoseconds)
+      state.slowLanes[lane] = slow
+      return slow
+    }
   }
 
   public func entropy() -> UInt64 { self.world.drawBits() }

@@ -48,6 +48,7 @@ struct SimRunCommand: AsyncParsableCommand {
       protocol); transactions (adds transactional applications); mixed (adds groups and transactions).
       """)
   var load = ClientLoad.busy
+  @OptionGroup var lasting: ConditionOptions
   @Option(
     name: .long,
     help: ArgumentHelp("Number of parallel processes. Default: one per CPU. Results are printed in seed order.", valueName: "n"))
@@ -71,6 +72,7 @@ struct SimRunCommand: AsyncParsableCommand {
     if let jobs, !(1...256).contains(jobs) { throw ValidationError("--jobs must be between 1 and 256.") }
     if self.failures < 1 { throw ValidationError("--failures must be at least 1.") }
     _ = try self.faultKinds()
+    _ = try self.lasting.resolve(for: self.load)
   }
 
   func faultKinds() throws -> Set<FaultKind>? {
@@ -90,6 +92,7 @@ struct SimRunCommand: AsyncParsableCommand {
       nodeCount: self.nodes, duration: .seconds(self.seconds), faults: try self.faultKinds(), load: self.load,
       traceCapacity: self.verbose ? 200_000 : 1_000)
     (options.roles, options.isVerbose) = (self.roles, self.verbose)
+    options.conditions = try self.lasting.resolve(for: self.load)
     if let mutant, !options.setMutant(mutant) { throw ValidationError("this build has no mutant '\(mutant)'") }
     return options
   }
@@ -104,7 +107,7 @@ struct SimRunCommand: AsyncParsableCommand {
     if isAlone {
       sweep.runHere(options)
     } else {
-      var arguments = ["--nodes", "\(self.nodes)", "--seconds", "\(self.seconds)"]
+      var arguments = ["--nodes", "\(self.nodes)", "--seconds", "\(self.seconds)"] + options.conditions.arguments
       if self.roles != .combined { arguments += ["--roles", self.roles.rawValue] }
       if self.load != .busy { arguments += ["--load", self.load.rawValue] }
       if self.verbose { arguments.append("--verbose") }

@@ -1,0 +1,67 @@
+import Base
+import Metadata
+import Model
+import VirtualWorld
+
+/// No replica deletes a record that `retention.ms` and `retention.bytes` keep, and in the end every replica is within those limits.
+///
+/// Sizes come from the disks and ages from the producers. The `Ledger` receives each verified log start offset, and the other checkers
+/// require every record from there on.
+struct RetentionCheck: Sendable {
+  private let topics: [SimulationPlan.Topic]
+  private let clocks: [ClockError]
+  private let ledger: Ledger
+  private let board: Board
+
+  init(_ plan: SimulationPlan, ledger: Ledger, board: Board) {
+    (self.topics, self.clocks, self.ledger, self.board) = (plan.topics.filter(\.hasRetention), plan.clocks, ledger, board)
+  }
+
+  /// Must run after each deletion, before a truncation or a power loss can shorten the log.
+  func look(at node: SimNode) {
+    for topic in self.topics {
+      for partition in topic.partitions {
+        let log = node.logs.read(partition, durable: false)
+        self.check(start: log.startOffset, byteCount: log.byteCount, of: partition, on: node.id, now: node.world.now)
+      }
+    }
+  }
+
+  /// - Parameter byteCount: of the batches that the replica still has.
+  func check(start: Offset, byteCount: Int, of partition: TopicPartition, on node: NodeID, now: Instant) {
+    let verified = self.ledger.logStart(of: partition)
+    guard start > verified, let topic = self.topics.first(where: { $0.name == partition.topic }) else { return }
+    if let limit = topic.retentionBytes, byteCount >= limit {
+      self.board.count(.deletedBySize)
+    } else {
+      // The broker compares timestamps with its own wall clock. Both are rounded to milliseconds.
+      let clock = self.clocks[Int(node.rawValue) - 1]
+      let error = clock.wallOffset + (now - .origin) * clock.driftPartsPerMillion / 1_000_000 + .milliseconds(2)
+      let age = self.ledger.newestTimestamp(in: verified..<start, of: partition).map { (now - $0 + error).wholeMilliseconds }
+      guard let limit = topic.retentionMilliseconds, age ?? limit >= limit else {
+        let youngest = age.map { "; the newest deleted record was \($0) ms old" } ?? ""
+        return self.board.violate(.retention, "node \(node) deleted \(partition) below \(start), leaving \(byteCount) bytes\(youngest)")
+      }
+      self.board.count(.deletedByAge)
+    }
+    self.ledger.setLogStart(start, of: partition)
+  }
+
+  /// The time after the last write at which all records have expired by the slowest clock.
+  var expiry: Duration {
+    let lag = self.clocks.map { .zero - $0.wallOffset }.max() ?? .zero
+    return .milliseconds(self.topics.compactMap(\.retentionMilliseconds).max() ?? 0) + max(.zero, lag)
+  }
+
+  /// The replicas that hold more than retention leaves of a topic without new writes.
+  func overdue(in cluster: SimCluster) -> [String] {
+    self.topics.flatMap { topic -> [String] in
+      let limit = topic.retentionMilliseconds == nil ? (topic.retentionBytes ?? 0) + topic.segmentBytes : 0
+      return topic.partitions.flatMap { name -> [String] in
+        let replicas = cluster.metadataCheck.newest?.topic(name.topic)?[name.partition]?.assignedReplicas ?? []
+        return replicas.compactMap(cluster.node).filter { $0.logs.read(name, durable: false).byteCount > limit }
+          .map { "\(name) on node \($0.id)" }
+      }
+    }
+  }
+}

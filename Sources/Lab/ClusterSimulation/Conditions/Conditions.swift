@@ -1,0 +1,42 @@
+/// What holds for a whole run. Unlike a fault, a condition is never healed.
+public struct Conditions: Sendable, Hashable {
+  /// The raw values are the names that the command line takes.
+  public enum Kind: String, Sendable, Hashable, CaseIterable {
+    /// Every sync takes 30 to 2,000 ms longer, on all nodes or on some.
+    case slowSync = "slow-sync"
+    /// Round trips take 20 to 200 ms longer.
+    case slowNetwork = "slow-network"
+    /// Brokers have two or three log directories. Replicas move between them, and directories fail.
+    case logDirectories = "log-dirs"
+    /// An additional topic has `retention.ms`, `retention.bytes` or both.
+    case retention
+  }
+
+  /// All of these apply. The seed chooses their parameters, except for those set below.
+  public var kinds: Set<Kind>
+  public var syncDelayMilliseconds: Int64?
+  /// How many nodes have slow syncs. All do if only `syncDelayMilliseconds` is set.
+  public var slowNodeCount: Int?
+  public var roundTripMilliseconds: Int64?
+
+  public init(_ kinds: Set<Kind> = [], syncDelayMilliseconds: Int64? = nil, slowNodeCount: Int? = nil, roundTripMilliseconds: Int64? = nil)
+  {
+    self.kinds = kinds
+    self.syncDelayMilliseconds = syncDelayMilliseconds
+    self.slowNodeCount = slowNodeCount
+    self.roundTripMilliseconds = roundTripMilliseconds
+  }
+
+  public var hasSlowSyncs: Bool { self.kinds.contains(.slowSync) || self.syncDelayMilliseconds != nil }
+  public var hasSlowNetwork: Bool { self.kinds.contains(.slowNetwork) || self.roundTripMilliseconds != nil }
+
+  /// The options of `apus sim run` that select these conditions.
+  public var arguments: [String] {
+    var arguments: [String] = []
+    if !self.kinds.isEmpty { arguments += ["--conditions", self.kinds.map(\.rawValue).sorted().joined(separator: ",")] }
+    if let delay = self.syncDelayMilliseconds { arguments += ["--sync-delay-ms", "\(delay)"] }
+    if let count = self.slowNodeCount { arguments += ["--slow-nodes", "\(count)"] }
+    if let roundTrip = self.roundTripMilliseconds { arguments += ["--round-trip-ms", "\(roundTrip)"] }
+    return arguments
+  }
+}

@@ -1,0 +1,80 @@
+import Base
+import Model
+
+extension SimulationPlan {
+  /// Draws from a generator of its own, so that a seed has the same faults with and without conditions.
+  mutating func apply(_ options: SimulationOptions, seed: UInt64) {
+    var generator = SeededGenerator(seed: seed ^ 0xC0_4D17)
+    self.delays = Delays(options.conditions, nodeCount: self.clocks.count, using: &generator)
+    if self.delays.isSlow { self.reduceTopics() }
+    if options.conditions.kinds.contains(.retention) { self.addExpiringTopic(nodeCount: options.nodeCount, using: &generator) }
+    if options.conditions.kinds.contains(.logDirectories) { self.directories = LogDirectoryPlan(span: self.trouble, using: &generator) }
+    if self.delays.isSlow { self.scaleToDelays() }
+  }
+
+  /// The producer with which checkers test that partitions accept `acks=all`.
+  var probe: Producer {
+    Producer(
+      number: UInt32(self.producers.count + 1), acks: -1, isIdempotent: false, inFlightMax: 2, interval: 0...0, batchesPerRound: 1...1,
+      recordsPerBatch: 1...1, valueBytesMax: 16,
+      partitions: self.delays.isSlow ? self.topics[0].partitions : self.topics.flatMap(\.partitions),
+      requestTimeout: .seconds(4) + self.delays.extraTimeout)
+  }
+
+  var conditionsSummary: String {
+    var parts = self.delays.summary
+    if self.directories.hasSeveral { parts.append("\(self.directories.paths.count) log directories") }
+    for topic in self.topics where topic.hasRetention {
+      parts.append("retention.ms=\(topic.retentionMilliseconds ?? -1), retention.bytes=\(topic.retentionBytes ?? -1)")
+    }
+    return parts.map { "; " + $0 }.joined()
+  }
+
+  /// Keeps one ordinary topic of three partitions. A log directory syncs its partitions in series, so with more of them the time of a write
+  /// would hide that of a failover.
+  private mutating func reduceTopics() {
+    self.topics[0].partitionCount = 3
+    self.topics = [self.topics[0]] + self.topics.filter(\.isUnclean)
+    let names = self.topics.map(\.name)
+    for index in self.producers.indices { self.producers[index].partitions.removeAll { !names.contains($0.topic) } }
+    self.producers[0].partitions = self.topics[0].partitions
+  }
+
+  /// Scales the workload and the checkers' deadlines. The timeouts of elections and broker sessions keep their defaults.
+  private mutating func scaleToDelays() {
+    let oneWay = self.delays.roundTrip / 2
+    self.frameLatency = (self.frameLatency.lowerBound + oneWay)...(self.frameLatency.upperBound + oneWay)
+    self.healing += self.delays.step * 100
+    // These three approach the server's defaults.
+    self.heartbeat = 100
+    self.checkpointInterval = 5_000
+    self.replicaLag = min(30_000, self.replicaLag + self.delays.extraTimeout.wholeMilliseconds)
+    let pause = self.delays.step.wholeNanoseconds * 4
+    for index in self.producers.indices {
+      let interval = self.producers[index].interval
+      self.producers[index].interval = (interval.lowerBound + pause)...(interval.upperBound + pause)
+      self.producers[index].requestTimeout += self.delays.extraTimeout
+    }
+  }
+
+  /// Its producer is not idempotent: as in Kafka, a replica that restarts at the leader's log start offset loses earlier sequence numbers.
+  private mutating func addExpiringTopic(nodeCount: Int, using generator: inout SeededGenerator) {
+    let replicas = min(3, nodeCount)
+    var topic = Topic(
+      name: "expiring", partitionCount: Int32.random(in: 1...2, using: &generator), replicationFactor: Int16(replicas),
+      minInSyncReplicas: (replicas + 1) / 2, flushPolicy: self.topics[0].flushPolicy,
+      segmentBytes: 1 << Int.random(in: 12...13, using: &generator))
+    let limits = Int.random(in: 0..<3, using: &generator)
+    if limits != 0 { topic.retentionMilliseconds = Int64.random(in: 1_000...8_000, using: &generator) }
+    if limits != 1 { topic.retentionBytes = Int.random(in: 2_000...20_000, using: &generator) }
+    self.topics.append(topic)
+    self.producers.append(
+      Producer(
+        number: UInt32(self.producers.count + 1), acks: -1, isIdempotent: false, inFlightMax: 3, interval: 50_000_000...400_000_000,
+        batchesPerRound: 1...2, recordsPerBatch: 2...8, valueBytesMax: 400, partitions: topic.partitions, requestTimeout: .seconds(2)))
+    self.upkeep += [
+      "log.retention.check.interval.ms=\(Int.random(in: 200...2_000, using: &generator))",
+      "log.segment.delete.delay.ms=\(Int.random(in: 500...3_000, using: &generator))",
+    ]
+  }
+}

@@ -1,0 +1,86 @@
+"""Simulated clusters under conditions that are never healed: slow syncs, long round trips, several log directories and retention."""
+
+import json
+import subprocess
+
+import pytest
+
+from apus_process import BINARY
+
+# Seeds with conditions that once failed, and their options.
+REGRESSIONS = []
+
+
+def sim(options):
+    return subprocess.run([BINARY, "sim", "run", "--json", *options.split()], capture_output=True, text=True, check=False)
+
+
+def passing(options):
+    """The report of each seed, then the summary."""
+    done = sim(options)
+    assert done.stdout, done.stderr
+    reports = [json.loads(line) for line in done.stdout.splitlines()]
+    for report in reports[:-1]:
+        assert report["good"], "\n".join([*report.get("trace", [])[-150:], *report["violations"], report["replay"]])
+    assert done.returncode == 0, done.stderr
+    return reports
+
+
+@pytest.mark.parametrize(
+    "delays",
+    [
+        "--sync-delay-ms 30",
+        "--sync-delay-ms 100",
+        "--sync-delay-ms 400",
+        "--sync-delay-ms 2000",
+        "--sync-delay-ms 400 --slow-nodes 1",
+        "--sync-delay-ms 400 --slow-nodes 2",
+        "--sync-delay-ms 400 --roles separate",
+        "--round-trip-ms 200",
+        "--round-trip-ms 200 --sync-delay-ms 100 --nodes 5",
+    ],
+)
+def test_a_slow_cluster_forms_and_fails_over_in_time(delays):
+    summary = passing(f"--seed 1 --seeds 2 --seconds 25 --faults none {delays}")[-1]
+    assert summary["coverage"]["timed-failover"] == 2
+
+
+def test_replicas_move_and_log_directories_fail():
+    coverage = passing("--seed 1 --seeds 4 --seconds 35 --load varied --faults kill,power --conditions log-dirs")[-1]["coverage"]
+    assert {"replica-moved", "directory-failed"} <= set(coverage)
+
+
+def test_retention_overtakes_consumers_and_followers():
+    coverage = passing("--seed 1 --seeds 6 --seconds 40 --load varied --faults isolate,power --conditions retention")[-1]["coverage"]
+    assert {"deleted-by-age", "deleted-by-size", "consumer-reset", "follower-reset"} <= set(coverage)
+
+
+@pytest.mark.parametrize(("seed", "options"), REGRESSIONS)
+def test_regression(seed, options):
+    assert passing(f"--seed {seed} --seeds 1 {options}")[-1]["seeds"] == 1
+
+
+def test_the_replay_command_repeats_a_workers_run():
+    conditions = "--conditions retention,log-dirs --sync-delay-ms 30 --slow-nodes 1 --round-trip-ms 20"
+    report = passing(f"--seed 1 --seeds 2 --jobs 2 --nodes 1 --seconds 20 --faults none {conditions}")[0]
+    for part in ["syncs +30 ms on nodes [1]", "round trips +20 ms", "log directories", "retention.ms="]:
+        assert part in report["world"]
+    assert passing(report["replay"].removeprefix("apus sim run"))[0]["digest"] == report["digest"]
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ("--conditions fog", "unknown condition 'fog'; valid values: slow-sync"),
+        ("--sync-delay-ms 0", "between 1 and 2000"),
+        ("--sync-delay-ms 9223372036854775807", "between 1 and 2000"),
+        ("--round-trip-ms 201", "between 1 and 200"),
+        ("--slow-nodes 1", "--slow-nodes requires"),
+        ("--sync-delay-ms 30 --slow-nodes 0", "at least 1"),
+        ("--conditions slow-sync --load mixed", "require --load busy or varied"),
+    ],
+)
+def test_invalid_options_are_rejected(options, message):
+    done = sim(options)
+    assert done.returncode == 64
+    assert message in done.stderr

@@ -94,6 +94,7 @@ struct ConnectionMemory {
     if blocksOthers { timeout = "a sixth of \(timeout), while \(budget) was running out" }
     return switch cause {
     case .partialRequest: "the client stalled after \(buffered) bytes of a request for \(timeout)"
+    case .unreadResponses where unsentByteCount == 0: "responses waited behind an earlier request for \(timeout)"
     case .unreadResponses: "the client did not read its responses for \(timeout)"
     case .requestBudget: "a request of \(machine.splitter.nextFrameByteCount ?? 0) bytes did not fit into \(budget) within \(timeout)"
     }

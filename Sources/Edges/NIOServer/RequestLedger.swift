@@ -39,7 +39,7 @@ struct RequestLedger {
   private let byteCountMax: Int
   private var entries: [UInt64: Entry] = [:]
   private var usedByTier = Tier.allCases.map { _ in 0 }
-  /// Connections whose reservations do not fit, oldest first.
+  /// Connections whose reservations do not fit. The smallest comes first, so it never queues behind larger ones that will stall.
   private(set) var waiting: [UInt64] = []
 
   init(byteCountMax: Int) { self.byteCountMax = byteCountMax }
@@ -56,7 +56,10 @@ struct RequestLedger {
     if entry.demand.reservation != demand.reservation {
       if entry.isWaiting { self.waiting.removeAll { $0 == connection } }
       entry.isWaiting = demand.reservation != nil
-      if entry.isWaiting { self.waiting.append(connection) }
+      if let wanted = demand.reservation {
+        let larger = self.waiting.firstIndex { (self.entries[$0]?.demand.reservation?.byteCount ?? 0) > wanted.byteCount }
+        self.waiting.insert(connection, at: larger ?? self.waiting.endIndex)
+      }
     }
     entry.demand = demand
     self.count(entry, sign: 1)

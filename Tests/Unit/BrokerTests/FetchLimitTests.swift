@@ -19,6 +19,17 @@ import Testing
     #expect(waits.add(Wait(100), connectionID: 3))
   }
 
+  @Test func fetchesQueuedForTheDiskAreLimited() {
+    let quota = ColdFetchQuota()
+    for id in UInt64(0)..<50 {
+      #expect(quota.acquire(partitionCount: 10_000, connectionID: id))
+      #expect(!quota.acquire(partitionCount: 1, connectionID: id))
+    }
+    #expect(!quota.acquire(partitionCount: 1, connectionID: 50))
+    quota.release(partitionCount: 10_000, connectionID: 0)
+    #expect(quota.acquire(partitionCount: 1, connectionID: 0))
+  }
+
   @Test func sessionsCannotGrowWithoutLimit() {
     let interests = (0...FetchSessionCache.partitionsMax).map {
       FetchInterest(topic: .name("t"), partition: PartitionID(Int32($0)), fetchOffset: Offset(0), maxByteCount: 1)

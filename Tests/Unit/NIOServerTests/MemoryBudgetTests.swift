@@ -16,7 +16,7 @@ import Wire
     #expect(ledger.waiting == [2, 3])
     for id in UInt64(100)...140 { _ = ledger.update(id, self.demand(1 << 20)) }
     for id in UInt64(200)...216 { _ = ledger.update(id, self.demand(1 << 20, isProduce: false)) }
-    #expect(ledger.waiting == [2, 3, 140, 216])
+    #expect(ledger.waiting == [140, 216, 2, 3])
     #expect(ledger.byteCount == 256 << 20)
   }
 

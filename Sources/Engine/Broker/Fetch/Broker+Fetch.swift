@@ -97,15 +97,24 @@ extension Broker {
   func answerFetch(
     _ exchange: Exchange<Env.Disk.File>, plan: FetchPlan, targets: [FetchTarget<Env>], reads: FetchReads<Env>, limits: FetchLimits
   ) {
-    let cold = reads.cold
-    if !cold.isEmpty {
-      return self.warm([], near: exchange.client.connectionID) { [planned = limits] in
+    let connectionID = exchange.client.connectionID
+    // Over the quota, the response has only the records that need no disk read.
+    if !reads.cold.isEmpty, self.connectionWaits.coldFetches.acquire(partitionCount: targets.count, connectionID: connectionID) {
+      return self.warm([], near: connectionID) { [before = limits, first = reads] in
         // The fetches queued before this one may have used up the memory. Load no more than can be sent.
-        var limits = planned
-        limits.memoryByteCountMax = min(planned.memoryByteCountMax, exchange.recordMemoryAllowance)
-        let needed = limits.memoryByteCountMax < planned.memoryByteCountMax ? FetchReads(targets, limits: limits).cold : cold
-        for read in needed { do throws(StorageError) { try read.load() } catch {} }
-        let reads = FetchReads(targets, limits: limits, isPatient: true)
+        var limits = before
+        limits.memoryByteCountMax = min(before.memoryByteCountMax, exchange.recordMemoryAllowance)
+        let planned = limits.memoryByteCountMax < before.memoryByteCountMax ? FetchReads(targets, limits: limits) : first
+        for read in planned.cold { do throws(StorageError) { try read.load() } catch {} }
+        var loaded = targets
+        if limits.memoryByteCountMax < limits.maxBytes {
+          // A partition that was left out for lack of memory is not loaded, and would be read from disk under its lock.
+          for (index, read) in planned.reads.enumerated() where read.cold == nil && read.slice == nil {
+            loaded[index].interest.maxByteCount = 0
+          }
+        }
+        let reads = FetchReads(loaded, limits: limits, isPatient: true)
+        self.connectionWaits.coldFetches.release(partitionCount: targets.count, connectionID: connectionID)
         self.answerFetch(exchange, plan: plan, targets: targets, reads: reads, limits: limits)
       }
     }

@@ -20,6 +20,8 @@ final class ConnectionWaits: Sendable {
     var fetches: [any WaitingFetch] = []
     var partitionCount = 0
   }
+  /// The fetches that wait for the disk instead of for records.
+  let coldFetches = ColdFetchQuota()
   private let connections = Mutex<[UInt64: Waits]>([:])
 
   /// Notes that `fetch` waits. False: it must not, for the connection has enough that wait.

@@ -23,7 +23,7 @@ enum RecordSlice<File: DiskFile>: Sendable {
       self = .file(FileSlice(file: file, position: slice.position, byteCount: slice.byteCount))
     } else if let memory = slice.memory, memory.readableBytes > 0 {
       // A small slice would keep its whole decompressed frame alive until the client reads it.
-      let isSmall = memory.readableBytes < memory.storageCapacity / 4
+      let isSmall = memory.readableBytes < memory.storageCapacity / 2
       self = .memory(isSmall ? memory.withUnsafeReadableBytes { ByteBuffer(bytes: $0) } : memory)
     } else {
       return nil

@@ -61,6 +61,14 @@ import Wire
     #expect(sought.offset == 9 && sought.lastFetchedEpoch == -1)
   }
 
+  @Test(arguments: [false, true])
+  func recreatedTopicIsNotATruncation(isRecreated: Bool) throws {
+    var state = try self.consumer(.earliest, batchesTaken: 2)
+    for id in [KafkaUUID(high: 1, low: 1), .zero, KafkaUUID(high: 1, low: isRecreated ? 2 : 1)] { state.observe(topicID: id, of: "t") }
+    let order = try self.nextFetch(&state)
+    #expect(order.lastFetchedEpoch == (isRecreated ? -1 : 2))
+  }
+
   @Test func failsWithoutAResetPolicy() async throws {
     let cluster = try await FakeCluster(brokers: 1, versions: FakeCluster.newest)
     cluster.state.withLock { $0.leaderEpoch = 3 }

@@ -56,7 +56,10 @@ final class ConsumerFetcher: @unchecked Sendable {
     var wantsMetadata = self.cluster.metadataIsStale
     var missing: Set<Int32> = []
     self.access { state in
-      for topic in state.topics { self.cluster.follow(topic) }
+      for topic in state.topics {
+        self.cluster.follow(topic)
+        state.observe(topicID: self.cluster.metadata.topics[topic]?.id ?? .zero, of: topic)
+      }
       func accepts(_ partition: TopicPartition) -> Bool {
         switch self.readiness(of: partition) {
         case .ready, .failed: return true

@@ -57,6 +57,8 @@ public struct ConsumerState: Sendable {
   private var readings: [TopicPartition: Reading] = [:]
   /// Sorted, and rotated by every fetch so that each partition comes first in turn.
   private var order: [TopicPartition] = []
+  /// The topics that the epochs in `readings` belong to.
+  private var topicIDs: [String: KafkaUUID] = [:]
   private var queue: Deque<Queued> = []
   /// What concerns no partition alone; handed out after what was fetched.
   private var failure: KafkaError?
@@ -78,6 +80,7 @@ public struct ConsumerState: Sendable {
   /// Replaces the assignment. Partitions that stay with a new position start over.
   public mutating func assign(_ positions: [TopicPartition: StartPosition]) {
     self.readings = [:]
+    self.topicIDs = [:]
     self.order = positions.keys.sorted()
     self.queue.removeAll()
     self.queuedByteCount = 0
@@ -97,6 +100,8 @@ public struct ConsumerState: Sendable {
     for partition in partitions { self.queuedByteCount -= self.readings.removeValue(forKey: partition)?.queuedByteCount ?? 0 }
     self.order.removeAll { partitions.contains($0) }
     self.queue.removeAll { partitions.contains($0.partition) }
+    let topics = self.topics
+    self.topicIDs = self.topicIDs.filter { topics.contains($0.key) }
   }
 
   private mutating func begin(_ partition: TopicPartition, at start: StartPosition) {
@@ -134,6 +139,13 @@ public struct ConsumerState: Sendable {
   mutating func setStartEpoch(_ epoch: Int32, of partition: TopicPartition) {
     self.readings[partition]?.fetchEpoch = epoch
     self.readings[partition]?.positionEpoch = epoch
+  }
+
+  /// Forgets the epochs of a topic that was deleted and recreated. Treating that as a truncation would skip the new topic's records.
+  mutating func observe(topicID: KafkaUUID, of topic: String) {
+    guard topicID != .zero, let old = self.topicIDs.updateValue(topicID, forKey: topic), old != topicID else { return }
+    for partition in self.order where partition.topic == topic { self.setStartEpoch(-1, of: partition) }
+    for index in self.queue.indices where self.queue[index].partition.topic == topic { self.queue[index].epoch = -1 }
   }
 
   /// The leader epoch of the record before `offset`. It is known only for the current position, and is -1 otherwise.

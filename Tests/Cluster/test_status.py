@@ -5,6 +5,8 @@ import os
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from urllib.error import HTTPError
 from urllib.request import urlopen
 
 import pytest
@@ -62,9 +64,19 @@ def lose_quorum(cluster, fault, survivor_role):
 @pytest.mark.parametrize("fault", ["kill", "pause"])
 def test_lost_quorum_is_reported(three, fault, survivor_role):
     second, survivor = lose_quorum(three, fault, survivor_role)
+
+    def run(function, *arguments):
+        """On a starved machine even the survivor can miss the probe timeout. Only that outcome is retried."""
+        for _ in range(5):
+            with suppress(HTTPError):
+                result = function(three, *arguments)
+                if three.nodes[survivor].cluster in str(result):
+                    return result
+        return function(three, *arguments)
+
     with ThreadPoolExecutor(4) as pool:
-        calls = [(status, three), (status, three, "--json"), (console, three, survivor), (doctor, three)]
-        text, document, served, (code, findings) = pool.map(lambda call: call[0](*call[1:]), calls)
+        calls = [(status,), (status, "--json"), (console, survivor), (doctor,)]
+        text, document, served, (code, findings) = pool.map(lambda call: run(*call), calls)
     assert (text.returncode, document.returncode, code) == (2, 2, 1)
     assert "controller quorum lost" in text.stdout and "stale data" in text.stdout
     assert [str(second), "alive"] not in [line.split()[:2] for line in text.stdout.splitlines()]

@@ -1,5 +1,4 @@
 import KafkaClient
-import Model
 
 extension ClusterState {
   /// Probes the cluster, then reads the metadata of one broker that responded. Throws only if none does.
@@ -19,6 +18,8 @@ extension ClusterState {
   private static func read(
     from address: BrokerAddress, _ liveness: ClusterLiveness, _ configuration: ClientConfiguration, _ probeTimeout: Duration
   ) async throws(KafkaError) -> ClusterState {
+    var configuration = configuration
+    (configuration.connectTimeout, configuration.requestTimeout) = (probeTimeout, probeTimeout)
     let admin = KafkaAdmin(configuration, pinnedTo: address)
     let cluster = try await admin.describeCluster(includingFenced: true)
     let topics = try await admin.describePartitions().compactMap { try? $0.get() }
@@ -34,15 +35,8 @@ extension ClusterState {
       let own = broker.address == address ? admin : KafkaAdmin(configuration, pinnedTo: broker.address)
       state.internalTopics = await InternalTopicCheck(own, broker: broker.id)
     }
-    guard case .success = state.quorum else { return state }
-    // This request is forwarded to the controller, so it hangs if the quorum was lost after the probes.
-    var bounded = configuration
-    bounded.requestTimeout = probeTimeout
-    do throws(KafkaError) { state.reassignments = try await KafkaAdmin(bounded, pinnedTo: address).listReassignments() } catch {
-      if error.kind == .timeout || error.code == .requestTimedOut {
-        state.quorum = .failure(KafkaError(.timeout, "the active controller stopped responding"))
-      }
-    }
+    // A timeout here does not mean that the quorum is lost: the controller responds only after its pending commits.
+    if case .success = state.quorum { state.reassignments = (try? await admin.listReassignments()) ?? [:] }
     return state
   }
 

@@ -7,7 +7,7 @@ import NIOPosix
 public struct NIONetwork: NetworkPort {
   /// Loops for requests that must not wait, and for those that carry records.
   private let controlGroup: any EventLoopGroup
-  private let dataGroup: any EventLoopGroup
+  public let dataGroup: any EventLoopGroup
   private let frameByteCountMax: Int
   private let connectTimeout: Duration
   private let names = NameCache()

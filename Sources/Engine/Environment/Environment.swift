@@ -19,10 +19,11 @@ public protocol Environment: Sendable {
   /// The node's wall clock, for record timestamps and retention only: never for ordering or deadlines.
   func wallClock() -> Timestamp
 
-  /// Runs `body` once, `delay` from now, on some thread of the node. A cancelled timer does not run, unless it had begun to.
+  /// Runs `body` once, `delay` from now, on any thread but the control thread. A cancelled timer does not run, unless it had begun to.
   func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> Timer
 
   /// The same for timers that must not be late, whatever data there is to be moved: elections and sessions end by them.
+  /// `body` runs on the control thread and must not take a partition lock.
   func scheduleControl(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> Timer
 
   /// Runs `body` on a thread where blocking is allowed. Work submitted to one lane runs in order, one at a time.
@@ -60,15 +61,19 @@ public enum WorkLane: Hashable, Sendable {
   case sync(logDirectory: Int)
   /// fsync of the metadata log.
   case metadata
+  /// Writes of `quorum-state`, so that a vote and a commit never wait for each other.
+  case quorumState
   /// Opening of partition logs at start, several workers at once. Unused afterwards.
   case loading(worker: Int)
-  /// Making and removing partitions by the hundred, as the metadata says.
+  /// Applying metadata changes: creating and removing partitions, and changing their leaders.
   case partitions
-  /// Reading and decompressing what clients want of sealed segments, several workers at once.
+  /// Fetches of sealed segments or of records outside the page cache, and timestamp searches. Several workers at once.
   case reading(worker: Int)
   /// Rewriting of segments, several workers at once. At the lowest priority: nothing waits for it.
   case rewriting(worker: Int)
-  /// What is short and waited for: cutting what a new leader does not have, and looking how much room there is.
+  /// Truncations and checkpoint writes that a follower waits for. Several workers, so that the syncs after a failover overlap.
+  case follower(worker: Int)
+  /// Short work that must not queue behind a sync: the check for free space, and resuming partitions when the lease is back.
   case prompt
   /// Deletion, retention, checkpoints: work nobody waits for.
   case background

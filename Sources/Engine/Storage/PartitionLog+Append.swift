@@ -103,6 +103,27 @@ extension PartitionLog {
     return result
   }
 
+  /// Notes the compaction gaps in fetched batches for the next checkpoint. Returns true if `appendAsFollower` would block to write that
+  /// checkpoint: a caller that must not block has `LogDirectory.writeCheckpoints` called first.
+  public func noteGaps(in batches: ByteBuffer, leaderEnd: Offset) throws(StorageError) -> Bool {
+    var (end, hasGaps) = (self.logEndOffset, false)
+    batches.withUnsafeReadableBytes { bytes in
+      var rest = bytes
+      while let header = BatchHeader(reading: rest), header.hasPossibleOffsets, header.totalByteCount >= BatchHeader.byteCount,
+        header.totalByteCount <= rest.count
+      {
+        if header.baseOffset != end || header.recordCount != header.lastOffsetDelta &+ 1 { hasGaps = true }
+        end = header.nextOffset
+        rest = UnsafeRawBufferPointer(rebasing: rest[header.totalByteCount...])
+      }
+    }
+    guard hasGaps else { return false }
+    try self.requireOnline()
+    // Offsets from a corrupt batch must not reach the checkpoint.
+    _ = try self.checkReplicated(batches)
+    return self.store.checkpoints.noteGaps(below: end, foreseen: leaderEnd, in: self.topicPartition)
+  }
+
   private func checkReplicated(_ batches: ByteBuffer) throws(StorageError) -> [BatchHeader] {
     var headers: [BatchHeader] = []
     var failure: StorageError?

@@ -57,7 +57,7 @@ extension PartitionLog {
   /// A table that is not empty is worth a snapshot, for else a recovery reads every header since the last roll.
   private var wantsSnapshot: Bool {
     guard case .loaded(let table) = self.producers else { return false }
-    return !table.isEmpty
+    return !table.isEmpty && self.snapshots.last != self.logEndOffset
   }
 
   mutating func beginCheckpoint(snapshotAtEnd: Bool) throws(StorageError) -> CheckpointTicket<Disk>? {

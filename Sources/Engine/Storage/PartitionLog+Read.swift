@@ -42,12 +42,13 @@ extension PartitionLog {
   /// - Parameters:
   ///   - end: exclusive: the high watermark, the last stable offset or the log's end. A batch that reaches beyond is left out.
   ///   - minOneBatch: returns the first batch whole even if it is larger than `maxBytes` (KIP-74). Otherwise the slice is empty then.
+  ///   - memoryByteCountMax: lowers `maxBytes` for a sealed segment, whose slice is held in memory. With 0 that slice is empty.
   ///   - isPatient: may read and decompress what lies in a sealed segment. Otherwise the slice is empty then, and `cold`.
   ///
   /// The first batch may begin before `offset`. An empty slice: nothing is there yet. Throws `.offsetOutOfRange` unless
   /// `logStartOffset <= offset <= logEndOffset`.
   public mutating func read(
-    from offset: Offset, maxBytes: Int, upTo end: Offset, minOneBatch: Bool, isPatient: Bool = true
+    from offset: Offset, maxBytes: Int, upTo end: Offset, minOneBatch: Bool, isPatient: Bool = true, memoryByteCountMax: Int = .max
   ) throws(StorageError) -> LogSlice<Disk.File> {
     guard offset >= self.logStartOffset, offset <= self.logEndOffset else {
       throw .offsetOutOfRange(requested: offset, logStartOffset: self.logStartOffset, logEndOffset: self.logEndOffset)
@@ -66,6 +67,9 @@ extension PartitionLog {
     }
     var index = self.segmentIndex(for: offset)
     while true {
+      let isSealed = self.segments[index].sealed != nil
+      if isSealed, memoryByteCountMax == 0 { return LogSlice(file: nil, position: 0, byteCount: 0, nextOffset: offset) }
+      let maxBytes = isSealed ? min(maxBytes, memoryByteCountMax) : maxBytes
       if !isPatient, let cold = try self.coldRead(from: offset, maxBytes: maxBytes, in: index) {
         var slice = LogSlice<Disk.File>(file: nil, position: 0, byteCount: 0, nextOffset: offset)
         slice.cold = cold
@@ -84,9 +88,12 @@ extension PartitionLog {
     }
   }
 
-  /// What is missing in memory of a sealed segment to read from `offset` on, or of another was not checked yet; nil if nothing.
+  /// What is missing in memory of a sealed segment to read from `offset` on, or of another is not cached or checked yet; nil if nothing.
   private mutating func coldRead(from offset: Offset, maxBytes: Int, in index: Int) throws(StorageError) -> ColdRead? {
-    guard let sealed = self.segments[index].sealed else { return try self.uncheckedRead(from: offset, maxBytes: maxBytes, in: index) }
+    guard let sealed = self.segments[index].sealed else {
+      if let uncached = self.uncachedRead(from: offset, maxBytes: maxBytes, in: index) { return uncached }
+      return try self.uncheckedRead(from: offset, maxBytes: maxBytes, in: index)
+    }
     let start: Int64
     if let known = self.boundaries[offset], known.segmentBaseOffset == self.segments[index].baseOffset {
       start = known.position

@@ -3,6 +3,7 @@ import Environment
 import Model
 import NIOCore
 import NIONetwork
+import NIOPosix
 import NIOServer
 import PosixDisk
 
@@ -19,7 +20,7 @@ struct ServerEnvironment: Environment {
   let disk = PosixDisk()
   let network: NIONetwork
   let lanes: WorkLanes
-  /// Where timers run that are set by threads which have no event loop.
+  /// The control thread.
   let loop: any EventLoop
 
   /// Also the time counts that the machine was suspended: a lease has ended by then, as the controller sees it.
@@ -40,7 +41,9 @@ struct ServerEnvironment: Environment {
   }
 
   func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> NIOTimer {
-    NIOTimer(after: delay, orOn: self.loop, body)
+    // `body` may wait for a partition lock, which an append holds while the kernel throttles it.
+    if let own = MultiThreadedEventLoopGroup.currentEventLoop, !self.loop.inEventLoop { return NIOTimer(after: delay, on: own, body) }
+    return NIOTimer(after: delay, on: self.network.dataGroup.next(), body)
   }
 
   func scheduleControl(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> NIOTimer {

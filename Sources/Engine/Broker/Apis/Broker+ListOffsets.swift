@@ -25,6 +25,14 @@ enum OffsetQuery: Hashable, Sendable {
     guard version >= minVersion else { return nil }
     self = query
   }
+
+  /// The query reads and decompresses records.
+  var isSearch: Bool {
+    switch self {
+    case .time, .maxTimestamp: true
+    case .latest, .earliest, .earliestLocal, .latestTiered, .earliestPendingUpload: false
+    }
+  }
 }
 
 /// Where a query led; -1 everywhere if nowhere.
@@ -37,6 +45,14 @@ struct ListedOffset: Hashable, Sendable {
 // ListOffsets (KIP-79, KIP-734): offsets by time, and the ends of the log.
 extension Broker {
   func handleListOffsets(_ exchange: Exchange<Env.Disk.File>, _ request: ListOffsetsRequest) {
+    let searches = request.topics.contains { topic in
+      topic.partitions.contains { OffsetQuery($0.timestamp, version: exchange.version)?.isSearch == true }
+    }
+    guard searches else { return self.listOffsets(exchange, request) }
+    self.warm([], near: exchange.client.connectionID) { self.listOffsets(exchange, request) }
+  }
+
+  private func listOffsets(_ exchange: Exchange<Env.Disk.File>, _ request: ListOffsetsRequest) {
     let catalog = self.catalog
     var seen: Set<TopicPartition> = []
     var repeated: Set<TopicPartition> = []
@@ -58,16 +74,14 @@ extension Broker {
           outcome = .failure(.init(code: .invalidRequest))
         } else if let query = OffsetQuery(asked.timestamp, version: exchange.version) {
           outcome = topic.name == TopicName.clusterMetadata && index.rawValue == 0
-            ? self.committedOffset(of: query, LeaderEpoch(asked.currentLeaderEpoch), exchange)
+            ? self.committedOffset(of: query, LeaderEpoch(asked.currentLeaderEpoch))
             : catalog.partition(.name(topic.name), index).flatMap { partition in
-            self.workspaces.withWorkspace(near: exchange.client.connectionID) { workspace in
               // -1 is a consumer, which sees up to the high watermark; any other id, -2 for a debugging tool, sees the log's end. Such a
               // tool may ask a replica that does not lead.
               partition.offset(
                 of: query, currentLeaderEpoch: LeaderEpoch(asked.currentLeaderEpoch), seesUncommitted: request.replicaId != -1,
-                isReadCommitted: request.isolationLevel == 1, allowsFollower: request.replicaId == -2, workspace: workspace)
+                isReadCommitted: request.isolationLevel == 1, allowsFollower: request.replicaId == -2)
             }
-          }
         } else {
           outcome = .failure(.init(code: .unsupportedVersion))
         }

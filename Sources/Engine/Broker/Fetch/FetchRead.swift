@@ -56,6 +56,8 @@ struct FetchLimits: Sendable {
   var maxBytes: Int
   var maxWait: Duration
   var consumer = FetchingConsumer()
+  /// How many of `maxBytes` may come from sealed segments: see `ResponseSink.recordMemoryAllowance`.
+  var memoryByteCountMax = Int.max
 }
 
 /// What of a consumer decides where it reads (KIP-392).
@@ -104,6 +106,7 @@ struct FetchReads<Env: Environment>: Sendable {
   init(_ targets: [FetchTarget<Env>], limits: FetchLimits, isPatient: Bool = false) {
     self.reads.reserveCapacity(targets.count)
     var (left, hasCold) = (limits.maxBytes, false)
+    var memoryLeft = limits.memoryByteCountMax
     for target in targets {
       let read: FetchRead<Env.Disk.File>
       switch target.partition {
@@ -111,11 +114,13 @@ struct FetchReads<Env: Environment>: Sendable {
       case .success(let partition):
         read = partition.read(
           target.interest, for: limits.consumer, maxBytes: min(left, target.interest.maxByteCount),
-          takesOversizedBatch: self.byteCount == 0 && !hasCold, isPatient: isPatient)
+          takesOversizedBatch: self.byteCount == 0 && !hasCold, isPatient: isPatient, memoryByteCountMax: memoryLeft)
       }
       // What is not there yet will be about as much as was asked for: no more is loaded than the answer can take.
       left = max(0, left - (read.cold == nil ? read.byteCount : target.interest.maxByteCount))
       hasCold = hasCold || read.cold != nil
+      if case .memory? = read.slice { memoryLeft = max(0, memoryLeft - read.byteCount) }
+      if read.cold != nil { memoryLeft = max(0, memoryLeft - target.interest.maxByteCount) }
       self.byteCount += read.byteCount
       self.isUrgent = self.isUrgent || read.isUrgent
       self.reads.append(read)

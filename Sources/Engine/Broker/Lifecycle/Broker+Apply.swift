@@ -7,23 +7,16 @@ import Replication
 import Storage
 import Synchronization
 
-// Follows the metadata: partitions come, change and go as the committed image says. One change at a time, on the control line or the
-// lane of partitions (`MetadataSubscription`).
+// Follows the metadata: partitions come, change and go as the committed image says. One change at a time, on the lane of partitions
+// (`MetadataSubscription`).
 extension Broker {
-  /// - Parameter mayWait: for whatever else is changing which partitions are here, perhaps with the disk.
-  /// - Returns: whether it was done.
-  @discardableResult
-  public func apply(_ image: MetadataImage, _ delta: MetadataDelta, mayWait: Bool = true) -> Bool {
+  /// Blocks: never on the control thread or an event loop.
+  public func apply(_ image: MetadataImage, _ delta: MetadataDelta) {
     let old = self.catalog.image
-    if mayWait {
-      self.changing.withLock { _ in self.change(to: image, delta) }
-    } else if self.changing.withLockIfAvailable({ _ in self.change(to: image, delta) }) == nil {
-      return false
-    }
+    self.changing.withLock { _ in self.change(to: image, delta) }
     for peers in [self.markerPeers, self.verificationPeers] { peers.follow(delta.changedBrokers, from: old, to: image) }
     self.handoverChanged()
     self.retryOfflinePartitions()
-    return true
   }
 
   /// What did not change costs nothing, but for a change of a broker, which every partition is told of.
@@ -249,6 +242,9 @@ extension Broker {
     _ log: PartitionLog<Env.Disk>, in directory: ServedDirectory<Env>, _ topicID: KafkaUUID, _ image: PartitionImage,
     _ metadata: MetadataImage, _ settings: PartitionSettings, highWatermark: Offset?
   ) -> Partition<Env> {
+    // Loaded here, on a lane, so that no produce or fetch has to. If it fails, the first request that needs it tries again and reports why.
+    var log = log
+    _ = try? log.producerTable()
     let partition = Partition(
       topicID: topicID, log: log, image: image, settings: settings, checkpointedHighWatermark: highWatermark,
       surroundings: self.surroundings(directory))
@@ -303,9 +299,7 @@ extension Broker {
       }
       if let stored = try store.topicID(of: name), stored != topicID { return nil }
       let removal = store.removal(of: name, id: self.randomID(), delay: config.fileDeleteDelay)
-      if let error = try removal.mark() {
-        self.events.record(.backgroundWorkFailed(what: "removing the checkpoints of \(name)", cause: error))
-      }
+      try removal.mark(writesCheckpoints: false)
       return removal
     }
   }
@@ -321,6 +315,12 @@ extension Broker {
       home.noteRename()
       self.events.record(.partitionDeleted(name, topicID: topicID))
       self.remove(removal)
+      // Leader changes queue behind a deletion, so it syncs nothing. The first of these writes covers all partitions deleted so far.
+      self.background.soon {
+        do throws(StorageError) { try home.store.writeCheckpoints() } catch {
+          self.events.record(.backgroundWorkFailed(what: "removing the checkpoints of \(name)", cause: error))
+        }
+      }
     } catch {
       // A directory that belongs to no topic is set aside by the next start, or when one of this name is made. A replica that comes
       // back goes on with it where it is: anywhere else it would have to wait for the rename that has just failed.

@@ -78,7 +78,7 @@ extension Partition {
 
   /// The batches from `offset` on, up to `byteCount` of them; none at the end.
   func batches(from offset: Offset, upTo end: Offset, byteCount: Int) throws(StorageError) -> (bytes: ByteBuffer, nextOffset: Offset) {
-    let result: Result<LogSlice<File>, StorageError> = self.state.withLock { state in
+    let result: Result<LogSlice<File>, StorageError> = self.withAttachedLog { state in
       do throws(StorageError) {
         return .success(try state.log.read(from: offset, maxBytes: byteCount, upTo: end, minOneBatch: true))
       } catch {

@@ -23,6 +23,7 @@ extension Partition {
   /// A segment is full. Where nobody asks for flushes it is synced in the background, as in Kafka, and the recovery point moves behind it:
   /// a start after a crash reads what was appended since, not all that the process ever wrote.
   func segmentClosed(_ state: borrowing State) {
+    self.surroundings.scrubber.rewriter.segmentClosed(state.log.config)
     if state.settings.leader.flushPolicy.durability == .written { self.surroundings.directory.syncer.request(self, sealedOnly: true) }
   }
 
@@ -36,7 +37,8 @@ extension Partition {
   /// The part of a flush that blocks, to be done with others'. Nil: there is nothing to be done.
   func beginFlush(sealedOnly: Bool) -> FlushTicket<Env.Disk>? {
     do throws(StorageError) {
-      let ticket = try self.state.withLock { state throws(StorageError) in
+      let ticket = try self.state.withLock { state throws(StorageError) -> FlushTicket<Env.Disk>? in
+        if Self.postponesFlush(&state) { return nil }
         if !sealedOnly {
           var none = Effects()
           self.handle(Machine.Input.flushBegan, &state, &none)
@@ -68,8 +70,15 @@ extension Partition {
     }
   }
 
+  /// The sync lane serves the whole directory, so it does not wait for a detached log. The flush is repeated when the log is back.
+  private static func postponesFlush(_ state: inout State) -> Bool {
+    state.detachment?.needsFlush = true
+    return state.detachment != nil
+  }
+
   private func noteFlushed(_ ticket: FlushTicket<Env.Disk>?) {
     self.step { state, effects in
+      if Self.postponesFlush(&state) { return }
       state.isFlushDeferred = false
       if let ticket { state.log.completeFlush(ticket) }
       let offset = state.log.flushedOffset
@@ -82,7 +91,7 @@ extension Partition {
   }
 
   /// The next checkpoint of the directory writes the point down; one that cannot be made is made by the next of all partitions.
-  private func scheduleCheckpoint() {
+  func scheduleCheckpoint() {
     let isFirst = self.state.withLock { state in
       defer { state.isCheckpointScheduled = true }
       return !state.isCheckpointScheduled

@@ -38,9 +38,8 @@ extension Partition {
     for effect in made {
       switch effect {
       case .append:
-        var leaderEnd = Offset.zero
-        if case .answered(let answer) = input { leaderEnd = answer.highWatermark }
-        outcomes.append(self.append(records ?? ByteBuffer(), leaderEnd: leaderEnd, &state, &effects))
+        guard case .answered(let answer) = input else { continue }
+        if let outcome = self.append(records ?? ByteBuffer(), of: answer, &state, &effects) { outcomes.append(outcome) }
       case .advanceLogStart(let offset):
         do throws(StorageError) {
           try state.log.advanceLogStart(to: offset)
@@ -89,7 +88,7 @@ extension Partition {
       guard position.currentLeaderEpoch == epoch else { return }
       self.surroundings.fetchers.ready(self, leader: leader, position, notBefore: notBefore, isThrottled: isThrottled)
     case .stopFetching: self.surroundings.fetchers.remove(self)
-    case .truncate, .restart: self.environment.submit(to: .prompt) { self.cut() }
+    case .truncate, .restart: self.environment.submit(to: self.followerLane) { self.cut() }
     case .askLeaderOffsets(let asked, let notBefore):
       guard asked == epoch else { return }
       self.surroundings.fetchers.askOffsets(for: self, leader: leader, asked, notBefore: notBefore)
@@ -114,6 +113,8 @@ extension Partition {
       answer.records = .init(baseOffset: min(max(range.lowerBound, position.fetchOffset), range.upperBound), endOffset: range.upperBound)
     }
     let copied = self.step { state, effects -> Int in
+      // The position is about to change. The follower fetches again when the log is back.
+      if state.detachment != nil { return 0 }
       // By what this very answer says of the leader, as Kafka.
       let counts = state.isThrottledFollower && !state.isInSync && position.fetchOffset < answer.highWatermark
       if data.divergingEpoch.endOffset >= 0 {
@@ -128,7 +129,7 @@ extension Partition {
   }
 
   /// The offsets of the whole batches in `bytes`; nil if there is none.
-  private static func range(of bytes: ByteBuffer) -> Range<Offset>? {
+  static func range(of bytes: ByteBuffer) -> Range<Offset>? {
     bytes.withUnsafeReadableBytes { bytes in
       var (rest, first, end) = (bytes, Offset?.none, Offset.zero)
       while let header = BatchHeader(reading: rest), header.hasPossibleOffsets, header.totalByteCount >= BatchHeader.byteCount,
@@ -142,20 +143,17 @@ extension Partition {
     }
   }
 
-  /// Returns what became of it.
-  private func append(_ records: ByteBuffer, leaderEnd: Offset, _ state: inout State, _ effects: inout Effects) -> Follower.Input {
+  /// Returns what became of it; nil if it was deferred.
+  private func append(_ records: ByteBuffer, of answer: FetchAnswer, _ state: inout State, _ effects: inout Effects) -> Follower.Input? {
     // Nobody waits for it, and what room there is others need.
     if !state.isInSync, self.surroundings.directory.reserve.isShort { return .appendFailed(.kafkaStorageError) }
     let now = self.environment.wallClock()
     do throws(StorageError) {
+      if try self.deferIfBlocking(records, of: answer, &state, &effects) { return nil }
       var start = state.log.logStartOffset
-      if start == state.log.logEndOffset, let range = Self.range(of: records) {
-        // The leader deleted records up to the middle of this batch, and our log is to begin there as well.
-        if range.lowerBound < start { try state.log.truncateFully(to: range.lowerBound, now: now) }
-        // An attempt before this one may have come that far.
-        start = max(start, state.follower?.log.logStartOffset ?? start)
-      }
-      let appended = try state.log.appendAsFollower(records, leaderEnd: leaderEnd, now: now)
+      // The log may have restarted at a batch that holds the leader's log start offset. Ours is to begin there as well.
+      if start == state.log.logEndOffset { start = max(start, state.follower?.log.logStartOffset ?? start) }
+      let appended = try state.log.appendAsFollower(records, leaderEnd: answer.highWatermark, now: now)
       if state.log.logStartOffset < start { try state.log.advanceLogStart(to: min(start, state.log.logEndOffset)) }
       if appended == nil { return .appendFailed(.corruptMessage) }
       state.isRefusingAppends = false
@@ -163,48 +161,52 @@ extension Partition {
       if appended?.didRoll == true { self.segmentClosed(state) }
       return .appended(endOffset: state.log.logEndOffset, lastEpoch: Self.lastEpoch(state.log))
     } catch {
-      if state.log.state != .online {
-        effects.failure = error
-        return .appendFailed(error.errorCode)
-      }
-      if !state.isRefusingAppends {
-        state.isRefusingAppends = true
-        self.events.record(.appendRefused(self.topicPartition, cause: error))
-      }
-      // Between two segments a part may be there already.
-      if let follower = state.follower, state.log.logEndOffset > follower.log.logEndOffset {
-        return .appended(endOffset: state.log.logEndOffset, lastEpoch: Self.lastEpoch(state.log))
-      }
+      return self.appendFailed(error, &state, &effects)
+    }
+  }
+
+  /// Reports a failed append. Returns the input for the follower.
+  func appendFailed(_ error: StorageError, _ state: inout State, _ effects: inout Effects) -> Follower.Input {
+    if state.log.state != .online {
+      effects.failure = error
       return .appendFailed(error.errorCode)
     }
+    if !state.isRefusingAppends {
+      state.isRefusingAppends = true
+      self.events.record(.appendRefused(self.topicPartition, cause: error))
+    }
+    // Between two segments a part may be there already.
+    if let follower = state.follower, state.log.logEndOffset > follower.log.logEndOffset {
+      return .appended(endOffset: state.log.logEndOffset, lastEpoch: Self.lastEpoch(state.log))
+    }
+    return .appendFailed(error.errorCode)
   }
 
   // MARK: - Cutting
 
-  /// Cuts what the leader does not have. Blocks, with the partition's lock: on a lane where nothing takes long, since the high watermark
-  /// stands still until then; and rare.
+  /// Cuts what the leader does not have. Blocks, without the partition's lock: on `followerLane`.
   private func cut() {
-    self.step { state, effects in
-      guard let cut = state.pendingCut, state.follower != nil, state.log.state == .online else { return }
-      state.pendingCut = nil
+    self.withDetachedLog { state -> LogCut? in
+      state.follower != nil && state.log.state == .online ? state.pendingCut.take() : nil
+    } work: { cut, log throws(StorageError) in
       let now = self.environment.wallClock()
-      do throws(StorageError) {
-        switch cut {
-        case .end(let offset):
-          if !self.environment.makes(.keepsDivergingTail) { try state.log.truncate(to: offset, now: now) }
-          let (end, epoch) = (state.log.logEndOffset, Self.lastEpoch(state.log))
-          self.handle(Follower.Input.truncated(endOffset: end, lastEpoch: epoch), &state, &effects)
-        case .restart(let offset):
-          try state.log.truncateFully(to: offset, now: now)
-          self.handle(Follower.Input.restarted(at: offset), &state, &effects)
-        }
-      } catch {
+      switch cut {
+      case .end(let offset): if !self.environment.makes(.keepsDivergingTail) { try log.truncate(to: offset, now: now) }
+      case .restart(let offset): try log.truncateFully(to: offset, now: now)
+      }
+    } finish: { cut, failure, state, effects in
+      if let failure {
         // A log that is still in service is as before: the leader says again what is to go.
         if state.log.state == .online, !state.log.hasFailedSync {
-          self.handle(Follower.Input.appendFailed(error.errorCode), &state, &effects)
+          self.handle(Follower.Input.appendFailed(failure.errorCode), &state, &effects)
         } else {
-          effects.failure = error
+          effects.failure = failure
         }
+      } else if case .restart(let offset) = cut {
+        self.handle(Follower.Input.restarted(at: offset), &state, &effects)
+      } else {
+        let (end, epoch) = (state.log.logEndOffset, Self.lastEpoch(state.log))
+        self.handle(Follower.Input.truncated(endOffset: end, lastEpoch: epoch), &state, &effects)
       }
     }
   }
@@ -213,6 +215,9 @@ extension Partition {
 
   /// What the leader said about where its log begins and ends.
   func leaderOffsetsLearned(_ offsets: LeaderOffsets) {
-    self.step { state, effects in self.handle(Follower.Input.leaderOffsetsLearned(offsets), &state, &effects) }
+    self.step { state, effects in
+      if state.detachment == nil { return self.handle(Follower.Input.leaderOffsetsLearned(offsets), &state, &effects) }
+      if offsets.leaderEpoch == state.follower?.epoch { state.detachment?.leaderOffsets = offsets }
+    }
   }
 }

@@ -1,7 +1,6 @@
 import Environment
 import LogCore
 import Model
-import Records
 import Replication
 import Storage
 import Synchronization
@@ -14,11 +13,13 @@ extension Partition {
   ///   - takesOversizedBatch: the first batch is given whole even if it is larger than `maxBytes`.
   ///   - isPatient: waits for what lies in a sealed segment; otherwise the answer may be `cold`.
   func read(
-    _ interest: FetchInterest, for consumer: FetchingConsumer, maxBytes: Int, takesOversizedBatch: Bool, isPatient: Bool = false
+    _ interest: FetchInterest, for consumer: FetchingConsumer, maxBytes: Int, takesOversizedBatch: Bool, isPatient: Bool = false,
+    memoryByteCountMax: Int = .max
   ) -> FetchRead<File> {
     var failure: StorageError?
     let read = self.state.withLock { state -> FetchRead<File> in
       if let refusal = self.refusal(of: interest, for: consumer, state) { return FetchRead(refusal) }
+      if state.detachment != nil { return FetchRead(.offsetNotAvailable) }
       let highWatermark = self.environment.makes(.showsUncommitted) ? state.log.logEndOffset : state.highWatermark
       var read = FetchRead<File>()
       read.highWatermark = highWatermark
@@ -51,7 +52,7 @@ extension Partition {
         }
         let slice = try state.log.read(
           from: interest.fetchOffset, maxBytes: maxBytes, upTo: read.readableEnd, minOneBatch: takesOversizedBatch,
-          isPatient: isPatient)
+          isPatient: isPatient, memoryByteCountMax: memoryByteCountMax)
         if consumer.isReadCommitted, !slice.isEmpty, !self.environment.makes(.forgetsAborted) {
           read.abortedTransactions = try state.log.abortedTransactions(from: interest.fetchOffset, upTo: slice.nextOffset)
         }
@@ -95,18 +96,23 @@ extension Partition {
     return .init(code: epoch < state.leader.epoch ? .fencedLeaderEpoch : .unknownLeaderEpoch)
   }
 
-  /// Answers ListOffsets.
+  /// Answers ListOffsets. Blocks if the query `isSearch`.
   ///
   /// - Parameter allowsFollower: any replica may answer: for tools that look into one.
   func offset(
     of query: OffsetQuery, currentLeaderEpoch: LeaderEpoch, seesUncommitted: Bool, isReadCommitted: Bool = false,
-    allowsFollower: Bool = false, workspace: RecordWorkspace
+    allowsFollower: Bool = false
   ) -> Result<ListedOffset, ErrorCode.Refusal> {
     var failure: StorageError?
-    let result = self.state.withLock { state -> Result<ListedOffset, ErrorCode.Refusal> in
+    var search: TimestampSearch<Env.Disk>?
+    // As of the start of the search, which saw the high watermark of that time.
+    var refusalIfNotFound: ErrorCode?
+    // Nil: `search` has to run first.
+    func attempt(_ state: inout State) -> Result<ListedOffset, ErrorCode.Refusal>? {
       if !allowsFollower || state.follower == nil, let refusal = self.refusal(ofEpoch: currentLeaderEpoch, state) {
         return .failure(refusal)
       }
+      if state.detachment != nil { return .failure(.init(code: .offsetNotAvailable)) }
       var end = seesUncommitted ? state.log.logEndOffset : state.highWatermark
       func refusalOfLatest() -> ErrorCode? {
         if seesUncommitted || self.environment.makes(.tellsLatestTooEarly) { return nil }
@@ -124,14 +130,14 @@ extension Partition {
         // Nothing is tiered, which Kafka says with the offset -1.
         case .latestTiered, .earliestPendingUpload: return .success(ListedOffset())
         case .maxTimestamp, .time:
-          let found: TimestampedOffset?
-          if case .time(let timestamp) = query {
-            found = try state.log.offset(forTimestamp: timestamp, upTo: end, using: workspace.decompressor)
-          } else {
-            found = try state.log.offsetOfMaxTimestamp(upTo: end, using: workspace.decompressor)
+          guard let finished = search else {
+            let timestamp: Timestamp? = if case .time(let timestamp) = query { timestamp } else { nil }
+            search = state.log.beginSearch(for: timestamp, upTo: end)
+            refusalIfNotFound = refusalOfLatest()
+            return nil
           }
-          guard let found else {
-            if let refusal = refusalOfLatest() { return .failure(.init(code: refusal)) }
+          guard let found = try state.log.completeSearch(finished) else {
+            if let refusal = refusalIfNotFound { return .failure(.init(code: refusal)) }
             return .success(ListedOffset())
           }
           return .success(ListedOffset(timestamp: found.timestamp, offset: found.offset, leaderEpoch: found.leaderEpoch))
@@ -141,8 +147,13 @@ extension Partition {
         return .failure(.init(code: error.errorCode))
       }
     }
-    if let failure { self.noteFailedRead(failure, at: .unknown) }
-    return result
+    while true {
+      if let result = self.state.withLock({ attempt(&$0) }) {
+        if let failure { self.noteFailedRead(failure, at: .unknown) }
+        return result
+      }
+      search?.run()
+    }
   }
 
   /// Answers OffsetForLeaderEpoch: the largest known epoch not above `epoch`, and where it ends; nil if none is known.

@@ -14,16 +14,20 @@ extension Partition {
   /// - Parameter standings: of the brokers that hold replicas; asked for only when this broker leads.
   func apply(_ image: PartitionImage, standings: () -> [BrokerStanding]) {
     let registration = PartitionRegistration(image)
-    let event: BrokerEvent? = self.step { state, effects in
+    func change(_ state: inout State, _ effects: inout Effects) -> BrokerEvent? {
       state.areAllInSync = image.assignedReplicas.allSatisfy { image.inSyncReplicas.contains($0) }
       // A log whose disk failed neither leads nor follows, but knows who leads instead.
       if state.hasFailed {
         self.handle(Machine.Input.registrationChanged(registration), &state, &effects)
         return nil
       }
+      if state.isClosing, image.leader == self.node { return nil }
       return image.leader == self.node
         ? self.lead(registration, standings, &state, &effects) : self.follow(registration, &state, &effects)
     }
+    // In a new epoch the log end offset is reported or built upon, so a truncation has to finish first. An ISR change need not wait.
+    let keepsLeader = image.leader != self.node && self.state.withLock { $0.follower?.epoch == image.leaderEpoch }
+    let event = keepsLeader ? self.step(change) : self.stepWithAttachedLog(change)
     if let event { self.events.record(event) }
   }
 

@@ -94,6 +94,7 @@ extension Partition {
   /// Why nothing may be written here in the producer's transaction.
   func refusal(of writer: TransactionalWriter) -> ErrorCode? {
     self.state.withLock { state in
+      if state.detachment != nil { return .notLeaderOrFollower }
       do throws(StorageError) {
         if let producer = try state.log.producerTable()[writer.producerID], writer.epoch < producer.epoch { return .invalidProducerEpoch }
         return try self.refusal(ofTransactionOf: writer.producerID, writer.epoch, writer.proof, &state)

@@ -52,7 +52,8 @@ extension Partition {
 
   /// Takes segments that retention no longer keeps out of the log. Blocks, without the partition's lock: on the background lane.
   func applyRetention(now: Timestamp) throws(StorageError) -> SegmentRemoval<Env.Disk>? {
-    let ticket = try self.state.withLock { state throws(StorageError) in
+    let now = self.environment.makes(.expiresRecordsEarly) ? Timestamp(now.rawValue + 1_000) : now
+    let ticket = try self.withAttachedLog { state throws(StorageError) in
       state.isInService ? try state.log.beginRetention(highWatermark: state.highWatermark, now: now) : nil
     }
     guard let ticket else { return nil }
@@ -62,7 +63,7 @@ extension Partition {
       self.failIfUnsynced(error)
       throw .disk(error)
     }
-    let outcome: Result<SegmentRemoval<Env.Disk>?, StorageError> = self.step { state, effects in
+    let outcome: Result<SegmentRemoval<Env.Disk>?, StorageError> = self.stepWithAttachedLog { state, effects in
       do throws(StorageError) {
         let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed)
         self.noteLogStart(&state, &effects)
@@ -86,18 +87,18 @@ extension Partition {
 
   /// Moves the recovery point forward. Blocks: on the background lane.
   func checkpoint() throws(StorageError) {
-    let ticket = try self.state.withLock { state throws(StorageError) in
+    let ticket = try self.withAttachedLog { state throws(StorageError) in
       state.log.state == .online ? try state.log.beginCheckpoint() : nil
     }
     guard let ticket else { return }
     do throws(DiskError) { try ticket.run() } catch {
-      self.state.withLock { $0.log.completeCheckpoint(ticket, failed: true) }
+      self.withAttachedLog { $0.log.completeCheckpoint(ticket, failed: true) }
       // Its directory went while it was written to.
       if self.isDeleted { return }
       self.failIfUnsynced(error)
       throw .disk(error)
     }
-    self.state.withLock { $0.log.completeCheckpoint(ticket) }
+    self.withAttachedLog { $0.log.completeCheckpoint(ticket) }
   }
 
   /// A checkpoint that could not be written is tried again. Where a sync of it failed, another would return without having done it.
@@ -111,26 +112,24 @@ extension Partition {
 
   /// For the directory's next checkpoints. Under the lock, as a deletion is: after that the name may be another topic's.
   func noteHighWatermark() {
-    self.state.withLock { state in
+    self.withAttachedLog { state in
       if state.log.state != .deleted { self.surroundings.directory.store.noteHighWatermark(state.highWatermark, of: self.topicPartition) }
     }
   }
 
   /// Forgets idempotent producers that were silent for long. On the background lane.
-  func expireProducers(now: Timestamp) { self.state.withLock { state in _ = state.log.expireProducers(now: now) } }
+  func expireProducers(now: Timestamp) { self.withAttachedLog { state in _ = state.log.expireProducers(now: now) } }
 
   /// What the log repaired while it was read.
-  func takeNotices() -> [StorageNotice] { self.state.withLock { $0.log.takeNotices() } }
+  func takeNotices() -> [StorageNotice] { self.withAttachedLog { $0.log.takeNotices() } }
 
   /// Ends the partition's service and removes its log. The directory is renamed when this returns. Blocks, without the partition's lock.
   ///
   /// - Parameter code: what those are told who wait for it.
   func delete(id: KafkaUUID, telling code: ErrorCode) throws(StorageError) -> DirectoryRemoval<Env.Disk> {
     self.resign(code)
-    let removal = try self.state.withLock { state throws(StorageError) in try state.log.delete(id: id) }
-    if let error = try removal.mark() {
-      self.events.record(.backgroundWorkFailed(what: "removing the checkpoints of \(self.topicPartition)", cause: error))
-    }
+    let removal = try self.withAttachedLog { state throws(StorageError) in try state.log.delete(id: id) }
+    try removal.mark(writesCheckpoints: false)
     return removal
   }
 
@@ -140,10 +139,17 @@ extension Partition {
   ///
   /// - Parameter isToMove: one that is out of service is not closed, and this throws.
   func close(isToMove: Bool = false) throws(StorageError) {
+    self.state.withLock { $0.isClosing = true }
     self.resign(.notLeaderOrFollower)
-    try self.state.withLock { state throws(StorageError) in
-      if isToMove || state.log.state == .online { try state.log.closeCleanly() }
+    var failure: StorageError?
+    self.withDetachedLog { state -> Void? in
+      isToMove || state.log.state == .online ? () : nil
+    } work: { _, log throws(StorageError) in
+      try log.closeCleanly()
+    } finish: { _, error, _, _ in
+      failure = error
     }
+    if let failure { throw failure }
   }
 
   /// Whether the log was taken out of service by its disk.

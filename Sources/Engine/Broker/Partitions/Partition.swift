@@ -42,6 +42,12 @@ final class Partition<Env: Environment>: Sendable {
     var followings: UInt64 = 0
     /// What the follower is to cut off its log, on a lane.
     var pendingCut: LogCut?
+    /// Set while a lane changes the log's files without the lock. `log` is a stale copy then: see `withDetachedLog`.
+    var detachment: LogDetachment?
+    /// The log is being closed, or is: this replica never leads again.
+    var isClosing = false
+    /// Fetched records that wait for a sync on a lane.
+    var deferredAppend: DeferredAppend?
     /// Effects of the follower's that are to be carried out, in their order: two threads must not swap "fetch" and "stop fetching".
     var outbox: [Follower.Effect] = []
     var isDelivering = false
@@ -89,6 +95,8 @@ final class Partition<Env: Environment>: Sendable {
     var failure: StorageError?
     /// The disk refused an append.
     var appendFailure: StorageError?
+    /// `State.deferredAppend` was set.
+    var defersAppend = false
   }
 
   let topicPartition: TopicPartition
@@ -98,6 +106,8 @@ final class Partition<Env: Environment>: Sendable {
   let surroundings: PartitionSurroundings<Env>
   let events: any BrokerEvents
   let state: Mutex<State>
+  /// Held while the log is detached. Only work lanes take it, and before `state`.
+  let detaching = Mutex<Void>(())
 
   var key: TopicIDPartition { TopicIDPartition(self.topicID, self.topicPartition.partition) }
 
@@ -187,6 +197,7 @@ final class Partition<Env: Environment>: Sendable {
   func carryOut(_ effects: Effects) {
     if !effects.leader.isEmpty { self.perform(effects.leader) }
     if !effects.follower.isEmpty { self.deliver() }
+    if effects.defersAppend { self.environment.submit(to: self.followerLane) { self.finishDeferredAppend() } }
     if let failure = effects.failure { self.fail(failure) }
     if let failure = effects.appendFailure { self.noteAppendFailure(failure) }
   }
@@ -394,7 +405,9 @@ final class Partition<Env: Environment>: Sendable {
         // A follower's reader of committed records waits for a marker, which comes with the watermark; unless more has become stable
         // since it read.
         var offset = offset
-        if isReadCommitted, offset >= (try? Self.lastStableOffset(&state)) ?? offset { offset = max(offset, state.highWatermark) }
+        if isReadCommitted, state.detachment == nil, offset >= (try? Self.lastStableOffset(&state)) ?? offset {
+          offset = max(offset, state.highWatermark)
+        }
         self.handle(Follower.Input.awaitFetch(waiter, from: offset), &state, &effects)
       } else {
         if isReadCommitted { self.noteTransactions(&state, &effects) }

@@ -116,10 +116,13 @@ final class InSyncProposals<Env: Environment>: Expirable {
     let number = plan.number
     guard let controller else { return self.conclude(.failed(number: number)) }
     controller.call(self.request(plan), timeout: Self.timeout) { result in
-      switch result {
-      case .failure: self.conclude(.failed(number: number))
-      case .success(let response):
-        self.conclude(.answered(number: number, error: response.errorCode, answers: Self.answers(in: response)))
+      // The response arrives on the control thread, which must not wait for a partition lock.
+      _ = self.environment.schedule(after: .zero) {
+        switch result {
+        case .failure: self.conclude(.failed(number: number))
+        case .success(let response):
+          self.conclude(.answered(number: number, error: response.errorCode, answers: Self.answers(in: response)))
+        }
       }
     }
   }

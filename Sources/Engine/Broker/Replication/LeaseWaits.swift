@@ -5,6 +5,8 @@ import Synchronization
 final class LeaseWaits<Env: Environment>: Sendable {
   private let partitions = Mutex<[Partition<Env>]>([])
 
+  var isEmpty: Bool { self.partitions.withLock { $0.isEmpty } }
+
   /// - Parameter isLive: asks whether the lease lives now: it may have come back before the partition was added.
   func add(_ partition: Partition<Env>, isLive: () -> Bool) {
     self.partitions.withLock { $0.append(partition) }
@@ -23,7 +25,12 @@ final class LeaseWaits<Env: Environment>: Sendable {
 extension Broker {
   /// The lease lives again: partitions that stopped acknowledging may go on, and what this broker follows is asked for anew.
   public func leaseRenewed() {
-    self.leaseWaits.leaseRenewed()
+    // Called on the control thread, which must not wait for a partition lock.
+    if !self.leaseWaits.isEmpty {
+      let resume: @Sendable () -> Void = { self.leaseWaits.leaseRenewed() }
+      // The first lease restores the high watermarks, which has to come before the broker reports that it is ready.
+      if self.hasServed { self.environment.submit(to: .prompt, resume) } else { self.metadata.afterChanges(resume) }
+    }
     self.fetchers.wayIsBack()
   }
 }

@@ -65,6 +65,9 @@ struct SimNode {
   var leaderEndedIn = Term.zero
   var leadsSince = Instant.origin
   var fetchesHeard: [ReplicaKey: Instant] = [:]
+  /// When each response would arrive without any delay, and the longest delay so far.
+  var responsesDue: [CallID: Instant] = [:]
+  var longestRoundTrip = Duration.zero
 
   var key: ReplicaKey { self.config.local }
   var id: NodeID { self.key.node }

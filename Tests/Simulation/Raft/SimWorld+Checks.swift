@@ -82,6 +82,17 @@ extension SimWorld {
     self.nodes[node].fetchesHeard[replica] = self.localTime(node)
   }
 
+  /// Timeouts grow by no more than the round trips seen from outside justify.
+  func checkAllowance(_ node: Int, after input: RaftInput) {
+    guard case .answer(let id, _) = input, let due = self.nodes[node].responsesDue.removeValue(forKey: id) else { return }
+    let longest = max(self.nodes[node].longestRoundTrip, self.localTime(node) - due)
+    self.nodes[node].longestRoundTrip = longest
+    let allowance = self.nodes[node].machine.networkAllowance
+    if allowance > max(.zero, longest - self.nodes[node].config.fetchTimeout / 10) * 4 {
+      self.checker.fail("adaptive timeouts", "node \(node) adds \(allowance) for round trips of at most \(longest)")
+    }
+  }
+
   /// Remembers when a follower's leader answered it.
   func noteContact(_ node: Int, _ answer: IncomingAnswer, _ effects: [RaftEffect]) {
     let machine = self.nodes[node].machine

@@ -11,6 +11,8 @@ extension SimWorld {
     }
     var vote: ReplicaKey?
     if case .vote(let ballot) = request, !ballot.isPreVote { vote = ballot.candidate }
+    let wait: Duration = if case .fetch(let fetch) = request { fetch.waitMax } else { .zero }
+    self.nodes[node].responsesDue[id] = self.localTime(node) + wait
     let packet = SimNode.Packet(from: node, to: to, incarnation: self.nodes[node].incarnation, message: .request(id, request))
     self.send(node, SimNode.Held(after: after ?? .none, packet: packet, vote: vote))
   }

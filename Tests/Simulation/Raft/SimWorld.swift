@@ -198,6 +198,7 @@ final class SimWorld {
     var effects: [RaftEffect] = []
     swap(&effects, &self.effects)
     self.nodes[node].machine.handle(input, now: local, into: &effects)
+    self.checkAllowance(node, after: input)
     for effect in effects { self.run(effect, node) }
     if case .answer(_, let answer) = input, roleBefore == .follower { self.noteContact(node, answer, effects) }
     swap(&effects, &self.effects)

@@ -34,7 +34,7 @@ extension RaftMachine {
   }
 
   mutating func receive(_ answer: IncomingAnswer, to id: CallID) {
-    self.latency.roundTrip.received(id, at: self.now)
+    self.measureRoundTrip(id, answer)
     guard let call = self.endCall(id) else { return }
     switch call.purpose {
     case .versions: return self.handleVersions(answer, call)

@@ -75,6 +75,15 @@ extension RaftMachine {
     }
   }
 
+  mutating func measureRoundTrip(_ id: CallID, _ response: IncomingAnswer) {
+    // A fetch that returns news has waited at the leader for an unknown time.
+    if self.role == .follower, case .fetch(let fetch) = response.body, fetch.content != .nothing || fetch.highWatermark > self.highWatermark
+    {
+      return self.latency.roundTrip.discard(id)
+    }
+    self.latency.roundTrip.received(id, at: self.now)
+  }
+
   /// Leaves the election to a replica that was just granted a pre-vote. When elections are slow, split votes are likely and costly.
   mutating func giveWay(to vote: VoteRequest) {
     let allowance: Duration = self.diskAllowance + self.networkAllowance

@@ -144,7 +144,7 @@ public struct RaftMachine: Sendable, Equatable {
     case .request(let id, let request): self.receive(request, id)
     case .answer(let call, let answer): self.receive(answer, to: call)
     case .callFailed(let call, let failure):
-      self.latency.roundTrip.failed(call)
+      self.latency.roundTrip.discard(call)
       self.endCall(call).map { self.fail($0, failure) }
     case .statePersisted(let token): self.completeState(token)
     case .logPersisted(let token): self.completeWrite(token)

@@ -19,7 +19,7 @@ struct RoundTripEstimate: Sendable {
     self.requests.append(Request(id: id, expectedAt: expectedAt))
   }
 
-  mutating func failed(_ id: CallID) { self.requests.removeAll { $0.id == id } }
+  mutating func discard(_ id: CallID) { self.requests.removeAll { $0.id == id } }
 
   /// Also counts a response that arrives after its timeout, because that shows the timeout to be too short.
   mutating func received(_ id: CallID, at now: Instant) {

@@ -226,6 +226,8 @@ public struct ReplicaFetcherMachine<Key: Hashable & Sendable>: Sendable {
     self.pause(place)
     self.throttle(place, false)
     self.slots[place]!.isRemoved = true
+    // The driver drops responses for the partition until a request names it again, even if it returns at the same position.
+    self.slots[place]!.sentPosition = nil
     self.note(place)
   }
 

@@ -13,8 +13,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parents[1] / "Clients"))
 
-from cluster import Cluster
 from confluent_kafka import Producer
+
+from cluster import Cluster
 
 TOPIC = "slow"
 

@@ -1,6 +1,8 @@
 """Real nodes make progress on slow disks. The simulator checks the time bounds, and slow_sync.py measures them."""
 
 import pytest
+from confluent_kafka.admin import AdminClient
+
 from cluster import Cluster
 from slow_sync import TOPIC, SlowDisk, connect, recovery_seconds, write_to_all
 
@@ -23,3 +25,14 @@ def test_a_new_cluster_forms(tmp_path, delay_ms):
         assert write_to_all(connect(three), 3, timeout=120), three.logs()
     finally:
         three.end()
+
+
+def test_a_ready_broker_lists_itself(cluster, tmp_path):
+    """The other two commit its unfencing long before its own slow disk lets it apply that."""
+    disk = SlowDisk(tmp_path)
+    node = cluster(wrappers=[disk.wrapper, (), ()]).nodes[1]
+    node.kill()
+    disk.set_delay(200)
+    node.spawn()
+    node.wait_until_ready()
+    assert 1 in AdminClient({"bootstrap.servers": node.address}).list_topics(timeout=30).brokers

@@ -42,6 +42,9 @@ final class BrokerMembership<Env: Environment>: Sendable {
     var hooks: Hooks?
     /// Nobody else could lead: there is no other broker, and no other controller.
     var isAlone = false
+    /// The applied metadata shows this broker unfenced. Startup waits for it, or Metadata responses would omit this broker.
+    var isListed = false
+    var isServingUnreported = false
     var timer: Env.Timer?
     var armedFor: Instant?
   }
@@ -80,7 +83,7 @@ final class BrokerMembership<Env: Environment>: Sendable {
     let own = image.broker(self.identity.nodeID)
     let epoch = own?.incarnationID == self.identity.incarnationID ? own?.epoch : nil
     let isAlone = isOnlyController && image.brokers.allSatisfy { $0.nodeID == self.identity.nodeID }
-    self.tell(.metadataApplied(image.offset, knownEpoch: epoch)) { $0.isAlone = isAlone }
+    self.tell(.metadataApplied(image.offset, knownEpoch: epoch)) { ($0.isAlone, $0.isListed) = (isAlone, epoch != nil && own?.isFenced == false) }
   }
 
   func tell(_ input: BrokerLifecycleInput) { self.tell(input) { _ in } }
@@ -99,6 +102,8 @@ final class BrokerMembership<Env: Environment>: Sendable {
     guard let hooks else { return }
     if isRevived { hooks.leaseRenewed() }
     for effect in effects { self.perform(effect, hooks) }
+    let isReady = self.state.withLock { $0.isListed && $0.machine.phase == .unfenced && exchange(&$0.isServingUnreported, with: false) }
+    if isReady { hooks.serving() }
   }
 
   /// A broker that nobody could take anything from needs no answers to go on: slow ones, of a disk that is busy, would only stop it. While
@@ -136,7 +141,7 @@ final class BrokerMembership<Env: Environment>: Sendable {
     case .heartbeat(let heartbeat): self.beat(heartbeat)
     case .registered(let epoch): hooks.registered(epoch)
     case .load: hooks.load()
-    case .serving: hooks.serving()
+    case .serving: self.state.withLock { $0.isServingUnreported = true }
     case .leaseChanged: break  // with the state locked
     case .event(let event): hooks.event(event)
     case .left(let leaving): hooks.left(leaving)

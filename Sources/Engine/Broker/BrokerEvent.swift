@@ -32,6 +32,9 @@ public enum BrokerEvent: Sendable {
   case replica(TopicPartition, ReplicationEvent)
   /// The fetch session with a broker that leads something for us was lost, and is opened anew.
   case fetchSessionLost(leader: NodeID, ErrorCode)
+  /// This broker cannot connect to another one to replicate from it. Reported once per outage.
+  case leaderUnreachable(NodeID, reason: String)
+  case leaderReachable(NodeID)
   /// The partition is not served. If it could not be opened because the disk refused, that is tried again; otherwise it stays so until
   /// the broker is started again.
   case partitionOffline(TopicPartition, cause: StorageError)
@@ -91,6 +94,8 @@ public enum BrokerEvent: Sendable {
   /// Another node, or what takes itself for one, was refused: once in a while for each error. `isOrdinary`: that happens whenever leaders
   /// and incarnations change.
   case controlRequestRefused(client: ClientContext, node: NodeID, api: String, error: ErrorCode, isOrdinary: Bool)
+  /// A setting of this broker has no effect in this cluster, or cannot be met.
+  case configWarning(String)
   /// Of this node as a controller.
   case controllerRegistration(ControllerRegistrationEvent)
   /// The node has no quorum yet: too few of its controllers are there, or they take it for one of another cluster.

@@ -43,6 +43,10 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case countsMarkersEarly
   /// A log that is opened takes no note of the markers in it.
   case forgetsMarkers
+  /// Retention deletes records a second before `retention.ms` allows it.
+  case expiresRecordsEarly
+  /// A broker does not report the log directories of its replicas to the controller.
+  case hidesReplicaDirectories
   /// Coordinators answer when they have decided, not when that is committed.
   case answersCoordinatedEarly
   /// A new coordinator does not read what those before it have written.

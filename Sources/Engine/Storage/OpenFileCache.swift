@@ -81,6 +81,8 @@ public final class FileSlot<Disk: DiskPort>: Sendable {
   /// Spelled out when it is asked for: a log may have thousands of files that nobody opens.
   var path: String { self.directory + "/" + LogFileName.name(self.baseOffset, self.kind) + self.suffix }
 
+  var fileIfOpen: Disk.File? { self.state.withLock { $0.file } }
+
   /// The file, opened for reading and writing if it is not open. With `.create`, made if it is missing.
   func open(_ mode: OpenMode = .readWrite) throws(DiskError) -> Disk.File {
     if let file = self.state.withLock({ state in

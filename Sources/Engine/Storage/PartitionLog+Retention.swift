@@ -69,7 +69,7 @@ public struct DirectoryRemoval<Disk: DiskPort>: Sendable {
   /// Checkpoints that cannot be written are no failure of the deletion: the next `writeCheckpoints` tries again, and a log of the same
   /// name is not made before they are. Returns why they were not, for the operator's log.
   @discardableResult
-  public func mark() throws(StorageError) -> StorageError? {
+  public func mark(writesCheckpoints: Bool = true) throws(StorageError) -> StorageError? {
     // A checkpoint that was begun before must not write into a directory that takes the place of this one.
     self.gate.close()
     let directory = self.store.directory(of: self.topicPartition)
@@ -78,7 +78,7 @@ public struct DirectoryRemoval<Disk: DiskPort>: Sendable {
       _ = self.store.beginOpening(self.topicPartition)
       throw .disk(error)
     }
-    do throws(StorageError) { try self.store.checkpoints.forget(self.topicPartition) } catch { return error }
+    do throws(StorageError) { try self.store.checkpoints.forget(self.topicPartition, writes: writesCheckpoints) } catch { return error }
     return nil
   }
 

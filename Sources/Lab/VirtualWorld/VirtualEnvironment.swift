@@ -56,7 +56,10 @@ public final class VirtualEnvironment: Environment {
 
   fileprivate func cancelTimer(_ order: UInt64) { self.state.withLock { $0.timers.removeAll { $0.order == order } } }
 
-  public func submit(to lane: WorkLane, _ body: @escaping Body) { self.state.withLock { $0.work.append((lane, body)) } }
+  public func submit(to lane: WorkLane, _ body: @escaping Body) {
+    let body = self.disk.probe.attributing(to: lane, body)
+    self.state.withLock { $0.work.append((lane, body)) }
+  }
 
   public func entropy() -> UInt64 { self.state.withLock { $0.generator.next() } }
 

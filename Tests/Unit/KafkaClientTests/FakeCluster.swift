@@ -216,7 +216,8 @@ private final class FakeConnection: ChannelInboundHandler {
       errorCode: code,
       apiKeys: self.cluster.versions.map { key, range in
         .init(apiKey: key.rawValue, minVersion: range.lowerBound, maxVersion: range.upperBound)
-      })
+      },
+      brokerIncarnationId: .init(high: 1, low: 1))
   }
 
   private func metadata() -> MetadataResponse {

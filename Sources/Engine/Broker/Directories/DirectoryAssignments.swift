@@ -31,6 +31,7 @@ final class DirectoryAssignments<Env: Environment>: Sendable {
   }
 
   func tell(_ partition: TopicIDPartition, isIn directory: KafkaUUID) {
+    if self.environment.makes(.hidesReplicaDirectories) { return }
     let mustBegin = self.state.withLock { state in
       state.wanted[partition] = directory
       defer { state.isUnderWay = true }

@@ -85,7 +85,8 @@ struct ReplicaMove<Env: Environment>: Sendable {
     (self.broker, self.partition, self.target, self.number) = (broker, partition, target, number)
     self.copy = PartitionCopy(
       of: partition.topicPartition, from: partition.surroundings.directory.store, to: target.store, id: broker.randomID())
-    self.cutCount = partition.state.withLock { $0.log.cutCount }
+    // During a truncation the count may already include it. `max` matches no count, so the first step restarts the copy.
+    self.cutCount = partition.state.withLock { $0.detachment == nil ? $0.log.cutCount : .max }
   }
 
   private var isCurrent: Bool { self.broker.moves.isCurrent(self.partition.key, self.number) && !self.broker.isShuttingDown }
@@ -102,7 +103,7 @@ struct ReplicaMove<Env: Environment>: Sendable {
   private func goOn() { self.broker.environment.submit(to: Self.lane) { self.step() } }
 
   /// Whether records were cut from the log since the copy was begun. Then it is begun anew, here where nobody waits for it.
-  private var wasCut: Bool { self.partition.state.withLock { $0.log.cutCount } != self.cutCount }
+  private var wasCut: Bool { self.partition.withAttachedLog { $0.log.cutCount } != self.cutCount }
 
   private func restart() {
     do throws(DiskError) { try self.copy.abandon() } catch { return self.abandon(.disk(error)) }
@@ -121,7 +122,7 @@ struct ReplicaMove<Env: Environment>: Sendable {
         let pause = self.broker.config.replicaMoveRate.isFinite ? Double(byteCount) / self.broker.config.replicaMoveRate : 0
         _ = self.broker.environment.schedule(after: .microseconds(Int64(min(pause, 3_600) * 1e6))) { self.goOn() }
       } else if !self.hasRolled {
-        try self.partition.state.withLock { state throws(StorageError) in
+        try self.partition.withAttachedLog { state throws(StorageError) in
           if state.log.state == .online { try state.log.roll(now: self.broker.environment.wallClock()) }
         }
         var next = self

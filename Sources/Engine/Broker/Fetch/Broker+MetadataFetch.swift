@@ -120,9 +120,7 @@ extension Broker {
   // MARK: - Offsets
 
   /// ListOffsets of the metadata log. Everybody sees what is committed, a debugging tool no more than others.
-  func committedOffset(
-    of query: OffsetQuery, _ epoch: LeaderEpoch, _ exchange: Exchange<Env.Disk.File>
-  ) -> Result<ListedOffset, ErrorCode.Refusal> {
+  func committedOffset(of query: OffsetQuery, _ epoch: LeaderEpoch) -> Result<ListedOffset, ErrorCode.Refusal> {
     let quorum = self.controller.quorum
     do throws(MetadataLogError) {
       switch query {
@@ -135,9 +133,7 @@ extension Broker {
         return .success(ListedOffset(offset: bounds.start, leaderEpoch: bounds.startEpoch))
       case .time, .maxTimestamp:
         let time: Timestamp? = if case .time(let timestamp) = query { timestamp } else { nil }
-        let found = try self.workspaces.withWorkspace(near: exchange.client.connectionID) { workspace throws(MetadataLogError) in
-          try quorum.committedOffset(notOlderThan: time, epoch: epoch, using: workspace.decompressor)
-        }
+        let found = try quorum.committedOffset(notOlderThan: time, epoch: epoch)
         guard let found else { return .success(ListedOffset()) }
         return .success(ListedOffset(timestamp: found.timestamp, offset: found.offset, leaderEpoch: found.leaderEpoch))
       }

@@ -77,7 +77,9 @@ extension Broker {
     self.markerPeers.close()
     self.verificationPeers.close()
     // Behind the background work and the flush that may be running, so that they do not meet in one log.
-    self.environment.submit(to: .background) { self.closeLogs(after: self.directories.all[...], began, done) }
+    self.metadata.afterChanges {
+      self.environment.submit(to: .background) { self.closeLogs(after: self.directories.all[...], began, done) }
+    }
   }
 
   /// - Parameter directories: whose flushes are to end first.

@@ -75,7 +75,8 @@ extension Broker {
         session: cluster.session, heartbeatInterval: cluster.heartbeatInterval, registrationTimeout: cluster.registrationTimeout),
       identity: .init(
         clusterID: properties.clusterID, nodeID: config.nodeID, incarnationID: incarnationID,
-        endpoints: endpoints ?? config.advertisedListeners, rack: config.rack, logDirectories: directories.ids,
+        endpoints: Self.interBrokerFirst(endpoints ?? config.advertisedListeners, config),
+        rack: config.rack, logDirectories: directories.ids,
         previousEpoch: directories.previousEpoch, syncedEpoch: directories.syncedEpoch),
       environment: environment, channel: channel, lease: lease)
     let registrar = Self.registrar(
@@ -90,6 +91,11 @@ extension Broker {
       served.health.onFailure { [weak broker] in broker?.directoryFailed(served, $0) } retry: { [weak broker] in broker?.openAnew($0) }
     }
     return broker
+  }
+
+  /// A dedicated controller that does not know the inter-broker listener's name connects to the first endpoint.
+  private static func interBrokerFirst(_ endpoints: [Listener], _ config: BrokerConfig) -> [Listener] {
+    endpoints.filter { $0.name == config.interBrokerListenerName } + endpoints.filter { $0.name != config.interBrokerListenerName }
   }
 
   private static func registrar(
@@ -221,8 +227,11 @@ extension Broker {
         // Off the control line: what comes now blocks.
         load: { self.environment.submit(to: .loading(worker: 0)) { self.load { outcome.end(.failure($0)) } } },
         serving: {
-          self.finishStart(self.catalog.image, began)
-          outcome.end(.success(()))
+          // The change that unfenced this broker may still be queued.
+          self.metadata.afterChanges {
+            self.finishStart(self.catalog.image, began)
+            outcome.end(.success(()))
+          }
         },
         leaseRenewed: { self.leaseRenewed() },
         event: { self.events.record(.membership($0)) },
@@ -256,6 +265,9 @@ extension Broker {
 
   private func finishStart(_ image: MetadataImage, _ began: Instant) {
     self.noteServing()
+    for warning in IgnoredSettings.warnings(for: self.staticConfig, isController: self.config.cluster.isController, in: image) {
+      self.events.record(.configWarning(warning))
+    }
     self.startBackgroundWork()
     self.events.record(
       .started(
@@ -317,10 +329,9 @@ extension Broker {
     self.followGroups()
     self.followTransactions()
     self.beginServing()
-    self.metadata.attach(after: offset) { image, delta, mayWait in
-      guard self.apply(image, delta, mayWait: mayWait) else { return false }
+    self.metadata.attach(after: offset) { image, delta in
+      self.apply(image, delta)
       self.noteMetadata(image)
-      return true
     }
   }
 

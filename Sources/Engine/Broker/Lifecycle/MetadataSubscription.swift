@@ -5,12 +5,13 @@ import Synchronization
 
 /// Stands between the controller, which reports from its start on, and the broker, which cannot act before it has loaded its partitions.
 ///
-/// Changes are acted on where they come, on the node's control line, which is the quickest for leaders to change. One that touches
-/// many partitions, or removes a topic, goes to a lane instead, since waiting for the disk would hold up votes and heartbeats; so do those
-/// behind it, until the lane has caught up.
+/// Changes arrive on the control thread and are applied in order on a work lane. Applying one takes partition locks and may create or
+/// remove files, and votes and heartbeats must not wait for either.
 final class MetadataSubscription: MetadataListener {
   private enum Work: Sendable {
     case change(MetadataImage, MetadataDelta)
+    /// Several changes as one, as when a snapshot is loaded. This bounds the queue while the disk stalls the lane.
+    case merged(from: MetadataImage, to: MetadataImage)
     case action(@Sendable () -> Void)
   }
   private struct State: Sendable {
@@ -27,17 +28,15 @@ final class MetadataSubscription: MetadataListener {
     var becameActive: (@Sendable () -> Void)?
     var failed: (@Sendable () -> Void)?
   }
-  /// Acts on a change. Returns false if something else has to end first; not if it may wait for that.
-  typealias Apply = @Sendable (MetadataImage, MetadataDelta, _ mayWait: Bool) -> Bool
+  /// Acts on a change. May block.
+  typealias Apply = @Sendable (MetadataImage, MetadataDelta) -> Void
   private enum Course {
-    case apply(Apply)
     case offload
     case queued
     case observe((@Sendable (MetadataImage) -> Void)?)
   }
 
-  /// Partitions in a change that is worth a lane.
-  private static var offloadedPartitionsMin: Int { 64 }
+  private static let maxQueuedChanges = 1_024
 
   private let events: any BrokerEvents
   /// A deliberate bug: see `EngineMutant.actsOnMetadataBackwards`.
@@ -52,31 +51,30 @@ final class MetadataSubscription: MetadataListener {
 
   func metadataChanged(_ image: MetadataImage, _ delta: MetadataDelta) {
     let course = self.state.withLock { state -> Course in
-      guard let apply = state.apply else {
+      guard state.apply != nil else {
         state.backlog.append((image, delta))
         return .observe(state.observe)
       }
-      return !state.isOffloaded && !Self.isLarge(delta) ? .apply(apply) : Self.putOff(image, delta, &state)
+      switch state.offloaded.last {
+      case .merged(let before, _):
+        state.offloaded.removeLast()
+        return Self.enqueue(.merged(from: before, to: image), &state)
+      case .change(let before, _) where state.offloaded.count >= Self.maxQueuedChanges:
+        return Self.enqueue(.merged(from: before, to: image), &state)
+      default: return Self.enqueue(.change(image, delta), &state)
+      }
     }
     switch course {
-    case .apply(let apply):
-      if apply(image, delta, false) { return }
-      // Who waited here for a disk would hold up the quorum.
-      if case .offload = self.state.withLock({ Self.putOff(image, delta, &$0) }) { self.offload { self.workOff() } }
     case .offload: self.offload { self.workOff() }
     case .observe(let observe): observe?(image)
     case .queued: break
     }
   }
 
-  private static func putOff(_ image: MetadataImage, _ delta: MetadataDelta, _ state: inout State) -> Course {
-    state.offloaded.append(.change(image, delta))
+  private static func enqueue(_ work: Work, _ state: inout State) -> Course {
+    state.offloaded.append(work)
     defer { state.isOffloaded = true }
     return state.isOffloaded ? .queued : .offload
-  }
-
-  private static func isLarge(_ delta: MetadataDelta) -> Bool {
-    !delta.removedTopics.isEmpty || delta.changedPartitions.count >= Self.offloadedPartitionsMin
   }
 
   private func workOff() {
@@ -89,20 +87,17 @@ final class MetadataSubscription: MetadataListener {
       if work.isEmpty { return }
       for piece in work {
         switch piece {
-        case .change(let image, let delta): _ = apply?(image, delta, true)
+        case .change(let image, let delta): apply?(image, delta)
+        case .merged(let before, let image): apply?(image, MetadataDelta(from: before, to: image))
         case .action(let body): body()
         }
       }
     }
   }
 
-  /// Runs `body` once what has come so far is acted on: now, where nothing is on the lane.
+  /// Runs `body` on the lane, once the changes received so far are applied.
   func afterChanges(_ body: @escaping @Sendable () -> Void) {
-    let isNow = self.state.withLock { state in
-      if state.isOffloaded { state.offloaded.append(.action(body)) }
-      return !state.isOffloaded
-    }
-    if isNow { body() }
+    if case .offload = self.state.withLock({ Self.enqueue(.action(body), &$0) }) { self.offload { self.workOff() } }
   }
 
   func controllerEvent(_ event: ControllerEvent) {
@@ -146,7 +141,7 @@ final class MetadataSubscription: MetadataListener {
         return state.backlog
       }
       guard let backlog else { return }
-      for (image, delta) in self.isBackwards ? backlog.reversed() : backlog where image.offset > offset { _ = apply(image, delta, true) }
+      for (image, delta) in self.isBackwards ? backlog.reversed() : backlog where image.offset > offset { apply(image, delta) }
     }
   }
 }

@@ -7,18 +7,18 @@ import Synchronization
 // What scrubbing and repair do to a partition's log.
 extension Partition {
   func beginScrub(from offset: Offset, now: Timestamp) throws(StorageError) -> SegmentScrub<Env.Disk>? {
-    try self.state.withLock { state throws(StorageError) in try state.log.beginScrub(from: offset, now: now) }
+    try self.withAttachedLog { state throws(StorageError) in try state.log.beginScrub(from: offset, now: now) }
   }
 
   func endScrub(_ scrub: SegmentScrub<Env.Disk>) throws(StorageError) {
-    if scrub.lacksTransactions { try scrub.readTransactions(of: self.state.withLock { $0.log }) }
-    try self.state.withLock { state throws(StorageError) in try state.log.endScrub(scrub) }
+    if scrub.lacksTransactions { try scrub.readTransactions(of: self.withAttachedLog { $0.log }) }
+    try self.withAttachedLog { state throws(StorageError) in try state.log.endScrub(scrub) }
   }
 
-  func isConcerned(by report: ScrubReport) -> Bool { self.state.withLock { $0.log.isConcerned(by: report) } }
+  func isConcerned(by report: ScrubReport) -> Bool { self.withAttachedLog { $0.log.isConcerned(by: report) } }
 
   func beginRepair(of offset: Offset, now: Timestamp) throws(StorageError) -> SegmentRepair<Env.Disk>? {
-    try self.state.withLock { state throws(StorageError) in
+    try self.withAttachedLog { state throws(StorageError) in
       let active = state.log.activeSegmentBaseOffset
       defer { if state.log.activeSegmentBaseOffset != active { self.segmentClosed(state) } }
       return try state.log.beginRepair(of: offset, highWatermark: state.highWatermark, now: now)

@@ -84,7 +84,7 @@ struct FileCheck {
     let leftovers = [LogFileName.deletedSuffix, LogFileName.temporarySuffix, LogFileName.cleanedSuffix]
     if leftovers.contains(where: name.hasSuffix) || LogFileName.replacement(marker: name) != nil { return false }
     return ![LogDirectoryFile.lock, LogDirectoryFile.cleanShutdown, LogDirectoryFile.synced, LogFileName.quorumState].contains(name)
-      && !name.hasSuffix(LogFileName.metadataDownloadSuffix)
+      && !name.hasSuffix(LogFileName.metadataDownloadSuffix) && !name.hasPrefix(Recording.filePrefix)
   }
 
   private mutating func check(_ path: String, isLast: Bool, _ output: inout DumpOutput) {

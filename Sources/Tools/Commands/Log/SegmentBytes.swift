@@ -39,8 +39,7 @@ final class SegmentBytes {
     guard footerStart >= 0, let tableByteCount = SeekTable.encodedByteCount(footer: try self.bytes(footerStart, SeekTable.footerByteCount))
     else { throw DumpFailure("the file does not end with a seek table", at: max(footerStart, 0)) }
     let start = fileByteCount - Int64(tableByteCount)
-    let framesEnd = start - Int64(SealedLogInfo.encodedByteCount)
-    guard framesEnd >= 0, let table = SeekTable(decoding: try self.bytes(start, tableByteCount), precededBy: framesEnd) else {
+    guard start >= 0, let table = SeekTable(decoding: try self.bytes(start, tableByteCount), precededBy: start) else {
       throw DumpFailure("the seek table is corrupt", at: max(start, 0))
     }
     return table

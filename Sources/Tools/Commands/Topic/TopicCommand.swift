@@ -35,9 +35,9 @@ struct TopicCreate: AsyncParsableCommand {
       """)
 
   @Argument(help: "Topic names.") var names: [String]
-  @Option(name: .long, help: ArgumentHelp("Partitions per topic. Default: the broker's num.partitions.", valueName: "n"))
+  @Option(name: .long, help: ArgumentHelp("Partitions per topic. Default: the controller's num.partitions.", valueName: "n"))
   var partitions: Int32?
-  @Option(name: .long, help: ArgumentHelp("Replication factor. Default: the broker's default.replication.factor.", valueName: "n"))
+  @Option(name: .long, help: ArgumentHelp("Replication factor. Default: the controller's default.replication.factor.", valueName: "n"))
   var replicationFactor: Int16?
   @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A topic config to set; may be repeated.", valueName: "key=value"))
   var config: [PairArgument] = []

@@ -45,6 +45,11 @@ struct BrokerEventLog: BrokerEvents {
     case .replica(let partition, let event):
       self.log.log(
         level: Self.level(of: event), "\(partition): \(ReplicationLogText.message(event))", metadata: ["partition": "\(partition)"])
+    case .leaderUnreachable(let leader, let reason):
+      self.log.warning(
+        "cannot connect to the leader to replicate: check inter.broker.listener.name, advertised.listeners and firewalls",
+        metadata: ["leader": "\(leader)", "reason": "\(reason)"])
+    case .leaderReachable(let leader): self.log.info("connected to the leader, replication resumed", metadata: ["leader": "\(leader)"])
     case .fetchSessionLost(let leader, let error):
       self.log.info("replica fetch session lost, reconnecting", metadata: ["leader": "\(leader)", "reason": "\(error)"])
     case .partitionOffline(let partition, let cause):
@@ -143,6 +148,7 @@ struct BrokerEventLog: BrokerEvents {
       self.log.log(
         level: isOrdinary ? .debug : .warning, "inter-node request rejected",
         metadata: ["api": "\(api)", "node": "\(node)", "peer": "\(client.host):\(client.port)", "error": "\(error)"])
+    case .configWarning(let message): self.log.warning("\(message)")
     case .controllerRegistration(.registered): self.log.info("registered as a controller")
     case .controllerRegistration(.refused(let error)):
       self.log.warning("controller registration rejected, retrying", metadata: ["error": "\(error)"])

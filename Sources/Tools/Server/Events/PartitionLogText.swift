@@ -35,6 +35,7 @@ enum PartitionLogText {
     case .directoryAssigned: "log directory assigned"
     case .diskFull: "disk full"
     case .logsCompared: "leader elected by comparing replica logs"
+    case .internalTopicGrowth: "internal topic grows to its default replication factor"
     case .reassignmentReplanned: "reassignment redirected from an unavailable broker"
     }
   }

@@ -48,6 +48,7 @@ enum HistoryWords {
     case .reassignmentStarted: return "a reassignment started"
     case .reassignmentCompleted: return "the reassignment completed"
     case .reassignmentCancelled: return "the reassignment was cancelled"
+    case .internalTopicGrowth: return "the internal topic grows to its default replication factor"
     case .reassignmentReplanned: return "an unavailable reassignment target was replaced by another broker"
     case .minInSyncReplicasChanged: return "min.insync.replicas changed"
     case .eligibleLeaderReplicasDisabled: return "eligible leader replicas were disabled"

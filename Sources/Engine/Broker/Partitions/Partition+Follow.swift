@@ -167,7 +167,7 @@ extension Partition {
 
   /// Reports a failed append. Returns the input for the follower.
   func appendFailed(_ error: StorageError, _ state: inout State, _ effects: inout Effects) -> Follower.Input {
-    if state.log.state != .online {
+    if state.log.state != .online || error.isDeviceFailureOnOpen {
       effects.failure = error
       return .appendFailed(error.errorCode)
     }

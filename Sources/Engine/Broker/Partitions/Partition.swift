@@ -339,6 +339,7 @@ final class Partition<Env: Environment>: Sendable {
             logStartOffset: appended.logStartOffset, end: WrittenEnd(required, state),
             isCommitted: required <= state.leader.highWatermark, isDuplicate: appended.isDuplicate))
       } catch {
+        if error.isDeviceFailureOnOpen { state.log.takeOffline(error.description) }
         if case .disk = error, !state.isRefusingAppends || state.log.state != .online {
           state.isRefusingAppends = true
           failure = error
@@ -377,7 +378,7 @@ final class Partition<Env: Environment>: Sendable {
 
   /// A write that was undone leaves the partition in service: room may come back. One that could not be undone does not.
   func noteAppendFailure(_ error: StorageError) {
-    let isOnline = self.state.withLock { $0.log.state == .online }
+    let isOnline = self.state.withLock { $0.log.state == .online } && !error.isDeviceFailureOnOpen
     if isOnline { self.events.record(.appendRefused(self.topicPartition, cause: error)) } else { self.fail(error) }
   }
 

@@ -8,7 +8,12 @@ import pytest
 from apus_process import BINARY
 
 # Seeds with conditions that once failed, and their options.
-REGRESSIONS = []
+REGRESSIONS = [
+    # A leader that could not open its segment on a failed disk kept the partition.
+    (23, "--faults all --load varied --conditions log-dirs,retention"),
+    # Heartbeats stopped while the unfencing waited for a slow disk, so the broker was fenced again.
+    (27, "--faults all --load varied --conditions slow-sync,slow-network"),
+]
 
 
 def sim(options):

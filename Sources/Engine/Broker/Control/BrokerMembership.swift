@@ -83,7 +83,8 @@ final class BrokerMembership<Env: Environment>: Sendable {
     let own = image.broker(self.identity.nodeID)
     let epoch = own?.incarnationID == self.identity.incarnationID ? own?.epoch : nil
     let isAlone = isOnlyController && image.brokers.allSatisfy { $0.nodeID == self.identity.nodeID }
-    self.tell(.metadataApplied(image.offset, knownEpoch: epoch)) { ($0.isAlone, $0.isListed) = (isAlone, epoch != nil && own?.isFenced == false) }
+    let isListed = epoch != nil && own?.isFenced == false
+    self.tell(.metadataApplied(image.offset, knownEpoch: epoch)) { ($0.isAlone, $0.isListed) = (isAlone, isListed) }
   }
 
   func tell(_ input: BrokerLifecycleInput) { self.tell(input) { _ in } }

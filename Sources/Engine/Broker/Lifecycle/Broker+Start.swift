@@ -70,9 +70,12 @@ extension Broker {
       serve: { frame, reply in itself.serve(frame, listener: setup.raft.listener, reply) })
     // Taken away by the start, before there is anything to lead.
     let lease = ServingLease(.unlimited)
+    var lifecycle = BrokerLifecycleSettings(
+      session: cluster.session, heartbeatInterval: cluster.heartbeatInterval, registrationTimeout: cluster.registrationTimeout)
+    // A heartbeat can wait two sessions for its response. If the next ones stopped meanwhile, the session would expire.
+    lifecycle.beatsInFlightMax = min(max(lifecycle.beatsInFlightMax, Int(cluster.session * 2 / cluster.heartbeatInterval) + 2), 64)
     let membership = BrokerMembership(
-      BrokerLifecycleSettings(
-        session: cluster.session, heartbeatInterval: cluster.heartbeatInterval, registrationTimeout: cluster.registrationTimeout),
+      lifecycle,
       identity: .init(
         clusterID: properties.clusterID, nodeID: config.nodeID, incarnationID: incarnationID,
         endpoints: Self.interBrokerFirst(endpoints ?? config.advertisedListeners, config),

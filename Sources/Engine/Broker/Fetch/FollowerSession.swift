@@ -308,7 +308,7 @@ final class FollowerSession<Env: Environment>: Expirable {
 
   /// Looks at it again once its records are in memory.
   private func warm(_ look: Look, _ cold: ColdRead) {
-    self.broker.warm([cold], near: UInt64(look.slot)) {
+    self.broker.warm([cold], near: UInt64(look.slot), forFollower: true) {
       self.state.withLock { state in
         guard !state.isOver, state.slots[look.slot]?.interest == look.target.interest else { return }
         state.slots[look.slot]?.isWarm = true

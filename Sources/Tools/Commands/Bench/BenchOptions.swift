@@ -40,6 +40,15 @@ struct BenchOptions: ParsableArguments {
     }
   }
 
+  /// A leader with a busy disk learns of a new topic later than the other brokers, and a benchmark does not retry.
+  private func leadersKnow(_ partitions: [Int32], _ admin: KafkaAdmin) async throws -> Bool {
+    let specs = partitions.map { (TopicPartition(topic: self.topic, partition: $0), OffsetSpec.earliest) }
+    for case .failure(let error) in try await admin.listOffsets(Dictionary(uniqueKeysWithValues: specs)).values {
+      if error.kind == .broker(code: 3, name: "UNKNOWN_TOPIC_OR_PARTITION") { return false }
+    }
+    return true
+  }
+
   private func prepare(creating new: NewTopic?, with admin: KafkaAdmin) async throws -> BenchTarget {
     if case .failure(let error) = try await admin.describeTopics([self.topic])[0] {
       guard error.kind == .broker(code: 3, name: "UNKNOWN_TOPIC_OR_PARTITION") else { throw error }
@@ -53,7 +62,7 @@ struct BenchOptions: ParsableArguments {
     for _ in 0..<100 {
       if case .success(let topic) = try await admin.describeTopics([self.topic])[0], !topic.partitions.isEmpty {
         leaders = Dictionary(uniqueKeysWithValues: topic.partitions.compactMap { entry in entry.leader.map { (entry.partition, $0) } })
-        if leaders.count == topic.partitions.count {
+        if leaders.count == topic.partitions.count, try await self.leadersKnow(Array(leaders.keys), admin) {
           let brokers = try await admin.describeCluster().brokers
           return BenchTarget(
             topic: topic.name, topicID: topic.id.flatMap { KafkaUUID($0) } ?? .zero, leaders: leaders,

@@ -28,6 +28,8 @@ final class FollowerSession<Env: Environment>: Expirable {
     var isHeldBack = false
     /// What it reads next was loaded from a sealed segment just now.
     var isWarm = false
+    /// No response of this session has carried its offsets. The follower may have restarted since the leader last sent them.
+    var isNew = true
   }
   private struct Request: Sendable {
     var number: UInt64
@@ -145,7 +147,8 @@ final class FollowerSession<Env: Environment>: Expirable {
         if case .success(let new) = partition, new === old {} else { replaced = (old, slot) }
       }
       let isDirty = state.slots[slot]?.isDirty ?? false
-      state.slots[slot] = Slot(interest: interest, partition: partition, isDirty: isDirty)
+      let isNew = state.slots[slot]?.isNew ?? true
+      state.slots[slot] = Slot(interest: interest, partition: partition, isDirty: isDirty, isNew: isNew)
     } else {
       slot = state.freeSlots.popLast() ?? state.slots.count
       if slot == state.slots.count { state.slots.append(nil) }
@@ -202,6 +205,7 @@ final class FollowerSession<Env: Environment>: Expirable {
     var isPosition: Bool
     var isWoken: Bool
     var isWarm: Bool
+    var isNew: Bool
   }
 
   /// Looks at the dirty partitions, on one thread at a time, until there is an answer or nothing left to look at.
@@ -217,11 +221,12 @@ final class FollowerSession<Env: Environment>: Expirable {
           self.putBack(batch[position...])
           break
         }
-        let read = self.read(look, request, left: left, isFirst: byteCount == 0)
+        var read = self.read(look, request, left: left, isFirst: byteCount == 0)
         if let cold = read.cold {
           self.warm(look, cold)
           continue
         }
+        if look.isNew, !request.isFull, read.error == .none { read.owesOffsets = true }
         if read.isHeldBack, !request.isFull, !read.hasNews {
           self.awaitQuota(look, from: read.logEndOffset)
           continue
@@ -277,7 +282,7 @@ final class FollowerSession<Env: Environment>: Expirable {
     state.slots[slot]?.isWarm = false
     return Look(
       slot: slot, target: FetchTarget(interest: taken.interest, partition: taken.partition), isPosition: taken.isPosition,
-      isWoken: taken.isWoken, isWarm: taken.isWarm)
+      isWoken: taken.isWoken, isWarm: taken.isWarm, isNew: taken.isNew)
   }
 
   /// There was no room for these.
@@ -384,6 +389,7 @@ final class FollowerSession<Env: Environment>: Expirable {
         state.told += looks.map { $0.slot }
         // Whoever refused it did not count its position, and the follower need not say it again: by its next request this broker may lead.
         for (look, read) in zip(looks, reads) where read.error != .none { state.slots[look.slot]?.isPosition = true }
+        for (look, read) in zip(looks, reads) where read.error == .none { state.slots[look.slot]?.isNew = false }
         return .answer(request)
       }
       if !state.dirty.isEmpty { return .goOn }

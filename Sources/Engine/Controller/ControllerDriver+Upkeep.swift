@@ -45,7 +45,11 @@ extension ControllerDriver {
   }
 
   /// Sessions end by time, and decisions are made by the time that sessions were last told of.
-  func passTime(_ state: inout State, _ aftermath: inout Aftermath) { self.tell(.timeAdvanced, &state, &aftermath) }
+  func passTime(_ state: inout State, _ aftermath: inout Aftermath) {
+    // The round trip may not have been measured yet when this controller became active.
+    state.active?.elections.answerTimeout = self.probeTimeout
+    self.tell(.timeAdvanced, &state, &aftermath)
+  }
 
   private func keepUp(_ state: inout State, _ aftermath: inout Aftermath) {
     let now = self.environment.now()

@@ -7,12 +7,25 @@ import pytest
 
 from apus_process import BINARY
 
+SLOW = "--seconds 75 --load varied --faults all --conditions slow-network,slow-sync"
+STORAGE = "--seconds 75 --load mixed --roles separate --faults all --conditions log-dirs,retention"
+
 # Seeds with conditions that once failed, and their options.
 REGRESSIONS = [
     # A leader that could not open its segment on a failed disk kept the partition.
     (23, "--faults all --load varied --conditions log-dirs,retention"),
     # Heartbeats stopped while the unfencing waited for a slow disk, so the broker was fenced again.
     (27, "--faults all --load varied --conditions slow-sync,slow-network"),
+    (9296416, SLOW),
+    # The log comparison before an election timed out on a long round trip.
+    (9296406, SLOW),
+    (9296428, SLOW),
+    (9296439, SLOW),
+    # A restarted follower of an idle partition never learned the high watermark, so its retention stopped.
+    (9296463, STORAGE),
+    (9296481, STORAGE),
+    # The simulated metadata segment was too small to create the topics.
+    (9296474, STORAGE),
 ]
 
 

@@ -50,6 +50,8 @@ extension ControllerSetup {
     self.init(
       raft: raft, voters: voters, kraftVersion: version, settings: ControllerSettings(config, staticConfig: staticConfig), broker: config)
     self.session = cluster.session
+    // A request to a broker takes three round trips on its new connection, and a single voter has no peer to measure them with.
+    self.probeTimeout = max(self.probeTimeout, cluster.requestTimeout)
     self.upkeep.balanceInterval = cluster.balanceInterval
     self.upkeep.uncleanInterval = cluster.uncleanElectionInterval
     self.upkeep.targetTimeout = cluster.reassignmentTargetTimeout

@@ -55,7 +55,10 @@ struct BenchOptions: ParsableArguments {
       guard let new else {
         throw CommandFailure("topic \(self.topic) does not exist: create and fill it with `apus bench produce --topic \(self.topic)`")
       }
-      _ = try await admin.createTopics([new])[0].get()
+      // The topic may be so new that the broker which was asked does not know it yet.
+      if case .failure(let error) = try await admin.createTopics([new])[0], error.kind != .broker(code: 36, name: "TOPIC_ALREADY_EXISTS") {
+        throw error
+      }
     }
     // Leaders follow within moments of the creation.
     var leaders: [Int32: Int32] = [:]

@@ -72,6 +72,19 @@ extension Broker {
     }
   }
 
+  /// Throws if a replica that can be elected without catching up would start empty while a log directory is offline. Its log may have
+  /// moved there before the controller learned of it, and an empty leader would make the other replicas truncate.
+  func requireNoLogInFailedDirectory(_ name: TopicPartition, _ image: PartitionImage, home: ServedDirectory<Env>) throws(StorageError) {
+    let electable = image.inSyncReplicas + image.eligibleLeaderReplicas + image.lastKnownEligibleLeaderReplicas
+    guard image.leaderEpoch.rawValue > 0, electable.contains(self.config.nodeID),
+      let failed = self.directories.missing.first ?? self.directories.forPartitions.first(where: { $0.health.hasFailed })?.path
+    else { return }
+    do throws(DiskError) {
+      if try self.environment.disk.kind(of: home.store.directory(of: name)) != nil { return }
+    } catch { throw .disk(error) }
+    throw .offline(path: "\(failed)/\(name)", reason: "its log may be in this offline directory; repair it or remove it from log.dirs")
+  }
+
   /// Before a log is opened or made. A twin that cannot go does no harm if the controller knows of `home`, or if it is another topic's.
   func setTwinsAside(
     of partition: TopicPartition, _ topicID: KafkaUUID, in home: ServedDirectory<Env>, assigned: KafkaUUID

@@ -218,6 +218,7 @@ extension Broker {
     if let cause = directory.health.failure {
       throw .offline(path: directory.store.directory(of: partition), reason: "its log directory failed: \(cause)")
     }
+    try self.requireNoLogInFailedDirectory(partition, image, home: directory)
     try self.setTwinsAside(of: partition, topicID, in: directory, assigned: assigned)
     func create() throws(StorageError) -> PartitionLog<Env.Disk> {
       try PartitionLog.create(

@@ -26,6 +26,16 @@ REGRESSIONS = [
     (9296481, STORAGE),
     # The simulated metadata segment was too small to create the topics.
     (9296474, STORAGE),
+    # A replica had moved to a directory that then failed. It was created again, empty, and elected.
+    (9296923, "--seconds 75 --load mixed --faults all --conditions log-dirs,retention"),
+]
+
+# Seeds that still fail, their options, and part of the violation.
+OPEN_SEEDS = [
+    # A disk error interrupts retention. The broker has advanced its log start offset, but the checker reads it from the remaining files.
+    (9296633, "--seconds 75 --load mixed --faults all --conditions retention", "returned OFFSET_OUT_OF_RANGE"),
+    # A follower restarts its log at the leader's lower log start offset. The checker still expects its earlier high watermark.
+    (9296929, "--seconds 75 --load mixed --faults all --conditions log-dirs,retention", "below its earlier high watermark"),
 ]
 
 
@@ -76,6 +86,13 @@ def test_retention_overtakes_consumers_and_followers():
 @pytest.mark.parametrize(("seed", "options"), REGRESSIONS)
 def test_regression(seed, options):
     assert passing(f"--seed {seed} --seeds 1 {options}")[-1]["seeds"] == 1
+
+
+@pytest.mark.parametrize(("seed", "options", "violation"), OPEN_SEEDS)
+def test_open_seed(seed, options, violation):
+    report = json.loads(sim(f"--seed {seed} --seeds 1 {options}").stdout.splitlines()[0])
+    assert any(violation in text for text in report["violations"]), "if the cause is fixed, move the seed to REGRESSIONS"
+    pytest.xfail(violation)
 
 
 def test_the_replay_command_repeats_a_workers_run():

@@ -98,7 +98,7 @@ let package = Package(
     // Edges: the only code that touches the operating system.
     .target(name: "CPosix", path: "Sources/Edges/System/CPosix"),
     .target(name: "PosixDisk", dependencies: ["Base", "Environment", "CPosix", nioCore], path: "Sources/Edges/PosixDisk", swiftSettings: common),
-    .target(name: "NIOServer", dependencies: ["Base", "Model", "Wire", "Environment", "Broker", nioCore, nioPosix],
+    .target(name: "NIOServer", dependencies: ["Base", "Model", "Wire", "Environment", "Broker", "NIONetwork", nioCore, nioPosix],
       path: "Sources/Edges/NIOServer", swiftSettings: common),
     .target(name: "NIONetwork", dependencies: ["Base", "Wire", "Environment", nioCore, nioPosix],
       path: "Sources/Edges/NIONetwork", swiftSettings: common),
@@ -135,7 +135,7 @@ let package = Package(
       path: "Sources/Tools/Server", swiftSettings: common + mutants),
     .target(name: "Commands",
       dependencies: ["Base", "Model", "Compression", "JSON", "Records", "Wire", "Metadata", "LogCore", "Environment", "Storage", "Controller",
-        "Broker", "NIOServer", "PosixDisk", "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport",
+        "NIONetwork", "PosixDisk", "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport",
         argumentParser, logging, histogram, nioCore, nioPosix, nioHTTP1],
       path: "Sources/Tools/Commands", swiftSettings: common),
     .executableTarget(name: "apus", dependencies: ["BuildInfo", "CommandSupport", "Commands", "Server", argumentParser],

@@ -35,7 +35,7 @@ enum ImportTable {
     ],
     "Broker": Set(Self.ground + Self.formats + Self.cores + ["Environment", "Peers", "Storage", "Controller", "NIOCore", "Collections"]),
     "PosixDisk": ["Base", "Environment", "CPosix", "NIOCore"],
-    "NIOServer": ["Base", "Model", "Wire", "Environment", "Broker", "NIOCore", "NIOPosix"],
+    "NIOServer": ["Base", "Model", "Wire", "Environment", "Broker", "NIONetwork", "NIOCore", "NIOPosix"],
     "NIONetwork": ["Base", "Wire", "Environment", "NIOCore", "NIOPosix"],
     "Observability": ["Base", "Model", "Environment", "CPosix", "Logging", "CoreMetrics"],
     "KafkaClient": Set(Self.ground + Self.formats + ["NIOCore", "NIOPosix", "Collections", "DequeModule"]),

@@ -8,13 +8,6 @@
 
 /// The few calls of the C library that the server needs.
 public enum CLibrary {
-  /// The system's own words for an error number.
-  public static func message(for code: Int32) -> String {
-    var buffer = [CChar](repeating: 0, count: 256)
-    guard strerror_r(code, &buffer, buffer.count) == 0 else { return "error \(code)" }
-    return String(decoding: buffer.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
-  }
-
   /// From now on the calling thread runs when no other wants to. Does nothing where a priority is a whole process's.
   static func yieldToOthers() {
     #if canImport(Glibc)

@@ -1,6 +1,7 @@
 import Base
 import Broker
 import NIOCore
+import NIONetwork
 import Wire
 
 /// Makes the front of a connection, on the connection's loop.
@@ -91,7 +92,7 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   }
 
   public func errorCaught(context: ChannelHandlerContext, error: any Error) {
-    self.end(KafkaServer.reason(error), isError: true)
+    self.end(SocketErrorText.reason(error), isError: true)
     context.close(promise: nil)
   }
 

@@ -1,6 +1,7 @@
 import Base
 import Broker
 import NIOCore
+import NIONetwork
 import NIOPosix
 import Synchronization
 
@@ -96,7 +97,7 @@ public final class KafkaServer: Sendable {
       bound.port = channel.localAddress?.port ?? address.port
       return bound
     } catch {
-      throw BindError(address: address, reason: Self.reason(error))
+      throw BindError(address: address, reason: SocketErrorText.reason(error))
     }
   }
 
@@ -154,7 +155,7 @@ public final class KafkaServer: Sendable {
     }
     channel.closeFuture.whenComplete { [quota] _ in quota.release(address, isClient: isClient) }
     do { try self.setUp(channel, host: host, listener: listener, role, makeFront) } catch {
-      self.report(.refused(host: host, listener: listener, reason: "the connection cannot be set up: \(Self.reason(error))"))
+      self.report(.refused(host: host, listener: listener, reason: "the connection cannot be set up: \(SocketErrorText.reason(error))"))
       throw error
     }
   }
@@ -183,14 +184,6 @@ public final class KafkaServer: Sendable {
         client: client, loop: loop, makeFront: makeFront, source: source, requests: self.requests, responses: self.responses,
         report: self.report))
   }
-
-  public static func reason(_ error: any Error) -> String {
-    switch error {
-    case let error as IOError: CLibrary.message(for: error.errnoCode)
-    case SocketAddressError.unknown, is SocketAddressError.UnknownHost: "no such host"
-    default: "\(error)"
-    }
-  }
 }
 
 /// Reports what the system would not accept, and pauses for a second: the client stays in the queue, and would wake the loop at once.
@@ -202,7 +195,7 @@ private final class AcceptErrorReporter: ChannelInboundHandler, Sendable {
   init(listener: String, report: @escaping @Sendable (ServerEvent) -> Void) { (self.listener, self.report) = (listener, report) }
 
   func errorCaught(context: ChannelHandlerContext, error: any Error) {
-    self.report(.acceptFailed(listener: self.listener, reason: KafkaServer.reason(error)))
+    self.report(.acceptFailed(listener: self.listener, reason: SocketErrorText.reason(error)))
     // NIO's `AcceptBackoffHandler` only delays the next read, and after a failed accept the last one is still pending.
     let channel = context.channel
     try? channel.syncOptions?.setOption(.autoRead, value: false)

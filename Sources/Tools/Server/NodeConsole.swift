@@ -9,6 +9,7 @@ import Logging
 import Metadata
 import Model
 import NIOCore
+import NIONetwork
 import NIOPosix
 import NIOServer
 import Observability
@@ -61,7 +62,7 @@ struct NodeConsole {
   }
 
   private static func reason(_ address: (host: String, port: Int), _ error: any Error) -> String {
-    "http.listener \(address.host):\(address.port) cannot be opened: \(KafkaServer.reason(error))"
+    "http.listener \(address.host):\(address.port) cannot be opened: \(SocketErrorText.reason(error))"
   }
 
   private static func refusal(_ address: (host: String, port: Int), _ error: any Error) -> StartError {

@@ -6,7 +6,7 @@ import Dispatch
 import JSON
 import KafkaClient
 import Logging
-import NIOServer
+import NIONetwork
 import Observability
 
 /// `apus console`: the pages that every node has, for any cluster.
@@ -46,7 +46,7 @@ struct ConsoleCommand: AsyncParsableCommand {
       server = try await ConsoleServer(
         settings, source, log: Logger(label: "apus") { _ in StderrLog(level: .warning) })
     } catch {
-      StandardError.line("Error: cannot listen on \(self.listen): \(KafkaServer.reason(error)); choose another address with --listen")
+      StandardError.line("Error: cannot listen on \(self.listen): \(SocketErrorText.reason(error)); choose another address with --listen")
       throw ExitCode(69)
     }
     var output = StandardOutput()

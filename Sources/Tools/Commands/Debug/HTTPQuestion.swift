@@ -1,8 +1,8 @@
 import KafkaClient
 import NIOCore
 import NIOHTTP1
+import NIONetwork
 import NIOPosix
-import NIOServer
 
 /// One GET of what a node serves beside Kafka's protocol.
 enum HTTPQuestion {
@@ -23,7 +23,7 @@ enum HTTPQuestion {
     connecting.whenFailure { answer.fail($0) }
     let channel: any Channel
     do { channel = try await connecting.get() } catch let error as NIOConnectionError {
-      let reason = error.connectionErrors.first.map { KafkaServer.reason($0.error) } ?? "no such host"
+      let reason = error.connectionErrors.first.map { SocketErrorText.reason($0.error) } ?? "no such host"
       throw KafkaError(.connection, "cannot connect to \(address): \(reason)")
     }
     let limit = loop.scheduleTask(in: .seconds(10)) { answer.fail(KafkaError(.timeout, "no response within 10 s")) }

@@ -1,6 +1,6 @@
 import ArgumentParser
-import Broker
 import CommandSupport
+import Controller
 import Environment
 import KafkaClient
 import LogCore

@@ -50,10 +50,20 @@ enum ImportTable {
     "BuildInfo": [],
     "CommandSupport": ["Metadata", "KafkaClient", "Observability", "ArgumentParser"],
     "Server": Set(Self.production + ["BuildInfo", "CommandSupport", "Logging", "CoreMetrics", "NIOCore", "NIOPosix"]),
-    "Commands": Set(
-      Self.production
-        + ["BuildInfo", "CommandSupport", "CPosix", "ArgumentParser", "Logging", "Histogram", "NIOCore", "NIOPosix", "NIOHTTP1"]),
-    "apus": ["BuildInfo", "CommandSupport", "Commands", "Server", "ArgumentParser"],
+    // These three import neither Broker nor NIOServer, so that they compile in parallel with them.
+    "ClusterAdmin": [
+      "Base", "Model", "Compression", "JSON", "Records", "Wire", "Metadata", "LogCore", "Controller", "NIONetwork", "Observability",
+      "KafkaClient", "Console", "CommandSupport", "NIOCore", "NIOPosix", "NIOHTTP1",
+    ],
+    "LoadGenerator": [
+      "Base", "Model", "Compression", "JSON", "Records", "Wire", "KafkaClient", "CommandSupport", "Histogram", "NIOCore", "NIOPosix",
+    ],
+    "Commands": [
+      "Base", "Model", "Compression", "JSON", "Records", "Wire", "Metadata", "LogCore", "Environment", "Storage", "Controller",
+      "NIONetwork", "PosixDisk", "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport", "ClusterAdmin",
+      "LoadGenerator", "ArgumentParser", "Logging", "NIOCore",
+    ],
+    "apus": ["BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "Server", "ArgumentParser"],
     "apus-lab": [
       "Base", "Model", "JSON", "Election", "Metadata", "ClusterSimulation", "ElectionLab", "BuildInfo", "CommandSupport", "ArgumentParser",
       "NIOCore", "NIOPosix",

@@ -7,6 +7,7 @@ enum Rules {
     Rule(name: "unchecked Sendable only at the edges", check: Self.uncheckedSendable),
     Rule(name: "no lock around a bare closure", check: Self.lockedClosures),
     Rule(name: "the engine is specialized", check: Self.unspecialized),
+    Rule(name: "the libraries behind the commands do not print", check: Self.printing),
     Rule(name: "files and lines keep their size", check: Self.sizes),
     Rule(name: "no work is left as a note", check: Self.notes),
     Rule(name: "no tabs", check: Self.tabs),
@@ -32,6 +33,12 @@ enum Rules {
       }
       return file.offence(index, "\(target) may not import \(module): see Tests/Tidy/ImportTable.swift")
     }
+  }
+
+  static func printing(_ file: SourceText) -> [Offence] {
+    guard file.target == "ClusterAdmin" || file.target == "LoadGenerator" else { return [] }
+    let banned = #/\b(?:print|StandardOutput|StandardError|StatusLine|ProgressBar|ProgressLine|Process\.write)\b/#.wordBoundaryKind(.simple)
+    return file.offences(in: file.code, matching: banned) { "\($0) belongs in Commands: return the text or take a callback" }
   }
 
   static func pureCores(_ file: SourceText) -> [Offence] {

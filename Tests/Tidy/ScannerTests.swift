@@ -61,6 +61,13 @@ import Testing
     #expect(Rules.lockedClosures(self.file("func a(_ state: borrowing Mutex<State>) -> Int { 1 }")).isEmpty)
   }
 
+  @Test func printing() {
+    let admin = "Sources/Tools/ClusterAdmin/X.swift"
+    #expect(Rules.printing(self.file("StandardError.line(a)", path: admin)).count == 1)
+    #expect(Rules.printing(self.file("let fingerprint = a", path: admin)).isEmpty)
+    #expect(Rules.printing(self.file("StandardError.line(a)", path: "Sources/Tools/Commands/X.swift")).isEmpty)
+  }
+
   @Test func unspecialized() {
     let engine = "Sources/Engine/Broker/X.swift"
     #expect(Rules.unspecialized(self.file("let a = b.map(\\.name)", path: engine)).count == 1)

@@ -1,6 +1,6 @@
 import ArgumentParser
+import ClusterAdmin
 import CommandSupport
-import Commands
 import Server
 
 /// `apus start`: one node, until a signal stops it.

@@ -6,7 +6,7 @@ import NIOCore
 import Records
 import Testing
 
-@testable import Commands
+@testable import LoadGenerator
 
 @Suite struct BenchTests {
   @Test func percentilesOfKnownLatencies() {

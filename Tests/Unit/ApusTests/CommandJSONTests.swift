@@ -3,6 +3,7 @@ import JSON
 import KafkaClient
 import Testing
 
+@testable import ClusterAdmin
 @testable import Commands
 @testable import apus
 

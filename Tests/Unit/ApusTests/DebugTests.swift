@@ -1,8 +1,8 @@
 import JSON
 import Testing
 
+@testable import ClusterAdmin
 @testable import CommandSupport
-@testable import Commands
 
 /// What `apus debug bundle` gives away, and `apus explain` reads.
 @Suite struct DebugTests {

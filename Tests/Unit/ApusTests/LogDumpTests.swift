@@ -9,6 +9,7 @@ import Records
 import Testing
 import Wire
 
+@testable import ClusterAdmin
 @testable import Commands
 
 /// Runs the dump on files made here and reads what it would print.

@@ -1,7 +1,7 @@
 import KafkaClient
 import Testing
 
-@testable import Commands
+@testable import ClusterAdmin
 
 @Suite struct RetentionPreviewTests {
   @Test func limitsAreThoseAfterTheChange() {

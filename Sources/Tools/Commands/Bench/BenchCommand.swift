@@ -3,6 +3,7 @@ import Base
 import CommandSupport
 import JSON
 import KafkaClient
+import LoadGenerator
 import NIOCore
 
 /// `apus bench`: load against any Kafka broker.
@@ -26,6 +27,8 @@ struct BenchCommand: AsyncParsableCommand {
     if json { output.line(report.json.text) } else { for line in report.lines { output.line(line) } }
   }
 }
+
+extension BenchContents: ExpressibleByArgument {}
 
 /// What the two producing benchmarks share.
 struct BenchPayload: ParsableArguments {
@@ -74,7 +77,7 @@ struct BenchPayload: ParsableArguments {
     ]
     let acknowledgement = self.acks.acknowledgement
     let live = readerCount > 0 ? LiveReading(readerCount: readerCount) : nil
-    let ends = live == nil ? [:] : try await target.ranges(options).mapValues { $0.upperBound..<$0.upperBound }
+    let ends = live == nil ? [:] : try await options.ranges(of: target).mapValues { $0.upperBound..<$0.upperBound }
     let readers = live.map { live -> BenchRunner.Readers in
       (live, { connection, partitions in
         ConsumeLane(
@@ -84,7 +87,7 @@ struct BenchPayload: ParsableArguments {
       })
     }
     let runner = BenchRunner(
-      target: target, options: options, name: name, parameters: parameters,
+      target: target, options: try options.runnerOptions(), name: name, parameters: parameters,
       latencyOf: self.rate == nil ? "per request" : "per request from its intended time")
     let report = try await runner.run(readers: readers) { connection, partitions throws in
       try ProduceLane(
@@ -182,7 +185,7 @@ struct BenchConsume: AsyncParsableCommand {
 
   func run() async throws {
     let target = try await self.options.prepare()
-    let ranges = try await target.ranges(self.options)
+    let ranges = try await self.options.ranges(of: target)
     let budget = ConsumeLane.RecordBudget(self.options.records ?? .max)
     let fetch = ConsumeLane.FetchOptions(
       partitionByteCountMax: Int32(clamping: self.fetchSize.byteCount), byteCountMax: 50 << 20, verifies: self.verify)
@@ -192,7 +195,8 @@ struct BenchConsume: AsyncParsableCommand {
       ("fetch_bytes", .integer(Int64(self.fetchSize.byteCount))), ("connections", .integer(Int64(self.options.connections))),
       ("verify", .bool(self.verify)),
     ]
-    let runner = BenchRunner(target: target, options: self.options, name: "consume", parameters: parameters, latencyOf: "per fetch")
+    let runner = BenchRunner(
+      target: target, options: try self.options.runnerOptions(), name: "consume", parameters: parameters, latencyOf: "per fetch")
     let report = try await runner.run { connection, partitions in
       ConsumeLane(
         connection, target, ranges: ranges.filter { partitions.contains($0.key) }, options: fetch, deadline: deadline, budget: budget)

@@ -1,7 +1,7 @@
 import ArgumentParser
 import CommandSupport
 import KafkaClient
-import Model
+import LoadGenerator
 
 /// What every benchmark takes.
 struct BenchOptions: ParsableArguments {
@@ -28,52 +28,30 @@ struct BenchOptions: ParsableArguments {
   ///
   /// - Parameter new: the topic to create if it is missing; nil refuses then.
   func prepare(creating new: NewTopic? = nil) async throws -> BenchTarget {
-    let configuration = try self.client.configuration()
-    let admin = KafkaAdmin(configuration)
-    do {
-      let target = try await self.prepare(creating: new, with: admin)
-      await admin.close()
-      return target
-    } catch {
-      await admin.close()
-      throw error
+    try await ClusterCommand.withAdmin(try self.client.configuration()) { admin in
+      try await BenchTarget.prepare(self.topic, creating: new, with: admin)
     }
   }
 
-  /// A leader with a busy disk learns of a new topic later than the other brokers, and a benchmark does not retry.
-  private func leadersKnow(_ partitions: [Int32], _ admin: KafkaAdmin) async throws -> Bool {
-    let specs = partitions.map { (TopicPartition(topic: self.topic, partition: $0), OffsetSpec.earliest) }
-    for case .failure(let error) in try await admin.listOffsets(Dictionary(uniqueKeysWithValues: specs)).values {
-      if error.kind == .broker(code: 3, name: "UNKNOWN_TOPIC_OR_PARTITION") { return false }
-    }
-    return true
+  func ranges(of target: BenchTarget) async throws -> [Int32: Range<Int64>] {
+    try await ClusterCommand.withAdmin(try self.client.configuration()) { try await target.ranges($0) }
   }
 
-  private func prepare(creating new: NewTopic?, with admin: KafkaAdmin) async throws -> BenchTarget {
-    if case .failure(let error) = try await admin.describeTopics([self.topic])[0] {
-      guard error.kind == .broker(code: 3, name: "UNKNOWN_TOPIC_OR_PARTITION") else { throw error }
-      guard let new else {
-        throw CommandFailure("topic \(self.topic) does not exist: create and fill it with `apus bench produce --topic \(self.topic)`")
-      }
-      // The topic may be so new that the broker which was asked does not know it yet.
-      if case .failure(let error) = try await admin.createTopics([new])[0], error.kind != .broker(code: 36, name: "TOPIC_ALREADY_EXISTS") {
-        throw error
-      }
+  func runnerOptions() throws -> BenchRunner.Options {
+    BenchRunner.Options(
+      client: try self.client.configuration(), connections: self.connections, threads: self.threads, brokerPid: self.brokerPid,
+      showProgress: { [duration = self.duration?.duration] in await Self.showTime(of: duration) })
+  }
+
+  /// Counts the seconds on the terminal, and no more: what the lanes do is not to be disturbed.
+  private static func showTime(of duration: Duration?) async {
+    guard StandardError.isTerminal else { return }
+    var (line, bar) = (StatusLine(), ProgressBar("seconds"))
+    for second in 0... {
+      if let duration { bar.show(second, of: Int(duration / .seconds(1))) } else { line.show("measuring for \(second) s") }
+      do { try await Task.sleep(for: .seconds(1)) } catch { break }
     }
-    // Leaders follow within moments of the creation.
-    var leaders: [Int32: Int32] = [:]
-    for _ in 0..<100 {
-      if case .success(let topic) = try await admin.describeTopics([self.topic])[0], !topic.partitions.isEmpty {
-        leaders = Dictionary(uniqueKeysWithValues: topic.partitions.compactMap { entry in entry.leader.map { (entry.partition, $0) } })
-        if leaders.count == topic.partitions.count, try await self.leadersKnow(Array(leaders.keys), admin) {
-          let brokers = try await admin.describeCluster().brokers
-          return BenchTarget(
-            topic: topic.name, topicID: topic.id.flatMap { KafkaUUID($0) } ?? .zero, leaders: leaders,
-            addresses: Dictionary(uniqueKeysWithValues: brokers.map { ($0.id, $0.address) }))
-        }
-      }
-      try await Task.sleep(for: .milliseconds(100))
-    }
-    throw KafkaError(.timeout, "topic \(self.topic) has partitions without a leader; see `apus topic describe \(self.topic)`")
+    line.clear()
+    bar.clear()
   }
 }

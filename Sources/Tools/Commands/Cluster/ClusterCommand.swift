@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterAdmin
 import CommandSupport
 import JSON
 import KafkaClient
@@ -61,19 +62,11 @@ struct ClusterUnregister: AsyncParsableCommand {
   }
 }
 
-/// JSON and lists as the cluster commands write them.
-enum ClusterText {
-  static func list(_ nodes: [Int32]) -> String { nodes.isEmpty ? "none" : nodes.map { "\($0)" }.joined(separator: ",") }
+extension ClusterText {
   static func print(_ value: JSONValue) { self.print(value.text) }
   static func print(_ line: String) {
     var output = StandardOutput()
     output.line(line)
     output.flush()
   }
-  static func json(_ nodes: [Int32]) -> JSONValue { .array(nodes.map { .integer(Int64($0)) }) }
-  static func json(_ nodes: [Int32]?) -> JSONValue { nodes.map(Self.json) ?? .null }
-  static func json(_ value: Int64?) -> JSONValue { value.map(JSONValue.integer) ?? .null }
-  static func json(_ value: Int32?) -> JSONValue { value.map { .integer(Int64($0)) } ?? .null }
-  static func json(_ value: String?) -> JSONValue { value.map(JSONValue.string) ?? .null }
-  static func json(_ value: Bool?) -> JSONValue { value.map(JSONValue.bool) ?? .null }
 }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterAdmin
 import CommandSupport
 import JSON
 import KafkaClient
@@ -68,24 +69,7 @@ struct ClusterElect: AsyncParsableCommand {
     let concerned = partitions.filter { _, partition in
       !self.all || (self.kind == .preferred ? partition.leader != partition.replicas.first : partition.leader == nil)
     }
-    var answers: [TopicPartition: [Int32: ElectionPreview.Answer]] = [:]
-    for node in Set(concerned.values.flatMap(\.replicas)).sorted() {
-      let asked = concerned.filter { $0.value.replicas.contains(node) }.map(\.key)
-      do throws(KafkaError) {
-        for (id, result) in try await admin.logEnds(of: asked, on: node) {
-          answers[id, default: [:]][node] =
-            switch result {
-            case .success(let end): .end(end)
-            case .failure(let error): .unreachable("\(error)")
-            }
-        }
-      } catch {
-        for id in asked { answers[id, default: [:]][node] = .unreachable("\(error)") }
-      }
-    }
-    let previews = concerned.sorted { $0.key < $1.key }.map {
-      ElectionPreview($0.key, $0.value, self.type, answers: answers[$0.key] ?? [:])
-    }
+    let previews = await ElectionPreview.gather(concerned, self.type, admin)
     var output = StandardOutput()
     if self.json {
       output.line(JSONValue.array(previews.map(\.json)).text)

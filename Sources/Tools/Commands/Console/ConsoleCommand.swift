@@ -1,5 +1,6 @@
 import ArgumentParser
 import BuildInfo
+import ClusterAdmin
 import CommandSupport
 import Console
 import Dispatch

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterAdmin
 import CommandSupport
 import JSON
 import KafkaClient
@@ -25,15 +26,11 @@ struct GroupList: AsyncParsableCommand {
     try await TopicCommand.withAdmin(self.client) { admin in
       let groups = try await admin.listGroups()
       var output = StandardOutput()
-      if self.json { return output.line(Self.json(groups).text) }
+      if self.json { return output.line(GroupReport.json(groups).text) }
       var table = TextTable([("GROUP", .left), ("STATE", .left), ("TYPE", .left)])
       for group in groups { table.add([group.name, group.state, group.type]) }
       if !groups.isEmpty { for line in table.lines { output.line(line) } }
     }
-  }
-
-  static func json(_ groups: [GroupListing]) -> JSONValue {
-    .array(groups.map { .object([("name", .string($0.name)), ("state", .string($0.state)), ("type", .string($0.type))]) })
   }
 }
 

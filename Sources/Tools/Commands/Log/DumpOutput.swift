@@ -1,28 +1,6 @@
+import ClusterAdmin
 import CommandSupport
 import JSON
-
-/// Why a file could not be read to its end.
-struct DumpFailure: Error {
-  enum Kind: String {
-    /// Its bytes are not what they must be.
-    case corrupt
-    /// The system does not let it be read.
-    case unreadable
-    /// Its name is none of a broker's files, so that nothing can be said of its bytes.
-    case unknown
-  }
-
-  var kind: Kind
-  var position: Int64?
-  var reason: String
-  /// The file ends in the middle of something, as it does while it is written.
-  var isTorn = false
-
-  init(_ reason: String, at position: Int64? = nil, kind: Kind = .corrupt) {
-    (self.reason, self.position, self.kind) = (reason, position, kind)
-  }
-  init(_ failure: SystemFailure) { self.init("the file cannot be read: \(failure)", kind: .unreadable) }
-}
 
 /// Where dumps go: lines of text, or JSON objects a line.
 struct DumpOutput: ~Copyable {

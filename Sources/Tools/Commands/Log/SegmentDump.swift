@@ -1,4 +1,5 @@
 import Base
+import ClusterAdmin
 import CommandSupport
 import Compression
 import JSON

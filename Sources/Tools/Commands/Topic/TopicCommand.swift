@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterAdmin
 import CommandSupport
 import JSON
 import KafkaClient
@@ -13,14 +14,7 @@ struct TopicCommand: AsyncParsableCommand {
 
   /// Runs `body` with an administration client and closes it afterwards.
   static func withAdmin(_ options: ClientOptions, _ body: (KafkaAdmin) async throws -> Void) async throws {
-    let admin = KafkaAdmin(try options.configuration())
-    do {
-      try await body(admin)
-    } catch {
-      await admin.close()
-      throw error
-    }
-    await admin.close()
+    try await ClusterCommand.withAdmin(try options.configuration(), body)
   }
 }
 

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterAdmin
 import CommandSupport
 import JSON
 import KafkaClient
@@ -29,26 +30,16 @@ struct TopicDescribe: AsyncParsableCommand {
       var output = StandardOutput()
       if self.json {
         var described: [JSONValue] = []
-        for topic in topics { described.append(Self.json(topic, try await Self.configs(of: topic, admin), measures)) }
+        for topic in topics { described.append(TopicReport.json(topic, try await TopicReport.configs(of: topic, admin), measures)) }
         output.line(JSONValue.array(described).text)
       } else {
         for (index, topic) in topics.enumerated() {
           if index > 0 { output.line("") }
-          for line in Self.text(topic, try await Self.configs(of: topic, admin), measures) { output.line(line) }
+          for line in Self.text(topic, try await TopicReport.configs(of: topic, admin), measures) { output.line(line) }
         }
       }
       output.flush()
       if hasFailed { throw ExitCode.failure }
-    }
-  }
-
-  /// What was set on the topic itself. Older brokers may not say.
-  static func configs(of topic: TopicDescription, _ admin: KafkaAdmin) async throws -> [ConfigEntry] {
-    do {
-      return try await admin.describeConfigs(.topic(topic.name)).filter { $0.source == .topic }
-    } catch {
-      if error.kind == .unsupportedVersion { return [] }
-      throw error
     }
   }
 
@@ -76,25 +67,5 @@ struct TopicDescribe: AsyncParsableCommand {
       ])
     }
     return lines + table.lines
-  }
-
-  static func json(
-    _ topic: TopicDescription, _ configs: [ConfigEntry], _ measures: [TopicPartition: PartitionMeasures]
-  ) -> JSONValue {
-    func list(_ nodes: [Int32]) -> JSONValue { .array(nodes.map { .integer(Int64($0)) }) }
-    func optional(_ value: Int64?) -> JSONValue { value.map(JSONValue.integer) ?? .null }
-    let partitions = topic.partitions.map { partition -> JSONValue in
-      let measured = measures[TopicPartition(topic: topic.name, partition: partition.partition)]
-      return .object([
-        ("partition", .integer(Int64(partition.partition))), ("leader", optional(partition.leader.map(Int64.init))),
-        ("leaderEpoch", .integer(Int64(partition.leaderEpoch))), ("replicas", list(partition.replicas)),
-        ("isr", list(partition.inSyncReplicas)), ("offline", list(partition.offlineReplicas)), ("startOffset", optional(measured?.start)),
-        ("endOffset", optional(measured?.end)), ("size", optional(measured?.byteCount)),
-      ])
-    }
-    return .object([
-      ("topic", .string(topic.name)), ("id", topic.id.map(JSONValue.string) ?? .null), ("internal", .bool(topic.isInternal)),
-      ("configs", .object(configs.map { ($0.name, $0.value.map(JSONValue.string) ?? .null) })), ("partitions", .array(partitions)),
-    ])
   }
 }

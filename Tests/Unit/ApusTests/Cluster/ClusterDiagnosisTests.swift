@@ -1,7 +1,7 @@
 import KafkaClient
 import Testing
 
-@testable import Commands
+@testable import ClusterAdmin
 
 /// How probe results and internal topic settings become findings.
 @Suite struct ClusterDiagnosisTests {

@@ -9,6 +9,7 @@ import Records
 import Testing
 import Wire
 
+@testable import ClusterAdmin
 @testable import CommandSupport
 @testable import Commands
 

@@ -4,6 +4,7 @@ import JSON
 import KafkaClient
 import Testing
 
+@testable import ClusterAdmin
 @testable import CommandSupport
 @testable import Commands
 

@@ -2,12 +2,12 @@ import KafkaClient
 import Observability
 import Testing
 
+@testable import ClusterAdmin
 @testable import CommandSupport
-@testable import Commands
 
 @Suite struct GroupLagTests {
-  private func row(_ partition: Int32, committed: Int64?, end: Int64?, oldest: Int64?) -> GroupDescribe.Row {
-    GroupDescribe.Row(partition: TopicPartition(topic: "orders", partition: partition), committed: committed, end: end, oldest: oldest)
+  private func row(_ partition: Int32, committed: Int64?, end: Int64?, oldest: Int64?) -> GroupReport.Row {
+    GroupReport.Row(partition: TopicPartition(topic: "orders", partition: partition), committed: committed, end: end, oldest: oldest)
   }
 
   @Test func aGroupIsAsFarBehindAsItsOldestRecord() {

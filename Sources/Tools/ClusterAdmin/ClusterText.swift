@@ -1,0 +1,12 @@
+import JSON
+
+/// JSON and lists as the cluster commands write them.
+package enum ClusterText {
+  package static func list(_ nodes: [Int32]) -> String { nodes.isEmpty ? "none" : nodes.map { "\($0)" }.joined(separator: ",") }
+  package static func json(_ nodes: [Int32]) -> JSONValue { .array(nodes.map { .integer(Int64($0)) }) }
+  package static func json(_ nodes: [Int32]?) -> JSONValue { nodes.map(Self.json) ?? .null }
+  package static func json(_ value: Int64?) -> JSONValue { value.map(JSONValue.integer) ?? .null }
+  package static func json(_ value: Int32?) -> JSONValue { value.map { .integer(Int64($0)) } ?? .null }
+  package static func json(_ value: String?) -> JSONValue { value.map(JSONValue.string) ?? .null }
+  package static func json(_ value: Bool?) -> JSONValue { value.map(JSONValue.bool) ?? .null }
+}

@@ -1,0 +1,135 @@
+import Console
+import JSON
+import KafkaClient
+import Metadata
+import Model
+import Synchronization
+
+/// Answers the console's questions as any client of the cluster would: with the documents of the commands' `--json`.
+package final class ConsoleAnswers: Sendable {
+  private let configuration: ClientConfiguration
+  package let admin: KafkaAdmin
+  private let chronicle: ClusterChronicle
+  /// The brokers of the last status, so that the console keeps working when its bootstrap brokers fail.
+  private let knownBrokers = Mutex<[BrokerAddress]>([])
+
+  package init(_ configuration: ClientConfiguration) {
+    self.configuration = configuration
+    self.admin = KafkaAdmin(configuration)
+    self.chronicle = ClusterChronicle(self.admin)
+  }
+
+  package func close() async { await self.admin.close() }
+
+  package func answer(_ question: ConsoleQuestion) async throws(ConsoleRefusal) -> JSONValue {
+    do {
+      return try await self.document(question)
+    } catch let refusal as ConsoleRefusal {
+      throw refusal
+    } catch let error as KafkaError {
+      throw ConsoleRefusal(Self.status(of: error), error.description)
+    } catch {
+      throw ConsoleRefusal(500, "\(error)")
+    }
+  }
+
+  private static func status(of error: KafkaError) -> Int {
+    switch error.code {
+    case .unknownTopicOrPartition, .groupIdNotFound: return 404
+    case .some: return error.isRetriable ? 503 : 409
+    case nil: return error.kind == .invalidArgument ? 400 : 503
+    }
+  }
+
+  private func document(_ question: ConsoleQuestion) async throws -> JSONValue {
+    switch question {
+    case .status: return try await self.clusterStatus()
+    case .leaders:
+      let topics = try await self.admin.describePartitions().compactMap { try? $0.get() }
+      // Of a cluster that does not show its log, reasons and times are missing.
+      let explained = try? await self.chronicle.read { history, _ in LeadersTable(topics, history, unhealthyOnly: false).json }
+      return explained ?? LeadersTable(topics, nil, unhealthyOnly: false).json
+    case .explain(let topic, let partition): return try await self.explain(topic, PartitionID(partition))
+    case .events(let limit): return try await self.events(limit)
+    case .topics: return .array(try await self.admin.describeTopics().compactMap { try? $0.get() }.map(Self.summary))
+    case .topic(let name):
+      let topic = try await self.admin.describeTopics([name])[0].get()
+      let measures = try await PartitionMeasures.take(of: [topic], self.admin)
+      return TopicReport.json(topic, try await TopicReport.configs(of: topic, self.admin), measures)
+    case .groups: return GroupReport.json(try await self.admin.listGroups())
+    case .group(let name):
+      let group = try await self.admin.describeGroup(name)
+      return GroupReport.json(group, try await GroupReport.rows(of: group, self.admin), now: WallClock.milliseconds())
+    case .records(let query): return try await ConsoleRecords(self.configuration).read(query)
+    case .elect, .createTopic, .deleteTopic, .produce: return try await self.change(question)
+    }
+  }
+
+  private func clusterStatus() async throws -> JSONValue {
+    var configuration = self.configuration
+    let known = self.knownBrokers.withLock { $0 }
+    configuration.bootstrap += known
+    let state = try await ClusterState.gather(configuration)
+    let brokers = state.cluster.brokers.filter { $0.isFenced != true }.map(\.address)
+    if brokers != known {
+      self.knownBrokers.withLock { $0 = brokers }
+      // The shared client learns the brokers from a Metadata response.
+      Task { [admin] in _ = try? await admin.describeTopics([]) }
+    }
+    return ClusterStatusReport(state, lagMax: 2_000).json
+  }
+
+  private static func summary(_ topic: TopicDescription) -> JSONValue {
+    .object([
+      ("topic", .string(topic.name)), ("id", topic.id.map(JSONValue.string) ?? .null), ("internal", .bool(topic.isInternal)),
+      ("partitions", .integer(Int64(topic.partitions.count))),
+      ("replicationFactor", .integer(Int64(topic.partitions.map(\.replicas.count).max() ?? 0))),
+    ])
+  }
+
+  // MARK: History
+
+  private func explain(_ topic: String, _ partition: PartitionID) async throws -> JSONValue {
+    try await self.chronicle.read { history, entries in
+      var story = PartitionStory(topic: topic, partition: partition)
+      for entry in entries { story.take(entry) }
+      guard let report = PartitionReport(story, history, since: nil, only: false) else {
+        throw ConsoleRefusal(404, "partition \(topic)-\(partition) was not found in the metadata log")
+      }
+      return report.json
+    }
+  }
+
+  private func events(_ limit: Int) async throws -> JSONValue {
+    try await self.chronicle.read { _, entries in
+      let newest = entries.suffix(limit)
+      // Of no partition: it knows the brokers' fencings, which are the causes of others.
+      var context = PartitionStory(topic: "", partition: PartitionID(-1))
+      for entry in newest { context.take(entry) }
+      return .array(newest.reversed().map { HistoryJSON.entry($0, gap: nil, fencing: context.fencing(of: $0)) })
+    }
+  }
+
+  // MARK: Changes
+
+  private func change(_ question: ConsoleQuestion) async throws -> JSONValue {
+    switch question {
+    case .elect(let topic, let partition):
+      let target = KafkaClient.TopicPartition(topic: topic, partition: partition)
+      if let error = try await self.admin.electLeaders(.preferred, [target])[target].flatMap({ $0 }) { throw error }
+    case .createTopic(let name, let partitions, let replicationFactor):
+      _ = try await self.admin.createTopics([NewTopic(name, partitions: partitions, replicationFactor: replicationFactor)])[0].get()
+    case .deleteTopic(let name): if let error = try await self.admin.deleteTopics([name])[0] { throw error }
+    case .produce(let topic, let partition, let key, let value):
+      let producer = try KafkaProducer(ProducerConfiguration(self.configuration))
+      let record = ProducerRecord(topic: topic, partition: partition, key: key.map { Array($0.utf8) }, value: value.map { Array($0.utf8) })
+      let result: Result<RecordMetadata, KafkaError>
+      do throws(KafkaError) { result = .success(try await producer.send(record)) } catch { result = .failure(error) }
+      await producer.close()
+      let place = try result.get()
+      return .object([("partition", .integer(Int64(place.partition.partition))), ("offset", .integer(place.offset))])
+    default: break
+    }
+    return .object([])
+  }
+}

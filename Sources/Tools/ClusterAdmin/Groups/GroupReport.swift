@@ -1,0 +1,70 @@
+import JSON
+import KafkaClient
+
+/// The offsets and lag of consumer groups, as `apus group` and the console report them.
+package enum GroupReport {
+  /// One partition that the group reads or has read.
+  package struct Row {
+    package var partition: TopicPartition
+    package var committed: Int64?
+    package var end: Int64?
+    /// When the oldest record was written that has not been read; 0 where that says a time before 1970.
+    package var oldest: Int64?
+    package var member: GroupDescription.Member?
+
+    package var lag: Int64? { self.end.flatMap { end in self.committed.map { max(0, end - $0) } } }
+  }
+
+  package static func rows(of group: GroupDescription, _ admin: KafkaAdmin) async throws -> [Row] {
+    let offsets = try await admin.groupOffsets(group.name)
+    var members: [TopicPartition: GroupDescription.Member] = [:]
+    for member in group.members { for partition in member.partitions { members[partition] = member } }
+    let partitions = Set(offsets.keys).union(members.keys)
+    let ends = try await admin.listOffsets(Dictionary(uniqueKeysWithValues: partitions.map { ($0, .latest) }))
+    var rows = partitions.sorted().map { partition in
+      Row(
+        partition: partition, committed: offsets[partition]?.offset, end: try? ends[partition]?.get().offset, member: members[partition])
+    }
+    let lagging = rows.filter { $0.lag ?? 0 > 0 }
+    let starts = try await admin.listOffsets(Dictionary(uniqueKeysWithValues: lagging.map { ($0.partition, .earliest) }))
+    // What was committed may have been deleted since.
+    let oldest = lagging.map { ($0.partition, max($0.committed ?? 0, (try? starts[$0.partition]?.get().offset) ?? 0)) }
+    let times = try await admin.timestamps(at: Dictionary(uniqueKeysWithValues: oldest))
+    for index in rows.indices { rows[index].oldest = times[rows[index].partition].map { max(0, $0) } }
+    return rows
+  }
+
+  package static func json(_ groups: [GroupListing]) -> JSONValue {
+    .array(groups.map { .object([("name", .string($0.name)), ("state", .string($0.state)), ("type", .string($0.type))]) })
+  }
+
+  package static func json(_ group: GroupDescription, _ rows: [Row], now: Int64) -> JSONValue {
+    .object([
+      ("name", .string(group.name)), ("state", .string(group.state)), ("type", .string(group.type)), ("assignor", .string(group.assignor)),
+      ("coordinator", .integer(Int64(group.coordinator))),
+      (
+        "members",
+        .array(
+          group.members.map { member in
+            .object([
+              ("id", .string(member.id)), ("instance", member.instanceID.map { .string($0) } ?? .null),
+              ("clientId", .string(member.clientID)),
+              ("host", .string(member.host)), ("partitions", .array(member.partitions.map { .string("\($0)") })),
+            ])
+          })
+      ),
+      (
+        "offsets",
+        .array(
+          rows.map { row in
+            .object([
+              ("topic", .string(row.partition.topic)), ("partition", .integer(Int64(row.partition.partition))),
+              ("committed", ClusterText.json(row.committed)), ("end", ClusterText.json(row.end)), ("lag", ClusterText.json(row.lag)),
+              ("lagMs", ClusterText.json(row.lag == 0 ? 0 : row.oldest.map { max(0, now - $0) })),
+              ("member", row.member.map { .string($0.id) } ?? .null),
+            ])
+          })
+      ),
+    ])
+  }
+}

@@ -1,0 +1,57 @@
+import KafkaClient
+
+extension ClusterState {
+  /// Probes the cluster, then reads the metadata of one broker that responded. Throws only if none does.
+  package static func gather(
+    _ configuration: ClientConfiguration, probeTimeout: Duration = LivenessProber.defaultTimeout
+  ) async throws(KafkaError) -> ClusterState {
+    let timeout = min(probeTimeout, configuration.operationTimeout)
+    let liveness = await LivenessProber.run(configuration, timeout: timeout)
+    var failure = liveness.probes.lazy.compactMap(\.failure).first
+    for source in liveness.sources {
+      do throws(KafkaError) { return try await Self.read(from: source.address, liveness, configuration, timeout) } catch { failure = error }
+    }
+    let addresses = configuration.bootstrap.map { "\($0)" }.joined(separator: ", ")
+    throw failure ?? KafkaError(.timeout, "no broker at \(addresses) responded within \(timeout)")
+  }
+
+  private static func read(
+    from address: BrokerAddress, _ liveness: ClusterLiveness, _ configuration: ClientConfiguration, _ probeTimeout: Duration
+  ) async throws(KafkaError) -> ClusterState {
+    var configuration = configuration
+    (configuration.connectTimeout, configuration.requestTimeout) = (probeTimeout, probeTimeout)
+    let admin = KafkaAdmin(configuration, pinnedTo: address)
+    let cluster = try await admin.describeCluster(includingFenced: true)
+    let topics = try await admin.describePartitions().compactMap { try? $0.get() }
+    var state = ClusterState(cluster: cluster, quorum: liveness.confirmedQuorum, topics: topics, now: WallClock.milliseconds())
+    state.source = address
+    state.add(liveness)
+    // The rest is optional: a broker may deny these requests.
+    if let configs = try? await admin.topicConfigs(topics.map(\.name), names: ["min.insync.replicas"]) {
+      state.minInSyncReplicas = configs.compactMapValues { $0["min.insync.replicas"].flatMap { Int($0) } }
+    }
+    let broker = cluster.brokers.first { $0.address == address } ?? cluster.brokers.first { state.latencies[$0.id] != nil }
+    if let broker, topics.contains(where: \.isInternal) {
+      let own = broker.address == address ? admin : KafkaAdmin(configuration, pinnedTo: broker.address)
+      state.internalTopics = await InternalTopicCheck(own, broker: broker.id)
+    }
+    // A timeout here does not mean that the quorum is lost: the controller responds only after its pending commits.
+    if case .success = state.quorum { state.reassignments = (try? await admin.listReassignments()) ?? [:] }
+    return state
+  }
+
+  mutating func add(_ liveness: ClusterLiveness) {
+    let live = liveness.liveNodes
+    for broker in self.cluster.brokers {
+      let probe = liveness.probe(of: broker)
+      if let description = probe?.description {
+        self.latencies[broker.id] = probe?.latency
+        // Brokers that advertise the same address share one probe.
+        self.replicationFailures += description.replicationFailures.filter { $0.follower == broker.id }
+      } else {
+        self.probeFailures[broker.id] = probe?.failure?.description ?? "no response"
+        if broker.isFenced != true, !live.contains(broker.id) { self.unreachableBrokers.append(broker.id) }
+      }
+    }
+  }
+}

@@ -1,0 +1,36 @@
+import KafkaClient
+
+/// What several requests say of one partition. Nil: nobody told.
+package struct PartitionMeasures {
+  package var start: Int64?
+  package var end: Int64?
+  /// Of the leader's replica, as its clients see it: without the compression at rest.
+  package var byteCount: Int64?
+
+  /// Asks the leaders. Partitions without one are not in the answer.
+  package static func take(of topics: [TopicDescription], _ admin: KafkaAdmin) async throws -> [TopicPartition: PartitionMeasures] {
+    var measures: [TopicPartition: PartitionMeasures] = [:]
+    var leaders: [TopicPartition: Int32] = [:]
+    for topic in topics {
+      for partition in topic.partitions {
+        guard let leader = partition.leader else { continue }
+        leaders[TopicPartition(topic: topic.name, partition: partition.partition)] = leader
+      }
+    }
+    if leaders.isEmpty { return [:] }
+    for (partition, result) in try await admin.listOffsets(leaders.mapValues { _ in .earliest }) {
+      measures[partition, default: PartitionMeasures()].start = try? result.get().offset
+    }
+    for (partition, result) in try await admin.listOffsets(leaders.mapValues { _ in .latest }) {
+      measures[partition, default: PartitionMeasures()].end = try? result.get().offset
+    }
+    // Sizes are a courtesy: a broker that does not tell them does not make the rest worthless.
+    let directories = (try? await admin.describeLogDirectories(brokers: Set(leaders.values).sorted(), topics: Array(leaders.keys))) ?? []
+    for directory in directories {
+      for replica in directory.replicas where leaders[replica.partition] == directory.broker {
+        measures[replica.partition, default: PartitionMeasures()].byteCount = replica.byteCount
+      }
+    }
+    return measures
+  }
+}

@@ -1,0 +1,34 @@
+import JSON
+import KafkaClient
+
+/// A topic's configuration and partitions, as `apus topic describe` and the console report them.
+package enum TopicReport {
+  /// What was set on the topic itself. Older brokers may not say.
+  package static func configs(of topic: TopicDescription, _ admin: KafkaAdmin) async throws -> [ConfigEntry] {
+    do {
+      return try await admin.describeConfigs(.topic(topic.name)).filter { $0.source == .topic }
+    } catch {
+      if error.kind == .unsupportedVersion { return [] }
+      throw error
+    }
+  }
+
+  package static func json(
+    _ topic: TopicDescription, _ configs: [ConfigEntry], _ measures: [TopicPartition: PartitionMeasures]
+  ) -> JSONValue {
+    let partitions = topic.partitions.map { partition -> JSONValue in
+      let measured = measures[TopicPartition(topic: topic.name, partition: partition.partition)]
+      return .object([
+        ("partition", .integer(Int64(partition.partition))), ("leader", ClusterText.json(partition.leader)),
+        ("leaderEpoch", .integer(Int64(partition.leaderEpoch))), ("replicas", ClusterText.json(partition.replicas)),
+        ("isr", ClusterText.json(partition.inSyncReplicas)), ("offline", ClusterText.json(partition.offlineReplicas)),
+        ("startOffset", ClusterText.json(measured?.start)),
+        ("endOffset", ClusterText.json(measured?.end)), ("size", ClusterText.json(measured?.byteCount)),
+      ])
+    }
+    return .object([
+      ("topic", .string(topic.name)), ("id", topic.id.map(JSONValue.string) ?? .null), ("internal", .bool(topic.isInternal)),
+      ("configs", .object(configs.map { ($0.name, $0.value.map(JSONValue.string) ?? .null) })), ("partitions", .array(partitions)),
+    ])
+  }
+}

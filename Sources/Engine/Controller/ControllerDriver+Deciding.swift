@@ -3,6 +3,7 @@ import Environment
 import Metadata
 import Model
 import NIOCore
+import Peers
 import Synchronization
 
 /// What a heartbeat is answered with.
@@ -87,8 +88,12 @@ extension ControllerDriver {
         if case .needsLogEnds(let question) = results[place].outcome { (place, question) } else { nil }
       }
       if questions.isEmpty { return completion(result) }
-      let gathering = ElectionGathering(results, openCount: questions.count, completion)
-      self.quorum.perform { self.step { self.begin(questions, gathering, &$0, &$1) } }
+      let collector = ResponseCollector<ApiError?>(count: questions.count) { errors in
+        var results = results
+        for ((place, _), error) in zip(questions, errors) { results[place].outcome = error.map { .refused($0) } ?? .elected }
+        completion(.success(results))
+      }
+      self.quorum.perform { self.step { self.begin(questions, collector, &$0, &$1) } }
     }
   }
 

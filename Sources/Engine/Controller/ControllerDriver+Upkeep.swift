@@ -172,16 +172,16 @@ extension ControllerDriver {
 
   /// Elections that an administrator asked for.
   func begin(
-    _ questions: [(place: Int, question: UncleanElections.Question)], _ gathering: ElectionGathering, _ state: inout State,
+    _ questions: [(place: Int, question: UncleanElections.Question)], _ collector: ResponseCollector<ApiError?>, _ state: inout State,
     _ aftermath: inout Aftermath
   ) {
     var effects: [UncleanElections.Effect] = []
-    for (place, question) in questions {
+    for (place, (_, question)) in questions.enumerated() {
       guard state.active != nil else {
-        aftermath.append { gathering.note(ApiError(.notController), at: place) }
+        aftermath.append { collector.note(ApiError(.notController), at: place) }
         continue
       }
-      state.active?.electionWaits[question.partition, default: []].append { gathering.note($0, at: place) }
+      state.active?.electionWaits[question.partition, default: []].append { collector.note($0, at: place) }
       state.active?.elections.handle(.begin(question, isForced: true), now: self.environment.now(), into: &effects)
     }
     self.carryOut(effects, &state, &aftermath)
@@ -272,32 +272,4 @@ extension ControllerDriver {
 private struct LogQuestion: Sendable {
   var partition: TopicIDPartition
   var epoch: PartitionEpoch
-}
-
-/// The answer to ElectLeaders while some of its partitions are not settled.
-final class ElectionGathering: Sendable {
-  private struct State: Sendable {
-    var results: [ElectLeaders.PartitionResult]
-    var openCount: Int
-  }
-  private let state: Mutex<State>
-  private let completion: @Sendable (Result<[ElectLeaders.PartitionResult], ApiError>) -> Void
-
-  init(
-    _ results: [ElectLeaders.PartitionResult], openCount: Int,
-    _ completion: @escaping @Sendable (Result<[ElectLeaders.PartitionResult], ApiError>) -> Void
-  ) {
-    self.state = Mutex(State(results: results, openCount: openCount))
-    self.completion = completion
-  }
-
-  /// Nil: a leader was elected.
-  func note(_ error: ApiError?, at place: Int) {
-    let results = self.state.withLock { state -> [ElectLeaders.PartitionResult]? in
-      state.results[place].outcome = error.map { .refused($0) } ?? .elected
-      state.openCount -= 1
-      return state.openCount == 0 ? state.results : nil
-    }
-    if let results { self.completion(.success(results)) }
-  }
 }

@@ -1,11 +1,13 @@
 """A real broker process for the tests: started on a free port and an own directory, always stopped."""
 
+import fcntl
 import os
 import re
 import signal
 import subprocess
 import threading
 import time
+import weakref
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -21,13 +23,14 @@ class Apus:
 
     def __init__(self, data, settings=None, listen="127.0.0.1:0", environment=None, wrapper=(), arguments=()):
         self.data = Path(data)
-        self.settings = dict(settings or {})
+        # The tests of `make cluster` are skipped while any node holds the default HTTP port.
+        self.settings = {"http.listener": "", **(settings or {})}
         self.listen = listen
         self.environment = {**os.environ, **(environment or {})}
         self.wrapper = list(wrapper)
         self.arguments = list(arguments)
         self.process = None
-        self.log = []
+        self.log_file = None
         self.ready_line = None
 
     def start(self, timeout=60):
@@ -44,18 +47,12 @@ class Apus:
             command += ["--set", f"{key}={value}"]
         command += self.arguments
         self.began = time.monotonic()
-        self.process = subprocess.Popen(
-            command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=self.environment
-        )
-        process, log = self.process, []
-        self.log = log
-        self.reader = threading.Thread(target=lambda: log.extend(process.stderr), daemon=True)
-        self.reader.start()
+        # A file in memory: a line is readable as soon as the node has written it, and a slow disk does not block the node.
+        self.log_file = os.fdopen(os.memfd_create("apus-log"), "rb")
+        weakref.finalize(self, self.log_file.close)
+        fcntl.fcntl(self.log_file, fcntl.F_SETFL, os.O_APPEND)
+        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=self.log_file, text=True, env=self.environment)
         return self
-
-    def drain(self):
-        """Waits for the rest of the log of a process that has ended."""
-        self.reader.join(20)
 
     def wait_until_ready(self, timeout=60):
         process = self.process
@@ -68,8 +65,7 @@ class Apus:
         if not match:
             process.kill()
             process.wait()
-            time.sleep(0.1)
-            raise RuntimeError(f"no ready line but {line!r}, exit {process.returncode}, log:\n{''.join(self.log)}")
+            raise RuntimeError(f"no ready line but {line!r}, exit {process.returncode}, log:\n{self.log_text()}")
         self.ready_line = line
         self.node, self.address, self.cluster = int(match[1]), match[2], match[3]
         # A restart keeps the port, so that clients find the broker again.
@@ -102,7 +98,15 @@ class Apus:
         return int(re.search(r"VmRSS:\s+(\d+)", status)[1])
 
     def log_text(self):
-        return "".join(self.log)
+        """What the node has logged since its last start."""
+        if not self.log_file:
+            return ""
+        descriptor = self.log_file.fileno()
+        return os.pread(descriptor, os.fstat(descriptor).st_size, 0).decode(errors="replace")
+
+    @property
+    def log(self):
+        return self.log_text().splitlines(keepends=True)
 
     def __enter__(self):
         return self.start()

@@ -50,7 +50,6 @@ def test_only_the_brokers_own_leftovers_are_deleted(start, tmp_path):
     broker.start()
     wait_until("leftovers deleted", lambda: not any(path.exists() for path in [*leftovers, link]))
     assert broker.stop() == 0
-    broker.drain()
     assert [path for path in kept if not path.exists()] == []
     assert [name for name in directories + files if f"{name}: ignored" not in broker.log_text()] == []
 
@@ -85,7 +84,6 @@ def test_group_commit_does_not_rely_on_syncfs_on_overlayfs(start, tmp_path):
     create(broker, "t", partitions=32)
     send(producer_for(broker), "t", [(b"%d" % number, b"value", None) for number in range(500)])
     broker.kill()
-    broker.drain()
     assert broker.log_text().count("syncfs called") == 1, "only the one at startup"
 
 

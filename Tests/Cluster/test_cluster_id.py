@@ -29,7 +29,6 @@ def assert_rejoined(cluster):
 
 def assert_names_flag(node, cluster_id):
     assert node.process.wait(60) == 78
-    node.drain()
     assert f"--cluster-id {cluster_id}" in node.log_text()
 
 

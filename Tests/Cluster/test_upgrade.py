@@ -74,7 +74,6 @@ def test_a_data_directory_of_the_first_release_opens_whole(start, old_data, shut
         assert [each.value() for each in read(broker, "transactions", 3, **{"isolation.level": level})] == expected
 
     assert broker.stop() == 0
-    broker.drain()
     assert not [line for line in broker.log if any(word in line for word in ("corrupt", "rebuilt", "ignored", "stray"))]
     (old_data / "flight-20260101T000000000Z.log").write_text("A flight recording is not a segment.\n")
     apus("log", "verify", old_data)

@@ -8,7 +8,11 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 
 from apus_process import Apus, apus
+from metadata_view import metadata_view
 from ports import free_ports
+
+# For tests that expect no election and no fencing but those they cause. With the defaults, a stall of a second causes both.
+STEADY = {"broker.session.timeout.ms": 9_000, "controller.quorum.fetch.timeout.ms": 4_000}
 
 
 class Node(Apus):
@@ -151,7 +155,7 @@ class Cluster:
     def partitions(self, topic):
         """{partition: {leader, leaderEpoch, isr, ...}}"""
         # As in Kafka, a broker may hear of a topic a moment after the one who created it.
-        deadline = time.monotonic() + 5
+        deadline = time.monotonic() + 60
         while (done := self.apus("cluster", "leaders", "--topic", topic, "--brief", "--json", check=False)).returncode != 0:
             assert "UNKNOWN_TOPIC_OR_PARTITION" in done.stderr and time.monotonic() < deadline, done.stderr
             time.sleep(0.05)
@@ -173,6 +177,19 @@ class Cluster:
                 raise AssertionError(f"not within {timeout} s: {what}\n{self.logs()}")
             time.sleep(interval)
 
+    def brokers_agree(self):
+        """Whether all running brokers list the same brokers and partitions. A change that was undone again goes unnoticed."""
+        brokers = [node for node in self.nodes.values() if node.is_running and "broker" in node.settings["process.roles"]]
+        try:
+            views = [metadata_view(node) for node in brokers]
+        except (OSError, EOFError):
+            return False
+        return all(view == views[0] for view in views)
+
+    def wait_for_metadata(self):
+        """Call this between a change and a read that may go to another broker. No node may be paused."""
+        self.wait_until(self.brokers_agree, "all brokers list the same metadata", interval=0.02)
+
     def wait_healthy(self, timeout=60):
         state = {}
 
@@ -183,7 +200,7 @@ class Cluster:
             wanted = [number for number, node in self.nodes.items() if node.is_running]
             # With nodes missing it cannot be healthy; then it is enough that the others are all there.
             expected = {"healthy"} if len(wanted) == len(self.nodes) else {"healthy", "degraded"}
-            return state["health"] in expected and set(wanted) <= set(brokers)
+            return state["health"] in expected and set(wanted) <= set(brokers) and self.brokers_agree()
 
         try:
             self.wait_until(is_healthy, "healthy", timeout)
@@ -191,11 +208,11 @@ class Cluster:
             raise AssertionError(f"{state.get('health')}: {state.get('reasons')}\n{error}") from None
 
     def wait_replicated(self, topic, timeout=60):
-        """Waits until every partition has a leader and all its replicas in sync."""
+        """Waits until every partition has a leader and all its replicas in sync, according to every broker."""
         def is_whole():
             return all(each["leader"] is not None and set(each["isr"]) == set(each["replicas"])
                        for each in self.partitions(topic).values())
-        self.wait_until(is_whole, f"all replicas of {topic} in sync", timeout)
+        self.wait_until(lambda: is_whole() and self.brokers_agree() and is_whole(), f"all replicas of {topic} in sync", timeout)
 
     def log_text(self):
         return self.logs(10_000)

@@ -22,5 +22,6 @@ def test_the_others_serve_without_the_one_that_stays_away(cluster, topic, lost, 
     for number in others:
         three.nodes[number].wait_until_ready(60)
     three.wait_until(lambda: all(each["leader"] for each in three.partitions(topic).values()), "a leader for each partition", timeout=30)
+    three.wait_for_metadata()
     done = three.apus("consume", topic, "--from-beginning", "--exit-at-end")
     assert sorted(done.stdout.splitlines(), key=int) == RECORDS

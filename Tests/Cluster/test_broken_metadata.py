@@ -7,7 +7,7 @@ import struct
 import pytest
 from kafka.record.util import calc_crc32c
 
-from cluster import Cluster
+from cluster import STEADY, Cluster
 
 VICTIM = 3
 HEADER_BYTES = 61
@@ -92,9 +92,10 @@ class Damage:
 def damage(tmp_path_factory):
     directory = tmp_path_factory.mktemp("broken")
     settings = {"metadata.log.max.record.bytes.between.snapshots": 1_000, "metadata.log.max.snapshot.interval.ms": 0}
-    with Cluster(directory / "cluster", settings=settings) as three:
+    with Cluster(directory / "cluster", settings={**STEADY, **settings}) as three:
         for number in range(8):
             three.apus("topic", "create", f"written-{number}", "--partitions", 3, "--replication-factor", 3)
+        three.wait_for_metadata()
         three.wait_until(lambda: any((three.nodes[VICTIM].data / "__cluster_metadata-0").glob("*.checkpoint")), "a snapshot")
         assert three.nodes[VICTIM].stop() == 0
         yield Damage(three, directory)
@@ -135,10 +136,9 @@ def test_it_refuses_and_says_why(damage, request, what):
     harm(damage)
     node = damage.node.spawn()
     try:
-        assert node.process.wait(10) > 0, "a signal is no way to end"
+        assert node.process.wait(60) > 0, "a signal is no way to end"
     finally:
         node.kill()
-    node.drain()
     assert re.search(words, node.log_text()), node.log_text()
     status = damage.cluster.status(bootstrap=damage.cluster.others(VICTIM))
     assert status["health"] == "degraded" and status["quorum"]["leader"] in (1, 2)

@@ -8,12 +8,12 @@ from kafka.admin import NewTopic
 from kafka.errors import KafkaConnectionError
 
 from apus_process import Apus
-from cluster import Cluster
+from cluster import STEADY, Cluster
 
 
 @pytest.fixture
 def cluster(tmp_path):
-    with Cluster(tmp_path) as running:
+    with Cluster(tmp_path, settings=STEADY) as running:
         try:
             yield running
         except BaseException:
@@ -77,6 +77,7 @@ def create(cluster, topic, partitions=6):
     client = admin(cluster)
     client.create_topics([NewTopic(topic, partitions, 3, topic_configs={"min.insync.replicas": "2"})])
     client.close()
+    cluster.wait_for_metadata()
     assert wait_for(lambda: len(leaders(cluster, topic)) == partitions and min(leaders(cluster, topic).values()) > 0)
 
 
@@ -122,7 +123,6 @@ def test_another_cluster_is_refused(cluster, tmp_path):
     assert cluster.nodes[1].stop() == 0
     other = Apus(tmp_path / "node-1", settings, listen=None, arguments=["--cluster-id", "ZZZZZZZZQyGZZZZZZZZZZw"]).spawn()
     assert other.process.wait(20) == 78
-    time.sleep(0.2)
     assert "belongs to cluster" in other.log_text(), other.log_text()
 
 

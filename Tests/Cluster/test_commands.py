@@ -9,12 +9,12 @@ import pytest
 from confluent_kafka.admin import AdminClient, ConfigResource
 
 from apus_process import BINARY, apus
-from cluster import Cluster
+from cluster import STEADY, Cluster
 
 
 @pytest.fixture(scope="module")
 def three(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("three")) as cluster:
+    with Cluster(tmp_path_factory.mktemp("three"), settings=STEADY) as cluster:
         yield cluster
 
 
@@ -88,12 +88,13 @@ class Watch:
 
 
 def test_a_failover_is_seen_and_explained(cluster, topic):
-    three = cluster()
+    three = cluster(settings=STEADY)
     fill(three, topic)
     victim = three.leader(topic, 0)
     with Watch(three) as watch:
         three.nodes[victim].kill()
         three.wait_until(lambda: three.leader(topic, 0) not in (None, victim), "another leader")
+        three.wait_for_metadata()
         status = three.apus("cluster", "status", check=False)
         assert status.returncode == 1 and f"broker {victim}" in status.stdout and "degraded" in status.stdout.splitlines()[0]
         three.wait_until(
@@ -151,10 +152,12 @@ def test_replicas_are_planned_moved_and_put_back(cluster, topic, tmp_path):
     moved = json.loads(four.apus("cluster", "reassign", "apply", plan, "--wait", "--json").stdout)
     assert moved and all(4 in each["from"] and 4 not in each["to"] and each["outcome"] == "moved" for each in moved)
     # The controller has said so; another broker may hear of it a moment later.
-    four.wait_until(lambda: all(4 not in each for each in replicas().values()), "node 4 has no replica", timeout=5)
+    four.wait_until(lambda: all(4 not in each for each in replicas().values()), "node 4 has no replica")
+    four.wait_for_metadata()
     assert "all partitions match the plan" in four.apus("cluster", "reassign", "status", plan).stdout
     four.apus("cluster", "reassign", "apply", rollback, "--wait")
-    four.wait_until(lambda: replicas() == before, "every replica is back", timeout=5)
+    four.wait_until(lambda: replicas() == before, "every replica is back")
+    four.wait_for_metadata()
     done = four.apus("cluster", "reassign", "status", plan, check=False)
     assert done.returncode == 1 and "is not being reassigned" in done.stderr
     assert "no reassignment" in four.apus("cluster", "reassign", "cancel", "--all").stdout
@@ -163,6 +166,7 @@ def test_replicas_are_planned_moved_and_put_back(cluster, topic, tmp_path):
 
 def throttles(cluster, topic):
     """What is set of KIP-73's configs on the topic and on each broker, by Kafka's own client."""
+    cluster.wait_for_metadata()
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
     resources = [ConfigResource(ConfigResource.Type.TOPIC, topic)]
     resources += [ConfigResource(ConfigResource.Type.BROKER, str(node)) for node in cluster.nodes]
@@ -175,6 +179,7 @@ def throttles(cluster, topic):
     return found
 
 
+@pytest.mark.serial
 def test_a_move_is_throttled(cluster, topic, tmp_path):
     four = cluster(4)
     four.apus("topic", "create", topic, "--partitions", 1, "--replication-factor", 2, "--config", "flush.policy=os")
@@ -202,11 +207,12 @@ def test_a_move_is_throttled(cluster, topic, tmp_path):
     took = time.monotonic() - began
     assert 5 < took < 25, f"8 MB at 1 MB/s took {took:.1f} s"
     assert slowest < 2, f"a produce of one record took {slowest:.1f} s"
+    four.wait_for_metadata()
     # As kafka-reassign-partitions.sh --verify: whoever looks at a finished plan takes the limit off.
     four.apus("cluster", "reassign", "status", plan, "--preserve-throttles")
     assert throttles(four, topic) == set_
     four.apus("cluster", "reassign", "status", plan)
-    four.wait_until(lambda: throttles(four, topic) == {}, "no throttle is left", timeout=5)
+    four.wait_until(lambda: throttles(four, topic) == {}, "no throttle is left")
     print(f"8 MB at 1 MB/s took {took:.1f} s, the slowest produce meanwhile {slowest:.2f} s")
 
 
@@ -230,13 +236,14 @@ def test_a_plan_with_its_summary_can_be_applied(three, topic, tmp_path):
     told = json.loads(three.apus("cluster", "reassign", "unthrottle", "--topic", topic, "--json").stdout)
     done = {"outcome": "unthrottled", "error": None}
     assert told == {"brokers": [{"id": node, **done} for node in three.nodes], "topics": [{"topic": topic, **done}]}
-    three.wait_until(lambda: throttles(three, topic) == {}, "no throttle is left", timeout=5)
+    three.wait_until(lambda: throttles(three, topic) == {}, "no throttle is left")
 
 
 def test_a_cancelled_move_loses_its_throttle(cluster, topic, tmp_path):
     three = cluster(3)
     three.apus("topic", "create", topic, "--partitions", 1, "--replication-factor", 1)
     three.apus("produce", topic, input="".join(f"{number:05d}" + "x" * 1019 + "\n" for number in range(4_000)))
+    three.wait_for_metadata()
     now = three.partitions(topic)[0]["replicas"]
     plan = tmp_path / "plan.json"
     target = [now[0] % 3 + 1]
@@ -245,7 +252,7 @@ def test_a_cancelled_move_loses_its_throttle(cluster, topic, tmp_path):
     assert throttles(three, topic)
     cancelled = json.loads(three.apus("cluster", "reassign", "cancel", plan, "--json").stdout)
     assert [(each["to"], each["outcome"]) for each in cancelled] == [(now, "cancelled")]
-    three.wait_until(lambda: throttles(three, topic) == {} and three.partitions(topic)[0]["replicas"] == now, "it is as it was", timeout=5)
+    three.wait_until(lambda: throttles(three, topic) == {} and three.partitions(topic)[0]["replicas"] == now, "it is as it was")
     bad = three.apus("topic", "alter", topic, "--config", "leader.replication.throttled.replicas=0-1", check=False)
     assert bad.returncode == 1 and "literal '*' or a list of replicas" in bad.stderr
 
@@ -260,9 +267,11 @@ def slow_move(three, topic, directory):
     """Begins a move that takes minutes. Returns its plan and the broker that it leaves."""
     three.apus("topic", "create", topic, "--partitions", 1, "--replication-factor", 1)
     three.apus("produce", topic, input="".join(f"{number:05d}" + "x" * 1019 + "\n" for number in range(8_000)))
+    three.wait_for_metadata()
     source = three.leader(topic, 0)
     plan = plan_of(directory, topic, 0, [source % 3 + 1])
     three.apus("cluster", "reassign", "apply", plan, "--throttle", "10KB")
+    three.wait_for_metadata()
     return plan, source
 
 
@@ -291,6 +300,7 @@ def test_waiting_for_a_move_that_is_cancelled_fails(cluster, topic, tmp_path):
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as waiting:
         try:
             three.wait_until(lambda: 3 in three.partitions(topic)[0]["replicas"], "the move has begun")
+            three.wait_for_metadata()
             three.apus("cluster", "reassign", "cancel", plan)
             told = json.loads(waiting.communicate(timeout=60)[0])
         finally:
@@ -305,6 +315,7 @@ def test_a_move_keeps_its_throttle_while_another_comes_and_goes(cluster, topic, 
     resource = ConfigResource(ConfigResource.Type.TOPIC, topic)
     for step in [("apply", first, "--throttle", "1MB"), ("apply", second, "--throttle", "1MB"), ("cancel", second)]:
         three.apus("cluster", "reassign", *step)
+        three.wait_for_metadata()
         assert "0:3" in admin.describe_configs([resource])[resource].result(30)["follower.replication.throttled.replicas"].value, step
 
 
@@ -315,8 +326,9 @@ def test_a_plan_that_is_cancelled_too_late_loses_its_throttle(cluster, topic, tm
     plan = plan_of(tmp_path, topic, 0, target)
     three.apus("cluster", "reassign", "apply", plan, "--throttle", "10MB")
     three.wait_until(lambda: three.partitions(topic)[0]["replicas"] == target, "it has moved")
+    three.wait_for_metadata()
     three.apus("cluster", "reassign", "cancel", plan)
-    three.wait_until(lambda: throttles(three, topic) == {}, "no throttle is left", timeout=5)
+    three.wait_until(lambda: throttles(three, topic) == {}, "no throttle is left")
 
 
 def test_a_drain_minds_the_rack_of_a_broker_that_is_down(topic, tmp_path):
@@ -325,6 +337,7 @@ def test_a_drain_minds_the_rack_of_a_broker_that_is_down(topic, tmp_path):
         four.apus("cluster", "reassign", "apply", plan_of(tmp_path, topic, 0, [1, 2]), "--wait")
         four.nodes[2].stop()
         four.wait_until(lambda: any(each["fenced"] for each in four.status().get("brokers", [])), "broker 2 is fenced")
+        four.wait_for_metadata()
         told = json.loads(four.apus("cluster", "drain", 1, "--preview", "--json").stdout)
         assert [sorted(each["to"]) for each in told["moves"]] == [[2, 4]]
 
@@ -340,11 +353,12 @@ def test_a_broker_is_drained(cluster, topic):
     four = cluster(4)
     fill(four, topic, partitions=6)
     four.apus("cluster", "drain", 2, "--leaders-only")
-    four.wait_until(lambda: all(each["leader"] != 2 for each in four.partitions(topic).values()), "it leads nothing", timeout=5)
+    four.wait_until(lambda: all(each["leader"] != 2 for each in four.partitions(topic).values()), "it leads nothing")
+    four.wait_for_metadata()
     assert any(2 in each["replicas"] for each in four.partitions(topic).values())
     drained = json.loads(four.apus("cluster", "drain", 2, "--json").stdout)
     assert drained["left"] == 0 and drained["stuck"] == [] and {each["outcome"] for each in drained["moves"]} == {"moved"}
-    four.wait_until(lambda: all(2 not in each["replicas"] for each in four.partitions(topic).values()), "it holds nothing", timeout=5)
+    four.wait_until(lambda: all(2 not in each["replicas"] for each in four.partitions(topic).values()), "it holds nothing")
     done = four.apus("cluster", "drain", 9, check=False)
     assert done.returncode == 1 and "no broker 9" in done.stderr
 
@@ -355,7 +369,7 @@ def test_a_lost_broker_is_forgotten(cluster):
     refused = four.apus("cluster", "unregister", 9, check=False)
     assert refused.returncode == 1 and "9" in refused.stderr
     four.wait_until(lambda: four.apus("cluster", "unregister", 4, check=False).returncode == 0, "broker 4 unregistered")
-    four.wait_until(lambda: [each["id"] for each in four.status()["brokers"]] == [1, 2, 3], "it is forgotten", timeout=5)
+    four.wait_until(lambda: [each["id"] for each in four.status()["brokers"]] == [1, 2, 3], "it is forgotten")
 
 
 def test_mistakes_on_the_command_line():

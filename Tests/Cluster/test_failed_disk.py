@@ -41,6 +41,7 @@ def test_others_lead_when_a_disk_fails(cluster, topic, tmp_path, failing_disk):
     # Node 1 may have been the controller: then the next one has to learn of it first.
     three.wait_until(
         lambda: all(each["leader"] in (2, 3) and 1 not in each["isr"] for each in three.partitions(topic).values()), "the others lead")
+    three.wait_for_metadata()
     found = three.partitions(topic)
     led = next(each["partition"] for each in found.values() if each["replicas"][0] == 1)
     told = json.loads(three.apus("cluster", "explain", topic, led, "--json").stdout)["events"]
@@ -76,8 +77,8 @@ def test_a_broker_whose_metadata_hang_gives_up_what_it_leads(cluster, topic, tmp
     def is_fenced():
         return any(each["id"] == victim and each["fenced"] for each in three.status(**at_controller).get("brokers", []))
 
-    three.wait_until(is_fenced, "it is fenced", timeout=20)
-    three.wait_until(lambda: "metadata updates stalled" in three.nodes[victim].log_text(), "it says why", timeout=5)
+    three.wait_until(is_fenced, "it is fenced")
+    three.wait_until(lambda: "metadata updates stalled" in three.nodes[victim].log_text(), "it says why")
     meanwhile = [f"meanwhile {number}" for number in range(6)]
     for partition, record in enumerate(meanwhile):
         three.apus("produce", topic, "--partition", partition, input=record + "\n", **at_controller)

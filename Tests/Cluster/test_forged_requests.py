@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster import Cluster
+from cluster import STEADY, Cluster
 from inter_node import ZERO_ID, ask, header, request, uuid
 from raw import Connection
 from test_voters import update_feature
@@ -147,7 +147,7 @@ def errors_of(answer):
 
 @pytest.fixture(scope="module")
 def three(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("forged") / "cluster") as cluster:
+    with Cluster(tmp_path_factory.mktemp("forged") / "cluster", settings=STEADY) as cluster:
         # So that there are epochs that are over.
         for _ in range(2):
             controller = cluster.controller()

@@ -91,6 +91,7 @@ class Group:
         return json.loads(self.nodes.apus("group", "describe", "group", "--json").stdout)
 
     def coordinator(self):
+        self.nodes.wait_for_metadata()
         leaders = self.nodes.partitions("__consumer_offsets")
         return self.nodes.nodes[leaders[coordinator_partition("group", len(leaders))]["leader"]]
 
@@ -147,6 +148,7 @@ def group(cluster, topic):
     def start(brokers, partitions=12, settings=SETTINGS, **more):
         nodes = cluster(brokers, settings, **more)
         nodes.apus("topic", "create", topic, "--partitions", partitions, "--replication-factor", min(3, brokers))
+        nodes.wait_for_metadata()
         groups.append(Group(nodes.bootstrap, topic, partitions))
         groups[-1].nodes = nodes
         return groups[-1]
@@ -241,6 +243,7 @@ def test_topics_by_regular_expression(group, library, options, brokers):
     everybody.settle()
     more = f"{everybody.topic}-more"
     everybody.nodes.apus("topic", "create", more, "--partitions", 2)
+    everybody.nodes.wait_for_metadata()
     everybody.partitions |= {f"{more}-0", f"{more}-1"}
     everybody.settle()
     everybody.produce(3)
@@ -362,7 +365,7 @@ def test_commands(group, protocol):
     members = everybody.join("librdkafka", 2, **{"group.protocol": protocol})
     everybody.wait(lambda: all(len(members.owned[member]) == 1 for member in (0, 1)), "each member has a partition")
     everybody.drain()
-    everybody.wait(lambda: all(each["lag"] == 0 for each in describe()["offsets"]), "all is committed")
+    everybody.wait(lambda: [each["lag"] for each in describe()["offsets"]] == [0, 0], "all is committed")
     found = describe()
     assert (found["state"], found["type"], len(found["members"])) == ("Stable", protocol, 2)
     assert [(each["topic"], each["partition"], each["committed"], each["lagMs"]) for each in found["offsets"]] == [

@@ -64,6 +64,7 @@ def degraded(tmp_path_factory):
         cluster.nodes[cluster.victim].kill()
         cluster.http = [address for number, address in http.items() if number != cluster.victim]
         cluster.wait_until(lambda: all(len(each["isr"]) == 2 for each in cluster.partitions("orders").values()), "the ISRs shrink")
+        cluster.wait_for_metadata()
         yield cluster
 
 
@@ -83,7 +84,7 @@ def degraded(tmp_path_factory):
 )
 def test_log_reports_event(degraded, pattern):
     expected = re.compile(pattern.format(victim=degraded.victim), re.MULTILINE)
-    degraded.wait_until(lambda: expected.search(full_log(degraded)), expected.pattern, timeout=10)
+    degraded.wait_until(lambda: expected.search(full_log(degraded)), expected.pattern)
 
 
 def test_log_has_no_swift_dumps(degraded):

@@ -38,6 +38,7 @@ class Moves:
         assert producer.flush(60) == 0
 
     def replicas(self):
+        self.cluster.wait_for_metadata()
         return {number: each["replicas"] for number, each in self.cluster.partitions(self.topic).items()}
 
     def write_plan(self, choose):
@@ -65,6 +66,7 @@ class Moves:
         self.cluster.apus("cluster", "reassign", "unthrottle")
 
     def status(self):
+        self.cluster.wait_for_metadata()
         done = self.cluster.apus("cluster", "reassign", "status", self.plan, "--preserve-throttles", "--json", check=False)
         try:
             return json.loads(done.stdout)
@@ -83,6 +85,7 @@ class Moves:
             lambda: all(each["replicas"] == wanted[number] and set(each["isr"]) == set(wanted[number])
                         for number, each in self.cluster.partitions(self.topic).items()),
             f"replicas {wanted}", interval=0.2)
+        self.cluster.wait_for_metadata()
         if wanted is self.wanted:
             assert "all partitions match the plan" in self.cluster.apus("cluster", "reassign", "status", self.plan).stdout
         assert "no reassignment" in self.cluster.apus("cluster", "reassign", "status").stdout
@@ -246,6 +249,7 @@ def test_a_drain_goes_elsewhere_when_its_target_stays_dead(cluster, topic):
     three = cluster(3, {"reassignment.target.timeout.ms": 1000})
     # A partition on each, so that none is taken for drained.
     three.apus("topic", "create", topic, "--partitions", 3, "--replication-factor", 1)
+    three.wait_for_metadata()
     (number,) = [number for number, each in three.partitions(topic).items() if each["replicas"] == [1]]
     producer = Producer({"bootstrap.servers": three.bootstrap, "acks": "all", "batch.size": 10_000})
     for value in range(BALLAST * 2):
@@ -267,6 +271,7 @@ def test_a_drain_goes_elsewhere_when_its_target_stays_dead(cluster, topic):
         assert drain.returncode == 0, errors
     finally:
         drain.kill()
+    three.wait_for_metadata()
     assert "target was replaced by another broker" in three.apus("cluster", "explain", topic, number).stdout
     read = three.apus("consume", topic, "--partition", number, "--from-beginning", "--exit-at-end").stdout
     assert list(map(int, read.split())) == list(range(BALLAST * 2))

@@ -26,6 +26,7 @@ def read(cluster, topic):
 
 
 def elect_the_longest(cluster, topic):
+    cluster.wait_for_metadata()
     for partition, each in cluster.partitions(topic).items():
         if each["leader"] is None:
             cluster.apus("cluster", "elect", "--unclean", "--topic", topic, "--partition", partition)
@@ -34,7 +35,13 @@ def elect_the_longest(cluster, topic):
 
 def expect_loss(cluster, topic, empty):
     """What an administrator is told before anything is given up."""
-    previews = json.loads(cluster.apus("cluster", "elect", "--unclean", "--topic", topic, "--preview", "--json").stdout)
+    previews = []
+
+    def has_all_ends():
+        previews[:] = json.loads(cluster.apus("cluster", "elect", "--unclean", "--topic", topic, "--preview", "--json").stdout)
+        return all(each["endOffset"] is not None for preview in previews for each in preview["candidates"])
+
+    cluster.wait_until(has_all_ends, "every replica reports its log end offset")
     told = [{each["node"]: each for each in preview["candidates"]} for preview in previews if preview["leader"] is None]
     assert told
     for candidates in told:
@@ -48,6 +55,7 @@ def start(cluster, *nodes):
         cluster.nodes[node].spawn()
     for node in nodes:
         cluster.nodes[node].wait_until_ready(60)
+    cluster.wait_for_metadata()
 
 
 @pytest.mark.parametrize("is_found", [False, True])

@@ -44,6 +44,7 @@ def test_a_transaction_of_aiokafka_outlasts_a_slow_start(cluster, topic):
     """It would end for good if the connection were closed at its FindCoordinator."""
     nodes = cluster(3)
     nodes.apus("topic", "create", topic, "--partitions", 1)
+    nodes.wait_for_metadata()
 
     async def write(producer, value):
         async with producer.transaction():

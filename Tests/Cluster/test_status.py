@@ -130,6 +130,7 @@ def test_printed_commands_repair_internal_topics(three):
     assert three.apus(*consume).stdout == "read\n"
 
     three.wait_until(lambda: len(three.status()["reasons"]) == 5, "only the damage is reported")
+    three.wait_for_metadata()
     done = status(three, "--probe-timeout", "1m")
     commands = [line.split("fix: ")[1] for line in done.stdout.splitlines() if "fix: " in line]
     assert done.returncode == 1 and len(commands) == 5, done.stdout
@@ -144,7 +145,7 @@ def test_printed_commands_repair_internal_topics(three):
         subprocess.run(["bash", "-o", "pipefail", "-c", commands.pop(0)], env=environment, check=True, timeout=120)
         three.wait_until(lambda: len(three.status()["reasons"]) == len(commands), "the finding goes away")
     three.wait_healthy()
-    assert not any(each["text"].startswith("__") for each in doctor(three)[1])
+    three.wait_until(lambda: not any(each["text"].startswith("__") for each in doctor(three)[1]), "the doctor finds no damage")
 
     # The committed offset now survives the loss of the broker that had the only copy.
     three.apus("produce", "orders", "--partition", 0, input="unread\n")

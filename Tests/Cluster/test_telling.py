@@ -9,21 +9,20 @@ import time
 import pytest
 
 from apus_process import Apus, apus
-from cluster import Cluster, free_ports
+from cluster import STEADY, Cluster, free_ports
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     http = free_ports(1)[0]
     # Where there is a toolchain, a debug build takes minutes for its backtrace.
-    os.environ["SWIFT_BACKTRACE"] = "enable=no"
-    with Cluster(tmp_path_factory.mktemp("telling"), 3, {"min.insync.replicas": 2, "http.listener": ""},
+    wrappers = [["env", "SWIFT_BACKTRACE=enable=no"]] * 3
+    with Cluster(tmp_path_factory.mktemp("telling"), 3, {**STEADY, "min.insync.replicas": 2, "http.listener": ""}, wrappers=wrappers,
                  per_node={1: {"http.listener": f"127.0.0.1:{http}"}}) as cluster:
         cluster.http = f"127.0.0.1:{http}"
         cluster.apus("topic", "create", "hidden-plans", "--partitions", 6)
         cluster.wait_replicated("hidden-plans")
         yield cluster
-    del os.environ["SWIFT_BACKTRACE"]
 
 
 def recordings(node):
@@ -35,11 +34,12 @@ def test_a_crash_is_told_and_noticed_at_once(cluster):
     victim = next(node for number, node in cluster.nodes.items() if number not in (1, cluster.controller()))
     os.kill(victim.pid, signal.SIGSEGV)
     victim.process.wait(120)
-    cluster.wait_until(lambda: all(recordings(node) for node in (victim, cluster.nodes[1])), "both write a recording", 30)
+    cluster.wait_until(lambda: all(recordings(node) for node in (victim, cluster.nodes[1])), "both write a recording", 120)
     assert "reason=crashed with signal 11" in recordings(victim)[-1].read_text().splitlines()[0]
     # Only the controller knows it, and writes in its own time.
     explain = ("explain", *(node.data for node in cluster.nodes.values()))
-    cluster.wait_until(lambda: "fenced: its process is dead" in apus(*explain, check=False).stdout, "the reason is told", 30)
+    for text in ("fenced: its process is dead", "became partition leader"):
+        cluster.wait_until(lambda text=text: text in apus(*explain, check=False).stdout, f"a recording has '{text}'", 120)
     story = apus(*explain).stdout
     assert "fenced: its process is dead" in story, story
     assert "hidden-plans-" in story and "became partition leader" in story

@@ -10,7 +10,7 @@ from confluent_kafka import KafkaException, Producer
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
 from apus_process import BINARY, apus
-from cluster import Cluster
+from cluster import STEADY, Cluster
 from raw import Connection, header, produce_error, produce_v3, string
 from test_groups import SETTINGS
 from test_transactions import PARTITIONS, values_of
@@ -22,13 +22,15 @@ HANGING = ["--hanging", "--max-transaction-timeout", "0s"]
 @pytest.fixture(scope="module")
 def three(tmp_path_factory):
     # Leaders do not ask coordinators on behalf of old clients: one of those can leave a transaction that hangs.
-    with Cluster(tmp_path_factory.mktemp("three"), settings={**SETTINGS, "transaction.partition.verification.enable": "false"}) as cluster:
+    settings = {**STEADY, **SETTINGS, "transaction.partition.verification.enable": "false"}
+    with Cluster(tmp_path_factory.mktemp("three"), settings=settings) as cluster:
         yield cluster
 
 
 @pytest.fixture
 def created(three, topic):
     three.apus("topic", "create", topic, "--partitions", PARTITIONS, "--replication-factor", 3, "--config", "max.message.bytes=10000")
+    three.wait_for_metadata()
     return topic
 
 
@@ -112,6 +114,7 @@ def committed_lag(cluster, group):
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 def test_a_group_goes_on_where_it_was(three, topic, background, protocol):
     three.apus("topic", "create", topic, "--partitions", 2, "--replication-factor", 3)
+    three.wait_for_metadata()
     group = ["consume", topic, "--group", topic, "--group-protocol", protocol]
 
     def produce(name):
@@ -142,6 +145,7 @@ def test_a_group_goes_on_where_it_was(three, topic, background, protocol):
 def test_a_reader_that_is_stopped_commits_and_leaves(three, topic, background, protocol):
     """Without --count it ends by Ctrl-C. What it has printed is committed then, and the next one need not wait for its session's end."""
     three.apus("topic", "create", topic, "--partitions", 1, "--replication-factor", 3)
+    three.wait_for_metadata()
     three.apus("produce", topic, input="1\n2\n3\n")
     reader = background("consume", topic, "--group", topic, "--group-protocol", protocol, "--from-beginning")
     assert [reader.stdout.readline() for _ in range(3)] == ["1\n", "2\n", "3\n"]
@@ -154,6 +158,7 @@ def test_a_reader_that_is_stopped_commits_and_leaves(three, topic, background, p
 def test_a_group_gets_past_the_end_of_a_transaction(three, topic, background):
     """Nobody is handed the marker that stands there, but it counts as read."""
     three.apus("topic", "create", topic, "--partitions", 1, "--replication-factor", 3)
+    three.wait_for_metadata()
     three.apus("produce", topic, "--transactional-id", topic, input="1\n2\n")
     reader = background("consume", topic, "--group", topic, "--read-committed", "--from-beginning")
     assert [reader.stdout.readline() for _ in range(2)] == ["1\n", "2\n"]

@@ -99,6 +99,7 @@ def test_each_record_counts_once(cluster, applications, library, brokers):
     nodes = cluster(brokers, SETTINGS)
     for topic in ("source", "target"):
         nodes.apus("topic", "create", topic, "--partitions", PARTITIONS, "--replication-factor", min(3, brokers))
+    nodes.wait_for_metadata()
     sent = []
     producer = Producer({"bootstrap.servers": nodes.bootstrap, "enable.idempotence": True, "linger.ms": 5, "log_level": 0})
 

@@ -60,6 +60,7 @@ def test_head_has_no_body(cluster):
 
 def test_one_question_costs_no_more_than_some_megabytes(cluster):
     cluster.apus("topic", "create", "large", "--partitions", 1)
+    cluster.wait_for_metadata()
     cluster.apus("produce", "large", input="".join(f"{number:03}{'x' * 65000}\n" for number in range(200)))
     offset = seen = 0
     while seen < 200:

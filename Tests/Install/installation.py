@@ -10,6 +10,7 @@ from pathlib import Path
 
 from apus_process import BINARY, ROOT
 from cluster import free_ports
+from stalled_clients import wait_until
 
 # No toolchain, and no variables of the test run or of an outer make.
 PLAIN_ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
@@ -89,14 +90,18 @@ def check_file_survives_leader_kill(apus, directory):
             assert node.stdout.readline().startswith(f"apus ready node={number} ")
         wait_for_success(apus, "cluster", "status", "--bootstrap", servers)
         run(apus, "topic", "create", "files", "--partitions", 1, "--bootstrap", servers)
+        for server in servers.split(","):
+            wait_for_success(apus, "topic", "describe", "files", "--bootstrap", server)
         files = [ROOT / "LICENSE", Path("/usr/bin/make")]
         run("kcat", "-P", "-b", servers, "-t", "files", *files)
         killed = leader()
         nodes[killed].kill()
         nodes[killed].wait()
+        wait_until(lambda: leader() in nodes.keys() - {killed}, "another leader")
+        # The high watermark of a new leader can lag, and `kcat -e` would stop there.
+        run("kcat", "-C", "-b", servers, "-t", "files", "-c", len(files), "-f", "%o")
         received = subprocess.check_output(["kcat", "-C", "-b", servers, "-t", "files", "-e", "-f", "%s"], timeout=60)
         assert received == b"".join(file.read_bytes() for file in files)
-        assert leader() in nodes.keys() - {killed}
 
 
 def check_lab_commands(apus):

@@ -1,0 +1,25 @@
+"""The metadata that one broker has applied. Each broker applies a change at its own pace."""
+
+import struct
+
+from kafka.protocol.metadata import MetadataResponse
+
+from raw import Connection, header
+
+METADATA, CREATE_TOPICS = 3, 19
+
+
+def metadata_view(node):
+    """The brokers and partitions that the node lists, once it has applied the changes that it has received."""
+    with Connection(node) as connection:
+        # A broker applies its queued changes before it responds to a forwarded request. This one creates no topic.
+        connection.send(header(CREATE_TOPICS, 2) + struct.pack(">ii?", 0, 10_000, True))
+        connection.receive()
+        connection.send(header(METADATA, 1) + struct.pack(">i", -1))
+        response = MetadataResponse.decode(connection.receive()[1], version=1)
+    partitions = {
+        (topic.name, each.partition_index): (each.leader_id, each.replica_nodes, each.isr_nodes)
+        for topic in response.topics
+        for each in topic.partitions
+    }
+    return {each.node_id for each in response.brokers}, partitions

@@ -17,11 +17,10 @@ def pytest_itemcollected(item):
         item.add_marker("long")
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def broker(tmp_path_factory):
-    """One broker with default settings, except that large records are let in, shared by the tests that only need topics of their own."""
-    # Without HTTP: it would keep the default port for the whole run, and the tests of `make cluster` would be skipped.
-    settings = {"message.max.bytes": 32 << 20, "socket.request.max.bytes": 128 << 20, "http.listener": ""}
+    """One broker with default settings, except that large records are let in, shared by a file's tests that only need their own topics."""
+    settings = {"message.max.bytes": 32 << 20, "socket.request.max.bytes": 128 << 20}
     with Apus(tmp_path_factory.mktemp("broker") / "data", settings) as running:
         yield running
         assert running.process.poll() is None, f"the broker died during the tests:\n{running.log_text()}"

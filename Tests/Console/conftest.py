@@ -3,15 +3,16 @@ import shutil
 import pytest
 from playwright.sync_api import expect, sync_playwright
 
-from cluster import Cluster, free_ports
+from cluster import STEADY, Cluster, free_ports
 
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
 # Others may be busy on this machine.
 expect.set_options(timeout=60_000)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def browser():
+    """Not for the whole run: while Playwright is open, its event loop runs in this thread and `asyncio.run` fails."""
     if not CHROMIUM:
         pytest.skip("there is no Chromium to open the pages in")
     with sync_playwright() as playwright:
@@ -47,10 +48,10 @@ def open_page(browser):
     assert not errors and not harmed
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     """Three brokers with something in them; `cluster.console` is the address of a console that may write."""
-    settings = {"min.insync.replicas": 2, "offsets.topic.num.partitions": 1, "http.listener": ""}
+    settings = {**STEADY, "min.insync.replicas": 2, "offsets.topic.num.partitions": 1, "http.listener": ""}
     port = free_ports(1)[0]
     console = {"http.listener": f"127.0.0.1:{port}", "console.writes.enable": "true"}
     with Cluster(tmp_path_factory.mktemp("console"), 3, settings, per_node={1: console}) as cluster:

@@ -18,7 +18,7 @@ def tools():
     return found.rsplit("/", 1)[0]
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def watched(tools, tmp_path_factory):
     """A Prometheus that has seen three nodes through everything that has a metric of its own; `.nodes` are their addresses."""
     directory = tmp_path_factory.mktemp("observe")

@@ -63,6 +63,7 @@ def test_pause(bed):
     bed.apus("produce", "orders", input="while one stands still\n")
 
 
+@pytest.mark.serial
 def test_partition(bed):
     bed.chaos("partition", "apus-1", "apus-2")
     assert bed.told()["apus-1"] == "running: partition from apus-2"
@@ -78,6 +79,7 @@ def test_isolate(bed):
     assert bed.answers("apus-1") == [math.inf] and not bed.hears("apus-2", "apus-1")
 
 
+@pytest.mark.serial
 def test_delay(bed):
     assert min(bed.answers("apus-1", 5)) < 0.1
     bed.chaos("delay", "apus-1", "--by", "200ms")
@@ -107,7 +109,7 @@ def test_fill_disk(bed):
     # It may have ended for want of room.
     assert bed.told()["apus-1"] in ["running: fill-disk", "stopped", "crash-looping"]
     # Others lead what lies there, and take records for every partition.
-    deadline = time.monotonic() + 20
+    deadline = time.monotonic() + 60
     leaders = []
     while not leaders or any(each["leader"] not in (2, 3) for each in leaders):
         assert time.monotonic() < deadline, leaders

@@ -144,7 +144,8 @@ def test_bench_fails_when_the_broker_goes(start, topic):
         deadline = time.monotonic() + 30
         while topic not in apus("topic", "list", "--bootstrap", broker.address).stdout:
             assert time.monotonic() < deadline
-        time.sleep(0.5)
+        # Waits until the benchmark writes.
+        apus("consume", topic, "--from-beginning", "--count", 1, "--bootstrap", broker.address, text=False)
         broker.kill()
         code, out, err = bench.finish(30)
         assert (code, out) == (1, "") and broker.address in err

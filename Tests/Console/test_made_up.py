@@ -1,6 +1,5 @@
 """The console of a cluster that does not exist: ten thousand partitions, and names and records that try to be more than text."""
 
-import time
 from urllib.parse import quote
 
 import pytest
@@ -104,11 +103,13 @@ def test_nothing_is_asked_for_that_nobody_sees(made_up, open_page):
     page.on("request", lambda request: asked.append(request.url))
     hide = "hidden => { Object.defineProperty(document, 'hidden', { value: hidden, configurable: true }); document.dispatchEvent(new Event('visibilitychange')); }"
     page.evaluate(hide, True)
-    time.sleep(0.1)
+    # Unlike time.sleep, this delivers the events of earlier requests.
+    page.wait_for_timeout(100)
     asked.clear()
     page.wait_for_timeout(1500)
     assert not asked
-    page.evaluate(hide, False)
+    with page.expect_request("**/api/topics"), page.expect_request("**/api/console"):
+        page.evaluate(hide, False)
     page.wait_for_timeout(1500)
     # Only what this page shows.
     assert {url.removeprefix(made_up.url) for url in asked} == {"/api/topics", "/api/console"}

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from apus_process import BINARY, apus
+from ports import free_ports
 from test_kill import Load, payload, read_all
 
 
@@ -38,9 +39,10 @@ def test_a_topic_deleted_under_load_does_not_spoil_the_stop(start, topic):
     for name in [topic, topic + "-stays"]:
         apus("topic", "create", name, "--bootstrap", running.address)
     producer = subprocess.Popen(
-        [BINARY, "bench", "produce", "--topic", topic, "--duration", "3s", "--acks", "all", "--connections", "2",
+        [BINARY, "bench", "produce", "--topic", topic, "--duration", "60s", "--acks", "all", "--connections", "2",
          "--bootstrap", running.address], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    time.sleep(0.5)
+    # Waits until the benchmark writes.
+    apus("consume", topic, "--from-beginning", "--count", 1, "--bootstrap", running.address, text=False)
     apus("topic", "delete", topic, "--bootstrap", running.address)
     assert producer.wait(30) == 1, "the benchmark should say that its topic is gone"
     apus("produce", topic + "-stays", "--bootstrap", running.address, input="still served\n")
@@ -61,15 +63,16 @@ def test_two_signals_stop_as_cleanly_as_one(start, topic):
 
 def test_a_server_properties_of_kafka_is_taken(tmp_path):
     """What Kafka's own distribution configures for a single node, in our words: combined roles and a controller's listener."""
+    (port,) = free_ports(1)
     file = tmp_path / "server.properties"
     file.write_text(
         "# a node that is broker and controller\n"
         "process.roles=broker,controller\n"
         "node.id=7\n"
-        "controller.quorum.voters=7@localhost:19093\n"
-        "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:19093\n"
+        f"controller.quorum.voters=7@localhost:{port}\n"
+        f"listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:{port}\n"
         "inter.broker.listener.name=PLAINTEXT\n"
-        "advertised.listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:19093\n"
+        f"advertised.listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:{port}\n"
         "controller.listener.names=CONTROLLER\n"
         "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL\n"
         "num.network.threads=3\nnum.io.threads=8\nsocket.send.buffer.bytes=102400\nsocket.request.max.bytes=104857600\n"
@@ -98,6 +101,7 @@ def test_a_server_properties_of_kafka_is_taken(tmp_path):
 )
 def test_bad_settings_are_named(tmp_path, arguments, wanted):
     data = [] if "--data" in arguments else ["--data", tmp_path / "data"]
-    done = apus("start", *data, *arguments, check=False, timeout=20)
+    listen = [] if "--listen" in arguments else ["--listen", "127.0.0.1:0"]
+    done = apus("start", *data, *listen, *arguments, check=False, timeout=20)
     assert done.returncode in (64, 69, 74, 78) and done.stdout == ""
     assert wanted in done.stderr and len(done.stderr.strip().splitlines()) <= 5

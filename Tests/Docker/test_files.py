@@ -5,7 +5,6 @@ import os
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import urllib.request
 
@@ -15,6 +14,8 @@ from confluent_kafka.admin import AdminClient
 
 from apus_process import BINARY, READY, ROOT
 from engine import runtime_packages, why_prebuilt_does_not_run, works
+from ports import free_ports
+from stalled_clients import wait_until
 
 DOCKERFILE = (ROOT / "Docker/Dockerfile").read_text().replace("\\\n", " ")
 STAGES = {name: text for name, text in re.findall(r"^FROM \S+ AS (\w+)\n(.*?)(?=^FROM|\Z)", DOCKERFILE, re.MULTILINE | re.DOTALL)}
@@ -41,12 +42,6 @@ def composed(file, variables=None):
 def brokers_and_controllers(file):
     services = composed(file)["services"]
     return {name: service for name, service in services.items() if service.get("labels") == {"apus.bed": "node"}}
-
-
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
 
 
 def advertised(address, port):
@@ -98,7 +93,7 @@ def contain(tmp_path):
 def test_the_image_starts_is_healthy_and_stops(contain):
     ports = {}
     environment = {
-        key: re.sub(r":(\d+)\b", lambda match: f":{ports.setdefault(match[1], free_port())}", value)
+        key: re.sub(r":(\d+)\b", lambda match: f":{ports.setdefault(match[1], free_ports(1)[0])}", value)
         for key, value in image_environment().items()}
     assert set(ports) <= set(instruction("EXPOSE").split())
     container = contain(environment).wait_until_ready()
@@ -123,11 +118,13 @@ def test_the_nodes_of_a_compose_file_are_one_cluster(contain, file, network):
         environment["APUS_HTTP_LISTENER"] = addresses[name] + image_environment()["APUS_HTTP_LISTENER"]
         service["container"] = contain({**environment, "APUS_BOOTSTRAP": f"{addresses[name]}:19092"})
     brokers = {name: service for name, service in nodes.items() if "broker" in service["environment"]["APUS_PROCESS_ROLES"]}
-    for service in brokers.values():
+    for service in nodes.values():
         service["container"].wait_until_ready()
+    for service in brokers.values():
         assert service["container"].is_healthy()
     published = [port.rsplit(":", 1) for service in brokers.values() for port in service["ports"] if port.endswith(":9092")]
     asked = addresses[next(iter(brokers))]
+    wait_until(lambda: len(advertised(asked, 19092)) == len(brokers), "the first broker lists all brokers")
     assert advertised(asked, 9092) == sorted(outside.replace("127.0.0.1", "localhost") for outside, _ in published)
     assert advertised(asked, 19092) == sorted(f"{addresses[name]}:19092" for name in brokers)
     assert all(is_ready(address, 9644) for address in addresses.values())

@@ -54,6 +54,9 @@ def silence_a_replica(cluster, topic):
     silent = cluster.controller()
     partition = next(number for number, each in cluster.partitions(topic).items() if each["leader"] != silent)
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": "all", "request.timeout.ms": 700, "linger.ms": 0})
+    # Connect first: the next request must time out before the paused broker is fenced.
+    producer.produce(topic, b"early", partition=partition)
+    assert producer.flush(30) == 0
     cluster.nodes[silent].pause()
     try:
         producer.produce(topic, b"late", partition=partition)

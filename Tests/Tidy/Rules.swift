@@ -8,6 +8,7 @@ enum Rules {
     Rule(name: "no lock around a bare closure", check: Self.lockedClosures),
     Rule(name: "the engine is specialized", check: Self.unspecialized),
     Rule(name: "the libraries behind the commands do not print", check: Self.printing),
+    Rule(name: "no part holds or extends a whole node", check: Self.wholeNode),
     Rule(name: "files and lines keep their size", check: Self.sizes),
     Rule(name: "no work is left as a note", check: Self.notes),
     Rule(name: "no tabs", check: Self.tabs),
@@ -96,6 +97,16 @@ enum Rules {
     let sorting = #/\.sort(?:ed)?(?:\(\)|\(by:|\s*\{)/#
     return file.offences(in: file.code, matching: keyPath) { "\($0): write a closure instead of the key path" }
       + file.offences(in: file.code, matching: sorting) { "\($0): use Base's `ordered`" }
+  }
+
+  /// A part that can reach an assembly can reach all the other parts. An extension in another file needs the owner's state not private.
+  static func wholeNode(_ file: SourceText) -> [Offence] {
+    guard file.target == "Broker", !file.path.hasSuffix("/Broker.swift") else { return [] }
+    let pattern = #/
+      \b(?:let|var) \s+ \w+ : \s* (?: Broker|BrokerServer|ControllerServer|SharedServer ) <
+      | ^extension \s+ (?: Broker | \w+(?: Server|Manager|Apis? ) ) \b
+      /#.wordBoundaryKind(.simple)
+    return file.offences(in: file.code, matching: pattern) { "\($0): add a type, and pass it only the parts that it uses" }
   }
 
   static func sizes(_ file: SourceText) -> [Offence] {

@@ -78,6 +78,16 @@ import Testing
     #expect(Rules.unspecialized(self.file("let a = b.map(\\.name)", path: "Sources/Tools/apus/X.swift")).isEmpty)
   }
 
+  @Test func wholeNode() {
+    let part = "Sources/Engine/Broker/X.swift"
+    for code in ["private let broker: Broker<Env>", "weak var all: BrokerServer<Env>?", "extension Broker {", "extension LogManager {"] {
+      #expect(Rules.wholeNode(self.file(code, path: part)).count == 1, "\(code)")
+    }
+    for code in ["let peers: BrokerPeers<Env>", "extension BrokerStanding {"] {
+      #expect(Rules.wholeNode(self.file(code, path: part)).isEmpty, "\(code)")
+    }
+  }
+
   @Test func pureWordsPass() {
     let code = ["let taskCount = 1", "var update: DateLike", "list.shuffled(using: &generator)", "KafkaUUID.random(using: &seed)"]
     for line in code { #expect(Rules.pureCores(self.file(line)).isEmpty, "\(line)") }

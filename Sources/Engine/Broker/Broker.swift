@@ -1,181 +1,273 @@
+import Base
 import Controller
 import Environment
 import LogCore
 import Metadata
 import Model
+import NIOCore
+import Raft
 import Replication
 import Storage
 import Synchronization
-import Transactions
 
-/// A Kafka broker: takes requests from connections and answers them, on the log and the metadata of its node.
+/// One node: it assembles the roles of `process.roles`, starts and stops them, and passes each request to the role of its listener.
 ///
-/// `open` reads what is on disk, `start` loads the partitions and makes the broker known, `handle` (of `RequestHandler`) serves,
-/// `shutDown` ends it. Requests are served on the thread that brings them; nothing on the way of data hops, and what waits holds no
-/// thread. Three things are shared by all: the catalog (immutable, replaced as a whole), the partitions (each behind its lock), and the
-/// deadlines.
-public final class Broker<Env: Environment>: Sendable {
-  enum Phase: Int, Sendable, AtomicRepresentable { case opened, loading, serving, shuttingDown }
+/// `open` reads what is on disk, `start` joins the quorum and the cluster, `handle` serves, and `shutDown` ends it. Requests are served on
+/// the thread that brings them, and a request that waits holds no thread.
+public final class Broker<Env: Environment>: RequestHandler {
+  public typealias File = Env.Disk.File
 
-  public let environment: Env
-  /// As the process was started; what topics inherit may be changed while it runs.
-  public let config: BrokerConfig
-  let staticConfig: StaticConfig
-  let events: any BrokerEvents
-  /// Nil where nobody logs.
-  let logLevels: (any LogLevels)?
-  let directories: ServedDirectories<Env>
-  public let controller: ControllerDriver<Env>
-  let incarnationID: KafkaUUID
-
+  let shared: SharedServer<Env>
+  /// Nil on a dedicated controller.
+  let brokerServer: BrokerServer<Env>?
+  /// Nil on a dedicated broker.
+  let controllerServer: ControllerServer<Env>?
+  /// Until when this broker may act as a leader. Taken away by the start, before there is anything to lead.
+  public let lease = ServingLease(.unlimited)
   /// The way to the active controller.
-  let channel: QuorumChannel<Env>
-  let membership: BrokerMembership<Env>
-  /// Nil where this node is no controller.
-  let registrar: ControllerRegistrar<Env>?
-  /// Until when this broker may act as a leader.
-  public let lease: ServingLease
-  let heartbeatConnections = HeartbeatConnections<Env>()
-  let controlRefusals = ControlRefusals()
+  private let channel: QuorumChannel<Env>
+  private let isShutdownRequested = Atomic(false)
 
-  let deadlines: DeadlineQueue<Env>
-  let fetchSessions: FetchSessions
-  let followerSessions = FollowerSessions<Env>()
-  let connectionWaits = ConnectionWaits()
-  let producerIDs = ProducerIDBlock<Env>()
-  let groups: GroupCoordinators<Env>
-  let transactions: Coordinators<Env, TransactionMachine<TransactionReply>>
-  let transactionalProduces = TransactionalProduces<Env>()
-  let markers: TransactionMarkers<Env>
-  let workspaces: WorkspacePool
-  let directoryAssignments: DirectoryAssignments<Env>
-  let leaseWaits = LeaseWaits<Env>()
-  let proposals: InSyncProposals<Env>
-  let fetchers: ReplicaFetchers<Env>
-  let doubts: LeaderDoubts<Env>
-  let handover = ProduceHandover<Env>()
-  /// The ways to other brokers for what is handed over, for markers of transactions, and for questions to their coordinators: answers come
-  /// in the order of the requests, and some take as long as a commit.
-  let handoverPeers: BrokerPeers<Env>
-  let markerPeers: BrokerPeers<Env>
-  let verificationPeers: BrokerPeers<Env>
-  /// What this broker's leaders give to replicas that are being moved.
-  let leaderThrottle: ReplicationThrottle<Env>
-  let metadata: MetadataSubscription
-  /// Whether the partitions are loaded, and what waits for it.
-  let loading = Mutex(LoadingState.notBegun)
-  let loadingProgress = LoadingProgress()
-  let departure = Mutex(Departure())
-  let background: BackgroundWork<Env>
-  let rewriter: LogRewriter<Env>
-  let scrubber: LogScrubber<Env>
-  let moves = ReplicaMoves<Env>()
+  private var node: NodeContext<Env> { self.shared.node }
+  public var environment: Env { self.node.environment }
+  public var config: BrokerConfig { self.node.config }
+  public var clusterID: String { self.node.clusterID }
+  public var controller: ControllerDriver<Env> { self.shared.controller }
 
-  let traffic = Traffic()
+  // MARK: - Assembly
 
-  /// Requests that wait now, for tests and for whoever wants to know.
-  public var waitingFetchCount: Int { self.connectionWaits.count }
-  public var deadlineCount: Int { self.deadlines.count }
+  /// Takes the log directory and opens the metadata log. Blocks.
+  ///
+  /// - Parameters:
+  ///   - endpoints: where clients reach this broker, with the ports that were really bound; `config.advertisedListeners` otherwise.
+  ///   - controllerEndpoints: the same of the controller's listeners, for other nodes.
+  ///   - clusterID: the cluster this node must belong to; nil takes what the log directory says. A new directory without one gets that of
+  ///     its static quorum, or one of its own where the cluster begins with this node.
+  ///   - isFirst: a new directory begins a cluster of which this node is the only controller so far (`--standalone`).
+  ///   - logLevels: what clients may see and change of the process's log.
+  ///   - openFilesMax: how many files of logs and indexes each log directory keeps open.
+  public static func open(
+    environment: Env, staticConfig: StaticConfig, endpoints: [Listener]? = nil, controllerEndpoints: [Listener]? = nil,
+    clusterID: String? = nil, isFirst: Bool = false, leadership: Leadership = .votes, events: any BrokerEvents,
+    logLevels: (any LogLevels)? = nil, openFilesMax: OpenFileLimit = OpenFileLimit()
+  ) throws(BrokerStartError) -> Broker {
+    let config: BrokerConfig
+    do { config = try BrokerConfig(BrokerConfigLayers(staticConfig: staticConfig)) } catch { throw .config(error) }
+    let cluster = config.cluster
+    var generator = SeededGenerator(seed: environment.entropy())
+    let isFirst = isFirst || cluster.isItsOwnBootstrap
+    let directory = try LogDirectoryOpener.openDirectory(
+      environment, config, clusterID: clusterID, isFirst: isFirst, openFilesMax, &generator)
+    let directories = try LogDirectoryOpener.openOthers(beside: directory, environment, config, events, openFilesMax, &generator)
+    for served in directories.all { for notice in served.store.notices { events.record(.storageNotice(notice)) } }
+    let metadata = MetadataSubscription(events: events, isBackwards: environment.makes(.actsOnMetadataBackwards)) {
+      environment.submit(to: .partitions, $0)
+    }
+    let properties = directory.metaProperties
+    let setup = ControllerSetup(
+      config, staticConfig: staticConfig, directoryID: properties.directoryID, clusterID: properties.clusterID,
+      endpoints: controllerEndpoints ?? cluster.advertisedControllerListeners, isFirst: isFirst,
+      leadership: leadership)
+    let controller: ControllerDriver<Env>
+    do throws(ControllerLoadError) {
+      let report: RecoveryReport?
+      (controller, report) = try ControllerDriver.open(
+        setup, environment: environment, store: directory, seed: generator.next(), listener: metadata)
+      if let report, report.isWorthTelling { events.record(.logRecovered(report)) }
+    } catch {
+      for served in directories.all { served.store.unlock() }
+      throw .controller(error)
+    }
+    let incarnationID = KafkaUUID.random(using: &generator)
+    if cluster.isBroker { controller.accompany(config.nodeID, incarnationID) }
+    let node = NodeContext(
+      environment: environment, config: config, staticConfig: staticConfig, clusterID: properties.clusterID, incarnationID: incarnationID,
+      events: events)
+    return Broker(
+      SharedServer(node: node, controller: controller, metadata: metadata, directories: directories, logLevels: logLevels),
+      endpoints: endpoints ?? config.advertisedListeners, controllerEndpoints: controllerEndpoints ?? cluster.advertisedControllerListeners,
+      controllerListener: setup.raft.listener, seed: environment.entropy())
+  }
 
-  /// Held while the catalog is made anew: partitions come and go one change at a time.
-  let changing = Mutex<Void>(())
-  let offlineRetries = OfflineRetries()
-  /// The partition that is being opened once more, without `changing` but while its files belong to nobody else. Set with `changing`.
-  let reopening = Mutex<TopicPartition?>(nil)
-
-  private let published: Mutex<Catalog<Env>>
-  private let phase = Atomic(Phase.opened)
-  /// It was admitted to the cluster once, and could serve.
-  private let hasStarted = Atomic(false)
-  private let epoch = Atomic(BrokerEpoch.unknown.rawValue)
-
-  init(
-    environment: Env, config: BrokerConfig, staticConfig: StaticConfig, directories: ServedDirectories<Env>,
-    controller: ControllerDriver<Env>, channel: QuorumChannel<Env>, membership: BrokerMembership<Env>,
-    registrar: ControllerRegistrar<Env>?, lease: ServingLease, metadata: MetadataSubscription, incarnationID: KafkaUUID,
-    events: any BrokerEvents, logLevels: (any LogLevels)?
+  private init(
+    _ shared: SharedServer<Env>, endpoints: [Listener], controllerEndpoints: [Listener], controllerListener: String, seed: UInt64
   ) {
-    self.environment = environment
-    self.config = config
-    self.staticConfig = staticConfig
-    self.channel = channel
-    self.membership = membership
-    self.registrar = registrar
-    self.lease = lease
-    self.directories = directories
-    self.controller = controller
-    self.metadata = metadata
-    self.incarnationID = incarnationID
-    self.events = events
-    self.logLevels = logLevels
-    self.deadlines = DeadlineQueue(environment: environment)
-    self.fetchSessions = FetchSessions(sessionsMax: config.fetchSessionsMax, seed: environment.entropy())
-    self.groups = GroupCoordinators(config: config.groups, loadingThreads: config.recoveryThreads)
-    self.transactions = Coordinators(loadingThreads: config.recoveryThreads)
-    self.markers = TransactionMarkers(environment: environment)
-    self.handoverPeers = BrokerPeers("handover", config: config, environment: environment)
-    self.markerPeers = BrokerPeers("markers", config: config, environment: environment)
-    self.verificationPeers = BrokerPeers("transactions", config: config, environment: environment)
-    self.workspaces = WorkspacePool(count: 8)
-    self.directoryAssignments = DirectoryAssignments(node: config.nodeID, environment: environment, channel: channel) {
-      membership.epoch
+    let (node, controller, roles) = (shared.node, shared.controller, shared.node.config.cluster)
+    let controllerApis =
+      roles.isController
+      ? ControllerApis(node: node, cache: shared.cache, controller: controller, metadata: shared.metadata, common: shared.apis) : nil
+    let channel = QuorumChannel(
+      node: node.config.nodeID, environment: node.environment,
+      address: { Self.address(of: $0, in: controller.quorum.machine, listener: controllerListener) },
+      serve: { frame, reply in
+        guard let controllerApis else { return reply.sink.close(reason: "this node is not a controller") }
+        controllerApis.handle(frame, from: .thisProcess(listener: controllerListener), reply: reply)
+      })
+    (self.shared, self.channel) = (shared, channel)
+    self.controllerServer = controllerApis.map { ControllerServer(node: node, apis: $0, channel: channel, endpoints: controllerEndpoints) }
+    self.brokerServer =
+      roles.isBroker ? BrokerServer(shared: shared, channel: channel, lease: self.lease, endpoints: endpoints, seed: seed) : nil
+  }
+
+  private static func address(of node: NodeID, in machine: RaftMachine, listener: String) -> NodeAddress? {
+    let known = machine.log.voters[node]?.address(at: listener)
+    return known.map { NodeAddress(host: $0.host, port: $0.port) }
+  }
+
+  // MARK: - Startup
+
+  /// Joins the quorum and, as a broker, the cluster: registers with the controller, loads the partitions once the metadata knows of it, is
+  /// unfenced and serves. `done` is called once, from any thread; a node that finds no quorum waits for one.
+  public func start(_ done: @escaping @Sendable (Result<Void, BrokerStartError>) -> Void) {
+    let (began, cache, metadata) = (self.environment.now(), self.shared.cache, self.shared.metadata)
+    self.node.beginLoading()
+    metadata.listen(
+      observe: { self.metadataApplied($0) },
+      leaderChanged: { leader in
+        // Whoever leads no more may be dead, with the connections that its own heartbeats would have come by.
+        if let former = self.channel.leaderChanged(leader) { self.controller.brokerConnectionLost(former) }
+        self.controllerChanged()
+      },
+      becameActive: { self.controllerChanged() }, failed: { self.brokerServer?.metadataLogFailed() })
+    let outcome = DelayedOperation<Env, Result<Void, BrokerStartError>>(done)
+    let finish: @Sendable (MetadataImage) -> Void = { image in
+      self.finishStart(image, began)
+      outcome.complete(.success(()))
     }
-    self.background = BackgroundWork(environment: environment)
-    self.rewriter = LogRewriter(environment: environment, settings: config.rewriting, background: self.background, events: events)
-    self.scrubber = LogScrubber(
-      environment: environment, config: config, background: self.background, rewriter: self.rewriter, events: events)
-    self.proposals = InSyncProposals(node: config.nodeID, environment: environment, deadlines: self.deadlines)
-    self.doubts = LeaderDoubts(environment: environment, deadlines: self.deadlines, session: config.cluster.session)
-    let quota = ReplicationQuota.Settings(windowCount: config.replicationQuotaWindowCount, window: config.replicationQuotaWindow)
-    self.leaderThrottle = ReplicationThrottle(environment: environment, deadlines: self.deadlines, settings: quota)
-    self.fetchers = ReplicaFetchers(
-      node: config.nodeID, environment: environment, deadlines: self.deadlines, settings: ReplicaFetcherSettings(config),
-      throttle: ReplicationThrottle(environment: environment, deadlines: self.deadlines, settings: quota), events: events,
-      doubts: self.doubts)
-    self.published = Mutex(Catalog(image: controller.image))
-  }
-
-  public var clusterID: String { self.directories.metadata.store.metaProperties.clusterID }
-
-  /// The metadata as it is now. Take it once per request, so that a request sees one state.
-  var catalog: Catalog<Env> { self.published.withLock { $0 } }
-
-  func publish(_ catalog: Catalog<Env>) {
-    // The old one is released after unlocking: it may be the last to hold a topic.
-    let old = self.published.withLock { current in
-      defer { current = catalog }
-      return current
+    // The start waits for as long as it takes; whoever looks should know for what.
+    let patience = self.environment.schedule(after: .seconds(5)) {
+      let isNewcomer = self.controller.quorum.machine.hardState.isNewcomer
+      self.node.events.record(.waitingForQuorum(node: self.config.nodeID, isNewcomer: isNewcomer))
     }
-    _ = old
-    self.failLatecomers()
+    self.controller.start { loaded in
+      patience.cancel()
+      switch (loaded, self.brokerServer) {
+      case (.failure(let error), _): outcome.complete(.failure(.controller(error)))
+      case (.success(let image), nil):
+        cache.publish(Catalog(image: image))
+        self.followMetadata(after: .unknown) { image, _ in cache.publish(Catalog(image: image)) }
+        finish(image)
+      case (.success, let broker?):
+        broker.join(
+          loaded: { image in self.followMetadata(after: image.offset) { broker.publisher.publish($0, $1) } },
+          // The change that unfenced this broker may still be queued.
+          unfenced: { metadata.afterChanges { finish(cache.catalog.image) } },
+          failed: { outcome.complete(.failure($0)) })
+      }
+    }
   }
 
-  /// This broker's registration; `unknown` before it has one.
-  public var brokerEpoch: BrokerEpoch { BrokerEpoch(self.epoch.load(ordering: .acquiring)) }
-
-  /// Every incarnation of this broker's has an epoch of its own, which leaders and the controller tell it by.
-  public func noteRegistration(_ epoch: BrokerEpoch) {
-    self.epoch.store(epoch.rawValue, ordering: .releasing)
-    self.proposals.registered(epoch)
-    self.fetchers.registered(epoch)
+  /// The roles hear of a change after `publish`, so a heartbeat never reports an offset that the partitions have not applied.
+  private func followMetadata(after offset: Offset, _ publish: @escaping MetadataSubscription.Apply) {
+    self.node.beginServing()
+    self.shared.metadata.attach(after: offset) { image, delta in
+      publish(image, delta)
+      self.metadataApplied(image)
+    }
   }
 
-  /// The way to the controller, for what this broker's leaders propose.
-  public func connect(to controller: any ControllerChannel) { self.proposals.connect(to: controller) }
-
-  /// Until its partitions are loaded it has nothing to say to clients.
-  var isLoading: Bool { self.phase.load(ordering: .acquiring) == .loading }
-  var isShuttingDown: Bool { self.phase.load(ordering: .acquiring) == .shuttingDown }
-
-  func enter(_ phase: Phase) { self.phase.store(phase, ordering: .releasing) }
-  /// Unless a shutdown was asked for meanwhile.
-  func beginServing() {
-    _ = self.phase.compareExchange(expected: .loading, desired: .serving, ordering: .acquiringAndReleasing)
+  private func metadataApplied(_ image: MetadataImage) {
+    self.brokerServer?.metadataApplied(image)
+    self.controllerServer?.metadataApplied(image)
   }
 
-  var hasServed: Bool { self.hasStarted.load(ordering: .acquiring) }
-  func noteServing() { self.hasStarted.store(true, ordering: .releasing) }
+  private func controllerChanged() {
+    self.brokerServer?.controllerChanged()
+    self.controllerServer?.controllerChanged()
+  }
 
-  /// Whether this was the first to ask for a shutdown.
-  func beginShutdown() -> Bool { self.phase.exchange(.shuttingDown, ordering: .acquiringAndReleasing) != .shuttingDown }
+  private func finishStart(_ image: MetadataImage, _ began: Instant) {
+    self.node.noteServing()
+    for warning in IgnoredSettings.warnings(for: self.node.staticConfig, isController: self.config.cluster.isController, in: image) {
+      self.node.events.record(.configWarning(warning))
+    }
+    if let broker = self.brokerServer { broker.startBackgroundWork() } else { self.shared.logs.start(onFull: { _ in }) }
+    self.node.events.record(
+      .started(
+        node: self.config.nodeID, clusterID: self.clusterID, partitionCount: image.partitionCount,
+        took: self.environment.now() - began))
+  }
+
+  // MARK: - Requests
+
+  public func connected(_ client: ClientContext) {}
+
+  public func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply<Env.Disk.File>) {
+    if client.role == .broker, let broker = self.brokerServer { return broker.apis.handle(frame, from: client, reply: reply) }
+    if client.role == .controller, let controller = self.controllerServer { return controller.handle(frame, from: client, reply: reply) }
+    reply.sink.close(reason: "process.roles does not include the role of listener \(client.listener)")
+  }
+
+  public func disconnected(_ client: ClientContext) {
+    switch client.role {
+    case .broker: self.brokerServer?.disconnected(client)
+    case .controller: self.controllerServer?.disconnected(client)
+    }
+    for fetch in self.shared.apis.connectionWaits.take(connectionID: client.connectionID) { fetch.abandon() }
+  }
+
+  // MARK: - Monitoring
+
+  public var condition: BrokerCondition {
+    if self.node.isShuttingDown { return .shuttingDown }
+    if self.controller.quorumLeader.node == nil, self.node.isLoading { return .waitingForQuorum }
+    // A controller alone has nothing to load, and no lease.
+    return self.brokerServer?.condition ?? (self.node.isLoading ? .registering : .serving)
+  }
+
+  /// Those of `measures` for which no disk is asked.
+  public var partitionMeasures: [BrokerMeasures.Partition] { self.shared.cache.catalog.hostedPartitions.map { $0.measures } }
+
+  /// The number of partition leaders that this broker follows but cannot connect to.
+  public var unreachableLeaderCount: Int { self.brokerServer?.replicator.fetchers.unreachableLeaders.count ?? 0 }
+
+  public var measures: BrokerMeasures {
+    BrokerMeasures(
+      partitions: self.partitionMeasures, offlineCount: self.shared.cache.catalog.offlinePartitionCount,
+      directories: self.shared.logs.directories.forPartitions.map { $0.measures },
+      traffic: self.brokerServer?.apis.traffic.measures ?? TrafficMeasures(),
+      waitingFetchCount: self.shared.apis.connectionWaits.count)
+  }
+
+  // MARK: - Shutdown
+
+  /// Ends the service: others lead what this broker led, while it still serves; another controller leads the quorum; who waits is answered,
+  /// everything put on disk and the directory marked as closed cleanly. `done` is called once, from any thread, when the process may end.
+  /// Requests that come during it are answered as far as they can be.
+  public func shutDown(_ done: @escaping @Sendable () -> Void) {
+    if self.isShutdownRequested.exchange(true, ordering: .acquiringAndReleasing) { return done() }
+    let began = self.environment.now()
+    self.node.events.record(.shutdownBegan)
+    self.controllerServer?.stop()
+    let close: @Sendable () -> Void = {
+      self.node.beginShutdown()
+      if let broker = self.brokerServer { broker.afterLoading { self.close(began, done) } } else { self.close(began, done) }
+    }
+    if let broker = self.brokerServer { broker.leaveCluster { self.leaveQuorum(close) } } else { self.leaveQuorum(close) }
+  }
+
+  /// Hands the quorum over, in so far as there are other voters.
+  private func leaveQuorum(_ next: @escaping @Sendable () -> Void) {
+    let once = DelayedOperation<Env, Void>(timeoutResult: (), next)
+    once.expire(after: self.config.cluster.requestTimeout * 2, timerOf: self.environment)
+    self.controller.handOver { once.complete(()) }
+  }
+
+  private func close(_ began: Instant, _ done: @escaping @Sendable () -> Void) {
+    self.channel.close()
+    self.shared.logs.stop()
+    self.brokerServer?.closeConnections()
+    self.shared.metadata.afterChanges { self.shared.logs.whenIdle { self.closeLogs(began, done) } }
+  }
+
+  private func closeLogs(_ began: Instant, _ done: @escaping @Sendable () -> Void) {
+    let isClean = self.shared.logs.closePartitions(isLoaded: self.brokerServer?.isLoaded ?? true)
+    self.brokerServer?.coordinators.resign()
+    self.controller.close { error in
+      if let error { self.node.events.record(.metadataCloseFailed(error)) }
+      self.shared.logs.closeDirectories(isClean: isClean && error == nil)
+      self.node.events.record(.shutdownEnded(took: self.environment.now() - began))
+      done()
+    }
+  }
 }

@@ -95,6 +95,14 @@ import Wire
     #expect(!client.sink.answeredTwice && !self.node.client.sink.answeredTwice)
   }
 
+  @Test func aDisconnectOnTheControllerListenerEndsTheWait() {
+    let client = TestClient(connectionID: 900, listener: "CONTROLLER", role: .controller)
+    let waiting = self.node.send(self.fetch(from: self.node.broker.controller.image.offset.rawValue + 1, maxWaitMs: 60_000), from: client)
+    #expect(self.node.broker.waitingFetchCount == 1)
+    self.node.broker.disconnected(client.context)
+    #expect(waiting.isSkipped && self.node.broker.waitingFetchCount == 0 && self.node.broker.deadlineCount == 0)
+  }
+
   @Test func offsetsThatAreNotThere() throws {
     let end = try #require(try self.node.ask(self.fetch(from: 0)).onlyPartition).highWatermark
     #expect(try self.node.ask(self.fetch(from: end + 1)).onlyPartition?.errorCode == .offsetOutOfRange)

@@ -6,13 +6,18 @@ import Synchronization
 
 /// The coordinators of groups on this broker, and the topics that they know of.
 final class GroupCoordinators<Env: Environment>: Sendable {
-  let coordinators: Coordinators<Env, GroupMachine<GroupReply>>
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let coordinators: Coordinators<Env, GroupMachine<GroupReply>>
   private let topics = Mutex<any GroupTopics>(ImageTopics(MetadataImage(clusterID: ""), edition: 0))
   private let config: GroupConfig
 
-  init(config: GroupConfig, loadingThreads: Int) {
-    (self.config, self.coordinators) = (config, Coordinators(loadingThreads: loadingThreads))
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>) {
+    (self.node, self.cache) = (node, cache)
+    (self.config, self.coordinators) = (node.config.groups, Coordinators(loadingThreads: node.config.recoveryThreads))
   }
+
+  var all: [GroupCoordinator<Env>] { self.coordinators.all }
 
   subscript(_ partition: PartitionID) -> GroupCoordinator<Env>? { self.coordinators[partition] }
 
@@ -26,8 +31,29 @@ final class GroupCoordinators<Env: Environment>: Sendable {
     for coordinator in self.coordinators.all { coordinator.topicsChanged(topics) }
   }
 
-  /// The topic has changed, or who leads its partitions. Nil: there is none.
-  func follow(_ topic: HostedTopic<Env>?, mutant: String?) {
+  /// Reassigns subscriptions whose topics changed, and drops the committed offsets of deleted topics.
+  func applyTopicChanges(_ update: MetadataUpdate) {
+    if update.changesSubscriptions { self.topicsChanged(update.image) }
+    let deleted = update.delta.removedTopics.map { $0.name }
+    if !deleted.isEmpty { for coordinator in self.all { coordinator.topicsDeleted(deleted) } }
+  }
+
+  /// Asks the coordinator of `group`, which has to be this broker.
+  func askGroup(
+    _ group: String, _ request: GroupRequest, as writer: TransactionalWriter? = nil, _ reply: @escaping GroupReply
+  ) {
+    guard let partition = self.cache.offsetsPartition(of: group), let coordinator = self[partition] else {
+      return reply(request.refusal(.notCoordinator))
+    }
+    coordinator.handle(request, as: writer, reply)
+  }
+
+  /// Fails the waiting requests of partitions that this broker no longer leads.
+  func leadersChanged() { self.coordinators.leadersChanged() }
+
+  /// The partitions of `__consumer_offsets` that are here have changed, or who leads them.
+  func followGroups() {
+    let (topic, mutant) = (self.cache.catalog.topic(.name(InternalTopic.offsets.rawValue)), self.node.environment.mutantName)
     let trade = GroupCoordinator<Env>.trade(
       GroupSettings(self.config), loadByteCount: self.config.offsetsLoadBufferBytes, mutant: mutant,
       topics: { [weak self] in self?.currentTopics })
@@ -63,27 +89,5 @@ extension GroupSettings {
     self.offsetRetention = config.offsetRetention
     self.offsetRetentionCheckInterval = config.offsetRetentionCheckInterval
     self.groupByteCountMax = min(self.groupByteCountMax, config.offsetsTopicSegmentBytes / 2)
-  }
-}
-
-extension Broker {
-  static var offsetsTopic: String { GroupRecord.topic }
-
-  /// The partitions of `__consumer_offsets` that are here have changed, or who leads them.
-  func followGroups() { self.groups.follow(self.catalog.topic(.name(Self.offsetsTopic)), mutant: self.environment.mutantName) }
-
-  /// The partition of `__consumer_offsets` that a group belongs to; nil: the topic has not been made yet.
-  func offsetsPartition(of group: String) -> PartitionID? {
-    self.catalog.image.topic(Self.offsetsTopic).map { PartitionID(javaHash(group) % Int32($0.partitions.count)) }
-  }
-
-  /// Asks the coordinator of `group`, which has to be this broker.
-  func askGroup(
-    _ group: String, _ request: GroupRequest, as writer: TransactionalWriter? = nil, _ reply: @escaping GroupReply
-  ) {
-    guard let partition = self.offsetsPartition(of: group), let coordinator = self.groups[partition] else {
-      return reply(request.refusal(.notCoordinator))
-    }
-    coordinator.handle(request, as: writer, reply)
   }
 }

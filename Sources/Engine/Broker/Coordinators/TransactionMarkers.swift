@@ -29,23 +29,37 @@ final class TransactionMarkers<Env: Environment>: Sendable {
   /// With their pauses 1.3 seconds.
   private static var attemptsToFind: Int { 7 }
 
-  private let environment: Env
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let coordinators: Coordinators<Env, TransactionMachine<TransactionReply>>
+  private let writer: TransactionMarkerWriter<Env>
+  private let peers: BrokerPeers<Env>
   private let lines = Mutex<[NodeID: Line]>([:])
 
-  init(environment: Env) { self.environment = environment }
+  init(
+    node: NodeContext<Env>, cache: MetadataCache<Env>, coordinators: Coordinators<Env, TransactionMachine<TransactionReply>>,
+    writer: TransactionMarkerWriter<Env>, peers: BrokerPeers<Env>
+  ) {
+    (self.node, self.cache, self.coordinators, self.writer, self.peers) = (node, cache, coordinators, writer, peers)
+  }
 
-  func send(_ outcome: TransactionOutcome, for broker: Broker<Env>) {
+  /// Nil: it is another broker.
+  func coordinator(of outcome: TransactionOutcome) -> TransactionCoordinator<Env>? {
+    self.cache.transactionsPartition(of: outcome.transactionalID).flatMap { self.coordinators[$0] }
+  }
+
+  func send(_ outcome: TransactionOutcome) {
     // One that does not lead any more has no say.
-    guard let epoch = broker.coordinator(of: outcome)?.partition.ledEpoch else { return }
+    guard let epoch = self.coordinator(of: outcome)?.partition.ledEpoch else { return }
     let marker = TransactionMarker(
       producerID: outcome.producerID, producerEpoch: outcome.epoch, isCommit: outcome.isCommit, coordinatorEpoch: epoch.rawValue,
       transactionVersion: Int8(clamping: outcome.clientVersion))
-    self.dispatch(outcome.partitions.map { Order(marker: marker, partition: $0, outcome: outcome) }, broker)
+    self.dispatch(outcome.partitions.map { Order(marker: marker, partition: $0, outcome: outcome) })
   }
 
   /// Gives each order to the partition's present leader.
-  private func dispatch(_ orders: [Order], _ broker: Broker<Env>) {
-    let catalog = broker.catalog
+  private func dispatch(_ orders: [Order]) {
+    let catalog = self.cache.catalog
     var (leaders, gone, again): ([NodeID: [Order]], [Order], [Order]) = ([:], [], [])
     for order in orders {
       guard let topic = catalog.image.topic(order.partition.topic), topic[order.partition.partition] != nil else {
@@ -56,15 +70,15 @@ final class TransactionMarkers<Env: Environment>: Sendable {
       let leader = catalog.leader(.id(topic.id), order.partition.partition)?.0 ?? .none
       if leader == .none { again.append(order) } else { leaders[leader, default: []].append(order) }
     }
-    self.conclude(gone, broker)
-    self.retry(again, broker)
+    self.conclude(gone)
+    self.retry(again)
     for (leader, orders) in leaders.ordered(by: { $0.key < $1.key }) {
       self.lines.withLock { $0[leader, default: Line()].orders += orders }
-      self.pump(leader, broker)
+      self.pump(leader)
     }
   }
 
-  private func pump(_ leader: NodeID, _ broker: Broker<Env>) {
+  private func pump(_ leader: NodeID) {
     while true {
       let orders = self.lines.withLock { lines -> [Order] in
         guard var line = lines[leader], !line.orders.isEmpty, line.openCount < Self.openMax else { return [] }
@@ -77,21 +91,21 @@ final class TransactionMarkers<Env: Environment>: Sendable {
       if orders.isEmpty { return }
       // Another coordinator may have taken over, and told the partition: then the producer goes on, and a marker would end what is new.
       let wanted = orders.filter { order in
-        broker.coordinator(of: order.outcome)?.ask { $0.awaits(order.partition, order.outcome) } ?? false
+        self.coordinator(of: order.outcome)?.ask { $0.awaits(order.partition, order.outcome) } ?? false
       }
-      if leader == broker.config.nodeID {
-        broker.end(wanted.map { ($0.marker, $0.partition) }) { self.answered(wanted, $0, by: leader, broker) }
+      if leader == self.node.config.nodeID {
+        self.writer.end(wanted.map { ($0.marker, $0.partition) }) { self.answered(wanted, $0, by: leader) }
       } else {
-        self.call(leader, wanted, broker)
+        self.call(leader, wanted)
       }
     }
   }
 
-  private func call(_ leader: NodeID, _ orders: [Order], _ broker: Broker<Env>) {
-    let image = broker.catalog.image
+  private func call(_ leader: NodeID, _ orders: [Order]) {
+    let image = self.cache.catalog.image
     // One that was fenced while these stood in line serves nothing, and a new connection to it may never be answered.
-    guard !orders.isEmpty, image.broker(leader)?.isFenced == false, let peer = broker.markerPeers.peer(to: leader, image) else {
-      return self.answered(orders, orders.map { _ in .networkException }, by: leader, broker)
+    guard !orders.isEmpty, image.broker(leader)?.isFenced == false, let peer = self.peers.peer(to: leader, image) else {
+      return self.answered(orders, orders.map { _ in .networkException }, by: leader)
     }
     var request = WriteTxnMarkersRequest()
     var rest = orders[...]
@@ -108,11 +122,11 @@ final class TransactionMarkers<Env: Environment>: Sendable {
     peer.call(request, timeout: Self.timeout) { result in
       // In the order in which they were asked for.
       let codes = (try? result.get())?.markers.flatMap { $0.topics.flatMap { $0.partitions.map { $0.errorCode } } } ?? []
-      self.answered(orders, codes.count == orders.count ? codes : orders.map { _ in .networkException }, by: leader, broker)
+      self.answered(orders, codes.count == orders.count ? codes : orders.map { _ in .networkException }, by: leader)
     }
   }
 
-  private func answered(_ orders: [Order], _ codes: [ErrorCode], by leader: NodeID, _ broker: Broker<Env>) {
+  private func answered(_ orders: [Order], _ codes: [ErrorCode], by leader: NodeID) {
     var (done, again): ([Order], [Order]) = ([], [])
     for (order, code) in zip(orders, codes) {
       switch code {
@@ -121,28 +135,28 @@ final class TransactionMarkers<Env: Environment>: Sendable {
       // That says nothing of this transaction: the later coordinator epoch may be an operator's mistake. Who is deposed stops in `pump`.
       case .transactionCoordinatorFenced:
         var order = order
-        if let epoch = broker.coordinator(of: order.outcome)?.partition.ledEpoch { order.marker.coordinatorEpoch = epoch.rawValue }
+        if let epoch = self.coordinator(of: order.outcome)?.partition.ledEpoch { order.marker.coordinatorEpoch = epoch.rawValue }
         again.append(order)
       default: again.append(order)
       }
     }
     self.lines.withLock { $0[leader]?.openCount -= 1 }
-    self.conclude(done, broker)
-    self.retry(again, broker)
-    self.pump(leader, broker)
+    self.conclude(done)
+    self.retry(again)
+    self.pump(leader)
   }
 
-  private func conclude(_ orders: [Order], _ broker: Broker<Env>) {
+  private func conclude(_ orders: [Order]) {
     var rest = orders[...]
     while let first = rest.first {
       let end = rest.firstIndex { $0.outcome.number != first.outcome.number } ?? rest.endIndex
-      broker.coordinator(of: first.outcome)?.marked(first.outcome, rest[..<end].map { $0.partition })
+      self.coordinator(of: first.outcome)?.marked(first.outcome, rest[..<end].map { $0.partition })
       rest = rest[end...]
     }
   }
 
   /// A new leader is there in a moment, as a rule.
-  private func retry(_ orders: [Order], _ broker: Broker<Env>) {
+  private func retry(_ orders: [Order]) {
     guard let attempt = orders.map({ $0.attempt }).max() else { return }
     let pause = Duration.milliseconds(min(10 << min(attempt, 10), 1_000))
     let next = orders.map { order in
@@ -150,9 +164,9 @@ final class TransactionMarkers<Env: Environment>: Sendable {
       order.attempt += 1
       return order
     }
-    _ = self.environment.schedule(after: pause) { [weak broker] in
-      guard let broker, !broker.isShuttingDown else { return }
-      self.dispatch(next, broker)
+    _ = self.node.environment.schedule(after: pause) { [weak self] in
+      guard let self, !self.node.isShuttingDown else { return }
+      self.dispatch(next)
     }
   }
 }

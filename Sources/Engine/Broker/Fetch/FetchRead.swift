@@ -23,7 +23,7 @@ struct FetchRead<File: DiskFile>: Sendable {
   var hasMore = false
   /// Whole batches, as they lie in one segment.
   var slice: RecordSlice<File>?
-  /// There are records that would have to be waited for: see `Broker.warm`.
+  /// There are records that would have to be waited for: see `Environment.warm`.
   var cold: ColdRead?
   /// The consumer had better read there (KIP-392).
   var preferredReadReplica: NodeID?

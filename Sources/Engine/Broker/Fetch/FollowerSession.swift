@@ -33,7 +33,7 @@ final class FollowerSession<Env: Environment>: Expirable {
   }
   private struct Request: Sendable {
     var number: UInt64
-    var exchange: Exchange<Env.Disk.File>
+    var context: RequestContext<Env>
     var limits: FetchLimits
     /// All partitions are answered, whether they have news or not.
     var isFull: Bool
@@ -66,13 +66,20 @@ final class FollowerSession<Env: Environment>: Expirable {
   }
 
   let id: Int32
-  private let broker: Broker<Env>
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let responder: FetchResponder<Env>
+  private let leaderThrottle: ReplicationThrottle<Env>
   private let replica: FetchingReplica
   private let state = Mutex(State())
 
   /// - Parameter id: 0 for a fetch without a session.
-  init(broker: Broker<Env>, id: Int32, replica: FetchingReplica) {
-    (self.broker, self.id, self.replica) = (broker, id, replica)
+  init(
+    node: NodeContext<Env>, cache: MetadataCache<Env>, responder: FetchResponder<Env>, leaderThrottle: ReplicationThrottle<Env>, id: Int32,
+    replica: FetchingReplica
+  ) {
+    (self.node, self.cache, self.responder, self.leaderThrottle) = (node, cache, responder, leaderThrottle)
+    (self.id, self.replica) = (id, replica)
   }
 
   var partitionCount: Int { self.state.withLock { $0.slotByKey.count } }
@@ -95,16 +102,16 @@ final class FollowerSession<Env: Environment>: Expirable {
 
   /// Serves a request: at once if there is something to tell, else when there is.
   func serve(
-    _ exchange: Exchange<Env.Disk.File>, _ interests: [FetchInterest], forgotten: [FetchPartitionKey], _ limits: FetchLimits, isFull: Bool
+    _ context: RequestContext<Env>, _ interests: [FetchInterest], forgotten: [FetchPartitionKey], _ limits: FetchLimits, isFull: Bool
   ) {
-    let catalog = self.broker.catalog
+    let catalog = self.cache.catalog
     let found = interests.map { catalog.partition($0.topic, $0.partition) }
     var dropped: [(Partition<Env>, Int)] = []
     let (overtaken, number): (Request?, UInt64) = self.state.withLock { state in
       state.lastNumber += 1
       defer {
         state.request = Request(
-          number: state.lastNumber, exchange: exchange, limits: limits, isFull: isFull, isDue: isFull || limits.maxWait <= .zero)
+          number: state.lastNumber, context: context, limits: limits, isFull: isFull, isDue: isFull || limits.maxWait <= .zero)
       }
       if !isFull { state.epoch = FetchSession.epoch(after: state.epoch) }
       for key in forgotten {
@@ -124,13 +131,13 @@ final class FollowerSession<Env: Environment>: Expirable {
     // Whoever sends another request behind one that waits has more to ask for than that: it ends the waiting.
     if let overtaken { self.answer(overtaken, [], [], isEmpty: true) }
     if !isFull, limits.maxWait > .zero {
-      let handle = self.broker.deadlines.add(self, deadline: self.broker.environment.now() + limits.maxWait)
+      let handle = self.node.deadlines.add(self, deadline: self.node.environment.now() + limits.maxWait)
       let isMine = self.state.withLock { state in
         guard state.request?.number == number else { return false }
         state.request?.deadline = handle
         return true
       }
-      if !isMine { self.broker.deadlines.cancel(handle) }
+      if !isMine { self.node.deadlines.cancel(handle) }
     }
     self.look()
   }
@@ -193,8 +200,8 @@ final class FollowerSession<Env: Environment>: Expirable {
       if case .success(let partition)? = slot?.partition { partition.cancelFetch(.follower(self, index)) }
     }
     guard let request else { return }
-    if let deadline = request.deadline { self.broker.deadlines.cancel(deadline) }
-    if answers { request.exchange.respond(FetchResponse(sessionId: self.id)) } else { request.exchange.skip() }
+    if let deadline = request.deadline { self.node.deadlines.cancel(deadline) }
+    if answers { request.context.respond(FetchResponse(sessionId: self.id)) } else { request.context.skip() }
   }
 
   // MARK: - Looking
@@ -313,7 +320,7 @@ final class FollowerSession<Env: Environment>: Expirable {
 
   /// Looks at it again once its records are in memory.
   private func warm(_ look: Look, _ cold: ColdRead) {
-    self.broker.warm([cold], near: UInt64(look.slot), forFollower: true) {
+    self.node.environment.warm([cold], near: UInt64(look.slot), forFollower: true) {
       self.state.withLock { state in
         guard !state.isOver, state.slots[look.slot]?.interest == look.target.interest else { return }
         state.slots[look.slot]?.isWarm = true
@@ -348,7 +355,7 @@ final class FollowerSession<Env: Environment>: Expirable {
       defer { state.awaitsQuota = true }
       return !state.awaitsQuota
     }
-    if isFirst { self.broker.leaderThrottle.whenFree { [weak self] in self?.quotaIsFree() } }
+    if isFirst { self.leaderThrottle.whenFree { [weak self] in self?.quotaIsFree() } }
   }
 
   private func quotaIsFree() {
@@ -400,16 +407,16 @@ final class FollowerSession<Env: Environment>: Expirable {
   }
 
   private func answer(_ request: Request, _ looks: [Look], _ reads: [FetchRead<Env.Disk.File>], isEmpty: Bool) {
-    if let deadline = request.deadline { self.broker.deadlines.cancel(deadline) }
+    if let deadline = request.deadline { self.node.deadlines.cancel(deadline) }
     var response = FetchResponse()
     response.sessionId = self.id
-    if isEmpty { return request.exchange.respond(response) }
+    if isEmpty { return request.context.respond(response) }
     let throttled = reads.reduce(0) { $0 + $1.throttledByteCount }
-    if throttled > 0 { _ = self.broker.leaderThrottle.record(throttled) }
+    if throttled > 0 { _ = self.leaderThrottle.record(throttled) }
     var reads = reads
     let targets = looks.map { $0.target }
-    let copies = self.broker.copySmall(&reads, targets)
+    let copies = self.responder.copySmall(&reads, targets)
     if self.id == 0 { self.end(answers: false) }
-    self.broker.respond(request.exchange, response, targets, reads, copies, isReadCommitted: false, toReplica: true) { _ in true }
+    self.responder.respond(request.context, response, targets, reads, copies, isReadCommitted: false, toReplica: true) { _ in true }
   }
 }

@@ -7,26 +7,28 @@ import Synchronization
 /// deadline ends it.
 final class PendingFetch<Env: Environment>: WaitingFetch {
   private struct State: Sendable {
-    var isOver = false
-    var deadline: DeadlineQueue<Env>.Handle?
     /// Readable bytes of each partition when it was last looked at.
     var available: [Int]
     var total: Int
   }
 
-  private let broker: Broker<Env>
-  private let exchange: Exchange<Env.Disk.File>
+  private let node: NodeContext<Env>
+  private let connectionWaits: ConnectionWaits
+  private let responder: FetchResponder<Env>
+  /// Completes with whether the client is still connected.
+  private let operation = DelayedOperation<Env, Bool>(timeoutResult: true)
+  private let context: RequestContext<Env>
   private let plan: FetchPlan
   private let targets: [FetchTarget<Env>]
   private let limits: FetchLimits
   private let state: Mutex<State>
 
   init(
-    broker: Broker<Env>, exchange: Exchange<Env.Disk.File>, plan: FetchPlan, targets: [FetchTarget<Env>], limits: FetchLimits,
-    reads: FetchReads<Env>
+    node: NodeContext<Env>, connectionWaits: ConnectionWaits, responder: FetchResponder<Env>, context: RequestContext<Env>, plan: FetchPlan,
+    targets: [FetchTarget<Env>], limits: FetchLimits, reads: FetchReads<Env>
   ) {
-    self.broker = broker
-    self.exchange = exchange
+    (self.node, self.connectionWaits, self.responder) = (node, connectionWaits, responder)
+    self.context = context
     self.plan = plan
     self.targets = targets
     self.limits = limits
@@ -39,9 +41,9 @@ final class PendingFetch<Env: Environment>: WaitingFetch {
   ///
   /// - Parameter reads: what was read just before: each partition is watched from where that ended.
   func start(after reads: FetchReads<Env>) {
-    guard self.broker.connectionWaits.add(self, connectionID: self.exchange.client.connectionID) else { return self.finish() }
-    let handle = self.broker.deadlines.add(self, deadline: self.broker.environment.now() + self.limits.maxWait)
-    self.state.withLock { $0.deadline = handle }
+    self.operation.onCompletion { self.end(isConnected: $0) }
+    guard self.connectionWaits.add(self, connectionID: self.context.client.connectionID) else { return self.finish() }
+    self.operation.expire(after: self.limits.maxWait, on: self.node)
     for (index, target) in self.targets.enumerated() {
       guard case .success(let partition) = target.partition else { continue }
       partition.awaitFetch(
@@ -49,7 +51,7 @@ final class PendingFetch<Env: Environment>: WaitingFetch {
         isReadCommitted: self.limits.consumer.isReadCommitted)
     }
     // It may have ended while it was still being registered; what came after that is taken back.
-    if self.state.withLock({ $0.isOver }) { self.cancelWaits() }
+    if self.operation.isCompleted { self.cancelWaits() }
   }
 
   /// The partition at `index` has something new, or cannot be waited for any more.
@@ -68,35 +70,22 @@ final class PendingFetch<Env: Environment>: WaitingFetch {
     if isEnough { return self.finish() }
     partition.awaitFetch(
       .fetch(self, index), from: max(interest.fetchOffset, read.readableEnd), isReadCommitted: self.limits.consumer.isReadCommitted)
-    if self.state.withLock({ $0.isOver }) { partition.cancelFetch(.fetch(self, index)) }
+    if self.operation.isCompleted { partition.cancelFetch(.fetch(self, index)) }
   }
 
-  func expire() { self.finish() }
+  func abandon() { self.operation.complete(false) }
 
-  func abandon() {
-    if self.end() { self.exchange.skip() }
-  }
+  private func finish() { self.operation.complete(true) }
 
-  /// Ends the waiting; true for the one caller that ended it.
-  private func end() -> Bool {
-    let (isFirst, deadline) = self.state.withLock { state in
-      defer { state.isOver = true }
-      return (!state.isOver, state.deadline)
-    }
-    guard isFirst else { return false }
-    if let deadline { self.broker.deadlines.cancel(deadline) }
-    self.broker.connectionWaits.remove(self, connectionID: self.exchange.client.connectionID)
+  private func end(isConnected: Bool) {
+    self.connectionWaits.remove(self, connectionID: self.context.client.connectionID)
     self.cancelWaits()
-    return true
-  }
-
-  private func finish() {
-    guard self.end() else { return }
+    guard isConnected else { return self.context.skip() }
     // Read again: what was there at the beginning may have grown, and other partitions with it.
     var limits = self.limits
-    limits.memoryByteCountMax = self.exchange.recordMemoryAllowance
+    limits.memoryByteCountMax = self.context.recordMemoryAllowance
     let reads = FetchReads(self.targets, limits: limits)
-    self.broker.answerFetch(self.exchange, plan: self.plan, targets: self.targets, reads: reads, limits: limits)
+    self.responder.answerFetch(self.context, plan: self.plan, targets: self.targets, reads: reads, limits: limits)
   }
 
   private func cancelWaits() {

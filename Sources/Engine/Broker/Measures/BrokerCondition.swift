@@ -46,19 +46,3 @@ final class LoadingProgress: Sendable {
     .loadingPartitions(done: self.done.load(ordering: .relaxed), of: self.total.load(ordering: .relaxed))
   }
 }
-
-extension Broker {
-  public var condition: BrokerCondition {
-    if self.isShuttingDown { return .shuttingDown }
-    if self.controller.quorumLeader.node == nil, self.isLoading { return .waitingForQuorum }
-    // A controller alone has nothing to load, and no lease.
-    guard self.config.cluster.isBroker else { return self.isLoading ? .registering : .serving }
-    switch self.loading.withLock({ $0 }) {
-    case .notBegun: return .registering
-    case .underWay: return self.loadingProgress.condition
-    case .done: break
-    }
-    if !self.hasServed { return .catchingUp }
-    return self.lease.current.isLive(at: self.environment.now()) ? .serving : .fenced
-  }
-}

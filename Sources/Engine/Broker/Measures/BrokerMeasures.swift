@@ -42,23 +42,8 @@ public struct BrokerMeasures: Sendable {
   public var waitingFetchCount: Int
 }
 
-extension Broker {
-  /// Those of `measures` for which no disk is asked.
-  public var partitionMeasures: [BrokerMeasures.Partition] { self.catalog.hostedPartitions.map { $0.measures } }
-
-  /// The number of partition leaders that this broker follows but cannot connect to.
-  public var unreachableLeaderCount: Int { self.fetchers.unreachableLeaders.count }
-
-  public var measures: BrokerMeasures {
-    BrokerMeasures(
-      partitions: self.partitionMeasures, offlineCount: self.catalog.offlinePartitionCount,
-      directories: self.directories.forPartitions.map { $0.measures }, traffic: self.traffic.measures,
-      waitingFetchCount: self.waitingFetchCount)
-  }
-}
-
 extension Partition {
-  fileprivate var measures: BrokerMeasures.Partition {
+  var measures: BrokerMeasures.Partition {
     self.state.withLock { state in
       let leads = state.follower == nil && state.leader.resignation == nil
       return BrokerMeasures.Partition(
@@ -71,7 +56,7 @@ extension Partition {
 }
 
 extension ServedDirectory {
-  fileprivate var measures: BrokerMeasures.LogDirectory {
+  var measures: BrokerMeasures.LogDirectory {
     let space = try? self.store.space()
     return BrokerMeasures.LogDirectory(
       path: self.path, hasFailed: self.health.hasFailed, totalByteCount: space?.totalByteCount, usableByteCount: space?.usableByteCount,

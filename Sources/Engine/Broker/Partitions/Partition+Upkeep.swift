@@ -154,4 +154,26 @@ extension Partition {
 
   /// Whether the log was taken out of service by its disk.
   var hasFailed: Bool { self.state.withLock { $0.hasFailed } }
+
+  // MARK: - Moves between log directories
+
+  var logEndOffset: Offset { self.state.withLock { $0.log.logEndOffset } }
+  var activeSegmentBaseOffset: Offset { self.state.withLock { $0.log.activeSegmentBaseOffset } }
+  /// Whether a thread is still running this partition's effects.
+  var isDelivering: Bool { self.state.withLock { $0.isDelivering } }
+  /// How often the log was truncated; nil during a truncation.
+  var settledCutCount: UInt64? { self.state.withLock { $0.detachment == nil ? $0.log.cutCount : nil } }
+
+  /// How often the log was truncated. Waits for a truncation that is under way.
+  func awaitCutCount() -> UInt64 { self.withAttachedLog { $0.log.cutCount } }
+
+  func hasActiveSegment(largerThan byteCount: Int64) -> Bool {
+    self.state.withLock { $0.log.state == .online && $0.log.activeSegmentByteCount > byteCount }
+  }
+
+  func rollActiveSegment() throws(StorageError) {
+    try self.withAttachedLog { state throws(StorageError) in
+      if state.log.state == .online { try state.log.roll(now: self.environment.wallClock()) }
+    }
+  }
 }

@@ -4,6 +4,7 @@ import LogCore
 import Metadata
 import Model
 import NIOCore
+import Peers
 import Records
 import Replication
 import Storage
@@ -216,10 +217,8 @@ final class Partition<Env: Environment>: Sendable {
       // Readers see it in the state; those who wait have effects of their own.
       case .highWatermarkAdvanced: continue
       case .requestFlush: self.surroundings.directory.syncer.request(self)
-      case .acknowledge(.produce(let produce, let place)): produce.settle(place, .none)
-      case .fail(.produce(let produce, let place), let code): produce.settle(place, code)
-      case .acknowledge(.deletion(let deletion, let place)): deletion.settle(place, .none)
-      case .fail(.deletion(let deletion, let place), let code): deletion.settle(place, code)
+      case .acknowledge(.produce(let produce, let place)): produce.note(.none, at: place)
+      case .fail(.produce(let produce, let place), let code): produce.note(code, at: place)
       case .acknowledge(.commit(let wait)): wait.settle(.none)
       case .fail(.commit(let wait), let code): wait.settle(code)
       case .wake(.fetch(let fetch, let place)): fetch.wake(place)
@@ -232,8 +231,7 @@ final class Partition<Env: Environment>: Sendable {
           return self.surroundings.lease.current.isLive(at: now)
         }
       case .trace(let event): self.tell(event)
-      case .acknowledge(.fetch), .acknowledge(.follower), .fail(.fetch, _), .fail(.follower, _), .wake(.produce), .wake(.deletion),
-        .wake(.commit):
+      case .acknowledge(.fetch), .acknowledge(.follower), .fail(.fetch, _), .fail(.follower, _), .wake(.produce), .wake(.commit):
         invariant(false, "a waiter was told what it did not wait for")
       }
     }

@@ -9,22 +9,22 @@ import Wire
 ///
 /// What one connection writes to a partition goes one after the other, as the sequence numbers of an idempotent producer ask for. Requests
 /// for different partitions do not wait for each other: librdkafka writes to one with each. What is decided and sent is in
-/// `Broker+ProduceHandover`; this keeps the lines.
+/// `ProduceRelay`; this keeps the lines.
 final class ProduceHandover<Env: Environment>: Sendable {
   /// A request of a client.
   struct Item: Sendable {
-    var exchange: Exchange<Env.Disk.File>
+    var context: RequestContext<Env>
     var request: ProduceRequest
     /// After that it is served here, whatever comes of it.
     var deadline: Instant
     var isTimed = false
     let places: Set<Place>
 
-    init(_ exchange: Exchange<Env.Disk.File>, _ request: ProduceRequest, deadline: Instant) {
-      (self.exchange, self.request, self.deadline) = (exchange, request, deadline)
+    init(_ context: RequestContext<Env>, _ request: ProduceRequest, deadline: Instant) {
+      (self.context, self.request, self.deadline) = (context, request, deadline)
       self.places = Set(
         request.topicData.flatMap { topic in
-          topic.partitionData.map { Place(topic: exchange.version >= 13 ? .id(topic.topicId) : .name(topic.name), partition: $0.index) }
+          topic.partitionData.map { Place(topic: context.version >= 13 ? .id(topic.topicId) : .name(topic.name), partition: $0.index) }
         })
     }
   }
@@ -63,7 +63,7 @@ final class ProduceHandover<Env: Environment>: Sendable {
   func end() { self.phase.store(.over, ordering: .releasing) }
 
   func append(_ item: Item) {
-    self.state.withLock { $0.lines[item.exchange.client.connectionID, default: Line()].items.append(item) }
+    self.state.withLock { $0.lines[item.context.client.connectionID, default: Line()].items.append(item) }
   }
 
   /// The line's first request, which nobody else gets until `finished` or `putBack`; nil if there is none, or one for the same partition
@@ -80,7 +80,7 @@ final class ProduceHandover<Env: Environment>: Sendable {
 
   func finished(_ item: Item) {
     self.state.withLock { state in
-      let connectionID = item.exchange.client.connectionID
+      let connectionID = item.context.client.connectionID
       state.lines[connectionID]?.busy.subtract(item.places)
       if let line = state.lines[connectionID], line.items.isEmpty, line.busy.isEmpty { state.lines[connectionID] = nil }
     }
@@ -89,7 +89,7 @@ final class ProduceHandover<Env: Environment>: Sendable {
   /// - Returns: whether the metadata have changed since the request was taken: it is to be looked at again.
   func putBack(_ item: Item, changeCount: Int) -> Bool {
     self.state.withLock { state in
-      let connectionID = item.exchange.client.connectionID
+      let connectionID = item.context.client.connectionID
       state.lines[connectionID, default: Line()].items.insert(item, at: 0)
       state.lines[connectionID]?.busy.subtract(item.places)
       return state.changeCount != changeCount

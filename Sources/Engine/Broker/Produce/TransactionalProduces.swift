@@ -7,7 +7,7 @@ import Wire
 /// coordinator, those behind it wait as well: their records have to keep their order.
 final class TransactionalProduces<Env: Environment>: Sendable {
   struct Item: Sendable {
-    var exchange: Exchange<Env.Disk.File>
+    var context: RequestContext<Env>
     var request: ProduceRequest
   }
   /// What waits behind the request that is being served. A connection without one has no line.
@@ -16,7 +16,7 @@ final class TransactionalProduces<Env: Environment>: Sendable {
   /// Whether the request is the first of its connection, to be served until `next`. Else it waits.
   func enter(_ item: Item) -> Bool {
     self.lines.withLock { lines in
-      let connectionID = item.exchange.client.connectionID
+      let connectionID = item.context.client.connectionID
       if lines[connectionID] == nil {
         lines[connectionID] = []
         return true

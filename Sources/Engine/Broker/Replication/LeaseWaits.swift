@@ -21,16 +21,3 @@ final class LeaseWaits<Env: Environment>: Sendable {
     for partition in waiting { partition.leaseRenewed() }
   }
 }
-
-extension Broker {
-  /// The lease lives again: partitions that stopped acknowledging may go on, and what this broker follows is asked for anew.
-  public func leaseRenewed() {
-    // Called on the control thread, which must not wait for a partition lock.
-    if !self.leaseWaits.isEmpty {
-      let resume: @Sendable () -> Void = { self.leaseWaits.leaseRenewed() }
-      // The first lease restores the high watermarks, which has to come before the broker reports that it is ready.
-      if self.hasServed { self.environment.submit(to: .prompt, resume) } else { self.metadata.afterChanges(resume) }
-    }
-    self.fetchers.wayIsBack()
-  }
-}

@@ -90,12 +90,3 @@ final class ReplicationThrottle<Env: Environment>: Expirable {
     if let free { _ = self.deadlines.add(self, deadline: free) }
   }
 }
-
-extension Broker {
-  /// The rates as they are set now. What waits for a quota that was raised goes on at once.
-  func limitReplication(_ image: MetadataImage) {
-    let layers = self.configLayers(image)
-    _ = self.leaderThrottle.limit(to: layers.throttledRate("leader.replication.throttled.rate"))
-    self.fetchers.limit(to: layers.throttledRate("follower.replication.throttled.rate"))
-  }
-}

@@ -1,7 +1,7 @@
 import Synchronization
 
 /// A fetch that waits.
-protocol WaitingFetch: Expirable {
+protocol WaitingFetch: AnyObject, Sendable {
   /// What it holds while it waits.
   var partitionCount: Int { get }
   /// The connection is gone: nobody is left to be answered.

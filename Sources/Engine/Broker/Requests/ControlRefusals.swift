@@ -19,7 +19,6 @@ final class ControlRefusals: Sendable {
   /// Apart from the others, which they must not crowd out.
   private let ordinary = Mutex(ToldOnce<Answer>())
   private let endings = Mutex(ToldOnce<Ending>())
-  private let creations = Mutex(ToldOnce<String>())
 
   /// Whether the answer `error` to a request of another node is worth telling. A success forgets what the node was refused before.
   func isNews(_ error: ErrorCode, node: Int32, key: Int16, now: Instant) -> Bool {
@@ -42,9 +41,6 @@ final class ControlRefusals: Sendable {
     default: return false
     }
   }
-
-  /// Whether to log that the controller rejected the creation of `topic`.
-  func isNews(creationOf topic: String, now: Instant) -> Bool { self.creations.withLock { $0.isNews(topic, now: now) } }
 
   /// Whether it is worth telling that a connection from `host` ends because of a request.
   func isNews(endFor host: String, key: Int16?, now: Instant) -> Bool {

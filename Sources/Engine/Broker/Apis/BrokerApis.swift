@@ -1,0 +1,91 @@
+import Environment
+import Metadata
+import NIOCore
+import Wire
+
+/// The handlers of the broker listeners, Kafka's `KafkaApis`. `RouteTable` says which one serves which API.
+final class BrokerApis<Env: Environment>: Sendable {
+  let common: CommonApis<Env>
+  let traffic = Traffic()
+  let forwarding: ForwardingManager<Env>
+  let topicCreator: TopicCreator<Env>
+  let relay: ProduceRelay<Env>
+  let followerFetch: FollowerFetchApi<Env>
+  let produce: ProduceApi<Env>
+  let fetch: FetchApi<Env>
+  let offsets: OffsetApis<Env>
+  let topicMetadata: MetadataApis<Env>
+  let deleteRecords: DeleteRecordsApi<Env>
+  let logDirs: LogDirApis<Env>
+  let replicaLogInfo: ReplicaLogInfoApi<Env>
+  let cluster: DescribeClusterApi<Env>
+  let alterLoggers: AlterLoggersApi<Env>
+  let findCoordinator: FindCoordinatorApi<Env>
+  let classicGroups: ClassicGroupApis<Env>
+  let consumerGroups: ConsumerGroupApis<Env>
+  let groupAdmin: GroupAdminApis<Env>
+  let committedOffsets: CommittedOffsetApis<Env>
+  let initProducerID: InitProducerIdApi<Env>
+  let transactions: TransactionApis<Env>
+  let transactionAdmin: TransactionAdminApis<Env>
+  let txnOffsetCommit: TxnOffsetCommitApi<Env>
+  let markerWriter: TransactionMarkerWriter<Env>
+  private let node: NodeContext<Env>
+
+  init(
+    shared: SharedServer<Env>, channel: QuorumChannel<Env>, replicas: ReplicaManager<Env>, replicator: Replicator<Env>,
+    coordinators: CoordinatorManager<Env>, doubts: LeaderDoubts<Env>, seed: UInt64
+  ) {
+    let (node, cache, logs, common) = (shared.node, shared.cache, shared.logs, shared.apis)
+    let (rejector, groups, transactions) = (common.rejector, coordinators.groups, coordinators.transactions)
+    (self.node, self.common, self.markerWriter) = (node, common, coordinators.markerWriter)
+
+    let controllerClient = ControllerClient(node: node, channel: channel, metadata: shared.metadata)
+    let producerIDs = ProducerIDBlock(node: node, controllerClient: controllerClient)
+    self.forwarding = ForwardingManager(node: node, channel: channel, controllerClient: controllerClient)
+    self.topicCreator = TopicCreator(node: node, cache: cache, controllerClient: controllerClient, forwarding: self.forwarding)
+
+    let appender = ProduceAppender(node: node, cache: cache, traffic: self.traffic, rejector: rejector)
+    let transactionalAppender = TransactionalAppender(node: node, cache: cache, appender: appender, verifier: coordinators.verifier)
+    self.relay = ProduceRelay(node: node, cache: cache, appender: appender, transactionalAppender: transactionalAppender)
+    self.produce = ProduceApi(appender: appender, transactionalAppender: transactionalAppender, relay: self.relay)
+
+    let fetchSessions = FetchSessions(sessionsMax: node.config.fetchSessionsMax, seed: seed)
+    let responder = FetchResponder(
+      node: node, cache: cache, traffic: self.traffic, connectionWaits: common.connectionWaits, fetchSessions: fetchSessions)
+    self.followerFetch = FollowerFetchApi(
+      node: node, cache: cache, responder: responder, followerSessions: replicator.followerSessions,
+      leaderThrottle: replicator.leaderThrottle)
+    self.fetch = FetchApi(
+      node: node, cache: cache, connectionWaits: common.connectionWaits, fetchSessions: fetchSessions, responder: responder,
+      followerFetch: self.followerFetch, metadataLog: common.metadataLog)
+
+    self.offsets = OffsetApis(node: node, cache: cache, metadataLog: common.metadataLog)
+    self.topicMetadata = MetadataApis(node: node, cache: cache, doubts: doubts, topicCreator: self.topicCreator)
+    self.deleteRecords = DeleteRecordsApi(node: node, cache: cache)
+    self.logDirs = LogDirApis(
+      node: node, cache: cache, directories: logs.directories, background: logs.background, rewriter: logs.rewriter, replicas: replicas)
+    self.replicaLogInfo = ReplicaLogInfoApi(node: node, cache: cache)
+    self.cluster = DescribeClusterApi(node: node, cache: cache, controller: shared.controller, fetchers: replicator.fetchers)
+    self.alterLoggers = AlterLoggersApi(forwarding: self.forwarding, loggers: common.loggers)
+
+    self.findCoordinator = FindCoordinatorApi(node: node, cache: cache, doubts: doubts, rejector: rejector, topicCreator: self.topicCreator)
+    self.classicGroups = ClassicGroupApis(groups: groups)
+    self.consumerGroups = ConsumerGroupApis(node: node, cache: cache, groups: groups, rejector: rejector)
+    self.groupAdmin = GroupAdminApis(groups: groups, rejector: rejector)
+    self.committedOffsets = CommittedOffsetApis(cache: cache, groups: groups, rejector: rejector)
+    self.initProducerID = InitProducerIdApi(producerIDs: producerIDs, transactions: transactions)
+    self.transactions = TransactionApis(cache: cache, producerIDs: producerIDs, topicCreator: self.topicCreator, transactions: transactions)
+    self.transactionAdmin = TransactionAdminApis(node: node, cache: cache, rejector: rejector, transactions: transactions)
+    self.txnOffsetCommit = TxnOffsetCommitApi(
+      node: node, cache: cache, groups: groups, verifier: coordinators.verifier, committedOffsets: self.committedOffsets)
+  }
+
+  func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply<Env.Disk.File>) {
+    self.common.router.route(frame, from: client, reply: reply) { route, context, body throws(WireError) in
+      // Who asks for the versions learns that the process lives; anything else would be told of a cluster that is not known yet.
+      if self.node.isLoading, route.key != .apiVersions { return context.close(reason: "the broker is starting") }
+      try route.dispatch(to: self, context, body: body, frame: frame)
+    }
+  }
+}

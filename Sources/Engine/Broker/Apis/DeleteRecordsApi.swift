@@ -1,0 +1,77 @@
+import Environment
+import Metadata
+import Model
+import Peers
+import Wire
+
+/// DeleteRecords (KIP-107): moves the start of logs forward, and answers when all live replicas have done so.
+final class DeleteRecordsApi<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>) {
+    self.node = node
+    self.cache = cache
+  }
+
+  /// A partition that is waited for, and where the answer speaks of it.
+  private struct Place: Sendable {
+    var partition: Partition<Env>
+    var offset: Offset
+    var topicIndex: Int
+    var partitionIndex: Int
+  }
+
+  func handleDeleteRecords(_ context: RequestContext<Env>, _ request: DeleteRecordsRequest) {
+    let catalog = self.cache.catalog
+    var response = DeleteRecordsResponse()
+    var waits: [Place] = []
+    for topic in request.topics {
+      let partitions = topic.partitions.enumerated().map { index, asked -> DeleteRecordsResponse.DeleteRecordsPartitionResult in
+        let found = catalog.partition(.name(topic.name), PartitionID(asked.partitionIndex))
+        let outcome = found.flatMap { partition -> Result<Offset, ErrorCode.Refusal> in
+          if TopicName.isInternal(topic.name) { return .failure(ErrorCode.Refusal(code: .invalidTopicException)) }
+          // Segments of these are compacted, not cut, so their start does not move (Kafka's rule as well).
+          guard catalog.topic(.name(topic.name))?.config.cleanupPolicy.contains(.delete) == true else {
+            return .failure(ErrorCode.Refusal(code: .policyViolation))
+          }
+          return partition.deleteRecords(before: asked.offset, clientID: context.clientID)
+        }
+        switch outcome {
+        case .success(let start):
+          if case .success(let partition) = found {
+            let low = partition.lowWatermark
+            if low >= start { return .init(partitionIndex: asked.partitionIndex, lowWatermark: low.rawValue) }
+            waits.append(.init(partition: partition, offset: start, topicIndex: response.topics.count, partitionIndex: index))
+          }
+          return .init(partitionIndex: asked.partitionIndex, lowWatermark: start.rawValue)
+        case .failure(let refusal): return .init(partitionIndex: asked.partitionIndex, lowWatermark: -1, errorCode: refusal.code)
+        }
+      }
+      response.topics.append(.init(name: topic.name, partitions: partitions))
+    }
+    if waits.isEmpty { return context.respond(response) }
+    self.respondWhenDeleted(context, response, waits, timeout: .milliseconds(Int64(max(0, request.timeoutMs))))
+  }
+
+  /// Waits for the low watermark of each partition.
+  private func respondWhenDeleted(_ context: RequestContext<Env>, _ response: DeleteRecordsResponse, _ places: [Place], timeout: Duration) {
+    let operation = DelayedOperation<Env, Bool>(timeoutResult: true)
+    let collector = ResponseCollector<(ErrorCode, Offset)>(count: places.count) { _ in operation.complete(false) }
+    let waiters = places.enumerated().map { index, place in
+      Waiter<Env>.commit(CommitWait { collector.note(($0, place.partition.lowWatermark), at: index) })
+    }
+    operation.onCompletion { isTimedOut in
+      var response = response
+      for (place, (code, lowWatermark)) in zip(places, collector.responses(missing: (.requestTimedOut, .unknown))) {
+        response.topics[place.topicIndex].partitions[place.partitionIndex].errorCode = code
+        response.topics[place.topicIndex].partitions[place.partitionIndex].lowWatermark = code == .none ? lowWatermark.rawValue : -1
+      }
+      if isTimedOut { for (place, waiter) in zip(places, waiters) { place.partition.cancelLowWatermark(waiter) } }
+      context.respond(response)
+    }
+    if timeout <= .zero { return operation.expire() }
+    operation.expire(after: timeout, on: self.node)
+    for (place, waiter) in zip(places, waiters) { place.partition.awaitLowWatermark(waiter, place.offset) }
+  }
+}

@@ -1,0 +1,75 @@
+import Environment
+import Groups
+import Model
+import NIOCore
+import Wire
+
+/// The classic group protocol: JoinGroup, SyncGroup, Heartbeat, LeaveGroup.
+final class ClassicGroupApis<Env: Environment>: Sendable {
+  private let groups: GroupCoordinators<Env>
+
+  init(groups: GroupCoordinators<Env>) {
+    self.groups = groups
+  }
+
+  func handleJoinGroup(_ context: RequestContext<Env>, _ request: JoinGroupRequest) {
+    let version = context.version
+    let session = Duration.milliseconds(Int64(request.sessionTimeoutMs))
+    let join = JoinGroup(
+      id: GroupMemberID(group: request.groupId, member: request.memberId, instance: request.groupInstanceId),
+      clientID: context.clientID ?? "", clientHost: "/\(context.client.host)", sessionTimeout: session,
+      rebalanceTimeout: version == 0 ? session : .milliseconds(Int64(max(0, request.rebalanceTimeoutMs))),
+      protocolType: request.protocolType,
+      protocols: request.protocols.map { GroupProtocol(name: $0.name, metadata: Array($0.metadata.readableBytesView)) },
+      takesIDFirst: version >= 4, canSkipAssignment: version >= 9, reason: request.reason)
+    self.groups.askGroup(request.groupId, .join(join)) { answer in
+      let answer = answer.joinResult
+      context.respond(
+        JoinGroupResponse(
+          errorCode: answer.error, generationId: answer.generation, protocolType: answer.protocolType,
+          // Before version 7 it cannot be null.
+          protocolName: version < 7 ? answer.protocolName ?? "" : answer.protocolName, leader: answer.leader,
+          skipAssignment: answer.skipsAssignment, memberId: answer.member,
+          members: answer.members.map { .init(memberId: $0.id, groupInstanceId: $0.instance, metadata: ByteBuffer(bytes: $0.metadata)) }))
+    }
+  }
+
+  func handleSyncGroup(_ context: RequestContext<Env>, _ request: SyncGroupRequest) {
+    let sync = SyncGroup(
+      id: GroupMemberID(
+        group: request.groupId, member: request.memberId, instance: request.groupInstanceId, generation: request.generationId),
+      protocolType: request.protocolType, protocolName: request.protocolName,
+      assignments: request.assignments.map { ($0.memberId, Array($0.assignment.readableBytesView)) }, namesProtocol: context.version >= 5)
+    self.groups.askGroup(request.groupId, .sync(sync)) { answer in
+      let answer = answer.syncResult
+      context.respond(
+        SyncGroupResponse(
+          errorCode: answer.error, protocolType: answer.protocolType, protocolName: answer.protocolName,
+          assignment: ByteBuffer(bytes: answer.assignment)))
+    }
+  }
+
+  func handleHeartbeat(_ context: RequestContext<Env>, _ request: HeartbeatRequest) {
+    let id = GroupMemberID(
+      group: request.groupId, member: request.memberId, instance: request.groupInstanceId, generation: request.generationId)
+    self.groups.askGroup(request.groupId, .heartbeat(id)) { answer in
+      let error = answer.heartbeatResult
+      context.respond(HeartbeatResponse(errorCode: error))
+    }
+  }
+
+  func handleLeaveGroup(_ context: RequestContext<Env>, _ request: LeaveGroupRequest) {
+    let leaving =
+      context.version < 3
+      ? [LeavingMember(member: request.memberId)]
+      : request.members.map { LeavingMember(member: $0.memberId, instance: $0.groupInstanceId, reason: $0.reason) }
+    self.groups.askGroup(request.groupId, .leave(group: request.groupId, leaving)) { answer in
+      let (error, members) = answer.leaveResult
+      context.respond(
+        LeaveGroupResponse(
+          // One member, and no place for its own error, before version 3.
+          errorCode: context.version < 3 && error == .none ? members.first?.error ?? .none : error,
+          members: members.map { .init(memberId: $0.member.member, groupInstanceId: $0.member.instance, errorCode: $0.error) }))
+    }
+  }
+}

@@ -1,0 +1,84 @@
+import Base
+import Environment
+import Groups
+import Metadata
+import Model
+import Peers
+import Wire
+
+/// Groups whose coordinator assigns (KIP-848): ConsumerGroupHeartbeat, ConsumerGroupDescribe.
+final class ConsumerGroupApis<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let groups: GroupCoordinators<Env>
+  private let rejector: RequestRejector<Env>
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, groups: GroupCoordinators<Env>, rejector: RequestRejector<Env>) {
+    self.node = node
+    self.cache = cache
+    self.groups = groups
+    self.rejector = rejector
+  }
+
+  func handleConsumerGroupHeartbeat(_ context: RequestContext<Env>, _ request: ConsumerGroupHeartbeatRequest) {
+    let heartbeat = ConsumerHeartbeat(
+      id: GroupMemberID(group: request.groupId, member: request.memberId, instance: request.instanceId, generation: request.memberEpoch),
+      rack: request.rackId, clientID: context.clientID ?? "", clientHost: "/\(context.client.host)",
+      rebalanceTimeout: request.rebalanceTimeoutMs < 0 ? nil : .milliseconds(Int64(request.rebalanceTimeoutMs)),
+      topics: request.subscribedTopicNames, pattern: request.subscribedTopicRegex, assignor: request.serverAssignor,
+      owned: request.topicPartitions.map { Set($0.map { ($0.topicId, $0.partitions) }) }, namesItself: context.version >= 1)
+    self.groups.askGroup(request.groupId, .consumerHeartbeat(heartbeat)) { answer in
+      let result = answer.consumerHeartbeatResult
+      switch result {
+      case .success(let answer):
+        let own = GroupOverrides(self.cache.catalog.image.configs(of: ConfigResource(.group, request.groupId)))
+        let interval = own.heartbeatInterval ?? self.node.config.groups.consumerHeartbeatInterval
+        context.respond(
+          ConsumerGroupHeartbeatResponse(
+            memberId: answer.member, memberEpoch: answer.epoch,
+            heartbeatIntervalMs: Int32(clamping: min(interval, answer.pause ?? interval).wholeMilliseconds),
+            assignment: answer.assigned.map { .init(topicPartitions: $0.byTopic.map { .init(topicId: $0, partitions: $1) }) }))
+      case .failure(let error): context.respond(ConsumerGroupHeartbeatResponse(errorCode: error.code, errorMessage: error.message))
+      }
+    }
+  }
+
+  func handleConsumerGroupDescribe(_ context: RequestContext<Env>, _ request: ConsumerGroupDescribeRequest) {
+    var unique = request
+    guard self.rejector.mayName(&unique.groupIds, context, by: { $0 }) else { return }
+    let request = unique
+    let image = self.cache.catalog.image
+    let operations = request.includeAuthorizedOperations ? AuthorizedOperations.group : .min
+    @Sendable func assignment(_ partitions: Set<TopicIDPartition>) -> ConsumerGroupDescribeResponse.Assignment {
+      // A topic that is gone has no name any longer.
+      .init(
+        topicPartitions: partitions.byTopic.compactMap { id, partitions in
+          image.topic(id).map { .init(topicId: id, topicName: $0.name, partitions: partitions) }
+        })
+    }
+    let collector = ResponseCollector<DescribedConsumerGroup>(count: request.groupIds.count) { groups in
+      context.respond(
+        ConsumerGroupDescribeResponse(
+          groups: groups.map { group in
+            .init(
+              errorCode: group.error, errorMessage: group.message, groupId: group.id, groupState: group.state, groupEpoch: group.epoch,
+              assignmentEpoch: group.assignmentEpoch, assignorName: group.assignor,
+              members: group.members.map { member in
+                .init(
+                  memberId: member.id, instanceId: member.subscription.instance, rackId: member.subscription.rack,
+                  memberEpoch: member.epoch,
+                  clientId: member.subscription.clientID, clientHost: member.subscription.clientHost,
+                  subscribedTopicNames: member.subscription.topics, subscribedTopicRegex: member.subscription.pattern,
+                  assignment: assignment(member.assigned), targetAssignment: assignment(member.target),
+                  memberType: member.subscription.classic == nil ? 1 : 0)
+              },
+              authorizedOperations: operations)
+          }))
+    }
+    for (place, group) in request.groupIds.enumerated() {
+      self.groups.askGroup(group, .describeConsumers(group: group)) { answer in
+        collector.note(answer.describeConsumersResult, at: place)
+      }
+    }
+  }
+}

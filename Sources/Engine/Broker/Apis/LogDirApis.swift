@@ -1,0 +1,108 @@
+import Environment
+import Model
+import Storage
+import Wire
+
+/// Describes this broker's log directories and moves replicas between them.
+final class LogDirApis<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let directories: ServedDirectories<Env>
+  private let background: BackgroundWork<Env>
+  private let rewriter: LogRewriter<Env>
+  private let replicas: ReplicaManager<Env>
+  private let moves = ReplicaMoves<Env>()
+
+  init(
+    node: NodeContext<Env>, cache: MetadataCache<Env>, directories: ServedDirectories<Env>, background: BackgroundWork<Env>,
+    rewriter: LogRewriter<Env>, replicas: ReplicaManager<Env>
+  ) {
+    self.node = node
+    self.cache = cache
+    self.directories = directories
+    self.background = background
+    self.rewriter = rewriter
+    self.replicas = replicas
+  }
+
+  /// DescribeLogDirs (KIP-113, KIP-827): how much each partition takes on disk, and how much room there is.
+  func handleDescribeLogDirs(_ context: RequestContext<Env>, _ request: DescribeLogDirsRequest) {
+    let wanted = request.topics.map { topics in
+      Set(topics.flatMap { topic in topic.partitions.map { TopicPartition(topic.topic, PartitionID($0)) } })
+    }
+    var results = self.directories.forPartitions.map { self.describe($0, wanted) }
+    results += self.directories.missing.map { .init(errorCode: .kafkaStorageError, logDir: $0) }
+    context.respond(DescribeLogDirsResponse(results: results))
+  }
+
+  private func describe(
+    _ directory: ServedDirectory<Env>, _ wanted: Set<TopicPartition>?
+  ) -> DescribeLogDirsResponse.DescribeLogDirsResult {
+    var result = DescribeLogDirsResponse.DescribeLogDirsResult(logDir: directory.path)
+    if directory.health.hasFailed {
+      result.errorCode = .kafkaStorageError
+      return result
+    }
+    func add(_ name: TopicPartition, _ byteCount: Int64, lag: Int64 = 0, isFuture: Bool = false) {
+      let described = DescribeLogDirsResponse.DescribeLogDirsPartition(
+        partitionIndex: name.partition.rawValue, partitionSize: byteCount, offsetLag: lag, isFutureKey: isFuture)
+      if result.topics.last?.name == name.topic {
+        result.topics[result.topics.count - 1].partitions.append(described)
+      } else {
+        result.topics.append(.init(name: name.topic, partitions: [described]))
+      }
+    }
+    for partition in self.cache.catalog.hostedPartitions where wanted?.contains(partition.topicPartition) ?? true {
+      if partition.surroundings.directory === directory {
+        add(partition.topicPartition, partition.byteCount)
+      } else if let move = self.moves[partition.key], move.target === directory {
+        let lag = partition.logEndOffset - move.copiedOffset
+        add(partition.topicPartition, move.copiedByteCount, lag: lag, isFuture: true)
+      }
+    }
+    do {
+      let space = try directory.store.space()
+      result.totalBytes = space.totalByteCount
+      result.usableBytes = space.usableByteCount
+    } catch {
+      result.errorCode = error.errorCode
+    }
+    return result
+  }
+
+  /// AlterReplicaLogDirs (KIP-113): moves replicas of this broker from one of its log directories to another. Answered when the move has
+  /// begun; DescribeLogDirs tells of the copy until it is over.
+  func handleAlterReplicaLogDirs(_ context: RequestContext<Env>, _ request: AlterReplicaLogDirsRequest) {
+    var response = AlterReplicaLogDirsResponse()
+    for wanted in request.dirs {
+      let target = self.directories.forPartitions.first { $0.path == wanted.path }
+      for topic in wanted.topics {
+        var answered = AlterReplicaLogDirsResponse.AlterReplicaLogDirTopicResult(topicName: topic.name)
+        for partition in topic.partitions {
+          let code = self.move(TopicPartition(topic.name, PartitionID(partition)), to: target, path: wanted.path)
+          answered.partitions.append(.init(partitionIndex: partition, errorCode: code))
+        }
+        response.results.append(answered)
+      }
+    }
+    context.respond(response)
+  }
+
+  private func move(_ name: TopicPartition, to target: ServedDirectory<Env>?, path: String) -> ErrorCode {
+    guard let target else { return self.directories.missing.contains(path) ? .kafkaStorageError : .logDirNotFound }
+    if target.health.hasFailed { return .kafkaStorageError }
+    switch self.cache.catalog.partition(.name(name.topic), name.partition) {
+    case .failure(let refusal): return refusal.code == .notLeaderOrFollower ? .replicaNotAvailable : refusal.code
+    case .success(let partition):
+      if partition.surroundings.directory === target {
+        self.moves.end(partition.key)
+      } else if let number = self.moves.begin(partition.key, to: target) {
+        ReplicaMove(
+          .init(node: self.node, moves: self.moves, replicas: self.replicas, rewriter: self.rewriter, background: self.background),
+          partition, to: target, number: number
+        ).start()
+      }
+      return .none
+    }
+  }
+}

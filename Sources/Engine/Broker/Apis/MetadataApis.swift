@@ -1,0 +1,175 @@
+import Base
+import Environment
+import Metadata
+import Model
+import Wire
+
+/// Metadata: which topics there are and who leads them; creates what is missing if it may.
+final class MetadataApis<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let doubts: LeaderDoubts<Env>
+  private let topicCreator: TopicCreator<Env>
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, doubts: LeaderDoubts<Env>, topicCreator: TopicCreator<Env>) {
+    self.node = node
+    self.cache = cache
+    self.doubts = doubts
+    self.topicCreator = topicCreator
+  }
+
+  func handleMetadata(_ context: RequestContext<Env>, _ request: MetadataRequest) {
+    let asksForAll = request.topics == nil || (context.version == 0 && request.topics?.isEmpty == true)
+    let topics = request.topics ?? []
+    if context.version < 12, topics.contains(where: { $0.name == nil || $0.topicId != .zero }) {
+      // v10 and v11 have fields that were not to be used before v12.
+      return context.close(reason: "Metadata v\(context.version) does not support topic IDs; they require v12 or later")
+    }
+    let names = topics.compactMap { $0.name }
+    let missing = asksForAll ? [] : self.missingTopics(names)
+    let mayCreate = request.allowAutoTopicCreation && self.node.config.autoCreateTopics && !topics.contains { $0.topicId != .zero }
+    if missing.isEmpty || !mayCreate {
+      return self.doubts.whenCertain(of: self.otherLeaders(namedBy: request, asksForAll: asksForAll)) {
+        context.respond(self.metadataResponse(context, request, asksForAll: asksForAll))
+      }
+    }
+    self.topicCreator.createTopicsAutomatically(missing) { problems in
+      context.respond(self.metadataResponse(context, request, asksForAll: false, creationProblems: problems))
+    }
+  }
+
+  /// Names that could be topics and are not, each once, in the order of the request.
+  private func missingTopics(_ names: [String]) -> [String] {
+    let image = self.cache.catalog.image
+    var seen: Set<String> = []
+    // Apus has no coordinator, and so no settings, for Kafka's other internal topics.
+    let names = names.filter { !TopicName.isInternal($0) || InternalTopic(rawValue: $0) != nil }
+    return names.filter { image.topicID($0) == nil && TopicName.problem(with: $0) == nil && seen.insert($0).inserted }
+  }
+
+  /// The brokers but for this one that the answer names as leaders.
+  private func otherLeaders(namedBy request: MetadataRequest, asksForAll: Bool) -> Set<NodeID> {
+    let image = self.cache.catalog.image
+    if image.brokers.count < 2 { return [] }
+    let topics =
+      asksForAll
+      ? image.topicsByName
+      : (request.topics ?? []).compactMap { $0.topicId == .zero ? image.topic($0.name ?? "") : image.topic($0.topicId) }
+    var leaders: Set<NodeID> = []
+    for topic in topics { for partition in topic.partitions { leaders.insert(partition.leader) } }
+    return leaders.subtracting([.none, self.node.config.nodeID])
+  }
+
+  private func metadataResponse(
+    _ context: RequestContext<Env>, _ request: MetadataRequest, asksForAll: Bool, creationProblems: [String: ErrorCode] = [:]
+  ) -> MetadataResponse {
+    let catalog = self.cache.catalog
+    let doubted = self.doubts.doubted()
+    let endpoints = catalog.endpoints(listener: context.client.listener)
+    var response = MetadataResponse()
+    let listed = catalog.listedEndpoints(listener: context.client.listener, now: self.node.environment.now())
+    response.brokers = listed.map { .init(nodeId: $0.nodeID.rawValue, host: $0.host, port: $0.port, rack: $0.rack) }
+    response.clusterId = catalog.image.clusterID
+    // Which broker a client sends what only a controller does; any broker passes it on, so this one will do.
+    response.controllerId = self.node.advertisedController(endpoints)
+    if request.includeClusterAuthorizedOperations { response.clusterAuthorizedOperations = AuthorizedOperations.cluster }
+    if asksForAll {
+      response.topics = catalog.image.topicsByName.map { self.describe($0, in: catalog, doubted, request, context) }
+      return response
+    }
+    // Each topic once, however often it was named (as in Kafka).
+    var seen: Set<TopicReference> = []
+    for topic in request.topics ?? [] {
+      let reference: TopicReference = topic.topicId == .zero ? .name(topic.name ?? "") : .id(topic.topicId)
+      guard seen.insert(reference).inserted else { continue }
+      switch reference {
+      case .id(let id):
+        guard let image = catalog.image.topic(id) else {
+          response.topics.append(.init(errorCode: .unknownTopicId, name: nil, topicId: id))
+          continue
+        }
+        response.topics.append(self.describe(image, in: catalog, doubted, request, context))
+      case .name(let name):
+        guard let image = catalog.image.topic(name) else {
+          let code = creationProblems[name] ?? .missingTopic(name)
+          response.topics.append(.init(errorCode: code, name: name, isInternal: TopicName.isInternal(name)))
+          continue
+        }
+        response.topics.append(self.describe(image, in: catalog, doubted, request, context))
+      }
+    }
+    return response
+  }
+
+  private func describe(
+    _ topic: TopicImage, in catalog: Catalog<Env>, _ doubted: Set<NodeID>, _ request: MetadataRequest, _ context: RequestContext<Env>
+  ) -> MetadataResponse.MetadataResponseTopic {
+    var described = MetadataResponse.MetadataResponseTopic()
+    described.name = topic.name
+    described.topicId = topic.id
+    described.isInternal = TopicName.isInternal(topic.name)
+    if request.includeTopicAuthorizedOperations { described.topicAuthorizedOperations = AuthorizedOperations.topic }
+    described.partitions.reserveCapacity(topic.partitions.count)
+    for (index, partition) in topic.partitions.enumerated() {
+      let description = PartitionDescription(
+        partition, in: catalog, listener: context.client.listener, distinguishesListener: context.version >= 6, doubted: doubted)
+      described.partitions.append(
+        .init(
+          errorCode: description.error, partitionIndex: Int32(index), leaderId: description.leader.rawValue,
+          leaderEpoch: description.leaderEpoch.rawValue, replicaNodes: description.replicas, isrNodes: description.inSyncReplicas,
+          offlineReplicas: description.offlineReplicas))
+    }
+    return described
+  }
+
+  /// DescribeTopicPartitions (KIP-966): partitions of topics in pages, with a cursor where the next page begins.
+  func handleDescribeTopicPartitions(_ context: RequestContext<Env>, _ request: DescribeTopicPartitionsRequest) {
+    let catalog = self.cache.catalog
+    // With no topics named, all are described, from the cursor on.
+    let asksForAll = request.topics.isEmpty
+    let all = asksForAll ? catalog.image.topicsByName.map { $0.name } : Array(Set(request.topics.map { $0.name })).ordered()
+    if let cursor = request.cursor, cursor.partitionIndex < 0 {
+      return context.close(reason: "DescribeTopicPartitions cursor has partition \(cursor.partitionIndex)")
+    }
+    let names = request.cursor.map { cursor in all.filter { $0 >= cursor.topicName } } ?? all
+    var left = max(1, min(Int(request.responsePartitionLimit), self.node.config.describedPartitionsMax))
+    var response = DescribeTopicPartitionsResponse()
+    for name in names {
+      let first = request.cursor.flatMap { $0.topicName == name ? Int($0.partitionIndex) : nil } ?? 0
+      guard let topic = catalog.image.topic(name) else {
+        // A topic that went away between two pages is no news to somebody who asked for all.
+        if !asksForAll {
+          response.topics.append(
+            .init(errorCode: .missingTopic(name), name: name, isInternal: TopicName.isInternal(name)))
+        }
+        continue
+      }
+      if left == 0 {
+        response.nextCursor = .init(topicName: name, partitionIndex: Int32(first))
+        break
+      }
+      let end = min(topic.partitions.count, first + left)
+      var described = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic()
+      described.name = name
+      described.topicId = topic.id
+      described.isInternal = TopicName.isInternal(name)
+      described.topicAuthorizedOperations = AuthorizedOperations.topic
+      for index in min(first, end)..<end {
+        let description = PartitionDescription(topic.partitions[index], in: catalog, listener: context.client.listener)
+        described.partitions.append(
+          .init(
+            errorCode: description.error, partitionIndex: Int32(index), leaderId: description.leader.rawValue,
+            leaderEpoch: description.leaderEpoch.rawValue, replicaNodes: description.replicas, isrNodes: description.inSyncReplicas,
+            eligibleLeaderReplicas: description.eligibleLeaderReplicas, lastKnownElr: description.lastKnownEligibleLeaderReplicas,
+            offlineReplicas: description.offlineReplicas))
+      }
+      response.topics.append(described)
+      left -= max(0, end - first)
+      if end < topic.partitions.count {
+        response.nextCursor = .init(topicName: name, partitionIndex: Int32(end))
+        break
+      }
+    }
+    context.respond(response)
+  }
+}

@@ -1,0 +1,135 @@
+import Environment
+import Model
+import Wire
+
+/// The timestamps of ListOffsets that stand for something else (`ListOffsetsRequest`), and since which version.
+enum OffsetQuery: Hashable, Sendable {
+  case latest, earliest, maxTimestamp, earliestLocal, latestTiered, earliestPendingUpload
+  /// The first record at or after this time.
+  case time(Timestamp)
+
+  /// Nil if `version` does not know the number.
+  init?(_ timestamp: Int64, version: Int16) {
+    let (query, minVersion): (OffsetQuery, Int16)
+    switch timestamp {
+    case 0...: (query, minVersion) = (.time(Timestamp(timestamp)), 0)
+    case -1: (query, minVersion) = (.latest, 0)
+    case -2: (query, minVersion) = (.earliest, 0)
+    case -3: (query, minVersion) = (.maxTimestamp, 7)
+    case -4: (query, minVersion) = (.earliestLocal, 8)
+    case -5: (query, minVersion) = (.latestTiered, 9)
+    case -6: (query, minVersion) = (.earliestPendingUpload, 11)
+    default: return nil
+    }
+    guard version >= minVersion else { return nil }
+    self = query
+  }
+
+  /// The query reads and decompresses records.
+  var isSearch: Bool {
+    switch self {
+    case .time, .maxTimestamp: true
+    case .latest, .earliest, .earliestLocal, .latestTiered, .earliestPendingUpload: false
+    }
+  }
+}
+
+/// Where a query led; -1 everywhere if nowhere.
+struct ListedOffset: Hashable, Sendable {
+  var timestamp = Timestamp.none
+  var offset = Offset.unknown
+  var leaderEpoch = LeaderEpoch.unknown
+}
+
+/// ListOffsets (KIP-79, KIP-734): offsets by time, and the ends of the log.
+final class OffsetApis<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let metadataLog: MetadataLogApis<Env>
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, metadataLog: MetadataLogApis<Env>) {
+    self.node = node
+    self.cache = cache
+    self.metadataLog = metadataLog
+  }
+
+  func handleListOffsets(_ context: RequestContext<Env>, _ request: ListOffsetsRequest) {
+    let searches = request.topics.contains { topic in
+      topic.partitions.contains { OffsetQuery($0.timestamp, version: context.version)?.isSearch == true }
+    }
+    guard searches else { return self.listOffsets(context, request) }
+    self.node.environment.warm([], near: context.client.connectionID) { self.listOffsets(context, request) }
+  }
+
+  private func listOffsets(_ context: RequestContext<Env>, _ request: ListOffsetsRequest) {
+    let catalog = self.cache.catalog
+    var seen: Set<TopicPartition> = []
+    var repeated: Set<TopicPartition> = []
+    for topic in request.topics {
+      for partition in topic.partitions {
+        let key = TopicPartition(topic.name, PartitionID(partition.partitionIndex))
+        if !seen.insert(key).inserted { repeated.insert(key) }
+      }
+    }
+    var response = ListOffsetsResponse()
+    response.topics.reserveCapacity(request.topics.count)
+    for topic in request.topics {
+      var answered = ListOffsetsResponse.ListOffsetsTopicResponse(name: topic.name)
+      answered.partitions.reserveCapacity(topic.partitions.count)
+      for asked in topic.partitions {
+        let index = PartitionID(asked.partitionIndex)
+        let outcome: Result<ListedOffset, ErrorCode.Refusal>
+        if repeated.contains(TopicPartition(topic.name, index)) {
+          outcome = .failure(.init(code: .invalidRequest))
+        } else if let query = OffsetQuery(asked.timestamp, version: context.version) {
+          outcome =
+            topic.name == TopicName.clusterMetadata && index.rawValue == 0
+            ? self.metadataLog.committedOffset(of: query, LeaderEpoch(asked.currentLeaderEpoch))
+            : catalog.partition(.name(topic.name), index).flatMap { partition in
+              // -1 is a consumer, which sees up to the high watermark; any other id, -2 for a debugging tool, sees the log's end. Such a
+              // tool may ask a replica that does not lead.
+              partition.offset(
+                of: query, currentLeaderEpoch: LeaderEpoch(asked.currentLeaderEpoch), seesUncommitted: request.replicaId != -1,
+                isReadCommitted: request.isolationLevel == 1, allowsFollower: request.replicaId == -2)
+            }
+        } else {
+          outcome = .failure(.init(code: .unsupportedVersion))
+        }
+        var partition = ListOffsetsResponse.ListOffsetsPartitionResponse(partitionIndex: asked.partitionIndex)
+        switch outcome {
+        case .success(let listed):
+          partition.timestamp = listed.timestamp.rawValue
+          partition.offset = listed.offset.rawValue
+          partition.leaderEpoch = listed.leaderEpoch.rawValue
+        case .failure(let refusal):
+          // The code came with v5 (KIP-207); before, a client that waits for a leader does the right thing as well.
+          partition.errorCode = refusal.code == .offsetNotAvailable && context.version < 5 ? .leaderNotAvailable : refusal.code
+        }
+        answered.partitions.append(partition)
+      }
+      response.topics.append(answered)
+    }
+    context.respond(response)
+  }
+
+  /// OffsetForLeaderEpoch (KIP-101, KIP-320): where an epoch ended, so that a client or a follower can tell whether its log has parted
+  /// from ours.
+  func handleOffsetForLeaderEpoch(_ context: RequestContext<Env>, _ request: OffsetForLeaderEpochRequest) {
+    let catalog = self.cache.catalog
+    var response = OffsetForLeaderEpochResponse()
+    for topic in request.topics {
+      let partitions = topic.partitions.map { asked -> OffsetForLeaderEpochResponse.EpochEndOffset in
+        let outcome = catalog.partition(.name(topic.topic), PartitionID(asked.partition)).flatMap {
+          $0.endOffset(of: LeaderEpoch(asked.leaderEpoch), currentLeaderEpoch: LeaderEpoch(asked.currentLeaderEpoch))
+        }
+        switch outcome {
+        case .success(let end):
+          return .init(partition: asked.partition, leaderEpoch: end?.epoch.rawValue ?? -1, endOffset: end?.endOffset.rawValue ?? -1)
+        case .failure(let refusal): return .init(errorCode: refusal.code, partition: asked.partition)
+        }
+      }
+      response.topics.append(.init(topic: topic.topic, partitions: partitions))
+    }
+    context.respond(response)
+  }
+}

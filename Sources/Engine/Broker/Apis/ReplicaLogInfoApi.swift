@@ -1,0 +1,70 @@
+import Environment
+import LogCore
+import Metadata
+import Model
+import Storage
+import Synchronization
+import Wire
+
+/// GetReplicaLogInfo (KIP-966): where the logs of this broker's replicas end, whoever leads them, for a controller that must elect one of
+/// those that are not in sync.
+final class ReplicaLogInfoApi<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>) {
+    self.node = node
+    self.cache = cache
+  }
+
+  /// As Kafka answers for.
+  private static var logInfoCountMax: Int { 1_000 }
+
+  func handleGetReplicaLogInfo(_ context: RequestContext<Env>, _ request: GetReplicaLogInfoRequest) {
+    let catalog = self.cache.catalog
+    var response = GetReplicaLogInfoResponse(brokerEpoch: self.node.brokerEpoch.rawValue)
+    var count = 0
+    for topic in request.topicPartitions ?? [] {
+      var answered = GetReplicaLogInfoResponse.TopicPartitionLogInfo(topicId: topic.topicId)
+      for id in topic.partitions {
+        if count == Self.logInfoCountMax {
+          response.truncated = true
+          break
+        }
+        count += 1
+        answered.partitionLogInfo.append(Self.logInfo(topic.topicId, id, catalog))
+      }
+      if !answered.partitionLogInfo.isEmpty { response.topicPartitionLogInfoList.append(answered) }
+    }
+    context.respond(response)
+  }
+
+  private static func logInfo(
+    _ topic: KafkaUUID, _ id: Int32, _ catalog: Catalog<Env>
+  ) -> GetReplicaLogInfoResponse.PartitionLogInfo {
+    switch catalog.partition(.id(topic), PartitionID(id)) {
+    case .failure(let refusal):
+      // One that may be back in a moment is worth another question.
+      let canPass = catalog.topic(.id(topic))?.retriablePartitions.contains(PartitionID(id)) == true
+      return .init(partition: id, errorCode: canPass ? .notLeaderOrFollower : refusal.code)
+    case .success(let partition):
+      guard let info = partition.logInfo else { return .init(partition: id, errorCode: .kafkaStorageError) }
+      return .init(
+        partition: id, lastWrittenLeaderEpoch: info.lastEpoch.rawValue,
+        currentLeaderEpoch: catalog.image.topic(topic)?[PartitionID(id)]?.leaderEpoch.rawValue ?? -1, logEndOffset: info.end.rawValue,
+        errorCode: .none, highWatermark: info.highWatermark.rawValue, committedLeaderEpoch: info.committedEpoch.rawValue)
+    }
+  }
+}
+
+extension Partition {
+  /// Where this replica's log ends, whoever leads, and up to where it knows it to be committed; nil once its disk has failed.
+  var logInfo: (lastEpoch: LeaderEpoch, end: Offset, highWatermark: Offset, committedEpoch: LeaderEpoch)? {
+    let highWatermark = self.highWatermark
+    return self.state.withLock { state in
+      guard state.log.state == .online, !state.hasFailed else { return nil }
+      let committed = highWatermark > state.log.logStartOffset ? state.log.leaderEpochs.epoch(at: highWatermark + -1) : nil
+      return (Self.lastEpoch(state.log), state.log.logEndOffset, highWatermark, committed ?? .unknown)
+    }
+  }
+}

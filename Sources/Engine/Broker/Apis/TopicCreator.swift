@@ -1,0 +1,75 @@
+import Environment
+import Metadata
+import Model
+import Synchronization
+import Wire
+
+/// Has the controller create topics with this broker's settings: automatic ones, and the internal ones.
+final class TopicCreator<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let controllerClient: ControllerClient<Env>
+  private let forwarding: ForwardingManager<Env>
+  /// Topics whose rejection was logged.
+  private let logged = Mutex(ToldOnce<String>())
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, controllerClient: ControllerClient<Env>, forwarding: ForwardingManager<Env>) {
+    self.node = node
+    self.cache = cache
+    self.controllerClient = controllerClient
+    self.forwarding = forwarding
+  }
+
+  /// Forwards a request for an internal topic with this broker's settings. Returns false, without responding, for any other request.
+  func intercept(_ context: RequestContext<Env>, _ request: CreateTopicsRequest) -> Bool {
+    guard let completed = TopicCreationDefaults(config: self.node.config, staticConfig: self.node.staticConfig).completing(request) else {
+      return false
+    }
+    self.forwarding.forward(request, context, frame: context.frame(for: completed), timeoutMs: request.timeoutMs)
+    return true
+  }
+
+  /// Runs `body` once the topic is there, or with the reason why it cannot be made.
+  func with(_ topic: InternalTopic, _ body: @escaping @Sendable (ApiError?) -> Void) {
+    let name = topic.rawValue
+    if self.cache.catalog.image.topicID(name) != nil { return body(nil) }
+    self.createTopics([name]) { body($0[name]) }
+  }
+
+  /// Creates topics that a client asked for by name, with the broker's defaults. `answer` gets the names that could not be created and why.
+  func createTopicsAutomatically(_ names: [String], answer: @escaping @Sendable ([String: ErrorCode]) -> Void) {
+    self.createTopics(names) { problems in
+      // The client asks again where nobody has decided; the topic may be there by then.
+      answer(problems.mapValues { $0.code == .requestTimedOut ? .leaderNotAvailable : $0.code })
+    }
+  }
+
+  /// Creates topics that this broker itself needs, or its client. `answer` gets the names of those that are not there after it, and why.
+  private func createTopics(_ names: [String], answer: @escaping @Sendable ([String: ApiError]) -> Void) {
+    let (defaults, image) = (
+      TopicCreationDefaults(config: self.node.config, staticConfig: self.node.staticConfig), self.cache.catalog.image
+    )
+    let topics = names.map { defaults.automatic($0, in: image) }
+    self.controllerClient.askController(
+      CreateTopicsRequest(topics: topics, timeoutMs: Self.autoCreationTimeoutMs), timeout: .milliseconds(Int64(Self.autoCreationTimeoutMs)),
+      isUndecided: { $0.topics.contains { $0.errorCode == .notController } }
+    ) { result in
+      var problems: [String: ApiError] = [:]
+      switch result {
+      case .success(let response):
+        // Somebody else made it meanwhile: it is there, and that is what was asked for.
+        for topic in response.topics where topic.errorCode != .none && topic.errorCode != .topicAlreadyExists {
+          problems[topic.name] = ApiError(topic.errorCode, topic.errorMessage)
+          // Clients retry COORDINATOR_NOT_AVAILABLE silently, so the log must name the cause.
+          if TopicName.isInternal(topic.name), self.logged.withLock({ $0.isNews(topic.name, now: self.node.environment.now()) }) {
+            self.node.events.record(.configWarning("cannot create an internal topic: \(topic.errorMessage ?? "\(topic.errorCode)")"))
+          }
+        }
+      case .failure(let error): for topic in topics { problems[topic.name] = error }
+      }
+      answer(problems)
+    }
+  }
+
+  private static var autoCreationTimeoutMs: Int32 { 10_000 }
+}

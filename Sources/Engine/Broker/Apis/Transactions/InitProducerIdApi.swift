@@ -1,0 +1,53 @@
+import Environment
+import Model
+import Transactions
+import Wire
+
+/// InitProducerId (KIP-98, KIP-360): ids for idempotent producers, from blocks that the controller gives out. Those with transactions have
+/// theirs from the coordinator of their transactional id.
+final class InitProducerIdApi<Env: Environment>: Sendable {
+  private let producerIDs: ProducerIDBlock<Env>
+  private let transactions: TransactionCoordinators<Env>
+
+  init(producerIDs: ProducerIDBlock<Env>, transactions: TransactionCoordinators<Env>) {
+    self.producerIDs = producerIDs
+    self.transactions = transactions
+  }
+
+  func handleInitProducerId(_ context: RequestContext<Env>, _ request: InitProducerIdRequest) {
+    if (request.producerId == -1) != (request.producerEpoch == -1) || !TransactionCoordinators<Env>.isUsable(request.transactionalId) {
+      return context.respond(InitProducerIdResponse(errorCode: .invalidRequest, producerEpoch: -1))
+    }
+    self.producerIDs.take { result in
+      switch result {
+      case .success(let id):
+        if let transactionalID = request.transactionalId { return self.begin(transactionalID, request, id, context) }
+        context.respond(InitProducerIdResponse(producerId: id.rawValue, producerEpoch: 0))
+      case .failure:
+        // What the controller has against this broker is nothing to the client. It tries again on this code, as it does while Kafka's
+        // brokers wait for a block.
+        context.respond(InitProducerIdResponse(errorCode: .coordinatorLoadInProgress, producerEpoch: -1))
+      }
+    }
+  }
+
+  private func begin(
+    _ transactionalID: String, _ request: InitProducerIdRequest, _ freshID: ProducerID, _ context: RequestContext<Env>
+  ) {
+    let expected = request.producerId < 0 ? nil : (ProducerID(request.producerId), ProducerEpoch(request.producerEpoch))
+    let begin = BeginProducer(
+      transactionalID: transactionalID, timeout: .milliseconds(Int64(request.transactionTimeoutMs)), expected: expected, freshID: freshID)
+    self.transactions.askTransactions(transactionalID, .begin(begin)) { answer in
+      let producer = answer.producerResult
+      context.respond(
+        InitProducerIdResponse(
+          errorCode: producer.error.forProducer(knowsFencing: context.version >= 4), producerId: producer.producerID.rawValue,
+          producerEpoch: producer.epoch.rawValue))
+    }
+  }
+}
+
+extension ErrorCode {
+  /// Older clients know no PRODUCER_FENCED (KIP-588).
+  func forProducer(knowsFencing: Bool) -> ErrorCode { self == .producerFenced && !knowsFencing ? .invalidProducerEpoch : self }
+}

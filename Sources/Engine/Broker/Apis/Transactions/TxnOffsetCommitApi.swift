@@ -1,0 +1,82 @@
+import Environment
+import Metadata
+import Model
+import Transactions
+import Wire
+
+/// TxnOffsetCommit (KIP-98, KIP-447): how far a group has read counts when the transaction is committed that came of it.
+final class TxnOffsetCommitApi<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let groups: GroupCoordinators<Env>
+  private let verifier: TransactionVerifier<Env>
+  private let committedOffsets: CommittedOffsetApis<Env>
+
+  init(
+    node: NodeContext<Env>, cache: MetadataCache<Env>, groups: GroupCoordinators<Env>, verifier: TransactionVerifier<Env>,
+    committedOffsets: CommittedOffsetApis<Env>
+  ) {
+    self.node = node
+    self.cache = cache
+    self.groups = groups
+    self.verifier = verifier
+    self.committedOffsets = committedOffsets
+  }
+
+  func handleTxnOffsetCommit(_ context: RequestContext<Env>, _ request: TxnOffsetCommitRequest) {
+    guard !request.transactionalId.isEmpty, TransactionCoordinators<Env>.isUsable(request.transactionalId) else {
+      return context.respond(request.refusal(.invalidRequest, message: nil, version: context.version))
+    }
+    let claim = ProducerClaim(
+      transactionalID: request.transactionalId, producerID: ProducerID(request.producerId), epoch: ProducerEpoch(request.producerEpoch))
+    @Sendable func commit(_ proof: TransactionProof) {
+      let writer = TransactionalWriter(producerID: claim.producerID, epoch: claim.epoch, proof: proof)
+      let offsets = OffsetCommitRequest(
+        groupId: request.groupId, generationIdOrMemberEpoch: request.generationId, memberId: request.memberId,
+        groupInstanceId: request.groupInstanceId,
+        topics: request.topics.map { topic in
+          .init(
+            name: topic.name,
+            partitions: topic.partitions.map {
+              .init(
+                partitionIndex: $0.partitionIndex, committedOffset: $0.committedOffset, committedLeaderEpoch: $0.committedLeaderEpoch,
+                committedMetadata: $0.committedMetadata)
+            })
+        })
+      self.committedOffsets.commit(offsets, byID: false, knowsMissingGroups: false, as: writer) { response in
+        context.respond(
+          TxnOffsetCommitResponse(
+            topics: response.topics.map { topic in
+              .init(
+                name: topic.name,
+                partitions: topic.partitions.map { partition in
+                  // Producers do not know the code, but what it means to them.
+                  let code: ErrorCode = partition.errorCode == .staleMemberEpoch ? .illegalGeneration : partition.errorCode
+                  return .init(partitionIndex: partition.partitionIndex, errorCode: code)
+                })
+            }))
+      }
+    }
+    // The group's partition takes part in the transaction, and is verified as any is.
+    guard let id = self.cache.offsetsPartition(of: request.groupId), let partition = self.groups[id]?.partition,
+      let verification = partition.verification(of: claim.producerID, claim.epoch)
+    else { return commit(.unasked) }
+    let adds = context.version >= 5
+    if !adds, !self.node.config.transactions.verifiesPartitions { return commit(.waived) }
+    self.verifier.verify(claim, [partition.topicPartition], adds: adds) { error, missing in
+      let code = error == .none && !missing.isEmpty ? ErrorCode.transactionAbortable : error
+      if code == .none { return commit(.verified(verification)) }
+      context.respond(request.refusal(Self.code(ofCommitFor: code, context.version), message: nil, version: context.version))
+    }
+  }
+
+  private static func code(ofCommitFor code: ErrorCode, _ version: Int16) -> ErrorCode {
+    switch code {
+    case .concurrentTransactions: version >= 5 ? code : .coordinatorLoadInProgress
+    case .networkException, .coordinatorNotAvailable, .notCoordinator: .coordinatorLoadInProgress
+    case .producerFenced: .invalidProducerEpoch
+    case .transactionAbortable: version >= 4 ? code : .invalidTxnState
+    default: code
+    }
+  }
+}

@@ -1,0 +1,47 @@
+import Base
+import Controller
+import Environment
+import Metadata
+import Model
+import Wire
+
+/// BrokerHeartbeat (KIP-631): a broker says that it is alive, and what it wants.
+final class BrokerHeartbeatApi<Env: Environment>: Sendable {
+  private let controller: ControllerDriver<Env>
+  private let rejector: RequestRejector<Env>
+  private let heartbeatConnections = HeartbeatConnections<Env>()
+
+  init(controller: ControllerDriver<Env>, rejector: RequestRejector<Env>) {
+    self.controller = controller
+    self.rejector = rejector
+  }
+
+  func handleBrokerHeartbeat(_ context: RequestContext<Env>, _ request: BrokerHeartbeatRequest) {
+    let heartbeat = Metadata.BrokerHeartbeat(
+      nodeID: NodeID(request.brokerId), epoch: BrokerEpoch(request.brokerEpoch), metadataOffset: Offset(request.currentMetadataOffset),
+      wantsFence: request.wantFence, wantsShutdown: request.wantShutDown, offlineDirectories: request.offlineLogDirs,
+      fullDirectories: request.fullLogDirs)
+    // Before the answer, so that it is known when the connection ends. Who only claims to be that broker is left out.
+    if self.controller.image.broker(heartbeat.nodeID)?.epoch == heartbeat.epoch {
+      self.heartbeatConnections.heard(heartbeat.nodeID, by: context.client)
+    }
+    self.controller.heartbeat(heartbeat) { result in
+      switch result {
+      case .success(let outcome):
+        self.rejector.note(.none, request.brokerId, context)
+        context.respond(
+          BrokerHeartbeatResponse(
+            errorCode: .none, isCaughtUp: outcome.answer.isCaughtUp, isFenced: outcome.answer.isFenced,
+            shouldShutDown: outcome.answer.shouldShutDown,
+            sessionTimeoutMs: Int32(clamping: outcome.session.wholeMilliseconds),
+            catchUpOffset: (outcome.answer.catchUpOffset ?? .unknown).rawValue))
+      case .failure(let error):
+        self.rejector.note(error.code, request.brokerId, context)
+        context.respond(BrokerHeartbeatResponse(errorCode: error.code))
+      }
+    }
+  }
+
+  /// If a broker sent its heartbeats on this connection, the controller probes it. This starts a fast failover.
+  func disconnected(_ client: ClientContext) { self.heartbeatConnections.ended(client, self.controller) }
+}

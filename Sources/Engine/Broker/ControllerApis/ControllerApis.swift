@@ -1,0 +1,56 @@
+import Controller
+import Environment
+import NIOCore
+import Wire
+
+/// The handlers of the controller listeners. `RouteTable` says which one serves which API.
+final class ControllerApis<Env: Environment>: Sendable {
+  let common: CommonApis<Env>
+  let raft: RaftApis<Env>
+  let quorumAdmin: QuorumAdminApis<Env>
+  let heartbeats: BrokerHeartbeatApi<Env>
+  let registrations: RegistrationApis<Env>
+  let replicaState: ReplicaStateApis<Env>
+  let partitionAdmin: PartitionAdminApis<Env>
+  let topics: TopicApis<Env>
+  let alterConfigs: AlterConfigsApis<Env>
+  let features: UpdateFeaturesApi<Env>
+  let cluster: DescribeClusterApi<Env>
+  private let envelopes: EnvelopeApi<Env>
+  private let metadata: MetadataSubscription
+
+  init(
+    node: NodeContext<Env>, cache: MetadataCache<Env>, controller: ControllerDriver<Env>, metadata: MetadataSubscription,
+    common: CommonApis<Env>
+  ) {
+    (self.common, self.metadata) = (common, metadata)
+    let (quorum, rejector) = (controller.quorum, common.rejector)
+    let decisions = ControllerDecisions(node: node, controller: controller)
+    self.raft = RaftApis(node: node, quorum: quorum, rejector: rejector, metadataLog: common.metadataLog)
+    self.quorumAdmin = QuorumAdminApis(node: node, quorum: quorum, rejector: rejector, decisions: decisions)
+    self.heartbeats = BrokerHeartbeatApi(controller: controller, rejector: rejector)
+    self.registrations = RegistrationApis(controller: controller, rejector: rejector, decisions: decisions)
+    self.replicaState = ReplicaStateApis(rejector: rejector, decisions: decisions)
+    self.partitionAdmin = PartitionAdminApis(controller: controller, decisions: decisions)
+    self.topics = TopicApis(decisions: decisions)
+    self.alterConfigs = AlterConfigsApis(loggers: common.loggers, decisions: decisions)
+    self.features = UpdateFeaturesApi(quorum: quorum, decisions: decisions)
+    self.cluster = DescribeClusterApi(node: node, cache: cache, controller: controller, fetchers: nil)
+    self.envelopes = EnvelopeApi(controller: controller, routes: common.routes)
+  }
+
+  func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply<Env.Disk.File>) {
+    self.common.router.route(frame, from: client, reply: reply) { route, context, body throws(WireError) in
+      try route.dispatch(to: self, context, body: body, frame: frame)
+    }
+  }
+
+  func handleEnvelope(_ context: RequestContext<Env>, _ request: EnvelopeRequest) {
+    self.envelopes.handleEnvelope(context, request) { self.handle($0, from: context.client, reply: $1) }
+  }
+
+  func handleDescribeConfigs(_ context: RequestContext<Env>, _ request: DescribeConfigsRequest) {
+    // A client sees the change that it has just made.
+    self.metadata.afterChanges { self.common.configs.handleDescribeConfigs(context, request) }
+  }
+}

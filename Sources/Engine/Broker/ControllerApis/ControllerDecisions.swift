@@ -1,0 +1,48 @@
+import Controller
+import Environment
+import Metadata
+import Model
+
+/// Submits requests to this node's controller, each with a deadline.
+final class ControllerDecisions<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let controller: ControllerDriver<Env>
+
+  init(node: NodeContext<Env>, controller: ControllerDriver<Env>) {
+    self.node = node
+    self.controller = controller
+  }
+
+  /// What brokers and controllers ask of the active controller carries no time of its own.
+  var controlTimeoutMs: Int32 { 30_000 }
+
+  /// Has this node's controller decide `request`, and answers with what became of it, at the latest after `timeout`.
+  func decide<Request: ControllerRequest>(
+    _ request: Request, for context: RequestContext<Env>, timeoutMs: Int32,
+    answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
+  ) {
+    let call = self.operation(for: context, timeoutMs: timeoutMs, answer)
+    self.controller.submit(request) { call.complete($0) }
+  }
+
+  /// Like `decide`, but a broker's retry of a forwarded request gets the outcome of the attempt that took effect.
+  func decideOnce<Request: RetriableRequest>(
+    _ request: Request, for context: RequestContext<Env>, timeoutMs: Int32,
+    answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
+  ) {
+    self.decide(Deduplicated(request, id: context.requestID), for: context, timeoutMs: timeoutMs, answer: answer)
+  }
+
+  /// An operation for the controller to complete. It fails with REQUEST_TIMED_OUT after `timeoutMs`.
+  func operation<Value: Sendable>(
+    for context: RequestContext<Env>, timeoutMs: Int32, _ completion: @escaping @Sendable (Result<Value, ApiError>) -> Void
+  ) -> DelayedOperation<Env, Result<Value, ApiError>> {
+    let timedOut = ApiError(.requestTimedOut, "Timed out waiting for the controller. The request may still take effect.")
+    let operation = DelayedOperation<Env, Result<Value, ApiError>>(timeoutResult: .failure(timedOut)) { result in
+      if case .failure(let error) = result { context.noteNotController(error) }
+      completion(result)
+    }
+    operation.expire(after: .milliseconds(Int64(max(0, timeoutMs))), on: self.node)
+    return operation
+  }
+}

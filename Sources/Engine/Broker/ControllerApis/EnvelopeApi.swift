@@ -1,0 +1,44 @@
+import Controller
+import Environment
+import Model
+import NIOCore
+import Wire
+
+/// Envelope (KIP-590): unwraps a forwarded request, runs it through `dispatch` and wraps its response.
+final class EnvelopeApi<Env: Environment>: Sendable {
+  private let controller: ControllerDriver<Env>
+  private let routes: RouteTable<Env>
+
+  init(controller: ControllerDriver<Env>, routes: RouteTable<Env>) {
+    self.controller = controller
+    self.routes = routes
+  }
+
+  /// A request that a broker passes on for its client.
+  func handleEnvelope(_ context: RequestContext<Env>, _ request: EnvelopeRequest, dispatch: (ByteBuffer, Reply<Env.Disk.File>) -> Void) {
+    guard request.requestPrincipal != nil else {
+      return context.respond(EnvelopeResponse(errorCode: .principalDeserializationFailure))
+    }
+    var reader = WireReader(request.requestData)
+    reader.stringByteCountMax = WireReader.requestStringByteCountMax
+    guard let header = try? RequestHeader(from: &reader), let key = ApiKey(rawValue: header.apiKey) else {
+      return context.respond(EnvelopeResponse(errorCode: .invalidRequest))
+    }
+    // An envelope in an envelope, or what brokers serve themselves.
+    guard let entry = self.routes[key.rawValue], entry.isForwarded else {
+      return context.respond(EnvelopeResponse(errorCode: .invalidRequest))
+    }
+    guard entry.versions.contains(header.apiVersion) else {
+      return context.respond(EnvelopeResponse(errorCode: .unsupportedVersion))
+    }
+    if !self.controller.isActive { return context.respond(EnvelopeResponse(errorCode: .notController)) }
+    let sink = CapturedReply<Env.Disk.File>(requestID: request.requestId) { outcome in
+      switch outcome {
+      case .frame(let bytes): context.respond(EnvelopeResponse(responseData: bytes, errorCode: .none))
+      case .notController: context.respond(EnvelopeResponse(errorCode: .notController))
+      case .refused: context.respond(EnvelopeResponse(errorCode: .invalidRequest))
+      }
+    }
+    dispatch(request.requestData, Reply(sink: sink, slot: 0))
+  }
+}

@@ -1,0 +1,111 @@
+import Controller
+import Environment
+import Metadata
+import Model
+import Wire
+
+/// An administrator's changes to leaders and replica assignments.
+final class PartitionAdminApis<Env: Environment>: Sendable {
+  private let controller: ControllerDriver<Env>
+  private let decisions: ControllerDecisions<Env>
+
+  init(controller: ControllerDriver<Env>, decisions: ControllerDecisions<Env>) {
+    self.controller = controller
+    self.decisions = decisions
+  }
+
+  /// ElectLeaders (KIP-460, KIP-183): leaders at an administrator's wish.
+  func handleElectLeaders(_ context: RequestContext<Env>, _ request: ElectLeadersRequest) {
+    let topics = request.topicPartitions?.map { topic in
+      ElectLeaders.Topic(topic.topic, topic.partitions.map { PartitionID($0) })
+    }
+    let call = self.decisions.operation(for: context, timeoutMs: request.timeoutMs) {
+      (result: Result<[ElectLeaders.PartitionResult], ApiError>) in
+      switch result {
+      case .failure(let error):
+        context.respond(request.refusal(error.code, message: error.message, version: context.version))
+      case .success(let results):
+        // The controller can be deposed while an unclean election waits for the replicas.
+        for case .refused(let error) in results.map({ $0.outcome }) { context.noteNotController(error) }
+        context.respond(Self.electLeadersResponse(results))
+      }
+    }
+    // Version 0 knows preferred elections only.
+    let type = context.version >= 1 ? request.electionType : ElectLeaders.ElectionType.preferred.rawValue
+    self.controller.elect(ElectLeaders(electionType: type, topics), id: context.requestID) { call.complete($0) }
+  }
+
+  private static func electLeadersResponse(_ results: [ElectLeaders.PartitionResult]) -> ElectLeadersResponse {
+    var response = ElectLeadersResponse()
+    for result in results {
+      var partition = ElectLeadersResponse.PartitionResult(partitionId: result.partition.rawValue)
+      switch result.outcome {
+      case .elected: partition.errorCode = .none
+      case .refused(let error): (partition.errorCode, partition.errorMessage) = (error.code, error.message)
+      // The replicas were asked, and nobody could be elected.
+      case .needsLogEnds: partition.errorCode = .eligibleLeadersNotAvailable
+      }
+      if response.replicaElectionResults.last?.topic != result.topic {
+        response.replicaElectionResults.append(.init(topic: result.topic))
+      }
+      response.replicaElectionResults[response.replicaElectionResults.count - 1].partitionResult.append(partition)
+    }
+    return response
+  }
+
+  /// AlterPartitionReassignments and ListPartitionReassignments (KIP-455).
+  func handleAlterPartitionReassignments(_ context: RequestContext<Env>, _ request: AlterPartitionReassignmentsRequest) {
+    let partitions = request.topics.flatMap { topic in
+      topic.partitions.map { partition in
+        AlterPartitionReassignments.Partition(
+          topic.name, PartitionID(partition.partitionIndex), partition.replicas.map { $0.map { NodeID($0) } })
+      }
+    }
+    let decision = AlterPartitionReassignments(partitions, allowsOtherFactor: request.allowReplicationFactorChange)
+    self.decisions.decideOnce(decision, for: context, timeoutMs: request.timeoutMs) { result in
+      switch result {
+      case .failure(let error):
+        context.respond(request.refusal(error.code, message: error.message, version: context.version))
+      case .success(let results):
+        var next = results.makeIterator()
+        var response = AlterPartitionReassignmentsResponse(errorMessage: nil)
+        response.allowReplicationFactorChange = request.allowReplicationFactorChange
+        response.responses = request.topics.map { topic in
+          .init(
+            name: topic.name,
+            partitions: topic.partitions.map {
+              let error = next.next()?.error
+              return .init(partitionIndex: $0.partitionIndex, errorCode: error?.code ?? .none, errorMessage: error?.message)
+            })
+        }
+        context.respond(response)
+      }
+    }
+  }
+
+  func handleListPartitionReassignments(_ context: RequestContext<Env>, _ request: ListPartitionReassignmentsRequest) {
+    let query = ListPartitionReassignments(
+      request.topics?.map { topic in .init(topic.name, topic.partitionIndexes.map { PartitionID($0) }) })
+    let call = self.decisions.operation(for: context, timeoutMs: request.timeoutMs) {
+      (result: Result<[ListPartitionReassignments.Ongoing], ApiError>) in
+      switch result {
+      case .failure(let error):
+        context.respond(request.refusal(error.code, message: error.message, version: context.version))
+      case .success(let ongoing): context.respond(Self.reassignments(ongoing))
+      }
+    }
+    self.controller.read({ query.answer(from: $0) }) { call.complete($0) }
+  }
+
+  private static func reassignments(_ ongoing: [ListPartitionReassignments.Ongoing]) -> ListPartitionReassignmentsResponse {
+    var response = ListPartitionReassignmentsResponse(errorMessage: nil)
+    for partition in ongoing {
+      if response.topics.last?.name != partition.topic { response.topics.append(.init(name: partition.topic)) }
+      response.topics[response.topics.count - 1].partitions.append(
+        .init(
+          partitionIndex: partition.partition.rawValue, replicas: partition.replicas.map { $0.rawValue },
+          addingReplicas: partition.addingReplicas.map { $0.rawValue }, removingReplicas: partition.removingReplicas.map { $0.rawValue }))
+    }
+    return response
+  }
+}

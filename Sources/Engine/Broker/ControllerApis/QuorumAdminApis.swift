@@ -1,0 +1,108 @@
+import Base
+import Controller
+import Environment
+import Metadata
+import Model
+import Raft
+import Wire
+
+/// Describes the controller quorum and changes its voters.
+final class QuorumAdminApis<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let quorum: RaftDriver<Env>
+  private let rejector: RequestRejector<Env>
+  private let decisions: ControllerDecisions<Env>
+
+  init(node: NodeContext<Env>, quorum: RaftDriver<Env>, rejector: RequestRejector<Env>, decisions: ControllerDecisions<Env>) {
+    self.node = node
+    self.quorum = quorum
+    self.rejector = rejector
+    self.decisions = decisions
+  }
+
+  /// DescribeQuorum (KIP-836): how far each replica of the metadata log has come, by its leader.
+  func handleDescribeQuorum(_ context: RequestContext<Env>, _ request: DescribeQuorumRequest) {
+    guard request.topics.count == 1, request.topics[0].topicName == TopicName.clusterMetadata, request.topics[0].partitions.count == 1,
+      request.topics[0].partitions[0].partitionIndex == 0
+    else {
+      return context.respond(request.refusal(.unknownTopicOrPartition, message: nil, version: context.version))
+    }
+    let now = self.node.environment.now()
+    let machine = self.quorum.machine
+    guard let quorum = machine.describe(at: now) else {
+      context.noteNotController(ApiError(.notController))
+      return context.respond(self.describeQuorum(.notLeaderOrFollower))
+    }
+    let wall = self.node.environment.wallClock()
+    func state(_ progress: ReplicaProgress) -> DescribeQuorumResponse.ReplicaState {
+      func timestamp(_ instant: Instant?) -> Int64 { instant.map { wall.rawValue - (now - $0).wholeMilliseconds } ?? -1 }
+      return .init(
+        replicaId: progress.replica.node.rawValue, replicaDirectoryId: progress.replica.directory,
+        logEndOffset: progress.endIndex?.rawValue ?? -1, lastFetchTimestamp: progress.hasFetched ? timestamp(progress.lastHeard) : -1,
+        lastCaughtUpTimestamp: timestamp(progress.lastCaughtUp))
+    }
+    var response = self.describeQuorum(.none)
+    response.topics[0].partitions[0].leaderId = quorum.leader.rawValue
+    response.topics[0].partitions[0].leaderEpoch = quorum.term.rawValue
+    response.topics[0].partitions[0].highWatermark = quorum.highWatermark.rawValue
+    response.topics[0].partitions[0].currentVoters = quorum.voters.map(state)
+    response.topics[0].partitions[0].observers = quorum.observers.map(state)
+    response.nodes = machine.log.voters.voters.map { voter in
+      .init(
+        nodeId: voter.key.node.rawValue,
+        listeners: voter.endpoints.map { .init(name: $0.listener, host: $0.address.host, port: $0.address.port) })
+    }
+    context.respond(response)
+  }
+
+  private func describeQuorum(_ error: ErrorCode) -> DescribeQuorumResponse {
+    var response = DescribeQuorumResponse(errorCode: .none, errorMessage: nil)
+    response.topics = [
+      .init(
+        topicName: TopicName.clusterMetadata,
+        partitions: [.init(partitionIndex: 0, errorCode: error, errorMessage: nil, leaderId: -1, leaderEpoch: -1, highWatermark: -1)])
+    ]
+    return response
+  }
+
+  /// AddRaftVoter and RemoveRaftVoter (KIP-853).
+  func handleAddRaftVoter(_ context: RequestContext<Env>, _ request: AddRaftVoterRequest) {
+    self.changeVoter(
+      ReplicaKey(NodeID(request.voterId), request.voterDirectoryId), adds: true, context,
+      change: { done in self.quorum.serve(request) { done($0.errorCode) } },
+      respond: { context.respond(AddRaftVoterResponse(errorCode: $0)) })
+  }
+
+  func handleRemoveRaftVoter(_ context: RequestContext<Env>, _ request: RemoveRaftVoterRequest) {
+    self.changeVoter(
+      ReplicaKey(NodeID(request.voterId), request.voterDirectoryId), adds: false, context,
+      change: { done in self.quorum.serve(request) { done($0.errorCode) } },
+      respond: { context.respond(RemoveRaftVoterResponse(errorCode: $0)) })
+  }
+
+  /// A forwarded request succeeds if the change was needed when it first arrived and is committed now.
+  private func changeVoter(
+    _ voter: ReplicaKey, adds: Bool, _ context: RequestContext<Env>,
+    change: @escaping @Sendable (@escaping @Sendable (ErrorCode) -> Void) -> Void, respond: @escaping @Sendable (ErrorCode) -> Void
+  ) {
+    let finish: @Sendable (ErrorCode) -> Void = { code in
+      self.rejector.note(code, voter.node.rawValue, context)
+      respond(code)
+    }
+    if context.requestID == .zero { return change(finish) }
+    let isInEffect: @Sendable () -> Bool = { self.quorum.machine.log.voters.contains(voter) == adds }
+    let begin = BeginVoterChange(voter: voter.node, isNeeded: !isInEffect())
+    self.decisions.decideOnce(begin, for: context, timeoutMs: self.decisions.controlTimeoutMs) { result in
+      switch result {
+      case .failure(let error): finish(error.code)
+      case .success(let wasNeeded):
+        change { code in
+          if code == .notLeaderOrFollower { context.noteNotController(ApiError(.notController)) }
+          // The quorum returns these two errors only when its voter set is committed.
+          let isRepeated = code == (adds ? .duplicateVoter : .voterNotFound) && wasNeeded && isInEffect()
+          finish(isRepeated ? .none : code)
+        }
+      }
+    }
+  }
+}

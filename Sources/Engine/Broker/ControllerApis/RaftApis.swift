@@ -1,0 +1,75 @@
+import Controller
+import Environment
+import Metadata
+import Model
+import Wire
+
+/// The requests of the quorum's replicas: `RaftMachine` answers them, with Kafka's errors.
+final class RaftApis<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let quorum: RaftDriver<Env>
+  private let rejector: RequestRejector<Env>
+  private let metadataLog: MetadataLogApis<Env>
+
+  init(node: NodeContext<Env>, quorum: RaftDriver<Env>, rejector: RequestRejector<Env>, metadataLog: MetadataLogApis<Env>) {
+    self.node = node
+    self.quorum = quorum
+    self.rejector = rejector
+    self.metadataLog = metadataLog
+  }
+
+  func handleFetch(_ context: RequestContext<Env>, _ request: FetchRequest) {
+    guard request.concernsMetadataLog else {
+      // The only one there is here.
+      return context.respond(FetchResponse(errorCode: .invalidRequest))
+    }
+    let replica = context.version >= 15 ? request.replicaState.replicaId : request.replicaId
+    // Replicas that look for the leader do not say who they are either, but to which cluster they belong.
+    if replica < 0, request.clusterId == nil, let fetch = MetadataFetch(request, bytesMax: self.node.config.fetchBytesMax) {
+      return self.metadataLog.handleMetadataFetch(context, fetch)
+    }
+    self.quorum.serve(request, version: context.version) { response in
+      self.rejector.note(response.errorCode, response.responses.first?.partitions.first?.errorCode, replica, context)
+      context.respond(response)
+    }
+  }
+
+  func handleVote(_ context: RequestContext<Env>, _ request: VoteRequest) {
+    let sender = request.topics.first?.partitions.first?.replicaId ?? -1
+    self.quorum.serve(request) { response in
+      self.rejector.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, sender, context)
+      context.respond(response)
+    }
+  }
+
+  func handleBeginQuorumEpoch(_ context: RequestContext<Env>, _ request: BeginQuorumEpochRequest) {
+    let sender = request.topics.first?.partitions.first?.leaderId ?? -1
+    self.quorum.serve(request) { response in
+      self.rejector.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, sender, context)
+      context.respond(response)
+    }
+  }
+
+  func handleEndQuorumEpoch(_ context: RequestContext<Env>, _ request: EndQuorumEpochRequest) {
+    let sender = request.topics.first?.partitions.first?.leaderId ?? -1
+    self.quorum.serve(request) { response in
+      self.rejector.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, sender, context)
+      context.respond(response)
+    }
+  }
+
+  func handleFetchSnapshot(_ context: RequestContext<Env>, _ request: FetchSnapshotRequest) {
+    if request.replicaId < 0, request.clusterId == nil { return self.metadataLog.handleSnapshotFetch(context, request) }
+    self.quorum.serve(request) { response in
+      self.rejector.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, request.replicaId, context)
+      context.respond(response)
+    }
+  }
+
+  func handleUpdateRaftVoter(_ context: RequestContext<Env>, _ request: UpdateRaftVoterRequest) {
+    self.quorum.serve(request) {
+      self.rejector.note($0.errorCode, request.voterId, context)
+      context.respond($0)
+    }
+  }
+}

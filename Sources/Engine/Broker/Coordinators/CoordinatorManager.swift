@@ -1,0 +1,54 @@
+import Environment
+import Metadata
+
+/// Owns a broker's group and transaction coordinators, and their connections to other brokers.
+final class CoordinatorManager<Env: Environment>: Sendable {
+  let groups: GroupCoordinators<Env>
+  let transactions: TransactionCoordinators<Env>
+  let markerWriter: TransactionMarkerWriter<Env>
+  let verifier: TransactionVerifier<Env>
+  /// Separate connections: responses come in request order, and a marker takes as long as a commit.
+  let markerPeers: BrokerPeers<Env>
+  let verificationPeers: BrokerPeers<Env>
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>) {
+    self.markerPeers = BrokerPeers("markers", config: node.config, environment: node.environment)
+    self.verificationPeers = BrokerPeers("transactions", config: node.config, environment: node.environment)
+    self.groups = GroupCoordinators(node: node, cache: cache)
+    self.markerWriter = TransactionMarkerWriter(node: node, cache: cache, groups: self.groups)
+    self.transactions = TransactionCoordinators(node: node, cache: cache, markerWriter: self.markerWriter, markerPeers: self.markerPeers)
+    self.verifier = TransactionVerifier(
+      node: node, cache: cache, transactions: self.transactions, verificationPeers: self.verificationPeers)
+  }
+
+  /// Starts the coordinators of the partitions that were loaded at startup.
+  func start(_ image: MetadataImage) {
+    self.groups.topicsChanged(image)
+    self.groups.followGroups()
+    self.transactions.followTransactions()
+  }
+
+  /// Loads or unloads coordinators if one of `topics`, whose partitions changed, is theirs.
+  func partitionsChanged(of topics: [String]) {
+    if topics.contains(InternalTopic.offsets.rawValue) { self.groups.followGroups() }
+    if topics.contains(InternalTopic.transactions.rawValue) { self.transactions.followTransactions() }
+  }
+
+  /// Closes the connections to brokers that were fenced or restarted.
+  func applyBrokerChanges(_ update: MetadataUpdate) {
+    for peers in [self.markerPeers, self.verificationPeers] {
+      peers.follow(update.delta.changedBrokers, from: update.previous, to: update.image)
+    }
+  }
+
+  func closeConnections() {
+    self.markerPeers.close()
+    self.verificationPeers.close()
+  }
+
+  /// Fails the requests that still wait, after the partitions are closed.
+  func resign() {
+    self.groups.leadersChanged()
+    self.transactions.leadersChanged()
+  }
+}

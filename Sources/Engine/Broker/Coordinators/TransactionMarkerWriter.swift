@@ -1,0 +1,78 @@
+import Environment
+import Metadata
+import Model
+import Peers
+import Wire
+
+/// WriteTxnMarkers: a transaction's coordinator, or who ends a transaction that none knows of, has partitions told how it ended.
+final class TransactionMarkerWriter<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let groups: GroupCoordinators<Env>
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, groups: GroupCoordinators<Env>) {
+    self.node = node
+    self.cache = cache
+    self.groups = groups
+  }
+
+  func handleWriteTxnMarkers(_ context: RequestContext<Env>, _ request: WriteTxnMarkersRequest) {
+    var ends: [(TransactionMarker, TopicPartition)] = []
+    for marker in request.markers {
+      let end = TransactionMarker(
+        producerID: ProducerID(marker.producerId), producerEpoch: ProducerEpoch(marker.producerEpoch), isCommit: marker.transactionResult,
+        coordinatorEpoch: marker.coordinatorEpoch, transactionVersion: marker.transactionVersion)
+      for topic in marker.topics { ends += topic.partitionIndexes.map { (end, TopicPartition(topic.name, PartitionID($0))) } }
+    }
+    self.end(ends) { codes in
+      var codes = codes[...]
+      context.respond(
+        WriteTxnMarkersResponse(
+          markers: request.markers.map { marker in
+            .init(
+              producerId: marker.producerId,
+              topics: marker.topics.map { topic in
+                .init(
+                  name: topic.name,
+                  partitions: topic.partitionIndexes.map { .init(partitionIndex: $0, errorCode: codes.popFirst() ?? .unknownServerError) })
+              })
+          }))
+    }
+  }
+
+  /// Writes markers to partitions that this broker leads. `done` gets a code for each once they are committed, in their order.
+  func end(_ ends: [(TransactionMarker, TopicPartition)], _ done: @escaping @Sendable ([ErrorCode]) -> Void) {
+    let collector = ResponseCollector<ErrorCode>(count: ends.count, done)
+    let catalog = self.cache.catalog
+    for (place, (marker, name)) in ends.enumerated() {
+      guard marker.producerID.rawValue >= 0, marker.producerEpoch.rawValue >= 0 else {
+        collector.note(.invalidRequest, at: place)
+        continue
+      }
+      if name.topic == InternalTopic.offsets.rawValue {
+        // What groups have committed in the transaction counts from now on, or never.
+        guard let coordinator = self.groups[name.partition] else {
+          collector.note(.notLeaderOrFollower, at: place)
+          continue
+        }
+        coordinator.end(marker) { collector.note($0 == .notCoordinator ? .notLeaderOrFollower : $0, at: place) }
+        continue
+      }
+      if TopicName.isInternal(name.topic) {
+        collector.note(.invalidTopicException, at: place)
+        continue
+      }
+      switch catalog.partition(.name(name.topic), name.partition) {
+      case .failure(let refusal): collector.note(refusal.code, at: place)
+      case .success(let partition):
+        let (result, effects) = partition.end(marker)
+        partition.carryOut(effects)
+        switch result {
+        case .failure(let refusal): collector.note(refusal.code, at: place)
+        case .success where self.node.environment.makes(.countsMarkersEarly): collector.note(.none, at: place)
+        case .success(let end): partition.awaitCommit(.commit(CommitWait { collector.note($0, at: place) }), end)
+        }
+      }
+    }
+  }
+}

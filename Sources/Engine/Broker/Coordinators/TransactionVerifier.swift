@@ -1,0 +1,81 @@
+import Base
+import Environment
+import Metadata
+import Model
+import Peers
+import Transactions
+import Wire
+
+/// Checks with a transaction's coordinator that partitions belong to the transaction, or adds them (KIP-890).
+final class TransactionVerifier<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let transactions: TransactionCoordinators<Env>
+  private let verificationPeers: BrokerPeers<Env>
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, transactions: TransactionCoordinators<Env>, verificationPeers: BrokerPeers<Env>) {
+    self.node = node
+    self.cache = cache
+    self.transactions = transactions
+    self.verificationPeers = verificationPeers
+  }
+
+  /// How long a leader waits for the coordinator's answer.
+  private static var verificationTimeout: Duration { .seconds(5) }
+
+  /// How long it waits for the transaction before to be completed.
+  private static var completionPatience: Duration { .milliseconds(500) }
+
+  /// Asks the transaction's coordinator, wherever it is, whether the partitions take part.
+  ///
+  /// - Parameters:
+  ///   - adds: they do from now on.
+  ///   - answer: gets an error, or those that do not.
+  func verify(
+    _ claim: ProducerClaim, _ partitions: [TopicPartition], adds: Bool, _ answer: @escaping @Sendable (ErrorCode, [TopicPartition]) -> Void
+  ) {
+    self.verify(claim, partitions, adds: adds, until: self.node.environment.now() + Self.completionPatience, answer)
+  }
+
+  /// Asks again while the transaction before is being completed, which takes as long as one write, until `deadline`.
+  private func verify(
+    _ claim: ProducerClaim, _ partitions: [TopicPartition], adds: Bool, until deadline: Instant, pause: Duration = .milliseconds(1),
+    _ answer: @escaping @Sendable (ErrorCode, [TopicPartition]) -> Void
+  ) {
+    self.ask(claim, partitions, adds: adds) { error, missing in
+      guard error == .concurrentTransactions, self.node.environment.now() + pause < deadline else { return answer(error, missing) }
+      _ = self.node.environment.schedule(after: pause) {
+        self.verify(claim, partitions, adds: adds, until: deadline, pause: min(pause * 2, .milliseconds(50)), answer)
+      }
+    }
+  }
+
+  private func ask(
+    _ claim: ProducerClaim, _ partitions: [TopicPartition], adds: Bool, _ answer: @escaping @Sendable (ErrorCode, [TopicPartition]) -> Void
+  ) {
+    let coordinator = self.cache.coordinator(of: claim.transactionalID, .transactions) ?? .none
+    if coordinator == self.node.config.nodeID {
+      let request: TransactionRequest = adds ? .addPartitions(claim, partitions, version: 2) : .verify(claim, partitions)
+      return self.transactions.askTransactions(claim.transactionalID, request) {
+        let (error, missing) = $0.partitionsResult
+        answer(error, missing)
+      }
+    }
+    guard coordinator != .none, let peer = self.verificationPeers.peer(to: coordinator, self.cache.catalog.image) else {
+      return answer(.coordinatorNotAvailable, [])
+    }
+    let request = AddPartitionsToTxnRequest(transactions: [
+      .init(
+        transactionalId: claim.transactionalID, producerId: claim.producerID.rawValue, producerEpoch: claim.epoch.rawValue,
+        verifyOnly: !adds, topics: partitions.byTopic.map { .init(name: $0, partitions: $1) })
+    ])
+    peer.call(request, timeout: Self.verificationTimeout) { result in
+      guard case .success(let response) = result else { return answer(.networkException, []) }
+      if response.errorCode != .none { return answer(response.errorCode, []) }
+      let codes = response.resultsByTransaction.flatMap { $0.topicResults.flatMap { $0.resultsByPartition.map { $0.partitionErrorCode } } }
+      guard codes.count == partitions.count else { return answer(.networkException, []) }
+      if let error = codes.first(where: { $0 != .none && $0 != .transactionAbortable }) { return answer(error, []) }
+      answer(.none, zip(partitions, codes).filter { $0.1 != .none }.map(\.0))
+    }
+  }
+}

@@ -1,0 +1,107 @@
+import Environment
+import Metadata
+import Model
+import Wire
+
+/// Fetch (KIP-74, KIP-227, KIP-320, KIP-516): reads partitions up to the high watermark, at once or when there is enough.
+final class FetchApi<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let connectionWaits: ConnectionWaits
+  private let fetchSessions: FetchSessions
+  private let responder: FetchResponder<Env>
+  private let followerFetch: FollowerFetchApi<Env>
+  private let metadataLog: MetadataLogApis<Env>
+
+  init(
+    node: NodeContext<Env>, cache: MetadataCache<Env>, connectionWaits: ConnectionWaits, fetchSessions: FetchSessions,
+    responder: FetchResponder<Env>, followerFetch: FollowerFetchApi<Env>, metadataLog: MetadataLogApis<Env>
+  ) {
+    self.node = node
+    self.cache = cache
+    self.connectionWaits = connectionWaits
+    self.fetchSessions = fetchSessions
+    self.responder = responder
+    self.followerFetch = followerFetch
+    self.metadataLog = metadataLog
+  }
+
+  func handleFetch(_ context: RequestContext<Env>, _ request: FetchRequest) {
+    if let replica = Self.replica(request, context.version) {
+      return self.followerFetch.handleFollowerFetch(context, request, from: replica)
+    }
+    if let fetch = MetadataFetch(request, bytesMax: self.node.config.fetchBytesMax) {
+      return self.metadataLog.handleMetadataFetch(context, fetch)
+    }
+    let usesTopicIDs = context.version >= 13
+    let plan = self.fetchSessions.plan(
+      sessionID: request.sessionId, epoch: request.sessionEpoch, interests: Self.interests(of: request, usesTopicIDs: usesTopicIDs),
+      forgotten: Self.forgotten(of: request, usesTopicIDs: usesTopicIDs), usesTopicIDs: usesTopicIDs, now: self.node.environment.now())
+    if case .refuse(let code) = plan {
+      return context.respond(FetchResponse(errorCode: code))
+    }
+    let maxBytes = max(0, min(Int(request.maxBytes), self.node.config.fetchBytesMax))
+    var limits = FetchLimits(
+      minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes,
+      maxWait: self.node.isShuttingDown ? .zero : .milliseconds(Int64(request.maxWaitMs)),
+      consumer: self.consumer(request, context), memoryByteCountMax: context.recordMemoryAllowance)
+    let targets = self.targets(of: plan.interests)
+    let reads = FetchReads(targets, limits: limits)
+    if limits.maxWait <= .zero || targets.isEmpty || reads.isEnough(limits) {
+      return self.responder.answerFetch(context, plan: plan, targets: targets, reads: reads, limits: limits)
+    }
+    // Nothing wakes a fetch when memory is freed, so one that was denied records tries again soon.
+    if limits.memoryByteCountMax == 0, zip(targets, reads.reads).contains(where: { $0.interest.fetchOffset < $1.readableEnd }) {
+      limits.maxWait = min(limits.maxWait, .milliseconds(100))
+    }
+    PendingFetch(
+      node: self.node, connectionWaits: self.connectionWaits, responder: self.responder, context: context, plan: plan, targets: targets,
+      limits: limits, reads: reads
+    ).start(after: reads)
+  }
+
+  /// The broker that fetches as a replica; nil for a consumer.
+  private static func replica(_ request: FetchRequest, _ version: Int16) -> FetchingReplica? {
+    if version < 15 { return request.replicaId < 0 ? nil : FetchingReplica(node: NodeID(request.replicaId), brokerEpoch: .unknown) }
+    let state = request.replicaState
+    return state.replicaId < 0 ? nil : FetchingReplica(node: NodeID(state.replicaId), brokerEpoch: BrokerEpoch(state.replicaEpoch))
+  }
+
+  private func consumer(_ request: FetchRequest, _ context: RequestContext<Env>) -> FetchingConsumer {
+    var consumer = FetchingConsumer(isReadCommitted: request.isolationLevel == 1)
+    guard context.version >= 11 else { return consumer }
+    consumer.mayReadFollower = true
+    if self.node.config.readsByRack, !request.rackId.isEmpty {
+      consumer.rack = .init(name: request.rackId, leader: self.node.config.rack, spread: context.client.connectionID)
+    }
+    return consumer
+  }
+
+  static func interests(of request: FetchRequest, usesTopicIDs: Bool) -> [FetchInterest] {
+    var interests: [FetchInterest] = []
+    interests.reserveCapacity(request.topics.reduce(0) { $0 + $1.partitions.count })
+    for topic in request.topics {
+      let reference: TopicReference = usesTopicIDs ? .id(topic.topicId) : .name(topic.topic)
+      for partition in topic.partitions {
+        interests.append(
+          FetchInterest(
+            topic: reference, partition: PartitionID(partition.partition), fetchOffset: Offset(partition.fetchOffset),
+            currentLeaderEpoch: LeaderEpoch(partition.currentLeaderEpoch), lastFetchedEpoch: LeaderEpoch(partition.lastFetchedEpoch),
+            maxByteCount: max(0, Int(partition.partitionMaxBytes)), logStartOffset: Offset(partition.logStartOffset)))
+      }
+    }
+    return interests
+  }
+
+  static func forgotten(of request: FetchRequest, usesTopicIDs: Bool) -> [FetchPartitionKey] {
+    request.forgottenTopicsData.flatMap { topic in
+      let reference: TopicReference = usesTopicIDs ? .id(topic.topicId) : .name(topic.topic)
+      return topic.partitions.map { FetchPartitionKey(topic: reference, partition: PartitionID($0)) }
+    }
+  }
+
+  private func targets(of interests: [FetchInterest]) -> [FetchTarget<Env>] {
+    let catalog = self.cache.catalog
+    return interests.map { FetchTarget(interest: $0, partition: catalog.partition($0.topic, $0.partition)) }
+  }
+}

@@ -1,0 +1,185 @@
+import Environment
+import LogCore
+import Model
+import NIOCore
+import Replication
+import Storage
+import Wire
+
+/// Turns the partition reads of a consumer or a follower into a Fetch response.
+final class FetchResponder<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let traffic: Traffic
+  private let connectionWaits: ConnectionWaits
+  private let fetchSessions: FetchSessions
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, traffic: Traffic, connectionWaits: ConnectionWaits, fetchSessions: FetchSessions)
+  {
+    self.node = node
+    self.cache = cache
+    self.traffic = traffic
+    self.connectionWaits = connectionWaits
+    self.fetchSessions = fetchSessions
+  }
+
+  /// Answers a fetch with what was read. Called once per fetch, from any thread.
+  func answerFetch(
+    _ context: RequestContext<Env>, plan: FetchPlan, targets: [FetchTarget<Env>], reads: FetchReads<Env>, limits: FetchLimits
+  ) {
+    let connectionID = context.client.connectionID
+    // Over the quota, the response has only the records that need no disk read.
+    if !reads.cold.isEmpty, self.connectionWaits.coldFetches.acquire(partitionCount: targets.count, connectionID: connectionID) {
+      return self.node.environment.warm([], near: connectionID) { [before = limits, first = reads] in
+        // The fetches queued before this one may have used up the memory. Load no more than can be sent.
+        var limits = before
+        limits.memoryByteCountMax = min(before.memoryByteCountMax, context.recordMemoryAllowance)
+        let planned = limits.memoryByteCountMax < before.memoryByteCountMax ? FetchReads(targets, limits: limits) : first
+        for read in planned.cold { do throws(StorageError) { try read.load() } catch {} }
+        var loaded = targets
+        if limits.memoryByteCountMax < limits.maxBytes {
+          // A partition that was left out for lack of memory is not loaded, and would be read from disk under its lock.
+          for (index, read) in planned.reads.enumerated() where read.cold == nil && read.slice == nil {
+            loaded[index].interest.maxByteCount = 0
+          }
+        }
+        let reads = FetchReads(loaded, limits: limits, isPatient: true)
+        self.connectionWaits.coldFetches.release(partitionCount: targets.count, connectionID: connectionID)
+        self.answerFetch(context, plan: plan, targets: targets, reads: reads, limits: limits)
+      }
+    }
+    var reads = reads.reads
+    let copies = self.copySmall(&reads, targets, byteCountMax: limits.memoryByteCountMax)
+
+    var response = FetchResponse()
+    var isIncluded: [Bool]?
+    let outcomes = zip(reads, copies).map { read, copy in
+      FetchOutcome(
+        highWatermark: read.highWatermark, logStartOffset: read.logStartOffset, hasRecords: read.slice != nil || copy != nil,
+        isError: read.error != .none || read.preferredReadReplica != nil, isDiverging: read.divergence != nil)
+    }
+    switch plan {
+    case .refuse(let code): return context.respond(FetchResponse(errorCode: code))
+    case .sessionless: break
+    case .full:
+      let answered = zip(targets, outcomes).map { ($0.interest, $1) }
+      response.sessionId = self.fetchSessions.create(answered, usesTopicIDs: context.version >= 13, now: self.node.environment.now())
+    case .incremental(let sessionID, let epoch, _):
+      let news = self.fetchSessions.news(sessionID: sessionID, epoch: epoch, zip(targets, outcomes).map { ($0.interest.slot, $1) })
+      guard let news else { return context.respond(FetchResponse(errorCode: .invalidFetchSessionEpoch, sessionId: sessionID)) }
+      response.sessionId = sessionID
+      isIncluded = news
+    }
+
+    self.respond(context, response, targets, reads, copies, isReadCommitted: limits.consumer.isReadCommitted, toReplica: false) {
+      isIncluded?[$0] ?? true
+    }
+  }
+
+  /// Sends what was read.
+  func respond(
+    _ context: RequestContext<Env>, _ base: FetchResponse, _ targets: [FetchTarget<Env>], _ reads: [FetchRead<Env.Disk.File>],
+    _ copies: [ByteBuffer?], isReadCommitted: Bool, toReplica: Bool, where isIncluded: (Int) -> Bool
+  ) {
+    var response = base
+    var byteCount = 0
+    var slices: [RecordSlice<Env.Disk.File>] = []
+    for index in reads.indices where isIncluded(index) {
+      let target = targets[index]
+      var data = self.partitionData(target, reads[index], copies[index], context, &response)
+      // Null is for those who did not ask.
+      data.abortedTransactions =
+        isReadCommitted
+        ? reads[index].abortedTransactions.map { .init(producerId: $0.producerID.rawValue, firstOffset: $0.firstOffset.rawValue) } : nil
+      if let slice = reads[index].slice { slices.append(slice) }
+      byteCount += copies[index]?.readableBytes ?? reads[index].byteCount
+      let (name, id): (String, KafkaUUID) =
+        switch target.interest.topic {
+        case .name(let name): (name, .zero)
+        case .id(let id): ("", id)
+        }
+      if let last = response.responses.indices.last, response.responses[last].topic == name, response.responses[last].topicId == id {
+        response.responses[last].partitions.append(data)
+      } else {
+        response.responses.append(FetchResponse.FetchableTopicResponse(topic: name, topicId: id, partitions: [data]))
+      }
+    }
+    if byteCount > 0 { self.traffic.noteFetched(bytes: byteCount, toReplica: toReplica, by: context.client.connectionID) }
+    context.respond(response, slices: slices, recordByteCount: copies.reduce(0) { $0 + ($1?.readableBytes ?? 0) })
+  }
+
+  /// Reads what is small into memory. That is done before anything else is decided, since it may fail.
+  /// Beyond `byteCountMax` in all, records stay in their files.
+  func copySmall(_ reads: inout [FetchRead<Env.Disk.File>], _ targets: [FetchTarget<Env>], byteCountMax: Int = .max) -> [ByteBuffer?] {
+    var left = byteCountMax
+    var copies = [ByteBuffer?](repeating: nil, count: reads.count)
+    for index in reads.indices {
+      guard case .file(let slice)? = reads[index].slice, slice.byteCount <= FetchReads<Env>.copiedByteCountMax else { continue }
+      left -= slice.byteCount
+      if left < 0 { break }
+      do {
+        copies[index] = try slice.file.readWhole(at: slice.position, byteCount: slice.byteCount)
+        reads[index].slice = nil
+      } catch {
+        reads[index] = FetchRead(.kafkaStorageError)
+        // One sector that cannot be read is repaired. Or the log was cut since it was looked at.
+        if case .success(let partition) = targets[index].partition {
+          partition.noteFailedRead(.disk(error), at: targets[index].interest.fetchOffset)
+        }
+      }
+    }
+    return copies
+  }
+
+  private func partitionData(
+    _ target: FetchTarget<Env>, _ read: FetchRead<Env.Disk.File>, _ copy: ByteBuffer?, _ context: RequestContext<Env>,
+    _ response: inout FetchResponse
+  ) -> FetchResponse.PartitionData {
+    var data = FetchResponse.PartitionData()
+    data.partitionIndex = target.interest.partition.rawValue
+    // Clients of those versions do not know the storage error (KIP-112) and look for another leader instead, as they should.
+    data.errorCode = read.error == .kafkaStorageError && context.version <= 5 ? .notLeaderOrFollower : read.error
+    data.highWatermark = read.highWatermark.rawValue
+    data.lastStableOffset = read.lastStableOffset.rawValue
+    data.logStartOffset = read.logStartOffset.rawValue
+    data.records = copy.map { .bytes($0) } ?? .external(byteCount: read.byteCount)
+    if let divergence = read.divergence {
+      data.divergingEpoch = .init(epoch: divergence.epoch.rawValue, endOffset: divergence.endOffset.rawValue)
+    }
+    data.preferredReadReplica = read.preferredReadReplica?.rawValue ?? -1
+    if context.version >= 16, read.error == .notLeaderOrFollower || read.error == .fencedLeaderEpoch,
+      let hint = self.cache.leaderHint(target.interest.topic, target.interest.partition)
+    {
+      // Tells the client whom to ask instead (KIP-951).
+      data.currentLeader = .init(leaderId: hint.node.rawValue, leaderEpoch: hint.epoch.rawValue)
+      if !response.nodeEndpoints.contains(where: { $0.nodeId == hint.node.rawValue }),
+        let endpoint = self.cache.catalog.endpoint(of: hint.node, listener: context.client.listener)
+      {
+        response.nodeEndpoints.append(
+          .init(nodeId: endpoint.nodeID.rawValue, host: endpoint.host, port: endpoint.port, rack: endpoint.rack))
+      }
+    }
+    return data
+  }
+}
+
+extension DiskFile {
+  /// `byteCount` bytes from `position`; a file that ends before is an error, since the log says that it does not.
+  func readWhole(at position: Int64, byteCount: Int) throws(DiskError) -> ByteBuffer {
+    var buffer = ByteBufferAllocator().buffer(capacity: byteCount)
+    var failure: DiskError?
+    buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: byteCount) { bytes in
+      do throws(DiskError) {
+        let count = try self.read(into: UnsafeMutableRawBufferPointer(rebasing: bytes[..<byteCount]), at: position)
+        if count == byteCount { return count }
+        failure = DiskError(
+          .io, operation: "read \(byteCount) bytes at \(position) (the file has \(count) of them) of", path: "a segment")
+      } catch {
+        failure = error
+      }
+      return 0
+    }
+    if let failure { throw failure }
+    return buffer
+  }
+}

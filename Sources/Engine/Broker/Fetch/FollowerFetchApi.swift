@@ -1,0 +1,60 @@
+import Environment
+import Metadata
+import Model
+import Wire
+
+/// Fetch as a follower (KIP-101, KIP-227, KIP-279, KIP-903): up to the log's end, and the leader counts what is asked for as held.
+final class FollowerFetchApi<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let responder: FetchResponder<Env>
+  private let followerSessions: FollowerSessions<Env>
+  private let leaderThrottle: ReplicationThrottle<Env>
+
+  init(
+    node: NodeContext<Env>, cache: MetadataCache<Env>, responder: FetchResponder<Env>, followerSessions: FollowerSessions<Env>,
+    leaderThrottle: ReplicationThrottle<Env>
+  ) {
+    self.node = node
+    self.cache = cache
+    self.responder = responder
+    self.followerSessions = followerSessions
+    self.leaderThrottle = leaderThrottle
+  }
+
+  func handleFollowerFetch(_ context: RequestContext<Env>, _ request: FetchRequest, from replica: FetchingReplica) {
+    let usesTopicIDs = context.version >= 13
+    let connectionID = context.client.connectionID
+    var maxBytes = max(0, min(Int(request.maxBytes), self.node.config.fetchBytesMax))
+    // A follower never waits for response memory. While there is none, it gets smaller responses.
+    if context.recordMemoryAllowance == 0 { maxBytes = min(maxBytes, 1 << 20) }
+    let limits = FetchLimits(
+      minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes,
+      maxWait: self.node.isShuttingDown ? .zero : .milliseconds(Int64(request.maxWaitMs)))
+    let interests = FetchApi<Env>.interests(of: request, usesTopicIDs: usesTopicIDs)
+    let forgotten = FetchApi<Env>.forgotten(of: request, usesTopicIDs: usesTopicIDs)
+    let isFull = request.sessionEpoch == 0
+    if request.sessionEpoch > 0 {
+      guard let session = self.followerSessions.session(connectionID: connectionID), session.id == request.sessionId, session.id != 0 else {
+        return context.respond(FetchResponse(errorCode: .fetchSessionIdNotFound))
+      }
+      if let refusal = session.refusal(ofEpoch: request.sessionEpoch, from: replica) {
+        return context.respond(FetchResponse(errorCode: refusal))
+      }
+      // The follower starts over with a full request, whose decoded size is limited.
+      if session.partitionCount > self.node.config.decodedRequestBytesMax / WireReader.decodedElementByteCount {
+        return context.respond(FetchResponse(errorCode: .fetchSessionIdNotFound))
+      }
+      return session.serve(context, interests, forgotten: forgotten, limits, isFull: false)
+    }
+    let session = FollowerSession(
+      node: self.node, cache: self.cache, responder: self.responder, leaderThrottle: self.leaderThrottle,
+      id: isFull ? self.followerSessions.newID() : 0, replica: replica)
+    self.followerSessions.replace(session, connectionID: connectionID)?.end(answers: true)
+    session.serve(context, interests, forgotten: [], limits, isFull: isFull)
+  }
+
+  func endFollowerSession(connectionID: UInt64) {
+    self.followerSessions.replace(nil, connectionID: connectionID)?.end(answers: false)
+  }
+}

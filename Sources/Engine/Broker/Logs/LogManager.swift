@@ -1,0 +1,196 @@
+import Controller
+import Environment
+import Metadata
+import Model
+import Storage
+
+/// Owns a node's log directories and their upkeep: retention, checkpoints, free space, compaction, scrubbing and the clean close.
+final class LogManager<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let quorum: RaftDriver<Env>
+  let directories: ServedDirectories<Env>
+  let background: BackgroundWork<Env>
+  let rewriter: LogRewriter<Env>
+  let scrubber: LogScrubber<Env>
+  let remover: LogRemover<Env>
+  let strays: StrayLogs<Env>
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, quorum: RaftDriver<Env>, directories: ServedDirectories<Env>) {
+    self.node = node
+    self.cache = cache
+    self.quorum = quorum
+    let background = BackgroundWork(environment: node.environment)
+    (self.directories, self.background) = (directories, background)
+    self.rewriter = LogRewriter(environment: node.environment, settings: node.config.rewriting, background: background, events: node.events)
+    self.scrubber = LogScrubber(
+      environment: node.environment, config: node.config, background: background, rewriter: self.rewriter, events: node.events)
+    self.remover = LogRemover(node: node, directories: directories, background: background)
+    self.strays = StrayLogs(node: node, directories: directories)
+  }
+
+  /// - Parameter onFull: receives the IDs of all directories below `disk.reserve.bytes`, whenever that set changes.
+  func start(onFull: @escaping @Sendable ([KafkaUUID]) -> Void) {
+    self.rewriter.start { [weak self] in self?.cache.catalog.hostedPartitions ?? [] }
+    self.scrubber.start({ [weak self] in self?.cache.catalog.hostedPartitions ?? [] }, image: { [weak self] in self?.cache.catalog.image })
+    self.background.every(self.node.config.retentionCheckInterval) { self.applyRetention() }
+    self.background.every(Self.diskSpaceInterval, on: .prompt) { self.checkDiskSpace(onFull) }
+    self.background.every(Self.noticeInterval) { self.reportNotices() }
+    self.background.every(self.node.config.highWatermarkCheckpointInterval) {
+      self.writeCheckpoints()
+      self.quorum.checkpoint()
+    }
+    self.background.every(self.node.config.recoveryPointCheckpointInterval) { self.moveRecoveryPoints() }
+    self.background.every(self.node.config.logStartOffsetCheckpointInterval) { self.writeCheckpoints() }
+    self.background.every(self.node.config.producerIDExpirationCheckInterval) {
+      let now = self.node.environment.wallClock()
+      for partition in self.cache.catalog.hostedPartitions { partition.expireProducers(now: now) }
+    }
+  }
+
+  /// Applies the dynamic broker configuration.
+  func configure(_ image: MetadataImage) { self.rewriter.configure(self.node.configLayers(image)) }
+
+  private func applyRetention() {
+    for partition in self.cache.catalog.hostedPartitions {
+      if self.node.isShuttingDown { return }
+      do throws(StorageError) {
+        if let removal = try partition.applyRetention(now: self.node.environment.wallClock()) { self.remover.remove(removal) }
+      } catch {
+        self.node.events.record(.backgroundWorkFailed(what: "retention of \(partition.topicPartition)", cause: error))
+      }
+    }
+    self.reportNotices()
+  }
+
+  private static var noticeInterval: Duration { .seconds(15) }
+
+  /// Logs what was repaired while logs were read.
+  private func reportNotices() {
+    for partition in self.cache.catalog.hostedPartitions {
+      for notice in partition.takeNotices() { self.node.events.record(.storageNotice(notice)) }
+    }
+  }
+
+  private func moveRecoveryPoints() {
+    for partition in self.cache.catalog.hostedPartitions {
+      if self.node.isShuttingDown { return }
+      do throws(StorageError) { try partition.checkpoint() } catch {
+        if !partition.hasFailed {
+          self.node.events.record(.backgroundWorkFailed(what: "checkpointing \(partition.topicPartition)", cause: error))
+        }
+      }
+    }
+    self.writeCheckpoints()
+  }
+
+  /// Writes the directory's checkpoint files: high watermarks, log starts, recovery points, as far as they changed.
+  func writeCheckpoints() {
+    for partition in self.cache.catalog.hostedPartitions { partition.noteHighWatermark() }
+    for directory in self.directories.all where !directory.health.hasFailed {
+      do throws(StorageError) { try directory.store.writeCheckpoints() } catch {
+        self.node.events.record(.checkpointFailed(logDirectory: directory.path, cause: error))
+      }
+    }
+  }
+
+  /// How often the room is looked at. The reserve takes what comes meanwhile.
+  private static var diskSpaceInterval: Duration { .seconds(1) }
+
+  private func checkDiskSpace(_ onFull: ([KafkaUUID]) -> Void) {
+    let reserve = self.node.config.diskReserveBytes
+    for directory in self.directories.all {
+      let space: DiskSpace
+      do throws(StorageError) { space = try directory.store.space() } catch { continue }
+      directory.reserve.note(space)
+      // A quarter more than the reserve ends it: at the edge replicas would come and go.
+      let isShort = space.usableByteCount - (directory.reserve.isShort ? reserve / 4 : 0) < reserve
+      guard directory.reserve.note(isShort: isShort) else { continue }
+      self.node.events.record(
+        .diskReserve(path: directory.path, isShort: isShort, usableByteCount: space.usableByteCount, reserve: reserve))
+      onFull(self.directories.forPartitions.filter { $0.reserve.isShort }.map { $0.id })
+      // What may go by its age or the log's size goes now, and not at the next of its turns.
+      if isShort {
+        self.background.soon { self.applyRetention() }
+      } else {
+        self.scrubber.thereIsRoom(in: directory)
+        // Replicas that found none have stopped asking for a while.
+        for partition in self.cache.catalog.hostedPartitions where partition.surroundings.directory === directory {
+          partition.thereIsRoom()
+        }
+      }
+    }
+  }
+
+  /// For the next registration, after a stop that nobody could prepare. A topic with a `flush.policy` of its own is the controller's care,
+  /// which knows of it; it does not know what this node was started with.
+  func noteSynced(since epoch: BrokerEpoch) {
+    guard self.node.staticConfig["flush.policy"] ?? "fsync" == "fsync" else { return }
+    for directory in self.directories.all { self.noteSynced(since: epoch, in: directory, waited: nil) }
+  }
+
+  /// Tried until it is done: without the note a crash, however much later, costs this broker its claim to lead.
+  private func noteSynced(since epoch: BrokerEpoch, in directory: ServedDirectory<Env>, waited: Duration?) {
+    if directory.health.hasFailed { return }
+    do throws(StorageError) { try directory.store.noteSynced(since: epoch) } catch {
+      if waited == nil { self.node.events.record(.checkpointFailed(logDirectory: directory.path, cause: error)) }
+      let wait = waited.map { min($0 * 2, .seconds(5)) } ?? .milliseconds(20)
+      self.background.after(wait) {
+        if self.node.brokerEpoch == epoch { self.noteSynced(since: epoch, in: directory, waited: wait) }
+      }
+    }
+  }
+
+  // MARK: - Shutdown
+
+  /// Starts no more background work.
+  func stop() {
+    self.rewriter.stop()
+    self.scrubber.stop()
+    self.background.stop()
+  }
+
+  /// Runs `body` after the background work and the flushes that are under way, so that they do not meet in one log.
+  func whenIdle(_ body: @escaping @Sendable () -> Void) {
+    self.node.environment.submit(to: .background) { self.afterFlushes(of: self.directories.all[...], body) }
+  }
+
+  private func afterFlushes(of directories: ArraySlice<ServedDirectory<Env>>, _ body: @escaping @Sendable () -> Void) {
+    guard let next = directories.first else { return body() }
+    self.node.environment.submit(to: .sync(logDirectory: next.index)) { self.afterFlushes(of: directories.dropFirst(), body) }
+  }
+
+  /// Returns whether the directories may be marked as closed cleanly. `isLoaded` is false if some logs were never opened.
+  func closePartitions(isLoaded: Bool) -> Bool {
+    let catalog = self.cache.catalog
+    let partitions = catalog.hostedPartitions
+    // What waits for the disk gets its acknowledgement; what waits for anything else is told to go on elsewhere.
+    // A partition without unflushed records has nobody waiting, and is synced with all others when the directory is closed.
+    for partition in partitions where partition.hasUnflushedRecords { partition.flush() }
+    // The mark says that no log needs a check, and would be taken at its word for those that were never opened.
+    var isClean = self.node.environment.makes(.closesUnchecked) || !catalog.hasOfflinePartitions && isLoaded
+    for partition in partitions {
+      let highWatermark = partition.highWatermark
+      do throws(StorageError) {
+        try partition.close()
+        partition.surroundings.directory.store.noteHighWatermark(highWatermark, of: partition.topicPartition)
+      } catch {
+        isClean = false
+        self.node.events.record(.partitionOffline(partition.topicPartition, cause: error))
+      }
+      isClean = isClean && !partition.hasFailed
+    }
+    return isClean
+  }
+
+  func closeDirectories(isClean: Bool) { for directory in self.directories.all { self.close(directory.store, isClean: isClean) } }
+
+  private func close(_ directory: LogDirectory<Env.Disk>, isClean: Bool) {
+    // Without the mark the next start checks what may be torn.
+    guard isClean else { return directory.unlock() }
+    do throws(StorageError) { try directory.closeCleanly(brokerEpoch: self.node.brokerEpoch) } catch {
+      self.node.events.record(.checkpointFailed(logDirectory: directory.path, cause: error))
+      directory.unlock()
+    }
+  }
+}

@@ -1,0 +1,93 @@
+import Environment
+import Metadata
+import Model
+import Storage
+
+/// Deletes logs: renames them at once, and removes the files when no reader can need them.
+final class LogRemover<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let directories: ServedDirectories<Env>
+  private let background: BackgroundWork<Env>
+
+  init(node: NodeContext<Env>, directories: ServedDirectories<Env>, background: BackgroundWork<Env>) {
+    self.node = node
+    self.directories = directories
+    self.background = background
+  }
+
+  func delete(_ partition: Partition<Env>, telling code: ErrorCode = .unknownTopicOrPartition) {
+    self.delete(partition.topicPartition, partition.topicID) { () throws(StorageError) in
+      try partition.delete(id: self.node.randomID(), telling: code)
+    }
+  }
+
+  /// Deletes a partition whose log could not be opened, if what lies there is the topic's.
+  func deleteUnopened(_ name: TopicPartition, _ topicID: KafkaUUID, _ config: TopicConfig) {
+    let store = self.directories.home(of: name).store
+    self.delete(name, topicID) { () throws(StorageError) in
+      do throws(DiskError) {
+        if try self.node.environment.disk.kind(of: store.directory(of: name)) == nil { return nil }
+      } catch {
+        throw .disk(error)
+      }
+      if let stored = try store.topicID(of: name), stored != topicID { return nil }
+      let removal = store.removal(of: name, id: self.node.randomID(), delay: config.fileDeleteDelay)
+      try removal.mark(writesCheckpoints: false)
+      return removal
+    }
+  }
+
+  private func delete(
+    _ name: TopicPartition, _ topicID: KafkaUUID, _ mark: () throws(StorageError) -> DirectoryRemoval<Env.Disk>?
+  ) {
+    let home = self.directories.home(of: name)
+    do throws(StorageError) {
+      let removal = try mark()
+      self.directories.forget(name)
+      guard let removal else { return }
+      home.noteRename()
+      self.node.events.record(.partitionDeleted(name, topicID: topicID))
+      self.remove(removal)
+      // Leader changes queue behind a deletion, so it syncs nothing. The first of these writes covers all partitions deleted so far.
+      self.background.soon {
+        do throws(StorageError) { try home.store.writeCheckpoints() } catch {
+          self.node.events.record(.backgroundWorkFailed(what: "removing the checkpoints of \(name)", cause: error))
+        }
+      }
+    } catch {
+      // A directory that belongs to no topic is set aside by the next start, or when one of this name is made. A replica that comes
+      // back goes on with it where it is: anywhere else it would have to wait for the rename that has just failed.
+      if home.health.hasFailed { self.directories.forget(name) }
+      self.node.events.record(.backgroundWorkFailed(what: "deleting \(name)", cause: error))
+    }
+  }
+
+  /// Deletes the renamed files of removed segments when no reader can need them any more.
+  func remove(_ removal: SegmentRemoval<Env.Disk>) {
+    self.background.after(removal.delay) {
+      do throws(DiskError) { try removal.remove() } catch {
+        self.node.events.record(.backgroundWorkFailed(what: "removing old segments", cause: .disk(error)))
+      }
+    }
+  }
+
+  /// Removes directories of deleted partitions after their delay.
+  func remove(_ removal: DirectoryRemoval<Env.Disk>) {
+    self.background.after(removal.delay) {
+      do throws(DiskError) { try removal.run() } catch {
+        self.node.events.record(.backgroundWorkFailed(what: "removing \(removal.path)", cause: .disk(error)))
+      }
+    }
+  }
+
+  /// Directories of deleted partitions that an earlier process did not get to remove.
+  func removeLeftovers(_ paths: [String]) {
+    for path in paths {
+      self.background.soon {
+        do throws(DiskError) { try self.node.environment.disk.removeTree(path) } catch {
+          self.node.events.record(.backgroundWorkFailed(what: "removing \(path)", cause: .disk(error)))
+        }
+      }
+    }
+  }
+}

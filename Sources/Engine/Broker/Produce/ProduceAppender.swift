@@ -1,0 +1,210 @@
+import Environment
+import Metadata
+import Model
+import Peers
+import Records
+import Replication
+import Wire
+
+/// Produce: validates batches where they lie, appends them, and answers at once (acks 0 and 1) or when they are committed (acks all).
+final class ProduceAppender<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let traffic: Traffic
+  private let rejector: RequestRejector<Env>
+  private let workspaces = WorkspacePool(count: 8)
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, traffic: Traffic, rejector: RequestRejector<Env>) {
+    self.node = node
+    self.cache = cache
+    self.traffic = traffic
+    self.rejector = rejector
+  }
+
+  /// A partition that is waited for, and where the answer speaks of it.
+  private struct Place: Sendable {
+    var partition: Partition<Env>
+    var end: Partition<Env>.WrittenEnd
+    var topicIndex: Int
+    var partitionIndex: Int
+  }
+
+  /// Appends where this broker leads, and refuses the rest.
+  func serveProduce(_ context: RequestContext<Env>, _ request: ProduceRequest, _ admission: TransactionAdmission = .none) {
+    let catalog = self.cache.catalog
+    let usesTopicIDs = context.version >= 13
+    var response = ProduceResponse()
+    response.responses.reserveCapacity(request.topicData.count)
+    var waits: [Place] = []
+    for topicData in request.topicData {
+      let reference: TopicReference = usesTopicIDs ? .id(topicData.topicId) : .name(topicData.name)
+      let topic = catalog.topic(reference)
+      var answered = ProduceResponse.TopicProduceResponse(name: topicData.name, topicId: topicData.topicId)
+      answered.partitionResponses.reserveCapacity(topicData.partitionData.count)
+      for partitionData in topicData.partitionData {
+        var partition = ProduceResponse.PartitionProduceResponse(index: partitionData.index, baseOffset: -1)
+        if let topic {
+          self.produce(
+            partitionData, request, topic, context, admission, &partition, &waits, topicIndex: response.responses.count,
+            answered.partitionResponses.count)
+        } else {
+          partition.fail(Catalog<Env>.unknownTopicCode(reference))
+        }
+        if partition.errorCode != .none { self.traffic.noteRefusal(partition.errorCode) }
+        if partition.errorCode == .notLeaderOrFollower || partition.errorCode == .fencedLeaderEpoch {
+          self.nameLeader(of: reference, PartitionID(partitionData.index), context, &partition, &response)
+        }
+        answered.partitionResponses.append(partition)
+      }
+      response.responses.append(answered)
+    }
+    if request.acks == 0 { return self.endUnacknowledged(context, response) }
+    if waits.isEmpty { return context.respond(response) }
+    self.respondWhenCommitted(context, response, waits, timeout: .milliseconds(Int64(max(0, request.timeoutMs))))
+  }
+
+  private func produce(
+    _ data: ProduceRequest.PartitionProduceData, _ request: ProduceRequest, _ topic: HostedTopic<Env>,
+    _ context: RequestContext<Env>, _ admission: TransactionAdmission,
+    _ answer: inout ProduceResponse.PartitionProduceResponse, _ waits: inout [Place], topicIndex: Int,
+    _ partitionIndex: Int
+  ) {
+    guard (-1...1).contains(request.acks) else { return answer.fail(.invalidRequiredAcks) }
+    let partition: Partition<Env>
+    switch topic.partition(PartitionID(data.index)) {
+    case .success(let found): partition = found
+    case .failure(let refusal): return answer.fail(refusal.code)
+    }
+    if TopicName.isInternal(topic.name) {
+      return answer.fail(.invalidTopicException, "Clients cannot produce to the internal topic \(topic.name).")
+    }
+    if let (code, message) = self.refusalForRoom(partition) { return answer.fail(code, message) }
+    guard case .bytes(let records)? = data.records else {
+      return answer.fail(.invalidRecord, "The partition's records are empty: exactly one record batch is expected.")
+    }
+    let batch: ValidatedBatch
+    do throws(BatchRefusal) {
+      batch = try self.workspaces.withWorkspace(near: context.client.connectionID) { workspace throws(BatchRefusal) in
+        let batch = try topic.validator.validate(
+          records, produceVersion: context.version, now: self.node.environment.wallClock(), workspace: workspace)
+        guard let compression = topic.compression else { return batch }
+        return try topic.validator.recompressed(batch, codec: compression.codec, level: compression.level, workspace: workspace)
+      }
+    } catch {
+      answer.fail(error.code, error.message)
+      answer.recordErrors = error.records.map { .init(batchIndex: $0.index, batchIndexErrorMessage: $0.message) }
+      return
+    }
+    var proof = TransactionProof.none
+    if batch.header.attributes.isTransactional, request.transactionalId != nil {
+      switch admission[partition.topicPartition] {
+      case .success(let found): proof = found
+      case .failure(let refusal):
+        return answer.fail(refusal.code, "The transaction coordinator did not accept this partition for the transaction.")
+      }
+    }
+    let outcome = partition.append(
+      batch, needsAll: request.acks == -1, proof: proof,
+      admitsStrangers: !batch.header.attributes.isTransactional || !ProduceRequest.addsPartitions(context.version))
+    switch outcome {
+    case .success(let appended):
+      if !appended.isDuplicate {
+        self.traffic.noteProduced(
+          records: Int(batch.header.recordCount), bytes: batch.header.totalByteCount, by: context.client.connectionID)
+      }
+      answer.baseOffset = appended.baseOffset.rawValue
+      answer.logAppendTimeMs = appended.logAppendTime.rawValue
+      answer.logStartOffset = appended.logStartOffset.rawValue
+      if request.acks == -1, !appended.isCommitted {
+        waits.append(
+          .init(partition: partition, end: appended.end, topicIndex: topicIndex, partitionIndex: partitionIndex))
+      }
+    case .failure(let error): answer.fail(error.code, error.message)
+    }
+  }
+
+  /// Waits for the high watermark of each partition. It holds the response, but not the records: they are in the log.
+  private func respondWhenCommitted(_ context: RequestContext<Env>, _ response: ProduceResponse, _ places: [Place], timeout: Duration) {
+    let operation = DelayedOperation<Env, Bool>(timeoutResult: true)
+    let collector = ResponseCollector<ErrorCode>(count: places.count) { _ in operation.complete(false) }
+    operation.onCompletion { isTimedOut in
+      var response = response
+      var hasErrors = false
+      for (place, code) in zip(places, collector.responses(missing: .requestTimedOut)) where code != .none {
+        hasErrors = true
+        self.traffic.noteRefusal(code)
+        // The records are in the log and may still be committed: a client that tries again relies on its sequence numbers.
+        response.responses[place.topicIndex].partitionResponses[place.partitionIndex].fail(code, wasWritten: true)
+      }
+      if isTimedOut {
+        for (index, place) in places.enumerated() { place.partition.cancelCommit(.produce(collector, index)) }
+      } else if hasErrors {
+        self.nameLeaders(places, context, &response)
+      }
+      context.respond(response)
+    }
+    if timeout <= .zero { return operation.expire() }
+    operation.expire(after: timeout, on: self.node)
+    if operation.isCompleted { return }
+    for (index, place) in places.enumerated() { place.partition.awaitCommit(.produce(collector, index), place.end) }
+  }
+
+  /// Tells where to go on with partitions that stopped being led here while they were waited for (KIP-951).
+  private func nameLeaders(_ places: [Place], _ context: RequestContext<Env>, _ response: inout ProduceResponse) {
+    for place in places {
+      var answer = response.responses[place.topicIndex].partitionResponses[place.partitionIndex]
+      guard answer.errorCode == .notLeaderOrFollower || answer.errorCode == .fencedLeaderEpoch else { continue }
+      let name = place.partition.topicPartition
+      self.nameLeader(of: .id(place.partition.topicID), name.partition, context, &answer, &response)
+      response.responses[place.topicIndex].partitionResponses[place.partitionIndex] = answer
+    }
+  }
+
+  /// With acks=0 the client hears nothing; that something failed it learns from its connection, so that it asks for new metadata.
+  func endUnacknowledged(_ context: RequestContext<Env>, _ response: ProduceResponse) {
+    for topic in response.responses {
+      for partition in topic.partitionResponses where partition.errorCode != .none {
+        let name = topic.name.isEmpty ? topic.topicId.description : topic.name
+        return self.rejector.refuse(context, "produce with acks=0 to \(name)-\(partition.index) failed with \(partition.errorCode)")
+      }
+    }
+    context.skip()
+  }
+
+  /// Tells the client whom to ask instead (KIP-951, v10).
+  func nameLeader(
+    of topic: TopicReference, _ partition: PartitionID, _ context: RequestContext<Env>,
+    _ answer: inout ProduceResponse.PartitionProduceResponse, _ response: inout ProduceResponse
+  ) {
+    guard context.version >= 10, let hint = self.cache.leaderHint(topic, partition) else { return }
+    answer.currentLeader = .init(leaderId: hint.node.rawValue, leaderEpoch: hint.epoch.rawValue)
+    guard !response.nodeEndpoints.contains(where: { $0.nodeId == hint.node.rawValue }),
+      let endpoint = self.cache.catalog.endpoint(of: hint.node, listener: context.client.listener)
+    else { return }
+    response.nodeEndpoints.append(
+      .init(nodeId: endpoint.nodeID.rawValue, host: endpoint.host, port: endpoint.port, rack: endpoint.rack))
+  }
+
+  /// Why a client's records are refused for want of room; nil: they are not.
+  private func refusalForRoom(_ partition: Partition<Env>) -> (ErrorCode, String)? {
+    guard partition.surroundings.directory.reserve.isShort else { return nil }
+    let path = partition.surroundings.directory.path
+    return (
+      .kafkaStorageError,
+      "Free space in \(path) on broker \(self.node.config.nodeID) is below disk.reserve.bytes (\(self.node.config.diskReserveBytes)). "
+        + "Writes resume when free space is 25% above that limit."
+    )
+  }
+}
+
+extension ProduceResponse.PartitionProduceResponse {
+  /// Turns the partition's answer into a refusal, with nothing in it that only success has.
+  /// - Parameter wasWritten: the records are in the log. The answer goes on saying where that begins, by which it is told apart.
+  mutating func fail(_ code: ErrorCode, _ message: String? = nil, wasWritten: Bool = false) {
+    self.errorCode = code
+    self.baseOffset = -1
+    self.logAppendTimeMs = -1
+    if !wasWritten { self.logStartOffset = -1 }
+    self.errorMessage = message
+  }
+}

@@ -1,0 +1,117 @@
+import Environment
+import Metadata
+import Model
+import Replication
+import Storage
+
+/// Creates or opens a partition's log and puts it into service. Blocks.
+final class PartitionFactory<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let directories: ServedDirectories<Env>
+  private let directoryAssignments: DirectoryAssignments<Env>
+  private let strays: StrayLogs<Env>
+  private let topicSettings: TopicSettings<Env>
+  private let replicator: Replicator<Env>
+
+  init(
+    node: NodeContext<Env>, directories: ServedDirectories<Env>, directoryAssignments: DirectoryAssignments<Env>, strays: StrayLogs<Env>,
+    topicSettings: TopicSettings<Env>, replicator: Replicator<Env>
+  ) {
+    self.node = node
+    self.directories = directories
+    self.directoryAssignments = directoryAssignments
+    self.strays = strays
+    self.topicSettings = topicSettings
+    self.replicator = replicator
+  }
+
+  /// The partition that `open` puts into service, or the place of one that is out of it.
+  func slot(of partition: TopicPartition, _ open: () throws(StorageError) -> Partition<Env>) -> HostedTopic<Env>.Slot {
+    do throws(StorageError) { return .hosted(try open()) } catch {
+      self.node.events.record(.partitionOffline(partition, cause: error))
+      return .offline(canPass: error.canPass)
+    }
+  }
+
+  /// Makes a partition's log and begins to serve it. What an earlier topic of this name left is set aside.
+  func createLog(
+    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ metadata: MetadataImage, _ config: TopicConfig
+  ) throws(StorageError) -> Partition<Env> {
+    let settings = self.topicSettings.settings(config)
+    let assigned = image.directory(of: self.node.config.nodeID)
+    if let loss = self.directories.loss(of: partition, assigned: assigned) { throw loss }
+    let directory = self.directories.home(of: partition, assigned: assigned)
+    if let cause = directory.health.failure {
+      throw .offline(path: directory.store.directory(of: partition), reason: "its log directory failed: \(cause)")
+    }
+    try self.strays.requireNoLogInFailedDirectory(partition, image, home: directory)
+    try self.strays.setTwinsAside(of: partition, topicID, in: directory, assigned: assigned)
+    func create() throws(StorageError) -> PartitionLog<Env.Disk> {
+      try PartitionLog.create(
+        in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log, now: self.node.environment.wallClock())
+    }
+    let log: PartitionLog<Env.Disk>
+    do throws(StorageError) { log = try create() } catch {
+      guard case .alreadyExists = error else { throw error }
+      guard let objection = try StrayLogs<Env>.objection(to: partition, in: directory, of: topicID) else {
+        // Its own: the replica was here before, and its log goes on.
+        return try self.loadLog(partition, topicID, image, metadata, config)
+      }
+      do throws(DiskError) { try self.strays.setAside(partition, in: directory, reason: objection) } catch { throw .disk(error) }
+      log = try create()
+    }
+    self.node.events.record(.partitionCreated(partition, topicID: topicID))
+    return self.serve(log, in: directory, topicID, image, metadata, settings, highWatermark: nil)
+  }
+
+  /// Opens a partition's log and begins to serve it.
+  func loadLog(
+    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ metadata: MetadataImage, _ config: TopicConfig
+  ) throws(StorageError) -> Partition<Env> {
+    let settings = self.topicSettings.settings(config)
+    let directory = self.directories.home(of: partition)
+    var report = RecoveryReport(topicPartition: partition, wasClean: true, recoveryPoint: .zero)
+    let log: PartitionLog<Env.Disk>
+    do throws(StorageError) {
+      log = try PartitionLog.open(
+        in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log, now: self.node.environment.wallClock(),
+        report: &report)
+    } catch {
+      // What was cut is cut, and the next try does not find it any more.
+      if report.removedByteCount > 0 || !report.notices.isEmpty { self.node.events.record(.logRecovered(report)) }
+      throw error
+    }
+    if report.isWorthTelling { self.node.events.record(.logRecovered(report)) }
+    let highWatermark = directory.store.checkpointedHighWatermark(of: partition)
+    return self.serve(log, in: directory, topicID, image, metadata, settings, highWatermark: highWatermark)
+  }
+
+  /// Puts a log into service as the image says.
+  private func serve(
+    _ log: PartitionLog<Env.Disk>, in directory: ServedDirectory<Env>, _ topicID: KafkaUUID, _ image: PartitionImage,
+    _ metadata: MetadataImage, _ settings: PartitionSettings, highWatermark: Offset?
+  ) -> Partition<Env> {
+    // Loaded here, on a lane, so that no produce or fetch has to. If it fails, the first request that needs it tries again and reports why.
+    var log = log
+    _ = try? log.producerTable()
+    let partition = Partition(
+      topicID: topicID, log: log, image: image, settings: settings, checkpointedHighWatermark: highWatermark,
+      surroundings: self.replicator.surroundings(directory))
+    partition.apply(image) { self.standings(of: image, metadata) }
+    self.tellDirectory(of: partition, image)
+    return partition
+  }
+
+  /// Sees to it that the controller knows where the partition lies.
+  func tellDirectory(of partition: Partition<Env>, _ image: PartitionImage) {
+    let (known, own) = (image.directory(of: self.node.config.nodeID), partition.surroundings.directory.id)
+    // Of a broker with one directory there is nothing to know.
+    guard known != own, known != .zero || self.directories.forPartitions.count > 1 else { return }
+    self.directoryAssignments.tell(partition.key, isIn: own)
+  }
+
+  /// Where the brokers with a replica of the partition stand, for its leader.
+  func standings(of partition: PartitionImage, _ image: MetadataImage) -> [BrokerStanding] {
+    partition.assignedReplicas.compactMap { image.broker($0) }.map { BrokerStanding($0) }
+  }
+}

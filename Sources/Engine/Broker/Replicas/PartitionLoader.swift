@@ -1,0 +1,123 @@
+import Environment
+import Metadata
+import Model
+import Storage
+import Synchronization
+
+/// How far a broker has come with its partitions.
+enum LoadingState: Sendable {
+  case notBegun
+  /// `whenDone`: what waits for its end.
+  case underWay(whenDone: [@Sendable () -> Void])
+  case done
+}
+
+/// Loads the hosted partitions once, at startup, and tracks how far that has come.
+final class PartitionLoader<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let directories: ServedDirectories<Env>
+  private let strays: StrayLogs<Env>
+  private let remover: LogRemover<Env>
+  private let topicSettings: TopicSettings<Env>
+  private let factory: PartitionFactory<Env>
+  private let loading = Mutex(LoadingState.notBegun)
+  private let progress = LoadingProgress()
+
+  init(
+    node: NodeContext<Env>, directories: ServedDirectories<Env>, strays: StrayLogs<Env>, remover: LogRemover<Env>,
+    topicSettings: TopicSettings<Env>, factory: PartitionFactory<Env>
+  ) {
+    self.node = node
+    self.directories = directories
+    self.strays = strays
+    self.remover = remover
+    self.topicSettings = topicSettings
+    self.factory = factory
+  }
+
+  /// Nil once the partitions are loaded.
+  var condition: BrokerCondition? {
+    switch self.loading.withLock({ $0 }) {
+    case .notBegun: .registering
+    case .underWay: self.progress.condition
+    case .done: nil
+    }
+  }
+
+  /// Runs `body` at once, or when the loading that is under way ends.
+  func whenIdle(_ body: @escaping @Sendable () -> Void) {
+    let isUnderWay = self.loading.withLock { loading in
+      guard case .underWay(let waiting) = loading else { return false }
+      loading = .underWay(whenDone: waiting + [body])
+      return true
+    }
+    if !isUnderWay { body() }
+  }
+
+  /// Loads the partitions that the metadata, as far as it is known now, has here.
+  /// `prepare` runs before the first log is opened, and `attach` before a shutdown can close one. After a shutdown nothing runs.
+  func load(
+    _ image: MetadataImage, prepare: () -> Void, attach: @escaping @Sendable ([HostedTopic<Env>]) -> Void,
+    done: @escaping @Sendable (BrokerStartError?) -> Void
+  ) {
+    let mayBegin = self.loading.withLock { loading in
+      guard case .notBegun = loading, !self.node.isShuttingDown else { return false }
+      loading = .underWay(whenDone: [])
+      return true
+    }
+    guard mayBegin else { return }
+    var (present, unreadable): (Set<TopicPartition>, [TopicPartition: StorageError]) = ([], [:])
+    for directory in self.directories.forPartitions {
+      let found: LogDirectory<Env.Disk>.Listing
+      do throws(StorageError) { found = try directory.store.list() } catch {
+        self.finishLoading(.notBegun)
+        return done(.storage(error))
+      }
+      for notice in found.notices { self.node.events.record(.storageNotice(notice)) }
+      self.remover.removeLeftovers(found.deleted)
+      let (own, others) = self.strays.setStraysAside(found.partitions, in: directory, present, image)
+      present.formUnion(own)
+      // Only what is wrong in a partition's home keeps it out of service.
+      for partition in own.union(others.keys) where self.directories.home(of: partition) === directory {
+        unreadable[partition] = others[partition]
+      }
+      self.node.events.record(
+        .logDirectoryOpened(path: directory.path, partitionCount: own.count, wasClosedCleanly: directory.store.wasClosedCleanly))
+    }
+    prepare()
+    PartitionLoading(
+      node: self.node, topicSettings: self.topicSettings, progress: self.progress, image: image,
+      load: { [present, unreadable] in self.load($0, $1, $2, image, present: present, unreadable: unreadable) }
+    ).start { topics in
+      attach(topics)
+      self.finishLoading(.done)
+      done(nil)
+    }
+  }
+
+  private func finishLoading(_ state: LoadingState) {
+    let waiting = self.loading.withLock { loading -> [@Sendable () -> Void] in
+      defer { loading = state }
+      if case .underWay(let waiting) = loading { return waiting }
+      return []
+    }
+    for action in waiting { action() }
+  }
+
+  private func load(
+    _ topic: TopicImage, _ index: Int, _ config: TopicConfig, _ image: MetadataImage, present: Set<TopicPartition>,
+    unreadable: [TopicPartition: StorageError]
+  ) -> HostedTopic<Env>.Slot {
+    let partition = topic.partitions[index]
+    guard partition.isReplica(self.node.config.nodeID) else { return .elsewhere }
+    let name = TopicPartition(topic.name, PartitionID(Int32(index)))
+    if let error = unreadable[name] { return .offline(canPass: error.canPass) }
+    return self.factory.slot(of: name) { () throws(StorageError) in
+      guard present.contains(name) else { return try self.factory.createLog(name, topic.id, partition, image, config) }
+      // One that could not be read or renamed is still there.
+      let assigned = partition.directory(of: self.node.config.nodeID)
+      try self.strays.setTwinsAside(of: name, topic.id, in: self.directories.home(of: name), assigned: assigned)
+      return try self.factory.loadLog(name, topic.id, partition, image, config)
+    }
+  }
+}

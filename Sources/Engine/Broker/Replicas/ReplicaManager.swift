@@ -1,0 +1,380 @@
+import Base
+import Environment
+import Metadata
+import Model
+import Replication
+import Storage
+import Synchronization
+
+/// Decides which partitions this broker hosts. It is the only writer of a broker's `MetadataCache`, one change at a time.
+///
+/// `partitionReplaced` receives the topic of a partition that was reopened or moved, under the change lock.
+final class ReplicaManager<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let directories: ServedDirectories<Env>
+  private let background: BackgroundWork<Env>
+  private let fetchers: ReplicaFetchers<Env>
+  private let strays: StrayLogs<Env>
+  private let remover: LogRemover<Env>
+  private let topicSettings: TopicSettings<Env>
+  private let factory: PartitionFactory<Env>
+  private let followerSessions: FollowerSessions<Env>
+  private let partitionReplaced: @Sendable (String) -> Void
+  /// Held while the catalog is made anew: partitions come and go one change at a time.
+  private let changing = Mutex<Void>(())
+  private let offlineRetries = OfflineRetries()
+  /// The partition that is being opened once more, without `changing` but while its files belong to nobody else. Set with `changing`.
+  private let reopening = Mutex<TopicPartition?>(nil)
+
+  init(
+    node: NodeContext<Env>, cache: MetadataCache<Env>, directories: ServedDirectories<Env>, background: BackgroundWork<Env>,
+    fetchers: ReplicaFetchers<Env>, strays: StrayLogs<Env>, remover: LogRemover<Env>, topicSettings: TopicSettings<Env>,
+    factory: PartitionFactory<Env>, followerSessions: FollowerSessions<Env>, partitionReplaced: @escaping @Sendable (String) -> Void
+  ) {
+    self.node = node
+    self.cache = cache
+    self.directories = directories
+    self.background = background
+    self.fetchers = fetchers
+    self.strays = strays
+    self.remover = remover
+    self.topicSettings = topicSettings
+    self.factory = factory
+    self.followerSessions = followerSessions
+    self.partitionReplaced = partitionReplaced
+  }
+
+  // MARK: - Metadata changes
+
+  /// Runs `body` while no partition can be reopened or moved. `applyLeaderChanges` and `applyIsrChanges` require it.
+  func withChangeLock(_ body: () -> Void) { self.changing.withLock { _ in body() } }
+
+  /// Publishes the partitions that were loaded at startup.
+  func attach(_ topics: [HostedTopic<Env>], _ image: MetadataImage) {
+    self.publish(self.cache.catalog.updated(image: image, removing: [], adding: topics))
+    // They follow as soon as they are loaded, and what was said of their logs by now was said of partitions that nobody knew.
+    for partition in self.cache.catalog.hostedPartitions where partition.hasFailed { self.openAnew(partition.key) }
+  }
+
+  /// Creates and deletes partitions, makes them leaders or followers, and then publishes the new image to requests.
+  func applyLeaderChanges(_ update: MetadataUpdate) {
+    let (catalog, image, delta) = (self.cache.catalog, update.image, update.delta)
+    let (topics, changes, reconfigured) = (update.changedTopics, update.leaderChanges, update.reconfigured)
+    lazy var defaults = self.topicSettings.topicDefaults(image)
+    var hosted: [HostedTopic<Env>] = []
+    // What followers ask for because of this goes out together.
+    self.fetchers.inOneTurn {
+      // What goes makes room first: a new topic may have the name of an old one.
+      for topic in delta.removedTopics { self.delete(topic, catalog) }
+      for topic in topics {
+        let existing = catalog.topic(.id(topic.id))
+        let isReconfigured = existing == nil || reconfigured.contains(topic.id)
+        let config = isReconfigured ? self.topicSettings.topicConfig(topic.name, image, defaults) : existing?.config ?? defaults
+        if let topic = self.host(topic, image, config, existing, changes[topic.id] ?? []) { hosted.append(topic) }
+      }
+    }
+    var lingering = catalog.lingering
+    lingering.follow(
+      delta.changedBrokers, from: catalog.image, to: image, now: self.node.environment.now(),
+      linger: self.node.config.cluster.fencedBrokerLinger)
+    self.publish(catalog.updated(image: image, removing: delta.removedTopics, adding: hosted, lingering: lingering))
+  }
+
+  /// Tells partitions whose leaders stay of their ISR, and all of the brokers that changed.
+  func applyIsrChanges(_ update: MetadataUpdate) {
+    let (partitions, brokers, image) = (update.isrChanges, update.delta.changedBrokers, update.image)
+    if partitions.isEmpty && brokers.isEmpty { return }
+    let catalog = self.cache.catalog
+    let topics = partitions.keys.compactMap { image.topic($0) }.ordered { $0.name < $1.name }
+    self.fetchers.inOneTurn {
+      // Not even looked for where nobody has to be told.
+      if !brokers.isEmpty { self.tellStandings(of: brokers, image, catalog.hostedPartitions) }
+      for topic in topics {
+        // The objects that stand for them stay.
+        if let existing = catalog.topic(.id(topic.id)) {
+          _ = self.host(topic, image, existing.config, existing, partitions[topic.id] ?? [])
+        }
+      }
+    }
+  }
+
+  /// Carries out the changes of the topic's partitions. Returns the topic as it is now if another object has to stand for it.
+  private func host(
+    _ topic: TopicImage, _ image: MetadataImage, _ config: TopicConfig, _ existing: HostedTopic<Env>?, _ changed: [PartitionID]
+  ) -> HostedTopic<Env>? {
+    let isReconfigured = existing.map { $0.config != config } ?? true
+    if let existing, isReconfigured {
+      for partition in existing.hostedPartitions { partition.configure(self.topicSettings.settings(config)) }
+    }
+    var slots: [HostedTopic<Env>.Slot] = existing?.slots ?? []
+    var hasOtherSlots = existing == nil
+    for id in changed.ordered() {
+      guard let partition = topic[id] else { continue }
+      self.fetchers.turnGoesOn()
+      let index = Int(id.rawValue)
+      let old = index < slots.count ? slots[index] : nil
+      guard let slot = self.change(TopicPartition(topic.name, id), topic.id, old, to: partition, image, config) else { continue }
+      if index < slots.count { slots[index] = slot } else { slots.append(slot) }
+      hasOtherSlots = true
+    }
+    if existing != nil, isReconfigured { self.node.events.record(.topicConfigChanged(topic: topic.name)) }
+    return isReconfigured || hasOtherSlots ? HostedTopic(name: topic.name, id: topic.id, slots: slots, config: config) : nil
+  }
+
+  /// Makes the partition what its image says. Returns what stands in its place from now on; nil: the same as before.
+  private func change(
+    _ name: TopicPartition, _ topicID: KafkaUUID, _ slot: HostedTopic<Env>.Slot?, to partition: PartitionImage, _ image: MetadataImage,
+    _ config: TopicConfig
+  ) -> HostedTopic<Env>.Slot? {
+    let isHere = partition.isReplica(self.node.config.nodeID)
+    switch slot {
+    case .hosted(let hosted):
+      if isHere {
+        hosted.apply(partition) { self.factory.standings(of: partition, image) }
+        if partition.leader == self.node.config.nodeID {
+          // A new leader takes them for silent until they fetch, and thousands may begin at once.
+          for node in partition.assignedReplicas where self.followerSessions.hears(node) { hosted.silenceChanged(node, isSilent: false) }
+        }
+        self.factory.tellDirectory(of: hosted, partition)
+        return nil
+      }
+      // Reassigned to others, who have all of it: nobody needs what is here. The partition goes on, and so do its clients.
+      self.remover.delete(hosted, telling: .notLeaderOrFollower)
+      return .elsewhere
+    case .offline:
+      if isHere { return nil }
+      if self.reopening.withLock({ $0 != name }) { self.remover.deleteUnopened(name, topicID, config) }
+      return .elsewhere
+    case .elsewhere, nil:
+      if isHere { return self.create(name, topicID, partition, image, config) }
+      return slot == nil ? .elsewhere : nil
+    }
+  }
+
+  private func tellStandings(of brokers: some Sequence<NodeID>, _ image: MetadataImage, _ partitions: [Partition<Env>]) {
+    for node in brokers where node != self.node.config.nodeID {
+      // One that is not registered any more is as good as fenced.
+      let standing = image.broker(node).map { BrokerStanding($0) } ?? BrokerStanding(node: node, brokerEpoch: .unknown, isFenced: true)
+      for partition in partitions { partition.standingChanged(standing) }
+    }
+  }
+
+  private func create(
+    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ metadata: MetadataImage, _ config: TopicConfig
+  ) -> HostedTopic<Env>.Slot {
+    // An earlier topic's partition of this name is being opened, and goes when that has ended: this one is made with the next try.
+    if self.reopening.withLock({ $0 == partition }) { return .offline(canPass: true) }
+    return self.factory.slot(of: partition) { () throws(StorageError) in
+      try self.factory.createLog(partition, topicID, image, metadata, config)
+    }
+  }
+
+  private func delete(_ topic: TopicImage, _ catalog: Catalog<Env>) {
+    guard let hosted = catalog.topic(.id(topic.id)) else { return }
+    for (index, slot) in hosted.slots.enumerated() {
+      let name = TopicPartition(topic.name, PartitionID(Int32(index)))
+      self.fetchers.turnGoesOn()
+      switch slot {
+      case .elsewhere: continue
+      case .hosted(let partition): self.remover.delete(partition)
+      // What is being opened is deleted by whoever opens it.
+      case .offline: if self.reopening.withLock({ $0 != name }) { self.remover.deleteUnopened(name, topic.id, hosted.config) }
+      }
+    }
+  }
+
+  private func publish(_ catalog: Catalog<Env>) {
+    self.cache.publish(catalog)
+    self.failLatecomers()
+  }
+
+  // MARK: - Offline partitions
+
+  // Partitions that could not be opened because the disk refused: no descriptor was left, there was no room or no permission. They are
+  // tried again, less and less often, as their records are there and their clients wait.
+
+  /// Sees to it that partitions that are offline for a reason that can pass are tried again.
+  func retryOfflinePartitions() {
+    if self.cache.catalog.retriablePartitions.isEmpty { return }
+    guard let delay = self.offlineRetries.schedule() else { return }
+    self.background.after(delay) {
+      for (topicID, partition) in self.cache.catalog.retriablePartitions where !self.node.isShuttingDown { self.reopen(topicID, partition) }
+      self.offlineRetries.ended(isDone: self.cache.catalog.retriablePartitions.isEmpty)
+      if !self.node.isShuttingDown { self.retryOfflinePartitions() }
+    }
+  }
+
+  /// A log went out of service for a reason that can pass, with its files between two states: opened anew, it reads how far it goes.
+  func openAnew(_ key: TopicIDPartition) {
+    self.background.soon {
+      self.changing.withLock { _ in
+        let catalog = self.cache.catalog
+        guard let hosted = catalog.topic(.id(key.topicID)), case .success(let partition) = hosted.partition(key.partition),
+          partition.hasFailed, !partition.surroundings.directory.health.hasFailed
+        else { return }
+        partition.noteHighWatermark()
+        self.offlineRetries.ended(key, partition.ending)
+        let away = hosted.replacing(key.partition, with: .offline(canPass: true))
+        self.publish(catalog.updated(image: catalog.image, removing: [], adding: [away]))
+      }
+      if !self.node.isShuttingDown { self.retryOfflinePartitions() }
+    }
+  }
+
+  /// Tries once. What fails as before is not said again. A recovery may take long, so that changes of the metadata go on meanwhile.
+  private func reopen(_ topicID: KafkaUUID, _ id: PartitionID) {
+    let begun = self.changing.withLock { _ -> (hosted: HostedTopic<Env>, image: PartitionImage, metadata: MetadataImage)? in
+      let catalog = self.cache.catalog
+      guard let hosted = catalog.topic(.id(topicID)), let image = catalog.image.topic(topicID)?[id],
+        hosted.retriablePartitions.contains(id), self.isOver(TopicIDPartition(topicID, id), image)
+      else { return nil }
+      self.reopening.withLock { $0 = TopicPartition(hosted.name, id) }
+      return (hosted, image, catalog.image)
+    }
+    guard let begun else { return }
+    let name = TopicPartition(begun.hosted.name, id)
+    let result = Result { () throws(StorageError) in
+      try self.factory.createLog(name, topicID, begun.image, begun.metadata, begun.hosted.config)
+    }
+    self.changing.withLock { _ in
+      self.reopening.withLock { $0 = nil }
+      self.publishReopened(name, topicID, result, begun.hosted.config)
+    }
+  }
+
+  /// Whether another partition may take the place of one that was closed. If not yet, it is opened as soon as that is so.
+  private func isOver(_ key: TopicIDPartition, _ image: PartitionImage) -> Bool {
+    guard let wait = self.offlineRetries.wait(for: key, partitionEpoch: image.partitionEpoch, now: self.node.environment.now()) else {
+      return true
+    }
+    if wait > .zero {
+      self.background.after(wait) {
+        self.offlineRetries.askedAgain(key)
+        if !self.node.isShuttingDown { self.reopen(key.topicID, key.partition) }
+      }
+    }
+    return false
+  }
+
+  /// Puts a partition that was opened in its place, if there is still one for it.
+  private func publishReopened(
+    _ name: TopicPartition, _ topicID: KafkaUUID, _ result: Result<Partition<Env>, StorageError>, _ config: TopicConfig
+  ) {
+    let (catalog, id) = (self.cache.catalog, name.partition)
+    guard let hosted = catalog.topic(.id(topicID)), let image = catalog.image.topic(topicID)?[id], hosted.retriablePartitions.contains(id)
+    else {
+      // The topic was deleted meanwhile.
+      if case .success(let partition) = result { return self.remover.delete(partition) }
+      return self.remover.deleteUnopened(name, topicID, config)
+    }
+    let slot: HostedTopic<Env>.Slot
+    switch result {
+    case .success(let partition):
+      // As the metadata is now.
+      if hosted.config != config { partition.configure(self.topicSettings.settings(hosted.config)) }
+      partition.apply(image) { self.factory.standings(of: image, catalog.image) }
+      self.tellStandings(of: image.assignedReplicas, catalog.image, [partition])
+      slot = .hosted(partition)
+    case .failure(let error):
+      if error.canPass { return }
+      self.node.events.record(.partitionOffline(name, cause: error))
+      slot = .offline(canPass: false)
+    }
+    self.publish(catalog.updated(image: catalog.image, removing: [], adding: [hosted.replacing(id, with: slot)]))
+    self.partitionReplaced(hosted.name)
+    if case .hosted = slot { self.node.events.record(.partitionBackOnline(name)) }
+  }
+
+  // MARK: - Log directories
+
+  /// What lies in the directory is lost to this broker, and the controller lets others lead it. Without the metadata log, or any directory
+  /// at all, the broker is of no use: as Kafka's, the process ends, once the controller knows.
+  ///
+  /// - Returns: whether the broker must stop.
+  func directoryFailed(_ directory: ServedDirectory<Env>, _ cause: StorageError) -> Bool {
+    self.node.events.record(.logDirectoryFailed(path: directory.path, cause: cause))
+    let isTheEnd = directory === self.directories.metadata || self.directories.forPartitions.allSatisfy { $0.health.hasFailed }
+    // Nothing is acknowledged on top of what may be lost, in any log of it.
+    for partition in self.cache.catalog.hostedPartitions where isTheEnd || partition.surroundings.directory === directory {
+      partition.fail(cause, isToldOfAll: true)
+    }
+    return isTheEnd
+  }
+
+  /// Takes those out of service that were being opened in a directory while it failed: `directoryFailed` did not find them.
+  private func failLatecomers() {
+    for directory in self.directories.forPartitions {
+      guard let cause = directory.health.failure else { continue }
+      for partition in self.cache.catalog.hostedPartitions where partition.surroundings.directory === directory && !partition.hasFailed {
+        partition.fail(cause, isToldOfAll: true)
+      }
+    }
+  }
+
+  /// Closes a partition, completes its copy, and opens it there; where it was, if that fails. Blocks: on the background lane.
+  func relocate(
+    _ partition: Partition<Env>, to target: ServedDirectory<Env>, _ copy: PartitionCopy<Env.Disk>, wasCut: () -> Bool
+  ) -> Result<Void, StorageError> {
+    let name = partition.topicPartition
+    var diskFailure: StorageError?
+    let result = self.changing.withLock { _ -> Result<Void, StorageError> in
+      let catalog = self.cache.catalog
+      guard !self.node.isShuttingDown, let hosted = catalog.topic(.id(partition.topicID)),
+        case .success(let current) = hosted.partition(name.partition), current === partition
+      else { return .failure(.notFound(path: partition.surroundings.directory.store.directory(of: name))) }
+      // Whosever it is: in the target it would be given this log's checkpoints.
+      do throws(StorageError) { try self.strays.setTwinsAside(of: name, in: partition.surroundings.directory) { _ in false } } catch {
+        return .failure(error)
+      }
+      let away = hosted.replacing(name.partition, with: .offline(canPass: true))
+      self.publish(catalog.updated(image: catalog.image, removing: [], adding: [away]))
+      // Once it is closed, and before anybody else changes what this broker hosts.
+      defer { self.partitionReplaced(name.topic) }
+      let old = partition.surroundings.directory.store
+      do throws(StorageError) {
+        let highWatermark = partition.highWatermark
+        defer { self.offlineRetries.ended(partition.key, partition.ending) }
+        try partition.close(isToMove: true)
+        old.noteHighWatermark(highWatermark, of: name)
+        if wasCut() { throw .offline(path: name.description, reason: "it was truncated during the move") }
+        try copy.finish()
+        // Of two logs a start takes the one that the controller knows of. That is the old one until it is told, so that has to be gone for
+        // good before anything is written to the new one.
+        let removal = old.removal(of: name, id: self.node.randomID(), delay: hosted.config.fileDeleteDelay)
+        do throws(StorageError) {
+          if let error = try removal.mark() {
+            self.node.events.record(.backgroundWorkFailed(what: "removing the checkpoints of \(name)", cause: error))
+          }
+        } catch {
+          try copy.withdraw()
+          throw error
+        }
+        self.directories.settle(name, in: target)
+        do throws(StorageError) { try removal.sync() } catch { diskFailure = error }
+        self.remover.remove(removal)
+        return .success(())
+      } catch {
+        // What was appended last may be in memory only, and the log is opened again as one that was closed in good order.
+        do throws(StorageError) { try old.syncEverything() } catch { diskFailure = error }
+        return .failure(error)
+      }
+    }
+    // Without the lock: the controller, which is told, may be in this process and have news for this very broker.
+    if let diskFailure { partition.surroundings.directory.health.report(diskFailure, of: partition.key) }
+    if self.node.isShuttingDown { return result }
+    self.reopen(after: partition)
+    self.retryOfflinePartitions()
+    if case .success = result { self.node.events.record(.replicaMoved(name, logDirectory: target.path)) }
+    return result
+  }
+
+  /// Where another thread is still carrying out what the closed partition asked for, it would have that fetched in the new one's place.
+  private func reopen(after partition: Partition<Env>) {
+    if self.node.isShuttingDown { return }
+    if partition.isDelivering {
+      return self.background.after(.milliseconds(10)) { self.reopen(after: partition) }
+    }
+    self.reopen(partition.topicID, partition.topicPartition.partition)
+  }
+}

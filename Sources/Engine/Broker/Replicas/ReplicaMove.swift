@@ -1,0 +1,116 @@
+import Environment
+import Metadata
+import Storage
+
+/// One move on its way: copies the closed segments at the lowest priority, has the active one closed and copies that, and then, with the
+/// partition out of service for a moment, the few records that came meanwhile.
+struct ReplicaMove<Env: Environment>: Sendable {
+  struct Services: Sendable {
+    let node: NodeContext<Env>
+    let moves: ReplicaMoves<Env>
+    let replicas: ReplicaManager<Env>
+    let rewriter: LogRewriter<Env>
+    let background: BackgroundWork<Env>
+  }
+
+  private let services: Services
+  let partition: Partition<Env>
+  let target: ServedDirectory<Env>
+  let number: UInt64
+  private let copy: PartitionCopy<Env.Disk>
+  private let cutCount: UInt64
+  private var hasRolled = false
+  /// How often much had come while the segments before were copied.
+  private var rounds = 0
+
+  /// The lane of all moves: one at a time.
+  private static var lane: WorkLane { .rewriting(worker: 1_000) }
+  private static var retryInterval: Duration { .seconds(1) }
+  /// What is copied while the partition is out of service, and all changes of partitions wait: more only if it always comes to more.
+  private static var lastByteCountMax: Int64 { 4 << 20 }
+  private static var roundsMax: Int { 5 }
+
+  init(_ services: Services, _ partition: Partition<Env>, to target: ServedDirectory<Env>, number: UInt64) {
+    (self.services, self.partition, self.target, self.number) = (services, partition, target, number)
+    self.copy = PartitionCopy(
+      of: partition.topicPartition, from: partition.surroundings.directory.store, to: target.store, id: services.node.randomID())
+    // During a truncation the count may already include it. `max` matches no count, so the first step restarts the copy.
+    self.cutCount = partition.settledCutCount ?? .max
+  }
+
+  private var isCurrent: Bool { self.services.moves.isCurrent(self.partition.key, self.number) && !self.services.node.isShuttingDown }
+
+  /// Begins once nobody rewrites the log's segments.
+  func start() {
+    guard self.isCurrent else { return }
+    guard self.services.rewriter.hold(self.partition.key) else {
+      return self.services.background.after(Self.retryInterval) { self.start() }
+    }
+    self.goOn()
+  }
+
+  private func goOn() { self.services.node.environment.submit(to: Self.lane) { self.step() } }
+
+  /// Whether records were cut from the log since the copy was begun. Then it is begun anew, here where nobody waits for it.
+  private var wasCut: Bool { self.partition.awaitCutCount() != self.cutCount }
+
+  private func restart() {
+    do throws(DiskError) { try self.copy.abandon() } catch { return self.abandon(.disk(error)) }
+    self.services.moves.restarted(self.partition.key, self.number)
+    ReplicaMove(self.services, self.partition, to: self.target, number: self.number).goOn()
+  }
+
+  private func step() {
+    guard self.isCurrent else { return self.abandon(nil) }
+    if self.wasCut { return self.restart() }
+    do throws(StorageError) {
+      let active = self.partition.activeSegmentBaseOffset
+      let byteCount = try self.copy.copyClosed(below: active)
+      if let byteCount {
+        self.services.moves.copied(self.partition.key, self.number, byteCount, upTo: active)
+        let pause = self.services.node.config.replicaMoveRate.isFinite ? Double(byteCount) / self.services.node.config.replicaMoveRate : 0
+        _ = self.services.node.environment.schedule(after: .microseconds(Int64(min(pause, 3_600) * 1e6))) { self.goOn() }
+      } else if !self.hasRolled {
+        try self.partition.rollActiveSegment()
+        var next = self
+        next.hasRolled = true
+        next.goOn()
+      } else {
+        self.services.background.soon { self.finish() }
+      }
+    } catch {
+      self.abandon(error)
+    }
+  }
+
+  private func finish() {
+    guard self.isCurrent else { return self.abandon(nil) }
+    if self.wasCut { return self.restart() }
+    // Closed now, it could not be opened again for seconds: see `PartitionEnding`.
+    if self.partition.hasProposed {
+      return self.services.background.after(Self.retryInterval) { self.finish() }
+    }
+    let hasMuch = self.partition.hasActiveSegment(largerThan: Self.lastByteCountMax)
+    if hasMuch, self.rounds < Self.roundsMax {
+      var next = self
+      (next.hasRolled, next.rounds) = (false, self.rounds + 1)
+      return next.goOn()
+    }
+    let outcome = self.services.replicas.relocate(self.partition, to: self.target, self.copy) { self.wasCut }
+    if case .failure(let error) = outcome { return self.abandon(error) }
+    self.services.moves.end(self.partition.key, self.number)
+    self.services.rewriter.release(self.partition.key)
+  }
+
+  private func abandon(_ error: StorageError?) {
+    if let error {
+      let what = "moving \(self.partition.topicPartition) to \(self.target.path)"
+      self.services.node.events.record(.backgroundWorkFailed(what: what, cause: error))
+    }
+    do throws(DiskError) { try self.copy.abandon() } catch {
+      self.services.node.events.record(.backgroundWorkFailed(what: "removing the partial copy in \(self.target.path)", cause: .disk(error)))
+    }
+    self.services.moves.end(self.partition.key, self.number)
+    self.services.rewriter.release(self.partition.key)
+  }
+}

@@ -1,0 +1,55 @@
+import Base
+import Controller
+import Environment
+import LogCore
+import Metadata
+import Replication
+
+/// Resolves a topic's configuration, and from it the settings of its partitions.
+final class TopicSettings<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+
+  init(node: NodeContext<Env>) {
+    self.node = node
+  }
+
+  /// What topics without overrides get. Values set while running were checked by the controller, those of the start by `open`.
+  func topicDefaults(_ image: MetadataImage) -> TopicConfig {
+    (try? self.node.configLayers(image).topicDefaults(checksRelations: false)) ?? self.node.config.topicDefaults
+  }
+
+  func topicConfig(_ name: String, _ image: MetadataImage, _ defaults: TopicConfig) -> TopicConfig {
+    let overrides = image.configs(of: .topic(name))
+    if overrides.isEmpty { return defaults }
+    var problems: [ConfigError] = []
+    let config = TopicConfig(overrides: overrides, over: defaults, problems: &problems)
+    for problem in problems { self.node.events.record(.topicConfigIgnored(topic: name, problem)) }
+    return config
+  }
+
+  func settings(_ config: TopicConfig) -> PartitionSettings {
+    let jitterMax = min(config.segmentJitter, config.segmentAge).wholeMilliseconds
+    let jitter = jitterMax > 0 ? Int64(self.node.environment.entropy() % UInt64(jitterMax)) : 0
+    return PartitionSettings(
+      log: LogConfig(config, segmentJitter: .milliseconds(jitter), producerIDExpiration: self.node.config.producerIDExpiration),
+      leader: self.leaderSettings(config), follower: self.followerSettings(config), flushInterval: config.flushInterval,
+      throttledLeaders: config.throttledLeaders, throttledFollowers: config.throttledFollowers)
+  }
+
+  /// What leaders take from the configuration.
+  private func leaderSettings(_ config: TopicConfig) -> LeaderSettings {
+    LeaderSettings(
+      flushPolicy: config.replicationFlushPolicy, minInSyncReplicas: config.minInSyncReplicas,
+      lagTimeMax: self.node.config.replicaLagTimeMax,
+      silenceTimeMax: self.node.config.replicaSilenceTimeMax)
+  }
+
+  /// What followers take from the configuration. `replica.fetch.backoff.ms` is the longest wait: the first tries come sooner, since after a
+  /// change of leader the new one mostly knows of it within milliseconds, and producers wait for its followers.
+  private func followerSettings(_ config: TopicConfig) -> FollowerSettings {
+    let backoff = self.node.config.replicaFetchBackoff
+    return FollowerSettings(
+      flushPolicy: config.replicationFlushPolicy, backoff: min(backoff, .milliseconds(2)), backoffMax: backoff,
+      allowsUncleanTruncation: config.uncleanLeaderElection)
+  }
+}

@@ -1,0 +1,36 @@
+import Environment
+import NIOCore
+import Storage
+
+/// A part of a file that goes into an answer as it is.
+struct FileSlice<File: DiskFile>: Sendable {
+  var file: File
+  var position: Int64
+  var byteCount: Int
+}
+
+/// Records on their way to a client: to be sent from their file, or in memory.
+enum RecordSlice<File: DiskFile>: Sendable {
+  case file(FileSlice<File>)
+  case memory(ByteBuffer)
+
+  /// Nil if there are none.
+  init?(_ slice: LogSlice<File>) {
+    if let file = slice.file {
+      self = .file(FileSlice(file: file, position: slice.position, byteCount: slice.byteCount))
+    } else if let memory = slice.memory, memory.readableBytes > 0 {
+      // A small slice would keep its whole decompressed frame alive until the client reads it.
+      let isSmall = memory.readableBytes < memory.storageCapacity / 2
+      self = .memory(isSmall ? memory.withUnsafeReadableBytes { ByteBuffer(bytes: $0) } : memory)
+    } else {
+      return nil
+    }
+  }
+
+  var byteCount: Int {
+    switch self {
+    case .file(let slice): slice.byteCount
+    case .memory(let bytes): bytes.readableBytes
+    }
+  }
+}

@@ -1,0 +1,114 @@
+import Base
+import Environment
+import Model
+import NIOCore
+import Storage
+import Wire
+
+/// One request on its way to an answer.
+struct RequestContext<Env: Environment>: Sendable {
+  typealias File = Env.Disk.File
+
+  var header: RequestHeader
+  var client: ClientContext
+  var reply: Reply<File>
+  /// The request in bytes, without its length prefix.
+  var byteCount: Int
+
+  var version: Int16 { self.header.apiVersion }
+  var clientID: String? { self.header.clientId }
+  var recordMemoryAllowance: Int { self.reply.sink.recordMemoryAllowance }
+
+  /// Answers with `response` in the request's version.
+  func respond<Response: WireMessage>(_ response: Response) { self.respond(response, version: self.version) }
+
+  func respond<Response: WireMessage>(_ response: Response, version: Int16) {
+    var writer = self.beginFrame(Response.self, version: version, capacity: 256)
+    response.encode(into: &writer, version: version)
+    if self.finish(&writer) { self.reply.send(OutgoingFrame(writer.buffer)) }
+  }
+
+  /// Answers with `response`, whose external records are `slices`, in the order in which the response mentions them.
+  /// - Parameter recordByteCount: the size of the records that are in memory, to reserve room for them at once.
+  func respond<Response: WireMessage>(_ response: Response, slices: [RecordSlice<File>], recordByteCount: Int) {
+    var writer = self.beginFrame(Response.self, version: self.version, capacity: 256 + recordByteCount)
+    response.encode(into: &writer, version: self.version)
+    guard self.finish(&writer) else { return }
+    if slices.isEmpty { return self.reply.send(OutgoingFrame(writer.buffer)) }
+    invariant(writer.splices.count == slices.count, "\(slices.count) slices for \(writer.splices.count) places in the answer")
+    var pieces: [OutgoingFrame<File>.Piece] = []
+    pieces.reserveCapacity(slices.count * 2 + 1)
+    var written = 0
+    for (splice, slice) in zip(writer.splices, slices) {
+      if splice.position > written, let part = writer.buffer.getSlice(at: written, length: splice.position - written) {
+        pieces.append(.bytes(part))
+        written = splice.position
+      }
+      switch slice {
+      case .file(let slice): pieces.append(.file(slice.file, position: slice.position, byteCount: slice.byteCount))
+      case .memory(let bytes): pieces.append(.bytes(bytes))
+      }
+    }
+    if writer.buffer.writerIndex > written, let part = writer.buffer.getSlice(at: written, length: writer.buffer.writerIndex - written) {
+      pieces.append(.bytes(part))
+    }
+    self.reply.send(OutgoingFrame(pieces))
+  }
+
+  /// Answers with what `encode` writes, behind a header of version 0.
+  func respond(encode: (inout WireWriter) -> Void) {
+    var writer = WireWriter(ByteBufferAllocator().buffer(capacity: 256))
+    writer.writeInteger(Int32(0))
+    writer.writeInteger(self.header.correlationId)
+    encode(&writer)
+    if self.finish(&writer) { self.reply.send(OutgoingFrame(writer.buffer)) }
+  }
+
+  /// The ID that the forwarding broker gave the request, or `.zero`.
+  var requestID: KafkaUUID { (self.reply.sink as? CapturedReply<File>)?.requestID ?? .zero }
+
+  /// `request` behind the client's own header.
+  func frame(for request: some ApiRequest) -> ByteBuffer {
+    var writer = WireWriter()
+    self.header.encode(into: &writer)
+    request.encode(into: &writer, version: self.version)
+    return writer.buffer
+  }
+
+  /// Answers with what another node has answered, header and all; it names the request by the number that the client gave it.
+  func respond(withAnswer answer: ByteBuffer) {
+    var frame = ByteBufferAllocator().buffer(capacity: answer.readableBytes + Frame.prefixByteCount)
+    frame.writeInteger(Int32(answer.readableBytes))
+    frame.writeImmutableBuffer(answer)
+    self.reply.send(OutgoingFrame(frame))
+  }
+
+  /// Whoever passed the request on is told as much, and tries another node.
+  func noteNotController(_ error: ApiError) {
+    if error.code == .notController { (self.reply.sink as? CapturedReply<File>)?.noteNotController() }
+  }
+
+  /// No answer is due.
+  func skip() { self.reply.skip() }
+
+  /// Ends the connection once everything before has been answered.
+  func close(reason: String) { self.reply.sink.close(reason: reason) }
+
+  private func beginFrame<Response: WireMessage>(_: Response.Type, version: Int16, capacity: Int) -> WireWriter {
+    var writer = WireWriter(ByteBufferAllocator().buffer(capacity: capacity))
+    // The length prefix, known at the end.
+    writer.writeInteger(Int32(0))
+    ResponseHeader(correlationId: self.header.correlationId).encode(into: &writer, apiKey: Response.apiKey, version: version)
+    return writer
+  }
+
+  /// False if it has become longer than a frame can be: then the connection ends instead.
+  private func finish(_ writer: inout WireWriter) -> Bool {
+    guard let byteCount = Int32(exactly: writer.byteCount - 4) else {
+      self.close(reason: "a response of \(writer.byteCount) bytes exceeds the maximum frame size")
+      return false
+    }
+    writer.buffer.setInteger(byteCount, at: 0)
+    return true
+  }
+}

@@ -1,0 +1,184 @@
+import Controller
+import Environment
+import Metadata
+import Model
+import Raft
+import Replication
+import Storage
+
+/// The broker role: assembles its parts, joins the cluster and leaves it.
+final class BrokerServer<Env: Environment>: Sendable {
+  let apis: BrokerApis<Env>
+  let publisher: BrokerMetadataPublisher<Env>
+  let replicator: Replicator<Env>
+  let coordinators: CoordinatorManager<Env>
+  private let node: NodeContext<Env>
+  private let controller: ControllerDriver<Env>
+  private let logs: LogManager<Env>
+  private let lease: ServingLease
+  private let membership: BrokerLifecycleManager<Env>
+  private let directoryAssignments: DirectoryAssignments<Env>
+  private let replicas: ReplicaManager<Env>
+  private let loader: PartitionLoader<Env>
+  private let controlledShutdown: ControlledShutdown<Env>
+
+  init(shared: SharedServer<Env>, channel: QuorumChannel<Env>, lease: ServingLease, endpoints: [Listener], seed: UInt64) {
+    let (node, cache, logs) = (shared.node, shared.cache, shared.logs)
+    let membership = Self.membership(node, logs.directories, channel, lease, endpoints)
+    let directoryAssignments = DirectoryAssignments(node: node.config.nodeID, environment: node.environment, channel: channel) {
+      membership.epoch
+    }
+    let doubts = LeaderDoubts(environment: node.environment, deadlines: node.deadlines, session: node.config.cluster.session)
+    let replicator = Replicator(node: node, cache: cache, metadata: shared.metadata, scrubber: logs.scrubber, lease: lease, doubts: doubts)
+    let coordinators = CoordinatorManager(node: node, cache: cache)
+    let topicSettings = TopicSettings(node: node)
+    let factory = PartitionFactory(
+      node: node, directories: logs.directories, directoryAssignments: directoryAssignments, strays: logs.strays,
+      topicSettings: topicSettings, replicator: replicator)
+    let replicas = ReplicaManager(
+      node: node, cache: cache, directories: logs.directories, background: logs.background, fetchers: replicator.fetchers,
+      strays: logs.strays, remover: logs.remover, topicSettings: topicSettings, factory: factory,
+      followerSessions: replicator.followerSessions, partitionReplaced: { coordinators.partitionsChanged(of: [$0]) })
+
+    (self.node, self.controller, self.logs, self.lease) = (node, shared.controller, logs, lease)
+    (self.membership, self.directoryAssignments) = (membership, directoryAssignments)
+    (self.replicas, self.replicator, self.coordinators) = (replicas, replicator, coordinators)
+    self.loader = PartitionLoader(
+      node: node, directories: logs.directories, strays: logs.strays, remover: logs.remover, topicSettings: topicSettings, factory: factory)
+    self.apis = BrokerApis(
+      shared: shared, channel: channel, replicas: replicas, replicator: replicator, coordinators: coordinators, doubts: doubts, seed: seed)
+    self.publisher = BrokerMetadataPublisher(
+      nodeID: node.config.nodeID, cache: cache, logs: logs, replicas: replicas, replicator: replicator, coordinators: coordinators,
+      doubts: doubts, relay: self.apis.relay)
+    self.controlledShutdown = ControlledShutdown(node: node, controller: shared.controller, membership: membership, relay: self.apis.relay)
+
+    replicator.connect(to: channel)
+    for directory in logs.directories.all {
+      directory.health.onFailure(
+        { [weak self] in self?.directoryFailed(directory, $0) }, retry: { [weak replicas] in replicas?.openAnew($0) })
+    }
+  }
+
+  private static func membership(
+    _ node: NodeContext<Env>, _ directories: ServedDirectories<Env>, _ channel: QuorumChannel<Env>, _ lease: ServingLease,
+    _ endpoints: [Listener]
+  ) -> BrokerLifecycleManager<Env> {
+    let (config, cluster) = (node.config, node.config.cluster)
+    var lifecycle = BrokerLifecycleSettings(
+      session: cluster.session, heartbeatInterval: cluster.heartbeatInterval, registrationTimeout: cluster.registrationTimeout)
+    // A heartbeat can wait two sessions for its response. If the next ones stopped meanwhile, the session would expire.
+    lifecycle.beatsInFlightMax = min(max(lifecycle.beatsInFlightMax, Int(cluster.session * 2 / cluster.heartbeatInterval) + 2), 64)
+    return BrokerLifecycleManager(
+      lifecycle,
+      identity: .init(
+        clusterID: node.clusterID, nodeID: config.nodeID, incarnationID: node.incarnationID,
+        endpoints: Self.interBrokerFirst(endpoints, config),
+        rack: config.rack, logDirectories: directories.ids,
+        previousEpoch: directories.previousEpoch, syncedEpoch: directories.syncedEpoch),
+      environment: node.environment, channel: channel, lease: lease)
+  }
+
+  /// A dedicated controller that does not know the inter-broker listener's name connects to the first endpoint.
+  private static func interBrokerFirst(_ endpoints: [Listener], _ config: BrokerConfig) -> [Listener] {
+    endpoints.filter { $0.name == config.interBrokerListenerName } + endpoints.filter { $0.name != config.interBrokerListenerName }
+  }
+
+  var isLoaded: Bool { self.loader.condition == nil }
+
+  var condition: BrokerCondition {
+    if let loading = self.loader.condition { return loading }
+    if !self.node.hasServed { return .catchingUp }
+    return self.lease.current.isLive(at: self.node.environment.now()) ? .serving : .fenced
+  }
+
+  // MARK: - Startup
+
+  /// Registers with the controller, loads the partitions and waits to be unfenced. `loaded` receives the image they were loaded from.
+  func join(
+    loaded: @escaping @Sendable (MetadataImage) -> Void, unfenced: @escaping @Sendable () -> Void,
+    failed: @escaping @Sendable (BrokerStartError) -> Void
+  ) {
+    let node = self.node
+    self.membership.start(
+      .init(
+        registered: { epoch in
+          self.noteRegistration(epoch)
+          node.events.record(.registered(epoch))
+          node.environment.submit(to: .background) { self.logs.noteSynced(since: epoch) }
+        },
+        // Off the control line: what comes now blocks.
+        load: { node.environment.submit(to: .loading(worker: 0)) { self.load(loaded, failed) } },
+        serving: unfenced,
+        leaseRenewed: { self.replicator.leaseRenewed() },
+        event: { node.events.record(.membership($0)) },
+        left: { self.controlledShutdown.hasLeft($0) },
+        failed: { failure in
+          failed(.membership(failure))
+          node.events.record(.failed(.membership(failure)))
+          // There is nobody left to let this broker go.
+          self.controlledShutdown.goOnLeaving()
+        }))
+  }
+
+  /// Every incarnation of this broker's has an epoch of its own, which leaders and the controller tell it by.
+  func noteRegistration(_ epoch: BrokerEpoch) {
+    self.node.noteRegistration(epoch)
+    self.replicator.registered(epoch)
+  }
+
+  private func load(_ loaded: @escaping @Sendable (MetadataImage) -> Void, _ failed: @escaping @Sendable (BrokerStartError) -> Void) {
+    let image = self.controller.image
+    self.loader.load(
+      image,
+      prepare: {
+        self.replicator.updateEndpoints(image)
+        self.replicator.limitReplication(image)
+        self.logs.configure(image)
+      },
+      attach: { topics in
+        self.replicas.attach(topics, image)
+        self.coordinators.start(image)
+        loaded(image)
+      },
+      done: { error in if let error { failed(error) } else { self.membership.tell(.partitionsLoaded) } })
+  }
+
+  func startBackgroundWork() {
+    self.replicas.retryOfflinePartitions()
+    self.logs.start { self.membership.tell(.directoriesFull($0)) }
+    self.replicator.watchFollowers()
+  }
+
+  // MARK: - Events
+
+  func disconnected(_ client: ClientContext) { self.apis.followerFetch.endFollowerSession(connectionID: client.connectionID) }
+
+  func controllerChanged() { self.membership.tell(.controllerChanged) }
+
+  /// The membership knows how far the partitions follow the metadata.
+  func metadataApplied(_ image: MetadataImage) {
+    let voters = self.controller.quorum.machine.log.voters
+    let isOnlyController = voters.voters.map { $0.key.node } == [self.node.config.nodeID]
+    self.membership.applied(image, isOnlyController: isOnlyController)
+  }
+
+  /// Others may be made leaders, and this broker would not hear of it: nothing may be said in a leader's name any more.
+  func metadataLogFailed() { self.membership.tell(.directoriesFailed([self.logs.directories.metadata.id], isTheEnd: true)) }
+
+  private func directoryFailed(_ directory: ServedDirectory<Env>, _ cause: StorageError) {
+    self.membership.tell(.directoriesFailed([directory.id], isTheEnd: self.replicas.directoryFailed(directory, cause)))
+  }
+
+  // MARK: - Shutdown
+
+  func leaveCluster(_ done: @escaping @Sendable () -> Void) { self.controlledShutdown.run(done) }
+
+  /// Runs `body` once no partition is being loaded.
+  func afterLoading(_ body: @escaping @Sendable () -> Void) { self.loader.whenIdle(body) }
+
+  func closeConnections() {
+    self.directoryAssignments.close()
+    self.replicator.fetchers.close()
+    self.coordinators.closeConnections()
+  }
+}

@@ -1,0 +1,32 @@
+import Environment
+import Metadata
+import Model
+import NIOCore
+import Replication
+
+/// The controller role: serves the controller listeners and registers this controller with the active one.
+final class ControllerServer<Env: Environment>: Sendable {
+  private let apis: ControllerApis<Env>
+  /// A broker that is its own controller has no listener for others, and does not register.
+  private let registrar: ControllerRegistrar<Env>?
+
+  init(node: NodeContext<Env>, apis: ControllerApis<Env>, channel: QuorumChannel<Env>, endpoints: [Listener]) {
+    self.apis = apis
+    let registration = ControllerRegistration(
+      nodeID: node.config.nodeID, incarnationID: node.incarnationID, endpoints: endpoints,
+      features: SupportedFeatures.all + [KRaftVersion.supported])
+    let registrar = ControllerRegistrar(registration, environment: node.environment, channel: channel) {
+      node.events.record(.controllerRegistration($0))
+    }
+    self.registrar = endpoints.isEmpty ? nil : registrar
+  }
+
+  func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply<Env.Disk.File>) {
+    self.apis.handle(frame, from: client, reply: reply)
+  }
+  func disconnected(_ client: ClientContext) { self.apis.heartbeats.disconnected(client) }
+
+  func metadataApplied(_ image: MetadataImage) { self.registrar?.applied(image) }
+  func controllerChanged() { self.registrar?.tell(.controllerChanged) }
+  func stop() { self.registrar?.tell(.stopped) }
+}

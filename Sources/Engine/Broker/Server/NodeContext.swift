@@ -1,0 +1,63 @@
+import Base
+import Environment
+import Metadata
+import Model
+import Synchronization
+
+/// What every part of a node may use: its environment, configuration, identity, event log and phase. It refers to no other part.
+final class NodeContext<Env: Environment>: Sendable {
+  private enum Phase: Int, Sendable, AtomicRepresentable { case opened, loading, serving, shuttingDown }
+
+  let environment: Env
+  /// As the process was started; what topics inherit may be changed while it runs.
+  let config: BrokerConfig
+  let staticConfig: StaticConfig
+  let clusterID: String
+  let incarnationID: KafkaUUID
+  let events: any BrokerEvents
+  let deadlines: DeadlineQueue<Env>
+  private let phase = Atomic(Phase.opened)
+  /// It was admitted to the cluster once, and could serve.
+  private let hasStarted = Atomic(false)
+  private let epoch = Atomic(BrokerEpoch.unknown.rawValue)
+
+  init(
+    environment: Env, config: BrokerConfig, staticConfig: StaticConfig, clusterID: String, incarnationID: KafkaUUID,
+    events: any BrokerEvents
+  ) {
+    (self.environment, self.config, self.staticConfig) = (environment, config, staticConfig)
+    (self.clusterID, self.incarnationID, self.events) = (clusterID, incarnationID, events)
+    self.deadlines = DeadlineQueue(environment: environment)
+  }
+
+  /// This broker's registration; `unknown` before it has one.
+  var brokerEpoch: BrokerEpoch { BrokerEpoch(self.epoch.load(ordering: .acquiring)) }
+  /// Until its partitions are loaded it has nothing to say to clients.
+  var isLoading: Bool { self.phase.load(ordering: .acquiring) == .loading }
+  var hasServed: Bool { self.hasStarted.load(ordering: .acquiring) }
+  var isShuttingDown: Bool { self.phase.load(ordering: .acquiring) == .shuttingDown }
+
+  func beginLoading() { self.phase.store(.loading, ordering: .releasing) }
+  func noteRegistration(_ epoch: BrokerEpoch) { self.epoch.store(epoch.rawValue, ordering: .releasing) }
+  /// Unless a shutdown was asked for meanwhile.
+  func beginServing() { _ = self.phase.compareExchange(expected: .loading, desired: .serving, ordering: .acquiringAndReleasing) }
+  func noteServing() { self.hasStarted.store(true, ordering: .releasing) }
+  func beginShutdown() { self.phase.store(.shuttingDown, ordering: .releasing) }
+
+  /// The configuration of this broker with what was set dynamically.
+  func configLayers(_ image: MetadataImage) -> BrokerConfigLayers {
+    BrokerConfigLayers(
+      staticConfig: self.staticConfig, dynamicDefault: image.configs(of: .defaultBroker),
+      dynamicBroker: image.configs(of: .broker(self.config.nodeID)))
+  }
+
+  func randomID() -> KafkaUUID {
+    var generator = SeededGenerator(seed: self.environment.entropy())
+    return KafkaUUID.random(using: &generator)
+  }
+
+  func advertisedController(_ endpoints: [BrokerEndpoint]) -> Int32 {
+    let id = endpoints.contains { $0.nodeID == self.config.nodeID } ? self.config.nodeID : endpoints.first?.nodeID ?? .none
+    return id.rawValue
+  }
+}

@@ -1,0 +1,33 @@
+import Metadata
+import Model
+import Transactions
+
+@testable import Broker
+
+// Shortcuts to the parts of a node, for tests that inspect them or play the controller themselves.
+extension Broker {
+  private var server: BrokerServer<Env> { self.brokerServer! }
+
+  var brokerEpoch: BrokerEpoch { self.shared.node.brokerEpoch }
+  var incarnationID: KafkaUUID { self.shared.node.incarnationID }
+  var deadlineCount: Int { self.shared.node.deadlines.count }
+  var waitingFetchCount: Int { self.shared.apis.connectionWaits.count }
+  var catalog: Catalog<Env> { self.shared.cache.catalog }
+  var directories: ServedDirectories<Env> { self.shared.logs.directories }
+  var fetchers: ReplicaFetchers<Env> { self.server.replicator.fetchers }
+  var markerPeers: BrokerPeers<Env> { self.server.coordinators.markerPeers }
+  var verificationPeers: BrokerPeers<Env> { self.server.coordinators.verificationPeers }
+
+  func noteRegistration(_ epoch: BrokerEpoch) { self.server.noteRegistration(epoch) }
+  func connect(to controller: any ControllerChannel) { self.server.replicator.connect(to: controller) }
+  func apply(_ image: MetadataImage, _ delta: MetadataDelta) { self.server.publisher.publish(image, delta) }
+  func leaseRenewed() { self.server.replicator.leaseRenewed() }
+  func startBackgroundWork() { self.server.startBackgroundWork() }
+  func writeCheckpoints() { self.shared.logs.writeCheckpoints() }
+  func beginHandover(_ ready: @escaping @Sendable () -> Void) { self.server.apis.relay.beginHandover(ready) }
+  func finishHandover(_ done: @escaping @Sendable () -> Void) { self.server.apis.relay.finishHandover(done) }
+
+  func askTransactions(_ id: String, _ request: TransactionRequest, _ reply: @escaping TransactionReply) {
+    self.server.coordinators.transactions.askTransactions(id, request, reply)
+  }
+}

@@ -45,6 +45,9 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
     /// The applied metadata shows this broker unfenced. Startup waits for it, or Metadata responses would omit this broker.
     var isListed = false
     var isServingUnreported = false
+    /// In the order in which the machine created them.
+    var unsentHeartbeats: [BrokerLifecycleHeartbeat] = []
+    var isSending = false
     var timer: Env.Timer?
     var armedFor: Instant?
   }
@@ -96,6 +99,7 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
       let now = self.environment.now()
       var effects: [BrokerLifecycleEffect] = []
       state.machine.handle(input, now: now, into: &effects)
+      for case .heartbeat(let heartbeat) in effects { state.unsentHeartbeats.append(heartbeat) }
       isRevived = self.updateLease(state, now)
       self.arm(&state, now)
       return (effects, state.hooks)
@@ -139,7 +143,7 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
   private func perform(_ effect: BrokerLifecycleEffect, _ hooks: Hooks) {
     switch effect {
     case .register(let number): self.register(number)
-    case .heartbeat(let heartbeat): self.beat(heartbeat)
+    case .heartbeat: self.sendHeartbeats()
     case .registered(let epoch): hooks.registered(epoch)
     case .load: hooks.load()
     case .serving: self.state.withLock { $0.isServingUnreported = true }
@@ -174,6 +178,20 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
         case .failure: .noAnswer
         }
       self.tell(.registrationEnded(number, outcome))
+    }
+  }
+
+  /// One thread sends at a time, in order. A heartbeat that asks for fencing would undo a later one that overtook it.
+  private func sendHeartbeats() {
+    while true {
+      let next = self.state.withLock { state -> BrokerLifecycleHeartbeat? in
+        if state.isSending || state.unsentHeartbeats.isEmpty { return nil }
+        state.isSending = true
+        return state.unsentHeartbeats.removeFirst()
+      }
+      guard let next else { return }
+      self.beat(next)
+      self.state.withLock { $0.isSending = false }
     }
   }
 

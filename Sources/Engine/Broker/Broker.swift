@@ -22,7 +22,7 @@ public final class Broker<Env: Environment>: RequestHandler {
   let brokerServer: BrokerServer<Env>?
   /// Nil on a dedicated broker.
   let controllerServer: ControllerServer<Env>?
-  /// Until when this broker may act as a leader. Taken away by the start, before there is anything to lead.
+  /// Until when this broker may act as a leader. A broker gives it up when it joins, before it has anything to lead.
   public let lease = ServingLease(.unlimited)
   /// The way to the active controller.
   private let channel: QuorumChannel<Env>

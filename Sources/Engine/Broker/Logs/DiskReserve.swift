@@ -1,8 +1,4 @@
 import Environment
-import Metadata
-import Model
-import Replication
-import Storage
 import Synchronization
 
 /// Whether a disk has less room left than is to be kept (`disk.reserve.bytes`): then clients' records are refused, while what frees room

@@ -1,8 +1,3 @@
-import Controller
-import Environment
-import Metadata
-import Model
-import Replication
 import Synchronization
 
 /// What a broker is about, and how far it is with it.

@@ -8,7 +8,7 @@ import Replication
 import Storage
 import Synchronization
 
-/// Something that waits for what this broker itself has written to be committed.
+/// Something that waits for what this broker itself has written to be committed, or for a deletion to reach all replicas.
 final class CommitWait: Sendable {
   /// Called once: `none`, or why it is not known to become committed here.
   let settle: @Sendable (ErrorCode) -> Void

@@ -125,12 +125,13 @@ final class ProduceAppender<Env: Environment>: Sendable {
 
   /// Waits for the high watermark of each partition. It holds the response, but not the records: they are in the log.
   private func respondWhenCommitted(_ context: RequestContext<Env>, _ response: ProduceResponse, _ places: [Place], timeout: Duration) {
-    let operation = DelayedOperation<Env, Bool>(timeoutResult: true)
-    let collector = ResponseCollector<ErrorCode>(count: places.count) { _ in operation.complete(false) }
-    operation.onCompletion { isTimedOut in
+    let operation = DelayedOperation<Env, [ErrorCode]>(timeoutResult: [])
+    let collector = ResponseCollector<ErrorCode>(count: places.count) { operation.complete($0) }
+    operation.onCompletion { codes in
+      let isTimedOut = codes.isEmpty
       var response = response
       var hasErrors = false
-      for (place, code) in zip(places, collector.responses(missing: .requestTimedOut)) where code != .none {
+      for (place, code) in zip(places, isTimedOut ? collector.responses(missing: .requestTimedOut) : codes) where code != .none {
         hasErrors = true
         self.traffic.noteRefusal(code)
         // The records are in the log and may still be committed: a client that tries again relies on its sequence numbers.

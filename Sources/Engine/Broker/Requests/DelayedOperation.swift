@@ -36,6 +36,7 @@ final class DelayedOperation<Env: Environment, Value: Sendable>: Expirable {
   var isCompleted: Bool { self.state.withLock { $0.isCompleted } }
 
   /// For an owner that cannot pass its completion to `init`. Call it before anything can complete the operation.
+  /// The completion may capture the owner: completing releases it.
   func onCompletion(_ completion: @escaping Completion) { self.state.withLock { $0.completion = completion } }
 
   /// Expires through the node's timer wheel, which is cheap enough for every client request.
@@ -58,6 +59,7 @@ final class DelayedOperation<Env: Environment, Value: Sendable>: Expirable {
   }
 
   private func arm(_ timeout: Timeout) {
+    invariant(self.timeoutResult != nil, "an operation with a deadline needs a timeout result")
     let isCompleted = self.state.withLock { state in
       state.timeout = state.isCompleted ? nil : timeout
       return state.isCompleted

@@ -35,11 +35,6 @@ final class RequestRejector<Env: Environment>: Sendable {
     return true
   }
 
-  /// The same of an answer about the metadata log, which may refuse as a whole or for that one partition.
-  func note(_ error: ErrorCode, _ partitionError: ErrorCode?, _ node: Int32, _ context: RequestContext<Env>) {
-    self.note(error == .none ? partitionError ?? .none : error, node, context)
-  }
-
   /// A refusal that says that the other side is not what it takes itself for is told to people, once.
   func note(_ error: ErrorCode, _ node: Int32, _ context: RequestContext<Env>) {
     guard self.controlRefusals.isNews(error, node: node, key: context.header.apiKey, now: self.node.environment.now()) else { return }
@@ -48,6 +43,11 @@ final class RequestRejector<Env: Environment>: Sendable {
       .controlRequestRefused(
         client: context.client, node: NodeID(node), api: key.name, error: error,
         isOrdinary: ControlRefusals.isOrdinary(error, key: key.rawValue)))
+  }
+
+  /// The same of an answer about the metadata log, which may refuse as a whole or for that one partition.
+  func note(_ error: ErrorCode, _ partitionError: ErrorCode?, _ node: Int32, _ context: RequestContext<Env>) {
+    self.note(error == .none ? partitionError ?? .none : error, node, context)
   }
 
   /// Closes a connection whose request has no valid header.

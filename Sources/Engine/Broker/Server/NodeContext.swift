@@ -56,6 +56,7 @@ final class NodeContext<Env: Environment>: Sendable {
     return KafkaUUID.random(using: &generator)
   }
 
+  /// The broker that clients are told is the controller. Any broker forwards their requests.
   func advertisedController(_ endpoints: [BrokerEndpoint]) -> Int32 {
     let id = endpoints.contains { $0.nodeID == self.config.nodeID } ? self.config.nodeID : endpoints.first?.nodeID ?? .none
     return id.rawValue

@@ -1,5 +1,6 @@
 import Controller
 import LogCore
+import Metadata
 import Model
 import NIOCore
 import Records

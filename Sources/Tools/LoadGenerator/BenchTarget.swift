@@ -8,6 +8,8 @@ package struct BenchTarget: Sendable {
   var topicID: KafkaUUID
   package var leaders: [Int32: Int32]
   var addresses: [Int32: BrokerAddress]
+  /// Every connection drives all partitions of its broker, and one produce request may hold a batch for each.
+  package var combinesPartitions = false
 
   /// Which partitions each connection drives. Every connection talks to one broker; partitions of a broker are dealt out to its
   /// connections in turn, and if there are fewer of them than connections, several connections drive the same partition.
@@ -19,7 +21,7 @@ package struct BenchTarget: Sendable {
       let share = max(1, connections / brokers.count + (index < connections % brokers.count ? 1 : 0))
       let partitions = partitions.sorted()
       for lane in 0..<share {
-        let mine = partitions.enumerated().filter { $0.offset % share == lane }.map(\.element)
+        let mine = self.combinesPartitions ? partitions : partitions.enumerated().filter { $0.offset % share == lane }.map(\.element)
         lanes.append((address, mine.isEmpty ? [partitions[lane % partitions.count]] : mine))
       }
     }

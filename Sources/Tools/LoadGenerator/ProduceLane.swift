@@ -42,9 +42,7 @@ package final class ProduceLane: BenchLane {
   private let expectsAnswer: Bool
   /// Is told what was written, if somebody reads it meanwhile.
   private let live: LiveReading?
-  /// The pieces of a request per batch and partition; only the correlation id, 8 bytes from the start, differs from time to time.
-  private var frames: [[ByteBuffer]] = []
-  private var frameSizes: [(records: Int, bytes: Int)] = []
+  private var frames: ProduceFrames
   private let version: Int16
   private var inFlight = 0
   private var waiting: (index: Int, due: Instant?)?
@@ -52,9 +50,6 @@ package final class ProduceLane: BenchLane {
   private var hasFailed = false
   private var result = LaneResult()
   private let promise: EventLoopPromise<LaneResult>
-
-  /// Pieces smaller than this are copied into one, which is cheaper to write than three.
-  private static let copyByteCountMax = 16384
 
   package init(
     _ connection: BrokerConnection, _ target: BenchTarget, partitions: [Int32], _ template: BatchTemplate, schedule: SendSchedule,
@@ -67,25 +62,7 @@ package final class ProduceLane: BenchLane {
     self.expectsAnswer = acks != .none
     self.promise = connection.eventLoop.makePromise(of: LaneResult.self)
     self.version = try connection.versions.version(of: ProduceRequest.self, notAbove: target.topicID == .zero ? 12 : 13)
-    for (batch, recordCount) in zip(template.batches, template.recordCounts) {
-      for partition in partitions {
-        let request = ProduceRequest(
-          acks: acks.rawValue, timeoutMs: 30000,
-          topicData: [
-            .init(
-              name: target.topic, topicId: target.topicID,
-              partitionData: [.init(index: partition, records: .external(byteCount: batch.readableBytes))])
-          ])
-        var pieces = RequestFrame.encode(request, version: self.version, correlationID: 0, clientID: "apus-bench", records: [batch])
-        if batch.readableBytes < Self.copyByteCountMax {
-          var whole = ByteBuffer()
-          for piece in pieces { whole.writeImmutableBuffer(piece) }
-          pieces = [whole]
-        }
-        self.frames.append(pieces)
-        self.frameSizes.append((recordCount, batch.readableBytes))
-      }
-    }
+    self.frames = ProduceFrames(target, partitions: partitions, template, acks: acks, version: self.version)
   }
 
   package func run() -> EventLoopFuture<LaneResult> {
@@ -96,53 +73,59 @@ package final class ProduceLane: BenchLane {
   private func fill() {
     while self.inFlight < self.inFlightMax, !self.isOver {
       let now = MonotonicClock.now()
-      guard let next = self.waiting ?? self.schedule.take(now: now) else {
-        self.isOver = true
-        break
-      }
-      if let due = next.due, due > now {
-        let isNew = self.waiting == nil
-        self.waiting = next
-        if isNew {
-          let bound = NIOLoopBound(self, eventLoop: self.connection.eventLoop)
-          self.connection.eventLoop.scheduleTask(in: .nanoseconds((due - now).wholeNanoseconds)) { bound.value.fill() }
-        }
-        return
-      }
-      self.waiting = nil
-      self.send(next.index, intended: next.due ?? now)
+      guard let first = self.takeDueBatch(now: now) else { break }
+      var dueTimes = [first.due]
+      while dueTimes.count < self.frames.batchCountMax, let next = self.takeDueBatch(now: now) { dueTimes.append(next.due) }
+      self.send(self.frames.next(index: first.index, batchCount: dueTimes.count), dueTimes: dueTimes)
     }
     if self.isOver, self.inFlight == 0, !self.hasFailed { self.promise.succeed(self.result) }
   }
 
-  private func send(_ index: Int, intended: Instant) {
-    let slot = index % self.frames.count
+  /// Nil if the run is over or the next batch is not due yet. A timer calls `fill` when it is due.
+  private func takeDueBatch(now: Instant) -> (index: Int, due: Instant)? {
+    guard let next = self.waiting ?? self.schedule.take(now: now) else {
+      self.isOver = true
+      return nil
+    }
+    if let due = next.due, due > now {
+      if self.waiting == nil {
+        let bound = NIOLoopBound(self, eventLoop: self.connection.eventLoop)
+        self.connection.eventLoop.scheduleTask(in: .nanoseconds((due - now).wholeNanoseconds)) { bound.value.fill() }
+      }
+      self.waiting = next
+      return nil
+    }
+    self.waiting = nil
+    return (next.index, next.due ?? now)
+  }
+
+  /// `dueTimes` holds the scheduled time of each of the frame's batches, earliest first.
+  private func send(_ frame: ProduceFrames.Frame, dueTimes: [Instant]) {
     let correlationID = self.connection.takeCorrelationID()
-    var pieces = self.frames[slot]
+    var pieces = frame.pieces
     pieces[0].setInteger(correlationID, at: pieces[0].readerIndex + 8)
-    let size = self.frameSizes[slot]
     self.inFlight += 1
     let bound = NIOLoopBound(self, eventLoop: self.connection.eventLoop)
     self.connection.write(pieces, correlationID: correlationID, expectsAnswer: self.expectsAnswer) { answer in
-      bound.value.answered(answer, size, intended: intended)
+      bound.value.answered(answer, frame, dueTimes: dueTimes)
     }
   }
 
-  private func answered(_ answer: Result<ByteBuffer, KafkaError>, _ size: (records: Int, bytes: Int), intended: Instant) {
+  private func answered(_ answer: Result<ByteBuffer, KafkaError>, _ frame: ProduceFrames.Frame, dueTimes: [Instant]) {
     self.inFlight -= 1
     switch answer {
     case .failure(let error): return self.fail(error)
     case .success(let body):
-      if self.expectsAnswer, let error = self.refusal(in: body, size.records, intended) { return self.fail(error) }
+      if self.expectsAnswer, let error = self.refusal(in: body, frame, dueTimes) { return self.fail(error) }
     }
-    self.result.records += size.records
-    self.result.bytes += size.bytes
-    self.result.latency.record(nanoseconds: (MonotonicClock.now() - intended).wholeNanoseconds)
+    self.result.records += frame.recordsPerBatch * frame.partitions.count
+    self.result.bytes += frame.bytesPerBatch * frame.partitions.count
+    self.result.latency.record(nanoseconds: (MonotonicClock.now() - dueTimes[0]).wholeNanoseconds)
     self.fill()
   }
 
   /// Nil if the records were written.
-  private func refusal(in body: ByteBuffer, _ recordCount: Int, _ due: Instant) -> KafkaError? {
+  private func refusal(in body: ByteBuffer, _ frame: ProduceFrames.Frame, _ dueTimes: [Instant]) -> KafkaError? {
     do {
       let response = try RequestFrame.decodeAnswer(to: ProduceRequest.self, version: self.version, from: body)
       for topic in response.responses {
@@ -150,7 +133,10 @@ package final class ProduceLane: BenchLane {
           if partition.errorCode != .none {
             return KafkaError(partition.errorCode, partition.errorMessage, about: "partition \(partition.index)")
           }
-          self.live?.wrote(recordCount, to: partition.index, at: partition.baseOffset, due: due)
+          // A response may list the partitions in any order.
+          if let live, let position = frame.partitions.firstIndex(of: partition.index) {
+            live.wrote(frame.recordsPerBatch, to: partition.index, at: partition.baseOffset, due: dueTimes[position])
+          }
         }
       }
       return nil

@@ -55,10 +55,13 @@ struct BenchPayload: ParsableArguments {
 
   /// Runs produce requests of batches of `batchByteCount` bytes.
   func run(
-    name: String, _ options: BenchOptions, recordByteCount: Int, batchByteCount: Int, inFlight: Int, records: Int?, readerCount: Int = 0
+    name: String, _ options: BenchOptions, recordByteCount: Int, batchByteCount: Int, inFlight: Int, records: Int?, readerCount: Int = 0,
+    combinesPartitions: Bool = false
   ) async throws {
-    let target = try await options.prepare(
+    var prepared = try await options.prepare(
       creating: NewTopic(options.topic, partitions: self.partitions, replicationFactor: self.replicationFactor))
+    prepared.combinesPartitions = combinesPartitions
+    let target = prepared
     let codec = self.compression.compression.codec
     let template =
       self.contents == .random
@@ -74,6 +77,7 @@ struct BenchPayload: ParsableArguments {
       ("batch_bytes", .integer(Int64(template.batches[0].readableBytes))), ("acks", .string(self.acks.defaultValueDescription)),
       ("compression", .string(self.compression.defaultValueDescription)), ("connections", .integer(Int64(options.connections))),
       ("in_flight", .integer(Int64(inFlight))), ("rate", self.rate.map(JSONValue.number) ?? .null),
+      ("combine_partitions", .bool(combinesPartitions)),
     ]
     let acknowledgement = self.acks.acknowledgement
     let live = readerCount > 0 ? LiveReading(readerCount: readerCount) : nil
@@ -118,6 +122,8 @@ struct BenchProduce: AsyncParsableCommand {
     name: .long,
     help: ArgumentHelp("Concurrent consumers that each read every record, to measure end-to-end latency.", valueName: "n"))
   var readers = 0
+  @Flag(name: .long, help: "Send a batch for each of a broker's partitions in one request. With --rate, only the batches that are due.")
+  var combinePartitions = false
   @OptionGroup var payload: BenchPayload
   @OptionGroup var options: BenchOptions
 
@@ -136,7 +142,7 @@ struct BenchProduce: AsyncParsableCommand {
     try await self.payload.run(
       name: "produce", self.options, recordByteCount: self.recordSize.byteCount, batchByteCount: self.batchSize.byteCount,
       inFlight: self.inFlight, records: self.options.records ?? (self.options.duration == nil ? 10_000_000 : nil),
-      readerCount: self.readers)
+      readerCount: self.readers, combinesPartitions: self.combinePartitions)
   }
 }
 

@@ -3,7 +3,7 @@ SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 .PHONY: help build build-apus demo test test-long lint docs sim sweep mutants elections run cluster cluster-down failover bench \
-  bench-reference micro image up down tidy fuzz clean test-swift test-compute build-tests
+  bench-replicated bench-reference micro image up down tidy fuzz clean test-swift test-compute build-tests
 
 # Docs/internals/build.md explains these flags. DEBUG_INFO=dwarf adds line numbers to backtraces and profiles.
 DEBUG_INFO ?= none
@@ -105,9 +105,14 @@ elections: build ## compare election algorithms under the same faults; overwrite
 	@.ci/setup test
 	.build/venv/bin/python Benchmarks/elections/report.py
 
-bench: build-apus ## many workloads, in 35 minutes at most; BENCH=--quick in 3; BENCH=--compare beside NATS and RabbitMQ; BENCH="--peer NAME=HOST:PORT"
+bench: build-apus ## the workload matrix, then bench-replicated; BENCH=--quick for a 3-minute matrix; BENCH=--compare beside NATS and RabbitMQ; BENCH="--peer NAME=HOST:PORT"
 	@.ci/setup $(if $(findstring --compare,$(BENCH))$(findstring --beside,$(BENCH)),bench,test)
 	.build/venv/bin/python Benchmarks/matrix/run.py $(BENCH)
+	$(if $(BENCH),,.build/venv/bin/python Benchmarks/replicated/bench.py)
+
+bench-replicated: build-apus ## three replicas with and without fsync, against the targets; BENCH=--quick or --help; KAFKA_HOME adds Kafka
+	@.ci/setup test
+	.build/venv/bin/python Benchmarks/replicated/bench.py $(BENCH)
 
 bench-reference: build-apus ## compare the broker's CPU time with a plain C server's
 	Benchmarks/standard.sh

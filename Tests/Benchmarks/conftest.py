@@ -7,6 +7,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "Benchmarks/matrix"))
+sys.path.append(str(ROOT / "Benchmarks/replicated"))
 
 
 @pytest.fixture(scope="session")

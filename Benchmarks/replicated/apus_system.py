@@ -1,0 +1,44 @@
+"""Measures an Apus binary, with a new cluster for every run."""
+
+import tempfile
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+
+from harness import Cluster, SlowDisk, processes
+from history_reader import reading_history, write_history
+from load_client import LoadClient
+from metering import measure_load, wait_until_idle
+from workloads import SYNC_DELAY_MS, Workload
+
+
+@dataclass(frozen=True)
+class ApusSystem:
+    binary: Path
+    directory: Path
+    combines_partitions: bool
+
+    def measure(self, workload: Workload, policy: str, seconds: float) -> dict[str, float]:
+        with ExitStack() as stack:
+            directory = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=self.directory)))
+            slow_disk = SlowDisk(directory) if workload.has_slow_syncs else None
+            # Kafka also runs under setsid, which can give each broker its own scheduler group.
+            wrapper = [*processes.BOUND, "setsid", *(slow_disk.wrapper if slow_disk else [])]
+            settings = {"flush.policy": policy, "http.listener": "127.0.0.1:0"}
+            cluster = Cluster(directory, workload.brokers, settings, wrappers=[wrapper] * workload.brokers)
+            for node in cluster.nodes.values():
+                node.binary = self.binary
+            stack.enter_context(cluster)
+            pids = [node.pid for node in cluster.nodes.values()]
+            client = LoadClient(cluster.bootstrap, directory, self.combines_partitions)
+            topic = client.create_topic(workload)
+            history = write_history(client, workload) if workload.history else None
+            if workload.client:
+                client.produce(topic, workload, min(1, seconds))
+            cluster.wait_replicated(topic)
+            wait_until_idle(pids)
+            if slow_disk:
+                slow_disk.set_delay(SYNC_DELAY_MS)
+            if history:
+                stack.enter_context(reading_history(client, history))
+            return measure_load(client, pids, topic, workload, seconds)

@@ -1,0 +1,46 @@
+"""The benchmark's command line."""
+
+import argparse
+import math
+import os
+from pathlib import Path
+
+from harness import BINARY, conditions
+from kafka_cluster import START, STORAGE
+from workloads import WORKLOADS
+
+ROUNDS, SECONDS = 3, 5
+
+
+def parse(description: str | None, arguments: list[str]) -> argparse.Namespace:
+    names = [workload.name for workload in WORKLOADS]
+    parser = argparse.ArgumentParser(description=description)
+    add = parser.add_argument
+    add("--quick", action="store_true", help="one round of 3 s per run, without touching memory first")
+    add("--only", nargs="+", action="extend", choices=names, metavar="NAME", help=f"workloads to run: {', '.join(names)}")
+    add("--rounds", type=int, help=f"how often each workload runs (default: {ROUNDS})")
+    add("--seconds", type=float, help=f"how long each run lasts (default: {SECONDS})")
+    add("--baseline", type=Path, metavar="BINARY", help="a second Apus binary to measure in turns")
+    add("--separate-partitions", action="store_true", help="send one partition per request")
+    add("--warm-minutes", type=float, default=15, help="time limit for warming Kafka on one workload (default: 15)")
+    add("--directory", help="where brokers keep their data; must be on a disk (default: .build)")
+    add("--output", type=Path, help="directory of the report (default: Benchmarks/results/replicated, or .build/bench-replicated)")
+    options = parser.parse_args(arguments)
+    if options.rounds is None:
+        options.rounds = 1 if options.quick else ROUNDS
+    if options.seconds is None:
+        options.seconds = 3 if options.quick else SECONDS
+    if options.rounds < 1 or not 0.1 <= options.seconds < math.inf:
+        parser.error("--rounds must be at least 1, and --seconds at least 0.1")
+    options.binaries = {"apus": BINARY.resolve()} | ({"baseline": options.baseline.resolve()} if options.baseline else {})
+    options.kafka_home = Path(home).resolve() if (home := os.environ.get("KAFKA_HOME")) else None
+    for path in *options.binaries.values(), *(options.kafka_home / script for script in (STORAGE, START) if home):
+        if not (path.is_file() and os.access(path, os.X_OK)):
+            parser.error(f"{path} is not an executable file")
+    options.directory = conditions.data_root(options.directory, needs_disk=True).resolve()
+    if conditions.is_in_memory(options.directory):
+        parser.error(f"{options.directory} is in memory, where fsync costs nothing: choose a disk with --directory")
+    options.workloads = [workload for workload in WORKLOADS if workload.name in (options.only or names)]
+    is_short = options.quick or options.rounds < ROUNDS or options.seconds < SECONDS
+    options.is_full = not (is_short or options.only or options.separate_partitions)
+    return options

@@ -1,0 +1,72 @@
+"""Starts Apache Kafka in KRaft mode, with nodes that are both broker and controller."""
+
+import os
+import subprocess
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from confluent_kafka import KafkaException  # type: ignore[import-not-found]
+from confluent_kafka.admin import AdminClient  # type: ignore[import-not-found]
+from harness import free_ports, processes
+
+STORAGE, START = "bin/kafka-storage.sh", "bin/kafka-server-start.sh"
+
+
+def storage_tool(home: Path, directory: Path, *arguments: str) -> str:
+    environment = {**os.environ, "LOG_DIR": str(directory / "logs")}
+    done = subprocess.run([home / STORAGE, *arguments], capture_output=True, text=True, env=environment, timeout=processes.START_SECONDS)
+    if done.returncode != 0:
+        raise processes.Failed(f"{STORAGE} {arguments[0]}: {(done.stdout + done.stderr).strip()[-600:]}")
+    return done.stdout
+
+
+def wait_for_brokers(bootstrap: str, count: int) -> None:
+    admin = AdminClient({"bootstrap.servers": bootstrap, "log_level": 0})
+    deadline = time.monotonic() + processes.START_SECONDS
+    while True:
+        try:
+            if (found := len(admin.list_topics(timeout=5).brokers)) == count:
+                return
+            reason = f"{found} of {count} brokers are registered"
+        except KafkaException as error:
+            reason = str(error)
+        if time.monotonic() > deadline:
+            raise processes.Failed(f"Kafka is not ready after {processes.START_SECONDS} s: {reason}")
+        time.sleep(0.5)
+
+
+@contextmanager
+def kafka_cluster(home: Path, directory: Path, count: int) -> Iterator[tuple[str, list[int]]]:
+    """Yields the bootstrap addresses and the process ids."""
+    ports = {node: free_ports(2) for node in range(1, count + 1)}
+    cluster_id = storage_tool(home, directory, "random-uuid").split()[-1]
+    with ExitStack() as stack:
+        services = {}
+        for node, (port, controller_port) in ports.items():
+            settings = {
+                "process.roles": "broker,controller",
+                "node.id": node,
+                "controller.quorum.voters": ",".join(f"{voter}@127.0.0.1:{pair[1]}" for voter, pair in ports.items()),
+                "controller.listener.names": "CONTROLLER",
+                "listeners": f"PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}",
+                "advertised.listeners": f"PLAINTEXT://127.0.0.1:{port}",
+                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
+                "log.dirs": directory / f"node-{node}",
+                # Frees the space of deleted topics before the next run. With 0, Kafka busy-waits.
+                "log.segment.delete.delay.ms": 1000,
+            }
+            config = directory / f"node-{node}.properties"
+            config.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
+            storage_tool(home, directory, "format", "--cluster-id", cluster_id, "--config", str(config))
+        # A node exits if it finds no quorum for too long, so all are formatted before the first one starts.
+        for node, (port, _) in ports.items():
+            command = [home / START, directory / f"node-{node}.properties"]
+            services[port] = processes.Service(command, directory / f"node-{node}.out", {"LOG_DIR": str(directory / f"logs-{node}")})
+            stack.callback(services[port].stop)
+        for port, service in services.items():
+            service.wait_for_port(port)
+        bootstrap = ",".join(f"127.0.0.1:{port}" for port in services)
+        wait_for_brokers(bootstrap, count)
+        yield bootstrap, [service.pid for service in services.values()]

@@ -1,0 +1,96 @@
+"""The report's Markdown tables."""
+
+import math
+
+from harness import Figure, shown
+from samples import Samples
+from targets import Ratio, divide, evaluate, verdict
+from workloads import SYNC_DELAY_MS, WORKLOADS
+
+SYSTEMS = ("apus", "baseline", "kafka")
+RESOURCES = {"cores": "Broker cores", "peak_mib": "Peak MiB"}
+PRODUCER = {"p50_ms": "Ack p50 ms", "p99_ms": "Ack p99 ms", "client_cores": "Client cores"}
+THROUGHPUT = {"mb_per_second": "MB/s", "cpu_seconds_per_gb": "CPU s/GB"}
+LATENCY = {"end_to_end_p50_ms": "End-to-end p50 ms", "end_to_end_p99_ms": "End-to-end p99 ms", "records_per_second": "Records/s"}
+
+
+def table(title: str, head: list[str], rows: list[list[str]]) -> list[str]:
+    return [f"## {title}", "", *(f"| {' | '.join(row)} |" for row in [head, ["---"] * len(head), *rows]), ""] if rows else []
+
+
+def spread(values: list[float]) -> str:
+    if not values:
+        return "-"
+    figure = Figure(values)
+    return f"{shown(figure.median)}" + (f" ({shown(figure.least)}-{shown(figure.most)})" if len(values) > 1 else "")
+
+
+def outcome(ratios: list[Ratio]) -> str:
+    values = " or ".join("-" if math.isnan(ratio.value) else f"{ratio.value:.2f}" for ratio in ratios)
+    return f"{values}, {verdict(ratios)}" if ratios else "-"
+
+
+def target_table(samples: Samples) -> list[str]:
+    results = {system: found for system in ("apus", "baseline") if (found := evaluate(samples, system))}
+    rows = []
+    for name, ratios in results.get("apus", {}).items():
+        limits = [f"at most {each.at_most:g}" if math.isfinite(each.at_most) else f"at least {each.at_least:g}" for each in ratios]
+        rows.append([name, " or ".join(limits), *(outcome(found.get(name, [])) for found in results.values())])
+    return table("Targets", ["Ratio, with `fsync` unless stated", "Target", *results], rows)
+
+
+def backlog_table(samples: Samples) -> list[str]:
+    rates = {workload.name: workload.rate for workload in WORKLOADS}
+    rows = [
+        [each.workload, each.policy, each.system, str(each.round), shown(rate)]
+        for each in samples
+        if (rate := each.figures.get("records_per_second", math.inf)) < 0.95 * rates.get(each.workload, 0)
+    ]
+    return table("Runs that fell behind, whose latency includes a backlog", ["Workload", "Policy", "Broker", "Round", "Records/s"], rows)
+
+
+def disk_table(samples: Samples) -> list[str]:
+    rows = [["Limit: each of three writers, MB/s", spread(samples.values("disk", "bandwidth", "mb_per_second"))]]
+    for probe, title in ("sync", "Sync time"), ("slow-sync", f"Sync time with {SYNC_DELAY_MS} ms added"):
+        rows += [[f"{title}, {rank} ms", spread(samples.values("disk", probe, f"{rank}_ms"))] for rank in ("p50", "p99")]
+    return table("Disk", ["Measure", "Result"], rows)
+
+
+def workload_table(samples: Samples, title: str, names: list[str], columns: dict[str, str]) -> list[str]:
+    rows = [
+        [name, policy, system, *(spread(samples.values(system, name, key, policy)) for key in columns)]
+        for name in names
+        for policy in ("fsync", "os")
+        for system in SYSTEMS
+        if samples.values(system, name, "cores", policy)
+    ]
+    return table(title, ["Workload", "Policy", "Broker", *columns.values()], rows)
+
+
+def cross_check_table(samples: Samples) -> list[str]:
+    rows = []
+    for policy in "fsync", "os":
+        for system in SYSTEMS:
+            value = divide(*(samples.median(system, name, "records_per_second", policy) for name in ("librdkafka", "bulk")))
+            if not math.isnan(value):
+                rows.append([policy, system, f"{value:.2f}"])
+    return table("Cross-check", ["Policy", "Broker", "Records/s of librdkafka against `apus bench`"], rows)
+
+
+def render(samples: Samples) -> list[str]:
+    unlimited = [each.name for each in WORKLOADS if each.client and not each.rate]
+    failures = [
+        [each.workload, each.policy, each.system, str(each.round), " ".join(each.error.replace("|", "/").split())]
+        for each in samples
+        if each.error
+    ]
+    return [
+        *target_table(samples),
+        *backlog_table(samples),
+        *disk_table(samples),
+        *workload_table(samples, "Throughput", unlimited, THROUGHPUT | PRODUCER | RESOURCES),
+        *workload_table(samples, "Latency", [each.name for each in WORKLOADS if each.rate], LATENCY | PRODUCER | RESOURCES),
+        *workload_table(samples, "Idle", ["idle"], RESOURCES),
+        *cross_check_table(samples),
+        *table("Failed runs", ["Workload", "Policy", "Broker", "Round", "Error"], failures),
+    ]

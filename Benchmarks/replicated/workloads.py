@@ -1,0 +1,50 @@
+"""The workloads. All use acks=all, with a replica on every broker."""
+
+from dataclasses import dataclass, replace
+from typing import Literal
+
+IN_FLIGHT = 5
+SYNC_DELAY_MS = 5
+
+
+@dataclass(frozen=True)
+class Workload:
+    name: str
+    brokers: int = 3
+    partitions: int = 12
+    record_bytes: int = 1024
+    batch_bytes: int = 64 << 10
+    connections: int = 6
+    # Records per second; 0 is unlimited.
+    rate: int = 0
+    readers: int = 0
+    has_slow_syncs: bool = False
+    client: Literal["apus", "librdkafka"] | None = "apus"
+    # What another consumer reads from another topic meanwhile.
+    history: Literal["cold", "sealed"] | None = None
+    policies: tuple[str, ...] = ("fsync", "os")
+    includes_kafka: bool = True
+
+
+BULK = Workload("bulk")
+LIVE = Workload("live", batch_bytes=1, connections=3, rate=1000, readers=3)
+WORKLOADS = [
+    BULK,
+    Workload("wide", partitions=300, batch_bytes=16 << 10, connections=12),
+    Workload("small", record_bytes=100, batch_bytes=1024, connections=24),
+    LIVE,
+    replace(BULK, name="single", brokers=1),
+    replace(BULK, name="librdkafka", client="librdkafka"),
+    replace(LIVE, name="live-slow", has_slow_syncs=True, includes_kafka=False),
+    replace(LIVE, name="live-slow-wide", has_slow_syncs=True, partitions=300, includes_kafka=False),
+    *(
+        replace(workload, policies=("fsync",), includes_kafka=False)
+        for workload in (
+            replace(LIVE, name="live-cold", history="cold"),
+            replace(LIVE, name="live-sealed", history="sealed"),
+            replace(BULK, name="partitions-x10", partitions=10 * BULK.partitions),
+            replace(BULK, name="connections-x10", connections=10 * BULK.connections),
+            Workload("idle", client=None),
+        )
+    ),
+]

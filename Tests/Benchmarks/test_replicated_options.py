@@ -1,0 +1,45 @@
+"""Which runs the benchmark of replicated writes schedules, and which input it rejects."""
+
+from contextlib import ExitStack
+
+import bench
+import pytest
+from bench_options import parse
+from harness import BINARY, conditions
+
+
+@pytest.fixture(autouse=True)
+def on_disk_without_kafka(monkeypatch):
+    monkeypatch.delenv("KAFKA_HOME", raising=False)
+    monkeypatch.setattr(conditions, "file_system", lambda _: "ext4")
+
+
+def test_policies_and_binaries_take_turns(monkeypatch, tmp_path):
+    monkeypatch.setattr(bench, "disk_runs", lambda *_: [])
+    options = parse(None, ["--only", "wide", "--rounds", "2", "--baseline", str(BINARY), "--directory", str(tmp_path)])
+    with ExitStack() as stack:
+        runs = [(sample.system, sample.policy) for sample, _ in bench.schedule(options, stack)]
+    first = [("apus", "fsync"), ("baseline", "fsync"), ("apus", "os"), ("baseline", "os")]
+    assert runs == first + first[::-1]
+    assert "- kafka: skipped, because KAFKA_HOME is not set" in bench.describe(options)
+
+
+@pytest.mark.parametrize("arguments", ["", "--quick", "--only bulk", "--rounds 2", "--seconds 1", "--separate-partitions"])
+def test_only_a_full_run_replaces_the_result(arguments):
+    assert parse(None, arguments.split()).is_full == (not arguments)
+
+
+def rejection(capsys, *arguments):
+    with pytest.raises(SystemExit):
+        parse(None, list(arguments))
+    return capsys.readouterr().err
+
+
+def test_bad_input(monkeypatch, tmp_path, capsys):
+    assert "invalid choice" in rejection(capsys, "--only", "nothing")
+    assert "must be at least" in rejection(capsys, "--rounds", "0")
+    assert "not an executable file" in rejection(capsys, "--baseline", str(tmp_path))
+    monkeypatch.setattr(conditions, "file_system", lambda _: "tmpfs")
+    assert "is in memory" in rejection(capsys, "--directory", str(tmp_path))
+    monkeypatch.setenv("KAFKA_HOME", str(tmp_path))
+    assert "kafka-storage.sh is not an executable file" in rejection(capsys)

@@ -14,6 +14,7 @@ final class ServedDirectory<Env: Environment>: Sendable {
   let syncer: LogDirectorySyncer<Env>
   let health = LogDirectoryHealth()
   let reserve = DiskReserve()
+  let commitLatencies = CommitLatencies()
   /// Held while the names are synced, so that nobody goes on before they are.
   private let hasUnsyncedRename = Mutex(false)
 

@@ -31,6 +31,7 @@ public struct BrokerMeasures: Sendable {
     public var totalByteCount: Int64?
     public var usableByteCount: Int64?
     public var flushDurations: DurationHistogram
+    public var commitLatencies: [CommitStage: DurationHistogram]
   }
 
   public var partitions: [Partition]
@@ -60,6 +61,6 @@ extension ServedDirectory {
     let space = try? self.store.space()
     return BrokerMeasures.LogDirectory(
       path: self.path, hasFailed: self.health.hasFailed, totalByteCount: space?.totalByteCount, usableByteCount: space?.usableByteCount,
-      flushDurations: self.syncer.durations)
+      flushDurations: self.syncer.durations, commitLatencies: self.commitLatencies.histograms)
   }
 }

@@ -57,6 +57,7 @@ extension Partition {
         read.take(slice)
         // Nothing was told yet: it is read again when that is in memory.
         if read.cold != nil { return read }
+        state.sampler.read(for: replica.node, from: interest.fetchOffset, now: self.environment.now())
         if isThrottled { read.throttledByteCount = read.byteCount }
       } catch {
         if !Self.isExpected(error), Self.isNews(error, &state) { failure = error }

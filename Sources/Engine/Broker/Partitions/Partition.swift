@@ -57,6 +57,7 @@ final class Partition<Env: Environment>: Sendable {
     /// When the leader's timer is set for.
     var armedFor: Instant?
     var settings: PartitionSettings
+    var sampler: CommitSampler
     /// The replication quotas hold for this replica, as a leader and as a follower, while it or the follower is not in sync.
     var isThrottledLeader = false
     var isThrottledFollower = false
@@ -135,7 +136,8 @@ final class Partition<Env: Environment>: Sendable {
     var none: [Machine.Effect] = []
     leader.handle(.resigned(.notLeaderOrFollower), now: now, lease: .none, into: &none)
     let follower = Follower(node: surroundings.node, settings: settings.follower, log: positions, lastEpoch: Self.lastEpoch(log))
-    self.state = Mutex(State(log: log, leader: leader, follower: follower, settings: settings))
+    let sampler = CommitSampler(surroundings.directory.commitLatencies)
+    self.state = Mutex(State(log: log, leader: leader, follower: follower, settings: settings, sampler: sampler))
     self.state.withLock { self.throttle(&$0) }
     #if APUS_MUTANTS
       let mutant = surroundings.environment.mutant.flatMap { Mutant(rawValue: $0) }
@@ -207,6 +209,9 @@ final class Partition<Env: Environment>: Sendable {
   func handle(_ input: Machine.Input, _ state: inout State, _ effects: inout Effects) {
     let now = self.environment.now()
     state.leader.handle(input, now: now, lease: self.surroundings.lease.current, into: &effects.leader)
+    if state.sampler.isSampling {
+      state.sampler.observe(input, highWatermark: state.leader.resignation == nil ? state.leader.highWatermark : nil, now: now)
+    }
     if state.log.hasRecentEnds { self.noteTransactions(&state, &effects) }
     if let deadline = state.leader.nextDeadline { self.arm(deadline, &state) }
   }
@@ -326,6 +331,7 @@ final class Partition<Env: Environment>: Sendable {
         if !appended.isDuplicate {
           state.sequenceGaps.close(header.producerID)
           if header.attributes.isTransactional { self.noteTransactions(&state, &effects) }
+          if needsAll { state.sampler.appended(endOffset: state.log.logEndOffset, startedAt: now, now: self.environment.now()) }
           self.handle(.appended(endOffset: state.log.logEndOffset), &state, &effects)
           if let interval = state.settings.flushInterval { self.scheduleFlush(after: interval, &state) }
           if appended.didRoll { self.segmentClosed(state) }

@@ -113,18 +113,22 @@ struct NodeMetrics: Sendable {
 
   private static func storage(_ measures: BrokerMeasures) -> [MetricFamily] {
     var flushes = MetricFamily("apus_flush_duration_seconds", .histogram, "Time to flush records to disk, in seconds.")
+    var stages = MetricFamily("apus_commit_stage_seconds", .histogram, "Time of sampled acks=all batches in each stage, in seconds.")
     var total = MetricFamily("apus_disk_bytes", .gauge, "Size of the disk that a log directory is on, in bytes.")
     var free = MetricFamily("apus_disk_free_bytes", .gauge, "Usable free space on a log directory's disk, in bytes.")
     var failed = MetricFamily("apus_log_directory_failed", .gauge, "1 if the log directory has failed, else 0.")
     for directory in measures.directories {
       let label = ("directory", directory.path)
       flushes.add(directory.flushDurations, label)
+      for stage in CommitStage.allCases {
+        stages.add(directory.commitLatencies[stage] ?? DurationHistogram(), label, ("stage", stage.rawValue))
+      }
       if let bytes = directory.totalByteCount { total.add(Double(bytes), label) }
       if let bytes = directory.usableByteCount { free.add(Double(bytes), label) }
       failed.add(directory.hasFailed ? 1 : 0, label)
     }
     return [
-      flushes, total, free, failed,
+      flushes, stages, total, free, failed,
       MetricFamily("apus_log_bytes", .gauge, "Log bytes before segment compression.", measures.partitions.reduce(0) { $0 + $1.byteCount }),
       MetricFamily(
         "apus_log_stored_bytes", .gauge, "Log bytes on disk, after compression of closed segments.",

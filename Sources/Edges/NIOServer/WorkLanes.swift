@@ -6,6 +6,8 @@ import Synchronization
 public final class WorkLanes: Sendable {
   private struct State {
     var pools: [WorkLane: NIOThreadPool] = [:]
+    /// The extra threads of lanes that use `performConcurrently`.
+    var helpers: [WorkLane: NIOThreadPool] = [:]
     var isStopped = false
   }
 
@@ -28,12 +30,25 @@ public final class WorkLanes: Sendable {
     pool?.submit { state in if case .active = state { body() } }
   }
 
+  /// See `Environment.performConcurrently`. The calling thread takes part, so all calls run even after `stop`.
+  public func performConcurrently(_ count: Int, width: Int, on lane: WorkLane, _ body: @escaping @Sendable (Int) -> Void) {
+    guard count > 1, width > 1 else { return (0..<count).forEach(body) }
+    let pool = self.state.withLock { state -> NIOThreadPool? in
+      if state.helpers[lane] == nil, !state.isStopped {
+        state.helpers[lane] = NIOThreadPool(numberOfThreads: width - 1)
+        state.helpers[lane]?.start()
+      }
+      return state.helpers[lane]
+    }
+    ConcurrentLoop(count: count, helpers: pool, body).run(helperCount: width - 1)
+  }
+
   /// Runs what has been submitted so far to its end, and ends the threads. Blocks; not on a lane.
   public func stop() {
     let pools = self.state.withLock { state in
-      defer { state.pools = [:] }
+      defer { (state.pools, state.helpers) = ([:], [:]) }
       state.isStopped = true
-      return state.pools.values.map { $0 }
+      return Array(state.pools.values) + state.helpers.values
     }
     for pool in pools {
       let isDone = Flag()

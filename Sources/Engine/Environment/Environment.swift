@@ -29,6 +29,10 @@ public protocol Environment: Sendable {
   /// Runs `body` on a thread where blocking is allowed. Work submitted to one lane runs in order, one at a time.
   func submit(to lane: WorkLane, _ body: @escaping @Sendable () -> Void)
 
+  /// Called on `lane`: runs `body` for each index below `count`, at most `width` at once, and returns when all calls have returned.
+  /// A lane always uses the same width. An environment with one thread runs the calls in order.
+  func performConcurrently(_ count: Int, width: Int, on lane: WorkLane, _ body: @escaping @Sendable (Int) -> Void)
+
   /// 64 random bits: for ids and seeds of cores' own generators.
   func entropy() -> UInt64
 
@@ -41,6 +45,10 @@ public protocol Environment: Sendable {
 extension Environment {
   public func scheduleControl(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> Timer {
     self.schedule(after: delay, body)
+  }
+
+  public func performConcurrently(_ count: Int, width: Int, on lane: WorkLane, _ body: @escaping @Sendable (Int) -> Void) {
+    for index in 0..<count { body(index) }
   }
 }
 

@@ -52,5 +52,9 @@ struct ServerEnvironment: Environment {
 
   func submit(to lane: WorkLane, _ body: @escaping @Sendable () -> Void) { self.lanes.submit(to: lane, body) }
 
+  func performConcurrently(_ count: Int, width: Int, on lane: WorkLane, _ body: @escaping @Sendable (Int) -> Void) {
+    self.lanes.performConcurrently(count, width: width, on: lane, body)
+  }
+
   func entropy() -> UInt64 { UInt64.random(in: .min ... .max) }
 }

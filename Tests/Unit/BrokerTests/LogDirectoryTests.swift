@@ -129,6 +129,14 @@ struct LogDirectoryTests {
     #expect(!pace.isQuickerTogether(50))
   }
 
+  @Test("Concurrent syncs are compared with syncfs by their number of rounds")
+  func concurrentPace() {
+    var pace = SyncPace(width: 16)
+    pace.note(.milliseconds(12), count: 20, wasTogether: true)
+    pace.note(.milliseconds(5), count: 4, wasTogether: false)
+    #expect(!pace.isQuickerTogether(32) && pace.isQuickerTogether(33))
+  }
+
   /// Found by reading: the directory was said to have failed, and a broker without another ended.
   @Test("A flush that a deletion overtakes says nothing of the disk")
   func overtakenFlush() throws {

@@ -13,9 +13,12 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
     var wanting: [(partition: Partition<Env>, sealedOnly: Bool)] = []
     var places: [ObjectIdentifier: Int] = [:]
     var isRunning = false
-    var pace = SyncPace()
+    var pace = SyncPace(width: LogDirectorySyncer.width)
     var durations = DurationHistogram()
   }
+  /// Partitions that sync at once. A disk completes concurrent syncs in little more time than one.
+  private static var width: Int { 32 }
+
   private let environment: Env
   private let lane: WorkLane
   private let state = Mutex(State())
@@ -59,7 +62,7 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
     }
     let before = self.environment.now()
     let goesTogether = self.store.trustsFileSystemSync && self.state.withLock { $0.pace.isQuickerTogether(batch.count) }
-    if goesTogether { self.flushTogether(batch) } else { for (partition, sealedOnly) in batch { partition.flush(sealedOnly: sealedOnly) } }
+    if goesTogether { self.flushTogether(batch) } else { self.flushEach(batch) }
     let took = self.environment.now() - before
     self.state.withLock { state in
       state.pace.note(took, count: batch.count, wasTogether: goesTogether)
@@ -71,6 +74,13 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
     }
     // A submission of its own, so that other work of the lane (a shutdown's last flush) gets its turn.
     if mustGoOn { self.environment.submit(to: self.lane) { self.pass() } }
+  }
+
+  /// Returns when all are flushed, so a partition never has two flushes under way.
+  private func flushEach(_ batch: [(partition: Partition<Env>, sealedOnly: Bool)]) {
+    self.environment.performConcurrently(batch.count, width: Self.width, on: self.lane) {
+      batch[$0].partition.flush(sealedOnly: batch[$0].sealedOnly)
+    }
   }
 
   private func flushTogether(_ batch: [(partition: Partition<Env>, sealedOnly: Bool)]) {
@@ -88,17 +98,23 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
 struct SyncPace: Sendable {
   /// Fewer are always synced each by itself: their latency should not depend on what else the disk has to write.
   static let togetherMin = 8
-  /// Of one log by itself, and of the file system.
+  private let width: Int
+  /// Of one round of concurrent syncs, and of the file system.
   private var each = Duration.zero
   private var together = Duration.zero
 
-  func isQuickerTogether(_ count: Int) -> Bool { count >= Self.togetherMin && self.each * count >= self.together }
+  /// - Parameter width: how many logs are synced at once.
+  init(width: Int = 1) { self.width = width }
+
+  private func rounds(_ count: Int) -> Int { (count + self.width - 1) / self.width }
+
+  func isQuickerTogether(_ count: Int) -> Bool { count >= Self.togetherMin && self.each * self.rounds(count) >= self.together }
 
   mutating func note(_ took: Duration, count: Int, wasTogether: Bool) {
     if wasTogether {
       self.together = self.together == .zero ? took : (self.together * 3 + took) / 4
     } else if count > 0 {
-      self.each = self.each == .zero ? took / count : (self.each * 15 + took / count) / 16
+      self.each = self.each == .zero ? took / self.rounds(count) : (self.each * 15 + took / self.rounds(count)) / 16
       // It may have been slow for a reason that is over: in time it is tried again.
       if count >= Self.togetherMin { self.together = self.together * 31 / 32 }
     }

@@ -181,7 +181,12 @@ public final class Broker<Env: Environment>: RequestHandler {
     for warning in IgnoredSettings.warnings(for: self.node.staticConfig, isController: self.config.cluster.isController, in: image) {
       self.node.events.record(.configWarning(warning))
     }
-    if let broker = self.brokerServer { broker.startBackgroundWork() } else { self.shared.logs.start(onFull: { _ in }) }
+    if let broker = self.brokerServer {
+      broker.startBackgroundWork()
+    } else {
+      self.shared.logs.startCleanup(onFull: { _ in })
+      self.shared.logs.startCheckpoints()
+    }
     self.node.events.record(
       .started(
         node: self.config.nodeID, clusterID: self.clusterID, partitionCount: image.partitionCount,

@@ -29,13 +29,19 @@ final class LogManager<Env: Environment>: Sendable {
     self.strays = StrayLogs(node: node, directories: directories)
   }
 
+  /// Starts compaction, scrubbing, retention and the check of free space.
+  ///
   /// - Parameter onFull: receives the IDs of all directories below `disk.reserve.bytes`, whenever that set changes.
-  func start(onFull: @escaping @Sendable ([KafkaUUID]) -> Void) {
+  func startCleanup(onFull: @escaping @Sendable ([KafkaUUID]) -> Void) {
     self.rewriter.start { [weak self] in self?.cache.catalog.hostedPartitions ?? [] }
     self.scrubber.start({ [weak self] in self?.cache.catalog.hostedPartitions ?? [] }, image: { [weak self] in self?.cache.catalog.image })
     self.background.every(self.node.config.retentionCheckInterval) { self.applyRetention() }
     self.background.every(Self.diskSpaceInterval, on: .prompt) { self.checkDiskSpace(onFull) }
     self.background.every(Self.noticeInterval) { self.reportNotices() }
+  }
+
+  /// Starts the periodic checkpoints and the expiry of producer IDs.
+  func startCheckpoints() {
     self.background.every(self.node.config.highWatermarkCheckpointInterval) {
       self.writeCheckpoints()
       self.quorum.checkpoint()

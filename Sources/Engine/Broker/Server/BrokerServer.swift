@@ -145,8 +145,9 @@ final class BrokerServer<Env: Environment>: Sendable {
 
   func startBackgroundWork() {
     self.replicas.retryOfflinePartitions()
-    self.logs.start { self.membership.tell(.directoriesFull($0)) }
+    self.logs.startCleanup { self.membership.tell(.directoriesFull($0)) }
     self.replicator.watchFollowers()
+    self.logs.startCheckpoints()
   }
 
   // MARK: - Events

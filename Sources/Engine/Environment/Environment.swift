@@ -30,7 +30,7 @@ public protocol Environment: Sendable {
   func submit(to lane: WorkLane, _ body: @escaping @Sendable () -> Void)
 
   /// Called on `lane`: runs `body` for each index below `count`, at most `width` at once, and returns when all calls have returned.
-  /// A lane always uses the same width. An environment with one thread runs the calls in order.
+  /// A lane uses only one width above 1. An environment with one thread runs the calls in order.
   func performConcurrently(_ count: Int, width: Int, on lane: WorkLane, _ body: @escaping @Sendable (Int) -> Void)
 
   /// 64 random bits: for ids and seeds of cores' own generators.

@@ -129,12 +129,22 @@ struct LogDirectoryTests {
     #expect(!pace.isQuickerTogether(50))
   }
 
-  @Test("Concurrent syncs are compared with syncfs by their number of rounds")
+  @Test("Logs are synced concurrently while the disk is slow, and with syncfs if there are too many for one round")
   func concurrentPace() {
-    var pace = SyncPace(width: 16)
+    var pace = SyncPace()
     pace.note(.milliseconds(12), count: 20, wasTogether: true)
-    pace.note(.milliseconds(5), count: 4, wasTogether: false)
+    func sync(_ took: Duration, times: Int = 1) -> Int {
+      for _ in 0..<times {
+        pace.noteSync(took)
+        pace.note(took, count: 1, wasTogether: false)
+      }
+      return pace.width
+    }
+    #expect(sync(.milliseconds(5)) == 32)
     #expect(!pace.isQuickerTogether(32) && pace.isQuickerTogether(33))
+    #expect(sync(.microseconds(200)) == 1)
+    #expect(sync(.milliseconds(50), times: 10) == 1, "a short stall changes nothing")
+    #expect(sync(.milliseconds(5), times: 50) == 32)
   }
 
   /// Found by reading: the directory was said to have failed, and a broker without another ended.

@@ -13,12 +13,9 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
     var wanting: [(partition: Partition<Env>, sealedOnly: Bool)] = []
     var places: [ObjectIdentifier: Int] = [:]
     var isRunning = false
-    var pace = SyncPace(width: LogDirectorySyncer.width)
+    var pace = SyncPace()
     var durations = DurationHistogram()
   }
-  /// Partitions that sync at once. A disk completes concurrent syncs in little more time than one.
-  private static var width: Int { 32 }
-
   private let environment: Env
   private let lane: WorkLane
   private let state = Mutex(State())
@@ -78,8 +75,13 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
 
   /// Returns when all are flushed, so a partition never has two flushes under way.
   private func flushEach(_ batch: [(partition: Partition<Env>, sealedOnly: Bool)]) {
-    self.environment.performConcurrently(batch.count, width: Self.width, on: self.lane) {
-      batch[$0].partition.flush(sealedOnly: batch[$0].sealedOnly)
+    self.environment.performConcurrently(batch.count, width: self.state.withLock { $0.pace.width }, on: self.lane) { index in
+      let (partition, sealedOnly) = batch[index]
+      guard let ticket = partition.beginFlush(sealedOnly: sealedOnly) else { return }
+      let before = self.environment.now()
+      partition.endFlush(ticket, sealedOnly: sealedOnly, synced: nil)
+      let took = self.environment.now() - before
+      self.state.withLock { $0.pace.noteSync(took) }
     }
   }
 
@@ -98,19 +100,26 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
 struct SyncPace: Sendable {
   /// Fewer are always synced each by itself: their latency should not depend on what else the disk has to write.
   static let togetherMin = 8
-  private let width: Int
   /// Of one round of concurrent syncs, and of the file system.
   private var each = Duration.zero
   private var together = Duration.zero
 
-  /// - Parameter width: how many logs are synced at once.
-  init(width: Int = 1) { self.width = width }
+  /// The shortest recent sync of one log. It shows the disk's latency, where an average would also show its load.
+  private var shortest: Duration?
+  /// How many logs to sync at once. On a fast disk, concurrent syncs cost CPU time and gain nothing.
+  private(set) var width = 1
 
   private func rounds(_ count: Int) -> Int { (count + self.width - 1) / self.width }
 
-  func isQuickerTogether(_ count: Int) -> Bool { count >= Self.togetherMin && self.each * self.rounds(count) >= self.together }
+  func isQuickerTogether(_ count: Int) -> Bool {
+    // Beyond one round, `syncfs` needs much less CPU time.
+    count >= Self.togetherMin && self.each * (count <= self.width ? 1 : count) >= self.together
+  }
+
+  mutating func noteSync(_ took: Duration) { self.shortest = min(took, self.shortest.map { $0 + $0 / 32 + .microseconds(1) } ?? took) }
 
   mutating func note(_ took: Duration, count: Int, wasTogether: Bool) {
+    defer { self.width = self.shortest ?? .zero >= .milliseconds(1) ? 32 : 1 }
     if wasTogether {
       self.together = self.together == .zero ? took : (self.together * 3 + took) / 4
     } else if count > 0 {

@@ -52,23 +52,23 @@ final class TopicCreator<Env: Environment>: Sendable {
     let topics = names.map { defaults.automatic($0, in: image) }
     self.controllerClient.askController(
       CreateTopicsRequest(topics: topics, timeoutMs: Self.autoCreationTimeoutMs), timeout: .milliseconds(Int64(Self.autoCreationTimeoutMs)),
-      isUndecided: { $0.topics.contains { $0.errorCode == .notController } }
-    ) { result in
-      var problems: [String: ApiError] = [:]
-      switch result {
-      case .success(let response):
-        // Somebody else made it meanwhile: it is there, and that is what was asked for.
-        for topic in response.topics where topic.errorCode != .none && topic.errorCode != .topicAlreadyExists {
-          problems[topic.name] = ApiError(topic.errorCode, topic.errorMessage)
-          // Clients retry COORDINATOR_NOT_AVAILABLE silently, so the log must name the cause.
-          if TopicName.isInternal(topic.name), self.logged.withLock({ $0.isNews(topic.name, now: self.node.environment.now()) }) {
-            self.node.events.record(.configWarning("cannot create an internal topic: \(topic.errorMessage ?? "\(topic.errorCode)")"))
+      isUndecided: { $0.topics.contains { $0.errorCode == .notController } },
+      answer: { result in
+        var problems: [String: ApiError] = [:]
+        switch result {
+        case .success(let response):
+          // Somebody else made it meanwhile: it is there, and that is what was asked for.
+          for topic in response.topics where topic.errorCode != .none && topic.errorCode != .topicAlreadyExists {
+            problems[topic.name] = ApiError(topic.errorCode, topic.errorMessage)
+            // Clients retry COORDINATOR_NOT_AVAILABLE silently, so the log must name the cause.
+            if TopicName.isInternal(topic.name), self.logged.withLock({ $0.isNews(topic.name, now: self.node.environment.now()) }) {
+              self.node.events.record(.configWarning("cannot create an internal topic: \(topic.errorMessage ?? "\(topic.errorCode)")"))
+            }
           }
+        case .failure(let error): for topic in topics { problems[topic.name] = error }
         }
-      case .failure(let error): for topic in topics { problems[topic.name] = error }
-      }
-      answer(problems)
-    }
+        answer(problems)
+      })
   }
 
   private static var autoCreationTimeoutMs: Int32 { 10_000 }

@@ -94,7 +94,7 @@ final class PartitionAdminApis<Env: Environment>: Sendable {
       case .success(let ongoing): context.respond(Self.reassignments(ongoing))
       }
     }
-    self.controller.read({ query.answer(from: $0) }) { call.complete($0) }
+    self.controller.read({ query.answer(from: $0) }, completion: { call.complete($0) })
   }
 
   private static func reassignments(_ ongoing: [ListPartitionReassignments.Ongoing]) -> ListPartitionReassignmentsResponse {

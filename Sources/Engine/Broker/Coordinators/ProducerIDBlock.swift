@@ -32,9 +32,11 @@ final class ProducerIDBlock<Env: Environment>: Sendable {
     if let id { return answer(.success(id)) }
     guard mustAsk else { return }
     let request = AllocateProducerIdsRequest(brokerId: self.node.config.nodeID.rawValue, brokerEpoch: self.node.brokerEpoch.rawValue)
-    self.controllerClient.askController(request, timeout: .seconds(5), isUndecided: { $0.errorCode == .notController }) { result in
-      self.receive(result.flatMap(Self.block))
-    }
+    self.controllerClient.askController(
+      request, timeout: .seconds(5), isUndecided: { $0.errorCode == .notController },
+      answer: { result in
+        self.receive(result.flatMap(Self.block))
+      })
   }
 
   private static func block(_ response: AllocateProducerIdsResponse) -> Result<Range<Int64>, ApiError> {

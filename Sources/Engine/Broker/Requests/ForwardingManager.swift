@@ -30,17 +30,19 @@ final class ForwardingManager<Env: Environment>: Sendable {
     let timeout = timeoutMs.map { .milliseconds(Int64(max(0, $0))) + Self.forwardGrace } ?? Self.forwardTimeout
     // The frame is a part of a read buffer that others need.
     let envelope = self.envelope(ByteBuffer(bytes: frame.readableBytesView), context)
-    self.controllerClient.askController(envelope, timeout: timeout, isUndecided: { $0.errorCode == .notController }) { result in
-      switch result {
-      case .success(let response) where response.errorCode == .none:
-        guard let answer = response.responseData else { return context.close(reason: "the controller's response is empty") }
-        context.respond(withAnswer: answer)
-      case .success(let response):
-        context.respond(request.refusal(response.errorCode, message: nil, version: context.version))
-      case .failure(let error):
-        context.respond(request.refusal(error.code, message: error.message, version: context.version))
-      }
-    }
+    self.controllerClient.askController(
+      envelope, timeout: timeout, isUndecided: { $0.errorCode == .notController },
+      answer: { result in
+        switch result {
+        case .success(let response) where response.errorCode == .none:
+          guard let answer = response.responseData else { return context.close(reason: "the controller's response is empty") }
+          context.respond(withAnswer: answer)
+        case .success(let response):
+          context.respond(request.refusal(response.errorCode, message: nil, version: context.version))
+        case .failure(let error):
+          context.respond(request.refusal(error.code, message: error.message, version: context.version))
+        }
+      })
   }
 
   /// Forwards the part of a client's request that this broker does not handle itself.
@@ -48,15 +50,17 @@ final class ForwardingManager<Env: Environment>: Sendable {
     part request: Request, of context: RequestContext<Env>, answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
   ) {
     let envelope = self.envelope(context.frame(for: request), context)
-    self.controllerClient.askController(envelope, timeout: Self.forwardTimeout, isUndecided: { $0.errorCode == .notController }) { result in
-      answer(
-        result.flatMap { response in
-          guard response.errorCode == .none else { return .failure(ApiError(response.errorCode)) }
-          let bytes = response.responseData ?? ByteBuffer()
-          return Result { try RequestFrame.decodeAnswer(to: Request.self, version: context.version, from: bytes) }
-            .mapError { ApiError(.unknownServerError, "The controller's response is malformed: \($0)") }
-        })
-    }
+    self.controllerClient.askController(
+      envelope, timeout: Self.forwardTimeout, isUndecided: { $0.errorCode == .notController },
+      answer: { result in
+        answer(
+          result.flatMap { response in
+            guard response.errorCode == .none else { return .failure(ApiError(response.errorCode)) }
+            let bytes = response.responseData ?? ByteBuffer()
+            return Result { try RequestFrame.decodeAnswer(to: Request.self, version: context.version, from: bytes) }
+              .mapError { ApiError(.unknownServerError, "The controller's response is malformed: \($0)") }
+          })
+      })
   }
 
   private func envelope(_ frame: ByteBuffer, _ context: RequestContext<Env>) -> EnvelopeRequest {

@@ -49,14 +49,17 @@
       MutantCase("forgetsProducers", 12..<15, faults: [.kill, .power], quick: true),
       MutantCase("recoversUnchecked", 1..<11, faults: [.power, .bitFlip]),
       MutantCase("trustsPageCache", 10..<30, nodes: 1, faults: [.diskError, .power, .powerAtWrite, .kill, .restart]),
-      MutantCase("tellsOlderWatermark", 90..<120, seconds: 60, faults: [.power, .powerAtWrite, .blackout]),
+      MutantCase(
+        "tellsOlderWatermark", 200..<230, seconds: 60, faults: [.power, .kill, .blackout, .elect, .restart],
+        conditions: Conditions([.slowNetwork])),
       MutantCase("answersBeforeCommit", 1..<5, faults: [], quick: true),
       // A controller that is cut off with its own broker, longer than a session lasts.
       MutantCase("answersHeartbeatsUnconfirmed", 10..<14, faults: [.isolate], quick: true),
       // Leaders that are relieved and go on running.
       MutantCase("servesWhenDeposed", 1..<5, faults: [.restart, .elect]),
       // A loss of power while syncs take long.
-      MutantCase("checkpointsUnflushed", 1040..<1060, nodes: 1, seconds: 60, faults: [.slowDisk, .power, .powerAtWrite]),
+      MutantCase(
+        "checkpointsUnflushed", 69..<269, nodes: 1, seconds: 60, faults: [.power, .powerAtWrite], conditions: Conditions([.slowSync])),
       // A node that came back from a loss of power, and is told to stop while it is cut off and has not opened its logs.
       MutantCase("closesUnchecked", 20..<35, seconds: 60, faults: [.bitFlip, .isolate, .restart, .slowDisk]),
       // Partitions that move away from a node while it opens its logs.
@@ -71,7 +74,7 @@
       MutantCase("forgetsAborted", 20..<24, load: .transactions),
       MutantCase("trustsTransactions", 20..<24, load: .transactions),
       MutantCase("countsMarkersEarly", 28..<68, seconds: 60, faults: [.powerAtWrite, .crashAtWrite], load: .transactions),
-      MutantCase("forgetsMarkers", 20..<24, load: .transactions),
+      MutantCase("forgetsMarkers", 1..<20, load: .transactions),
       // Groups'.
       MutantCase("countsOpenOffsets", 24..<30, load: .transactions),
       MutantCase("losesOpenOffsets", 20..<24, load: .transactions),
@@ -92,7 +95,9 @@
       MutantCase("forgetsLease", 5..<20, seconds: 60, faults: [.isolate, .pause]),
       // The controller's.
       MutantCase("anyReplicaIsElected", 43..<54, faults: Self.most),
-      MutantCase("fencedStaysInSync", 455..<479, faults: Self.most),
+      MutantCase(
+        "fencedStaysInSync", 200..<230, seconds: 60, faults: [.kill, .isolate, .pause, .elect, .newDisk],
+        conditions: Conditions([.slowNetwork])),
       // Raft's.
       MutantCase("timeoutsDoNotAdapt", 1..<3, seconds: 20, faults: [], conditions: Conditions(syncDelayMilliseconds: 400), quick: true),
       MutantCase("skipsLogMatching", 20..<24, faults: Self.most),

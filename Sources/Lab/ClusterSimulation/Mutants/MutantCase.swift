@@ -73,7 +73,7 @@
       MutantCase("showsOpenTransactions", 20..<24, load: .transactions, quick: true),
       MutantCase("forgetsAborted", 20..<24, load: .transactions),
       MutantCase("trustsTransactions", 20..<24, load: .transactions),
-      MutantCase("countsMarkersEarly", 28..<68, seconds: 60, faults: [.powerAtWrite, .crashAtWrite], load: .transactions),
+      MutantCase("countsMarkersEarly", 3..<43, nodes: 1, seconds: 60, faults: [.powerAtWrite, .power, .slowDisk], load: .transactions),
       MutantCase("forgetsMarkers", 1..<20, load: .transactions),
       // Groups'.
       MutantCase("countsOpenOffsets", 24..<30, load: .transactions),

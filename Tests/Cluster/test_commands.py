@@ -152,11 +152,11 @@ def test_replicas_are_planned_moved_and_put_back(cluster, topic, tmp_path):
     moved = json.loads(four.apus("cluster", "reassign", "apply", plan, "--wait", "--json").stdout)
     assert moved and all(4 in each["from"] and 4 not in each["to"] and each["outcome"] == "moved" for each in moved)
     # The controller has said so; another broker may hear of it a moment later.
-    four.wait_until(lambda: all(4 not in each for each in replicas().values()), "node 4 has no replica")
+    four.wait_until(lambda: all(4 not in each for each in replicas().values()), "node 4 has no replica", timeout=5)
     four.wait_for_metadata()
     assert "all partitions match the plan" in four.apus("cluster", "reassign", "status", plan).stdout
     four.apus("cluster", "reassign", "apply", rollback, "--wait")
-    four.wait_until(lambda: replicas() == before, "every replica is back")
+    four.wait_until(lambda: replicas() == before, "every replica is back", timeout=5)
     four.wait_for_metadata()
     done = four.apus("cluster", "reassign", "status", plan, check=False)
     assert done.returncode == 1 and "is not being reassigned" in done.stderr
@@ -212,7 +212,7 @@ def test_a_move_is_throttled(cluster, topic, tmp_path):
     four.apus("cluster", "reassign", "status", plan, "--preserve-throttles")
     assert throttles(four, topic) == set_
     four.apus("cluster", "reassign", "status", plan)
-    four.wait_until(lambda: throttles(four, topic) == {}, "no throttle is left")
+    four.wait_until(lambda: throttles(four, topic) == {}, "no throttle is left", timeout=5)
     print(f"8 MB at 1 MB/s took {took:.1f} s, the slowest produce meanwhile {slowest:.2f} s")
 
 
@@ -236,7 +236,7 @@ def test_a_plan_with_its_summary_can_be_applied(three, topic, tmp_path):
     told = json.loads(three.apus("cluster", "reassign", "unthrottle", "--topic", topic, "--json").stdout)
     done = {"outcome": "unthrottled", "error": None}
     assert told == {"brokers": [{"id": node, **done} for node in three.nodes], "topics": [{"topic": topic, **done}]}
-    three.wait_until(lambda: throttles(three, topic) == {}, "no throttle is left")
+    three.wait_until(lambda: throttles(three, topic) == {}, "no throttle is left", timeout=5)
 
 
 def test_a_cancelled_move_loses_its_throttle(cluster, topic, tmp_path):
@@ -252,7 +252,7 @@ def test_a_cancelled_move_loses_its_throttle(cluster, topic, tmp_path):
     assert throttles(three, topic)
     cancelled = json.loads(three.apus("cluster", "reassign", "cancel", plan, "--json").stdout)
     assert [(each["to"], each["outcome"]) for each in cancelled] == [(now, "cancelled")]
-    three.wait_until(lambda: throttles(three, topic) == {} and three.partitions(topic)[0]["replicas"] == now, "it is as it was")
+    three.wait_until(lambda: throttles(three, topic) == {} and three.partitions(topic)[0]["replicas"] == now, "it is as it was", timeout=5)
     bad = three.apus("topic", "alter", topic, "--config", "leader.replication.throttled.replicas=0-1", check=False)
     assert bad.returncode == 1 and "literal '*' or a list of replicas" in bad.stderr
 
@@ -328,7 +328,7 @@ def test_a_plan_that_is_cancelled_too_late_loses_its_throttle(cluster, topic, tm
     three.wait_until(lambda: three.partitions(topic)[0]["replicas"] == target, "it has moved")
     three.wait_for_metadata()
     three.apus("cluster", "reassign", "cancel", plan)
-    three.wait_until(lambda: throttles(three, topic) == {}, "no throttle is left")
+    three.wait_until(lambda: throttles(three, topic) == {}, "no throttle is left", timeout=5)
 
 
 def test_a_drain_minds_the_rack_of_a_broker_that_is_down(topic, tmp_path):
@@ -353,12 +353,12 @@ def test_a_broker_is_drained(cluster, topic):
     four = cluster(4)
     fill(four, topic, partitions=6)
     four.apus("cluster", "drain", 2, "--leaders-only")
-    four.wait_until(lambda: all(each["leader"] != 2 for each in four.partitions(topic).values()), "it leads nothing")
+    four.wait_until(lambda: all(each["leader"] != 2 for each in four.partitions(topic).values()), "it leads nothing", timeout=5)
     four.wait_for_metadata()
     assert any(2 in each["replicas"] for each in four.partitions(topic).values())
     drained = json.loads(four.apus("cluster", "drain", 2, "--json").stdout)
     assert drained["left"] == 0 and drained["stuck"] == [] and {each["outcome"] for each in drained["moves"]} == {"moved"}
-    four.wait_until(lambda: all(2 not in each["replicas"] for each in four.partitions(topic).values()), "it holds nothing")
+    four.wait_until(lambda: all(2 not in each["replicas"] for each in four.partitions(topic).values()), "it holds nothing", timeout=5)
     done = four.apus("cluster", "drain", 9, check=False)
     assert done.returncode == 1 and "no broker 9" in done.stderr
 
@@ -369,7 +369,7 @@ def test_a_lost_broker_is_forgotten(cluster):
     refused = four.apus("cluster", "unregister", 9, check=False)
     assert refused.returncode == 1 and "9" in refused.stderr
     four.wait_until(lambda: four.apus("cluster", "unregister", 4, check=False).returncode == 0, "broker 4 unregistered")
-    four.wait_until(lambda: [each["id"] for each in four.status()["brokers"]] == [1, 2, 3], "it is forgotten")
+    four.wait_until(lambda: [each["id"] for each in four.status()["brokers"]] == [1, 2, 3], "it is forgotten", timeout=5)
 
 
 def test_mistakes_on_the_command_line():

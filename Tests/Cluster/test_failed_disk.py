@@ -77,8 +77,8 @@ def test_a_broker_whose_metadata_hang_gives_up_what_it_leads(cluster, topic, tmp
     def is_fenced():
         return any(each["id"] == victim and each["fenced"] for each in three.status(**at_controller).get("brokers", []))
 
-    three.wait_until(is_fenced, "it is fenced")
-    three.wait_until(lambda: "metadata updates stalled" in three.nodes[victim].log_text(), "it says why")
+    three.wait_until(is_fenced, "it is fenced", timeout=20)
+    three.wait_until(lambda: "metadata updates stalled" in three.nodes[victim].log_text(), "it says why", timeout=5)
     meanwhile = [f"meanwhile {number}" for number in range(6)]
     for partition, record in enumerate(meanwhile):
         three.apus("produce", topic, "--partition", partition, input=record + "\n", **at_controller)

@@ -145,7 +145,8 @@ def test_printed_commands_repair_internal_topics(three):
         subprocess.run(["bash", "-o", "pipefail", "-c", commands.pop(0)], env=environment, check=True, timeout=120)
         three.wait_until(lambda: len(three.status()["reasons"]) == len(commands), "the finding goes away")
     three.wait_healthy()
-    three.wait_until(lambda: not any(each["text"].startswith("__") for each in doctor(three)[1]), "the doctor finds no damage")
+    three.wait_for_metadata()
+    assert not any(each["text"].startswith("__") for each in doctor(three)[1])
 
     # The committed offset now survives the loss of the broker that had the only copy.
     three.apus("produce", "orders", "--partition", 0, input="unread\n")

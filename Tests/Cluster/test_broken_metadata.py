@@ -136,7 +136,7 @@ def test_it_refuses_and_says_why(damage, request, what):
     harm(damage)
     node = damage.node.spawn()
     try:
-        assert node.process.wait(60) > 0, "a signal is no way to end"
+        assert node.process.wait(10) > 0, "a signal is no way to end"
     finally:
         node.kill()
     assert re.search(words, node.log_text()), node.log_text()

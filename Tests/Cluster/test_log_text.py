@@ -84,7 +84,7 @@ def degraded(tmp_path_factory):
 )
 def test_log_reports_event(degraded, pattern):
     expected = re.compile(pattern.format(victim=degraded.victim), re.MULTILINE)
-    degraded.wait_until(lambda: expected.search(full_log(degraded)), expected.pattern)
+    degraded.wait_until(lambda: expected.search(full_log(degraded)), expected.pattern, timeout=10)
 
 
 def test_log_has_no_swift_dumps(degraded):

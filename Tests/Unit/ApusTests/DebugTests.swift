@@ -13,6 +13,14 @@ import Testing
     return pseudonyms
   }
 
+  @Test func namesKnownOnlyFromAListingAreHidden() {
+    let listing = JSONValue.array([.object([("name", .string("billing team")), ("state", .string("Empty"))])])
+    var pseudonyms = Pseudonyms()
+    pseudonyms.learn(fromListing: listing, as: "group")
+    let hidden = pseudonyms.hide(in: listing)
+    #expect(hidden.text == #"[{"name":"group-1","state":"Empty"}]"#)
+  }
+
   @Test(arguments: [
     ("partition created partition=orders-12 topicId=x", "partition created partition=topic-1-12 topicId=x"),
     ("orders.eu, reorders and __consumer_offsets-3", "topic-2, reorders and __consumer_offsets-3"),

@@ -47,6 +47,14 @@ package struct Pseudonyms {
     }
   }
 
+  /// Adds the `name` of each entry of a listing.
+  package mutating func learn(fromListing value: JSONValue, as kind: String) {
+    guard case .array(let entries) = value else { return }
+    for case .object(let members) in entries {
+      for case ("name", .string(let name)) in members { self.add([name], as: kind) }
+    }
+  }
+
   /// What names of topics, hosts and most groups are made of.
   private static func isInWord(_ byte: UInt8) -> Bool {
     switch byte {

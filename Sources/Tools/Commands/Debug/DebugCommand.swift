@@ -108,12 +108,21 @@ struct DebugBundle: AsyncParsableCommand {
       ("status", .status), ("leaders", .leaders), ("topics", .topics), ("events", .events(limit: 5_000)), ("groups", .groups),
     ]
     for (name, question) in questions { await gathering.add("cluster/\(name).json") { .document(try await answers.answer(question)) } }
+    // The first listing can fail or miss a group, for example while a coordinator loads.
+    for case ("cluster/groups.json", .document(let listing)) in gathering.files {
+      gathering.pseudonyms.learn(fromListing: listing, as: "group")
+    }
     for (number, group) in groups.prefix(Self.groupsMax).enumerated() {
-      if let description = try? await admin.describeGroup(group) {
+      do {
+        let description = try await admin.describeGroup(group)
         gathering.pseudonyms.add(description.members.map(\.clientID), as: "client")
         // An id that the broker gave begins with the client's.
         gathering.pseudonyms.add(description.members.map(\.id), as: "member")
         gathering.pseudonyms.add(description.members.map { $0.host.filter { $0 != "/" } }.filter { !$0.hasPrefix("127.") }, as: "host")
+      } catch {
+        // The names of its members could not be hidden.
+        gathering.missing.append("cluster/groups/\(number + 1).json: \(error)")
+        continue
       }
       await gathering.add("cluster/groups/\(number + 1).json") { .document(try await answers.answer(.group(group))) }
     }

@@ -8,9 +8,10 @@ package struct BenchReport {
   var records: Int
   /// Record batches as they went over the wire.
   var bytes: Int
+  var requests: Int
   var seconds: Double
   var latency: LatencyHistogram
-  /// What one latency is: `request`, or `request from its intended time`.
+  /// What one latency is, such as `per fetch`.
   var latencyOf: String
   var clientCPUSeconds: Double
   /// Of the broker, if its process id was given.
@@ -29,7 +30,7 @@ package struct BenchReport {
       """
         latency (ms)  p50 \(Readable.fixed(self.latency.percentile(50), 3))  p99 \(Readable.fixed(self.latency.percentile(99), 3))  \
       p99.9 \(Readable.fixed(self.latency.percentile(99.9), 3))  max \(Readable.fixed(self.latency.maxMilliseconds, 3))  \
-      (\(Readable.count(Int(self.latency.count))) requests, \(self.latencyOf))
+      (\(Readable.count(self.requests)) requests, \(self.latencyOf))
       """,
       "  client        \(Readable.fixed(self.perGigabyte(self.clientCPUSeconds), 2)) CPU s/GB",
     ]
@@ -50,7 +51,7 @@ package struct BenchReport {
     members += [
       ("records", .integer(Int64(self.records))), ("bytes", .integer(Int64(self.bytes))), ("seconds", rounded(self.seconds)),
       ("records_per_second", rounded(self.recordsPerSecond)), ("mb_per_second", rounded(self.megabytesPerSecond)),
-      ("requests", .integer(Int64(self.latency.count))), ("latency_of", .string(self.latencyOf)),
+      ("requests", .integer(Int64(self.requests))), ("latency_of", .string(self.latencyOf)),
       ("p50_ms", rounded(self.latency.percentile(50))), ("p99_ms", rounded(self.latency.percentile(99))),
       ("p999_ms", rounded(self.latency.percentile(99.9))), ("max_ms", rounded(self.latency.maxMilliseconds)),
       ("client_cpu_seconds_per_gb", rounded(self.perGigabyte(self.clientCPUSeconds))),

@@ -8,11 +8,13 @@ import NIOPosix
 package struct LaneResult: Sendable {
   var records = 0
   var bytes = 0
+  var requests = 0
   var latency = LatencyHistogram()
 
   mutating func merge(_ other: LaneResult) {
     self.records += other.records
     self.bytes += other.bytes
+    self.requests += other.requests
     self.latency.merge(other.latency)
   }
 }
@@ -140,7 +142,7 @@ package struct BenchRunner {
     let own = ProcessMeter.ownCPUSeconds() - ownBefore
     let after = meter?.read()
     return BenchReport(
-      name: self.name, parameters: self.parameters, records: total.records, bytes: total.bytes,
+      name: self.name, parameters: self.parameters, records: total.records, bytes: total.bytes, requests: total.requests,
       seconds: Double((end - start).wholeNanoseconds) / 1e9, latency: total.latency, latencyOf: self.latencyOf, clientCPUSeconds: own,
       brokerCPUSeconds: after.flatMap { after in before.map { after.cpuSeconds - $0.cpuSeconds } },
       brokerPeakByteCount: after?.peakResidentByteCount, live: live?.report(read, since: start))

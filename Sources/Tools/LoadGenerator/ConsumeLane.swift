@@ -101,6 +101,7 @@ package final class ConsumeLane: BenchLane {
   private func answered(_ answer: Result<FetchResponse, any Error>, since start: Instant) {
     do {
       let goesOn = try self.count(try answer.get())
+      self.result.requests += 1
       self.result.latency.record(nanoseconds: (MonotonicClock.now() - start).wholeNanoseconds)
       if goesOn { self.fetch() } else { self.promise.succeed(self.result) }
     } catch {

@@ -120,7 +120,10 @@ package final class ProduceLane: BenchLane {
     }
     self.result.records += frame.recordsPerBatch * frame.partitions.count
     self.result.bytes += frame.bytesPerBatch * frame.partitions.count
-    self.result.latency.record(nanoseconds: (MonotonicClock.now() - dueTimes[0]).wholeNanoseconds)
+    self.result.requests += 1
+    // One latency per request would hide a stall, because the batches that it delays share a few requests.
+    let now = MonotonicClock.now()
+    for due in dueTimes { self.result.latency.record(nanoseconds: (now - due).wholeNanoseconds) }
     self.fill()
   }
 

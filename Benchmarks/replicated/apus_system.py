@@ -5,7 +5,9 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
-from harness import Cluster, SlowDisk, processes
+from commit_stages import scrape, stage_medians
+from failover_run import measure_failover
+from harness import Cluster, SlowDisk, free_ports, processes
 from history_reader import reading_history, write_history
 from load_client import LoadClient
 from metering import measure_load, wait_until_idle
@@ -19,14 +21,17 @@ class ApusSystem:
     combines_partitions: bool
 
     def measure(self, workload: Workload, policy: str, seconds: float) -> dict[str, float]:
+        if workload.fault:
+            return measure_failover(self.binary, self.directory, workload.fault)
         with ExitStack() as stack:
             directory = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=self.directory)))
             slow_disk = SlowDisk(directory) if workload.has_slow_syncs else None
             # Kafka also runs under setsid, which can give each broker its own scheduler group.
             wrapper = [*processes.BOUND, "setsid", *(slow_disk.wrapper if slow_disk else [])]
-            settings = {"flush.policy": policy, "http.listener": "127.0.0.1:0"}
-            cluster = Cluster(directory, workload.brokers, settings, wrappers=[wrapper] * workload.brokers)
-            for node in cluster.nodes.values():
+            cluster = Cluster(directory, workload.brokers, {"flush.policy": policy}, wrappers=[wrapper] * workload.brokers)
+            http_addresses = [f"127.0.0.1:{port}" for port in free_ports(workload.brokers)]
+            for node, address in zip(cluster.nodes.values(), http_addresses, strict=True):
+                node.settings["http.listener"] = address
                 node.binary = self.binary
             stack.enter_context(cluster)
             pids = [node.pid for node in cluster.nodes.values()]
@@ -36,9 +41,10 @@ class ApusSystem:
             if workload.client:
                 client.produce(topic, workload, min(1, seconds))
             cluster.wait_replicated(topic)
+            before = scrape(http_addresses)
             wait_until_idle(pids)
             if slow_disk:
                 slow_disk.set_delay(SYNC_DELAY_MS)
             if history:
                 stack.enter_context(reading_history(client, history))
-            return measure_load(client, pids, topic, workload, seconds)
+            return measure_load(client, pids, topic, workload, seconds) | stage_medians(before, scrape(http_addresses))

@@ -22,9 +22,10 @@ from apus_system import ApusSystem
 from bench_options import parse
 from harness import SlowDisk, conditions, processes, shown
 from kafka_system import KafkaSystem
+from latency_plot import curve_points, plot
 from samples import Sample, Samples
 from tables import render
-from workloads import SYNC_DELAY_MS
+from workloads import CURVE, SYNC_DELAY_MS
 
 Run = tuple[Sample, Callable[[], dict[str, float]]]
 
@@ -46,7 +47,8 @@ def schedule(options: Namespace, stack: ExitStack) -> Iterator[Run]:
     combines = not options.separate_partitions
     systems = {name: ApusSystem(binary, directory, combines).measure for name, binary in options.binaries.items()}
     if options.kafka_home:
-        systems["kafka"] = KafkaSystem(options.kafka_home, directory, combines, options.warm_minutes * 60, stack).measure
+        kafka = KafkaSystem(options.kafka_home, directory, combines, options.workloads, options.warm_minutes * 60, stack)
+        systems["kafka"] = kafka.measure
     for number in range(1, options.rounds + 1):
         yield from disk_runs(directory, options.seconds, number)
         for workload in options.workloads:
@@ -55,10 +57,24 @@ def schedule(options: Namespace, stack: ExitStack) -> Iterator[Run]:
                 yield Sample(name, workload.name, policy, number), partial(systems[name], workload, policy, options.seconds)
 
 
+def load(path: Path) -> Samples:
+    return Samples(Sample(**json.loads(line)) for line in path.read_text().splitlines())
+
+
+def is_beyond_saturation(sample: Sample, samples: Samples) -> bool:
+    points, is_saturated = curve_points(samples, sample.system, sample.policy)
+    return is_saturated and any(each.name == sample.workload and each.rate > points[-1].rate for each in CURVE)
+
+
 def run_all(options: Namespace, raw_path: Path) -> Samples:
-    samples = Samples()
-    with ExitStack() as stack, raw_path.open("w") as raw:
+    saved = load(raw_path) if options.append and raw_path.exists() else []
+    repeated = {workload.name for workload in options.workloads}
+    samples = Samples(each for each in saved if each.workload not in repeated)
+    raw_path.write_text("".join(json.dumps(asdict(each)) + "\n" for each in samples))
+    with ExitStack() as stack, raw_path.open("a") as raw:
         for sample, measure in schedule(options, stack):
+            if is_beyond_saturation(sample, samples):
+                continue
             try:
                 sample.figures = measure()
             except (processes.Failed, RuntimeError, AssertionError, OSError, subprocess.TimeoutExpired) as error:
@@ -76,27 +92,40 @@ def describe(options: Namespace) -> list[str]:
     for name, binary in options.binaries.items():
         lines.append(f"- {name}: {subprocess.run([binary, '--version'], capture_output=True, text=True).stdout.strip()}")
     if options.kafka_home:
-        lines.append(f"- kafka: {options.kafka_home.name}; `os` is as shipped, and `fsync` is `flush.messages=1`")
+        version = next((jar.stem.partition("-")[2] for jar in options.kafka_home.glob("libs/kafka_*.jar")), "unknown version")
+        lines.append(f"- kafka: {version}; `os` is as shipped, and `fsync` is `flush.messages=1`")
     else:
         lines.append("- kafka: skipped, because KAFKA_HOME is not set")
     return [*lines, f"- Runs: {options.rounds} x {options.seconds:g} s. Cells are the median (minimum-maximum)", ""]
 
 
+def write_report(output: Path) -> None:
+    samples = load(output / "runs.jsonl")
+    tables = render(samples)
+    (output / "README.md").write_text("\n".join([(output / "conditions.txt").read_text(), *plot(samples, output / "latency.svg"), *tables]))
+    print("\n".join(tables))
+
+
 def main() -> int:
     options = parse(__doc__, sys.argv[1:])
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    output = options.output or conditions.ROOT / ".build/bench-replicated"
+    output = options.report_directory
+    if options.report_only:
+        write_report(output)
+        return 0
     output.mkdir(parents=True, exist_ok=True)
     (output / "README.md").unlink(missing_ok=True)
     header = describe(options)
     print("\n".join(header), flush=True)
+    header_path = output / "conditions.txt"
+    if options.append and header_path.exists():
+        header[0] = header_path.read_text() + "\nAppended:"
+    header_path.write_text("\n".join(header))
     if not options.quick:
         print("touching memory", file=sys.stderr)
         subprocess.run([conditions.ROOT / "Benchmarks/Memory/touch.sh"], stdout=subprocess.DEVNULL, check=True)
     samples = run_all(options, output / "runs.jsonl")
-    tables = render(samples)
-    (output / "README.md").write_text("\n".join(header + tables))
-    print("\n".join(tables))
+    write_report(output)
     has_failed = any(sample.error for sample in samples)
     if options.is_full and not has_failed and not options.output:
         output = shutil.copytree(output, conditions.RESULTS / "replicated", dirs_exist_ok=True)

@@ -7,25 +7,32 @@ from pathlib import Path
 
 from harness import BINARY, conditions
 from kafka_cluster import START, STORAGE
-from workloads import WORKLOADS
+from workloads import GROUPS, WORKLOADS
 
 ROUNDS, SECONDS = 3, 5
 
 
 def parse(description: str | None, arguments: list[str]) -> argparse.Namespace:
-    names = [workload.name for workload in WORKLOADS]
+    names = [workload.name for workload in WORKLOADS] + list(GROUPS)
     parser = argparse.ArgumentParser(description=description)
     add = parser.add_argument
     add("--quick", action="store_true", help="one round of 3 s per run, without touching memory first")
-    add("--only", nargs="+", action="extend", choices=names, metavar="NAME", help=f"workloads to run: {', '.join(names)}")
+    add("--only", nargs="+", action="extend", choices=names, metavar="NAME", help=f"workloads or groups to run: {', '.join(names)}")
     add("--rounds", type=int, help=f"how often each workload runs (default: {ROUNDS})")
     add("--seconds", type=float, help=f"how long each run lasts (default: {SECONDS})")
     add("--baseline", type=Path, metavar="BINARY", help="a second Apus binary to measure in turns")
     add("--separate-partitions", action="store_true", help="send one partition per request")
-    add("--warm-minutes", type=float, default=15, help="time limit for warming Kafka on one workload (default: 15)")
+    add("--warm-minutes", type=float, default=15, help="time limit for warming Kafka, once per run (default: 15)")
     add("--directory", help="where brokers keep their data; must be on a disk (default: .build)")
     add("--output", type=Path, help="directory of the report (default: Benchmarks/results/replicated, or .build/bench-replicated)")
+    add("--append", action="store_true", help="keep the saved results of other workloads, and report them too")
+    add("--report-only", action="store_true", help="render the saved results without measuring")
     options = parser.parse_args(arguments)
+    options.report_directory = options.output or conditions.ROOT / ".build/bench-replicated"
+    if options.report_only:
+        if not (options.report_directory / "runs.jsonl").is_file():
+            parser.error(f"{options.report_directory} has no saved results")
+        return options
     if options.rounds is None:
         options.rounds = 1 if options.quick else ROUNDS
     if options.seconds is None:
@@ -40,7 +47,8 @@ def parse(description: str | None, arguments: list[str]) -> argparse.Namespace:
     options.directory = conditions.data_root(options.directory, needs_disk=True).resolve()
     if conditions.is_in_memory(options.directory):
         parser.error(f"{options.directory} is in memory, where fsync costs nothing: choose a disk with --directory")
-    options.workloads = [workload for workload in WORKLOADS if workload.name in (options.only or names)]
+    grouped = [workload for name in options.only or [] for workload in GROUPS.get(name, [])]
+    options.workloads = [workload for workload in WORKLOADS if workload in grouped or workload.name in (options.only or names)]
     is_short = options.quick or options.rounds < ROUNDS or options.seconds < SECONDS
     options.is_full = not (is_short or options.only or options.separate_partitions)
     return options

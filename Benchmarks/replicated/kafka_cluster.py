@@ -12,10 +12,11 @@ from confluent_kafka.admin import AdminClient  # type: ignore[import-not-found]
 from harness import free_ports, processes
 
 STORAGE, START = "bin/kafka-storage.sh", "bin/kafka-server-start.sh"
+DAY_MS = 86_400_000
 
 
 def storage_tool(home: Path, directory: Path, *arguments: str) -> str:
-    environment = {**os.environ, "LOG_DIR": str(directory / "logs")}
+    environment = {**os.environ, "LOG_DIR": str(directory / "logs"), "KAFKA_JMX_OPTS": " "}
     done = subprocess.run([home / STORAGE, *arguments], capture_output=True, text=True, env=environment, timeout=processes.START_SECONDS)
     if done.returncode != 0:
         raise processes.Failed(f"{STORAGE} {arguments[0]}: {(done.stdout + done.stderr).strip()[-600:]}")
@@ -55,7 +56,11 @@ def kafka_cluster(home: Path, directory: Path, count: int) -> Iterator[tuple[str
                 "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
                 "log.dirs": directory / f"node-{node}",
                 # Frees the space of deleted topics before the next run. With 0, Kafka busy-waits.
-                "log.segment.delete.delay.ms": 1000,
+                "log.segment.delete.delay.ms": 200,
+                "log.initial.task.delay.ms": 1000,
+                # The nodes are suspended between their turns, which must not fence a broker or start an election.
+                "broker.session.timeout.ms": DAY_MS,
+                "controller.quorum.fetch.timeout.ms": DAY_MS,
             }
             config = directory / f"node-{node}.properties"
             config.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
@@ -63,7 +68,9 @@ def kafka_cluster(home: Path, directory: Path, count: int) -> Iterator[tuple[str
         # A node exits if it finds no quorum for too long, so all are formatted before the first one starts.
         for node, (port, _) in ports.items():
             command = [home / START, directory / f"node-{node}.properties"]
-            services[port] = processes.Service(command, directory / f"node-{node}.out", {"LOG_DIR": str(directory / f"logs-{node}")})
+            # The default JMX options open a port on every interface.
+            environment = {"LOG_DIR": str(directory / f"logs-{node}"), "KAFKA_JMX_OPTS": " "}
+            services[port] = processes.Service(command, directory / f"node-{node}.out", environment)
             stack.callback(services[port].stop)
         for port, service in services.items():
             service.wait_for_port(port)

@@ -4,13 +4,14 @@ import math
 
 from harness import Figure, shown
 from samples import Samples
-from targets import Ratio, divide, evaluate, verdict
-from workloads import SYNC_DELAY_MS, WORKLOADS
+from targets import Ratio, all_targets, divide, evaluate, verdict
+from workloads import CURVE, SUSTAINED_SHARE, SYNC_DELAY_MS, WORKLOADS
 
 SYSTEMS = ("apus", "baseline", "kafka")
 RESOURCES = {"cores": "Broker cores", "peak_mib": "Peak MiB"}
 PRODUCER = {"p50_ms": "Ack p50 ms", "p99_ms": "Ack p99 ms", "client_cores": "Client cores"}
 THROUGHPUT = {"mb_per_second": "MB/s", "cpu_seconds_per_gb": "CPU s/GB"}
+FAILOVER = {"p50_ms": "Pause p50 ms", "p99_ms": "Pause p99 ms", "failed_records": "Failed records"}
 LATENCY = {"end_to_end_p50_ms": "End-to-end p50 ms", "end_to_end_p99_ms": "End-to-end p99 ms", "records_per_second": "Records/s"}
 
 
@@ -27,24 +28,24 @@ def spread(values: list[float]) -> str:
 
 def outcome(ratios: list[Ratio]) -> str:
     values = " or ".join("-" if math.isnan(ratio.value) else f"{ratio.value:.2f}" for ratio in ratios)
-    return f"{values}, {verdict(ratios)}" if ratios else "-"
+    return f"{values}, {verdict(ratios)}" if ratios else "not measured"
 
 
 def target_table(samples: Samples) -> list[str]:
     results = {system: found for system in ("apus", "baseline") if (found := evaluate(samples, system))}
     rows = []
-    for name, ratios in results.get("apus", {}).items():
+    for name, ratios in all_targets(samples, "apus").items():
         limits = [f"at most {each.at_most:g}" if math.isfinite(each.at_most) else f"at least {each.at_least:g}" for each in ratios]
         rows.append([name, " or ".join(limits), *(outcome(found.get(name, [])) for found in results.values())])
     return table("Targets", ["Ratio, with `fsync` unless stated", "Target", *results], rows)
 
 
 def backlog_table(samples: Samples) -> list[str]:
-    rates = {workload.name: workload.rate for workload in WORKLOADS}
+    rates = {workload.name: workload.rate for workload in WORKLOADS if workload not in CURVE}
     rows = [
         [each.workload, each.policy, each.system, str(each.round), shown(rate)]
         for each in samples
-        if (rate := each.figures.get("records_per_second", math.inf)) < 0.95 * rates.get(each.workload, 0)
+        if (rate := each.figures.get("records_per_second", math.inf)) < SUSTAINED_SHARE * rates.get(each.workload, 0)
     ]
     return table("Runs that fell behind, whose latency includes a backlog", ["Workload", "Policy", "Broker", "Round", "Records/s"], rows)
 
@@ -58,11 +59,11 @@ def disk_table(samples: Samples) -> list[str]:
 
 def workload_table(samples: Samples, title: str, names: list[str], columns: dict[str, str]) -> list[str]:
     rows = [
-        [name, policy, system, *(spread(samples.values(system, name, key, policy)) for key in columns)]
+        [name, policy, f"{system} (not warm)" if samples.is_cold(system, name, policy) else system, *map(spread, cells)]
         for name in names
         for policy in ("fsync", "os")
         for system in SYSTEMS
-        if samples.values(system, name, "cores", policy)
+        if any(cells := [samples.values(system, name, key, policy) for key in columns])
     ]
     return table(title, ["Workload", "Policy", "Broker", *columns.values()], rows)
 
@@ -79,6 +80,8 @@ def cross_check_table(samples: Samples) -> list[str]:
 
 def render(samples: Samples) -> list[str]:
     unlimited = [each.name for each in WORKLOADS if each.client and not each.rate]
+    live = [each.name for each in WORKLOADS if each.rate and each not in CURVE]
+    stages = {key: f"`{key.removeprefix('stage_')}`" for each in samples for key in each.figures if key.startswith("stage_")}
     failures = [
         [each.workload, each.policy, each.system, str(each.round), " ".join(each.error.replace("|", "/").split())]
         for each in samples
@@ -89,7 +92,11 @@ def render(samples: Samples) -> list[str]:
         *backlog_table(samples),
         *disk_table(samples),
         *workload_table(samples, "Throughput", unlimited, THROUGHPUT | PRODUCER | RESOURCES),
-        *workload_table(samples, "Latency", [each.name for each in WORKLOADS if each.rate], LATENCY | PRODUCER | RESOURCES),
+        *workload_table(samples, "Latency", live, LATENCY | PRODUCER | RESOURCES),
+        *workload_table(samples, "Commit stages: median ms, interpolated within a histogram bucket", live, stages),
+        *workload_table(samples, "Latency against throughput", [each.name for each in CURVE], LATENCY | THROUGHPUT),
+        *workload_table(samples, "Failover", [each.name for each in WORKLOADS if each.fault], FAILOVER),
+        *workload_table(samples, "JIT compilation", unlimited + live, {"compiler_share": "Share of the brokers' CPU time"}),
         *workload_table(samples, "Idle", ["idle"], RESOURCES),
         *cross_check_table(samples),
         *table("Failed runs", ["Workload", "Policy", "Broker", "Round", "Error"], failures),

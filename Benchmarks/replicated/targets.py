@@ -16,6 +16,8 @@ class Ratio:
     value: float
     at_least: float = -math.inf
     at_most: float = math.inf
+    # Why there is no value, although the workload ran.
+    withheld: str = ""
 
 
 # A name, and ratios of which one must be within its limit.
@@ -29,6 +31,8 @@ def divide(numerator: float, denominator: float) -> float:
 def verdict(ratios: list[Ratio]) -> str:
     if any(ratio.at_least <= ratio.value <= ratio.at_most for ratio in ratios):
         return "met"
+    if ratios[0].withheld:
+        return ratios[0].withheld
     return "not measured" if any(math.isnan(ratio.value) for ratio in ratios) else "missed"
 
 
@@ -61,7 +65,19 @@ def against_kafka(samples: Samples, system: str) -> Iterator[Target]:
     for name in THROUGHPUT_WORKLOADS:
         for title, policy, kafka_policy, limit in pairs:
             value = divide(samples.median(system, name, RATE, policy), samples.median("kafka", name, RATE, kafka_policy))
-            yield f"{name}: throughput against Kafka, {title}", [Ratio(value, at_least=limit)]
+            withheld = "Kafka is not warm" if samples.is_cold("kafka", name, kafka_policy) else ""
+            yield f"{name}: throughput against Kafka, {title}", [Ratio(math.nan if withheld else value, at_least=limit, withheld=withheld)]
+
+
+def cost_of_shutdown(samples: Samples, system: str) -> Iterator[Target]:
+    failed = sum(samples.values(system, "sigterm", "failed_records") or [math.nan])
+    # A lost record fails the whole run.
+    withheld = "a run failed" if any(each.error for each in samples if (each.system, each.workload) == (system, "sigterm")) else ""
+    yield "sigterm: count of failed records", [Ratio(math.nan if withheld else failed, at_most=0, withheld=withheld)]
+    limit = 20 + 10 * samples.median("disk", "sync", "p50_ms")
+    for rank in "p50", "p99":
+        value = samples.median(system, "sigterm", f"{rank}_ms") / limit
+        yield f"sigterm: {rank} pause against 20 ms plus 10 sync times", [Ratio(value, at_most=1)]
 
 
 def against_baseline(samples: Samples, system: str) -> Iterator[Target]:
@@ -71,10 +87,16 @@ def against_baseline(samples: Samples, system: str) -> Iterator[Target]:
     for name in *THROUGHPUT_WORKLOADS, "single":
         value = divide(own(name, RATE, "os"), baseline(name, RATE, "os"))
         yield f"{name}: throughput against the baseline, `os`", [Ratio(value, at_least=1)]
+    value = divide(own("kill-leader", "p50_ms"), baseline("kill-leader", "p50_ms"))
+    yield "kill-leader: p50 pause against the baseline", [Ratio(value, at_most=1)]
+
+
+def all_targets(samples: Samples, system: str) -> dict[str, list[Ratio]]:
+    groups = [cost_of_fsync, cost_of_scale, against_kafka, cost_of_shutdown, *([] if system == "baseline" else [against_baseline])]
+    return dict(target for group in groups for target in group(samples, system))
 
 
 def evaluate(samples: Samples, system: str) -> dict[str, list[Ratio]]:
     """The targets for which something was measured."""
-    groups = [cost_of_fsync, cost_of_scale, against_kafka, *([] if system == "baseline" else [against_baseline])]
-    found = (target for group in groups for target in group(samples, system))
-    return {name: ratios for name, ratios in found if not all(math.isnan(ratio.value) for ratio in ratios)}
+    found = all_targets(samples, system).items()
+    return {name: ratios for name, ratios in found if any(ratio.withheld or not math.isnan(ratio.value) for ratio in ratios)}

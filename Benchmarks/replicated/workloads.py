@@ -5,6 +5,8 @@ from typing import Literal
 
 IN_FLIGHT = 5
 SYNC_DELAY_MS = 5
+# A run below this share of its offered rate has fallen behind.
+SUSTAINED_SHARE = 0.95
 
 
 @dataclass(frozen=True)
@@ -22,19 +24,23 @@ class Workload:
     client: Literal["apus", "librdkafka"] | None = "apus"
     # What another consumer reads from another topic meanwhile.
     history: Literal["cold", "sealed"] | None = None
+    # A fault of Tests/Cluster/failover.py, which brings its own load.
+    fault: str | None = None
     policies: tuple[str, ...] = ("fsync", "os")
     includes_kafka: bool = True
 
 
 BULK = Workload("bulk")
 LIVE = Workload("live", batch_bytes=1, connections=3, rate=1000, readers=3)
+CURVE = [Workload(f"curve-{rate}k", batch_bytes=16 << 10, rate=rate * 1000, readers=1) for rate in (5, 20, 50, 100, 200, 400)]
 WORKLOADS = [
     BULK,
     Workload("wide", partitions=300, batch_bytes=16 << 10, connections=12),
     Workload("small", record_bytes=100, batch_bytes=1024, connections=24),
     LIVE,
-    replace(BULK, name="single", brokers=1),
+    replace(BULK, name="single", brokers=1, includes_kafka=False),
     replace(BULK, name="librdkafka", client="librdkafka"),
+    *CURVE,
     replace(LIVE, name="live-slow", has_slow_syncs=True, includes_kafka=False),
     replace(LIVE, name="live-slow-wide", has_slow_syncs=True, partitions=300, includes_kafka=False),
     *(
@@ -45,6 +51,12 @@ WORKLOADS = [
             replace(BULK, name="partitions-x10", partitions=10 * BULK.partitions),
             replace(BULK, name="connections-x10", connections=10 * BULK.connections),
             Workload("idle", client=None),
+            *(Workload(fault, client=None, fault=fault) for fault in ("sigterm", "kill-leader")),
         )
     ),
 ]
+GROUPS = {
+    "curve": CURVE,
+    "compared": [each for each in WORKLOADS if each.includes_kafka],
+    "apus-only": [each for each in WORKLOADS if not each.includes_kafka],
+}

@@ -43,3 +43,12 @@ def test_bad_input(monkeypatch, tmp_path, capsys):
     assert "is in memory" in rejection(capsys, "--directory", str(tmp_path))
     monkeypatch.setenv("KAFKA_HOME", str(tmp_path))
     assert "kafka-storage.sh is not an executable file" in rejection(capsys)
+
+
+def test_an_appended_part_replaces_only_its_own_workloads(monkeypatch, tmp_path):
+    monkeypatch.setattr(bench, "disk_runs", lambda *_: [])
+    monkeypatch.setattr(bench.ApusSystem, "measure", lambda *arguments: {"seconds": arguments[-1]})
+    path = tmp_path / "runs.jsonl"
+    for arguments in "--only idle sigterm --seconds 1", "--only idle --seconds 2":
+        bench.run_all(parse(None, [*arguments.split(), "--quick", "--append", "--directory", str(tmp_path)]), path)
+    assert [(each.workload, each.figures["seconds"]) for each in bench.load(path)] == [("sigterm", 1), ("idle", 2)]

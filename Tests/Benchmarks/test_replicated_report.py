@@ -1,11 +1,17 @@
 """The arithmetic of the report on replicated writes, from invented samples."""
 
+import math
+from collections import Counter
+
 import pytest
+from commit_stages import stage_medians
 from kafka_system import is_warm
+from latency_plot import curve_points
 from metering import figures_of
 from samples import Sample, Samples
 from tables import render
 from targets import evaluate, verdict
+from workloads import CURVE
 
 
 def sample(workload, policy="fsync", system="apus", **figures):
@@ -79,3 +85,30 @@ def test_kafka_is_warm_once_its_rate_is_flat_and_every_jvm_has_run_long_enough()
     assert not is_warm(flat, [99, 150])
     assert not is_warm(flat[-5:], [500])
     assert not is_warm([100, 104, 108, 112, 116, 90], [500])
+
+
+def test_no_ratio_is_published_against_a_cold_kafka():
+    samples = Samples([sample("bulk", mb_per_second=150), sample("bulk", "os", "kafka", mb_per_second=10, is_warm=False)])
+    text = "\n".join(render(samples))
+    assert "| bulk: throughput against Kafka, both as shipped | at least 1 | -, Kafka is not warm |" in text
+    assert "| wide: throughput against Kafka, both as shipped | at least 1 | not measured |" in text
+    assert "| bulk | os | kafka (not warm) |" in text
+
+
+def test_one_failed_record_misses_the_shutdown_target():
+    rounds = [sample("sigterm", p50_ms=15, p99_ms=60, failed_records=count) for count in (0, 0, 1)]
+    assert outcomes(*rounds, sample("sync", system="disk", p50_ms=1)) == [(1, "missed"), (0.5, "met"), (2, "missed")]
+    assert outcomes(rounds[0], Sample("apus", "sigterm", "fsync", 2, error="lost"))[0][1] == "a run failed"
+
+
+def test_stage_medians_count_only_the_measured_batches():
+    keys = [("sync", bound) for bound in (0.001, 0.003, math.inf)]
+    before, after = (Counter(dict(zip(keys, counts, strict=True))) for counts in ([90, 90, 90], [90, 100, 100]))
+    assert stage_medians(before, after) == pytest.approx({"stage_sync": 2})
+    assert stage_medians(after, after) == {}
+
+
+def test_a_curve_ends_at_the_first_rate_that_is_not_sustained():
+    samples = Samples(sample(each.name, records_per_second=min(each.rate, CURVE[1].rate)) for each in CURVE)
+    assert curve_points(samples, "apus", "fsync") == (CURVE[:3], True)
+    assert curve_points(samples, "apus", "os") == ([], False)

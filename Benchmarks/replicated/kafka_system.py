@@ -51,7 +51,7 @@ def temporary_topic(client: LoadClient, workload: Workload, policy: str) -> Iter
     """Waits until the topic's files are deleted, so that they do not disturb the next run."""
     topic = client.create_topic(workload, ["flush.messages=1"] if policy == "fsync" else [])
     try:
-        prime(client, topic, workload)
+        prime(client, topic, replace(LIVE, rate=0, readers=0, partitions=workload.partitions))
         yield topic
     finally:
         client.run(BINARY, "topic", "delete", topic, "--if-exists")
@@ -99,7 +99,8 @@ class KafkaSystem:
 
     def send_small_requests(self, client: LoadClient, pids: list[int], deadline: float) -> None:
         """A JVM optimizes a method after thousands of calls, so requests warm it and bytes do not."""
-        tiny = replace(LIVE, rate=0, record_bytes=100, readers=1)
+        # Kafka handles one request of a connection at a time.
+        tiny = replace(LIVE, rate=0, record_bytes=100, connections=24, readers=1)
         separate = replace(client, combines_partitions=False)
         with temporary_topic(client, tiny, "os") as unsynced, temporary_topic(client, tiny, "fsync") as synced:
             while time.monotonic() < deadline:
@@ -116,7 +117,8 @@ class KafkaSystem:
         rates: dict[tuple[Workload, str], list[float]] = {
             (warming_load(each), policy): [] for policy in ("os", "fsync") for each in self.workloads if each.includes_kafka
         }
-        pending, start = list(rates), time.monotonic()
+        # Creating and deleting many partitions is slow on a cold JVM.
+        pending, start = sorted(rates, key=lambda key: key[0].partitions), time.monotonic()
         with suppress(processes.Failed):
             self.send_small_requests(client, pids, start + self.warm_seconds_max / 2)
         while pending and time.monotonic() - start < self.warm_seconds_max:

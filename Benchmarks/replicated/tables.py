@@ -32,7 +32,7 @@ def outcome(ratios: list[Ratio]) -> str:
 
 
 def target_table(samples: Samples) -> list[str]:
-    results = {system: found for system in ("apus", "baseline") if (found := evaluate(samples, system))}
+    results = {system: evaluate(samples, system) for system in ("apus", "baseline") if any(each.system == system for each in samples)}
     rows = []
     for name, ratios in all_targets(samples, "apus").items():
         limits = [f"at most {each.at_most:g}" if math.isfinite(each.at_most) else f"at least {each.at_least:g}" for each in ratios]

@@ -90,7 +90,7 @@ def test_kafka_is_warm_once_its_rate_is_flat_and_every_jvm_has_run_long_enough()
 def test_no_ratio_is_published_against_a_cold_kafka():
     samples = Samples([sample("bulk", mb_per_second=150), sample("bulk", "os", "kafka", mb_per_second=10, is_warm=False)])
     text = "\n".join(render(samples))
-    assert "| bulk: throughput against Kafka, both as shipped | at least 1 | -, Kafka is not warm |" in text
+    assert "| bulk: throughput against Kafka, both as shipped | at least 1 | -, Kafka is not warm |\n" in text
     assert "| wide: throughput against Kafka, both as shipped | at least 1 | not measured |" in text
     assert "| bulk | os | kafka (not warm) |" in text
 

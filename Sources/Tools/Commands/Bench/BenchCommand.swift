@@ -92,7 +92,7 @@ struct BenchPayload: ParsableArguments {
     }
     let runner = BenchRunner(
       target: target, options: try options.runnerOptions(), name: name, parameters: parameters,
-      latencyOf: self.rate == nil ? "per request" : "per request from its intended time")
+      latencyOf: self.rate == nil ? "per batch" : "per batch from its intended time")
     let report = try await runner.run(readers: readers) { connection, partitions throws in
       try ProduceLane(
         connection, target, partitions: partitions, template, schedule: schedule, acks: acknowledgement, inFlight: inFlight, live: live)

@@ -14,9 +14,12 @@ struct BoundaryCache: Sendable {
   private var recent: [Boundary] = []
   private var oldest = 0
   private var flushed: Boundary?
+  /// Where the last read began. The other follower and the consumers usually read from there next.
+  private var replaced: Boundary?
 
   subscript(offset: Offset) -> Boundary? {
     if let flushed, flushed.offset == offset { return flushed }
+    if let replaced, replaced.offset == offset { return replaced }
     for boundary in self.recent where boundary.offset == offset { return boundary }
     return nil
   }
@@ -25,6 +28,7 @@ struct BoundaryCache: Sendable {
     // A reader that goes on takes the place of where it was, so that one fast reader does not push out the others.
     for index in self.recent.indices {
       if self.recent[index].offset == boundary.offset || self.recent[index].offset == previous {
+        if self.recent[index].offset == previous { self.replaced = self.recent[index] }
         self.recent[index] = boundary
         return
       }
@@ -43,5 +47,6 @@ struct BoundaryCache: Sendable {
     self.recent.removeAll(keepingCapacity: true)
     self.oldest = 0
     self.flushed = nil
+    self.replaced = nil
   }
 }

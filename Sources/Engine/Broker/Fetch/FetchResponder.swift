@@ -53,10 +53,12 @@ final class FetchResponder<Env: Environment>: Sendable {
 
     var response = FetchResponse()
     var isIncluded: [Bool]?
-    let outcomes = zip(reads, copies).map { read, copy in
-      FetchOutcome(
-        highWatermark: read.highWatermark, logStartOffset: read.logStartOffset, hasRecords: read.slice != nil || copy != nil,
-        isError: read.error != .none || read.preferredReadReplica != nil, isDiverging: read.divergence != nil)
+    var outcomes: [FetchOutcome] {
+      zip(reads, copies).map { read, copy in
+        FetchOutcome(
+          highWatermark: read.highWatermark, logStartOffset: read.logStartOffset, hasRecords: read.slice != nil || copy != nil,
+          isError: read.error != .none || read.preferredReadReplica != nil, isDiverging: read.divergence != nil)
+      }
     }
     switch plan {
     case .refuse(let code): return context.respond(FetchResponse(errorCode: code))

@@ -18,7 +18,7 @@ extension Partition {
   ) -> FetchRead<File> {
     var failure: StorageError?
     let read = self.state.withLock { state -> FetchRead<File> in
-      if let refusal = self.refusal(of: interest, for: consumer, state) { return FetchRead(refusal) }
+      if let refusal = self.refusal(of: interest, for: consumer, &state) { return FetchRead(refusal) }
       if state.detachment != nil { return FetchRead(.offsetNotAvailable) }
       let highWatermark = self.environment.makes(.showsUncommitted) ? state.log.logEndOffset : state.highWatermark
       var read = FetchRead<File>()
@@ -75,19 +75,19 @@ extension Partition {
     return read
   }
 
-  /// Why a consumer's fetch is not served here: a follower serves those that may go to one (KIP-392).
-  private func refusal(of interest: FetchInterest, for consumer: FetchingConsumer, _ state: State) -> ErrorCode? {
+  /// Why a consumer's fetch is not served here: a follower serves those that may go to one (KIP-392). `inout` avoids a copy of the state.
+  private func refusal(of interest: FetchInterest, for consumer: FetchingConsumer, _ state: inout State) -> ErrorCode? {
     if let follower = state.follower, consumer.mayReadFollower, !self.environment.makes(.servesWhenDeposed) {
       return follower.refusal(ofConsumerAt: interest.fetchOffset, currentLeaderEpoch: interest.currentLeaderEpoch)
     }
-    if let refusal = self.refusal(ofEpoch: interest.currentLeaderEpoch, state) { return refusal.code }
+    if let refusal = self.refusal(ofEpoch: interest.currentLeaderEpoch, &state) { return refusal.code }
     // The clock and the lease are looked at only where they matter.
     return state.leader.isCatchingUp
       ? state.leader.refusalOfFetch(now: self.environment.now(), lease: self.surroundings.lease.current) : nil
   }
 
   /// Holds the epoch a client names against ours (KIP-320), and tells whether the partition is gone.
-  private func refusal(ofEpoch epoch: LeaderEpoch, _ state: State) -> ErrorCode.Refusal? {
+  private func refusal(ofEpoch epoch: LeaderEpoch, _ state: inout State) -> ErrorCode.Refusal? {
     // After a failure of the disk, what was durable before stays readable; other resignations end the reading.
     if let resignation = state.leader.resignation, resignation != .kafkaStorageError, !self.environment.makes(.servesWhenDeposed) {
       return .init(code: resignation)
@@ -109,7 +109,7 @@ extension Partition {
     var refusalIfNotFound: ErrorCode?
     // Nil: `search` has to run first.
     func attempt(_ state: inout State) -> Result<ListedOffset, ErrorCode.Refusal>? {
-      if !allowsFollower || state.follower == nil, let refusal = self.refusal(ofEpoch: currentLeaderEpoch, state) {
+      if !allowsFollower || state.follower == nil, let refusal = self.refusal(ofEpoch: currentLeaderEpoch, &state) {
         return .failure(refusal)
       }
       if state.detachment != nil { return .failure(.init(code: .offsetNotAvailable)) }
@@ -161,7 +161,7 @@ extension Partition {
     of epoch: LeaderEpoch, currentLeaderEpoch: LeaderEpoch
   ) -> Result<(epoch: LeaderEpoch, endOffset: Offset)?, ErrorCode.Refusal> {
     self.state.withLock { state in
-      if let refusal = self.refusal(ofEpoch: currentLeaderEpoch, state) { return .failure(refusal) }
+      if let refusal = self.refusal(ofEpoch: currentLeaderEpoch, &state) { return .failure(refusal) }
       return .success(state.log.endOffset(for: epoch))
     }
   }

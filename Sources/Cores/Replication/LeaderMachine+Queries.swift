@@ -118,6 +118,13 @@ extension LeaderMachine {
       || self.followers[index].sentLogStartOffset < self.log.logStartOffset
   }
 
+  /// Whether the follower lacks only a newer high watermark, for which no producer and no DeleteRecords request waits.
+  public func mayDelayOffsets(to node: NodeID) -> Bool {
+    guard let index = self.index(of: node) else { return false }
+    return self.followers[index].sentHighWatermark >= self.epochStartOffset
+      && self.followers[index].sentLogStartOffset >= self.log.logStartOffset
+  }
+
   /// The replica in the client's rack that it should read from; nil if that is this one or there is none better (KIP-392).
   ///
   /// - Parameter spread: any number that differs between clients, so that replicas of one rack share them.

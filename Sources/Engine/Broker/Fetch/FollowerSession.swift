@@ -1,5 +1,6 @@
 import Base
 import Environment
+import Metadata
 import Model
 import NIOCore
 import Replication
@@ -28,7 +29,7 @@ final class FollowerSession<Env: Environment>: Expirable {
     var isHeldBack = false
     /// What it reads next was loaded from a sealed segment just now.
     var isWarm = false
-    /// No response of this session has carried its offsets. The follower may have restarted since the leader last sent them.
+    /// No response of this session has carried its latest offsets. The follower may have restarted since the leader last sent them.
     var isNew = true
   }
   private struct Request: Sendable {
@@ -56,6 +57,8 @@ final class FollowerSession<Env: Environment>: Expirable {
     /// They have records that the replication quota holds back, until it is free again.
     var heldBack: [Int] = []
     var awaitsQuota = false
+    /// Their new high watermarks wait for a timer, which is set while this is not empty.
+    var delayed: Set<Int> = []
     var request: Request?
     var lastNumber: UInt64 = 0
     /// `lastNumber` when somebody asked whether the follower is heard.
@@ -220,6 +223,9 @@ final class FollowerSession<Env: Environment>: Expirable {
     guard self.beginLooking() else { return }
     var (looks, reads): ([Look], [FetchRead<Env.Disk.File>]) = ([], [])
     var byteCount = 0
+    // Woken last, a consumer gets all the partitions that this request commits in one response.
+    var consumers: [(fetch: PendingFetch<Env>, index: Int)] = []
+    defer { for (fetch, index) in consumers { fetch.wake(index) } }
     while true {
       guard let (batch, request) = self.takeDirty() else { return }
       for (position, look) in batch.enumerated() {
@@ -228,12 +234,17 @@ final class FollowerSession<Env: Environment>: Expirable {
           self.putBack(batch[position...])
           break
         }
-        var read = self.read(look, request, left: left, isFirst: byteCount == 0)
+        var read = self.read(look, request, left: left, isFirst: byteCount == 0, &consumers)
         if let cold = read.cold {
           self.warm(look, cold)
           continue
         }
         if look.isNew, !request.isFull, read.error == .none { read.owesOffsets = true }
+        // Consumers that read from followers wait for the high watermark.
+        if read.mayDelayOffsets, !look.isNew, !request.isDue, !read.isHeldBack, self.id != 0, !self.node.config.readsByRack {
+          self.delayHighWatermark(look)
+          continue
+        }
         if read.isHeldBack, !request.isFull, !read.hasNews {
           self.awaitQuota(look, from: read.logEndOffset)
           continue
@@ -308,13 +319,15 @@ final class FollowerSession<Env: Environment>: Expirable {
     }
   }
 
-  private func read(_ look: Look, _ request: Request, left: Int, isFirst: Bool) -> FetchRead<Env.Disk.File> {
+  private func read(
+    _ look: Look, _ request: Request, left: Int, isFirst: Bool, _ consumers: inout [(fetch: PendingFetch<Env>, index: Int)]
+  ) -> FetchRead<Env.Disk.File> {
     switch look.target.partition {
     case .failure(let refusal): FetchRead(refusal.code)
     case .success(let partition):
       partition.read(
         look.target.interest, for: self.replica, isPosition: look.isPosition, mustTell: request.isFull,
-        maxBytes: min(left, look.target.interest.maxByteCount), takesOversizedBatch: isFirst, isPatient: look.isWarm)
+        maxBytes: min(left, look.target.interest.maxByteCount), takesOversizedBatch: isFirst, isPatient: look.isWarm, consumers: &consumers)
     }
   }
 
@@ -341,6 +354,27 @@ final class FollowerSession<Env: Environment>: Expirable {
       !state.isOver && look.slot < state.slots.count && state.slots[look.slot]?.interest.key == look.target.interest.key
     }
     if !isWanted { partition.cancelFetch(.follower(self, look.slot)) }
+  }
+
+  // MARK: - High watermarks
+
+  private static var highWatermarkDelay: Duration { .milliseconds(25) }
+
+  /// A response for every new high watermark would double the follower's round trips. One response later carries them all.
+  private func delayHighWatermark(_ look: Look) {
+    self.watch(look, from: look.target.interest.fetchOffset)
+    guard self.state.withLock({ $0.delayed.insert(look.slot).inserted && $0.delayed.count == 1 }) else { return }
+    _ = self.node.environment.schedule(after: Self.highWatermarkDelay) { [weak self] in self?.sendHighWatermarks() }
+  }
+
+  private func sendHighWatermarks() {
+    self.state.withLock { state in
+      for slot in exchange(&state.delayed, with: []).ordered() where slot < state.slots.count {
+        state.slots[slot]?.isNew = true
+        Self.soil(slot, &state)
+      }
+    }
+    self.look()
   }
 
   // MARK: - The quota
@@ -396,7 +430,7 @@ final class FollowerSession<Env: Environment>: Expirable {
         state.told += looks.map { $0.slot }
         // Whoever refused it did not count its position, and the follower need not say it again: by its next request this broker may lead.
         for (look, read) in zip(looks, reads) where read.error != .none { state.slots[look.slot]?.isPosition = true }
-        for (look, read) in zip(looks, reads) where read.error == .none { state.slots[look.slot]?.isNew = false }
+        for (look, read) in zip(looks, reads) where read.error == .none && look.isNew { state.slots[look.slot]?.isNew = false }
         return .answer(request)
       }
       if !state.dirty.isEmpty { return .goOn }

@@ -10,7 +10,7 @@ struct CommitSampler: Sendable {
     let appendedAt: Instant
     var syncStartedAt: Instant?
     var isSynced = false
-    /// The latest read for each follower that has not reported the batch yet.
+    /// When the batch was read for each follower that has not reported it yet.
     var reads: [NodeID: Instant] = [:]
   }
 
@@ -31,9 +31,10 @@ struct CommitSampler: Sendable {
     self.latencies.record(.append, now - startedAt)
   }
 
-  /// Records were read for a follower. Its last read below the end of the batch is the one that contains the batch.
-  mutating func read(for follower: NodeID, from offset: Offset, now: @autoclosure () -> Instant) {
-    if let end = self.sample?.endOffset, offset < end { self.sample?.reads[follower] = now() }
+  /// Records were read for a follower. The first read that contains the batch counts.
+  mutating func read(for follower: NodeID, from offset: Offset, to next: Offset, now: @autoclosure () -> Instant) {
+    guard let end = self.sample?.endOffset, offset < end, end <= next, self.sample?.reads[follower] == nil else { return }
+    self.sample?.reads[follower] = now()
   }
 
   /// Call it after the leader has handled `input`. `highWatermark` is nil if the leader has resigned.

@@ -22,12 +22,13 @@ extension Partition {
   ///   - isPosition: the follower says where it is, which the leader counts. Otherwise it is only looked after news.
   ///   - mustTell: the follower is told in any case.
   ///   - isPatient: as for consumers.
+  ///   - consumers: gets the fetches that a new high watermark wakes. The caller wakes them after its last partition.
   func read(
     _ interest: FetchInterest, for replica: FetchingReplica, isPosition: Bool, mustTell: Bool, maxBytes: Int, takesOversizedBatch: Bool,
-    isPatient: Bool
+    isPatient: Bool, consumers: inout [(fetch: PendingFetch<Env>, index: Int)]
   ) -> FetchRead<File> {
     var failure: StorageError?
-    let read = self.step { state, effects -> FetchRead<File> in
+    let (read, effects) = self.decide { state, effects -> FetchRead<File> in
       let fetch = FollowerFetch(
         node: replica.node, brokerEpoch: replica.brokerEpoch, fetchOffset: interest.fetchOffset, logStartOffset: interest.logStartOffset,
         currentLeaderEpoch: interest.currentLeaderEpoch)
@@ -57,7 +58,7 @@ extension Partition {
         read.take(slice)
         // Nothing was told yet: it is read again when that is in memory.
         if read.cold != nil { return read }
-        state.sampler.read(for: replica.node, from: interest.fetchOffset, now: self.environment.now())
+        state.sampler.read(for: replica.node, from: interest.fetchOffset, to: slice.nextOffset, now: self.environment.now())
         if isThrottled { read.throttledByteCount = read.byteCount }
       } catch {
         if !Self.isExpected(error), Self.isNews(error, &state) { failure = error }
@@ -65,6 +66,7 @@ extension Partition {
       }
       read.logEndOffset = state.log.logEndOffset
       read.owesOffsets = state.leader.owesOffsets(to: replica.node)
+      read.mayDelayOffsets = read.owesOffsets && read.slice == nil && state.leader.mayDelayOffsets(to: replica.node)
       // The watermark may just have moved with this very fetch.
       read.highWatermark = state.leader.highWatermark
       read.lastStableOffset = state.leader.lastStableOffset
@@ -72,6 +74,13 @@ extension Partition {
       if read.slice == nil, read.owesOffsets || mustTell { self.handle(Machine.Input.followerAnswered(replica.node), &state, &effects) }
       return read
     }
+    var others = effects
+    others.leader.removeAll { effect in
+      guard case .wake(.fetch(let fetch, let index)) = effect else { return false }
+      consumers.append((fetch, index))
+      return true
+    }
+    self.carryOut(others)
     if let failure { self.noteFailedRead(failure, at: interest.fetchOffset) }
     return read
   }

@@ -28,10 +28,11 @@ import Wire
     sampler.appended(endOffset: Offset(10), startedAt: at(0), now: at(1))
     // The sync and the fetch of earlier batches.
     observe(.flushed(upTo: Offset(5)), 2)
-    sampler.read(for: NodeID(2), from: Offset(0), now: at(2))
+    sampler.read(for: NodeID(2), from: Offset(0), to: Offset(5), now: at(2))
     observe(.flushBegan, 3)
     observe(.flushed(upTo: Offset(10)), 7)
-    sampler.read(for: NodeID(2), from: Offset(5), now: at(9))
+    sampler.read(for: NodeID(2), from: Offset(5), to: Offset(10), now: at(9))
+    sampler.read(for: NodeID(2), from: Offset(5), to: Offset(10), now: at(10))
     if resigns { observe(.resigned(.notLeaderOrFollower), 10, highWatermark: nil) }
     let fetch = FollowerFetch(
       node: NodeID(2), brokerEpoch: .unknown, fetchOffset: Offset(10), logStartOffset: .zero, currentLeaderEpoch: .unknown)

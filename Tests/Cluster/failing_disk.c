@@ -20,7 +20,7 @@ static int is_segment(int fd, int of_metadata) {
   ssize_t length = readlink(name, path, sizeof path - 1);
   if (length < 0) return 0;
   path[length] = 0;
-  return strstr(path, ".log") && (strstr(path, "__cluster_metadata") != NULL) == of_metadata;
+  return (strstr(path, ".log") || strstr(path, ".wal")) && (strstr(path, "__cluster_metadata") != NULL) == of_metadata;
 }
 
 // Waits as long as the disk hangs.

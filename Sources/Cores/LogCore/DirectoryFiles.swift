@@ -110,13 +110,24 @@ public enum LogDirectoryFile {
   public static let gapsEnds = "gap-offset-checkpoint"
   /// Not one of Kafka's: the broker epoch since which no record counted as written before it was synced.
   public static let synced = ".apus_synced"
+  /// Not Kafka's: the write-ahead log. A clean shutdown removes both files.
+  public static let writeAheadLogs = ["apus-0.wal", "apus-1.wal"]
+  /// Not Kafka's: entries of the write-ahead log that a start could not write to their segments.
+  public static let pendingWriteAhead = "apus-pending.wal"
+
+  /// The text of `.apus_synced` where records may be durable only in the write-ahead log. A release that cannot replay that log finds no
+  /// epoch in it, and so does not claim after a crash that its replicas are complete.
+  public static func text(writeAheadEpoch: BrokerEpoch) -> String { #"{"version":1,"writeAheadEpoch":\#(writeAheadEpoch)}"# }
+
+  /// Whether a broker without a write-ahead log wrote this text of `.apus_synced`.
+  public static func isWithoutWriteAhead(_ text: String) -> Bool { text.firstRange(ofText: #""brokerEpoch""#) != nil }
 
   /// The text of `.kafka_cleanshutdown` (KIP-966), the broker epoch that ended cleanly, and of `.apus_synced`.
   public static func text(brokerEpoch: BrokerEpoch) -> String { #"{"version":0,"brokerEpoch":\#(brokerEpoch)}"# }
 
   /// The broker epoch in such a text; nil if it has none.
   public static func brokerEpoch(of text: String) -> BrokerEpoch? {
-    guard let key = text.firstRange(ofText: #""brokerEpoch""#) else { return nil }
+    guard let key = text.firstRange(ofText: #""brokerEpoch""#) ?? text.firstRange(ofText: #""writeAheadEpoch""#) else { return nil }
     let rest = text[key...].drop { $0 == " " || $0 == ":" || $0 == "\n" }
     return Int64(rest.prefix { $0 == "-" || $0.isNumber }).map { BrokerEpoch($0) }
   }

@@ -33,6 +33,14 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case closesUnchecked
   /// What a process left behind that was killed is taken for durable.
   case trustsPageCache
+  /// A block of the write-ahead log counts without a sync.
+  case leavesWriteAheadUnsynced
+  /// A file of the write-ahead log is reused before the segments are synced.
+  case reusesWriteAheadEarly
+  /// A truncation leaves the removed records in the write-ahead log.
+  case replaysRevokedEntries
+  /// Recovery ignores the write-ahead log.
+  case skipsWriteAheadReplay
   /// Readers of committed records get those of open transactions.
   case showsOpenTransactions
   /// Readers of committed records are not told whose were aborted.

@@ -67,6 +67,8 @@ public protocol TimerHandle: Sendable {
 public enum WorkLane: Hashable, Sendable {
   /// fsync of one log directory (index into `log.dirs`). Nothing else may delay it.
   case sync(logDirectory: Int)
+  /// Checkpoints of one log directory's write-ahead log.
+  case writeAhead(logDirectory: Int)
   /// fsync of the metadata log.
   case metadata
   /// Writes of `quorum-state`, so that a vote and a commit never wait for each other.

@@ -19,10 +19,12 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   /// What the last `noteSynced` said: whatever the broker vouched for since it registered with that epoch is here, however it stopped.
   public let syncedBrokerEpoch: BrokerEpoch?
   public let files: OpenFileCache<Disk>
+  public let writeAhead: WriteAheadLog<Disk>
   /// What was repaired or passed over while opening.
   public let notices: [StorageNotice]
   let checkpoints: CheckpointStore<Disk>
   let names: DirectoryNames<Disk>
+  private let replay: WriteAheadReplay<Disk>
   private let lock: Mutex<Disk.Lock?>
   /// Open for as long as the directory is, to sync all of it by.
   private let anchor: Disk.File
@@ -49,7 +51,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   ///   - frames: for what is read of sealed segments.
   public static func open(
     disk: Disk, path: String, nodeID: NodeID, clusterID: String?, newClusterID: String, openFilesMax: OpenFileLimit = OpenFileLimit(),
-    frames: FrameCache = FrameCache(byteCountMax: 16 << 20),
+    frames: FrameCache = FrameCache(byteCountMax: 16 << 20), writeAhead: WriteAheadConfig = .disabled,
     generator: inout some RandomNumberGenerator, mutant: EngineMutant? = nil
   ) throws(StorageError) -> LogDirectory {
     try onDisk { () throws(DiskError) in try self.createDirectory(path, on: disk) }
@@ -63,6 +65,10 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
       disk: disk, path: path, nodeID: nodeID, clusterID: clusterID, newClusterID: newClusterID, generator: &generator)
     let marker = path + "/" + LogDirectoryFile.cleanShutdown
     let markerText = try onDisk { () throws(DiskError) in try SmallFile.readText(marker, on: disk) }
+    let synced = try onDisk { () throws(DiskError) in try SmallFile.readText(path + "/" + LogDirectoryFile.synced, on: disk) }
+    let names = DirectoryNames(path, on: disk)
+    let isOutdated = markerText != nil || synced.map(LogDirectoryFile.isWithoutWriteAhead) == true
+    let replay = try WriteAheadReplay(disk: disk, names: names, isOutdated: isOutdated, notices: &notices)
     if markerText != nil {
       // Gone for good before anything is written: else a later loss of power would find a mark that does not hold.
       try onDisk { () throws(DiskError) in
@@ -70,14 +76,14 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
         try disk.syncDirectory(path)
       }
     }
-    let synced = try onDisk { () throws(DiskError) in try SmallFile.readText(path + "/" + LogDirectoryFile.synced, on: disk) }
-    let names = DirectoryNames(path, on: disk)
     let checkpoints = try CheckpointStore(disk: disk, names: names, isInDoubt: markerText == nil, notices: &notices)
     let files = OpenFileCache(disk: disk, limit: openFilesMax, frames: frames)
     let store = LogDirectory(
       path: path, disk: disk, metaProperties: metaProperties, marker: markerText, synced: synced, files: files, checkpoints: checkpoints,
-      names: names, lock: lock, anchor: anchor, notices: notices, mutant: mutant)
-    if markerText == nil, !store.makes(.trustsPageCache) { try store.makeDurable() }
+      names: names, lock: lock, anchor: anchor, notices: notices, writeAhead: writeAhead, replay: replay, mutant: mutant)
+    if markerText == nil {
+      try replay.run(in: store) { () throws(StorageError) in if !store.makes(.trustsPageCache) { try store.makeDurable() } }
+    }
     return store
   }
 
@@ -108,17 +114,19 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   private init(
     path: String, disk: Disk, metaProperties: MetaProperties, marker: String?, synced: String?, files: OpenFileCache<Disk>,
     checkpoints: CheckpointStore<Disk>, names: DirectoryNames<Disk>, lock: sending Disk.Lock, anchor: Disk.File, notices: [StorageNotice],
-    mutant: EngineMutant?
+    writeAhead: WriteAheadConfig, replay: WriteAheadReplay<Disk>, mutant: EngineMutant?
   ) {
     self.path = path
     self.disk = disk
     self.metaProperties = metaProperties
     self.wasClosedCleanly = marker != nil
     self.cleanShutdownBrokerEpoch = marker.flatMap { LogDirectoryFile.brokerEpoch(of: $0) }
-    self.syncedBrokerEpoch = synced.flatMap { LogDirectoryFile.brokerEpoch(of: $0) }
+    self.syncedBrokerEpoch = replay.isDamaged ? nil : synced.flatMap { LogDirectoryFile.brokerEpoch(of: $0) }
     self.files = files
+    self.writeAhead = WriteAheadLog(writeAhead, disk: disk, names: names, limit: files.limit, mutant: mutant)
     self.checkpoints = checkpoints
     self.names = names
+    self.replay = replay
     self.notices = notices
     self.lock = Mutex(lock)
     self.anchor = anchor
@@ -202,6 +210,12 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
     self.opened.withLock { _ = $0.insert(partition) }
   }
 
+  /// Leaves no entry for a partition whose log is about to be opened, created or moved here. Those of another topic ID may stay. Blocks.
+  func settleWriteAhead(of partition: TopicPartition, topicID: KafkaUUID? = nil) throws(StorageError) {
+    try self.replay.finish(partition, in: self)
+    try onDisk { () throws(DiskError) in try self.writeAhead.revoke(partition, topicID: topicID) }
+  }
+
   func noteFailure() { self.hasFailed.withLock { $0 = true } }
 
   // MARK: Checkpoints
@@ -225,9 +239,10 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   public func closeCleanly(brokerEpoch: BrokerEpoch = .unknown) throws(StorageError) {
     if try self.hasUnchecked() {
       try self.checkpoints.write()
-      return self.unlock()
+      return self.closeUncleanly()
     }
     try self.syncEverything()
+    try onDisk { () throws(DiskError) in try self.writeAhead.close(in: self) }
     self.checkpoints.commitClosed()
     try self.checkpoints.write()
     try onDisk { () throws(DiskError) in
@@ -241,11 +256,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   /// Notes that the broker registered with this epoch and lets no record count as written before it is synced, so that an unclean stop
   /// takes nothing that counted. Blocks.
   public func noteSynced(since brokerEpoch: BrokerEpoch) throws(StorageError) {
-    try onDisk { () throws(DiskError) in
-      try SmallFile.replace(
-        self.path + "/" + LogDirectoryFile.synced, with: LogDirectoryFile.text(brokerEpoch: brokerEpoch), on: self.disk)
-      try self.names.sync()
-    }
+    try onDisk { () throws(DiskError) in try self.writeAhead.marker.write(brokerEpoch) }
   }
 
   private func hasUnchecked() throws(StorageError) -> Bool {
@@ -257,8 +268,17 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
     return try self.list().partitions.contains { unfinished.contains($0) || !self.wasClosedCleanly && !opened.contains($0) }
   }
 
+  /// Like `unlock`, but first moves the write-ahead log's records into the segments, unless the disk fails. Blocks.
+  public func closeUncleanly() {
+    if self.writeAhead.failure == nil { try? self.writeAhead.close(in: self) }
+    self.unlock()
+  }
+
   /// Gives the lock back without a clean mark: the next start checks what may be torn.
-  public func unlock() { self.lock.withLock { $0 = nil } }
+  public func unlock() {
+    self.writeAhead.abandon()
+    self.lock.withLock { $0 = nil }
+  }
 
   /// Makes durable whatever was written to the disk of this directory, by anybody. Blocks: as long as that takes.
   ///
@@ -266,10 +286,16 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   /// and for the names in this directory.
   public func syncEverything() throws(StorageError) {
     try onDisk { () throws(DiskError) in
-      try self.anchorErrors.run { () throws(DiskError) in try self.anchor.syncFileSystem() }
+      try self.syncFileSystem()
       if self.trustsFileSystemSync { return }
       for partition in self.checkpoints.closedPartitions { try self.syncFiles(of: partition) }
       try self.names.sync()
+    }
+  }
+
+  func syncFileSystem() throws(DiskError) {
+    try self.writeAhead.syncing { () throws(DiskError) in
+      try self.anchorErrors.run { () throws(DiskError) in try self.anchor.syncFileSystem() }
     }
   }
 

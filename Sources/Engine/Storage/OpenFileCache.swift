@@ -14,7 +14,7 @@ public final class OpenFileCache<Disk: DiskPort>: Sendable {
     var hand = 0
   }
   let disk: Disk
-  private let limit: OpenFileLimit
+  let limit: OpenFileLimit
   private let ring = Mutex(Ring())
   /// What was decompressed of the sealed ones.
   public let frames: FrameCache

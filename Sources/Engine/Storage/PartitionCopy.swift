@@ -66,6 +66,8 @@ public struct PartitionCopy<Disk: DiskPort>: Sendable {
   /// removed then. Blocks.
   /// Nothing may have been cut from the log since the copy was begun.
   public func finish() throws(StorageError) {
+    // The replica may have been there a moment ago.
+    try self.target.settleWriteAhead(of: self.partition)
     try onDisk { () throws(DiskError) in
       if try self.target.disk.kind(of: self.path) == nil { try self.target.disk.createDirectory(self.path) }
       let from = self.source.directory(of: self.partition)

@@ -90,17 +90,37 @@ extension PartitionLog {
     // Loaded now, since a batch that is written must be noted, whatever happens.
     if headers.contains(where: { $0.producerID.rawValue >= 0 }) { _ = try self.producerTable() }
     var rest = batches
-    for header in headers {
-      let batch = rest.readSlice(length: header.totalByteCount)!
-      let didRoll = try self.rollIfNeeded(
-        for: header.totalByteCount, lastOffset: header.lastOffset, maxTimestamp: header.maxTimestamp, now: now)
-      try self.prepareForEnd(header)
-      try self.write(header, body: batch, now: now)
-      self.noteAppended(header, batch, now: now)
+    var unwritten = headers[...]
+    while let next = unwritten.first {
+      let didRoll = try self.rollIfNeeded(for: next.totalByteCount, lastOffset: next.lastOffset, maxTimestamp: next.maxTimestamp, now: now)
       result.didRoll = result.didRoll || didRoll
-      result.maxTimestamp = max(result.maxTimestamp, header.maxTimestamp)
+      let run = self.runWithoutRoll(unwritten, now: now)
+      unwritten = unwritten[run.endIndex...]
+      for header in run { try self.prepareForEnd(header) }
+      var bytes = rest.readSlice(length: run.reduce(0) { $0 + $1.totalByteCount })!
+      try self.write(next, body: bytes, now: now)
+      for header in run {
+        let batch = bytes.readSlice(length: header.totalByteCount)!
+        self.noteAppended(header, batch, followedBy: bytes.readableBytes, now: now)
+        result.maxTimestamp = max(result.maxTimestamp, header.maxTimestamp)
+      }
     }
     return result
+  }
+
+  /// The first batch, and those after it that are certain to fit into the active segment. They share one write.
+  private func runWithoutRoll(_ headers: ArraySlice<BatchHeader>, now: Timestamp) -> ArraySlice<BatchHeader> {
+    var rule = self.segments[self.activeIndex].rollRule
+    for (index, header) in zip(headers.indices, headers) {
+      let reason = rule.reason(
+        toRollFor: header.totalByteCount, lastOffset: header.lastOffset, maxTimestamp: header.maxTimestamp, config: self.config, now: now)
+      if reason != nil, index > headers.startIndex { return headers[..<index] }
+      if rule.segmentByteCount == 0 { rule.firstTimestamp = header.maxTimestamp }
+      rule.segmentByteCount += Int64(header.totalByteCount)
+      rule.offsetIndexEntryCount += 1
+      rule.timeIndexEntryCount += 1
+    }
+    return headers
   }
 
   /// Notes the compaction gaps in fetched batches for the next checkpoint. Returns true if `appendAsFollower` would block to write that
@@ -202,15 +222,16 @@ extension PartitionLog {
       self.segments[index].reservedByteCount = 0
       // The cut has to be synced with what comes next, also if that is in another segment.
       self.segments[index].syncedByteCount = min(self.segments[index].syncedByteCount, self.segments[index].byteCount - 1)
+      if self.store.writeAhead.config.isEnabled { self.requireDirectorySync() }
     } catch {
       self.takeOffline("\(failure); cannot remove the partially written batch: \(error)")
     }
   }
 
   /// Takes a batch that is in the file into indexes, epochs, producers and the end offset.
-  private mutating func noteAppended(_ header: BatchHeader, _ batch: ByteBuffer, now: Timestamp) {
+  private mutating func noteAppended(_ header: BatchHeader, _ batch: ByteBuffer, followedBy laterByteCount: Int = 0, now: Timestamp) {
     let index = self.activeIndex
-    let position = self.segments[index].byteCount - Int64(header.totalByteCount)
+    let position = self.segments[index].byteCount - Int64(header.totalByteCount + laterByteCount)
     self.segments[index].note(header, at: position, interval: self.config.indexIntervalBytes)
     // A leader that wrote nothing in its epoch, and follows now, gets records of earlier epochs where its own was to begin.
     if header.partitionLeaderEpoch < self.leaderEpochs.latestEpoch ?? .unknown, self.leaderEpochs.truncate(toEnd: self.logEndOffset) {

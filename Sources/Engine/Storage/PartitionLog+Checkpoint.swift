@@ -23,10 +23,13 @@ public struct CheckpointTicket<Disk: DiskPort>: Sendable {
   /// Snapshots that newer ones make useless.
   let obsolete: [Offset]
   let disk: Disk
+  let writeAhead: WriteAheadLog<Disk>
+  let topicPartition: TopicPartition
 
   /// Blocks: on the background lane. An error leaves the recovery point where it is, and the next checkpoint tries again; but where a sync
   /// failed there is none: it would return, and what it stands for be lost. See `PartitionLog.hasFailedSync`.
   public func run() throws(DiskError) {
+    try self.writeAhead.syncSegments(of: self.topicPartition)
     try self.gate.syncing { () throws(DiskError) in for file in self.files { try file.sync() } }
     // These are written anew by whoever tries again.
     try self.gate.pass(self.generation) { () throws(DiskError) in try self.writeFiles() }
@@ -98,7 +101,7 @@ extension PartitionLog {
       recoveryPoint: self.store.makes(.checkpointsUnflushed) ? self.logEndOffset : self.flushedOffset, generation: self.gate.generation,
       gate: self.gate, directory: self.directory, files: files, indexes: indexes,
       snapshots: snapshots, leaderEpochs: self.leaderEpochsChanged ? self.leaderEpochs.checkpointText : nil, obsolete: obsolete,
-      disk: self.store.disk)
+      disk: self.store.disk, writeAhead: self.store.writeAhead, topicPartition: self.topicPartition)
   }
 
   /// Takes note that a ticket's `run` returned, or `failed`: then the next one does it all again.
@@ -136,6 +139,7 @@ extension PartitionLog {
       throw error
     }
     self.state = .offline(reason: "it was closed")
+    self.gate.end()
     for index in self.segments.indices {
       self.segments[index].unsyncedFile = nil
       self.segments[index].release()

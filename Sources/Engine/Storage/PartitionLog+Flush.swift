@@ -13,6 +13,10 @@ public struct FlushTicket<Disk: DiskPort>: Sendable {
   let files: [Disk.File]
   let directories: [String]
   let store: LogDirectory<Disk>
+  /// The log uses the write-ahead log, which has to learn of a failed sync.
+  let mayHaveEntries: Bool
+  /// Set if a commit to the write-ahead log can replace the sync.
+  public let writeAheadCandidate: WriteAheadCandidate<Disk>?
 
   /// Blocks: on the sync lane of the log's directory. An error means that the log is to be taken offline, never tried again:
   /// the system has dropped the error, and perhaps the data. Only one for want of a descriptor (`isTransient`) synced nothing: the
@@ -20,7 +24,9 @@ public struct FlushTicket<Disk: DiskPort>: Sendable {
   ///
   /// - Parameter isSynced: the files were synced together with others since the ticket was made (`LogDirectory.syncEverything`).
   public func run(isSynced: Bool = false) throws(DiskError) {
-    if !isSynced { for file in self.files { try file.sync() } }
+    for file in self.files where !isSynced {
+      if self.mayHaveEntries { try self.store.writeAhead.syncing { () throws(DiskError) in try file.sync() } } else { try file.sync() }
+    }
     if self.store.makes(.leavesDirectoriesUnsynced) { return }
     for directory in self.directories { try self.store.syncDirectory(directory) }
   }
@@ -45,9 +51,25 @@ extension PartitionLog {
     }
     let active = self.segments[self.activeIndex]
     let boundary = Boundary(offset: end, segmentBaseOffset: active.baseOffset, position: sealedOnly ? 0 : active.byteCount)
+    var candidate: WriteAheadCandidate<Disk>?
+    if !sealedOnly, let topicID, self.unsyncedDirectories.isEmpty, files.count == 1, marks.first?.segment == active.baseOffset,
+      active.syncedByteCount >= 0
+    {
+      candidate = WriteAheadCandidate(
+        partition: self.topicPartition, topicID: topicID, segmentBaseOffset: active.baseOffset, position: active.syncedByteCount,
+        byteCount: Int(active.byteCount - active.syncedByteCount), endOffset: end, file: files[0], gate: self.gate,
+        generation: self.gate.generation)
+    }
     return FlushTicket(
       endOffset: end, generation: self.gate.generation, directoryVersion: self.directoryVersion, boundary: boundary, marks: marks,
-      files: files, directories: self.unsyncedDirectories, store: self.store)
+      files: files, directories: self.unsyncedDirectories, store: self.store,
+      mayHaveEntries: self.topicPartition.topic != TopicName.clusterMetadata, writeAheadCandidate: candidate)
+  }
+
+  /// The bytes that the next flush would copy to the write-ahead log; nil if it has to sync files.
+  public var writeAheadByteCount: Int? {
+    guard self.topicID != nil, self.unsyncedDirectories.isEmpty else { return nil }
+    return Int(self.segments[self.activeIndex].byteCount - self.segments[self.activeIndex].syncedByteCount)
   }
 
   /// Takes note that a ticket's `run` returned. Returns the flushed offset as it is now.

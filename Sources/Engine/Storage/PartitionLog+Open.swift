@@ -25,6 +25,7 @@ extension PartitionLog {
     in store: LogDirectory<Disk>, topicPartition: TopicPartition, topicID: KafkaUUID? = nil, config: LogConfig, now: Timestamp,
     report: inout RecoveryReport
   ) throws(StorageError) -> PartitionLog {
+    try store.settleWriteAhead(of: topicPartition)
     let isRetry = store.beginOpening(topicPartition)
     let recoveryPoint = store.checkpoints.recoveryPoint(of: topicPartition)
     report = RecoveryReport(topicPartition: topicPartition, wasClean: store.wasClosedCleanly, recoveryPoint: recoveryPoint)
@@ -92,6 +93,7 @@ extension PartitionLog {
     // file and not of the table in memory, which an attempt before this one may have changed without coming to write it.
     try store.checkpoints.lower(topicPartition, recoveryPoint: log.logEndOffset, logStartOffset: log.logStartOffset)
     log.finishOpening()
+    log.topicID = topicID
     if let topicID { try log.completeMetadata(topicID) }
     report.notices += log.takeNotices()
     report.logEndOffset = log.logEndOffset

@@ -77,6 +77,10 @@ extension PartitionLog {
     self.gate.close()
     self.boundaries.removeAll()
     try self.forgetReplacement()
+    do throws(DiskError) { try self.store.writeAhead.revoke(self.topicPartition) } catch {
+      if self.store.writeAhead.failure != nil { self.takeOffline("truncation failed: \(error)") }
+      throw .disk(error)
+    }
   }
 
   private mutating func removeSegments(after index: Int) throws(StorageError) {

@@ -46,6 +46,8 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
   public internal(set) var leaderEpochs: LeaderEpochCache
 
   let store: LogDirectory<Disk>
+  /// Nil: the log does not use the write-ahead log.
+  var topicID: KafkaUUID?
   /// Ascending by base offset, never empty. The last one is active.
   var segments: [Segment<Disk>]
   var producers: ProducerState
@@ -116,6 +118,7 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
         throw .alreadyExists(path: directory)
       }
     }
+    try store.settleWriteAhead(of: topicPartition, topicID: topicID)
     // If this fails half way, whoever opens what it made must not take it for durable.
     _ = store.beginOpening(topicPartition)
     // An earlier partition of this name must not lend its recovery point to this one.
@@ -131,6 +134,7 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
         log.isMetadataUnsynced = true
       }
     }
+    log.topicID = topicID
     try log.addSegment(now: now)
     log.unsyncedDirectories = [directory, store.path]
     store.endOpening(topicPartition)
@@ -146,6 +150,11 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
       if try file.byteCount() > 0 { try file.truncate(to: 0) }
     }
     self.segments.append(segment)
+    self.requireDirectorySync()
+  }
+
+  /// The next flush syncs the segments and their directory, and bypasses the write-ahead log.
+  mutating func requireDirectorySync() {
     self.directoryVersion += 1
     if !self.unsyncedDirectories.contains(self.directory) { self.unsyncedDirectories.append(self.directory) }
   }
@@ -209,6 +218,7 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
     // A log that was closed or deleted meanwhile has nothing left that could fail, and its directory may still be closed cleanly.
     guard case .online = self.state else { return }
     self.state = .offline(reason: reason)
+    self.gate.end()
     self.store.noteFailure()
     // Whoever opens it again in this process finds a log that nobody has closed.
     _ = self.store.beginOpening(self.topicPartition)

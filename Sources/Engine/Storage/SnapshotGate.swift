@@ -10,6 +10,11 @@ final class SnapshotGate: Sendable {
   /// Read by those who hold a partition's lock, who must not wait for files that are being written.
   private let current = Atomic<UInt64>(0)
   private let failed = Atomic<Bool>(false)
+  private let ended = Atomic<Bool>(false)
+
+  /// The log was closed or taken offline, so another `PartitionLog` may own its files.
+  var hasEnded: Bool { self.ended.load(ordering: .acquiring) }
+  func end() { self.ended.store(true, ordering: .releasing) }
 
   var generation: UInt64 { self.current.load(ordering: .acquiring) }
   func close() { self.passing.withLock { _ in _ = self.current.add(1, ordering: .acquiringAndReleasing) } }

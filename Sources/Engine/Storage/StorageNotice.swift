@@ -13,6 +13,8 @@ public enum StorageNotice: Hashable, Sendable, CustomStringConvertible {
   /// What had been synced is damaged there. It stays, and cannot be read.
   case syncedDataDamaged(path: String, position: Int64, offsets: Range<Offset>, defect: RecoveryScan.Defect)
   case strangeEntry(path: String, reason: String)
+  case writeAheadDiscarded(path: String)
+  case writeAheadDamaged(path: String)
 
   public var description: String {
     switch self {
@@ -26,6 +28,10 @@ public enum StorageNotice: Hashable, Sendable, CustomStringConvertible {
       "\(path): the log ends at offset \(end), though it was synced to disk up to \(point): the device lost data or the files were changed"
     case .syncedDataDamaged(let path, let position, let offsets, let defect):
       "\(path): corrupt at byte \(position), \(defect): offsets \(offsets.lowerBound) to \(offsets.upperBound + -1) cannot be read"
+    case .writeAheadDamaged(let path):
+      "\(path): the write-ahead log has a corrupt block; replicas here may lack recent records until they catch up with their leaders"
+    case .writeAheadDiscarded(let path):
+      "\(path): outdated write-ahead log removed, because a broker without one has used the directory since"
     case .strangeEntry(let path, let reason): "\(path): ignored, \(reason)"
     }
   }

@@ -1,4 +1,5 @@
 import Base
+import LogCore
 import Model
 import VirtualWorld
 
@@ -76,6 +77,8 @@ struct SimulationPlan: Sendable {
   var joinsQuorum = false
   /// `metadata.log.max.record.bytes.between.snapshots`
   var snapshotBytes: Int64
+  /// `log.wal.bytes` and `log.wal.entry.max.bytes`: small, so that files are reused and some flushes bypass them.
+  var writeAhead = WriteAheadConfig.disabled
   var faults: FaultPlan
   var delays = Delays()
   var directories = LogDirectoryPlan()
@@ -153,6 +156,10 @@ struct SimulationPlan: Sendable {
         "metadata.max.retention.bytes=\(1 << Int.random(in: 8...15, using: &generator))",
         "metadata.log.segment.bytes=\(1 << Int.random(in: 12...14, using: &generator))",
       ]
+    }
+    if Int.random(in: 0..<8, using: &generator) > 0 {
+      self.writeAhead = WriteAheadConfig(
+        byteCount: 1 << Int.random(in: 13...18, using: &generator), entryByteCountMax: 1 << Int.random(in: 9...14, using: &generator))
     }
     self.apply(options, seed: seed)
   }

@@ -1,6 +1,7 @@
 @testable import Broker
 import Controller
 import Environment
+import LogCore
 import Metadata
 import Model
 import Storage

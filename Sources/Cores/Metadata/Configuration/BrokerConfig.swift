@@ -53,6 +53,8 @@ public struct BrokerConfig: Sendable, Hashable {
   public var scrubbing: ScrubSettings
   /// `disk.reserve.bytes`: with less room left on its disk, a log directory takes no records of clients. 0: none is kept.
   public var diskReserveBytes: Int64
+  public var writeAheadBytes: Int
+  public var writeAheadEntryBytesMax: Int
   /// Bytes a second at which replicas are copied from one log directory to another; infinite: no limit.
   public var replicaMoveRate: Double
   public var recoveryPointCheckpointInterval: Duration
@@ -127,6 +129,8 @@ public struct BrokerConfig: Sendable, Hashable {
     self.scrubbing = try ScrubSettings(reader)
     let moveRate = try reader.int("replica.alter.log.dirs.io.max.bytes.per.second")
     self.replicaMoveRate = moveRate == .max ? .infinity : Double(moveRate)
+    self.writeAheadBytes = try reader.int("log.wal.bytes")
+    self.writeAheadEntryBytesMax = try reader.int("log.wal.entry.max.bytes")
     self.diskReserveBytes = Int64(try reader.int("disk.reserve.bytes"))
     self.recoveryPointCheckpointInterval = try reader.duration("log.flush.offset.checkpoint.interval.ms")
     self.logStartOffsetCheckpointInterval = try reader.duration("log.flush.start.offset.checkpoint.interval.ms")

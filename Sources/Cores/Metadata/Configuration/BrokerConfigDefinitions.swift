@@ -161,6 +161,10 @@ private let logConfigs: [ConfigDefinition] = [
     Whether batches that producers compressed with gzip, snappy or lz4 are decompressed before their segment is compressed. This saves \
     disk space but sends more bytes to consumers.
     """),
+  .broker("log.wal.bytes", .int, "16777216", .range(0...268_435_456),
+    "The size to which each log directory's write-ahead log grows, in bytes. With 0, every flush syncs its segment instead."),
+  .broker("log.wal.entry.max.bytes", .int, "49152", .range(0...1_048_576),
+    "The largest flush of one partition that goes through the write-ahead log, in bytes. A larger one syncs its segment."),
   .broker("disk.reserve.bytes", .long, "268435456", .atLeast(0),
     """
     The free space to keep on the disk of each log directory, in bytes. Below it, leadership of the disk's partitions moves to other \

@@ -36,6 +36,11 @@ final class LogDirectoryHealth: Sendable {
       retry?(partition)
       return
     }
+    self.fail(error)
+  }
+
+  /// Takes the directory offline.
+  func fail(_ error: StorageError) {
     let tell = self.state.withLock { state -> (@Sendable (StorageError) -> Void)? in
       if state.failure != nil { return nil }
       state.failure = error

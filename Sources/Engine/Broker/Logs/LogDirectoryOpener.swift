@@ -35,11 +35,15 @@ enum LogDirectoryOpener<Env: Environment> {
     do throws(StorageError) {
       return try LogDirectory.open(
         disk: environment.disk, path: path, nodeID: config.nodeID, clusterID: clusterID, newClusterID: newID ?? "",
-        openFilesMax: openFilesMax, frames: FrameCache(byteCountMax: config.rewriting.cacheBytes), generator: &generator,
-        mutant: EngineMutant.allCases.first { environment.makes($0) })
+        openFilesMax: openFilesMax, frames: FrameCache(byteCountMax: config.rewriting.cacheBytes), writeAhead: self.writeAhead(config),
+        generator: &generator, mutant: EngineMutant.allCases.first { environment.makes($0) })
     } catch {
       throw .storage(error)
     }
+  }
+
+  private static func writeAhead(_ config: BrokerConfig) -> WriteAheadConfig {
+    WriteAheadConfig(byteCount: config.writeAheadBytes, entryByteCountMax: config.writeAheadEntryBytesMax)
   }
 
   /// The other directories of `log.dirs`. One that cannot be opened leaves the broker without what lies in it.
@@ -55,7 +59,7 @@ enum LogDirectoryOpener<Env: Environment> {
         let clusterID = first.metaProperties.clusterID
         let store = try LogDirectory.open(
           disk: environment.disk, path: path, nodeID: config.nodeID, clusterID: clusterID, newClusterID: clusterID,
-          openFilesMax: openFilesMax, frames: first.files.frames, generator: &generator,
+          openFilesMax: openFilesMax, frames: first.files.frames, writeAhead: self.writeAhead(config), generator: &generator,
           mutant: EngineMutant.allCases.first { environment.makes($0) })
         all.append(ServedDirectory(store, index: all.count, holdsPartitions: true, environment: environment))
       } catch {

@@ -1,52 +1,75 @@
 import Base
 import Environment
+import LogCore
+import Model
 import Storage
 import Synchronization
 
 /// Group commit: collects the partitions of one log directory that want to be on disk, and flushes them in passes on a lane of their own.
 /// One sync of a partition covers everything appended to it before the sync began, whoever appended it. Where many want it, one sync of the
-/// whole file system stands for all of theirs.
+/// whole file system stands for all of theirs. Small flushes share one sync of the write-ahead log.
 final class LogDirectorySyncer<Env: Environment>: Sendable {
+  private typealias Request = (partition: Partition<Env>, sealedOnly: Bool)
+
   private struct State: Sendable {
     /// In the order in which they asked, each once: `places` says where. A partition asks again after its flush has begun, when its
     /// `flush.ms` is over, when a segment is full, and when a flush that was put off is due.
-    var wanting: [(partition: Partition<Env>, sealedOnly: Bool)] = []
+    var wanting: [Request] = []
     var places: [ObjectIdentifier: Int] = [:]
-    var isRunning = false
+    var machine = GroupCommitMachine()
     var pace = SyncPace()
     var durations = DurationHistogram()
+    var writeAheadByteCount = 0
   }
   private let environment: Env
   private let lane: WorkLane
   private let state = Mutex(State())
 
   private let store: LogDirectory<Env.Disk>
+  private let checkpointer: WriteAheadCheckpointer<Env>
 
   /// - Parameter index: of the directory in `log.dirs`.
-  init(environment: Env, _ store: LogDirectory<Env.Disk>, directory index: Int) {
+  init(environment: Env, _ store: LogDirectory<Env.Disk>, directory index: Int, health: LogDirectoryHealth) {
+    self.checkpointer = WriteAheadCheckpointer(environment: environment, store, directory: index, health: health)
     (self.environment, self.store) = (environment, store)
     self.lane = .sync(logDirectory: index)
   }
 
   /// Somebody waits for the disk.
-  var isBusy: Bool { self.state.withLock { $0.isRunning } }
+  var isBusy: Bool { self.state.withLock { $0.machine.isBusy } }
 
   /// How long the passes took.
   var durations: DurationHistogram { self.state.withLock { $0.durations } }
+  /// The record bytes that were committed through the write-ahead log.
+  var writeAheadByteCount: Int { self.state.withLock { $0.writeAheadByteCount } }
 
   /// - Parameter sealedOnly: of closed segments, as nobody waits for the rest.
   func request(_ partition: Partition<Env>, sealedOnly: Bool = false) {
-    let mustBegin = self.state.withLock { state in
+    let effect = self.state.withLock { state in
       if let place = state.places[ObjectIdentifier(partition)] {
         if !sealedOnly { state.wanting[place].sealedOnly = false }
       } else {
         state.places[ObjectIdentifier(partition)] = state.wanting.count
         state.wanting.append((partition, sealedOnly))
       }
-      defer { state.isRunning = true }
-      return !state.isRunning
+      return state.machine.handle(.flushRequested)
     }
-    if mustBegin { self.environment.submit(to: self.lane) { self.pass() } }
+    self.perform(effect)
+  }
+
+  /// Flushes that are requested until `endResponse` share a pass.
+  func beginResponse() { self.handle(.responseBegan) }
+  func endResponse(from leader: NodeID) { self.handle(.responseEnded(leader: leader)) }
+
+  private func handle(_ input: GroupCommitMachine.Input) { self.perform(self.state.withLock { $0.machine.handle(input) }) }
+
+  private func perform(_ effect: GroupCommitMachine.Effect?) {
+    switch effect {
+    case nil: break
+    // A submission of its own, so that other work of the lane (a shutdown's last flush) gets its turn.
+    case .startPass: self.environment.submit(to: self.lane) { self.pass() }
+    case .setTimer(let delay, let pass): _ = self.environment.schedule(after: delay) { self.handle(.timerFired(pass: pass)) }
+    }
   }
 
   private func pass() {
@@ -55,26 +78,65 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
         state.wanting = []
         state.places.removeAll(keepingCapacity: true)
       }
+      _ = state.machine.handle(.passBegan)
       return state.wanting
     }
+    let before = self.environment.now()
+    let (rest, leaders) = self.flushToWriteAhead(batch)
+    if !rest.isEmpty { self.flushSegments(rest) }
+    let took = self.environment.now() - before
+    self.state.withLock { $0.durations.note(took) }
+    self.handle(.passEnded(leaders: rest.isEmpty ? leaders : [], took: took))
+  }
+
+  /// Commits the small flushes with one sync. Returns the others, and the leaders of the committed followers.
+  private func flushToWriteAhead(_ batch: [Request]) -> (rest: [Request], leaders: [NodeID]) {
+    let log = self.store.writeAhead
+    guard log.config.isEnabled else { return (batch, []) }
+    let byteCounts = batch.map { $0.sealedOnly ? nil : $0.partition.writeAheadByteCount }
+    var isDone = [Bool](repeating: false, count: batch.count)
+    var begun: [(index: Int, ticket: FlushTicket<Env.Disk>)] = []
+    for index in log.config.select(byteCounts, canSyncFileSystem: self.store.trustsFileSystemSync) {
+      let ticket = batch[index].partition.beginFlush(sealedOnly: false)
+      isDone[index] = ticket == nil
+      if let ticket, ticket.writeAheadCandidate != nil { begun.append((index, ticket)) }
+    }
+    var leaders: [NodeID] = []
+    do throws(DiskError) {
+      for ((index, ticket), isDurable) in zip(begun, try self.commit(begun.compactMap { $0.ticket.writeAheadCandidate })) where isDurable {
+        batch[index].partition.endFlush(ticket, sealedOnly: false, synced: .success(()))
+        if let leader = batch[index].partition.followedLeader, !leaders.contains(leader) { leaders.append(leader) }
+        isDone[index] = true
+      }
+    } catch {
+      for (index, _) in begun { batch[index].partition.fail(.disk(error)) }
+    }
+    return (batch.indices.compactMap { isDone[$0] ? nil : batch[$0] }, leaders)
+  }
+
+  private func commit(_ candidates: [WriteAheadCandidate<Env.Disk>]) throws(DiskError) -> [Bool] {
+    if candidates.isEmpty { return [] }
+    let before = self.environment.now()
+    let commit = try self.store.writeAhead.commit(candidates)
+    let took = self.environment.now() - before
+    self.state.withLock { state in
+      if commit.byteCount > 0 { state.pace.noteSync(took) }
+      state.writeAheadByteCount += commit.byteCount
+    }
+    self.checkpointer.schedule(immediately: commit.needsCheckpoint)
+    return commit.isDurable
+  }
+
+  private func flushSegments(_ batch: [Request]) {
     let before = self.environment.now()
     let goesTogether = self.store.trustsFileSystemSync && self.state.withLock { $0.pace.isQuickerTogether(batch.count) }
     if goesTogether { self.flushTogether(batch) } else { self.flushEach(batch) }
     let took = self.environment.now() - before
-    self.state.withLock { state in
-      state.pace.note(took, count: batch.count, wasTogether: goesTogether)
-      state.durations.note(took)
-    }
-    let mustGoOn = self.state.withLock { state in
-      state.isRunning = !state.wanting.isEmpty
-      return state.isRunning
-    }
-    // A submission of its own, so that other work of the lane (a shutdown's last flush) gets its turn.
-    if mustGoOn { self.environment.submit(to: self.lane) { self.pass() } }
+    self.state.withLock { $0.pace.note(took, count: batch.count, wasTogether: goesTogether) }
   }
 
   /// Returns when all are flushed, so a partition never has two flushes under way.
-  private func flushEach(_ batch: [(partition: Partition<Env>, sealedOnly: Bool)]) {
+  private func flushEach(_ batch: [Request]) {
     self.environment.performConcurrently(batch.count, width: self.state.withLock { $0.pace.width }, on: self.lane) { index in
       let (partition, sealedOnly) = batch[index]
       guard let ticket = partition.beginFlush(sealedOnly: sealedOnly) else { return }
@@ -85,47 +147,12 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
     }
   }
 
-  private func flushTogether(_ batch: [(partition: Partition<Env>, sealedOnly: Bool)]) {
+  private func flushTogether(_ batch: [Request]) {
     let begun = batch.compactMap { partition, sealedOnly in
       partition.beginFlush(sealedOnly: sealedOnly).map { (partition: partition, ticket: $0, sealedOnly: sealedOnly) }
     }
     if begun.isEmpty { return }
     let synced = Result { () throws(StorageError) in try self.store.syncEverything() }
     for (partition, ticket, sealedOnly) in begun { partition.endFlush(ticket, sealedOnly: sealedOnly, synced: synced) }
-  }
-}
-
-/// Which way to sync many logs has been the quicker one lately: each by itself, or the file system as a whole, with whatever else was
-/// written to it.
-struct SyncPace: Sendable {
-  /// Fewer are always synced each by itself: their latency should not depend on what else the disk has to write.
-  static let togetherMin = 8
-  /// Of one round of concurrent syncs, and of the file system.
-  private var each = Duration.zero
-  private var together = Duration.zero
-
-  /// The shortest recent sync of one log. It shows the disk's latency, where an average would also show its load.
-  private var shortest: Duration?
-  /// How many logs to sync at once. On a fast disk, concurrent syncs cost CPU time and gain nothing.
-  private(set) var width = 1
-
-  private func rounds(_ count: Int) -> Int { (count + self.width - 1) / self.width }
-
-  func isQuickerTogether(_ count: Int) -> Bool {
-    // Beyond one round, `syncfs` needs much less CPU time.
-    count >= Self.togetherMin && self.each * (count <= self.width ? 1 : count) >= self.together
-  }
-
-  mutating func noteSync(_ took: Duration) { self.shortest = min(took, self.shortest.map { $0 + $0 / 32 + .microseconds(1) } ?? took) }
-
-  mutating func note(_ took: Duration, count: Int, wasTogether: Bool) {
-    defer { self.width = self.shortest ?? .zero >= .milliseconds(1) ? 32 : 1 }
-    if wasTogether {
-      self.together = self.together == .zero ? took : (self.together * 3 + took) / 4
-    } else if count > 0 {
-      self.each = self.each == .zero ? took / self.rounds(count) : (self.each * 15 + took / self.rounds(count)) / 16
-      // It may have been slow for a reason that is over: in time it is tried again.
-      if count >= Self.togetherMin { self.together = self.together * 31 / 32 }
-    }
   }
 }

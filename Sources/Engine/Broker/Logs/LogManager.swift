@@ -193,7 +193,7 @@ final class LogManager<Env: Environment>: Sendable {
 
   private func close(_ directory: LogDirectory<Env.Disk>, isClean: Bool) {
     // Without the mark the next start checks what may be torn.
-    guard isClean else { return directory.unlock() }
+    guard isClean else { return directory.closeUncleanly() }
     do throws(StorageError) { try directory.closeCleanly(brokerEpoch: self.node.brokerEpoch) } catch {
       self.node.events.record(.checkpointFailed(logDirectory: directory.path, cause: error))
       directory.unlock()

@@ -20,7 +20,7 @@ final class ServedDirectory<Env: Environment>: Sendable {
 
   init(_ store: LogDirectory<Env.Disk>, index: Int, holdsPartitions: Bool, environment: Env) {
     (self.store, self.index, self.holdsPartitions) = (store, index, holdsPartitions)
-    self.syncer = LogDirectorySyncer(environment: environment, store, directory: index)
+    self.syncer = LogDirectorySyncer(environment: environment, store, directory: index, health: self.health)
   }
 
   var path: String { self.store.path }

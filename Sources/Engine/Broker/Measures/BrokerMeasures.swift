@@ -31,6 +31,7 @@ public struct BrokerMeasures: Sendable {
     public var totalByteCount: Int64?
     public var usableByteCount: Int64?
     public var flushDurations: DurationHistogram
+    public var writeAheadByteCount: Int
     public var commitLatencies: [CommitStage: DurationHistogram]
   }
 
@@ -61,6 +62,7 @@ extension ServedDirectory {
     let space = try? self.store.space()
     return BrokerMeasures.LogDirectory(
       path: self.path, hasFailed: self.health.hasFailed, totalByteCount: space?.totalByteCount, usableByteCount: space?.usableByteCount,
-      flushDurations: self.syncer.durations, commitLatencies: self.commitLatencies.histograms)
+      flushDurations: self.syncer.durations, writeAheadByteCount: self.syncer.writeAheadByteCount,
+      commitLatencies: self.commitLatencies.histograms)
   }
 }

@@ -34,6 +34,9 @@ extension Partition {
     self.endFlush(ticket, sealedOnly: sealedOnly, synced: nil)
   }
 
+  var writeAheadByteCount: Int? { self.state.withLock { $0.log.writeAheadByteCount } }
+  var followedLeader: NodeID? { self.state.withLock { $0.follower?.leader } }
+
   /// The part of a flush that blocks, to be done with others'. Nil: there is nothing to be done.
   func beginFlush(sealedOnly: Bool) -> FlushTicket<Env.Disk>? {
     do throws(StorageError) {

@@ -2,6 +2,7 @@ import Base
 import Environment
 import Metadata
 import Model
+import NIOCore
 import Peers
 import Replication
 import Synchronization
@@ -311,8 +312,23 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
     }
     if told.isEmpty { return }
     self.owner.inOneTurn {
+      let syncers = Self.syncersToHold(for: told)
+      for syncer in syncers { syncer.beginResponse() }
       for told in told { told.partition.answered(told.data, to: told.position) }
+      for syncer in syncers { syncer.endResponse(from: self.leader) }
     }
+  }
+
+  /// None for a large response: its first partitions should sync while the others are appended.
+  private static func syncersToHold(for told: [Told]) -> [LogDirectorySyncer<Env>] {
+    var (syncers, byteCount): ([LogDirectorySyncer<Env>], Int) = ([], 0)
+    for item in told {
+      guard case .bytes(let records)? = item.data.records, records.readableBytes > 0 else { continue }
+      byteCount += records.readableBytes
+      let syncer = item.partition.surroundings.directory.syncer
+      if !syncers.contains(where: { $0 === syncer }) { syncers.append(syncer) }
+    }
+    return byteCount <= 256 << 10 ? syncers : []
   }
 
   private func noteFailure(_ error: PeerError, _ state: inout State) {

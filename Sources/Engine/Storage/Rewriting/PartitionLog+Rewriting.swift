@@ -127,7 +127,7 @@ extension PartitionLog {
     RewritePlan(
       segments: self.segments, expectedAtEnd: self.expectedHeaders(of: self.activeIndex),
       indexInterval: self.config.indexIntervalBytes, sealing: self.config.sealing, now: now, generation: self.gate.generation,
-      gate: self.gate, directory: self.directory, store: self.store)
+      gate: self.gate, directory: self.directory, store: self.store, topicPartition: self.topicPartition)
   }
 }
 

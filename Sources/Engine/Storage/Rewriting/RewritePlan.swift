@@ -15,6 +15,7 @@ struct RewritePlan<Disk: DiskPort>: Sendable {
   var gate: SnapshotGate
   var directory: String
   var store: LogDirectory<Disk>
+  var topicPartition: TopicPartition
 
   func expectedHeaders(of index: Int) -> ExpectedHeaders {
     var expected = self.expectedAtEnd
@@ -53,6 +54,6 @@ struct RewritePlan<Disk: DiskPort>: Sendable {
     SegmentReplacement(
       segment: segment, replaced: self.segments[start..<start + count].map { $0.baseOffset },
       endOffset: self.segments[start + count].baseOffset, generation: self.generation, gate: self.gate, directory: self.directory,
-      store: self.store)
+      store: self.store, topicPartition: self.topicPartition)
   }
 }

@@ -21,6 +21,7 @@ public struct SegmentReplacement<Disk: DiskPort>: Sendable {
   let gate: SnapshotGate
   let directory: String
   let store: LogDirectory<Disk>
+  let topicPartition: TopicPartition
 
   var markerPath: String {
     self.directory + "/" + LogFileName.replacementMarker(of: self.segment.baseOffset..<self.endOffset, isSealed: self.segment.sealed != nil)
@@ -33,6 +34,7 @@ public struct SegmentReplacement<Disk: DiskPort>: Sendable {
     try self.store.checkpoints.write()
     var isCommitted = false
     do throws(DiskError) {
+      try self.store.writeAhead.revoke(self.topicPartition)
       try self.gate.pass(self.generation) { () throws(DiskError) in
         _ = try self.store.disk.open(self.markerPath, .create)
         try self.syncNames()

@@ -9,6 +9,7 @@ struct ReplicaCheck: Sendable {
 
   /// Everybody in the committed ISR has all that is committed, whatever happens to everybody else: on disk, where the topic asks for that.
   func checkInSync(_ image: MetadataImage) {
+    var writeAhead: [NodeID: DiskWriteAhead] = [:]
     for topic in self.cluster.plan.topics {
       guard let registered = image.topic(topic.name) else { continue }
       for (index, partition) in registered.partitions.enumerated() {
@@ -20,11 +21,15 @@ struct ReplicaCheck: Sendable {
           // Whose disk was replaced is in sync until the controller hears of it.
           guard let node = self.cluster.node(replica), !node.isDiskNew else { continue }
           let log = node.logs.read(name, durable: topic.flushPolicy == "fsync", lastSegmentOnly: true)
-          if log.endOffset < end {
+          if log.endOffset >= end { continue }
+          let logged = writeAhead[replica] ?? DiskWriteAhead(node.disk, logDirectories: self.cluster.plan.directories.paths)
+          writeAhead[replica] = logged
+          let durableEnd = logged.endOffset(of: name, from: log.endOffset)
+          if durableEnd < end {
             return self.cluster.board.violate(
               .inSync,
               "node \(replica) is in the ISR of \(name) (\(inSync.replicas), epoch \(inSync.epoch)) with log end offset "
-                + "\(log.endOffset) on disk, below the high watermark \(end); file sizes in bytes: "
+                + "\(durableEnd) on disk, below the high watermark \(end); file sizes in bytes: "
                 + node.logs.describe(name, durable: topic.flushPolicy == "fsync"))
           }
         }

@@ -131,6 +131,7 @@ struct NodeEvents: BrokerEvents {
       for notice in report.notices { if case .syncedDataMissing = notice { return (.durability, "\(notice)") } }
       return nil
     case .storageNotice(let notice):
+      if case .writeAheadDamaged = notice { return (.durability, "\(notice)") }
       if case .syncedDataMissing = notice { return (.durability, "\(notice)") }
       return nil
     case .strayPartition where self.node.settings.plan.movesPartitions: return nil

@@ -1,5 +1,6 @@
 import Base
 import ElectionLab
+import LogCore
 import Metadata
 import Model
 
@@ -59,6 +60,7 @@ struct NodeSettings: Sendable {
       "log.flush.offset.checkpoint.interval.ms=\(self.plan.checkpointInterval * 2)",
       "log.flush.start.offset.checkpoint.interval.ms=\(self.plan.checkpointInterval * 4)",
       "replica.high.watermark.checkpoint.interval.ms=\(self.plan.checkpointInterval)",
+      "log.wal.bytes=\(self.plan.writeAhead.byteCount)", "log.wal.entry.max.bytes=\(self.plan.writeAhead.entryByteCountMax)",
       "log.message.timestamp.after.max.ms=9223372036854775807",
       "offsets.topic.num.partitions=2", "group.initial.rebalance.delay.ms=100", "group.min.session.timeout.ms=1000",
       "group.consumer.session.timeout.ms=2000", "group.consumer.heartbeat.interval.ms=300",

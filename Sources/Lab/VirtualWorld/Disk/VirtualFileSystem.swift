@@ -233,7 +233,7 @@ struct VirtualFileSystem: Sendable {
   /// their names are changed.
   mutating func flipBits(_ generator: inout SeededGenerator) {
     let names = self.nodes.indices.flatMap { node in (self.directory(node)?.names ?? [:]).sorted { $0.key < $1.key } }
-    for (name, number) in names where [".log", "index", ".snapshot"].contains(where: name.hasSuffix) {
+    for (name, number) in names where [".log", "index", ".snapshot", ".wal"].contains(where: name.hasSuffix) {
       guard case .file(var file)? = self.nodes[number], let index = file.pending.indices.randomElement(using: &generator),
         case .write(let position, var bytes) = file.pending[index], position + bytes.count > file.durable.count
       else { continue }

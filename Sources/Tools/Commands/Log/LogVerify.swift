@@ -86,6 +86,7 @@ struct FileCheck {
     if leftovers.contains(where: name.hasSuffix) || LogFileName.replacement(marker: name) != nil { return false }
     return ![LogDirectoryFile.lock, LogDirectoryFile.cleanShutdown, LogDirectoryFile.synced, LogFileName.quorumState].contains(name)
       && !name.hasSuffix(LogFileName.metadataDownloadSuffix) && !name.hasPrefix(Recording.filePrefix)
+      && !LogDirectoryFile.writeAheadLogs.contains(name) && name != LogDirectoryFile.pendingWriteAhead
   }
 
   private mutating func check(_ path: String, isLast: Bool, _ output: inout DumpOutput) {

@@ -113,6 +113,7 @@ struct NodeMetrics: Sendable {
 
   private static func storage(_ measures: BrokerMeasures) -> [MetricFamily] {
     var flushes = MetricFamily("apus_flush_duration_seconds", .histogram, "Time to flush records to disk, in seconds.")
+    var logged = MetricFamily("apus_wal_bytes_total", .counter, "Record bytes made durable through the write-ahead log.")
     var stages = MetricFamily("apus_commit_stage_seconds", .histogram, "Time of sampled acks=all batches in each stage, in seconds.")
     var total = MetricFamily("apus_disk_bytes", .gauge, "Size of the disk that a log directory is on, in bytes.")
     var free = MetricFamily("apus_disk_free_bytes", .gauge, "Usable free space on a log directory's disk, in bytes.")
@@ -120,6 +121,7 @@ struct NodeMetrics: Sendable {
     for directory in measures.directories {
       let label = ("directory", directory.path)
       flushes.add(directory.flushDurations, label)
+      logged.add(Double(directory.writeAheadByteCount), label)
       for stage in CommitStage.allCases {
         stages.add(directory.commitLatencies[stage] ?? DurationHistogram(), label, ("stage", stage.rawValue))
       }
@@ -128,7 +130,7 @@ struct NodeMetrics: Sendable {
       failed.add(directory.hasFailed ? 1 : 0, label)
     }
     return [
-      flushes, stages, total, free, failed,
+      flushes, logged, stages, total, free, failed,
       MetricFamily("apus_log_bytes", .gauge, "Log bytes before segment compression.", measures.partitions.reduce(0) { $0 + $1.byteCount }),
       MetricFamily(
         "apus_log_stored_bytes", .gauge, "Log bytes on disk, after compression of closed segments.",

@@ -1,0 +1,125 @@
+import Base
+import Environment
+import LogCore
+import Model
+import NIOCore
+import Synchronization
+
+/// Writes the entries of a write-ahead log back into their segments, before recovery reads those. A crash during it only repeats it.
+///
+/// Entries that cannot be written back wait in a file of their own. Only their partitions stay offline. All methods block.
+final class WriteAheadReplay<Disk: DiskPort>: Sendable {
+  private typealias Entries = [TopicPartition: [WriteAheadEntry]]
+
+  private let disk: Disk
+  private let names: DirectoryNames<Disk>
+  /// Held while their file is written.
+  private let pending: Mutex<Entries>
+  /// Synced entries are missing, so the replicas may be incomplete.
+  let isDamaged: Bool
+
+  /// Reads the entries. With `isOutdated`, it removes them instead.
+  init(disk: Disk, names: DirectoryNames<Disk>, isOutdated: Bool, notices: inout [StorageNotice]) throws(StorageError) {
+    (self.disk, self.names) = (disk, names)
+    let all = LogDirectoryFile.writeAheadLogs + [LogDirectoryFile.pendingWriteAhead]
+    if isOutdated, try onDisk({ () throws(DiskError) in try Self.removeFiles(names, named: all, on: disk) }) {
+      notices.append(.writeAheadDiscarded(path: names.path))
+    }
+    let earlier = try Self.read([LogDirectoryFile.pendingWriteAhead], in: names.path, on: disk)
+    let contents = try Self.read(LogDirectoryFile.writeAheadLogs, in: names.path, on: disk)
+    if contents.isDamaged {
+      notices.append(.writeAheadDamaged(path: names.path))
+      try onDisk { () throws(DiskError) in _ = try Self.removeFiles(names, named: [LogDirectoryFile.synced], on: disk) }
+    }
+    self.isDamaged = contents.isDamaged
+    // A partition is in both only after an interrupted start, and then with the same entries.
+    let entries = Dictionary(grouping: contents.entries) { $0.partition }
+    self.pending = Mutex(entries.merging(Dictionary(grouping: earlier.entries) { $0.partition }) { own, _ in own })
+  }
+
+  private static func read(_ names: [String], in path: String, on disk: Disk) throws(StorageError) -> WriteAheadFormat.Contents {
+    var files: [[UInt8]] = []
+    for name in names {
+      // One file of a pair is left by an interrupted creation or removal. The other may have revoked its entries.
+      guard let bytes = try onDisk({ () throws(DiskError) in try SmallFile.read(path + "/" + name, on: disk) }) else { return .init() }
+      files.append(bytes)
+    }
+    if let contents = WriteAheadFormat.decode(files) { return contents }
+    throw .invalidFile(
+      path: path + "/" + names[0],
+      reason: "the write-ahead log has an unknown format; start the Apus version that wrote it and stop it cleanly")
+  }
+
+  /// Replays what it can, and removes the write-ahead log once `makeDurable` has synced the file system.
+  func run(in store: LogDirectory<Disk>, makeDurable: () throws(StorageError) -> Void) throws(StorageError) {
+    var pending = self.pending.withLock { $0 }
+    for partition in Array(pending.keys).ordered() {
+      // Opening the log tries again and reports the error.
+      guard (try? Self.restore(pending[partition, default: []], in: store, synced: !store.trustsFileSystemSync)) != nil else { continue }
+      pending[partition] = nil
+    }
+    try makeDurable()
+    try self.save(pending)
+    self.pending.withLock { [pending] in $0 = pending }
+    try onDisk { () throws(DiskError) in _ = try Self.removeFiles(self.names, on: self.disk) }
+  }
+
+  /// Replays the entries that still wait for a partition. Call it before the partition's files are used or replaced.
+  func finish(_ partition: TopicPartition, in store: LogDirectory<Disk>) throws(StorageError) {
+    try self.pending.withLock { pending throws(StorageError) in
+      guard let entries = pending[partition] else { return }
+      try Self.restore(entries, in: store, synced: true)
+      try self.save(pending.filter { $0.key != partition })
+      // An earlier attempt may have removed the file and failed to sync that.
+      try onDisk { () throws(DiskError) in try self.names.sync() }
+      pending[partition] = nil
+    }
+  }
+
+  private func save(_ pending: Entries) throws(StorageError) {
+    try onDisk { () throws(DiskError) in
+      if pending.isEmpty {
+        try Self.removeFiles(self.names, named: [LogDirectoryFile.pendingWriteAhead], on: self.disk)
+        return
+      }
+      let entries = Array(pending.keys).ordered().flatMap { pending[$0, default: []] }
+      var file = WriteAheadFormat.header(generation: 1)
+      file.writeImmutableBuffer(WriteAheadFormat.block(generation: 1, sequence: 1, entries: entries, revocations: []))
+      try SmallFile.replace(self.names.path + "/" + LogDirectoryFile.pendingWriteAhead, with: Array(buffer: file), on: self.disk)
+      try self.names.sync()
+    }
+  }
+
+  /// The entries are those of one partition.
+  private static func restore(_ entries: [WriteAheadEntry], in store: LogDirectory<Disk>, synced: Bool) throws(StorageError) {
+    guard let partition = entries.first?.partition, !store.makes(.skipsWriteAheadReplay) else { return }
+    let (topicID, recoveryPoint) = (try store.topicID(of: partition), store.checkpoints.recoveryPoint(of: partition))
+    let bySegment = Dictionary(grouping: entries.filter { $0.topicID == topicID && $0.endOffset > recoveryPoint }) { $0.segmentBaseOffset }
+    for base in Array(bySegment.keys).ordered() {
+      let path = store.directory(of: partition) + "/" + LogFileName.name(base, .log)
+      try onDisk { () throws(DiskError) in
+        // A segment's name is durable before its first entry, so a missing one was deleted by retention.
+        guard try store.disk.kind(of: path) != nil else { return }
+        let modificationTime = try store.disk.status(of: path).modificationTime
+        let file = try store.disk.open(path, .readWrite)
+        for entry in bySegment[base, default: []] { try file.write(entry.bytes, at: entry.position) }
+        if let modificationTime { file.setModificationTime(modificationTime) }
+        if synced { try file.sync() }
+      }
+    }
+  }
+
+  /// Returns whether there were any.
+  @discardableResult
+  static func removeFiles(
+    _ directory: DirectoryNames<Disk>, named names: [String] = LogDirectoryFile.writeAheadLogs, on disk: Disk
+  ) throws(DiskError) -> Bool {
+    var hasRemoved = false
+    for path in names.map({ directory.path + "/" + $0 }) where try disk.kind(of: path) != nil {
+      try disk.removeFile(path)
+      hasRemoved = true
+    }
+    if hasRemoved { try directory.sync() }
+    return hasRemoved
+  }
+}

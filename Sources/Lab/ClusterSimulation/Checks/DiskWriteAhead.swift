@@ -1,0 +1,26 @@
+import LogCore
+import Model
+import NIOCore
+import Storage
+import VirtualWorld
+
+/// The entries of a node's write-ahead logs that would survive a power loss now.
+struct DiskWriteAhead {
+  private let entries: [WriteAheadEntry]
+
+  init(_ disk: FaultyDisk, logDirectories: [String]) {
+    self.entries = logDirectories.flatMap { directory -> [WriteAheadEntry] in
+      let files = LogDirectoryFile.writeAheadLogs.compactMap { disk.durableContents(of: "\(directory)/\($0)") }
+      return files.count == LogDirectoryFile.writeAheadLogs.count
+        ? WriteAheadFormat.decode(files, searchesPastDamage: false)?.entries ?? [] : []
+    }
+  }
+
+  /// How far the entries continue, without a gap, a log whose segments end at `offset`.
+  func endOffset(of partition: TopicPartition, from offset: Offset) -> Offset {
+    self.entries.reduce(offset) { end, entry in
+      guard entry.partition == partition, let first: Int64 = entry.bytes.getInteger(at: 0), Offset(first) <= end else { return end }
+      return max(end, entry.endOffset)
+    }
+  }
+}

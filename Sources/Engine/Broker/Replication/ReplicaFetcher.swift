@@ -312,15 +312,16 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
     }
     if told.isEmpty { return }
     self.owner.inOneTurn {
-      let syncers = Self.syncersToHold(for: told)
+      let (syncers, isLarge) = Self.syncers(for: told)
       for syncer in syncers { syncer.beginResponse() }
+      // The first partitions of a large response should sync while the others are appended.
+      for syncer in syncers where isLarge { syncer.endResponse(from: self.leader) }
       for told in told { told.partition.answered(told.data, to: told.position) }
-      for syncer in syncers { syncer.endResponse(from: self.leader) }
+      for syncer in syncers where !isLarge { syncer.endResponse(from: self.leader) }
     }
   }
 
-  /// None for a large response: its first partitions should sync while the others are appended.
-  private static func syncersToHold(for told: [Told]) -> [LogDirectorySyncer<Env>] {
+  private static func syncers(for told: [Told]) -> (all: [LogDirectorySyncer<Env>], isLarge: Bool) {
     var (syncers, byteCount): ([LogDirectorySyncer<Env>], Int) = ([], 0)
     for item in told {
       guard case .bytes(let records)? = item.data.records, records.readableBytes > 0 else { continue }
@@ -328,7 +329,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
       let syncer = item.partition.surroundings.directory.syncer
       if !syncers.contains(where: { $0 === syncer }) { syncers.append(syncer) }
     }
-    return byteCount <= 256 << 10 ? syncers : []
+    return (syncers, byteCount > 256 << 10)
   }
 
   private func noteFailure(_ error: PeerError, _ state: inout State) {

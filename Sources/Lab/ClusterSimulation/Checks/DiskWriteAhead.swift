@@ -10,9 +10,10 @@ struct DiskWriteAhead {
 
   init(_ disk: FaultyDisk, logDirectories: [String]) {
     self.entries = logDirectories.flatMap { directory -> [WriteAheadEntry] in
-      let files = LogDirectoryFile.writeAheadLogs.compactMap { disk.durableContents(of: "\(directory)/\($0)") }
-      return files.count == LogDirectoryFile.writeAheadLogs.count
-        ? WriteAheadFormat.decode(files, searchesPastDamage: false)?.entries ?? [] : []
+      [[LogDirectoryFile.pendingWriteAhead], LogDirectoryFile.writeAheadLogs].flatMap { names -> [WriteAheadEntry] in
+        let files = names.compactMap { disk.durableContents(of: "\(directory)/\($0)") }
+        return files.count == names.count ? WriteAheadFormat.decode(files, searchesPastDamage: false)?.entries ?? [] : []
+      }
     }
   }
 

@@ -36,7 +36,7 @@ def test_a_start_restores_what_a_segment_lost(tmp_path, settings):
     with Apus(tmp_path / "data") as broker:
         written, size = write_until_logged(broker)
         broker.kill()
-    apus("log", "verify", broker.data)
+    assert "has a write-ahead log" in apus("log", "verify", broker.data).stderr
     os.truncate(broker.data / SEGMENT, size)
     with Apus(broker.data, settings) as restarted:
         assert values(restarted) == written

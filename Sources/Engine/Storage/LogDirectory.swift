@@ -24,7 +24,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   public let notices: [StorageNotice]
   let checkpoints: CheckpointStore<Disk>
   let names: DirectoryNames<Disk>
-  private let replay: WriteAheadReplay<Disk>
+  let replay: WriteAheadReplay<Disk>
   private let lock: Mutex<Disk.Lock?>
   /// Open for as long as the directory is, to sync all of it by.
   private let anchor: Disk.File
@@ -243,6 +243,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
     }
     try self.syncEverything()
     try onDisk { () throws(DiskError) in try self.writeAhead.close(in: self) }
+    try self.replay.discardPending()
     self.checkpoints.commitClosed()
     try self.checkpoints.write()
     try onDisk { () throws(DiskError) in

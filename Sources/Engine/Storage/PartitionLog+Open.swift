@@ -25,6 +25,7 @@ extension PartitionLog {
     in store: LogDirectory<Disk>, topicPartition: TopicPartition, topicID: KafkaUUID? = nil, config: LogConfig, now: Timestamp,
     report: inout RecoveryReport
   ) throws(StorageError) -> PartitionLog {
+    try store.replay.finish(topicPartition, topicID: topicID, in: store)
     try store.settleWriteAhead(of: topicPartition)
     let isRetry = store.beginOpening(topicPartition)
     let recoveryPoint = store.checkpoints.recoveryPoint(of: topicPartition)

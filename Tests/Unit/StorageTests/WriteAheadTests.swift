@@ -127,7 +127,7 @@ import VirtualWorld
       #expect(WriteAheadFormat.decode([Array(file[..<position])])?.entries == Array(all.prefix(block)))
       let contents = try #require(WriteAheadFormat.decode([damaged]))
       #expect(contents.entries == all.indices.filter { position >= 20 && $0 != block }.map { all[$0] })
-      #expect(contents.isDamaged == (position >= 20 && block < 2))
+      #expect(contents.isDamaged == ((4..<8).contains(position) || position >= 20 && block < 2))
     }
   }
 
@@ -156,6 +156,39 @@ import VirtualWorld
     #expect(opened.log.logEndOffset == Offset(1) && !node.disk.names(in: "/data").contains { $0.hasSuffix(".wal") })
     try node.losePower()
     #expect(node.logs[0].logEndOffset == Offset(1))
+  }
+
+  /// Leaves one record in the pending file.
+  private func withoutTopicID() throws -> WriteAheadFixture {
+    var node = try WriteAheadFixture()
+    try node.store.noteSynced(since: BrokerEpoch(9))
+    try node.commit()
+    node.disk.losePower(modes: [.all])
+    try node.disk.removeFile("/data/t-0/" + LogFileName.partitionMetadata)
+    node.store = try WriteAheadFixture.open(node.disk)
+    try #require(node.disk.names(in: "/data").contains(LogDirectoryFile.pendingWriteAhead))
+    return node
+  }
+
+  @Test func entriesWaitForAMissingTopicID() throws {
+    var node = try self.withoutTopicID()
+    try node.losePower()
+    #expect(node.logs[0].logEndOffset == Offset(1))
+  }
+
+  @Test func aCorruptPendingFileEndsTheClaimToBeComplete() throws {
+    var node = try self.withoutTopicID()
+    node.disk.corrupt("/data/" + LogDirectoryFile.pendingWriteAhead, at: 100)
+    try node.losePower()
+    #expect(node.store.notices == [.writeAheadDamaged(path: "/data")] && node.store.syncedBrokerEpoch == nil)
+  }
+
+  @Test func pendingEntriesOfADeletedPartitionEndWithACleanShutdown() throws {
+    let node = try self.withoutTopicID()
+    try node.disk.removeTree("/data/t-0")
+    try node.store.closeCleanly()
+    let store = try WriteAheadFixture.open(node.disk)
+    #expect(store.wasClosedCleanly && store.notices == [])
   }
 
   @Test func aNewerFormatStopsTheStart() throws {

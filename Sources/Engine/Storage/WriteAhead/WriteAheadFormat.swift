@@ -68,7 +68,7 @@ public enum WriteAheadFormat {
   public struct Contents: Sendable {
     /// Those that were not revoked, oldest first.
     public var entries: [WriteAheadEntry] = []
-    /// A bad block has a good one after it, so it had been synced.
+    /// Bytes that had been synced are corrupt, such as a bad block before a good one.
     public var isDamaged = false
   }
 
@@ -81,8 +81,11 @@ public enum WriteAheadFormat {
     for bytes in files {
       let file = ByteBuffer(bytes: bytes)
       var position = WriteAheadMachine.headerByteCount
-      // A header is rewritten only when the file's blocks are no longer needed, so a torn one loses nothing.
-      guard var header = Self.verified(file, at: 0, byteCount: position) else { continue }
+      guard var header = Self.verified(file, at: 0, byteCount: position) else {
+        // A header is rewritten only when the file's blocks are no longer needed, so a torn one loses nothing. It also keeps its magic.
+        if bytes.count > position, file.getInteger(at: 4) != Self.magic { isDamaged = true }
+        continue
+      }
       guard header.readInteger() == Self.magic, header.readInteger() == Self.version, let generation: UInt64 = header.readInteger() else {
         return nil
       }

@@ -26,7 +26,9 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
       notices.append(.writeAheadDiscarded(path: names.path))
     }
     let earlier = try Self.read([LogDirectoryFile.pendingWriteAhead], in: names.path, on: disk)
-    let contents = try Self.read(LogDirectoryFile.writeAheadLogs, in: names.path, on: disk)
+    var contents = try Self.read(LogDirectoryFile.writeAheadLogs, in: names.path, on: disk) ?? .init()
+    // The pending file is replaced atomically and is never empty.
+    if earlier?.entries.isEmpty == true { contents.isDamaged = true }
     if contents.isDamaged {
       notices.append(.writeAheadDamaged(path: names.path))
       try onDisk { () throws(DiskError) in _ = try Self.removeFiles(names, named: [LogDirectoryFile.synced], on: disk) }
@@ -34,14 +36,14 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
     self.isDamaged = contents.isDamaged
     // A partition is in both only after an interrupted start, and then with the same entries.
     let entries = Dictionary(grouping: contents.entries) { $0.partition }
-    self.pending = Mutex(entries.merging(Dictionary(grouping: earlier.entries) { $0.partition }) { own, _ in own })
+    self.pending = Mutex(entries.merging(Dictionary(grouping: earlier?.entries ?? []) { $0.partition }) { own, _ in own })
   }
 
-  private static func read(_ names: [String], in path: String, on disk: Disk) throws(StorageError) -> WriteAheadFormat.Contents {
+  private static func read(_ names: [String], in path: String, on disk: Disk) throws(StorageError) -> WriteAheadFormat.Contents? {
     var files: [[UInt8]] = []
     for name in names {
       // One file of a pair is left by an interrupted creation or removal. The other may have revoked its entries.
-      guard let bytes = try onDisk({ () throws(DiskError) in try SmallFile.read(path + "/" + name, on: disk) }) else { return .init() }
+      guard let bytes = try onDisk({ () throws(DiskError) in try SmallFile.read(path + "/" + name, on: disk) }) else { return nil }
       files.append(bytes)
     }
     if let contents = WriteAheadFormat.decode(files) { return contents }
@@ -54,9 +56,17 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
   func run(in store: LogDirectory<Disk>, makeDurable: () throws(StorageError) -> Void) throws(StorageError) {
     var pending = self.pending.withLock { $0 }
     for partition in Array(pending.keys).ordered() {
-      // Opening the log tries again and reports the error.
-      guard (try? Self.restore(pending[partition, default: []], in: store, synced: !store.trustsFileSystemSync)) != nil else { continue }
-      pending[partition] = nil
+      do {
+        if let topicID = try store.topicID(of: partition) {
+          try Self.restore(pending[partition, default: []], of: topicID, in: store, synced: !store.trustsFileSystemSync)
+        } else if try self.disk.kind(of: store.directory(of: partition)) != nil {
+          // Only the cluster metadata can tell which topic the directory belongs to.
+          continue
+        }
+        pending[partition] = nil
+      } catch {
+        // Opening the log tries again and reports the error.
+      }
     }
     try makeDurable()
     try self.save(pending)
@@ -65,14 +75,24 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
   }
 
   /// Replays the entries that still wait for a partition. Call it before the partition's files are used or replaced.
-  func finish(_ partition: TopicPartition, in store: LogDirectory<Disk>) throws(StorageError) {
+  ///
+  /// `topicID` stands in for a missing `partition.metadata`.
+  func finish(_ partition: TopicPartition, topicID: KafkaUUID? = nil, in store: LogDirectory<Disk>) throws(StorageError) {
     try self.pending.withLock { pending throws(StorageError) in
       guard let entries = pending[partition] else { return }
-      try Self.restore(entries, in: store, synced: true)
+      try Self.restore(entries, of: store.topicID(of: partition) ?? topicID, in: store, synced: true)
       try self.save(pending.filter { $0.key != partition })
       // An earlier attempt may have removed the file and failed to sync that.
       try onDisk { () throws(DiskError) in try self.names.sync() }
       pending[partition] = nil
+    }
+  }
+
+  /// Call it when every partition was opened or is gone.
+  func discardPending() throws(StorageError) {
+    try self.pending.withLock { pending throws(StorageError) in
+      if !pending.isEmpty { try self.save([:]) }
+      pending = [:]
     }
   }
 
@@ -91,9 +111,11 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
   }
 
   /// The entries are those of one partition.
-  private static func restore(_ entries: [WriteAheadEntry], in store: LogDirectory<Disk>, synced: Bool) throws(StorageError) {
+  private static func restore(
+    _ entries: [WriteAheadEntry], of topicID: KafkaUUID?, in store: LogDirectory<Disk>, synced: Bool
+  ) throws(StorageError) {
     guard let partition = entries.first?.partition, !store.makes(.skipsWriteAheadReplay) else { return }
-    let (topicID, recoveryPoint) = (try store.topicID(of: partition), store.checkpoints.recoveryPoint(of: partition))
+    let recoveryPoint = store.checkpoints.recoveryPoint(of: partition)
     let bySegment = Dictionary(grouping: entries.filter { $0.topicID == topicID && $0.endOffset > recoveryPoint }) { $0.segmentBaseOffset }
     for base in Array(bySegment.keys).ordered() {
       let path = store.directory(of: partition) + "/" + LogFileName.name(base, .log)

@@ -71,6 +71,10 @@ struct FileCheck {
     guard let names = Descriptor.names(in: path) else {
       return output.report(path, DumpFailure("the directory cannot be read", kind: .unreadable))
     }
+    if names.contains(where: Self.isWriteAheadLog) {
+      self.progress.clear()
+      StandardError.line("Note: \(path) has a write-ahead log, which is not verified. After a crash, start the broker to replay it.")
+    }
     let last = names.filter { LogFileName.parse($0).map { $0.kind == .log || $0.kind == .sealedLog } ?? false }.max()
     for name in names.sorted() where name != "." && name != ".." {
       let inner = path + "/" + name
@@ -86,7 +90,11 @@ struct FileCheck {
     if leftovers.contains(where: name.hasSuffix) || LogFileName.replacement(marker: name) != nil { return false }
     return ![LogDirectoryFile.lock, LogDirectoryFile.cleanShutdown, LogDirectoryFile.synced, LogFileName.quorumState].contains(name)
       && !name.hasSuffix(LogFileName.metadataDownloadSuffix) && !name.hasPrefix(Recording.filePrefix)
-      && !LogDirectoryFile.writeAheadLogs.contains(name) && name != LogDirectoryFile.pendingWriteAhead
+      && !Self.isWriteAheadLog(name)
+  }
+
+  private static func isWriteAheadLog(_ name: String) -> Bool {
+    LogDirectoryFile.writeAheadLogs.contains(name) || name == LogDirectoryFile.pendingWriteAhead
   }
 
   private mutating func check(_ path: String, isLast: Bool, _ output: inout DumpOutput) {

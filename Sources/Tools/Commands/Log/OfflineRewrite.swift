@@ -115,6 +115,7 @@ struct OfflineOptions: ParsableArguments {
     let store = try Self.open(data)
     // Also where something fails: the next start checks what there is, then.
     defer { store.unlock() }
+    for notice in store.notices { StandardError.line("\(notice)") }
     let now = Timestamp(WallClock.milliseconds())
     var (log, report) = try PartitionLog.open(in: store, topicPartition: partition, config: config, now: now)
     for notice in report.notices { StandardError.line("\(notice)") }

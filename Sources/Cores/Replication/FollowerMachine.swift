@@ -143,6 +143,8 @@ public struct FollowerMachine<Token: Equatable & Sendable>: Sendable {
   var lastWait: Duration?
   /// Producers wait for this replica.
   var isInSync = false
+  /// In the ISR or the ELR. The controller relies on its log end offset.
+  var isElectable = false
   var cutCause = ReplicationEvent.TruncationCause.beyondLeaderEnd
   var fetches: [WaitingFetch] = []
   #if APUS_MUTANTS
@@ -230,6 +232,7 @@ public struct FollowerMachine<Token: Equatable & Sendable>: Sendable {
     self.partitionEpoch = registration.partitionEpoch
     self.uncleanLeaderEpoch = registration.uncleanLeaderEpoch
     self.isInSync = registration.inSyncReplicas.contains(self.node)
+    self.isElectable = self.isInSync || registration.eligibleLeaderReplicas.contains(self.node)
     guard isNewLeader else { return }
     self.epoch = registration.leaderEpoch
     self.leader = registration.leader
@@ -257,7 +260,7 @@ public struct FollowerMachine<Token: Equatable & Sendable>: Sendable {
 
   /// An empty log has no epoch to be compared by, and since an unclean election the leader may have written anew what lies before its
   /// start. Who has come into the ISR since then was compared, and has nothing left as retention has taken it.
-  var isEmptyAfterLoss: Bool { self.lastEpoch == .unknown && self.uncleanLeaderEpoch != .unknown && !self.isInSync }
+  var isEmptyAfterLoss: Bool { self.lastEpoch == .unknown && self.uncleanLeaderEpoch != .unknown && !self.isElectable }
 
   private mutating func stop(_ error: ErrorCode, into effects: inout [Effect]) {
     self.phase = error == .kafkaStorageError ? .failed : .idle

@@ -12,6 +12,8 @@ public struct PartitionRegistration: Hashable, Sendable {
   /// The last one whose leader was elected without being known to hold all that is committed (KIP-704): an explicit decision to lose
   /// records. `.unknown` if there was none.
   public var uncleanLeaderEpoch: LeaderEpoch
+  /// Out of the ISR, but electable (KIP-966). An unclean election clears the list.
+  public var eligibleLeaderReplicas: [NodeID] = []
 
   public init(
     leader: NodeID, leaderEpoch: LeaderEpoch, partitionEpoch: PartitionEpoch, assignedReplicas: [NodeID], inSyncReplicas: [NodeID],

@@ -134,6 +134,13 @@ struct FollowerMachineTests {
     #expect(member.follow(unclean: 4, inSync: [1, 2]) == [.fetch(position(100, start: 100), notBefore: nil)])
   }
 
+  @Test func anEligibleReplicaThatRetentionEmptiedKeepsItsLogEndOffset() {
+    var follower = FollowerHarness(end: 100, watermark: 100, start: 100)
+    var registration = LeaderHarness.registration(leader: 1, epoch: 5, version: 10, inSync: [1])
+    (registration.uncleanLeaderEpoch, registration.eligibleLeaderReplicas) = (LeaderEpoch(4), [NodeID(2)])
+    #expect(follower.does(.registrationChanged(registration)) == [.fetch(position(100, start: 100), notBefore: nil)])
+  }
+
   @Test("Records that do not follow on its end are refused as corrupt")
   func gap() {
     var follower = FollowerHarness(end: 5, lastEpoch: 5)

@@ -7,6 +7,7 @@ extension PartitionRegistration {
     self.init(
       leader: image.leader, leaderEpoch: image.leaderEpoch, partitionEpoch: image.partitionEpoch, assignedReplicas: image.assignedReplicas,
       inSyncReplicas: image.inSyncReplicas, uncleanLeaderEpoch: image.uncleanLeaderEpoch)
+    self.eligibleLeaderReplicas = image.eligibleLeaderReplicas
   }
 }
 

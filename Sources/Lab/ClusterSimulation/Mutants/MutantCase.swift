@@ -67,13 +67,18 @@
       MutantCase("expiresRecordsEarly", 1..<7, seconds: 25, faults: [], load: .varied, conditions: Conditions([.retention]), quick: true),
       MutantCase(
         "hidesReplicaDirectories", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.logDirectories]), quick: true),
+      // The write-ahead log.
+      MutantCase("leavesWriteAheadUnsynced", 1..<5, faults: [.power], quick: true),
+      MutantCase("reusesWriteAheadEarly", 1..<5, faults: [.power], quick: true),
+      MutantCase("skipsWriteAheadReplay", 1..<5, faults: [.power], quick: true),
       // The coordinators'.
       MutantCase("answersCoordinatedEarly", 20..<24, load: .groups),
       MutantCase("startsCoordinatorsEmpty", 20..<24, load: .groups, quick: true),
       MutantCase("showsOpenTransactions", 20..<24, load: .transactions, quick: true),
       MutantCase("forgetsAborted", 20..<24, load: .transactions),
       MutantCase("trustsTransactions", 20..<24, load: .transactions),
-      MutantCase("countsMarkersEarly", 3..<43, nodes: 1, seconds: 60, faults: [.powerAtWrite, .power, .slowDisk], load: .transactions),
+      MutantCase(
+        "countsMarkersEarly", 118..<158, nodes: 1, seconds: 60, faults: [.powerAtWrite, .power, .slowDisk], load: .transactions),
       MutantCase("forgetsMarkers", 1..<20, load: .transactions),
       // Groups'.
       MutantCase("countsOpenOffsets", 24..<30, load: .transactions),
@@ -82,8 +87,8 @@
       MutantCase("forgetsGenerations", 20..<24, load: .groups),
       MutantCase("assignsToAll", 20..<24, load: .groups, quick: true),
       // Transactions'.
-      MutantCase("completesEarly", 32..<51, load: .transactions),
-      MutantCase("leavesDecisions", 20..<24, load: .transactions),
+      MutantCase("completesEarly", 51..<70, load: .transactions),
+      MutantCase("leavesDecisions", 4..<24, load: .transactions),
       MutantCase("forgetsToFence", 20..<24, load: .transactions, quick: true),
       MutantCase("forgetsPartitions", 20..<24, load: .transactions),
       MutantCase("ignoresTimeouts", 20..<76, load: .transactions),

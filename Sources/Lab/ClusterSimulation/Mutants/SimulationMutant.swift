@@ -14,11 +14,14 @@
     /// All that this build can have, by their names.
     public static let all: [SimulationMutant] =
       (RaftMutant.named.keys.sorted() + Mutant.allCases.map(\.rawValue) + ControllerMutant.allCases.map(\.rawValue)).map { Self($0) }
-      + Self.onlyInClusters
+      + Self.onlyInClusters + [Self.revocation]
+
+    /// Found by `WriteAheadSimulation`. No cluster seed is known that shows it.
+    private static let revocation = Self(EngineMutant.replaysRevokedEntries.rawValue)
 
     /// Those that only runs of clusters can find. The others have simulations of their own.
     public static let onlyInClusters: [SimulationMutant] =
       (EngineMutant.allCases.map(\.rawValue) + TransactionMutant.allCases.map(\.rawValue) + GroupMutant.allCases.map(\.rawValue))
-      .map { Self($0) }
+      .map { Self($0) }.filter { $0 != Self.revocation }
   }
 #endif

@@ -9,6 +9,7 @@ from apus_process import BINARY
 
 SLOW = "--seconds 75 --load varied --faults all --conditions slow-network,slow-sync"
 STORAGE = "--seconds 75 --load mixed --roles separate --faults all --conditions log-dirs,retention"
+RETENTION = "--seconds 60 --load mixed --faults all --conditions log-dirs,retention"
 
 # Seeds with conditions that once failed, and their options.
 REGRESSIONS = [
@@ -28,14 +29,19 @@ REGRESSIONS = [
     (9296474, STORAGE),
     # A replica had moved to a directory that then failed. It was created again, empty, and elected.
     (9296923, "--seconds 75 --load mixed --faults all --conditions log-dirs,retention"),
-]
-
-# Seeds that still fail, their options, and part of the violation.
-OPEN_SEEDS = [
-    # A disk error interrupts retention. The broker has advanced its log start offset, but the checker reads it from the remaining files.
-    (9296633, "--seconds 75 --load mixed --faults all --conditions retention", "returned OFFSET_OUT_OF_RANGE"),
-    # A follower restarts its log at the leader's lower log start offset. The checker still expects its earlier high watermark.
-    (9296929, "--seconds 75 --load mixed --faults all --conditions log-dirs,retention", "below its earlier high watermark"),
+    # An eligible replica that retention had emptied restarted at the leader's lower log start offset, and was elected.
+    (9296929, "--seconds 75 --load mixed --faults all --conditions log-dirs,retention"),
+    (9420225, RETENTION),
+    (9430025, RETENTION),
+    # A disk error during replay left records in apus-pending.wal, which the checker did not read.
+    (9410172, RETENTION),
+    (9420274, RETENTION),
+    (9430124, RETENTION),
+    (9430127, RETENTION),
+    (9430266, "--seconds 60 --load transactions"),
+    # A disk error interrupted retention, and the broker did not report its new log start offset.
+    (9296633, "--seconds 75 --load mixed --faults all --conditions retention"),
+    (9430226, RETENTION),
 ]
 
 
@@ -86,13 +92,6 @@ def test_retention_overtakes_consumers_and_followers():
 @pytest.mark.parametrize(("seed", "options"), REGRESSIONS)
 def test_regression(seed, options):
     assert passing(f"--seed {seed} --seeds 1 {options}")[-1]["seeds"] == 1
-
-
-@pytest.mark.parametrize(("seed", "options", "violation"), OPEN_SEEDS)
-def test_open_seed(seed, options, violation):
-    report = json.loads(sim(f"--seed {seed} --seeds 1 {options}").stdout.splitlines()[0])
-    assert any(violation in text for text in report["violations"]), "if the cause is fixed, move the seed to REGRESSIONS"
-    pytest.xfail(violation)
 
 
 def test_the_replay_command_repeats_a_workers_run():

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from apus_process import ROOT
-from test_conditions import OPEN_SEEDS, REGRESSIONS
+from test_conditions import REGRESSIONS
 from test_seeds import OPEN, SEEDS
 
 SWEEP = ROOT / "Tests/Sweep"
@@ -108,4 +108,4 @@ def test_builds_that_differ_are_found_out(sweep, tmp_path):
 
 def test_every_seed_that_ever_failed_is_pinned():
     rows = [line.split("\t") for line in (SWEEP / "tally.tsv").read_text().splitlines()[1:]]
-    assert {int(seed) for row in rows for seed in row[-1].split()} <= {seed for seed, *_ in SEEDS + OPEN + REGRESSIONS + OPEN_SEEDS}
+    assert {int(seed) for row in rows for seed in row[-1].split()} <= {seed for seed, *_ in SEEDS + OPEN + REGRESSIONS}

@@ -63,10 +63,12 @@ extension Partition {
       self.failIfUnsynced(error)
       throw .disk(error)
     }
+    var start: Offset?
     let outcome: Result<SegmentRemoval<Env.Disk>?, StorageError> = self.stepWithAttachedLog { state, effects in
       do throws(StorageError) {
         let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed)
         self.noteLogStart(&state, &effects)
+        if removal != nil { start = state.log.logStartOffset }
         // Under the lock, as a deletion is: files are renamed by their paths, and a topic that is made anew has the same ones.
         do throws(DiskError) { try removal?.mark() } catch {
           // The log has to be opened anew: files that it does not know would stay for ever, and mislead a recovery.
@@ -79,10 +81,9 @@ extension Partition {
         return .failure(error)
       }
     }
-    guard let removal = try outcome.get() else { return nil }
-    let start = self.state.withLock { $0.log.logStartOffset }
-    self.events.record(.recordsDeleted(self.topicPartition, logStartOffset: start, cause: .retention))
-    return removal
+    // Consumers see the new log start offset even if the files could not be removed.
+    if let start { self.events.record(.recordsDeleted(self.topicPartition, logStartOffset: start, cause: .retention)) }
+    return try outcome.get()
   }
 
   /// Moves the recovery point forward. Blocks: on the background lane.

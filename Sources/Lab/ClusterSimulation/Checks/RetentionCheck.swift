@@ -27,6 +27,14 @@ struct RetentionCheck: Sendable {
     }
   }
 
+  /// A disk error can leave files below the log start offset that the broker reports.
+  func look(at node: SimNode, deleted partition: TopicPartition, below start: Offset) {
+    self.look(at: node)
+    guard start > self.ledger.logStart(of: partition) else { return }
+    let kept = node.logs.read(partition, durable: false).batches.filter { $0.nextOffset > start }
+    self.check(start: start, byteCount: kept.reduce(0) { $0 + $1.byteCount }, of: partition, on: node.id, now: node.world.now)
+  }
+
   /// - Parameter byteCount: of the batches that the replica still has.
   func check(start: Offset, byteCount: Int, of partition: TopicPartition, on node: NodeID, now: Instant) {
     let verified = self.ledger.logStart(of: partition)

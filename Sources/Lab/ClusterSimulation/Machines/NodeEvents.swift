@@ -57,7 +57,7 @@ struct NodeEvents: BrokerEvents {
       self.node.ledger.isInSync(partition, in: epoch, replicas)
     case .logDirectoryFailed: self.node.board.count(.directoryFailed)
     case .replicaMoved: self.node.board.count(.replicaMoved)
-    case .recordsDeleted: self.node.retentionCheck.look(at: self.node)
+    case .recordsDeleted(let partition, let start, _): self.node.retentionCheck.look(at: self.node, deleted: partition, below: start)
     case .replica(_, .restarted): self.node.board.count(.followerReset)
     case .compacted: self.node.board.count(.logCompacted)
     case .sealed(_, let report): if report.storedByteCount != nil { self.node.board.count(.segmentSealed) }

@@ -40,7 +40,12 @@ class Node(Apus):
         return self.process is not None and self.process.poll() is None
 
     def pause(self):
+        """Returns once the node has stopped. Its other threads keep running until the main thread is scheduled and takes the signal."""
         os.kill(self.pid, signal.SIGSTOP)
+        deadline = time.monotonic() + 30
+        while Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()[0] not in "TtZ":
+            assert time.monotonic() < deadline, f"process {self.pid} did not stop"
+            time.sleep(0.0005)
 
     def resume(self):
         os.kill(self.pid, signal.SIGCONT)

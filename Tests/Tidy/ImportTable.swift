@@ -5,9 +5,11 @@ enum ImportTable {
 
   private static let ground = ["Base", "Model"]
   private static let formats = ["Compression", "JSON", "Records", "Wire"]
-  private static let cores = ["Election", "Raft", "ElectionVariants", "Metadata", "Replication", "Groups", "Transactions", "LogCore"]
+  private static let cores = [
+    "Election", "Raft", "ElectionVariants", "AccessControl", "Metadata", "Replication", "Groups", "Transactions", "LogCore",
+  ]
   private static let engine = ["Environment", "Storage", "Peers", "Controller", "Broker"]
-  private static let edges = ["NIOServer", "NIONetwork", "PosixDisk", "Observability", "KafkaClient", "Console"]
+  private static let edges = ["TLS", "SASL", "NIOServer", "NIONetwork", "PosixDisk", "Observability", "KafkaClient", "Console"]
   private static let production: [String] = [Self.ground, Self.formats, Self.cores, Self.engine, Self.edges].flatMap { $0 }
 
   /// Target to the modules it may import besides the standard library. A target that is not listed may not exist.
@@ -18,7 +20,9 @@ enum ImportTable {
     "Records": ["Base", "Model", "Compression", "NIOCore"],
     "JSON": [],
     "Wire": ["Base", "Model", "NIOCore"],
-    "Metadata": ["Base", "Model", "Collections", "HashTreeCollections"],
+    "AccessControl": ["Base", "Model", "Collections", "HashTreeCollections"],
+    "Metadata": ["Base", "Model", "Collections", "HashTreeCollections",
+      "AccessControl"],
     "Replication": ["Base", "Model", "Collections"],
     "Groups": ["Base", "Model", "Collections"],
     "Transactions": ["Base", "Model"],
@@ -32,36 +36,52 @@ enum ImportTable {
     "Controller": [
       "Base", "Model", "Compression", "JSON", "Wire", "Records", "Election", "Raft", "Metadata", "LogCore", "Storage", "Environment",
       "Peers", "NIOCore",
+      "AccessControl",
     ],
-    "Broker": Set(Self.ground + Self.formats + Self.cores + ["Environment", "Peers", "Storage", "Controller", "NIOCore", "Collections"]),
+    "Broker": Set(Self.ground + Self.formats + Self.cores + ["Environment", "Peers", "Storage", "Controller", "NIOCore", "Collections",
+      "AccessControl"]),
     "PosixDisk": ["Base", "Environment", "CPosix", "NIOCore"],
-    "NIOServer": ["Base", "Model", "Wire", "Environment", "Broker", "NIONetwork", "NIOCore", "NIOPosix"],
-    "NIONetwork": ["Base", "Wire", "Environment", "NIOCore", "NIOPosix"],
+    "TLS": ["Base", "Model", "NIOCore", "NIOSSL", "NIOTLS", "Crypto", "CryptoExtras", "X509", "SwiftASN1",
+      "AccessControl"],
+    "SASL": ["Base", "Model", "JSON", "Wire", "NIOCore", "Crypto", "CryptoExtras",
+      "AccessControl"],
+    "NIOServer": ["Base", "Model", "Wire", "Environment", "Broker", "NIONetwork", "NIOCore", "NIOPosix",
+      "AccessControl", "TLS", "SASL", "NIOSSL", "NIOTLS"],
+    "NIONetwork": ["Base", "Wire", "Environment", "NIOCore", "NIOPosix",
+      "AccessControl", "TLS", "SASL", "NIOSSL", "NIOTLS"],
     "Observability": ["Base", "Model", "Environment", "CPosix", "Logging", "CoreMetrics"],
-    "KafkaClient": Set(Self.ground + Self.formats + ["NIOCore", "NIOPosix", "Collections", "DequeModule"]),
-    "Console": ["Base", "JSON", "CPages", "Logging", "NIOHTTP1", "NIOCore", "NIOPosix"],
+    "KafkaClient": Set(Self.ground + Self.formats + ["NIOCore", "NIOPosix", "Collections", "DequeModule",
+      "AccessControl", "TLS", "SASL", "NIOSSL", "NIOTLS"]),
+    "Console": ["Base", "JSON", "CPages", "Logging", "NIOHTTP1", "NIOCore", "NIOPosix",
+      "AccessControl", "TLS", "SASL"],
     "VirtualWorld": ["Base", "Model", "Environment", "NIOCore", "Collections"],
     "ClusterSimulation": Set(
-      Self.ground + Self.formats + Self.cores + Self.engine + ["VirtualWorld", "ElectionLab", "NIOCore", "Collections"]),
+      Self.ground + Self.formats + Self.cores + Self.engine + ["VirtualWorld", "ElectionLab", "NIOCore", "Collections",
+      "AccessControl"]),
     "ElectionLab": ["Base", "Model", "Election", "ElectionVariants", "Raft", "Collections"],
     "wiregen": [],
     "WirePlugin": ["wiregen"],
     "CommitPlugin": [],
     "BuildInfo": [],
-    "CommandSupport": ["Metadata", "KafkaClient", "Observability", "ArgumentParser"],
-    "Server": Set(Self.production + ["BuildInfo", "CommandSupport", "Logging", "CoreMetrics", "NIOCore", "NIOPosix"]),
+    "CommandSupport": ["Metadata", "KafkaClient", "Observability", "ArgumentParser",
+      "AccessControl", "TLS", "SASL"],
+    "Server": Set(Self.production + ["BuildInfo", "CommandSupport", "Logging", "CoreMetrics", "NIOCore", "NIOPosix",
+      "AccessControl", "TLS", "SASL", "NIOSSL", "NIOTLS"]),
     // These three import neither Broker nor NIOServer, so that they compile in parallel with them.
     "ClusterAdmin": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "Metadata", "LogCore", "Controller", "NIONetwork", "Observability",
       "KafkaClient", "Console", "CommandSupport", "NIOCore", "NIOPosix", "NIOHTTP1",
+      "AccessControl", "TLS", "SASL",
     ],
     "LoadGenerator": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "KafkaClient", "CommandSupport", "Histogram", "NIOCore", "NIOPosix",
+      "AccessControl", "TLS", "SASL",
     ],
     "Commands": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "Metadata", "LogCore", "Environment", "Storage", "Controller",
       "NIONetwork", "PosixDisk", "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport", "ClusterAdmin",
       "LoadGenerator", "ArgumentParser", "Logging", "NIOCore",
+      "AccessControl", "TLS", "SASL",
     ],
     "apus": ["BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "Server", "ArgumentParser"],
     "apus-lab": [
@@ -83,7 +103,7 @@ enum ImportTable {
     "Musl": ["Ground", "Formats", "Edges", "Tools"],
     "Darwin": ["Ground", "Formats", "Edges", "Tools"],
     "Foundation": ["Tools"],
-    "FoundationEssentials": ["Tools"],
+    "FoundationEssentials": ["Edges", "Tools"],
     "Dispatch": ["Edges", "Tools"],
     "PackagePlugin": ["Tools"],
   ]

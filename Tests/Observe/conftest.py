@@ -1,4 +1,5 @@
 import shutil
+import time
 
 import pytest
 
@@ -35,8 +36,11 @@ def watched(tools, tmp_path_factory):
     listeners = {number + 1: {"http.listener": node} for number, node in enumerate(nodes)}
     with Prometheus(tools, directory / "prometheus", own, nodes) as prometheus:
         with Cluster(directory / "cluster", 3, settings, per_node=listeners) as cluster:
+            began = time.time()
             make_trouble(cluster, lambda: cluster.wait_until(lambda: prometheus.values("sum(up) == 3"), "the first scrape"))
-            cluster.wait_until(lambda: prometheus.values("apus_group_lag_records"), "the lag of a group")
+            # A reading taken during the failover can lack the age. All records are younger than `began`, so this one is taken later.
+            recent_lag = f"apus_group_lag_seconds > {time.time() - began}"
+            cluster.wait_until(lambda: prometheus.values(recent_lag), "the lag of a group after the failover")
             prometheus.scrapes = {by: [scrape(node, by) for node in nodes] for by in ("cluster", "topic", "partition")}
             prometheus.wait_for_scrapes(2)
             yield prometheus

@@ -10,6 +10,7 @@ from pathlib import Path
 from apus_process import Apus, apus
 from metadata_view import metadata_view
 from ports import free_ports
+from raw import Connection
 
 # For tests that expect no election and no fencing but those they cause. With the defaults, a stall of a second causes both.
 STEADY = {"broker.session.timeout.ms": 9_000, "controller.quorum.fetch.timeout.ms": 4_000}
@@ -182,11 +183,14 @@ class Cluster:
                 raise AssertionError(f"not within {timeout} s: {what}\n{self.logs()}")
             time.sleep(interval)
 
+    def connect(self, node):
+        return Connection(node)
+
     def brokers_agree(self):
         """Whether all running brokers list the same brokers and partitions. A change that was undone again goes unnoticed."""
         brokers = [node for node in self.nodes.values() if node.is_running and "broker" in node.settings["process.roles"]]
         try:
-            views = [metadata_view(node) for node in brokers]
+            views = [metadata_view(node, self.connect) for node in brokers]
         except (OSError, EOFError):
             return False
         return all(view == views[0] for view in views)

@@ -9,9 +9,9 @@ from raw import Connection, header
 METADATA, CREATE_TOPICS = 3, 19
 
 
-def metadata_view(node):
+def metadata_view(node, connect=Connection):
     """The brokers and partitions that the node lists, once it has applied the changes that it has received."""
-    with Connection(node) as connection:
+    with connect(node) as connection:
         # A broker applies its queued changes before it responds to a forwarded request. This one creates no topic.
         connection.send(header(CREATE_TOPICS, 2) + struct.pack(">ii?", 0, 10_000, True))
         connection.receive()

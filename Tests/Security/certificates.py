@@ -1,0 +1,59 @@
+"""A certificate authority for tests."""
+
+import datetime
+import ipaddress
+from dataclasses import dataclass
+from pathlib import Path
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+
+PEM = serialization.Encoding.PEM
+
+
+@dataclass
+class Identity:
+    """PEM files. `keystore` holds both the key and the certificate."""
+
+    key: Path
+    certificate: Path
+    keystore: Path
+
+
+def alternative_name(host):
+    try:
+        return x509.IPAddress(ipaddress.ip_address(host))
+    except ValueError:
+        return x509.DNSName(host)
+
+
+class Authority:
+    def __init__(self, directory, name="ca"):
+        self.directory = Path(directory)
+        self.directory.mkdir(parents=True, exist_ok=True)
+        self.key = ec.generate_private_key(ec.SECP256R1())
+        self.subject = x509.Name.from_rfc4514_string(f"CN={name}")
+        self.certificate = self.directory / f"{name}.crt"
+        self.certificate.write_bytes(self.sign(self.subject, self.key, 3650, x509.BasicConstraints(ca=True, path_length=None)))
+
+    def sign(self, subject, key, days, extension):
+        now = datetime.datetime.now(datetime.UTC)
+        builder = x509.CertificateBuilder(
+            self.subject, subject, key.public_key(), x509.random_serial_number(),
+            now - datetime.timedelta(days=30), now + datetime.timedelta(days=days),
+        )
+        builder = builder.add_extension(extension, critical=isinstance(extension, x509.BasicConstraints))
+        return builder.sign(self.key, hashes.SHA256()).public_bytes(PEM)
+
+    def issue(self, name, subject=None, hosts=("127.0.0.1", "localhost"), days=365, key=None):
+        """Negative `days` give an expired certificate."""
+        key = key or ec.generate_private_key(ec.SECP256R1())
+        names = x509.SubjectAlternativeName([alternative_name(host) for host in hosts])
+        certificate = self.sign(x509.Name.from_rfc4514_string(subject or f"CN={name}"), key, days, names)
+        private = key.private_bytes(PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+        identity = Identity(*(self.directory / f"{name}.{suffix}" for suffix in ("key", "crt", "pem")))
+        identity.key.write_bytes(private)
+        identity.certificate.write_bytes(certificate)
+        identity.keystore.write_bytes(private + certificate)
+        return identity

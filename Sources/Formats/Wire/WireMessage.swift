@@ -25,6 +25,11 @@ public protocol WireMessage: VersionedMessage {
   static var apiKey: ApiKey { get }
 }
 
+/// A response that reports how long a quota throttles the client. Its oldest versions may not carry the field.
+public protocol ThrottledResponse: WireMessage {
+  var throttleTimeMs: Int32 { get set }
+}
+
 /// A request, which knows its answer.
 public protocol ApiRequest: WireMessage {
   associatedtype Response: WireMessage

@@ -26,7 +26,8 @@ struct SwiftEmitter {
       self.emit(request, conformance: "ApiRequest", facts: [
         "public typealias Response = \(response.root.name)", "public static var apiKey: ApiKey { .\(self.caseName) }",
       ], functions: try RefusalEmitter.lines(self.schema, file: self.file, request: request, response: response))
-      self.emit(response, conformance: "WireMessage", facts: ["public static var apiKey: ApiKey { .\(self.caseName) }"])
+      let conformance = response.root.fields.contains { $0.name == "ThrottleTimeMs" } ? "ThrottledResponse" : "WireMessage"
+      self.emit(response, conformance: conformance, facts: ["public static var apiKey: ApiKey { .\(self.caseName) }"])
     case .metadata(let type, let message):
       self.emit(message, conformance: "MetadataRecordValue", facts: ["public static var apiKey: Int16 { \(type) }"])
     case .record(let message):

@@ -1,3 +1,4 @@
+import CommandSupport
 import Environment
 import LogCore
 import Metadata
@@ -12,7 +13,7 @@ struct NodeConfig {
 
   /// Variables that begin with `APUS_` and are not configuration keys.
   static let logLevelVariable = "APUS_LOG_LEVEL"
-  private static let otherVariables = ["APUS_BOOTSTRAP", "APUS_CONTEXT", "APUS_CONTEXTS", Self.logLevelVariable]
+  private static let otherVariables = ["APUS_BOOTSTRAP", "APUS_CONTEXT", "APUS_CONTEXTS", Self.logLevelVariable] + ClientVariables.names
 
   /// - Parameters:
   ///   - file: the path of a `server.properties`.
@@ -29,14 +30,14 @@ struct NodeConfig {
       }
       arguments.append((String(override[..<equals]), String(override[override.index(after: equals)...])))
     }
-    let listeners = try listen.map { text throws(StartError) in try Self.listener(text) }
+    if let listen { try Self.checkAddress(listen) }
     var settings: StaticConfig
     do throws(StaticConfigError) {
       settings = try StaticConfig(
         file: file.map { (name: $0, text: text ?? "") }, environment: environment, otherVariables: Self.otherVariables,
-        arguments: arguments)
+        arguments: arguments, files: Files(disk: disk))
       if let data { try settings.set("log.dirs", data) }
-      if let listeners { try settings.set("listeners", listeners) }
+      if let listen { try settings.listen(on: listen) }
     } catch {
       throw StartError(.configuration, error.description)
     }
@@ -50,18 +51,26 @@ struct NodeConfig {
         broker = try BrokerConfig(BrokerConfigLayers(staticConfig: settings))
       }
       self.broker = broker
+      settings.notes += broker.security.warnings
     } catch {
-      throw StartError(.configuration, error.description)
+      throw StartError(.configuration, settings.message(for: error))
     }
     self.settings = settings
   }
 
-  /// `HOST:PORT`, `[v6]:PORT` or `:PORT` as a value of `listeners`.
-  private static func listener(_ text: String) throws(StartError) -> String {
+  private struct Files: ConfigFiles {
+    let disk: PosixDisk
+
+    func text(at path: String) throws(ConfigError) -> String {
+      do { return try NodeConfig.read(path, self.disk) } catch { throw ConfigError(path, error.message) }
+    }
+  }
+
+  /// Accepts `HOST:PORT`, `[v6]:PORT` and `:PORT`.
+  private static func checkAddress(_ text: String) throws(StartError) {
     guard let colon = text.lastIndex(of: ":"), UInt16(text[text.index(after: colon)...]) != nil else {
       throw StartError(.configuration, "--listen \(text): expected HOST:PORT, with a port from 0 to 65535")
     }
-    return "PLAINTEXT://\(text)"
   }
 
   private static func read(_ path: String, _ disk: PosixDisk) throws(StartError) -> String {

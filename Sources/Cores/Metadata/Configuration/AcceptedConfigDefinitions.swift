@@ -36,8 +36,8 @@ extension ConfigDefinition.Status {
 
 /// Keys whose ending is the user's own: plug-ins' and listeners' settings.
 let acceptedPrefixes: [(prefix: String, status: ConfigDefinition.Status)] = [
-  ("listener.name.", .accepted("per-listener settings are not supported by this version")),
-  ("config.providers.", .unsupported("config providers are not supported by this version, so a reference to one would be taken literally")),
+  ("listener.name.", .accepted("it does not end in a known key")),
+  ("config.providers.", .used),
   ("rsm.config.", .accepted("tiered storage is not supported by this version")),
   ("rlmm.config.", .accepted("tiered storage is not supported by this version")),
 ]
@@ -157,36 +157,21 @@ private let acceptedGroups = [
     share.coordinator.write.timeout.ms int 5000
     share.fetch.purgatory.purge.interval.requests int 1000
     """),
-  AcceptedGroup(.accepted("only PLAINTEXT listeners are supported by this version"), """
-    connection.failed.authentication.delay.ms int 100
-    connections.max.reauth.ms long 0
+  AcceptedGroup(.accepted("delegation tokens are disabled"), """
     delegation.token.expiry.check.interval.ms long 3600000
     delegation.token.expiry.time.ms long 86400000
     delegation.token.max.lifetime.ms long 604800000
     delegation.token.secret.key password
-    principal.builder.class class org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder
-    sasl.client.callback.handler.class class
-    sasl.enabled.mechanisms list GSSAPI
-    sasl.jaas.config password
+    """),
+  AcceptedGroup(.accepted("GSSAPI is not supported"), """
     sasl.kerberos.kinit.cmd string /usr/bin/kinit
     sasl.kerberos.min.time.before.relogin long 60000
     sasl.kerberos.principal.to.local.rules list DEFAULT
     sasl.kerberos.service.name string
     sasl.kerberos.ticket.renew.jitter double 0.05
     sasl.kerberos.ticket.renew.window.factor double 0.8
-    sasl.login.callback.handler.class class
-    sasl.login.class class
-    sasl.login.connect.timeout.ms int
-    sasl.login.read.timeout.ms int
-    sasl.login.refresh.buffer.seconds short 300
-    sasl.login.refresh.min.period.seconds short 60
-    sasl.login.refresh.window.factor double 0.8
-    sasl.login.refresh.window.jitter double 0.05
-    sasl.login.retry.backoff.max.ms long 10000
-    sasl.login.retry.backoff.ms long 100
-    sasl.mechanism string GSSAPI
-    sasl.mechanism.controller.protocol string GSSAPI
-    sasl.mechanism.inter.broker.protocol string GSSAPI
+    """),
+  AcceptedGroup(.accepted("nodes do not log in with JWT assertions"), """
     sasl.oauthbearer.assertion.algorithm string RS256
     sasl.oauthbearer.assertion.claim.aud string
     sasl.oauthbearer.assertion.claim.exp.seconds int 300
@@ -198,48 +183,28 @@ private let acceptedGroups = [
     sasl.oauthbearer.assertion.private.key.file string
     sasl.oauthbearer.assertion.private.key.passphrase password
     sasl.oauthbearer.assertion.template.file string
-    sasl.oauthbearer.client.credentials.client.id string
-    sasl.oauthbearer.client.credentials.client.secret password
-    sasl.oauthbearer.clock.skew.seconds int 30
-    sasl.oauthbearer.expected.audience list
-    sasl.oauthbearer.expected.issuer string
-    sasl.oauthbearer.header.urlencode boolean false
-    sasl.oauthbearer.jwks.endpoint.refresh.ms long 3600000
-    sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms long 10000
-    sasl.oauthbearer.jwks.endpoint.retry.backoff.ms long 100
-    sasl.oauthbearer.jwks.endpoint.url string
-    sasl.oauthbearer.jwt.retriever.class class org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever
-    sasl.oauthbearer.jwt.validator.class class org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator
-    sasl.oauthbearer.scope string
-    sasl.oauthbearer.scope.claim.name string scope
-    sasl.oauthbearer.sub.claim.name string sub
-    sasl.oauthbearer.token.endpoint.url string
-    sasl.server.callback.handler.class class
-    sasl.server.max.receive.size int 524288
-    security.providers string
+    """),
+  AcceptedGroup(.accepted("a reloaded certificate may always change its names"), """
     ssl.allow.dn.changes boolean false
     ssl.allow.san.changes boolean false
-    ssl.cipher.suites list
-    ssl.client.auth string none
-    ssl.enabled.protocols list TLSv1.2,TLSv1.3
-    ssl.endpoint.identification.algorithm string https
-    ssl.engine.factory.class class
-    ssl.key.password password
+    """),
+  AcceptedGroup(.accepted("Apus does not use Java security providers"), """
+    security.providers string
     ssl.keymanager.algorithm string SunX509
-    ssl.keystore.certificate.chain password
-    ssl.keystore.key password
-    ssl.keystore.location string
-    ssl.keystore.password password
-    ssl.keystore.type string JKS
-    ssl.principal.mapping.rules string DEFAULT
-    ssl.protocol string TLSv1.3
     ssl.provider string
     ssl.secure.random.implementation string
     ssl.trustmanager.algorithm string PKIX
-    ssl.truststore.certificates password
-    ssl.truststore.location string
-    ssl.truststore.password password
-    ssl.truststore.type string JKS
+    """),
+  AcceptedGroup(.accepted("it is a client setting"), """
+    sasl.mechanism string GSSAPI
+    """),
+  AcceptedGroup(.accepted("how a node requests and refreshes its token is not configurable"), """
+    sasl.login.refresh.buffer.seconds short 300
+    sasl.login.refresh.min.period.seconds short 60
+    sasl.login.refresh.window.factor double 0.8
+    sasl.login.refresh.window.jitter double 0.05
+    sasl.login.retry.backoff.max.ms long 10000
+    sasl.login.retry.backoff.ms long 100
     """),
   AcceptedGroup(.accepted("tiered storage is not supported by this version"), """
     remote.fetch.max.wait.ms int 500
@@ -270,19 +235,16 @@ private let acceptedGroups = [
     remote.log.storage.manager.class.path string
     remote.log.storage.manager.impl.prefix string rsm.config.
     """),
-  AcceptedGroup(.accepted("quotas are not enforced by this version"), """
+  AcceptedGroup(.accepted("this version does not implement it"), """
     alter.log.dirs.replication.quota.window.num int 11
     alter.log.dirs.replication.quota.window.size.seconds int 1
     client.quota.callback.class class
+    """),
+  AcceptedGroup(.accepted("it is a client quota; set it with apus quota"), """
     connection_creation_rate int 2147483647
     consumer_byte_rate long 9223372036854775807
-    controller.quota.window.num int 11
-    controller.quota.window.size.seconds int 1
     controller_mutation_rate double 2147483647.0
-    max.connection.creation.rate int 2147483647
     producer_byte_rate long 9223372036854775807
-    quota.window.num int 11
-    quota.window.size.seconds int 1
     request_percentage double 2147483647.0
     """),
   AcceptedGroup(.accepted("this version does not implement it"), """
@@ -290,7 +252,6 @@ private let acceptedGroups = [
     controller.performance.sample.period.ms long 60000
     controller.quorum.append.linger.ms int 25
     controller.socket.timeout.ms int 30000
-    early.start.listeners string
     log.dir.failure.timeout.ms long 30000
     metadata.max.idle.interval.ms int 500
     num.replica.alter.log.dirs.threads int
@@ -331,8 +292,6 @@ private let acceptedGroups = [
     """),
   AcceptedGroup(.unsupported("this version does not implement it, and ignoring it would be unsafe"), """
     alter.config.policy.class.name class
-    authorizer.class.name string
-    config.providers list
     create.topic.policy.class.name class
     remote.log.storage.system.enable boolean false
     """),

@@ -77,6 +77,7 @@ public struct BrokerConfig: Sendable, Hashable {
   /// Consumers are sent to a replica in their rack (KIP-392).
   public var readsByRack: Bool
 
+  public var security: SecurityConfig
   public var console: ConsoleConfig
   public var groups: GroupConfig
   public var transactions: TransactionConfig
@@ -99,6 +100,7 @@ public struct BrokerConfig: Sendable, Hashable {
     self.interBrokerFallbackName = listeners.interBrokerFallbackName
     self.cluster = try ClusterConfig(reader, nodeID: self.nodeID, listeners: listeners)
     self.networkThreads = reader.isSet("num.network.threads") ? try reader.int("num.network.threads") : nil
+    self.security = try SecurityConfig(reader, listeners: listeners, cluster: self.cluster)
     self.console = try ConsoleConfig(reader)
     self.requestBytesMax = try reader.int("socket.request.max.bytes")
     self.receiveBufferBytes = reader.isSet("socket.receive.buffer.bytes") ? try reader.limit("socket.receive.buffer.bytes") : nil

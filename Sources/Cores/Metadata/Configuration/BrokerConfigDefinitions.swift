@@ -1,7 +1,7 @@
 /// The broker configs that Apus acts on. Names, types and limits are Kafka 4.2's; defaults as well, except where "Default in Apus" is said.
 let brokerConfigDefinitions: [ConfigDefinition] = (
   identityConfigs + clusterConfigs + networkConfigs + consoleConfigs + topicConfigs + logConfigs + replicationConfigs + groupConfigs
-    + transactionConfigs
+    + transactionConfigs + securityConfigDefinitions
 ).map { definition in
   guard let reason = withoutEffect[definition.name] else { return definition }
   var definition = definition
@@ -43,7 +43,7 @@ private let networkConfigs: [ConfigDefinition] = [
     "Comma-separated addresses to listen on, each as NAME://host:port. Default in Apus: loopback only."),
   .broker("advertised.listeners", .list, nil, "The addresses advertised to clients. Defaults to listeners."),
   .broker("listener.security.protocol.map", .string, defaultSecurityProtocolMap,
-    "Maps listener names to security protocols. Only PLAINTEXT is supported."),
+    "Maps listener names to security protocols: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."),
   .broker("inter.broker.listener.name", .string, nil,
     "The listener for traffic between brokers. Defaults to the one named by security.inter.broker.protocol. "
       + "If that one is missing or unreachable, Apus uses the first listener."),
@@ -90,8 +90,8 @@ private let consoleConfigs: [ConfigDefinition] = [
     "Whether http.listener serves the web console. /metrics, /healthz and /readyz are served either way."),
   .broker("console.writes.enable", .boolean, "false", .any,
     """
-    Whether the console can create and delete topics, produce records and elect leaders. The console has no authentication: anyone who \
-    can reach the port can make these changes.
+    Whether the console can create and delete topics, produce records and elect leaders. On a cluster without authentication, anyone \
+    who can reach the port can make these changes.
     """),
   .broker("console.hosts", .list, "",
     """

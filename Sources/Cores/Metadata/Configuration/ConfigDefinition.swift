@@ -67,7 +67,9 @@ public struct ConfigDefinition: Sendable, Hashable {
   }
 
   /// An empty value says that there is to be none, where it says of others that nothing is said.
-  var emptyMeansNone: Bool { self.name == "http.listener" }
+  var emptyMeansNone: Bool {
+    self.name == "http.listener" || self.name == "ssl.endpoint.identification.algorithm" || self.name.hasPrefix(ListenerKey.prefix)
+  }
 
   /// Passwords are never shown or logged.
   public var isSensitive: Bool { self.type == .password }
@@ -77,6 +79,8 @@ public struct ConfigDefinition: Sendable, Hashable {
 public struct ConfigError: Error, Sendable, Hashable, CustomStringConvertible {
   public var name: String
   public var reason: String
+  /// Why a value is invalid, without the value.
+  var explanation: String? { self.reason.firstRange(of: " for configuration \(self.name): ").map { String(self.reason[$0.upperBound...]) } }
   public init(_ name: String, _ reason: String) { (self.name, self.reason) = (name, reason) }
   public var description: String { self.reason }
 

@@ -39,8 +39,19 @@ public struct ConfigDescription: Sendable, Hashable {
       }
       return ConfigDescription(
         name: definition.name, value: value, source: source, isReadOnly: false, isSensitive: definition.isSensitive,
-        synonyms: synonyms, type: definition.type, documentation: definition.documentation)
+        synonyms: synonyms, type: definition.type, documentation: definition.documentation
+      ).hidingResolvedValues(of: broker.staticConfig)
     }
+  }
+
+  /// Hides the values that came from a config provider.
+  private func hidingResolvedValues(of config: StaticConfig) -> ConfigDescription {
+    var hidden = self
+    for (index, synonym) in self.synonyms.enumerated() where synonym.source == .staticBroker && config.isResolved(synonym.name) {
+      hidden.synonyms[index].value = nil
+      if index == 0 { (hidden.value, hidden.isSensitive) = (nil, true) }
+    }
+    return hidden
   }
 
   /// A logger with its level (KIP-412).
@@ -64,7 +75,8 @@ public struct ConfigDescription: Sendable, Hashable {
       return ConfigDescription(
         name: definition.name, value: own?.value ?? settings.first?.value ?? definition.defaultValue,
         source: own?.source ?? settings.first?.source ?? .defaultConfig,
-        isReadOnly: false, isSensitive: false, synonyms: synonyms, type: definition.type, documentation: definition.documentation)
+        isReadOnly: false, isSensitive: false, synonyms: synonyms, type: definition.type, documentation: definition.documentation
+      ).hidingResolvedValues(of: broker.staticConfig)
     }
   }
 
@@ -96,7 +108,8 @@ public struct ConfigDescription: Sendable, Hashable {
       return ConfigDescription(
         name: name, value: definition.isSensitive ? nil : settings.first?.value ?? definition.defaultValue,
         source: settings.first?.source ?? .defaultConfig, isReadOnly: !definition.isDynamic, isSensitive: definition.isSensitive,
-        synonyms: synonyms, type: definition.type, documentation: definition.documentation)
+        synonyms: synonyms, type: definition.type, documentation: definition.documentation
+      ).hidingResolvedValues(of: layers.staticConfig)
     }
   }
 }

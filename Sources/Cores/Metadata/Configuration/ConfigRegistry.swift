@@ -12,13 +12,19 @@ public enum ConfigRegistry {
 
   /// The definition of a broker config, also of one whose ending is free (`listener.name.<name>.…`).
   public static func brokerConfig(_ name: String) -> ConfigDefinition? {
-    if let place = self.brokerByName[name] { return self.brokerConfigs[place] }
+    if let definition = self.listedBrokerConfig(name) ?? ListenerKey(name)?.definition { return definition }
+    if name == ListenerKey.prefix + "*" {
+      return .broker(name, .password, nil, "Sets a TLS, SASL or connection key for one listener, or for one of its mechanisms.")
+    }
     for (prefix, status) in acceptedPrefixes where name.utf8.count > prefix.utf8.count && name.hasPrefix(prefix) {
       // What is hidden behind such a key is not known; it may be a secret.
-      return ConfigDefinition(name, .password, nil, status: status, "A Kafka setting that Apus does not use.")
+      let documentation = status == .used ? "The class or a parameter of a config provider." : "A Kafka setting that Apus does not use."
+      return ConfigDefinition(name, .password, nil, status: status, documentation)
     }
     return nil
   }
+
+  static func listedBrokerConfig(_ name: String) -> ConfigDefinition? { self.brokerByName[name].map { self.brokerConfigs[$0] } }
 
   /// Whether a known key is known only by its beginning.
   static func isFreeBrokerKey(_ name: String) -> Bool { self.brokerByName[name] == nil && self.brokerConfig(name) != nil }

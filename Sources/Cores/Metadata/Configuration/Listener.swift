@@ -17,6 +17,9 @@ public struct Listener: Sendable, Hashable, CustomStringConvertible {
 public enum SecurityProtocol: Int16, Sendable, Hashable {
   case plaintext = 0, ssl = 1, saslPlaintext = 2, saslSSL = 3
 
+  public var usesTLS: Bool { self == .ssl || self == .saslSSL }
+  public var usesSASL: Bool { self == .saslPlaintext || self == .saslSSL }
+
   public init?(name: String) {
     switch name.uppercased() {
     case "PLAINTEXT": self = .plaintext
@@ -36,7 +39,7 @@ public enum SecurityProtocol: Int16, Sendable, Hashable {
   }
 }
 
-/// Reads a list of listeners. Each name must be in `protocols`, and be PLAINTEXT.
+/// Reads a list of listeners. Each name must be in `protocols`.
 func parseListeners(_ text: String, config: String, protocols: [String: SecurityProtocol]) throws(ConfigError) -> [Listener] {
   var listeners: [Listener] = []
   for element in configList(text) {
@@ -46,9 +49,6 @@ func parseListeners(_ text: String, config: String, protocols: [String: Security
     }
     guard let securityProtocol = protocols[name.uppercased()] else {
       throw bad("no security protocol is defined for listener \(name); add it to listener.security.protocol.map")
-    }
-    guard securityProtocol == .plaintext else {
-      throw bad("\(securityProtocol.name) listeners are not supported yet by this version; use PLAINTEXT")
     }
     let listener = Listener(name: name.uppercased(), host: host, port: port, securityProtocol: securityProtocol)
     if listeners.contains(where: { $0.name == listener.name }) { throw bad("each listener must have a different name") }

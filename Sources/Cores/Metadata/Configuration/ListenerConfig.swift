@@ -9,16 +9,25 @@ struct ListenerConfig {
   var advertisedControllers: [Listener]
   var interBrokerName: String
   var interBrokerFallbackName: String?
+  var protocols: [String: SecurityProtocol]
 
   init(_ reader: BrokerConfigReader) throws(ConfigError) {
     let text = reader.layers.value("listeners") ?? ""
     let roles = try reader.roles()
     var protocols = try parseProtocolMap(reader.layers.value("listener.security.protocol.map") ?? "")
     self.controllerNames = configList(reader.text("controller.listener.names") ?? "").map { $0.uppercased() }
-    // As Kafka has it: a controller listener that the map leaves out is PLAINTEXT.
-    for name in self.controllerNames { protocols[name] = protocols[name] ?? .plaintext }
+    // As in Kafka, a controller listener that the map leaves out is PLAINTEXT, but only on a node without secured listeners.
+    let unmapped = self.controllerNames.filter { protocols[$0] == nil }
+    for name in unmapped { protocols[name] = .plaintext }
+    self.protocols = protocols
     let names = self.controllerNames
     let all = try parseListeners(text, config: "listeners", protocols: protocols)
+    if let name = unmapped.first, (all.map { $0.name } + names).contains(where: { protocols[$0] != .plaintext }) {
+      throw ConfigError(
+        "listener.security.protocol.map",
+        "Controller listener \(name) is missing from listener.security.protocol.map. It does not default to PLAINTEXT on a node with "
+          + "secured listeners; add \(name):SSL or another protocol")
+    }
     self.bound = all.filter { !names.contains($0.name) }
     self.controllers = all.filter { names.contains($0.name) }
     if roles == ["controller"] {
@@ -43,7 +52,8 @@ struct ListenerConfig {
       self.advertisedControllers = self.controllers.map { bound in advertised.first { $0.name == bound.name } ?? bound }
     }
     self.interBrokerName = try Self.interBrokerName(reader, self.bound, names)
-    if reader.text("inter.broker.listener.name") == nil, self.bound.first?.name != self.interBrokerName {
+    let isPlaintext = self.bound.first?.securityProtocol == .plaintext && protocols[self.interBrokerName] == .plaintext
+    if isPlaintext, reader.text("inter.broker.listener.name") == nil, self.bound.first?.name != self.interBrokerName {
       self.interBrokerFallbackName = self.bound.first?.name
     }
   }
@@ -64,7 +74,14 @@ struct ListenerConfig {
     guard let name = reader.text("inter.broker.listener.name")?.uppercased() else {
       // Kafka uses the listener that is named after the protocol, and fails to start if there is none.
       let name = reader.text("security.inter.broker.protocol")?.uppercased() ?? "PLAINTEXT"
-      return bound.contains { $0.name == name } ? name : bound.first?.name ?? name
+      if bound.contains(where: { $0.name == name }) { return name }
+      if !reader.isSet("security.inter.broker.protocol") || bound.allSatisfy({ $0.securityProtocol == .plaintext }) {
+        return bound.first?.name ?? name
+      }
+      guard let listener = bound.first(where: { $0.securityProtocol.name == name }) else {
+        throw .invalid("security.inter.broker.protocol", name, "no listener uses that protocol")
+      }
+      return listener.name
     }
     if controllers.contains(name) {
       throw ConfigError(

@@ -30,7 +30,7 @@ private struct PropertiesParser {
   private var position = 0
   private var line = 1
 
-  init(_ text: String) { self.bytes = Array(text.utf8) }
+  init(_ text: String) { self.bytes = Array(text.utf8.dropFirst(text.unicodeScalars.first == "\u{FEFF}" ? 3 : 0)) }
 
   mutating func parse() throws(PropertiesError) -> [Property] {
     var properties: [Property] = []

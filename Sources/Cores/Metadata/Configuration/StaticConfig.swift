@@ -1,3 +1,5 @@
+import AccessControl
+
 /// Where a setting given at start came from, for messages.
 public enum ConfigOrigin: Sendable, Hashable, CustomStringConvertible {
   case file(name: String, line: Int)
@@ -22,46 +24,74 @@ public struct StaticConfigError: Error, Sendable, Hashable, CustomStringConverti
 /// The settings a node was started with: the file's, over them the environment's, over them those of the command line.
 public struct StaticConfig: Sendable, Hashable {
   public struct Setting: Sendable, Hashable {
-    public var value: String
+    /// Any value may be a password, so none is printed with the configuration.
+    var content: Secret
     public var origin: ConfigOrigin
+    /// The value as it was written, if a config provider supplied part of it.
+    var unresolved: Secret?
+
+    public var value: String { self.content.revealedText }
   }
   /// By key. The order does not matter: they do not depend on each other until `BrokerConfig` is made of them.
   public private(set) var settings: [String: Setting] = [:]
   /// What the operator should hear once: keys that have no effect here, in the order of their names.
-  public private(set) var notes: [String] = []
+  public var notes: [String] = []
+  private(set) var initialUsersFile: Secret?
+  /// What config providers returned, by reference.
+  private var resolvedValues: [String: Secret] = [:]
 
   public init() {}
 
   public subscript(name: String) -> String? { self.settings[name]?.value }
+
+  func isResolved(_ name: String) -> Bool { self.settings[name]?.unresolved != nil }
+
+  /// Replaces each value from a config provider by its reference, where the value is not part of a longer word.
+  public func redact(_ message: String) -> String {
+    let values = self.resolvedValues.map { (reference: $0.key, text: trimmed($0.value.revealedText)) }.filter { !$0.text.isEmpty }
+      .sorted { ($0.text.count, $0.reference) > ($1.text.count, $1.reference) }
+    func isWord(_ character: Character?) -> Bool { character.map { $0.isLetter || $0.isNumber } ?? false }
+    var (result, rest) = ("", message[...])
+    while let next = rest.first {
+      let match = isWord(result.last) ? nil : values.first { rest.hasPrefix($0.text) && !isWord(rest.dropFirst($0.text.count).first) }
+      result += match?.reference ?? String(next)
+      rest = rest.dropFirst(match?.text.count ?? 1)
+    }
+    return result
+  }
+
+  /// The text of `error` without values from config providers.
+  public func message(for error: ConfigError) -> String {
+    guard self.isResolved(error.name), let why = error.explanation else { return self.redact(error.reason) }
+    return ConfigError.invalid(error.name, "[hidden]", self.redact(why)).reason
+  }
 
   /// - Parameters:
   ///   - file: the name (for messages) and the text of a `server.properties`.
   ///   - environment: the process's variables; those that do not begin with `APUS_` are passed over.
   ///   - otherVariables: variables beginning with `APUS_` that are not configuration.
   ///   - arguments: the `--set KEY=VALUE`s in their order; a later one wins.
+  ///   - files: reads the files that config providers and `sasl.scram.initial.users.file` name.
   /// - Throws: all the problems at once.
   public init(
     file: (name: String, text: String)? = nil, environment: [(name: String, value: String)] = [],
-    otherVariables: [String] = ["APUS_BOOTSTRAP"], arguments: [(key: String, value: String)] = []
+    otherVariables: [String] = ["APUS_BOOTSTRAP"], arguments: [(key: String, value: String)] = [], files: (any ConfigFiles)? = nil
   ) throws(StaticConfigError) {
-    var problems: [String] = []
-    if let file {
-      do throws(PropertiesError) {
-        for property in try parseProperties(file.text) {
-          self.set(property.key, property.value, .file(name: file.name, line: property.line), &problems)
+    var given = GivenSettings(file: file, environment: environment.filter { !otherVariables.contains($0.name) }, arguments: arguments)
+    var problems = given.problems
+    do throws(ConfigError) {
+      var providers = try ConfigProviders(given.values, environment: environment, files: files)
+      problems += given.resolve(with: &providers)
+      self.resolvedValues = providers.resolved.mapValues { Secret($0) }
+      for entry in given.entries { self.set(entry.key, entry.setting, &problems) }
+      if let path = self[InitialScramUser.fileKey] {
+        do throws(ConfigError) { self.initialUsersFile = Secret(try providers.read(path)) } catch {
+          problems.append(self.redact("\(InitialScramUser.fileKey): \(error.reason)"))
         }
-      } catch {
-        problems.append("\(file.name):\(error.line): \(error.reason)")
       }
+    } catch {
+      problems.append(error.reason)
     }
-    for (name, value) in environment.sorted(by: { $0.name < $1.name }) where name.hasPrefix(environmentPrefix) {
-      if otherVariables.contains(name) || isServiceVariable(name) { continue }
-      switch environmentKey(name) {
-      case .success(let key): self.set(key, value, .environment(variable: name), &problems)
-      case .failure(let problem): problems.append(problem.description)
-      }
-    }
-    for (key, value) in arguments { self.set(key, value, .argument, &problems) }
     if !problems.isEmpty { throw StaticConfigError(problems: problems) }
     self.notes = self.settings.keys.sorted().compactMap { name in
       guard case .accepted(let reason)? = ConfigRegistry.brokerConfig(name)?.status else { return nil }
@@ -72,11 +102,12 @@ public struct StaticConfig: Sendable, Hashable {
   /// Sets one known, valid setting as if it stood in the file's place; for callers that derive settings (`--listen`, `--data`).
   public mutating func set(_ name: String, _ value: String) throws(StaticConfigError) {
     var problems: [String] = []
-    self.set(name, value, .argument, &problems)
+    self.set(name, Setting(content: Secret(value), origin: .argument), &problems)
     if !problems.isEmpty { throw StaticConfigError(problems: problems) }
   }
 
-  private mutating func set(_ name: String, _ value: String, _ origin: ConfigOrigin, _ problems: inout [String]) {
+  private mutating func set(_ name: String, _ setting: Setting, _ problems: inout [String]) {
+    let (value, origin) = (setting.value, setting.origin)
     guard let definition = ConfigRegistry.brokerConfig(name) else {
       problems.append("\(origin): \(ConfigRegistry.unknownBrokerConfig(name))")
       return
@@ -84,18 +115,21 @@ public struct StaticConfig: Sendable, Hashable {
     do throws(ConfigError) {
       // An empty value is how a properties file says "not set".
       if !(value.isEmpty && definition.type != .list) { try definition.validate(value) }
+      if name == "authorizer.class.name" { try JavaClasses.checkAuthorizer(value) }
+      if name == "http.metrics.token", setting.unresolved != nil, trimmed(value).isEmpty { throw .invalid(name, value, "it is empty") }
       if case .unsupported(let reason) = definition.status, !value.isEmpty, value != definition.defaultValue {
         problems.append("\(origin): \(name) is not supported: \(reason)")
         return
       }
     } catch {
-      problems.append("\(origin): \(error.reason)")
+      let shown = setting.unresolved == nil ? error : .invalid(name, "[hidden]", error.explanation ?? "")
+      problems.append("\(origin): \(shown.reason)")
       return
     }
     if value.isEmpty && definition.defaultValue != "" && !definition.emptyMeansNone {
       self.settings[name] = nil
     } else {
-      self.settings[name] = Setting(value: value, origin: origin)
+      self.settings[name] = setting
     }
   }
 }
@@ -108,12 +142,12 @@ public func environmentVariable(forKey key: String) -> String {
 }
 
 /// What Kubernetes puts into every container's environment for a service that is called "apus": nobody's configuration.
-private func isServiceVariable(_ name: String) -> Bool {
+func isServiceVariable(_ name: String) -> Bool {
   name.hasPrefix(environmentPrefix + "PORT") || name.hasPrefix(environmentPrefix + "SERVICE_")
 }
 
 /// Finds the key a variable stands for. `_` may be a dot or an underscore of the key, which only the list of known keys can tell.
-private func environmentKey(_ variable: String) -> Result<String, ConfigError> {
+func environmentKey(_ variable: String) -> Result<String, ConfigError> {
   let matches = ConfigRegistry.brokerConfigs.lazy.map(\.name).filter { environmentVariable(forKey: $0) == variable }
   let keys = Array(matches)
   if keys.count == 1 { return .success(keys[0]) }

@@ -1,0 +1,105 @@
+import AccessControl
+
+/// The settings from the file, the environment and the command line, in order of precedence and not yet validated.
+struct GivenSettings {
+  struct Entry {
+    var key: String
+    var setting: StaticConfig.Setting
+
+    var isFromEnvironment: Bool { if case .environment = self.setting.origin { true } else { false } }
+  }
+
+  /// What the container image sets in the environment.
+  private static let imageDefaults: [String: String] = [
+    "listeners": "PLAINTEXT://:9092", "advertised.listeners": "PLAINTEXT://localhost:9092",
+  ]
+
+  /// A later entry overrides an earlier one.
+  private(set) var entries: [Entry] = []
+  private(set) var problems: [String] = []
+  private var unknownVariables: [ConfigError] = []
+
+  /// The non-empty value in effect for each key.
+  var values: [String: String] {
+    var values: [String: String] = [:]
+    for entry in self.entries { values[entry.key] = entry.setting.content.isEmpty ? nil : entry.setting.value }
+    return values
+  }
+
+  init(file: (name: String, text: String)?, environment: [(name: String, value: String)], arguments: [(key: String, value: String)]) {
+    if let file { self.read(file.text, name: file.name) }
+    for (name, value) in environment.sorted(by: { $0.name < $1.name }) where name.hasPrefix(environmentPrefix) && !isServiceVariable(name) {
+      // The convention of Kafka's container image: three underscores are a dash, two are an underscore, one is a dot.
+      let words = name.dropFirst(environmentPrefix.count).lowercased().replacing("___", with: "-").split(separator: "__")
+      let spelled = words.map { String($0).replacing("_", with: ".") }.joined(separator: "_")
+      let isPrefixed = ListenerKey(spelled) != nil || spelled.hasPrefix(ConfigProviders.key + ".")
+      switch isPrefixed ? .success(spelled) : environmentKey(name) {
+      case .success(let key): self.add(key, value, .environment(variable: name))
+      case .failure(let problem): self.unknownVariables.append(problem)
+      }
+    }
+    for (key, value) in arguments { self.add(key, value, .argument) }
+  }
+
+  /// Resolves references and normalizes listener prefixes. Returns the problems.
+  mutating func resolve(with providers: inout ConfigProviders) -> [String] {
+    var (problems, resolved) = ([String](), [Entry]())
+    for (index, var entry) in self.entries.enumerated() {
+      do throws(ConfigError) {
+        let value = Secret(try providers.resolve(entry.setting.value))
+        if value != entry.setting.content { (entry.setting.unresolved, entry.setting.content) = (entry.setting.content, value) }
+        resolved.append(entry)
+      } catch {
+        let isOverridden = self.entries[(index + 1)...].contains { $0.key == entry.key && !Self.isImageDefault($0) }
+        if !isOverridden { problems.append("\(entry.setting.origin): \(entry.key): \(error.reason)") }
+      }
+    }
+    self.entries = resolved
+    let map = self.values["listener.security.protocol.map"] ?? ""
+    let names = (((try? parseProtocolMap(map)) ?? [:]).keys.sorted() + securityProtocols).map { $0.lowercased() }
+    for (index, entry) in resolved.enumerated() {
+      let key = entry.isFromEnvironment ? ListenerKey(approximately: entry.key, listeners: names) : ListenerKey(entry.key)
+      if let key { self.entries[index].key = key.name }
+    }
+    problems += self.unknownVariables.filter { !providers.usedVariables.contains($0.name) }.map { $0.reason }
+    return problems + self.keepSecuredListeners(protocolMap: map)
+  }
+
+  /// The environment overrides the file, but an inherited variable must not turn security off.
+  private mutating func keepSecuredListeners(protocolMap map: String) -> [String] {
+    let secured = self.entries.first { $0.key == "listeners" && !securedListenerNames($0.setting.value, protocolMap: map).isEmpty }
+    guard let secured else { return [] }
+    // The default advertised address still applies if the listener named PLAINTEXT is kept and no other address is given.
+    let keepsName = configList(secured.setting.value).contains { $0.hasPrefix("PLAINTEXT:") }
+    let keepsAddress = keepsName && self.entries.count { $0.key == "advertised.listeners" } == 1
+    self.entries.removeAll { Self.isImageDefault($0) && $0.setting != secured.setting && ($0.key == "listeners" || !keepsAddress) }
+    guard let last = self.entries.last(where: { $0.key == "listeners" }), last.isFromEnvironment,
+      securedListenerNames(last.setting.value, protocolMap: map).isEmpty
+    else { return [] }
+    return ["\(last.setting.origin) would replace the secured listeners of \(secured.setting.origin) by PLAINTEXT; unset it"]
+  }
+
+  private static func isImageDefault(_ entry: Entry) -> Bool {
+    entry.isFromEnvironment && self.imageDefaults[entry.key] == entry.setting.value
+  }
+
+  private mutating func read(_ text: String, name: String) {
+    let properties: [Property]
+    do { properties = try parseProperties(text) } catch { return self.problems.append("\(name):\(error.line): \(error.reason)") }
+    var precedingSecret: String?
+    for property in properties {
+      let origin = ConfigOrigin.file(name: name, line: property.line)
+      if let definition = ConfigRegistry.brokerConfig(property.key) {
+        precedingSecret = definition.isSensitive ? property.key : nil
+      } else if let precedingSecret, !property.key.contains(".") || property.value.isEmpty {
+        // The line is probably the rest of a private key or a JAAS entry, so the message must not quote it.
+        return self.problems.append("\(origin): unknown configuration key; if \(precedingSecret) continues here, end its lines with \\")
+      }
+      self.add(property.key, property.value, origin)
+    }
+  }
+
+  private mutating func add(_ key: String, _ value: String, _ origin: ConfigOrigin) {
+    self.entries.append(Entry(key: key, setting: StaticConfig.Setting(content: Secret(value), origin: origin)))
+  }
+}

@@ -1,0 +1,101 @@
+import AccessControl
+
+/// A node's settings for TLS, SASL, authorization and quotas. They come from static configuration only.
+public struct SecurityConfig: Sendable, Hashable {
+  /// Nil if every request is allowed.
+  public var authorizer: AuthorizerConfig?
+  public var quotas: QuotaConfig
+  /// The bound listeners: the broker's, then the controller's.
+  public var listeners: [ListenerSecurity] = []
+  public var interBroker: PeerSecurity
+  /// Nil without `controller.listener.names`.
+  public var controller: PeerSecurity?
+  /// The TLS settings of the HTTP listener. Nil for plain HTTP.
+  public var http: ListenerSecurity?
+  public var initialUsers: [InitialScramUser]
+  public var loginTimeout: Duration
+  public var unauthenticatedConnectionsMax: Int
+  /// Nil if key stores are never reloaded.
+  public var reloadInterval: Duration?
+  /// Settings that have no effect, or that leave the node more open than it looks.
+  public var warnings: [String] = []
+  private var listenersByName: [String: ListenerSecurity] = [:]
+
+  public var isEnabled: Bool { self.authorizer != nil || self.listenersInUse.contains { $0.securityProtocol != .plaintext } }
+
+  /// Finds any listener of `listener.security.protocol.map`, whether or not this node binds it.
+  public func listener(named name: String) -> ListenerSecurity? { self.listenersByName[name.uppercased()] }
+
+  var listenersInUse: [ListenerSecurity] { self.listeners + [self.interBroker.listener] + (self.controller.map { [$0.listener] } ?? []) }
+
+  init(_ reader: BrokerConfigReader, listeners: ListenerConfig, cluster: ClusterConfig) throws(ConfigError) {
+    let settings = reader.layers.staticConfig
+    for (name, securityProtocol) in listeners.protocols {
+      self.listenersByName[name] = ListenerSecurity(name, securityProtocol, settings)
+    }
+    for listener in listeners.bound + listeners.controllers {
+      var security = ListenerSecurity(listener.name, listener.securityProtocol, settings)
+      try security.enableMechanisms()
+      self.listeners.append(security)
+      self.listenersByName[listener.name] = security
+    }
+    let name = listeners.interBrokerName
+    self.interBroker = try PeerSecurity(
+      self.listenersByName[name] ?? ListenerSecurity(name, SecurityProtocol(name: name) ?? .plaintext, settings),
+      mechanismKey: "sasl.mechanism.inter.broker.protocol", isRequired: cluster.isBroker && !cluster.isAlone)
+    if let name = listeners.controllerNames.first, let listener = self.listenersByName[name] {
+      let hasPeers = !cluster.isController || cluster.quorumVoters.count > 1 || !cluster.bootstrapServers.isEmpty
+      self.controller = try PeerSecurity(listener, mechanismKey: "sasl.mechanism.controller.protocol", isRequired: hasPeers)
+    }
+    self.http = try reader.boolean("http.ssl.enable") ? ListenerSecurity(http: settings) : nil
+    self.authorizer = try AuthorizerConfig(reader, listeners: listeners)
+    self.quotas = try QuotaConfig(reader, listeners: self.listeners)
+    self.initialUsers = try InitialScramUser.parse(settings)
+    self.loginTimeout = try reader.duration("connection.authentication.timeout.ms")
+    self.unauthenticatedConnectionsMax = try reader.int("max.unauthenticated.connections")
+    let reloadInterval = try reader.duration("ssl.reload.interval.ms")
+    self.reloadInterval = reloadInterval == .zero ? nil : reloadInterval
+    try JavaClasses.check(settings, isSecured: self.isEnabled || self.http != nil)
+    self.warnings = SecurityWarnings(security: self, settings: settings).all(controllerNames: listeners.controllerNames)
+  }
+}
+
+/// The settings of Kafka's StandardAuthorizer.
+public struct AuthorizerConfig: Sendable, Hashable {
+  public var superUsers: [Principal] = []
+  public var allowsEveryoneIfNoAclFound: Bool
+  /// The listeners that serve requests before the ACLs are loaded, in upper case.
+  public var earlyStartListeners: [String]
+
+  init?(_ reader: BrokerConfigReader, listeners: ListenerConfig) throws(ConfigError) {
+    guard reader.text("authorizer.class.name") != nil else { return nil }
+    for field in (reader.text("super.users") ?? "").split(separator: ";") {
+      let text = trimmed(field)
+      if text.isEmpty { continue }
+      guard let principal = Principal(parsing: text) else {
+        throw .invalid("super.users", text, "each principal must have the form User:name, with semicolons between principals")
+      }
+      self.superUsers.append(principal)
+    }
+    self.allowsEveryoneIfNoAclFound = try reader.boolean("allow.everyone.if.no.acl.found")
+    self.earlyStartListeners = reader.text("early.start.listeners").map { configList($0.uppercased()) } ?? listeners.controllerNames
+    let known = listeners.bound.map { $0.name } + listeners.controllerNames
+    for name in self.earlyStartListeners where !known.contains(name) {
+      throw .invalid("early.start.listeners", name, "there is no listener of that name in listeners or controller.listener.names")
+    }
+  }
+}
+
+extension QuotaConfig {
+  fileprivate init(_ reader: BrokerConfigReader, listeners: [ListenerSecurity]) throws(ConfigError) {
+    self.init()
+    self.windowCount = try reader.int("quota.window.num")
+    self.window = .seconds(try reader.int("quota.window.size.seconds"))
+    self.mutationBurst = .seconds(try reader.int("controller.quota.window.num") * reader.int("controller.quota.window.size.seconds"))
+    self.connections.creationRate = try reader.int("max.connection.creation.rate")
+    for listener in listeners {
+      self.connections.listenerCreationRates[listener.name] = listener.connectionCreationRateMax
+      self.connections.listenerConnectionsMax[listener.name] = listener.connectionsMax
+    }
+  }
+}

@@ -1,0 +1,46 @@
+import AccessControl
+
+/// The mechanisms of one SASL listener, shared by its connections.
+public final class SASLServer: Sendable {
+  /// Who connects to the listener. The settings are this node's own login to the same listener on other nodes.
+  public enum Role: Sendable {
+    case client
+    case interBroker(SASLClientSettings)
+    case controller(SASLClientSettings)
+  }
+
+  public let settings: SASLServerSettings
+  private let users: UserDirectory
+  private let plain: PlainServer
+  private let oauth: OAuthServer?
+
+  /// Blocks for the first attempt to load the JWKS.
+  /// - Parameters:
+  ///   - firstUsers: the names that the configuration writes to the metadata of a new cluster.
+  ///   - credentials: looks up the current metadata, on any thread.
+  ///   - hasMetadata: while false, a failed password login ends without an error response, so that the client retries.
+  public init(
+    settings: SASLServerSettings, role: Role = .client, firstUsers: [String] = [],
+    credentials: @escaping @Sendable (String, ScramMechanism) -> ScramCredential?, hasMetadata: @escaping @Sendable () -> Bool = { true },
+    warn: @escaping @Sendable (String) -> Void = { _ in }
+  ) throws(SASLError) {
+    self.settings = settings
+    self.users = UserDirectory(role: role, firstUsers: firstUsers, credentials: credentials, hasMetadata: hasMetadata)
+    self.plain = PlainServer(settings: settings, users: self.users)
+    self.oauth = if let oauth = settings.oauth { try OAuthServer(settings: oauth, warn: warn) } else { nil }
+  }
+
+  /// Evaluates the client's first message.
+  func begin(_ mechanism: SASLMechanism, message: String) -> ServerStep {
+    do {
+      if let scram = mechanism.scram {
+        let exchange = try ScramServer(scram, message: message, users: self.users)
+        return .challenge(exchange.challenge, then: exchange.finish)
+      }
+      if mechanism == .plain { return try self.plain.evaluate(message) }
+      return self.oauth?.evaluate(message) ?? .failed(SASLError("OAUTHBEARER is not enabled"))
+    } catch {
+      return .failed(error)
+    }
+  }
+}

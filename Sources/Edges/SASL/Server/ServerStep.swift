@@ -1,0 +1,8 @@
+/// A mechanism's result for one message from the client.
+enum ServerStep: Sendable {
+  case challenge(String, then: @Sendable (String) -> ServerStep)
+  case work(WorkQueue, @Sendable () -> ServerStep)
+  case verified(user: String, response: String = "", lifetime: Duration? = nil)
+  /// The cause goes to the log, never to the client.
+  case failed(SASLError)
+}

@@ -1,0 +1,34 @@
+/// The file that `java.security.auth.login.config` names.
+public struct JAASFile: Sendable, Hashable {
+  /// By name in lower case.
+  let sections: [String: [JAASModule]]
+
+  public init(parsing text: String) throws(SASLError) {
+    var parser = JAASParser(text)
+    self.sections = try parser.sections()
+  }
+
+  public init(path: String) throws(SASLError) {
+    let text = try TextFile.read(Endpoint.filePath(path) ?? path)
+    do { try self.init(parsing: text) } catch { throw SASLError("JAAS file \(Text.quoted(path)), \(error)") }
+  }
+
+  /// Finds the file's path in JVM options such as `KAFKA_OPTS`. The last occurrence wins.
+  public static func path(inJavaOptions options: String) -> String? {
+    var quote: Character?
+    var words = [""]
+    for character in options {
+      if character == quote {
+        quote = nil
+      } else if quote == nil, character == "\"" || character == "'" {
+        quote = character
+      } else if quote == nil, character.isWhitespace {
+        words.append("")
+      } else {
+        words[words.count - 1].append(character)
+      }
+    }
+    // Java also accepts "==", which excludes its other login files.
+    return words.compactMap { Text.after("-Djava.security.auth.login.config=", in: $0) }.last.map { Text.after("=", in: $0) ?? $0 }
+  }
+}

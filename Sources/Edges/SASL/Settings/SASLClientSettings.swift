@@ -1,0 +1,96 @@
+import AccessControl
+
+/// How a client or a node logs in.
+public struct SASLClientSettings: Sendable, Hashable {
+  public enum Credentials: Sendable, Hashable {
+    /// For PLAIN and SCRAM. The other cases are for OAUTHBEARER.
+    case password(user: String, password: Secret)
+    case token(Secret)
+    /// The path of a file that is read at every login.
+    case tokenFile(String)
+    case clientCredentials(OAuthClientCredentials)
+  }
+
+  /// The keys that `init(lookup:jaasFile:)` reads.
+  public static let keys: [String] =
+    SASLServerSettings.keys + [
+      "sasl.mechanism", "sasl.mechanisms", "sasl.username", "sasl.password", "sasl.oauthbearer.client.id", "sasl.oauthbearer.client.secret",
+      "sasl.oauthbearer.extensions", "sasl.oauthbearer.token", "https.ca.location",
+    ]
+
+  public var mechanism: SASLMechanism
+  public var credentials: Credentials
+  /// SASL extensions for OAUTHBEARER (KIP-342).
+  public var extensions: [String: String] = [:]
+
+  public var user: String? { if case .password(let user, _) = self.credentials { user } else { nil } }
+
+  public init(mechanism: SASLMechanism, credentials: Credentials) { (self.mechanism, self.credentials) = (mechanism, credentials) }
+
+  /// Reads the properties of a Java or librdkafka client.
+  public init(lookup: (String) -> String?, jaasFile: JAASFile? = nil) throws(SASLError) {
+    let values = try SettingValues(keys: Self.keys, lookup)
+    let mechanism = try SASLMechanism(configured: values["sasl.mechanism"] ?? values["sasl.mechanisms"], key: "sasl.mechanism")
+    let key = "sasl.jaas.config"
+    let modules = try JAASModule.resolve(mechanism, property: values[key], key: key, file: jaasFile, sections: ["KafkaClient"])
+    // White space around a password is part of it.
+    try self.init(mechanism, values, modules, password: lookup("sasl.password"), place: "\(key), or sasl.username and sasl.password")
+  }
+
+  /// A node's own login to `listener` on other nodes. The lookups are those of `SASLServerSettings`.
+  public init(
+    listener: String, mechanism: SASLMechanism, lookup: (String) -> String?, mechanismLookup: (SASLMechanism, String) -> String?,
+    jaasFile: JAASFile?
+  ) throws(SASLError) {
+    let values = try SettingValues { mechanismLookup(mechanism, $0) ?? lookup($0) }
+    let modules = try mechanism.serverModules(listener: listener, property: mechanismLookup(mechanism, "sasl.jaas.config"), file: jaasFile)
+    try self.init(mechanism, values, modules, password: nil, place: mechanism.jaasKey(listener: listener))
+  }
+
+  private init(
+    _ mechanism: SASLMechanism, _ values: SettingValues, _ modules: [JAASModule], password: String?, place: String
+  ) throws(SASLError) {
+    self.mechanism = mechanism
+    guard mechanism == .oauthBearer else {
+      let module = modules.first { $0["username"] != nil }
+      guard module?["tokenauth"]?.lowercased() != "true" else { throw SASLError("delegation tokens (tokenauth=true) are not supported") }
+      guard let user = values["sasl.username"] ?? module?["username"], let password = password ?? module?["password"],
+        !user.isEmpty, !password.isEmpty
+      else { throw SASLError("a \(mechanism.rawValue) login requires a username and a password: set them in \(place)") }
+      self.credentials = .password(user: user, password: Secret(password))
+      return
+    }
+    self.credentials = try Self.tokenCredentials(values, modules.first)
+    for (option, value) in modules.first?.options ?? [:] {
+      if let name = Text.after("extension_", in: option.text) { self.extensions[name] = value.revealedText }
+    }
+    for entry in values.list("sasl.oauthbearer.extensions") {
+      let pair = Text.split(entry, at: "=", maxSplits: 1)
+      guard pair.count == 2 else { throw SASLError("sasl.oauthbearer.extensions must be a list of name=value") }
+      self.extensions[pair[0]] = pair[1]
+    }
+  }
+
+  private static func tokenCredentials(_ values: SettingValues, _ module: JAASModule?) throws(SASLError) -> Credentials {
+    if let token = values["sasl.oauthbearer.token"] { return .token(Secret(token)) }
+    guard let endpoint = try values.endpoint("sasl.oauthbearer.token.endpoint.url", module: module) else {
+      throw SASLError("an OAUTHBEARER login requires sasl.oauthbearer.token.endpoint.url; unsigned tokens are not supported")
+    }
+    if case .file(let path) = endpoint.location { return .tokenFile(path) }
+    func required(_ name: String, option: String) throws(SASLError) -> String {
+      let key = "sasl.oauthbearer.client.credentials.\(name)"
+      guard let value = values[key] ?? values["sasl.oauthbearer.\(name)"] ?? module?[option], !value.isEmpty else {
+        throw SASLError("sasl.oauthbearer.token.endpoint.url requires \(key), or \(option) in sasl.jaas.config")
+      }
+      return value
+    }
+    guard let encodesHeader = Bool(values["sasl.oauthbearer.header.urlencode"]?.lowercased() ?? "false") else {
+      throw SASLError("sasl.oauthbearer.header.urlencode must be true or false")
+    }
+    return .clientCredentials(
+      OAuthClientCredentials(
+        endpoint: endpoint, clientID: try required("client.id", option: "clientId"),
+        clientSecret: Secret(try required("client.secret", option: "clientSecret")),
+        scope: values["sasl.oauthbearer.scope"] ?? module?["scope"], encodesHeader: encodesHeader))
+  }
+}

@@ -1,0 +1,85 @@
+import AccessControl
+import TLS
+
+/// The SASL keys that are set for one mechanism. A blank value counts as unset.
+struct SettingValues {
+  /// Kafka's own classes, whose behavior is built in. The names follow `org.apache.kafka.common.security.`.
+  private static let stockClasses: [String: [String]] = [
+    "sasl.server.callback.handler.class": [
+      "plain.internals.PlainServerCallbackHandler", "scram.internals.ScramServerCallbackHandler",
+      "oauthbearer.OAuthBearerValidatorCallbackHandler", "oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+    ],
+    "sasl.login.callback.handler.class": [
+      "oauthbearer.OAuthBearerLoginCallbackHandler", "oauthbearer.secured.OAuthBearerLoginCallbackHandler",
+    ],
+    "sasl.client.callback.handler.class": [
+      "authenticator.SaslClientCallbackHandler", "oauthbearer.internals.OAuthBearerSaslClientCallbackHandler",
+    ],
+    "sasl.login.class": ["authenticator.DefaultLogin", "oauthbearer.internals.OAuthBearerRefreshingLogin"],
+    "sasl.oauthbearer.jwt.validator.class": [
+      "oauthbearer.DefaultJwtValidator", "oauthbearer.BrokerJwtValidator", "oauthbearer.ClientJwtValidator",
+    ],
+    "sasl.oauthbearer.jwt.retriever.class": [
+      "oauthbearer.DefaultJwtRetriever", "oauthbearer.ClientCredentialsJwtRetriever", "oauthbearer.FileJwtRetriever",
+    ],
+  ]
+
+  private var values: [String: String] = [:]
+
+  /// Rejects Java classes other than Kafka's own.
+  init(keys: [String] = SASLServerSettings.keys, _ lookup: (String) -> String?) throws(SASLError) {
+    for key in keys {
+      guard let value = lookup(key).map(Text.trimmed), !value.isEmpty else { continue }
+      self.values[key] = value
+      if let stock = Self.stockClasses[key], !stock.contains(Text.after("org.apache.kafka.common.security.", in: value) ?? "") {
+        throw SASLError("\(key): the Java class \(Text.quoted(value)) is not supported")
+      }
+    }
+  }
+
+  subscript(key: String) -> String? { self.values[key] }
+
+  func list(_ key: String) -> [String] { Text.split(self[key] ?? "", at: ",").map(Text.trimmed).filter { !$0.isEmpty } }
+
+  func integer(_ key: String, default fallback: Int, atLeast minimum: Int = 0) throws(SASLError) -> Int {
+    guard let text = self[key] else { return fallback }
+    guard let value = Int(text), value >= minimum else {
+      throw SASLError("\(key) must be an integer of at least \(minimum), not \(Text.quoted(text))")
+    }
+    // 34 years in milliseconds. Arithmetic on the result cannot overflow.
+    return min(value, 1 << 40)
+  }
+
+  /// As in Kafka, the TLS settings for an identity provider are options of the login module.
+  func endpoint(_ key: String, module: JAASModule?) throws(SASLError) -> Endpoint? {
+    guard let url = self[key] else { return nil }
+    var endpoint = try Endpoint(url, key: key)
+    do {
+      endpoint.tls = try TLSSettings(lookup: { module?[$0] ?? ($0 == "ssl.ca.location" ? self["https.ca.location"] : nil) })
+    } catch {
+      throw SASLError("sasl.jaas.config: \(error)")
+    }
+    endpoint.connectTimeoutMs = try self.integer("sasl.login.connect.timeout.ms", default: endpoint.connectTimeoutMs, atLeast: 1)
+    endpoint.readTimeoutMs = try self.integer("sasl.login.read.timeout.ms", default: endpoint.readTimeoutMs, atLeast: 1)
+    return endpoint
+  }
+}
+
+extension SASLMechanism {
+  /// Parses the value of `key`, in any letter case.
+  public init(configured name: String?, key: String) throws(SASLError) {
+    let name = Text.trimmed(name ?? "")
+    guard let mechanism = SASLMechanism(rawValue: name.uppercased()) else {
+      let subject = name.isEmpty ? "\(key) is not set, and Kafka's default, GSSAPI," : "\(key): the mechanism \(Text.escaped(name))"
+      throw SASLError("\(subject) is not supported; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
+    }
+    self = mechanism
+  }
+
+  func jaasKey(listener: String) -> String { "listener.name.\(listener).\(self.rawValue).sasl.jaas.config".lowercased() }
+
+  func serverModules(listener: String, property: String?, file: JAASFile?) throws(SASLError) -> [JAASModule] {
+    let sections = ["\(listener.lowercased()).KafkaServer", "KafkaServer"]
+    return try JAASModule.resolve(self, property: property, key: self.jaasKey(listener: listener), file: file, sections: sections)
+  }
+}

@@ -1,0 +1,111 @@
+import AccessControl
+import NIOCore
+import NIOSSL
+import Synchronization
+
+/// Creates the TLS handlers of one listener or client. A reload changes the key and trust of new connections only.
+public final class TLSContext: Sendable {
+  public enum Role: Sendable { case server, client }
+
+  public enum Reload: Sendable, Hashable {
+    case unchanged
+    case reloaded
+    /// The previous key and trust stay in use.
+    case failed(TLSError)
+  }
+
+  private struct Rejection {
+    let input: Result<StoreContents, TLSError>
+    let error: TLSError
+    var isReported: Bool = false
+  }
+
+  public let settings: TLSSettings
+  private let role: Role
+  private let stores: Mutex<LoadedStores>
+  /// Locked during a reload. Event loops never take this lock.
+  private let rejection: Mutex<Rejection?> = Mutex(nil)
+
+  /// Reads the stores, so it blocks.
+  public init(_ settings: TLSSettings, role: Role) throws(TLSError) {
+    let stores = try LoadedStores(settings, role: role, contents: StoreContents(settings))
+    (self.settings, self.role) = (settings, role)
+    self.stores = Mutex(stores)
+  }
+
+  private var current: LoadedStores { self.stores.withLock { $0 } }
+
+  /// The earliest expiry in the certificate chain, in Unix seconds.
+  public var certificateExpiry: Int64? { self.current.identity?.chain.map { $0.notAfter }.min() }
+  /// The next expiry in the truststore, in Unix seconds. Nil for the system's CAs.
+  public var trustExpiry: Int64? { self.current.trust?.expiry }
+  /// The principal of this context's own certificate under its own mapping rules.
+  public var principal: Principal? { self.current.identity.flatMap { try? self.principal(subject: $0.chain[0].subject) } }
+
+  /// Add it first to the pipeline. `TLSUserEvent.handshakeCompleted` follows once the peer is verified.
+  public func makeServerHandler() -> any ChannelHandler {
+    let stores = self.current
+    let callback = self.settings.clientAuth == .none ? nil : stores.trust?.pinning?.callback(for: .server)
+    return HandshakeHandler(
+      NIOSSLServerHandler(context: stores.context, customVerificationCallback: callback, configuration: .init()), expectedHost: nil)
+  }
+
+  /// - Parameter host: the name or IP address that the caller connects to.
+  public func makeClientHandler(host: String) throws(TLSError) -> any ChannelHandler {
+    let stores = self.current
+    let host = host.hasPrefix("[") && host.hasSuffix("]") ? String(host.dropFirst().dropLast()) : host
+    let isAddress = (try? SocketAddress(ipAddress: host, port: 0)) != nil
+    let serverName = isAddress ? nil : host.hasSuffix(".") ? String(host.dropLast()) : host
+    let callback = self.settings.verifiesServer ? stores.trust?.pinning?.callback(for: .client) : nil
+    guard
+      let handler = try? NIOSSLClientHandler(
+        context: stores.context, serverHostname: serverName, customVerificationCallback: callback, configuration: .init())
+    else { throw TLSError("'\(host)' is not a valid host name for TLS") }
+    return HandshakeHandler(handler, expectedHost: self.settings.verifiesServer && self.settings.verifiesHostName ? host : nil)
+  }
+
+  /// The peer's principal. Call it on the channel's event loop, after the handshake.
+  public func principal(of channel: any Channel) throws(TLSError) -> Principal {
+    guard let handler = try? channel.pipeline.syncOperations.handler(type: HandshakeHandler.self), handler.isVerified else {
+      throw TLSError("the TLS handshake is not complete")
+    }
+    guard let certificate = try handler.peerCertificate() else { return .anonymous }
+    return try self.principal(subject: certificate.subject)
+  }
+
+  private func principal(subject: String) throws(TLSError) -> Principal {
+    guard let name = self.settings.principalMapping.name(for: subject) else {
+      throw TLSError("no rule in ssl.principal.mapping.rules matches '\(subject.prefix(200))'")
+    }
+    return Principal(user: name)
+  }
+
+  /// Reads the stores, so it blocks. Bad content is reported once, on the second call that finds it: the first may have come between
+  /// the writes of a key and its certificate.
+  public func reloadIfChanged() -> Reload {
+    self.rejection.withLock { rejection in
+      let input = Result { () throws(TLSError) in try StoreContents(self.settings) }
+      if input == .success(self.current.contents) {
+        rejection = nil
+        return .unchanged
+      }
+      let previous = rejection?.input == input ? rejection : nil
+      if previous?.error.isRetriable ?? true {
+        do throws(TLSError) {
+          let stores = try LoadedStores(self.settings, role: self.role, contents: input.get())
+          self.stores.withLock { $0 = stores }
+          rejection = nil
+          return .reloaded
+        } catch {
+          if previous?.error != error {
+            rejection = Rejection(input: input, error: error)
+            return .unchanged
+          }
+        }
+      }
+      guard let previous, !previous.isReported else { return .unchanged }
+      rejection?.isReported = true
+      return .failed(previous.error)
+    }
+  }
+}

@@ -18,6 +18,9 @@ public struct ScramCredentials: Sendable, Hashable {
     let mechanism: ScramMechanism
   }
 
+  /// No user has this name. Its credential holds the random key from which all nodes derive the same made-up salt for an unknown user.
+  public static let decoyName: String = ""
+
   private var credentials: TreeDictionary<Key, ScramCredential> = [:]
 
   public init() {}
@@ -29,7 +32,10 @@ public struct ScramCredentials: Sendable, Hashable {
     set { self.credentials[Key(name: ExactName(name), mechanism: mechanism)] = newValue }
   }
 
-  /// Ordered by name, then mechanism.
+  /// Ordered, and without the decoy.
+  public var userNames: [String] { Set(self.credentials.keys.map { $0.name }).sorted().map { $0.text }.filter { $0 != Self.decoyName } }
+
+  /// Ordered by name, then mechanism. Includes the decoys.
   public var all: [ScramUser] {
     self.credentials.map { ScramUser(name: $0.key.name.text, mechanism: $0.key.mechanism, credential: $0.value) }
       .sorted { (ExactName($0.name), $0.mechanism.rawValue) < (ExactName($1.name), $1.mechanism.rawValue) }

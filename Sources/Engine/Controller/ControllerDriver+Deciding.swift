@@ -197,11 +197,18 @@ extension ControllerDriver {
 
   // MARK: - Deciding
 
+  /// The active controller's state, with the current voters.
+  func decidingMachine(_ state: borrowing State) -> ControllerMachine? {
+    var machine = state.active?.machine
+    machine?.voters = self.quorum.voterIDs
+    return machine
+  }
+
   func decide<Request: ControllerRequest>(
     _ request: Request, _ state: inout State, _ aftermath: inout Aftermath,
     _ completion: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
   ) {
-    guard let machine = state.active?.machine else { return aftermath.append { completion(.failure(ApiError(.notController))) } }
+    guard let machine = self.decidingMachine(state) else { return aftermath.append { completion(.failure(ApiError(.notController))) } }
     do throws(ApiError) {
       let decision = try request.decide(on: machine, nextOffset: self.quorum.logEndOffset)
       let response = decision.response

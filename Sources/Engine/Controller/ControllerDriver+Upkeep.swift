@@ -117,13 +117,13 @@ extension ControllerDriver {
     {
       return fallback
     }
-    return endpoint.map { NodeAddress(host: $0.host, port: $0.port) }
+    return endpoint.map { NodeAddress(broker: $0) }
   }
 
   /// See `BrokerConfig.interBrokerFallbackName`.
   private func fallbackAddress(of id: NodeID, _ image: MetadataImage) -> NodeAddress? {
     guard let name = self.setup.broker.interBrokerFallbackName, let endpoint = image.broker(id)?.endpoint(name) else { return nil }
-    return NodeAddress(host: endpoint.host, port: endpoint.port)
+    return NodeAddress(broker: endpoint)
   }
 
   var probeTimeout: Duration { self.setup.probeTimeout + self.quorum.networkAllowance }

@@ -47,6 +47,9 @@ public final class ControllerDriver<Env: Environment>: Sendable {
     var electionWaits: [TopicIDPartition: [@Sendable (ApiError?) -> Void]] = [:]
     /// Partitions without a leader of which it was told that no replica answers.
     var unanswered: Set<TopicIDPartition> = []
+    var hasDecidedInitialUsers: Bool = false
+    /// The last reason that was logged for not creating them.
+    var initialUsersError: ApiError?
   }
 
   struct State: Sendable {
@@ -140,6 +143,7 @@ public final class ControllerDriver<Env: Environment>: Sendable {
     let aftermath = self.state.withLock { state -> Aftermath in
       var aftermath: Aftermath = []
       body(&state, &aftermath)
+      if !self.setup.settings.initialUsers.isEmpty { self.createInitialUsers(&state, &aftermath) }
       self.arm(&state)
       return aftermath
     }

@@ -31,6 +31,7 @@ extension MetadataChange {
       .noOp(
         NoOpRecord(
           requestId: receipt.requestID, appliedItems: receipt.items.map { .init(name: $0.name, number: $0.number, topicId: $0.topicID) }))
+    case .security(let change): change.record
     case .noOp: .noOp(NoOpRecord())
     }
   }
@@ -73,9 +74,13 @@ extension MetadataChange {
     case .noOp(let record) where record.requestId != .zero:
       let items = record.appliedItems.map { RequestReceipt.Item(name: $0.name, number: $0.number, topicID: $0.topicId) }
       self = .receipt(RequestReceipt(requestID: record.requestId, items: items))
-    case .noOp: self = .noOp
-    case .delegationToken, .userScramCredential, .clientQuota, .accessControlEntry, .removeAccessControlEntry, .zkMigrationState,
-      .removeUserScramCredential, .beginTransaction, .endTransaction, .abortTransaction, .removeDelegationToken:
+    case .noOp(let record): self = record.appliedItems.first.map { .security(.initialUser($0.name)) } ?? .noOp
+    case .accessControlEntry(let record): self = .security(try SecurityChange(record))
+    case .removeAccessControlEntry(let record): self = .security(.removeAcl(id: record.id))
+    case .userScramCredential(let record): self = .security(try SecurityChange(record))
+    case .removeUserScramCredential(let record): self = .security(try SecurityChange(record))
+    case .clientQuota(let record): self = .security(try SecurityChange(record))
+    case .delegationToken, .zkMigrationState, .beginTransaction, .endTransaction, .abortTransaction, .removeDelegationToken:
       throw .notSupported(type: UInt32(type(of: record.value).apiKey))
     }
   }
@@ -87,12 +92,14 @@ public enum MetadataRecordError: Error, Hashable, Sendable, CustomStringConverti
   /// Kafka's number of a record type that this version has no meaning for.
   case notSupported(type: UInt32)
   case invalidField(String, Int64)
+  case invalidRecord(String, ApiError)
 
   public var description: String {
     switch self {
     case .malformed(let error): "it is malformed: \(error)"
     case .notSupported(let type): "records of type \(type) are not supported by this version"
     case .invalidField(let field, let value): "\(field) has the unknown value \(value)"
+    case .invalidRecord(let name, let error): "the \(name) is invalid: \(error.message ?? error.description)"
     }
   }
 }

@@ -59,6 +59,8 @@ public enum ControllerEvent: Sendable {
   case partitionChanged(TopicPartition, PartitionTransition)
   /// Nobody of those who might lead the partition, though not without loss, answered.
   case uncleanElectionGaveUp(TopicIDPartition)
+  case initialUsersCreated(count: Int)
+  case initialUsersDelayed(ApiError)
 
   /// Changes wait to be committed, which is tried again and again.
   case commitDelayed(MetadataLogError)
@@ -102,6 +104,8 @@ extension ControllerEvent: CustomStringConvertible {
       "\(partition): leader \(change.after.leader) in epoch \(change.after.leaderEpoch), ISR \(change.after.inSyncReplicas)"
         + " (\(change.reason))"
     case .uncleanElectionGaveUp(let partition): "\(partition): unclean leader election failed: no replica responded"
+    case .initialUsersCreated(let count): "created \(count) initial SCRAM \(count == 1 ? "user" : "users") from the configuration"
+    case .initialUsersDelayed(let error): "the initial SCRAM users are not created yet: \(error)"
     case .commitDelayed(let error): "metadata commit delayed, retrying: \(error)"
     case .failed(let error): "fatal controller error: \(error)"
     }

@@ -163,8 +163,8 @@ import Wire
   }
 
   @Test func whatHasNoMeaningHereIsRefused() {
-    let record = MetadataRecord.clientQuota(ClientQuotaRecord())
-    #expect(throws: MetadataRecordError.notSupported(type: 14)) { try MetadataChange(record) }
+    let record = MetadataRecord.delegationToken(DelegationTokenRecord())
+    #expect(throws: MetadataRecordError.notSupported(type: 10)) { try MetadataChange(record) }
     var change = BrokerRegistrationChangeRecord(brokerId: 1, brokerEpoch: 1)
     change.fenced = 3
     #expect(throws: MetadataRecordError.invalidField("BrokerRegistrationChangeRecord.fenced", 3)) {

@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 
@@ -12,6 +13,8 @@ public struct ControllerMachine: Sendable {
   public private(set) var index: ReplicaIndex
   /// What only the active controller knows: who was heard of, and when. Not in the log, and nothing that is replayed rests on it.
   public var sessions = BrokerSessions()
+  /// The quorum's voters, which the image does not have. Nil: every registered controller is taken to be one.
+  public var voters: [NodeID]?
   /// Of the record with which each broker registered, was last fenced or last lost a leadership, whichever is latest.
   private var catchUpOffsets: [NodeID: Offset] = [:]
   /// Of the last record by which a broker in controlled shutdown lost a partition.
@@ -66,7 +69,7 @@ public struct ControllerMachine: Sendable {
     case .fenceBroker(let id, let epoch): self.noteFencing(id, epoch, true, offset)
     case .unfenceBroker(let id, let epoch): self.noteFencing(id, epoch, false, offset)
     case .topic, .partition, .partitionChange, .removeTopic, .config, .featureLevel, .producerIDs, .clearEligibleLeaderReplicas,
-      .registerController, .receipt, .noOp:
+      .registerController, .receipt, .security, .noOp:
       break
     }
   }
@@ -139,6 +142,10 @@ public struct ControllerSettings: Sendable {
   public var numPartitions: Int32
   public var defaultReplicationFactor: Int16
   public var deleteTopicsEnabled: Bool
+  /// See `CreateInitialUsers`.
+  public var initialUsers: [ScramUser] = []
+  /// Random bytes for the credential of `ScramCredentials.decoyName`. Nil: none is written.
+  public var scramDecoyKey: Secret?
   /// What a new cluster's `min.insync.replicas` is, as text.
   public var minInSyncReplicas: String { self.staticConfig[ControllerConfig.minInSyncReplicas] ?? "1" }
 

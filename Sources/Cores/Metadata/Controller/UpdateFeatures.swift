@@ -90,7 +90,9 @@ public struct UpdateFeatures: RetriableRequest {
       }
     }
     if update.level < current {
-      if update.name == KRaftVersion.feature { throw Self.refusal(update, "This feature cannot be downgraded.") }
+      if update.name == KRaftVersion.feature || update.name == SecurityVersion.feature {
+        throw Self.refusal(update, "This feature cannot be downgraded.")
+      }
       if type == .upgrade {
         throw Self.refusal(update, "The current level is \(current); request a safe or unsafe downgrade to lower it.")
       }

@@ -21,6 +21,7 @@ public enum MetadataChange: Sendable, Hashable {
   case clearEligibleLeaderReplicas(topicName: String?)
   /// Stored in tagged fields of a NoOpRecord, which older nodes and Kafka skip.
   case receipt(RequestReceipt)
+  indirect case security(SecurityChange)
   case noOp
 }
 

@@ -1,3 +1,4 @@
+import AccessControl
 import Model
 
 /// What one committed batch changed, for those who act on it: each thing once, in the order of its first change.
@@ -15,6 +16,9 @@ public struct MetadataDelta: Sendable, Hashable {
   public var changedBrokers: UniqueList<NodeID> = []
   public var changedControllers: UniqueList<NodeID> = []
   public var featuresChanged = false
+  public var aclsChanged: Bool = false
+  public var scramCredentialsChanged: Bool = false
+  public var clientQuotasChanged: Bool = false
 
   public init() {}
 
@@ -28,11 +32,15 @@ public struct MetadataDelta: Sendable, Hashable {
     for broker in image.brokers { self.changedBrokers.insert(broker.nodeID) }
     for controller in image.controllers { self.changedControllers.insert(controller.nodeID) }
     self.featuresChanged = true
+    self.aclsChanged = !image.acls.isEmpty
+    self.scramCredentialsChanged = !image.scramCredentials.isEmpty
+    self.clientQuotasChanged = !image.clientQuotas.isEmpty
   }
 
   public var isEmpty: Bool {
     self.createdTopics.isEmpty && self.removedTopics.isEmpty && self.changedPartitions.isEmpty && self.changedConfigs.isEmpty
       && self.changedBrokers.isEmpty && self.changedControllers.isEmpty && !self.featuresChanged
+      && !self.aclsChanged && !self.scramCredentialsChanged && !self.clientQuotasChanged
   }
 
   mutating func remove(_ topic: TopicImage) {

@@ -24,6 +24,7 @@ public struct MetadataImage: Sendable, Hashable {
   /// The first producer id not given out yet.
   public private(set) var nextProducerID = ProducerID(0)
   public private(set) var receipts = RequestReceipts()
+  private(set) var security: BoxedSecurityImage = BoxedSecurityImage()
 
   public struct FeatureLevel: Sendable, Hashable {
     public var name: String
@@ -103,6 +104,7 @@ public struct MetadataImage: Sendable, Hashable {
       self.nextProducerID = next
     case .clearEligibleLeaderReplicas(let name): try self.clearEligibleLeaderReplicas(name, &delta)
     case .receipt(let receipt): self.receipts.append(receipt)
+    case .security(let change): try self.security.apply(change, into: &delta)
     case .noOp: break
     }
     self.offset = offset
@@ -211,6 +213,8 @@ public enum ReplayError: Error, Sendable, Hashable, CustomStringConvertible {
   case partitionOutOfOrder(TopicIDPartition, expected: Int)
   case unknownBroker(NodeID, BrokerEpoch)
   case producerIDsWentBack(ProducerID)
+  case aclExists(KafkaUUID)
+  case unknownAcl(KafkaUUID)
 
   public var description: String {
     switch self {
@@ -221,6 +225,8 @@ public enum ReplayError: Error, Sendable, Hashable, CustomStringConvertible {
     case .partitionOutOfOrder(let partition, let expected): "partition \(partition) is out of order, expected \(expected)"
     case .unknownBroker(let id, let epoch): "broker \(id) is not registered with epoch \(epoch)"
     case .producerIDsWentBack(let next): "the next producer id would decrease to \(next)"
+    case .aclExists(let id): "an ACL with id \(id) or with the same fields already exists"
+    case .unknownAcl(let id): "there is no ACL with id \(id)"
     }
   }
 }

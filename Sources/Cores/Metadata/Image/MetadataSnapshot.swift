@@ -1,11 +1,12 @@
+import AccessControl
 import Model
 
 /// An image as records that give it again: the content of a snapshot of the metadata log, one record at a time.
 ///
 /// The order is fixed: features, brokers, controllers, topics with their partitions, configs, producer ids; each by name or number. Equal
-/// images give equal streams, whatever history they have. Request receipts come last, oldest first.
+/// images give equal streams, whatever history they have. ACLs, credentials and quotas follow, then request receipts, oldest first.
 public struct MetadataSnapshot: Sequence, IteratorProtocol, Sendable {
-  private enum Stage { case features, brokers, controllers, topics, configs, producerIDs, receipts, end }
+  private enum Stage { case features, brokers, controllers, topics, configs, producerIDs, security, receipts, end }
 
   private let image: MetadataImage
   private let topics: [TopicImage]
@@ -67,6 +68,9 @@ public struct MetadataSnapshot: Sequence, IteratorProtocol, Sendable {
         // Who got the last block is of no interest any more.
         self.pending = [.producerIDs(broker: .none, epoch: .unknown, next: self.image.nextProducerID)]
       }
+      _ = self.advance(to: .security)
+    case .security:
+      self.pending = self.image.security.value.records.map { .security($0) }
       _ = self.advance(to: .receipts)
     case .receipts:
       self.pending = self.image.receipts.all.map { .receipt($0) }
@@ -140,5 +144,8 @@ extension MetadataDelta {
       self.changedControllers.insert(id)
     }
     self.featuresChanged = old.features != new.features
+    self.aclsChanged = old.acls != new.acls
+    self.scramCredentialsChanged = old.scramCredentials != new.scramCredentials
+    self.clientQuotasChanged = old.clientQuotas != new.clientQuotas
   }
 }

@@ -36,6 +36,8 @@ extension KRaftVersion {
 /// What this version of Apus works with, as a broker registers it.
 public enum SupportedFeatures {
   /// In the order of their names.
-  public static let all = [EligibleLeaderReplicasVersion.supported, MetadataVersion.supported, TransactionVersion.supported]
+  public static let all = [
+    SecurityVersion.supported, EligibleLeaderReplicasVersion.supported, MetadataVersion.supported, TransactionVersion.supported,
+  ]
   public static func range(_ name: String) -> ClosedRange<Int16>? { self.all.first { $0.name == name }?.versions }
 }

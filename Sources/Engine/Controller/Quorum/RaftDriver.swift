@@ -200,6 +200,7 @@ public final class RaftDriver<Env: Environment>: Sendable {
 
   /// The state of the machine, to look at.
   public var machine: RaftMachine { self.state.withLock { $0.machine } }
+  var voterIDs: [NodeID] { self.state.withLock { $0.machine.log.voters.voters.map { $0.key.node } } }
   /// What to add to a timeout for the measured round trip to other nodes.
   public var networkAllowance: Duration { self.state.withLock { $0.machine.networkAllowance } }
   public var logEndOffset: Offset { self.state.withLock { $0.log.logEndOffset } }

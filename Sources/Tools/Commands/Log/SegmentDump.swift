@@ -2,6 +2,7 @@ import Base
 import ClusterAdmin
 import CommandSupport
 import Compression
+import Controller
 import JSON
 import LogCore
 import Model
@@ -83,12 +84,18 @@ struct SegmentDump {
     while let record = try iterator.next() {
       if batch.header.attributes.isControl {
         self.showControl(record, &output)
-      } else if self.isMetadata {
+      } else if self.isMetadata || Self.isSecretMetadata(record) {
         self.showMetadata(record, &output)
       } else {
         self.show(record, &output)
       }
     }
+  }
+
+  /// A segment that was copied out of the metadata log's directory is not recognized by its path.
+  private static func isSecretMetadata(_ record: RecordView) -> Bool {
+    guard record.key == nil, let value = record.value, let decoded = try? MetadataRecord(decoding: value) else { return false }
+    return MetadataRedaction.hidingSecrets(of: decoded) != nil
   }
 
   private func show(_ record: RecordView, _ output: inout DumpOutput) {
@@ -109,7 +116,8 @@ struct SegmentDump {
       return output.corrupt(self.path, position: nil, "The metadata record at offset \(offset) has no value.")
     }
     do throws(WireError) {
-      let decoded = try MetadataRecord(decoding: value).value
+      let stored = try MetadataRecord(decoding: value)
+      let decoded = (MetadataRedaction.hidingSecrets(of: stored) ?? stored).value
       let name = "\(type(of: decoded))"
       let body = DumpValue.reflect(decoded)
       output.emit(

@@ -1,0 +1,61 @@
+import AccessControl
+import Model
+
+/// Levels of the feature `apus.security.version`. At level 1 the metadata log may hold ACLs, SCRAM credentials and client quotas.
+///
+/// Apus 0.1.0 stops at such a record, although it reports a `metadata.version` that has them. The controller therefore checks this feature
+/// before it writes the first one, and raises the level in the same batch.
+public enum SecurityVersion {
+  public static let feature: String = "apus.security.version"
+  public static let latest: Int16 = 1
+  public static let supported: BrokerRegistration.FeatureRange = BrokerRegistration.FeatureRange(name: feature, versions: 0...latest)
+}
+
+extension ControllerMachine {
+  /// Writes the changes as one batch, together with the records that they require.
+  func securityDecision<Response>(_ changes: [SecurityChange], _ response: Response) throws(ApiError) -> Decision<Response> {
+    var decision = Decision([], response)
+    decision.records = try self.records(for: changes)
+    return decision
+  }
+
+  private func records(for changes: [SecurityChange]) throws(ApiError) -> [MetadataChange] {
+    if changes.isEmpty { return [] }
+    if changes.count > BoundedRecords.countMax { throw BoundedRecords.tooMany }
+    var records: [MetadataChange] = []
+    if self.image.featureLevel(SecurityVersion.feature) == nil {
+      try self.checkSecuritySupport()
+      records.append(.featureLevel(name: SecurityVersion.feature, level: SecurityVersion.latest))
+    }
+    return records + (self.decoys(for: changes) + changes).map { .security($0) }
+  }
+
+  private func checkSecuritySupport() throws(ApiError) {
+    func isOld(_ features: [BrokerRegistration.FeatureRange]) -> Bool {
+      !features.contains { $0.name == SecurityVersion.feature && $0.versions.contains(SecurityVersion.latest) }
+    }
+    var old = self.image.brokers.filter { isOld($0.features) }.map { "broker \($0.nodeID)" }
+    // A controller's registration cannot be removed, so one that left the quorum must not count.
+    for controller in self.image.controllers where controller.nodeID != self.settings.nodeID && isOld(controller.features) {
+      if self.voters?.contains(controller.nodeID) ?? true { old.append("controller \(controller.nodeID)") }
+    }
+    if old.isEmpty { return }
+    throw ApiError(
+      .unsupportedVersion,
+      "Users, ACLs and quotas need \(SecurityVersion.feature) 1 on every node. Upgrade or remove: \(old.joined(separator: ", ")).")
+  }
+
+  /// A mechanism's decoy is written with its first credential, and copies that credential's salt length and iteration count.
+  private func decoys(for changes: [SecurityChange]) -> [SecurityChange] {
+    guard let key = self.settings.scramDecoyKey else { return [] }
+    var decoys: [SecurityChange] = []
+    for mechanism in ScramMechanism.allCases where self.image.scramCredentials[ScramCredentials.decoyName, mechanism] == nil {
+      for case .scramCredential(_, mechanism, let first?) in changes {
+        let decoy = ScramCredential(salt: first.salt, storedKey: key, serverKey: key, iterations: first.iterations)
+        decoys.append(.scramCredential(user: ScramCredentials.decoyName, mechanism, decoy))
+        break
+      }
+    }
+    return decoys
+  }
+}

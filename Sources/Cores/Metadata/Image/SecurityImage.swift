@@ -1,0 +1,68 @@
+import AccessControl
+import Model
+
+/// A metadata record about ACLs, SCRAM credentials or client quotas.
+public enum SecurityChange: Sendable, Hashable {
+  case acl(id: KafkaUUID, AclBinding)
+  case removeAcl(id: KafkaUUID)
+  /// A nil credential removes it.
+  case scramCredential(user: String, ScramMechanism, ScramCredential?)
+  /// A nil value removes the quota.
+  case quota(QuotaEntity, QuotaKey, Double?)
+  /// This user from the configuration was created, and is never created again.
+  case initialUser(String)
+}
+
+/// The part of the metadata image that `SecurityChange` records build.
+struct SecurityImage: Sendable, Hashable {
+  private(set) var acls: AclIndex = AclIndex()
+  private(set) var credentials: ScramCredentials = ScramCredentials()
+  private(set) var quotas: QuotaTable = QuotaTable()
+  private(set) var initialUsers: Set<ExactName> = []
+
+  mutating func apply(_ change: SecurityChange, into delta: inout MetadataDelta) throws(ReplayError) {
+    switch change {
+    case .acl(let id, let binding):
+      guard self.acls.insert(binding, id: id) else { throw .aclExists(id) }
+      delta.aclsChanged = true
+    case .removeAcl(let id):
+      guard self.acls.remove(id: id) != nil else { throw .unknownAcl(id) }
+      delta.aclsChanged = true
+    case .scramCredential(let user, let mechanism, let credential):
+      self.credentials[user, mechanism] = credential
+      delta.scramCredentialsChanged = true
+    case .quota(let entity, let key, let value):
+      self.quotas[entity, key] = value
+      delta.clientQuotasChanged = true
+    case .initialUser(let name): self.initialUsers.insert(ExactName(name))
+    }
+  }
+
+  /// The records of a snapshot, in a fixed order.
+  var records: [SecurityChange] {
+    var records: [SecurityChange] = self.acls.matching(AclFilter()).map { .acl(id: $0.id, $0.binding) }
+    for user in self.credentials.all { records.append(.scramCredential(user: user.name, user.mechanism, user.credential)) }
+    for entry in self.quotas.entries() {
+      for (key, value) in entry.values { records.append(.quota(entry.entity, key, value)) }
+    }
+    return records + self.initialUsers.sorted().map { .initialUser($0.text) }
+  }
+}
+
+extension MetadataImage {
+  public var acls: AclIndex { self.security.value.acls }
+  public var scramCredentials: ScramCredentials { self.security.value.credentials }
+  public var clientQuotas: QuotaTable { self.security.value.quotas }
+}
+
+/// Keeps a `SecurityImage` behind one copy-on-write reference. Every request copies the metadata image, and pays for each reference in it.
+struct BoxedSecurityImage: Sendable, Hashable {
+  /// Exactly one element.
+  private var storage: [SecurityImage] = [SecurityImage()]
+
+  var value: SecurityImage { self.storage[0] }
+
+  mutating func apply(_ change: SecurityChange, into delta: inout MetadataDelta) throws(ReplayError) {
+    try self.storage[0].apply(change, into: &delta)
+  }
+}

@@ -1,0 +1,31 @@
+import Environment
+import Metadata
+import Model
+import Wire
+
+/// Describes ACLs, client quotas and SCRAM users from this node's metadata. The route has checked the client's permission.
+final class SecurityDescribeApis<Env: Environment>: Sendable {
+  private let cache: MetadataCache<Env>
+  private let hasAuthorizer: Bool
+
+  init(cache: MetadataCache<Env>, hasAuthorizer: Bool) { (self.cache, self.hasAuthorizer) = (cache, hasAuthorizer) }
+
+  func handleDescribeAcls(_ context: RequestContext<Env>, _ request: DescribeAclsRequest) {
+    do throws(ApiError) {
+      guard self.hasAuthorizer else {
+        throw ApiError(.securityDisabled, "ACLs are disabled: authorizer.class.name is not set on this node.")
+      }
+      context.respond(try request.response(from: self.cache.catalog.image.acls))
+    } catch { context.respond(request.refusal(error.code, message: error.message, version: context.version)) }
+  }
+
+  func handleDescribeClientQuotas(_ context: RequestContext<Env>, _ request: DescribeClientQuotasRequest) {
+    do throws(ApiError) {
+      context.respond(try request.response(from: self.cache.catalog.image.clientQuotas))
+    } catch { context.respond(request.refusal(error.code, message: error.message, version: context.version)) }
+  }
+
+  func handleDescribeUserScramCredentials(_ context: RequestContext<Env>, _ request: DescribeUserScramCredentialsRequest) {
+    context.respond(request.response(from: self.cache.catalog.image.scramCredentials))
+  }
+}

@@ -1,15 +1,12 @@
 import Base
 
-/// How often a quota has throttled clients, and for how long in total.
+/// How long a quota has throttled clients in total.
 public struct ThrottleTotals: Sendable, Hashable {
-  public var count: Int = 0
   public var time: Duration = .zero
 
   public init() {}
 
-  public mutating func record(_ throttle: Duration) {
-    if throttle > .zero { (self.count, self.time) = (self.count + 1, self.time + throttle) }
-  }
+  public mutating func record(_ throttle: Duration) { self.time += throttle }
 }
 
 /// The quota accounts of one node. Usage is in bytes, partitions, connections, or percent of one second of a thread.

@@ -1,0 +1,58 @@
+import AccessControl
+import Base
+import Environment
+import NIOCore
+import Wire
+
+extension BrokerApis {
+  /// Dispatches a request and charges it to its client's quotas.
+  ///
+  /// The connection is muted before the handler runs: the response may wait for replication, and pipelined requests must not pass meanwhile.
+  /// The handler's time is known only afterwards, so it throttles the client's next request.
+  func dispatchWithQuotas(
+    _ route: Route<Env>, _ context: RequestContext<Env>, body: WireReader, frame: ByteBuffer, node: NodeContext<Env>
+  ) throws(WireError) {
+    let (quotas, client) = (node.quotas, context.client)
+    let usage = Self.usageKey(of: route.key).flatMap { quotas.resolve($0, client, clientID: context.clientID) }
+    var time = quotas.resolve(.requestPercentage, client, clientID: context.clientID)
+    if time != nil, route.key == .produce, Self.acks(body, version: context.version) == 0 { time = nil }
+    if usage == nil && time == nil || context.isExemptFromQuotas(route.key, body: body, node: node) {
+      return try route.dispatch(to: self, context, body: body, frame: frame)
+    }
+
+    let began = node.environment.now()
+    var throttle = time.map { quotas.throttle(0, to: $0, connectionID: client.connectionID, now: began) } ?? .zero
+    if let usage, usage.key == .producerByteRate {
+      throttle = max(throttle, quotas.throttle(Double(context.byteCount), to: usage, connectionID: client.connectionID, now: began))
+    }
+    if throttle > .zero { context.reply.sink.mute(for: throttle) }
+
+    var charged = context
+    if throttle > .zero || usage != nil && route.key != .produce {
+      let sink = ThrottledReply(context, key: route.key, throttle: throttle, usage: usage, node: node)
+      charged.reply = Reply(sink: sink, slot: context.reply.slot)
+    }
+    defer {
+      if let time {
+        let now = node.environment.now()
+        quotas.record((now - began) / .milliseconds(10), to: time, now: now)
+      }
+    }
+    try route.dispatch(to: self, charged, body: body, frame: frame)
+  }
+
+  private static func usageKey(of key: ApiKey) -> QuotaKey? {
+    switch key {
+    case .produce: .producerByteRate
+    case .fetch: .consumerByteRate
+    case .createTopics, .deleteTopics, .createPartitions: .controllerMutationRate
+    default: nil
+    }
+  }
+
+  private static func acks(_ body: WireReader, version: Int16) -> Int16? {
+    var reader = body
+    _ = try? reader.readNullableString("transactionalId", flexible: ProduceRequest.isFlexible(version))
+    return try? reader.readInteger("acks")
+  }
+}

@@ -1,3 +1,4 @@
+import AccessControl
 import JSON
 import NIOCore
 import NIOHTTP1
@@ -9,17 +10,26 @@ struct ConsoleResponder: Sendable {
   private let settings: ConsoleServer.Settings
   private let source: ConsoleSource
   private let hosts: HostRule
+  private let sessions: ConsoleSessions?
 
   init(_ settings: ConsoleServer.Settings, _ source: ConsoleSource) {
     (self.settings, self.source, self.hosts) = (settings, source, HostRule(settings.hosts))
+    self.sessions = settings.authentication.map { ConsoleSessions($0, usesTLS: settings.tls != nil) }
   }
 
   func respond(to request: HTTPRequest) async -> HTTPResponse {
+    var response: HTTPResponse
     do throws(ConsoleRefusal) {
-      return try await self.answer(request)
+      response = try await self.answer(request)
     } catch {
-      return Self.json(.object([("error", .string(error.reason))]), HTTPResponseStatus(statusCode: error.status))
+      response = Self.json(.object([("error", .string(error.reason))]), HTTPResponseStatus(statusCode: error.status))
+      // A Basic challenge would make browsers show their own dialog and keep the password after logout.
+      if error.status == 401 { response.headers.add(name: "WWW-Authenticate", value: "Bearer realm=\"apus\"") }
     }
+    if self.sessions != nil, !response.headers.contains(name: "ETag") {
+      response.headers.replaceOrAdd(name: "Cache-Control", value: "no-store")
+    }
+    return response
   }
 
   private func answer(_ request: HTTPRequest) async throws(ConsoleRefusal) -> HTTPResponse {
@@ -27,6 +37,7 @@ struct ConsoleResponder: Sendable {
     func parameter(_ name: String) -> String? { request.parameter(name) }
     switch (request.method, path) {
     case (.GET, "/metrics"), (.HEAD, "/metrics"):
+      try await self.authorizeMetrics(request)
       guard let detail = ConsoleSource.Detail(rawValue: parameter("by") ?? "cluster") else {
         throw ConsoleRefusal(400, "parameter 'by' must be 'cluster', 'topic' or 'partition'")
       }
@@ -49,13 +60,16 @@ struct ConsoleResponder: Sendable {
     if request.headers.first(name: "Sec-Fetch-Site") == "cross-site", path != "/" {
       throw ConsoleRefusal(403, "cross-site requests are not allowed")
     }
-    if request.method == .GET, path == "/api/console" {
-      return Self.json(.object([("writes", .bool(self.settings.allowsWrites))] + self.settings.about))
+    if request.method == .GET, path == "/api/console" { return Self.json(try await self.about(request)) }
+    if request.method == .POST, path == "/api/login" || path == "/api/logout", let sessions = self.sessions {
+      return try await Self.changeSession(request, sessions)
     }
     if request.method == .GET, path == "/flight", let flight = self.source.flight {
+      try await self.sessions?.user(of: request).authorizeDiagnostics(host: request.peer.host)
       return Self.response(.ok, "text/plain; charset=utf-8", ByteBuffer(string: flight()))
     }
     guard path.hasPrefix("/api/") else { return try self.page(request) }
+    let user = try await self.sessions?.user(of: request)
     let name = path.dropFirst(5)
     let question: ConsoleQuestion
     switch request.method {
@@ -63,7 +77,38 @@ struct ConsoleResponder: Sendable {
     case .POST: question = try self.write(name, request)
     default: throw ConsoleRefusal(405, "only GET and POST are allowed")
     }
+    if let user { return Self.json(try await user.answer(question, host: request.peer.host)) }
     return Self.json(try await answer(question))
+  }
+
+  /// Needs no login: it tells the page whether to show the login form.
+  private func about(_ request: HTTPRequest) async throws(ConsoleRefusal) -> JSONValue {
+    let about: [(String, JSONValue)] = [("writes", .bool(self.settings.allowsWrites))] + self.settings.about
+    guard let sessions = self.sessions else { return .object(about) }
+    let methods: (String, JSONValue) = ("methods", .array(sessions.authentication.methods.map { .string($0.rawValue) }))
+    do throws(ConsoleRefusal) {
+      let user = try await sessions.user(of: request)
+      return .object(about + [("login", .object([methods, ("user", .string(user.principal.name))]))])
+    } catch {
+      guard error.status == 401 else { throw error }
+      return .object([("login", .object([methods, ("user", .null), ("reason", .string(error.reason))]))])
+    }
+  }
+
+  private static func changeSession(_ request: HTTPRequest, _ sessions: ConsoleSessions) async throws(ConsoleRefusal) -> HTTPResponse {
+    let body = try Self.body(of: request, byteCountMax: ConsoleCredential.byteCountMax)
+    let cookie = request.path == "/api/login" ? try await sessions.logIn(ConsoleCredential(body: body), request) : sessions.logOut(request)
+    var response = Self.json(.object([]))
+    response.headers.add(name: "Set-Cookie", value: cookie)
+    return response
+  }
+
+  private func authorizeMetrics(_ request: HTTPRequest) async throws(ConsoleRefusal) {
+    guard let token = self.settings.metricsToken, !request.presents(token) else { return }
+    guard let user = try? await self.sessions?.user(of: request), user.principal != .anonymous else {
+      throw ConsoleRefusal(401, "/metrics requires http.metrics.token as a Bearer token or a Basic password")
+    }
+    try user.authorizeDiagnostics(host: request.peer.host)
   }
 
   /// Reads what is to be done, if anything may be.
@@ -71,20 +116,22 @@ struct ConsoleResponder: Sendable {
     guard self.settings.allowsWrites else {
       throw ConsoleRefusal(403, "the console is read-only: enable writes with \(self.settings.adviceOnWrites)")
     }
+    return try ConsoleQuestion(name, body: Self.body(of: request, byteCountMax: Self.bodyByteCountMax))
+  }
+
+  private static func body(of request: HTTPRequest, byteCountMax: Int) throws(ConsoleRefusal) -> JSONValue {
     // A page of another origin cannot set it without being asked for its permission first.
     guard request.headers.first(name: "X-Apus-Console") != nil else {
       throw ConsoleRefusal(403, "the header X-Apus-Console is missing")
     }
-    guard let body = request.body else {
-      throw ConsoleRefusal(413, "the request body exceeds \(Self.bodyByteCountMax) bytes")
+    guard let body = request.body, body.readableBytes <= byteCountMax else {
+      throw ConsoleRefusal(413, "the request body exceeds \(byteCountMax) bytes")
     }
-    let value: JSONValue
     do throws(JSONParser.Failure) {
-      value = try body.withUnsafeReadableBytes { (bytes) throws(JSONParser.Failure) in try JSONParser.parse(bytes) }
+      return try body.withUnsafeReadableBytes { (bytes) throws(JSONParser.Failure) in try JSONParser.parse(bytes) }
     } catch {
       throw ConsoleRefusal(400, "the body is not JSON: \(error)")
     }
-    return try ConsoleQuestion(name, body: value)
   }
 
   private func page(_ request: HTTPRequest) throws(ConsoleRefusal) -> HTTPResponse {

@@ -1,8 +1,10 @@
+import AccessControl
 import JSON
 import Logging
 import NIOCore
 import NIOHTTP1
 import NIOPosix
+import TLS
 
 /// What a node says over HTTP.
 public struct ConsoleSource: Sendable {
@@ -40,6 +42,12 @@ public final class ConsoleServer: Sendable {
     /// How somebody lets it be opened by another name, and lets it write.
     public var adviceOnHosts = "add the name to console.hosts"
     public var adviceOnWrites = "console.writes.enable=true"
+    /// Nil for plain HTTP.
+    public var tls: TLSContext?
+    /// If set, each request is served as its user, and `ConsoleSource.answer` is not called.
+    public var authentication: ConsoleAuthentication?
+    /// Nil if /metrics is open.
+    public var metricsToken: Secret?
     /// How long a client may take to send a request, and to read a response.
     var timeout: TimeAmount = .seconds(30)
 
@@ -61,8 +69,9 @@ public final class ConsoleServer: Sendable {
   /// Takes the port and serves. Throws what the system says if it cannot.
   public init(_ settings: Settings, _ source: ConsoleSource, log: Logger) async throws {
     let responder = ConsoleResponder(settings, source)
-    // A read-only console has no use for request bodies.
-    let bodyByteCountMax: Int = settings.allowsWrites ? ConsoleResponder.bodyByteCountMax : 0
+    // A read-only console needs request bodies only for logins.
+    let loginByteCountMax: Int = settings.authentication == nil ? 0 : ConsoleCredential.byteCountMax
+    let bodyByteCountMax: Int = settings.allowsWrites ? ConsoleResponder.bodyByteCountMax : loginByteCountMax
     self.listener = try await ServerBootstrap(group: Self.group)
       .serverChannelOption(ChannelOptions.socketOption(.so_reuseaddr), value: 1)
       .serverChannelOption(ChannelOptions.backlog, value: 256)
@@ -76,13 +85,14 @@ public final class ConsoleServer: Sendable {
           try channel.pipeline.syncOperations.addHandlers(backoff, AcceptLimiter(limit: Self.connectionsMax))
         }
       }
-      .childChannelOption(ChannelOptions.allowRemoteHalfClosure, value: true)
+      .childChannelOption(ChannelOptions.allowRemoteHalfClosure, value: settings.tls == nil)
       .childChannelOption(ChannelOptions.tcpOption(.tcp_nodelay), value: 1)
       .childChannelInitializer { channel in
         channel.eventLoop.makeCompletedFuture {
+          if let tls = settings.tls { try channel.pipeline.syncOperations.addHandler(tls.makeServerHandler()) }
           try channel.pipeline.syncOperations.configureHTTPServerPipeline()
           try channel.pipeline.syncOperations.addHandler(
-            HTTPConnection(responder, bodyByteCountMax: bodyByteCountMax, timeout: settings.timeout))
+            HTTPConnection(responder, bodyByteCountMax: bodyByteCountMax, timeout: settings.timeout, tls: settings.tls))
         }
       }
       .bind(host: settings.host, port: settings.port).get()

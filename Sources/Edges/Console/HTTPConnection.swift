@@ -1,5 +1,7 @@
+import AccessControl
 import NIOCore
 import NIOHTTP1
+import TLS
 
 /// Collects each request of a connection and writes its response. NIO's pipelining handler delivers one request at a time.
 final class HTTPConnection: ChannelDuplexHandler {
@@ -9,6 +11,7 @@ final class HTTPConnection: ChannelDuplexHandler {
   private let responder: ConsoleResponder
   private let bodyByteCountMax: Int
   private let timeout: TimeAmount
+  private let tls: TLSContext?
   private var head: HTTPRequestHead?
   private var body: ByteBuffer?
   private var timer: Scheduled<Void>?
@@ -19,7 +22,8 @@ final class HTTPConnection: ChannelDuplexHandler {
   /// - Parameters:
   ///   - bodyByteCountMax: a larger request body is read and discarded.
   ///   - timeout: how long a client may take to send a request, and to read a response.
-  init(_ responder: ConsoleResponder, bodyByteCountMax: Int, timeout: TimeAmount) {
+  init(_ responder: ConsoleResponder, bodyByteCountMax: Int, timeout: TimeAmount, tls: TLSContext?) {
+    self.tls = tls
     self.responder = responder
     self.bodyByteCountMax = bodyByteCountMax
     self.timeout = timeout
@@ -52,8 +56,10 @@ final class HTTPConnection: ChannelDuplexHandler {
     case .end:
       guard let head = self.head.take() else { return }
       self.timer?.cancel()
-      let request = HTTPRequest(head, body: self.body.take())
-      self.task = Task { [responder = self.responder, channel = context.channel] in
+      var request = HTTPRequest(head, body: self.body.take())
+      request.peer = HTTPPeer(
+        host: context.remoteAddress?.ipAddress ?? "", principal: (try? self.tls?.principal(of: context.channel)) ?? .anonymous)
+      self.task = Task { [request, responder = self.responder, channel = context.channel] in
         let response: HTTPResponse = await responder.respond(to: request)
         let isSent: Bool = (try? await HTTPConnection.send(response, to: head, on: channel)) != nil
         if !isSent || !head.isKeepAlive { channel.close(promise: nil) }

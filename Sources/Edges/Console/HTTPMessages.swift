@@ -1,5 +1,14 @@
+import AccessControl
 import NIOCore
 import NIOHTTP1
+
+/// The client of an HTTP connection.
+struct HTTPPeer: Sendable {
+  /// The IP address.
+  var host: String = ""
+  /// From the verified client certificate.
+  var principal: Principal = .anonymous
+}
 
 /// A complete HTTP request.
 struct HTTPRequest: Sendable {
@@ -9,6 +18,7 @@ struct HTTPRequest: Sendable {
   let path: String
   /// Nil if the body exceeded the size limit.
   let body: ByteBuffer?
+  var peer: HTTPPeer = HTTPPeer()
   private let query: Substring
 
   init(_ head: HTTPRequestHead, body: ByteBuffer?) {

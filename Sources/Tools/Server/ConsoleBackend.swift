@@ -7,13 +7,18 @@ import Observability
 ///
 /// The implementation shares code with the commands. The executable passes it in, so that editing a command does not recompile this target.
 package protocol ConsoleBackend: Sendable {
-  /// - Parameter bootstrap: returns the brokers to connect to; empty while none is registered.
-  init(_ bootstrap: @escaping @Sendable () -> [BrokerAddress])
+  /// - Parameters:
+  ///   - secure: sets the client's TLS and SASL.
+  ///   - bootstrap: returns the brokers to connect to; empty while none is registered.
+  init(secure: @escaping @Sendable (inout ClientConfiguration) -> Void, _ bootstrap: @escaping @Sendable () -> [BrokerAddress])
 
   func answer(_ question: ConsoleQuestion) async throws(ConsoleRefusal) -> JSONValue
 
   /// Returns a function that reports the lag of the groups that `coordinator` coordinates.
   func groupLagMetrics(coordinator: Int32) -> @Sendable () -> [MetricFamily]
+
+  /// Drops the connections and caches once running requests have ended. The next request creates them again.
+  func releaseResources()
 
   func close() async
 }

@@ -1,10 +1,8 @@
 import Broker
 import BuildInfo
 import Console
-import Controller
 import Dispatch
 import JSON
-import KafkaClient
 import Logging
 import Metadata
 import Model
@@ -18,30 +16,39 @@ import Synchronization
 /// What a node answers over HTTP: metrics, health, and the console's pages.
 struct NodeConsole {
   private let server: ConsoleServer
-  private let answers: any ConsoleBackend
+  private let backends: [any ConsoleBackend]
 
   /// Nil if it is off, or if nobody asked for it and the port is somebody else's. Blocks.
   ///
   /// - Parameter listeners: where clients reach this node.
   static func open(
     _ config: BrokerConfig, _ broker: Node.NodeBroker, _ metrics: NodeMetrics, _ flight: NodeFlight, listeners: [Listener], log: Logger,
-    backend: any ConsoleBackend.Type
+    backend: any ConsoleBackend.Type, security: NodeSecurity
   ) throws(StartError) -> NodeConsole? {
     guard let address = config.console.address else { return nil }
-    let answers = backend.init { Self.brokers(broker, listeners) }
+    let clients = ConsoleClients(config, broker, listeners: listeners, backend: backend, security: security)
+    let answers = clients.client(nil)
     let answer: ConsoleSource.Answer = { (question) throws(ConsoleRefusal) in try await answers.answer(question) }
-    let lag = answers.groupLagMetrics(coordinator: config.nodeID.rawValue)
+    let lag = clients.node.groupLagMetrics(coordinator: config.nodeID.rawValue)
     let source = ConsoleSource(
       metrics: { detail in (PrometheusText.contentType, PrometheusText.render(await metrics.families(by: detail) + lag())) },
       health: { Self.health(of: broker) },
       flight: { flight.text(because: "requested over HTTP") }, answer: config.console.hasPages ? answer : nil)
-    let settings = ConsoleServer.Settings(
+    var settings = ConsoleServer.Settings(
       host: address.host, port: address.port, allowsWrites: config.console.allowsWrites, hosts: config.console.hosts,
       about: [("version", .string(BuildInfo.version)), ("node", .integer(Int64(config.nodeID.rawValue)))])
+    (settings.tls, settings.metricsToken) = (security.httpTLS, config.console.metricsToken)
+    let control = ConsoleAccessControl(broker, clients: clients, anonymous: answers, security: security, log: log)
+    settings.authentication = control.authentication
+    let receivesSecrets = config.console.hasPages && config.console.access.mode == .sasl || settings.metricsToken != nil
+    if receivesSecrets, settings.tls == nil, !["127.0.0.1", "::1", "localhost"].contains(address.host) {
+      log.warning("http.listener receives credentials without encryption; set http.ssl.enable=true")
+    }
     do {
-      let server = try Blocking.wait { try await ConsoleServer(settings, source, log: log) }
-      log.info("console", metadata: ["url": "http://\(address.host.contains(":") ? "[\(address.host)]" : address.host):\(server.port)/"])
-      return NodeConsole(server: server, answers: answers)
+      let server = try Blocking.wait { [settings] in try await ConsoleServer(settings, source, log: log) }
+      let host = address.host.contains(":") ? "[\(address.host)]" : address.host
+      log.info("console", metadata: ["url": "\(settings.tls == nil ? "http" : "https")://\(host):\(server.port)/"])
+      return NodeConsole(server: server, backends: [answers, clients.node])
     } catch {
       if config.console.isRequired { throw Self.refusal(address, error) }
       log.warning("console and metrics disabled: \(Self.reason(address, error)); set http.listener to another address")
@@ -73,7 +80,7 @@ struct NodeConsole {
   func stop() {
     Blocking.wait {
       await self.server.stop()
-      await self.answers.close()
+      for backend in self.backends { await backend.close() }
     }
   }
 
@@ -99,19 +106,6 @@ struct NodeConsole {
     case .fenced: "has lost the controller, and others may lead: waits for its next heartbeat to be answered"
     case .shuttingDown: "shuts down"
     }
-  }
-
-  /// This node itself, if it is a broker, and those that the metadata knows.
-  private static func brokers(_ broker: Node.NodeBroker, _ listeners: [Listener]) -> [BrokerAddress] {
-    [broker.config.interBrokerListenerName, broker.config.interBrokerFallbackName].compactMap { $0 }.flatMap {
-      Self.brokers(broker, listeners, on: $0)
-    }
-  }
-
-  private static func brokers(_ broker: Node.NodeBroker, _ listeners: [Listener], on name: String) -> [BrokerAddress] {
-    let others = broker.controller.image.brokers.filter { !$0.isFenced }.compactMap { $0.endpoint(name) }
-    return (listeners.filter { $0.name == name }.map { BrokerAddress(host: $0.host, port: Int($0.port)) }
-      + others.map { BrokerAddress(host: $0.host, port: Int($0.port)) })
   }
 }
 

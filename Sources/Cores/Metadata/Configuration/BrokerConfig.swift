@@ -101,7 +101,7 @@ public struct BrokerConfig: Sendable, Hashable {
     self.cluster = try ClusterConfig(reader, nodeID: self.nodeID, listeners: listeners)
     self.networkThreads = reader.isSet("num.network.threads") ? try reader.int("num.network.threads") : nil
     self.security = try SecurityConfig(reader, listeners: listeners, cluster: self.cluster)
-    self.console = try ConsoleConfig(reader)
+    self.console = try ConsoleConfig(reader, security: self.security, listeners: listeners)
     self.requestBytesMax = try reader.int("socket.request.max.bytes")
     self.receiveBufferBytes = reader.isSet("socket.receive.buffer.bytes") ? try reader.limit("socket.receive.buffer.bytes") : nil
     self.sendBufferBytes = reader.isSet("socket.send.buffer.bytes") ? try reader.limit("socket.send.buffer.bytes") : nil

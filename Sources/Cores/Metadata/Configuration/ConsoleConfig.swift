@@ -1,3 +1,4 @@
+import AccessControl
 import Model
 
 /// Where a node answers HTTP, and what it shows there.
@@ -12,8 +13,14 @@ public struct ConsoleConfig: Hashable, Sendable {
   public var allowsWrites: Bool
   /// Names with a dot by which the console may be opened.
   public var hosts: [String]
+  public var access: ConsoleAccess
+  public var sessionTimeout: Duration
+  public var metricsToken: Secret?
 
-  init(_ reader: BrokerConfigReader) throws(ConfigError) {
+  init(_ reader: BrokerConfigReader, security: SecurityConfig, listeners: ListenerConfig) throws(ConfigError) {
+    self.access = try ConsoleAccess(reader, security: security, listeners: listeners)
+    self.sessionTimeout = try reader.duration("console.session.timeout.ms")
+    self.metricsToken = reader.text("http.metrics.token").map { Secret($0) }
     self.isRequired = reader.isSet("http.listener")
     self.hasPages = try reader.boolean("console.enable")
     self.allowsWrites = try reader.boolean("console.writes.enable")

@@ -91,6 +91,7 @@ public struct StaticConfig: Sendable, Hashable {
       }
     } catch {
       problems.append(error.reason)
+      for entry in given.entries where !entry.setting.value.contains("${") { self.set(entry.key, entry.setting, &problems) }
     }
     if !problems.isEmpty { throw StaticConfigError(problems: problems) }
     self.notes = self.settings.keys.sorted().compactMap { name in
@@ -116,7 +117,8 @@ public struct StaticConfig: Sendable, Hashable {
       // An empty value is how a properties file says "not set".
       if !(value.isEmpty && definition.type != .list) { try definition.validate(value) }
       if name == "authorizer.class.name" { try JavaClasses.checkAuthorizer(value) }
-      if name == "http.metrics.token", setting.unresolved != nil, trimmed(value).isEmpty { throw .invalid(name, value, "it is empty") }
+      let protects = ["http.metrics.token", "authorizer.class.name", "listeners"].contains(name) || name.hasSuffix("ssl.client.auth")
+      if protects, setting.unresolved != nil, trimmed(value).isEmpty { throw .invalid(name, value, "the reference resolves to nothing") }
       if case .unsupported(let reason) = definition.status, !value.isEmpty, value != definition.defaultValue {
         problems.append("\(origin): \(name) is not supported: \(reason)")
         return

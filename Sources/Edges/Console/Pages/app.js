@@ -3,6 +3,7 @@
 import { choose, here, place } from './address.js';
 import { h, render } from './dom.js';
 import { Live } from './live.js';
+import { account, loginForm } from './login.js';
 import { moment, sentence } from './text.js';
 import events from './events.js';
 import group from './group.js';
@@ -39,6 +40,7 @@ const main = document.getElementById('main');
 const live = new Live(drawSoon);
 /** What the console says of itself, once it has answered. */
 let about = null;
+const aboutSource = { path: '/api/console', every: 60_000 };
 let isDue = false;
 
 function drawSoon() {
@@ -50,15 +52,27 @@ function drawSoon() {
   });
 }
 
+function drawLogin() {
+  live.follow({ about: aboutSource });
+  document.title = 'Log in · Apus';
+  document.getElementById('dialog').close();
+  render(header, h('div', { class: 'bar' }, h('span', { class: 'name' }, 'Apus')));
+  render(main, loginForm(about.login, draw));
+}
+
 function draw() {
+  const before = about?.login?.user;
+  about = live.documents.about ?? about;
+  // Another tab has logged in, so what this page holds may belong to a different user.
+  if (before !== undefined && about.login?.user && about.login.user !== before) return location.reload();
+  if (about?.login?.user === null) return drawLogin();
   const { parts: [section = '', ...parts], choices } = here();
   const page = pages[section]?.[parts.length] ?? nowhere;
   const sources = page.sources(parts, choices, live.documents);
   // Pages that show leaders must say when these are stale.
   const showsLeaders = page === topic || ['leaders', 'partitions'].includes(section);
   const status = showsLeaders && { status: { path: '/api/status', every: 2000 } };
-  live.follow({ about: { path: '/api/console', every: 60_000 }, ...status, ...sources });
-  about = live.documents.about ?? about;
+  live.follow({ about: aboutSource, ...status, ...sources });
 
   const title = page.title(parts, live.documents, live.lostSince || live.errors.status);
   document.title = `${title} · Apus`;
@@ -78,7 +92,8 @@ const bar = (section) => h('div', { class: 'bar' },
   h('nav', { 'aria-label': 'Pages' }, Object.keys(pages).map((name) => h('a', {
     href: name ? place(name) : place(), 'aria-current': name === section && 'page',
   }, sentence(name || 'overview')))),
-  h('span', { class: 'where' }, about && [about.node && `node ${about.node}, `, about.version]));
+  h('span', { class: 'where' }, about && [about.node && `node ${about.node}, `, about.version]),
+  about?.login && account(about.login));
 
 const connection = () => h('div', { role: 'alert' }, live.lostSince && h('p', { class: 'trouble' },
   h('strong', null, `No connection to ${about?.node ? `node ${about.node}` : 'the console'} since `, moment(live.lostSince), '. '),

@@ -2,6 +2,8 @@
 
 const SECOND = 1000;
 const PATIENCE = 15 * SECOND;
+/** Brokers log every denial, so a denied request is repeated rarely. */
+const DENIED_INTERVAL = 30 * SECOND;
 
 /** One answer as text. Throws an error that says what, why and what next; its `isLost` says that nothing answers at all. */
 async function ask(path, options = {}) {
@@ -20,7 +22,7 @@ async function ask(path, options = {}) {
   } catch {
     // Something between here and the node answered.
   }
-  throw new Error(message ?? `${path} returned ${response.status} ${response.statusText}`);
+  throw Object.assign(new Error(message ?? `${path} returned ${response.status} ${response.statusText}`), { status: response.status });
 }
 
 /** Has something changed. Only a console with `console.writes.enable` does so. */
@@ -100,13 +102,25 @@ export class Live {
         if (signal.aborted) return;
         if (error.isLost) this.lostSince ??= Date.now();
         else this.errors[loop.name] = error.message;
-        every = SECOND;
+        // The session has ended. `about` reports how to log in.
+        if (error.status === 401 && loop.name !== 'about') this.#restart(this.#loops.get('about'));
+        if (error.status === 403) this.#deny(loop);
+        every = error.status === 403 ? DENIED_INTERVAL : SECOND;
         loop.newest = null;
       }
       this.#changed();
       // Who has trouble answering is left alone for as long as the answer took.
       await pause(Math.max(every, Math.min(5 * SECOND, performance.now() - began)), signal);
     }
+  }
+
+  /** Drops what the user may no longer see. A source with `ifDenied` gets that value instead of an error. */
+  #deny(loop) {
+    loop.text = null;
+    delete this.documents[loop.name];
+    if (!('ifDenied' in loop)) return;
+    this.documents[loop.name] = loop.ifDenied;
+    delete this.errors[loop.name];
   }
 
   async #answer(loop, signal) {
@@ -119,11 +133,13 @@ export class Live {
 
   /** The newest event is a few bytes; the state of ten thousand partitions is megabytes. */
   async #hasNews(loop, signal) {
+    if (performance.now() < loop.deniedUntil) return true;
     let newest;
     try {
       newest = await ask('/api/events?limit=1', { signal: AbortSignal.any([signal, AbortSignal.timeout(PATIENCE)]) });
     } catch (error) {
       if (signal.aborted || error.isLost) throw error;
+      if (error.status === 403) loop.deniedUntil = performance.now() + DENIED_INTERVAL;
       return true;
     }
     loop.quiet = newest === loop.newest ? loop.quiet + 1 : 0;

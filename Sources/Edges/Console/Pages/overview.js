@@ -19,12 +19,15 @@ const concerned = [
   [/below min\.insync\.replicas/, 'short', null],
 ];
 
+/** Stands for the events if the user may not read the metadata log. */
+const DENIED = [];
+
 export default {
   title: (parts, { status }, isLost) => (status ? `The cluster ${isLost ? 'was' : 'is'} ${status.health}` : 'Overview'),
   sources: () => ({
     status: { path: '/api/status' },
     leaders: { path: '/api/leaders', news: true },
-    events: { path: `/api/events?limit=${LOOKED_AT}&only=elections`, news: true },
+    events: { path: `/api/events?limit=${LOOKED_AT}&only=elections`, news: true, ifDenied: DENIED },
   }),
   view({ status, leaders, events }, { choices }) {
     const last = stories(events).filter((story) => story.isElection).slice(0, 4);
@@ -39,7 +42,7 @@ export default {
           h('h2', { id: 'last' }, 'Last elections'),
           last.length > 0
             ? storyList(last, { choices, isCut: events.length === LOOKED_AT })
-            : h('p', { class: 'empty' }, 'No recent elections in the metadata log.'),
+            : h('p', { class: 'empty' }, events === DENIED ? 'Your ACLs do not allow this.' : 'No recent elections in the metadata log.'),
           h('p', null, h('a', { href: place('events') }, 'All events')))),
       h('section', { 'aria-labelledby': 'nodes' },
         h('h2', { id: 'nodes' }, 'Nodes'),

@@ -36,6 +36,9 @@ static const unsigned char leaders_js[] = {
 static const unsigned char live_js[] = {
 #embed "../../Console/Pages/live.js"
 };
+static const unsigned char login_js[] = {
+#embed "../../Console/Pages/login.js"
+};
 static const unsigned char map_js[] = {
 #embed "../../Console/Pages/map.js"
 };
@@ -80,7 +83,8 @@ static const unsigned char topics_js[] = {
 static const ApusPage pages[] = {
   PAGE("address.js", address_js), PAGE("app.js", app_js), PAGE("changes.js", changes_js), PAGE("dom.js", dom_js),
   PAGE("events.js", events_js), PAGE("group.js", group_js), PAGE("groups.js", groups_js), PAGE("icon.svg", icon_svg),
-  PAGE("index.html", index_html), PAGE("leaders.js", leaders_js), PAGE("live.js", live_js), PAGE("map.js", map_js),
+  PAGE("index.html", index_html), PAGE("leaders.js", leaders_js), PAGE("live.js", live_js), PAGE("login.js", login_js),
+  PAGE("map.js", map_js),
   PAGE("messages.js", messages_js), PAGE("overview.js", overview_js), PAGE("partition.js", partition_js),
   PAGE("partitions.js", partitions_js), PAGE("payload.js", payload_js), PAGE("replicas.js", replicas_js), PAGE("stories.js", stories_js),
   PAGE("style.css", style_css), PAGE("table.js", table_js), PAGE("text.js", text_js), PAGE("topic.js", topic_js),

@@ -26,6 +26,8 @@ package final class ConsoleAnswers: Sendable {
       return try await self.document(question)
     } catch let refusal as ConsoleRefusal {
       throw refusal
+    } catch let error as MetadataLogNotServed where error.isDenied {
+      throw ConsoleRefusal(403, error.description)
     } catch let error as KafkaError {
       throw ConsoleRefusal(Self.status(of: error), error.description)
     } catch {
@@ -34,6 +36,8 @@ package final class ConsoleAnswers: Sendable {
   }
 
   private static func status(of error: KafkaError) -> Int {
+    if error.isAuthorizationFailure { return 403 }
+    if error.isAuthenticationFailure { return 502 }
     switch error.code {
     case .unknownTopicOrPartition, .groupIdNotFound: return 404
     case .some: return error.isRetriable ? 503 : 409

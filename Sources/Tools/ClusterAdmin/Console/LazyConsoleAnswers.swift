@@ -8,12 +8,20 @@ import Synchronization
 package final class LazyConsoleAnswers: Sendable {
   /// Each may take some megabytes.
   private static let openMax = 16
-  private let openCount = Atomic(0)
+  /// Over all users.
+  private static let openCount = Atomic(0)
   private let answers = Mutex<ConsoleAnswers?>(nil)
   private let bootstrap: @Sendable () -> [BrokerAddress]
+  private let secure: @Sendable (inout ClientConfiguration) -> Void
 
-  /// - Parameter bootstrap: brokers to ask; empty while none is known.
-  package init(_ bootstrap: @escaping @Sendable () -> [BrokerAddress]) { self.bootstrap = bootstrap }
+  /// - Parameters:
+  ///   - secure: sets the client's TLS and SASL.
+  ///   - bootstrap: brokers to ask; empty while none is known.
+  package init(
+    secure: @escaping @Sendable (inout ClientConfiguration) -> Void = { _ in }, _ bootstrap: @escaping @Sendable () -> [BrokerAddress]
+  ) {
+    (self.secure, self.bootstrap) = (secure, bootstrap)
+  }
 
   private var current: ConsoleAnswers? {
     self.answers.withLock { answers in
@@ -23,6 +31,7 @@ package final class LazyConsoleAnswers: Sendable {
       var configuration = ClientConfiguration(bootstrap: brokers, clientID: "apus-console")
       (configuration.connectTimeout, configuration.requestTimeout) = (.seconds(2), .seconds(5))
       (configuration.operationTimeout, configuration.unreachableTimeout) = (.seconds(10), .seconds(2))
+      self.secure(&configuration)
       answers = ConsoleAnswers(configuration)
       return answers
     }
@@ -32,8 +41,8 @@ package final class LazyConsoleAnswers: Sendable {
   var admin: KafkaAdmin? { self.current?.admin }
 
   package func answer(_ question: ConsoleQuestion) async throws(ConsoleRefusal) -> JSONValue {
-    defer { self.openCount.subtract(1, ordering: .relaxed) }
-    guard self.openCount.add(1, ordering: .relaxed).newValue <= Self.openMax else {
+    defer { Self.openCount.subtract(1, ordering: .relaxed) }
+    guard Self.openCount.add(1, ordering: .relaxed).newValue <= Self.openMax else {
       throw ConsoleRefusal(503, "too many concurrent requests (limit \(Self.openMax)); retry later")
     }
     guard let answers = self.current else { throw ConsoleRefusal(503, "no broker has registered with the cluster yet") }
@@ -44,6 +53,8 @@ package final class LazyConsoleAnswers: Sendable {
     let lag = GroupLag(node: coordinator) { self.admin }
     return { lag.families }
   }
+
+  package func releaseResources() { self.answers.withLock { $0 = nil } }
 
   package func close() async { await self.answers.withLock { $0 }?.close() }
 }

@@ -41,6 +41,11 @@ public struct ListenerSecurity: Sendable, Hashable {
   public var lookup: @Sendable (String) -> String? { { self.value($0) } }
   public func lookup(for mechanism: SASLMechanism) -> @Sendable (String) -> String? { { self.value($0, mechanism: mechanism) } }
 
+  var clientAuth: String { self.securityProtocol.usesTLS ? trimmed(self.value("ssl.client.auth") ?? "none").lowercased() : "none" }
+
+  /// Whether every client must present a password, a token or a certificate.
+  public var authenticatesClients: Bool { self.securityProtocol.usesSASL || self.clientAuth == "required" }
+
   var prefix: String { "\(ListenerKey.prefix)\(self.name.lowercased())." }
 
   mutating func enableMechanisms() throws(ConfigError) {

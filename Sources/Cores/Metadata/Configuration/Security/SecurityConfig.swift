@@ -4,6 +4,8 @@ import AccessControl
 public struct SecurityConfig: Sendable, Hashable {
   /// Nil if every request is allowed.
   public var authorizer: AuthorizerConfig?
+  /// Also set without an authorizer.
+  public var superUsers: [Principal]
   public var quotas: QuotaConfig
   /// The bound listeners: the broker's, then the controller's.
   public var listeners: [ListenerSecurity] = []
@@ -49,6 +51,7 @@ public struct SecurityConfig: Sendable, Hashable {
     }
     self.http = try reader.boolean("http.ssl.enable") ? ListenerSecurity(http: settings) : nil
     self.authorizer = try AuthorizerConfig(reader, listeners: listeners)
+    self.superUsers = try reader.superUsers()
     self.quotas = try QuotaConfig(reader, listeners: self.listeners)
     self.initialUsers = try InitialScramUser.parse(settings)
     self.loginTimeout = try reader.duration("connection.authentication.timeout.ms")
@@ -62,27 +65,35 @@ public struct SecurityConfig: Sendable, Hashable {
 
 /// The settings of Kafka's StandardAuthorizer.
 public struct AuthorizerConfig: Sendable, Hashable {
-  public var superUsers: [Principal] = []
+  public var superUsers: [Principal]
   public var allowsEveryoneIfNoAclFound: Bool
   /// The listeners that serve requests before the ACLs are loaded, in upper case.
   public var earlyStartListeners: [String]
 
   init?(_ reader: BrokerConfigReader, listeners: ListenerConfig) throws(ConfigError) {
     guard reader.text("authorizer.class.name") != nil else { return nil }
-    for field in (reader.text("super.users") ?? "").split(separator: ";") {
-      let text = trimmed(field)
-      if text.isEmpty { continue }
-      guard let principal = Principal(parsing: text) else {
-        throw .invalid("super.users", text, "each principal must have the form User:name, with semicolons between principals")
-      }
-      self.superUsers.append(principal)
-    }
+    self.superUsers = try reader.superUsers()
     self.allowsEveryoneIfNoAclFound = try reader.boolean("allow.everyone.if.no.acl.found")
     self.earlyStartListeners = reader.text("early.start.listeners").map { configList($0.uppercased()) } ?? listeners.controllerNames
     let known = listeners.bound.map { $0.name } + listeners.controllerNames
     for name in self.earlyStartListeners where !known.contains(name) {
       throw .invalid("early.start.listeners", name, "there is no listener of that name in listeners or controller.listener.names")
     }
+  }
+}
+
+extension BrokerConfigReader {
+  fileprivate func superUsers() throws(ConfigError) -> [Principal] {
+    var principals: [Principal] = []
+    for field in (self.text("super.users") ?? "").split(separator: ";") {
+      let text = trimmed(field)
+      if text.isEmpty { continue }
+      guard let principal = Principal(parsing: text) else {
+        throw .invalid("super.users", text, "each principal must have the form User:name, with semicolons between principals")
+      }
+      principals.append(principal)
+    }
+    return principals
   }
 }
 

@@ -6,10 +6,10 @@ private let stockOnly: String = "Only Kafka's own classes are accepted. Apus has
 
 private let tlsConfigs: [ConfigDefinition] = [
   .broker("ssl.keystore.location", .string, nil, "The file with the node's private key and certificate chain: PEM, PKCS12 or JKS."),
-  .broker("ssl.certificate.location", .string, nil, "A PEM file with the certificate chain, instead of a keystore. Apus only."),
-  .broker("ssl.key.location", .string, nil, "A PEM file with the private key, instead of a keystore. Apus only."),
-  .broker("ssl.ca.location", .string, nil, "A PEM file with the trusted CA certificates, instead of a truststore. Apus only."),
-  .broker("ssl.protocol", .string, "TLSv1.3", "The highest TLS version to use."),
+  .broker("ssl.certificate.location", .string, nil, "A PEM file with the certificate chain, instead of a keystore."),
+  .broker("ssl.key.location", .string, nil, "A PEM file with the private key, instead of a keystore."),
+  .broker("ssl.ca.location", .string, nil, "A PEM file with the trusted CA certificates, instead of a truststore."),
+  .broker("ssl.protocol", .string, "TLSv1.3", "TLSv1.3, TLSv1.2 or TLS. The versions in use come from ssl.enabled.protocols."),
   .broker("ssl.keystore.type", .string, "JKS", "The format of the keystore. Apus detects PEM, PKCS12 and JKS by content."),
   .broker("ssl.keystore.password", .password, nil, "The password of a PKCS12 or JKS keystore."),
   .broker("ssl.key.password", .password, nil, "The password of the private key, if it differs from the keystore's."),
@@ -30,7 +30,7 @@ private let tlsConfigs: [ConfigDefinition] = [
   .broker("ssl.principal.mapping.rules", .string, "DEFAULT", "Rules that map the subject of a client certificate to a user name."),
   .broker(
     "ssl.reload.interval.ms", .int, "5000", .atLeast(0),
-    "How often keystore and truststore files are checked for changes. 0 disables reloading. Apus only."),
+    "How often keystore and truststore files are checked for changes. 0 disables reloading."),
 ]
 
 private let saslConfigs: [ConfigDefinition] = [
@@ -46,17 +46,17 @@ private let saslConfigs: [ConfigDefinition] = [
     "A JAAS file, used where sasl.jaas.config is not set. In Kafka this is a JVM system property."),
   .broker(
     "sasl.scram.initial.users", .password, nil,
-    "The first SCRAM users, each as SCRAM-SHA-512=[name=NAME,password=PASSWORD], separated by semicolons. Apus only."),
-  .broker("sasl.scram.initial.users.file", .string, nil, "A file with more entries for sasl.scram.initial.users, one per line. Apus only."),
+    "The first SCRAM users, each as SCRAM-SHA-512=[name=NAME,password=PASSWORD], separated by semicolons."),
+  .broker("sasl.scram.initial.users.file", .string, nil, "A file with more entries for sasl.scram.initial.users, one per line."),
   .broker("sasl.server.max.receive.size", .int, "524288", .atLeast(1), "The largest request accepted before login, in bytes."),
   .broker("connections.max.reauth.ms", .long, "0", "The time after which a SASL client must authenticate again. 0 sets no limit."),
   .broker("connection.failed.authentication.delay.ms", .int, "100", .atLeast(0), "The delay before a failed login is reported."),
   .broker(
     "connection.authentication.timeout.ms", .int, "10000", .atLeast(1),
-    "The time that a new connection has for its TLS handshake and SASL login. Apus only."),
+    "The time that a new connection has for its TLS handshake and SASL login."),
   .broker(
     "max.unauthenticated.connections", .int, "1024", .atLeast(1),
-    "The maximum number of connections per listener that have not finished authenticating. Apus only."),
+    "The maximum number of connections per listener that have not finished authenticating."),
 ]
 
 private let oauthConfigs: [ConfigDefinition] = [

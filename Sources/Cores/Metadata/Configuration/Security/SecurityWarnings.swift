@@ -15,6 +15,9 @@ struct SecurityWarnings {
     if authorizer?.superUsers.contains(where: { $0.name.contains(",User:") || $0.name.contains(", User:") }) == true {
       warnings.append("super.users has a comma before \"User:\" and is read as one principal; separate principals with semicolons")
     }
+    if authorizer == nil, self.settings["super.users"] != nil {
+      warnings.append("super.users is set, but authorizer.class.name is not: ACLs are not enforced")
+    }
     let allowsAnonymous = authorizer.map { $0.superUsers.contains(.anonymous) || $0.allowsEveryoneIfNoAclFound } ?? true
     guard allowsAnonymous, self.security.listenersInUse.contains(where: { $0.authenticatesClients }) else { return warnings }
     for listener in self.security.listeners where !listener.authenticatesClients {
@@ -28,7 +31,7 @@ struct SecurityWarnings {
     let prefixed = ListenerKey(name)
     let key = prefixed?.base.name ?? name
     if JavaClasses.isUnknown(value, for: key) { return "Apus cannot load Java classes" }
-    if ["super.users", "allow.everyone.if.no.acl.found", "early.start.listeners"].contains(key) {
+    if ["allow.everyone.if.no.acl.found", "early.start.listeners"].contains(key) {
       return self.security.authorizer == nil ? "authorizer.class.name is not set, so every request is allowed" : nil
     }
     if name == "security.inter.broker.protocol", value != self.security.interBroker.listener.securityProtocol.name {
@@ -60,13 +63,5 @@ struct SecurityWarnings {
       return "it is ignored on SASL_SSL listener \(listener.name), as in Kafka; set \(listener.prefix)\(key) for that listener"
     }
     return nil
-  }
-}
-
-extension ListenerSecurity {
-  /// Whether every client must present a password, a token or a certificate.
-  public var authenticatesClients: Bool {
-    self.securityProtocol.usesSASL
-      || self.securityProtocol == .ssl && trimmed(self.value("ssl.client.auth") ?? "").lowercased() == "required"
   }
 }

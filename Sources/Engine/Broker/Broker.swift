@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Controller
 import Environment
@@ -46,10 +47,13 @@ public final class Broker<Env: Environment>: RequestHandler {
   ///   - isFirst: a new directory begins a cluster of which this node is the only controller so far (`--standalone`).
   ///   - logLevels: what clients may see and change of the process's log.
   ///   - openFilesMax: how many files of logs and indexes each log directory keeps open.
+  ///   - securityAdmin: the first users, and the key derivation for new SCRAM credentials.
+  ///   - nodePrincipals: the principals that this node has on controller listeners.
   public static func open(
     environment: Env, staticConfig: StaticConfig, endpoints: [Listener]? = nil, controllerEndpoints: [Listener]? = nil,
     clusterID: String? = nil, isFirst: Bool = false, leadership: Leadership = .votes, events: any BrokerEvents,
-    logLevels: (any LogLevels)? = nil, openFilesMax: OpenFileLimit = OpenFileLimit()
+    logLevels: (any LogLevels)? = nil, openFilesMax: OpenFileLimit = OpenFileLimit(),
+    securityAdmin: SecurityAdminSetup = SecurityAdminSetup(), nodePrincipals: [Principal] = []
   ) throws(BrokerStartError) -> Broker {
     let config: BrokerConfig
     do { config = try BrokerConfig(BrokerConfigLayers(staticConfig: staticConfig)) } catch { throw .config(error) }
@@ -64,10 +68,12 @@ public final class Broker<Env: Environment>: RequestHandler {
       environment.submit(to: .partitions, $0)
     }
     let properties = directory.metaProperties
-    let setup = ControllerSetup(
+    var setup = ControllerSetup(
       config, staticConfig: staticConfig, directoryID: properties.directoryID, clusterID: properties.clusterID,
       endpoints: controllerEndpoints ?? cluster.advertisedControllerListeners, isFirst: isFirst,
       leadership: leadership)
+    setup.settings.initialUsers = securityAdmin.initialUsers
+    setup.settings.scramDecoyKey = securityAdmin.decoyKey
     let controller: ControllerDriver<Env>
     do throws(ControllerLoadError) {
       let report: RecoveryReport?
@@ -80,22 +86,27 @@ public final class Broker<Env: Environment>: RequestHandler {
     }
     let incarnationID = KafkaUUID.random(using: &generator)
     if cluster.isBroker { controller.accompany(config.nodeID, incarnationID) }
+    let authorization = NodeAuthorization(
+      config: config.security, nodePrincipals: nodePrincipals, metadata: metadata, denials: DenialLog(events: events) { environment.now() })
     let node = NodeContext(
       environment: environment, config: config, staticConfig: staticConfig, clusterID: properties.clusterID, incarnationID: incarnationID,
-      events: events)
+      events: events, authorization: authorization)
     return Broker(
       SharedServer(node: node, controller: controller, metadata: metadata, directories: directories, logLevels: logLevels),
       endpoints: endpoints ?? config.advertisedListeners, controllerEndpoints: controllerEndpoints ?? cluster.advertisedControllerListeners,
-      controllerListener: setup.raft.listener, seed: environment.entropy())
+      controllerListener: setup.raft.listener, keyDeriver: securityAdmin.keyDeriver, seed: environment.entropy())
   }
 
   private init(
-    _ shared: SharedServer<Env>, endpoints: [Listener], controllerEndpoints: [Listener], controllerListener: String, seed: UInt64
+    _ shared: SharedServer<Env>, endpoints: [Listener], controllerEndpoints: [Listener], controllerListener: String,
+    keyDeriver: (any ScramKeyDeriver)?, seed: UInt64
   ) {
     let (node, controller, roles) = (shared.node, shared.controller, shared.node.config.cluster)
     let controllerApis =
       roles.isController
-      ? ControllerApis(node: node, cache: shared.cache, controller: controller, metadata: shared.metadata, common: shared.apis) : nil
+      ? ControllerApis(
+        node: node, cache: shared.cache, controller: controller, metadata: shared.metadata, common: shared.apis, keyDeriver: keyDeriver)
+      : nil
     let channel = QuorumChannel(
       node: node.config.nodeID, environment: node.environment,
       address: { Self.address(of: $0, in: controller.quorum.machine, listener: controllerListener) },
@@ -122,7 +133,10 @@ public final class Broker<Env: Environment>: RequestHandler {
     let (began, cache, metadata) = (self.environment.now(), self.shared.cache, self.shared.metadata)
     self.node.beginLoading()
     metadata.listen(
-      observe: { self.metadataApplied($0) },
+      observe: { image in
+        self.node.quotas.apply(image, now: self.environment.now())
+        self.metadataApplied(image)
+      },
       leaderChanged: { leader in
         // Whoever leads no more may be dead, with the connections that its own heartbeats would have come by.
         if let former = self.channel.leaderChanged(leader) { self.controller.brokerConnectionLost(former) }
@@ -161,6 +175,8 @@ public final class Broker<Env: Environment>: RequestHandler {
   private func followMetadata(after offset: Offset, _ publish: @escaping MetadataSubscription.Apply) {
     self.node.beginServing()
     self.shared.metadata.attach(after: offset) { image, delta in
+      // First, so that a produce request that is handed over to a new leader is not charged twice.
+      self.node.quotas.apply(image, now: self.environment.now())
       publish(image, delta)
       self.metadataApplied(image)
     }
@@ -208,7 +224,18 @@ public final class Broker<Env: Environment>: RequestHandler {
     case .broker: self.brokerServer?.disconnected(client)
     case .controller: self.controllerServer?.disconnected(client)
     }
+    self.node.quotas.disconnected(client.connectionID)
     for fetch in self.shared.apis.connectionWaits.take(connectionID: client.connectionID) { fetch.abandon() }
+  }
+
+  // MARK: - Authentication
+
+  /// The committed metadata, or nil until the metadata log is loaded.
+  public var securityImage: MetadataImage? { self.shared.metadata.image }
+  public var isMetadataLoaded: Bool { self.securityImage != nil }
+
+  public func scramCredential(user: String, mechanism: ScramMechanism) -> ScramCredential? {
+    self.securityImage?.scramCredentials[user, mechanism]
   }
 
   // MARK: - Monitoring

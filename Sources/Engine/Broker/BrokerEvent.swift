@@ -94,6 +94,7 @@ public enum BrokerEvent: Sendable {
   /// Another node, or what takes itself for one, was refused: once in a while for each error. `isOrdinary`: that happens whenever leaders
   /// and incarnations change.
   case controlRequestRefused(client: ClientContext, node: NodeID, api: String, error: ErrorCode, isOrdinary: Bool)
+  case accessDenied(AccessDenial)
   /// A setting of this broker has no effect in this cluster, or cannot be met.
   case configWarning(String)
   /// Of this node as a controller.

@@ -59,6 +59,10 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case answersCoordinatedEarly
   /// A new coordinator does not read what those before it have written.
   case startsCoordinatorsEmpty
+  /// The controller authorizes a forwarded request as the broker that forwarded it.
+  case authorizesEnvelopeAsBroker
+  /// Incremental fetches are not authorized, so a fetch session outlives a revoked permission.
+  case trustsFetchSession
 }
 
 extension Environment {

@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 import OrderedCollections
@@ -53,6 +54,10 @@ struct ConsumerGroup: Sendable {
     case .failure(let error): return .failure(error)
     }
     let before = self.members[id]!.current.assigned
+    if self.members[id]!.subject != request.subject {
+      self.members[id]!.subject = request.subject
+      if self.members[id]!.subscription.pattern != nil { self.topicsEdition = nil }
+    }
     if self.subscribe(id, request, classic, &desk) || self.topicsEdition != desk.topics.edition { self.refresh(&desk) }
     if self.epoch > self.assignmentEpoch { self.assign(&desk) }
     self.reconcile(id, request.owned, &desk)
@@ -191,17 +196,40 @@ struct ConsumerGroup: Sendable {
     if self.topicsEdition == desk.topics.edition { return false }
     let before = self.readTopics
     self.look(at: desk.topics)
-    if self.readTopics == before { return false }
+    if self.readTopics == before, !self.isAssignmentStale { return false }
     (self.readTopics, self.topicsEdition) = (before, nil)
     return true
   }
 
   private mutating func look(at topics: any GroupTopics) {
     let patterns: [String] = Set(self.members.values.compactMap(\.subscription.pattern)).sorted()
-    let subscribed = Set(self.members.values.flatMap(\.subscription.topics)).union(patterns.flatMap { Self.names(of: $0, topics) })
+    let matches = patterns.flatMap { topics.hasAuthorizer ? self.authorizeMatches(of: $0, topics) : Self.names(of: $0, topics) }
+    let subscribed = Set(self.members.values.flatMap(\.subscription.topics)).union(matches)
     self.readTopics = [:]
     for name in subscribed.sorted() { self.readTopics[name] = topics[name] }
     self.topicsEdition = topics.edition
+  }
+
+  /// Limits the pattern of each member to the topics that it may describe, and returns the topics that remain for any member.
+  private mutating func authorizeMatches(of pattern: String, _ topics: any GroupTopics) -> [String] {
+    let matches = Self.names(of: pattern, topics)
+    let ids = self.members.keys.filter { self.members[$0]!.subscription.pattern == pattern }
+    var visible: OrderedDictionary<AclSubject?, [String]> = [:]
+    for id in ids {
+      let member = self.members[id]!
+      if visible[member.subject] == nil {
+        if let subject = member.subject {
+          visible[subject] = matches.filter { topics.isVisible($0, to: subject) }
+        } else {
+          // Assuming the assigned topics avoids a rebalance. The member receives nothing before its heartbeat names its subject.
+          let assigned = Set(self.members.values.flatMap(\.target).map(\.topicID))
+          visible[member.subject] = matches.filter { topics[$0].map { assigned.contains($0.id) } ?? false }
+        }
+      }
+      if let before = member.visibleMatches, before != visible[member.subject] { self.isAssignmentStale = true }
+      self.members[id]!.visibleMatches = visible[member.subject]
+    }
+    return Array(visible.values.joined())
   }
 
   private static func names(of pattern: String, _ topics: any GroupTopics) -> [String] {
@@ -215,7 +243,9 @@ struct ConsumerGroup: Sendable {
     var readByPattern: [String: Set<KafkaUUID>] = [:]
     let members = self.members.map { id, member in
       var reads = Set(member.subscription.topics.compactMap { self.readTopics[$0]?.id })
-      if let pattern = member.subscription.pattern {
+      if member.subscription.pattern != nil, desk.topics.hasAuthorizer {
+        reads.formUnion((member.visibleMatches ?? []).compactMap { self.readTopics[$0]?.id })
+      } else if let pattern = member.subscription.pattern {
         if readByPattern[pattern] == nil {
           readByPattern[pattern] = Set(Self.names(of: pattern, desk.topics).compactMap { self.readTopics[$0]?.id })
         }

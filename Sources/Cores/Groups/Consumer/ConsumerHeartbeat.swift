@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 
@@ -17,6 +18,8 @@ public struct ConsumerHeartbeat: Sendable {
   public var owned: Set<TopicIDPartition>?
   /// Members make up their ids; before version 1 the coordinator did if they had none (KIP-1082).
   public var namesItself: Bool
+  /// Who sent the heartbeat. Nil without an authorizer.
+  public var subject: AclSubject?
 
   public init(
     id: GroupMemberID, rack: String? = nil, clientID: String, clientHost: String, rebalanceTimeout: Duration? = nil,

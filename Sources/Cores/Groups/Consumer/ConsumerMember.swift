@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 
@@ -63,6 +64,10 @@ struct ConsumerMember: Sendable {
   var session: GroupSession
   /// By then it has to have given up what others are to have.
   var revocationTimer: TimerWheel<GroupTimer>.Handle?
+  /// The sender of its last heartbeat. It is not stored, so it is nil after a coordinator change.
+  var subject: AclSubject?
+  /// The topics that match its pattern and that it may describe. Used only with an authorizer.
+  var visibleMatches: [String]?
 }
 
 extension ConsumerAssignmentRecord {

@@ -1,3 +1,4 @@
+import AccessControl
 import Model
 
 /// A topic as groups need to know it.
@@ -16,10 +17,15 @@ public protocol GroupTopics: Sendable {
   var edition: Int64 { get }
   /// How long a member may be silent in a group whose coordinator assigns; nil: as long as in any.
   func sessionTimeout(ofGroup name: String) -> Duration?
+  var hasAuthorizer: Bool { get }
+  /// Whether a pattern subscription of `subject` may include the topic. A change needs a new `edition`.
+  func isVisible(_ name: String, to subject: AclSubject) -> Bool
 }
 
 extension GroupTopics {
   public func sessionTimeout(ofGroup name: String) -> Duration? { nil }
+  public var hasAuthorizer: Bool { false }
+  public func isVisible(_ name: String, to subject: AclSubject) -> Bool { true }
 }
 
 /// Before anything is known.

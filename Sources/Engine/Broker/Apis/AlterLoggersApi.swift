@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Metadata
 import Model
@@ -36,6 +37,7 @@ final class AlterLoggersApi<Env: Environment>: Sendable {
       var outcome = IncrementalAlterConfigsResponse.AlterConfigsResourceResponse(
         errorCode: .none, errorMessage: nil, resourceType: asked.resourceType, resourceName: asked.resourceName)
       do throws(ApiError) {
+        try context.authorizeConfigs(.alterConfigs, resourceType: asked.resourceType, name: asked.resourceName)
         try self.loggers.alterLogLevels(asked, validateOnly: request.validateOnly, clientID: context.clientID)
       } catch {
         (outcome.errorCode, outcome.errorMessage) = (error.code, error.message)

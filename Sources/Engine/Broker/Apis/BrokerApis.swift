@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Metadata
 import NIOCore
@@ -85,7 +86,12 @@ final class BrokerApis<Env: Environment>: Sendable {
     self.common.router.route(frame, from: client, reply: reply) { route, context, body throws(WireError) in
       // Who asks for the versions learns that the process lives; anything else would be told of a cluster that is not known yet.
       if self.node.isLoading, route.key != .apiVersions { return context.close(reason: "the broker is starting") }
+      if self.node.quotas.isEnabled { return try self.dispatchWithQuotas(route, context, body: body, frame: frame, node: self.node) }
       try route.dispatch(to: self, context, body: body, frame: frame)
     }
+  }
+
+  func handleDelegationToken(_ context: RequestContext<Env>, _ request: some ApiRequest) {
+    DelegationTokenApis<Env>.handle(context, request, isAuthenticated: context.client.principal != .anonymous)
   }
 }

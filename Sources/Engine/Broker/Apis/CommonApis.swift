@@ -10,6 +10,7 @@ final class CommonApis<Env: Environment>: Sendable {
   let apiVersions: ApiVersionsApi<Env>
   let loggers: LoggerConfigs<Env>
   let configs: DescribeConfigsApi<Env>
+  let securityDescribe: SecurityDescribeApis<Env>
   let metadataLog: MetadataLogApis<Env>
 
   init(node: NodeContext<Env>, cache: MetadataCache<Env>, quorum: RaftDriver<Env>, logLevels: (any LogLevels)?) {
@@ -18,6 +19,7 @@ final class CommonApis<Env: Environment>: Sendable {
     self.router = RequestRouter(node: node, routes: self.routes, rejector: self.rejector, apiVersions: self.apiVersions)
     self.loggers = LoggerConfigs(node: node, logLevels: logLevels)
     self.configs = DescribeConfigsApi(node: node, cache: cache, loggers: self.loggers)
+    self.securityDescribe = SecurityDescribeApis(cache: cache, hasAuthorizer: node.authorization.authorizer != nil)
     self.metadataLog = MetadataLogApis(node: node, quorum: quorum, connectionWaits: self.connectionWaits)
   }
 }

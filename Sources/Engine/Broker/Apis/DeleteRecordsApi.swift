@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Metadata
 import Model
@@ -27,7 +28,9 @@ final class DeleteRecordsApi<Env: Environment>: Sendable {
     var response = DeleteRecordsResponse()
     var waits: [Place] = []
     for topic in request.topics {
+      let isAllowed = context.allows(.delete, .topic, topic.name)
       let partitions = topic.partitions.enumerated().map { index, asked -> DeleteRecordsResponse.DeleteRecordsPartitionResult in
+        guard isAllowed else { return .init(partitionIndex: asked.partitionIndex, lowWatermark: -1, errorCode: .topicAuthorizationFailed) }
         let found = catalog.partition(.name(topic.name), PartitionID(asked.partitionIndex))
         let outcome = found.flatMap { partition -> Result<Offset, ErrorCode.Refusal> in
           if TopicName.isInternal(topic.name) { return .failure(ErrorCode.Refusal(code: .invalidTopicException)) }

@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Controller
 import Environment
@@ -21,6 +22,9 @@ final class DescribeClusterApi<Env: Environment>: Sendable {
   }
 
   func handleDescribeCluster(_ context: RequestContext<Env>, _ request: DescribeClusterRequest) {
+    if context.client.role == .controller, context.access?.allowsCluster(.alter) == false {
+      return context.reject(request, .denied(.alter, .cluster))
+    }
     let wanted = EndpointType(rawValue: request.endpointType)
     let served: EndpointType = context.client.role == .controller ? .controller : .broker
     guard wanted == served else {
@@ -34,7 +38,7 @@ final class DescribeClusterApi<Env: Environment>: Sendable {
         DescribeClusterResponse(errorCode: error, errorMessage: message, endpointType: request.endpointType))
     }
     var response = DescribeClusterResponse(endpointType: served.rawValue)
-    if request.includeClusterAuthorizedOperations { response.clusterAuthorizedOperations = AuthorizedOperations.cluster }
+    if request.includeClusterAuthorizedOperations { response.clusterAuthorizedOperations = context.authorizedClusterOperations }
     switch served {
     case .broker: self.describeBrokers(request, context, &response)
     case .controller: self.describeControllers(context, &response)

@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Metadata
 import Model
@@ -24,7 +25,7 @@ final class DescribeConfigsApi<Env: Environment>: Sendable {
     for resource in request.resources where described.insert(resource).inserted {
       var result = DescribeConfigsResponse.DescribeConfigsResult(
         errorMessage: nil, resourceType: resource.resourceType, resourceName: resource.resourceName)
-      switch self.descriptions(of: resource, catalog.image, layers) {
+      switch self.descriptions(of: resource, context, catalog.image, layers) {
       case .success(let descriptions):
         result.configs =
           descriptions.filter { description in resource.configurationKeys.map { $0.isEmpty || $0.contains(description.name) } ?? true }
@@ -39,9 +40,11 @@ final class DescribeConfigsApi<Env: Environment>: Sendable {
   }
 
   private func descriptions(
-    of resource: DescribeConfigsRequest.DescribeConfigsResource, _ image: MetadataImage, _ layers: BrokerConfigLayers
+    of resource: DescribeConfigsRequest.DescribeConfigsResource, _ context: RequestContext<Env>, _ image: MetadataImage,
+    _ layers: BrokerConfigLayers
   ) -> Result<[ConfigDescription], ApiError> {
     let name = resource.resourceName
+    do { try context.authorizeConfigs(.describeConfigs, resourceType: resource.resourceType, name: name) } catch { return .failure(error) }
     switch ConfigResource.Kind(rawValue: resource.resourceType) {
     case .topic:
       if let problem = TopicName.problem(with: name) {

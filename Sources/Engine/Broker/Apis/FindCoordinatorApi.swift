@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Metadata
 import Model
@@ -42,13 +43,20 @@ final class FindCoordinatorApi<Env: Environment>: Sendable {
       let message = "Unknown key type \(request.keyType)."
       return self.answer(context, keys.map { .init(key: $0, nodeId: -1, port: -1, errorCode: .invalidRequest, errorMessage: message) })
     }
+    let type: AclResourceType = topic == .offsets ? .group : .transactionalID
+    let isAllowed = keys.map { context.allows(.describe, type, $0) }
+    @Sendable func failure(_ key: String, _ error: ApiError) -> FindCoordinatorResponse.Coordinator {
+      .init(key: key, nodeId: -1, port: -1, errorCode: error.code, errorMessage: error.message)
+    }
+    @Sendable func respond(_ find: (String) -> FindCoordinatorResponse.Coordinator) {
+      self.answer(context, zip(keys, isAllowed).map { $1 ? find($0) : failure($0, .denied(.describe, type)) })
+    }
+    // A client without permission must not cause the internal topic to be created.
+    if context.access != nil, !isAllowed.contains(true) { return respond { failure($0, .denied(.describe, type)) } }
     self.topicCreator.with(topic) { error in
-      if let error {
-        return self.answer(
-          context, keys.map { .init(key: $0, nodeId: -1, port: -1, errorCode: .coordinatorNotAvailable, errorMessage: error.message) })
-      }
+      if let error { return respond { failure($0, ApiError(.coordinatorNotAvailable, error.message)) } }
       let leaders = Set(keys.compactMap { self.cache.coordinator(of: $0, topic) }).subtracting([self.node.config.nodeID, .none])
-      self.doubts.whenCertain(of: leaders) { self.answer(context, keys.map { self.coordinator(of: $0, topic, context) }) }
+      self.doubts.whenCertain(of: leaders) { respond { self.coordinator(of: $0, topic, context) } }
     }
   }
 

@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Environment
 import Metadata
@@ -26,14 +27,14 @@ final class MetadataApis<Env: Environment>: Sendable {
       return context.close(reason: "Metadata v\(context.version) does not support topic IDs; they require v12 or later")
     }
     let names = topics.compactMap { $0.name }
-    let missing = asksForAll ? [] : self.missingTopics(names)
+    let missing = asksForAll ? [] : self.missingTopics(names).filter { context.mayList(.topic, $0) }
     let mayCreate = request.allowAutoTopicCreation && self.node.config.autoCreateTopics && !topics.contains { $0.topicId != .zero }
     if missing.isEmpty || !mayCreate {
       return self.doubts.whenCertain(of: self.otherLeaders(namedBy: request, asksForAll: asksForAll)) {
         context.respond(self.metadataResponse(context, request, asksForAll: asksForAll))
       }
     }
-    self.topicCreator.createTopicsAutomatically(missing) { problems in
+    self.topicCreator.createTopicsAutomatically(missing, for: context) { problems in
       context.respond(self.metadataResponse(context, request, asksForAll: false, creationProblems: problems))
     }
   }
@@ -72,9 +73,10 @@ final class MetadataApis<Env: Environment>: Sendable {
     response.clusterId = catalog.image.clusterID
     // Which broker a client sends what only a controller does; any broker passes it on, so this one will do.
     response.controllerId = self.node.advertisedController(endpoints)
-    if request.includeClusterAuthorizedOperations { response.clusterAuthorizedOperations = AuthorizedOperations.cluster }
+    if request.includeClusterAuthorizedOperations { response.clusterAuthorizedOperations = context.authorizedClusterOperations }
     if asksForAll {
-      response.topics = catalog.image.topicsByName.map { self.describe($0, in: catalog, doubted, request, context) }
+      let visible = catalog.image.topicsByName.filter { context.mayList(.topic, $0.name) }
+      response.topics = visible.map { self.describe($0, in: catalog, doubted, request, context) }
       return response
     }
     // Each topic once, however often it was named (as in Kafka).
@@ -88,8 +90,16 @@ final class MetadataApis<Env: Environment>: Sendable {
           response.topics.append(.init(errorCode: .unknownTopicId, name: nil, topicId: id))
           continue
         }
+        guard context.allows(.describe, .topic, image.name) else {
+          response.topics.append(.init(errorCode: .topicAuthorizationFailed, name: nil, topicId: id))
+          continue
+        }
         response.topics.append(self.describe(image, in: catalog, doubted, request, context))
       case .name(let name):
+        guard context.allows(.describe, .topic, name) else {
+          response.topics.append(.init(errorCode: .topicAuthorizationFailed, name: name))
+          continue
+        }
         guard let image = catalog.image.topic(name) else {
           let code = creationProblems[name] ?? .missingTopic(name)
           response.topics.append(.init(errorCode: code, name: name, isInternal: TopicName.isInternal(name)))
@@ -108,7 +118,7 @@ final class MetadataApis<Env: Environment>: Sendable {
     described.name = topic.name
     described.topicId = topic.id
     described.isInternal = TopicName.isInternal(topic.name)
-    if request.includeTopicAuthorizedOperations { described.topicAuthorizedOperations = AuthorizedOperations.topic }
+    if request.includeTopicAuthorizedOperations { described.topicAuthorizedOperations = context.authorizedOperations(topic: topic.name) }
     described.partitions.reserveCapacity(topic.partitions.count)
     for (index, partition) in topic.partitions.enumerated() {
       let description = PartitionDescription(
@@ -135,6 +145,10 @@ final class MetadataApis<Env: Environment>: Sendable {
     var left = max(1, min(Int(request.responsePartitionLimit), self.node.config.describedPartitionsMax))
     var response = DescribeTopicPartitionsResponse()
     for name in names {
+      guard asksForAll ? context.mayList(.topic, name) : context.allows(.describe, .topic, name) else {
+        if !asksForAll { response.topics.append(.init(errorCode: .topicAuthorizationFailed, name: name)) }
+        continue
+      }
       let first = request.cursor.flatMap { $0.topicName == name ? Int($0.partitionIndex) : nil } ?? 0
       guard let topic = catalog.image.topic(name) else {
         // A topic that went away between two pages is no news to somebody who asked for all.
@@ -153,7 +167,7 @@ final class MetadataApis<Env: Environment>: Sendable {
       described.name = name
       described.topicId = topic.id
       described.isInternal = TopicName.isInternal(name)
-      described.topicAuthorizedOperations = AuthorizedOperations.topic
+      described.topicAuthorizedOperations = context.authorizedOperations(topic: name)
       for index in min(first, end)..<end {
         let description = PartitionDescription(topic.partitions[index], in: catalog, listener: context.client.listener)
         described.partitions.append(

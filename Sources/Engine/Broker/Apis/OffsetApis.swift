@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Model
 import Wire
@@ -73,17 +74,24 @@ final class OffsetApis<Env: Environment>: Sendable {
     }
     var response = ListOffsetsResponse()
     response.topics.reserveCapacity(request.topics.count)
+    // A follower asks where its leader's log starts and ends.
+    let isFollower = request.replicaId >= 0 && context.hasClusterPermission(.clusterAction)
+    let seesMetadataLog = request.topics.contains { $0.name == TopicName.clusterMetadata } && context.access?.allowsMetadataView != false
     for topic in request.topics {
+      let isMetadataLog = topic.name == TopicName.clusterMetadata
+      let isAllowed = isMetadataLog ? seesMetadataLog : isFollower || context.allows(.describe, .topic, topic.name)
       var answered = ListOffsetsResponse.ListOffsetsTopicResponse(name: topic.name)
       answered.partitions.reserveCapacity(topic.partitions.count)
       for asked in topic.partitions {
         let index = PartitionID(asked.partitionIndex)
         let outcome: Result<ListedOffset, ErrorCode.Refusal>
-        if repeated.contains(TopicPartition(topic.name, index)) {
+        if !isAllowed {
+          outcome = .failure(.init(code: .topicAuthorizationFailed))
+        } else if repeated.contains(TopicPartition(topic.name, index)) {
           outcome = .failure(.init(code: .invalidRequest))
         } else if let query = OffsetQuery(asked.timestamp, version: context.version) {
           outcome =
-            topic.name == TopicName.clusterMetadata && index.rawValue == 0
+            isMetadataLog && index.rawValue == 0
             ? self.metadataLog.committedOffset(of: query, LeaderEpoch(asked.currentLeaderEpoch))
             : catalog.partition(.name(topic.name), index).flatMap { partition in
               // -1 is a consumer, which sees up to the high watermark; any other id, -2 for a debugging tool, sees the log's end. Such a
@@ -118,7 +126,9 @@ final class OffsetApis<Env: Environment>: Sendable {
     let catalog = self.cache.catalog
     var response = OffsetForLeaderEpochResponse()
     for topic in request.topics {
+      let isAllowed = context.hasClusterPermission(.clusterAction) || context.allows(.describe, .topic, topic.topic)
       let partitions = topic.partitions.map { asked -> OffsetForLeaderEpochResponse.EpochEndOffset in
+        guard isAllowed else { return .init(errorCode: .topicAuthorizationFailed, partition: asked.partition) }
         let outcome = catalog.partition(.name(topic.topic), PartitionID(asked.partition)).flatMap {
           $0.endOffset(of: LeaderEpoch(asked.leaderEpoch), currentLeaderEpoch: LeaderEpoch(asked.currentLeaderEpoch))
         }

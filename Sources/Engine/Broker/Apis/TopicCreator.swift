@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Metadata
 import Model
@@ -37,22 +38,34 @@ final class TopicCreator<Env: Environment>: Sendable {
   }
 
   /// Creates topics that a client asked for by name, with the broker's defaults. `answer` gets the names that could not be created and why.
-  func createTopicsAutomatically(_ names: [String], answer: @escaping @Sendable ([String: ErrorCode]) -> Void) {
-    self.createTopics(names) { problems in
+  func createTopicsAutomatically(
+    _ names: [String], for context: RequestContext<Env>, answer: @escaping @Sendable ([String: ErrorCode]) -> Void
+  ) {
+    let allowed = context.hasClusterPermission(.create) ? names : names.filter { context.allows(.create, .topic, $0) }
+    // With an authorizer the request is forwarded as the client, and the controller charges the quota.
+    let admitted = context.access == nil ? self.node.quotas.admitAutomaticTopics(allowed, context, node: self.node) : allowed
+    var rejected: [String: ErrorCode] = [:]
+    for name in names { rejected[name] = .topicAuthorizationFailed }
+    for name in allowed { rejected[name] = .leaderNotAvailable }
+    for name in admitted { rejected[name] = nil }
+    if admitted.isEmpty { return answer(rejected) }
+    self.createTopics(admitted, as: context.access == nil ? nil : context) { [rejected] problems in
       // The client asks again where nobody has decided; the topic may be there by then.
-      answer(problems.mapValues { $0.code == .requestTimedOut ? .leaderNotAvailable : $0.code })
+      let codes = problems.mapValues { $0.code == .requestTimedOut || $0.code == .throttlingQuotaExceeded ? .leaderNotAvailable : $0.code }
+      answer(codes.merging(rejected) { $1 })
     }
   }
 
   /// Creates topics that this broker itself needs, or its client. `answer` gets the names of those that are not there after it, and why.
-  private func createTopics(_ names: [String], answer: @escaping @Sendable ([String: ApiError]) -> Void) {
+  private func createTopics(
+    _ names: [String], as client: RequestContext<Env>? = nil, answer: @escaping @Sendable ([String: ApiError]) -> Void
+  ) {
     let (defaults, image) = (
       TopicCreationDefaults(config: self.node.config, staticConfig: self.node.staticConfig), self.cache.catalog.image
     )
     let topics = names.map { defaults.automatic($0, in: image) }
-    self.controllerClient.askController(
-      CreateTopicsRequest(topics: topics, timeoutMs: Self.autoCreationTimeoutMs), timeout: .milliseconds(Int64(Self.autoCreationTimeoutMs)),
-      isUndecided: { $0.topics.contains { $0.errorCode == .notController } },
+    self.send(
+      CreateTopicsRequest(topics: topics, timeoutMs: Self.autoCreationTimeoutMs), as: client,
       answer: { result in
         var problems: [String: ApiError] = [:]
         switch result {
@@ -69,6 +82,21 @@ final class TopicCreator<Env: Environment>: Sendable {
         }
         answer(problems)
       })
+  }
+
+  /// The controller authorizes the request as `client`, or as this broker if that is nil.
+  private func send(
+    _ request: CreateTopicsRequest, as client: RequestContext<Env>?,
+    answer: @escaping @Sendable (Result<CreateTopicsResponse, ApiError>) -> Void
+  ) {
+    let timeout = Duration.milliseconds(Int64(request.timeoutMs))
+    guard var context = client else {
+      return self.controllerClient.askController(
+        request, timeout: timeout, isUndecided: { $0.topics.contains { $0.errorCode == .notController } }, answer: answer)
+    }
+    let version = CreateTopicsRequest.supportedVersions.upperBound
+    context.header = RequestHeader(.createTopics, version: version, correlationId: 0, clientId: context.clientID)
+    self.forwarding.forward(part: request, of: context, timeout: timeout, answer: answer)
   }
 
   private static var autoCreationTimeoutMs: Int32 { 10_000 }

@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Metadata
 import Model
@@ -20,10 +21,12 @@ final class AlterConfigsApis<Env: Environment>: Sendable {
     for (place, asked) in request.resources.enumerated() {
       do throws(ApiError) {
         if ConfigResource.Kind(rawValue: asked.resourceType) == .brokerLogger {
+          try context.authorizeConfigs(.clusterAction, resourceType: asked.resourceType, name: asked.resourceName)
           try self.loggers.alterLogLevels(asked, validateOnly: request.validateOnly, clientID: context.clientID)
           settled.append((place, nil))
           continue
         }
+        try context.authorizeConfigs(.alterConfigs, resourceType: asked.resourceType, name: asked.resourceName)
         let resource = try self.resource(asked.resourceType, asked.resourceName)
         var changes: [IncrementalAlterConfigs.Change] = []
         for config in asked.configs {
@@ -53,6 +56,7 @@ final class AlterConfigsApis<Env: Environment>: Sendable {
     var resources: [AlterConfigs.Resource] = []
     for (place, asked) in request.resources.enumerated() {
       do throws(ApiError) {
+        try context.authorizeConfigs(.alterConfigs, resourceType: asked.resourceType, name: asked.resourceName)
         let resource = try self.resource(asked.resourceType, asked.resourceName)
         resources.append(.init(resource, asked.configs.map { .init(name: $0.name, value: $0.value) }))
       } catch {

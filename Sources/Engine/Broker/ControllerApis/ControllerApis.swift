@@ -1,3 +1,4 @@
+import AccessControl
 import Controller
 import Environment
 import NIOCore
@@ -15,13 +16,14 @@ final class ControllerApis<Env: Environment>: Sendable {
   let topics: TopicApis<Env>
   let alterConfigs: AlterConfigsApis<Env>
   let features: UpdateFeaturesApi<Env>
+  let securityAlter: SecurityAlterApis<Env>
   let cluster: DescribeClusterApi<Env>
   private let envelopes: EnvelopeApi<Env>
   private let metadata: MetadataSubscription
 
   init(
     node: NodeContext<Env>, cache: MetadataCache<Env>, controller: ControllerDriver<Env>, metadata: MetadataSubscription,
-    common: CommonApis<Env>
+    common: CommonApis<Env>, keyDeriver: (any ScramKeyDeriver)?
   ) {
     (self.common, self.metadata) = (common, metadata)
     let (quorum, rejector) = (controller.quorum, common.rejector)
@@ -32,11 +34,13 @@ final class ControllerApis<Env: Environment>: Sendable {
     self.registrations = RegistrationApis(controller: controller, rejector: rejector, decisions: decisions)
     self.replicaState = ReplicaStateApis(rejector: rejector, decisions: decisions)
     self.partitionAdmin = PartitionAdminApis(controller: controller, decisions: decisions)
-    self.topics = TopicApis(decisions: decisions)
+    self.topics = TopicApis(controller: controller, decisions: decisions, mutations: MutationQuotas(node: node, controller: controller))
     self.alterConfigs = AlterConfigsApis(loggers: common.loggers, decisions: decisions)
     self.features = UpdateFeaturesApi(quorum: quorum, decisions: decisions)
+    self.securityAlter = SecurityAlterApis(
+      decisions: decisions, hasAuthorizer: node.authorization.authorizer != nil, keyDeriver: keyDeriver)
     self.cluster = DescribeClusterApi(node: node, cache: cache, controller: controller, fetchers: nil)
-    self.envelopes = EnvelopeApi(controller: controller, routes: common.routes)
+    self.envelopes = EnvelopeApi(node: node, controller: controller, routes: common.routes)
   }
 
   func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply<Env.Disk.File>) {
@@ -46,7 +50,15 @@ final class ControllerApis<Env: Environment>: Sendable {
   }
 
   func handleEnvelope(_ context: RequestContext<Env>, _ request: EnvelopeRequest) {
-    self.envelopes.handleEnvelope(context, request) { self.handle($0, from: context.client, reply: $1) }
+    self.envelopes.handleEnvelope(context, request) { self.handle($0, from: $1, reply: $2) }
+  }
+
+  func handleDescribeAcls(_ context: RequestContext<Env>, _ request: DescribeAclsRequest) {
+    self.metadata.afterChanges { self.common.securityDescribe.handleDescribeAcls(context, request) }
+  }
+
+  func handleDescribeUserScramCredentials(_ context: RequestContext<Env>, _ request: DescribeUserScramCredentialsRequest) {
+    self.metadata.afterChanges { self.common.securityDescribe.handleDescribeUserScramCredentials(context, request) }
   }
 
   func handleDescribeConfigs(_ context: RequestContext<Env>, _ request: DescribeConfigsRequest) {

@@ -1,3 +1,4 @@
+import AccessControl
 import Controller
 import Environment
 import Model
@@ -6,22 +7,26 @@ import Wire
 
 /// Envelope (KIP-590): unwraps a forwarded request, runs it through `dispatch` and wraps its response.
 final class EnvelopeApi<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
   private let controller: ControllerDriver<Env>
   private let routes: RouteTable<Env>
 
-  init(controller: ControllerDriver<Env>, routes: RouteTable<Env>) {
+  init(node: NodeContext<Env>, controller: ControllerDriver<Env>, routes: RouteTable<Env>) {
+    self.node = node
     self.controller = controller
     self.routes = routes
   }
 
-  /// A request that a broker passes on for its client.
-  func handleEnvelope(_ context: RequestContext<Env>, _ request: EnvelopeRequest, dispatch: (ByteBuffer, Reply<Env.Disk.File>) -> Void) {
-    guard request.requestPrincipal != nil else {
+  /// A request that a broker passes on for its client. It is authorized as that client, even if the broker is this node.
+  func handleEnvelope(
+    _ context: RequestContext<Env>, _ request: EnvelopeRequest, dispatch: (ByteBuffer, ClientContext, Reply<Env.Disk.File>) -> Void
+  ) {
+    guard let principal = request.requestPrincipal.flatMap({ Principal(envelopeData: $0) }) else {
       return context.respond(EnvelopeResponse(errorCode: .principalDeserializationFailure))
     }
     var reader = WireReader(request.requestData)
     reader.stringByteCountMax = WireReader.requestStringByteCountMax
-    guard let header = try? RequestHeader(from: &reader), let key = ApiKey(rawValue: header.apiKey) else {
+    guard let header = try? RequestHeader(from: &reader), let key = ApiKey(rawValue: header.apiKey), let host = request.clientHost else {
       return context.respond(EnvelopeResponse(errorCode: .invalidRequest))
     }
     // An envelope in an envelope, or what brokers serve themselves.
@@ -39,6 +44,8 @@ final class EnvelopeApi<Env: Environment>: Sendable {
       case .refused: context.respond(EnvelopeResponse(errorCode: .invalidRequest))
       }
     }
-    dispatch(request.requestData, Reply(sink: sink, slot: 0))
+    let keepsBroker = self.node.environment.makes(.authorizesEnvelopeAsBroker)
+    let client = keepsBroker ? context.client : context.client.forwarding(for: principal, host: host)
+    dispatch(request.requestData, client, Reply(sink: sink, slot: 0))
   }
 }

@@ -19,17 +19,22 @@ final class RaftApis<Env: Environment>: Sendable {
   }
 
   func handleFetch(_ context: RequestContext<Env>, _ request: FetchRequest) {
+    let replica = context.version >= 15 ? request.replicaState.replicaId : request.replicaId
+    // Replicas that look for the leader do not say who they are either, but to which cluster they belong.
+    if replica < 0, request.clusterId == nil, let fetch = MetadataFetch(request, bytesMax: self.node.config.fetchBytesMax) {
+      return self.metadataLog.handleMetadataFetch(context, request, fetch)
+    }
+    guard self.node.authorization.allowsMetadataReplication(context.client, api: .fetch) else {
+      return context.reject(request, ApiError(.clusterAuthorizationFailed))
+    }
     guard request.concernsMetadataLog else {
       // The only one there is here.
       return context.respond(FetchResponse(errorCode: .invalidRequest))
     }
-    let replica = context.version >= 15 ? request.replicaState.replicaId : request.replicaId
-    // Replicas that look for the leader do not say who they are either, but to which cluster they belong.
-    if replica < 0, request.clusterId == nil, let fetch = MetadataFetch(request, bytesMax: self.node.config.fetchBytesMax) {
-      return self.metadataLog.handleMetadataFetch(context, fetch)
-    }
     self.quorum.serve(request, version: context.version) { response in
       self.rejector.note(response.errorCode, response.responses.first?.partitions.first?.errorCode, replica, context)
+      var response = response
+      if self.usesOtherListener(context) { response.nodeEndpoints = [] }
       context.respond(response)
     }
   }
@@ -38,6 +43,8 @@ final class RaftApis<Env: Environment>: Sendable {
     let sender = request.topics.first?.partitions.first?.replicaId ?? -1
     self.quorum.serve(request) { response in
       self.rejector.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, sender, context)
+      var response = response
+      if self.usesOtherListener(context) { response.nodeEndpoints = [] }
       context.respond(response)
     }
   }
@@ -46,6 +53,8 @@ final class RaftApis<Env: Environment>: Sendable {
     let sender = request.topics.first?.partitions.first?.leaderId ?? -1
     self.quorum.serve(request) { response in
       self.rejector.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, sender, context)
+      var response = response
+      if self.usesOtherListener(context) { response.nodeEndpoints = [] }
       context.respond(response)
     }
   }
@@ -54,14 +63,21 @@ final class RaftApis<Env: Environment>: Sendable {
     let sender = request.topics.first?.partitions.first?.leaderId ?? -1
     self.quorum.serve(request) { response in
       self.rejector.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, sender, context)
+      var response = response
+      if self.usesOtherListener(context) { response.nodeEndpoints = [] }
       context.respond(response)
     }
   }
 
   func handleFetchSnapshot(_ context: RequestContext<Env>, _ request: FetchSnapshotRequest) {
     if request.replicaId < 0, request.clusterId == nil { return self.metadataLog.handleSnapshotFetch(context, request) }
+    guard self.node.authorization.allowsMetadataReplication(context.client, api: .fetchSnapshot) else {
+      return context.reject(request, ApiError(.clusterAuthorizationFailed))
+    }
     self.quorum.serve(request) { response in
       self.rejector.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, request.replicaId, context)
+      var response = response
+      if self.usesOtherListener(context) { response.nodeEndpoints = [] }
       context.respond(response)
     }
   }
@@ -71,5 +87,11 @@ final class RaftApis<Env: Environment>: Sendable {
       self.rejector.note($0.errorCode, request.voterId, context)
       context.respond($0)
     }
+  }
+
+  /// The leader's address in a response belongs to this node's first controller listener. A replica that uses another one, during a
+  /// migration, gets no address and takes it from its own voter set.
+  private func usesOtherListener(_ context: RequestContext<Env>) -> Bool {
+    self.node.config.cluster.controllerListenerNames.dropFirst().contains(context.client.listener)
   }
 }

@@ -1,3 +1,4 @@
+import Controller
 import Environment
 import Metadata
 import Model
@@ -5,13 +6,17 @@ import Wire
 
 /// CreateTopics, DeleteTopics, CreatePartitions: decided by the controller, answered when the decision is committed.
 final class TopicApis<Env: Environment>: Sendable {
+  private let controller: ControllerDriver<Env>
   private let decisions: ControllerDecisions<Env>
+  private let mutations: MutationQuotas<Env>
 
-  init(decisions: ControllerDecisions<Env>) {
-    self.decisions = decisions
+  init(controller: ControllerDriver<Env>, decisions: ControllerDecisions<Env>, mutations: MutationQuotas<Env>) {
+    (self.controller, self.decisions, self.mutations) = (controller, decisions, mutations)
   }
 
   func handleCreateTopics(_ context: RequestContext<Env>, _ request: CreateTopicsRequest) {
+    let (allowed, denied) = context.access?.split(request) ?? (request, [])
+    let (request, charge) = self.mutations.admit(allowed, context)
     let topics = request.topics.map { CreateTopics.Topic($0) }
     self.decisions.decideOnce(CreateTopics(topics, validateOnly: request.validateOnly), for: context, timeoutMs: request.timeoutMs) {
       result in
@@ -23,6 +28,9 @@ final class TopicApis<Env: Environment>: Sendable {
           .init(name: $0.name, errorCode: error.code, errorMessage: error.message, configs: [])
         }
       }
+      response = charge.settle(response)
+      context.access?.hideConfigs(in: &response)
+      response.topics += denied
       context.respond(response)
     }
   }
@@ -42,6 +50,8 @@ final class TopicApis<Env: Environment>: Sendable {
   }
 
   func handleDeleteTopics(_ context: RequestContext<Env>, _ request: DeleteTopicsRequest) {
+    let (allowed, denied) = context.access?.split(request, in: self.controller.image, requestID: context.requestID) ?? (request, [])
+    let (request, charge) = self.mutations.admit(allowed, context)
     let topics =
       context.version >= 6
       ? request.topics.map { DeleteTopics.Topic(name: $0.name, id: $0.topicId) }
@@ -58,11 +68,15 @@ final class TopicApis<Env: Environment>: Sendable {
         let code: ErrorCode = error.code == .topicDeletionDisabled && context.version < 3 ? .invalidRequest : error.code
         response.responses = topics.map { .init(name: $0.name, topicId: $0.id, errorCode: code, errorMessage: error.message) }
       }
+      response = charge.settle(response)
+      response.responses += denied
       context.respond(response)
     }
   }
 
   func handleCreatePartitions(_ context: RequestContext<Env>, _ request: CreatePartitionsRequest) {
+    let (allowed, denied) = context.access?.split(request) ?? (request, [])
+    let (request, charge) = self.mutations.admit(allowed, context)
     let topics = request.topics.map { topic in
       CreatePartitions.Topic(
         topic.name, count: topic.count, assignments: topic.assignments.map { $0.map { $0.brokerIds.map { NodeID($0) } } })
@@ -76,6 +90,8 @@ final class TopicApis<Env: Environment>: Sendable {
       case .failure(let error):
         response.results = topics.map { .init(name: $0.name, errorCode: error.code, errorMessage: error.message) }
       }
+      response = charge.settle(response)
+      response.results += denied
       context.respond(response)
     }
   }

@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Groups
 import Metadata
@@ -26,7 +27,7 @@ final class GroupCoordinators<Env: Environment>: Sendable {
 
   /// Topics were made or deleted, or have more partitions; or something else was set for a group.
   func topicsChanged(_ image: MetadataImage) {
-    self.topics.withLock { $0 = ImageTopics(image, edition: $0.edition + 1) }
+    self.topics.withLock { $0 = ImageTopics(image, edition: $0.edition + 1, authorizer: self.node.authorization.authorizer) }
     let topics = self.currentTopics
     for coordinator in self.coordinators.all { coordinator.topicsChanged(topics) }
   }
@@ -48,6 +49,15 @@ final class GroupCoordinators<Env: Environment>: Sendable {
     coordinator.handle(request, as: writer, reply)
   }
 
+  /// Replies with `GROUP_AUTHORIZATION_FAILED` unless the client may perform `operation` on the group.
+  func askGroup(
+    _ group: String, _ request: GroupRequest, requiring operation: AclOperation, _ context: RequestContext<Env>,
+    _ reply: @escaping GroupReply
+  ) {
+    guard context.allows(operation, .group, group) else { return reply(request.refusal(.groupAuthorizationFailed)) }
+    self.askGroup(group, request, reply)
+  }
+
   /// Fails the waiting requests of partitions that this broker no longer leads.
   func leadersChanged() { self.coordinators.leadersChanged() }
 
@@ -65,7 +75,15 @@ final class GroupCoordinators<Env: Environment>: Sendable {
 private struct ImageTopics: GroupTopics {
   private let image: MetadataImage
   let edition: Int64
-  init(_ image: MetadataImage, edition: Int64) { (self.image, self.edition) = (image, edition) }
+  private let authorizer: Authorizer?
+  init(_ image: MetadataImage, edition: Int64, authorizer: Authorizer? = nil) {
+    (self.image, self.edition, self.authorizer) = (image, edition, authorizer)
+  }
+
+  var hasAuthorizer: Bool { self.authorizer != nil }
+  func isVisible(_ name: String, to subject: AclSubject) -> Bool {
+    self.authorizer?.authorize(subject, .describe, .topic, name, in: self.image.acls).isAllowed ?? true
+  }
 
   subscript(_ name: String) -> GroupTopic? {
     self.image.topic(name).map { GroupTopic(id: $0.id, partitionCount: Int32($0.partitions.count)) }

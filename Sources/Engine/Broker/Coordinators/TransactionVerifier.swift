@@ -71,6 +71,8 @@ final class TransactionVerifier<Env: Environment>: Sendable {
     ])
     peer.call(request, timeout: Self.verificationTimeout) { result in
       guard case .success(let response) = result else { return answer(.networkException, []) }
+      // The missing permission is this broker's, not the producer's.
+      if response.errorCode == .clusterAuthorizationFailed { return answer(.invalidTxnState, []) }
       if response.errorCode != .none { return answer(response.errorCode, []) }
       let codes = response.resultsByTransaction.flatMap { $0.topicResults.flatMap { $0.resultsByPartition.map { $0.partitionErrorCode } } }
       guard codes.count == partitions.count else { return answer(.networkException, []) }

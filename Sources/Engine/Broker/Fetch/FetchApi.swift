@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Metadata
 import Model
@@ -31,7 +32,7 @@ final class FetchApi<Env: Environment>: Sendable {
       return self.followerFetch.handleFollowerFetch(context, request, from: replica)
     }
     if let fetch = MetadataFetch(request, bytesMax: self.node.config.fetchBytesMax) {
-      return self.metadataLog.handleMetadataFetch(context, fetch)
+      return self.metadataLog.handleMetadataFetch(context, request, fetch)
     }
     let usesTopicIDs = context.version >= 13
     let plan = self.fetchSessions.plan(
@@ -40,12 +41,15 @@ final class FetchApi<Env: Environment>: Sendable {
     if case .refuse(let code) = plan {
       return context.respond(FetchResponse(errorCode: code))
     }
-    let maxBytes = max(0, min(Int(request.maxBytes), self.node.config.fetchBytesMax))
+    guard let quotaBytes = self.node.quotas.fetchByteCountMax(context, now: self.node.environment.now()) else {
+      return context.respond(FetchResponse(throttling: plan))
+    }
+    let maxBytes = max(0, min(Int(request.maxBytes), self.node.config.fetchBytesMax, quotaBytes))
     var limits = FetchLimits(
       minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes,
       maxWait: self.node.isShuttingDown ? .zero : .milliseconds(Int64(request.maxWaitMs)),
       consumer: self.consumer(request, context), memoryByteCountMax: context.recordMemoryAllowance)
-    let targets = self.targets(of: plan.interests)
+    let targets = context.access == nil ? self.targets(of: plan.interests) : self.authorizedTargets(of: plan, context)
     let reads = FetchReads(targets, limits: limits)
     if limits.maxWait <= .zero || targets.isEmpty || reads.isEnough(limits) {
       return self.responder.answerFetch(context, plan: plan, targets: targets, reads: reads, limits: limits)
@@ -97,6 +101,19 @@ final class FetchApi<Env: Environment>: Sendable {
     request.forgottenTopicsData.flatMap { topic in
       let reference: TopicReference = usesTopicIDs ? .id(topic.topicId) : .name(topic.topic)
       return topic.partitions.map { FetchPartitionKey(topic: reference, partition: PartitionID($0)) }
+    }
+  }
+
+  /// Covers the partitions that the fetch session remembers, so a revoked permission applies to the next fetch.
+  private func authorizedTargets(of plan: FetchPlan, _ context: RequestContext<Env>) -> [FetchTarget<Env>] {
+    if context.isFromBroker(for: "repair") { return self.targets(of: plan.interests) }
+    if self.node.environment.makes(.trustsFetchSession), case .incremental = plan { return self.targets(of: plan.interests) }
+    let catalog = self.cache.catalog
+    var (topic, isAllowed): (TopicReference?, Bool) = (nil, false)
+    return plan.interests.map { interest in
+      if interest.topic != topic { (topic, isAllowed) = (interest.topic, context.allows(.read, interest.topic, in: catalog)) }
+      let partition = isAllowed ? catalog.partition(interest.topic, interest.partition) : .failure(.init(code: .topicAuthorizationFailed))
+      return FetchTarget(interest: interest, partition: partition)
     }
   }
 

@@ -1,6 +1,8 @@
+import AccessControl
 import Environment
 import Metadata
 import Model
+import NIOCore
 import Wire
 
 /// Fetch as a follower (KIP-101, KIP-227, KIP-279, KIP-903): up to the log's end, and the leader counts what is asked for as held.
@@ -23,6 +25,7 @@ final class FollowerFetchApi<Env: Environment>: Sendable {
   }
 
   func handleFollowerFetch(_ context: RequestContext<Env>, _ request: FetchRequest, from replica: FetchingReplica) {
+    if context.access?.allowsCluster(.clusterAction) == false { return self.deny(context, request) }
     let usesTopicIDs = context.version >= 13
     let connectionID = context.client.connectionID
     var maxBytes = max(0, min(Int(request.maxBytes), self.node.config.fetchBytesMax))
@@ -52,6 +55,20 @@ final class FollowerFetchApi<Env: Environment>: Sendable {
       id: isFull ? self.followerSessions.newID() : 0, replica: replica)
     self.followerSessions.replace(session, connectionID: connectionID)?.end(answers: true)
     session.serve(context, interests, forgotten: [], limits, isFull: isFull)
+  }
+
+  private func deny(_ context: RequestContext<Env>, _ request: FetchRequest) {
+    self.followerSessions.replace(nil, connectionID: context.client.connectionID)?.end(answers: true)
+    // The follower starts over with a full request, which names every partition.
+    if request.sessionEpoch > 0 { return context.respond(FetchResponse(errorCode: .fetchSessionIdNotFound)) }
+    let topics = request.topics.map { topic in
+      FetchResponse.FetchableTopicResponse(
+        topic: topic.topic, topicId: topic.topicId,
+        partitions: topic.partitions.map {
+          .init(partitionIndex: $0.partition, errorCode: .topicAuthorizationFailed, highWatermark: -1, records: .bytes(ByteBuffer()))
+        })
+    }
+    context.respond(FetchResponse(responses: topics))
   }
 
   func endFollowerSession(connectionID: UInt64) {

@@ -25,7 +25,8 @@ struct MetadataFetch: Sendable {
     let partition = request.topics[0].partitions[0]
     guard partition.partition == 0 else { return nil }
     (self.offset, self.epoch) = (Offset(partition.fetchOffset), LeaderEpoch(partition.currentLeaderEpoch))
-    self.maxBytes = max(0, min(Int(request.maxBytes), Int(partition.partitionMaxBytes), bytesMax))
+    // The records are redacted in memory.
+    self.maxBytes = max(0, min(Int(request.maxBytes), Int(partition.partitionMaxBytes), bytesMax, 1 << 20))
     self.minBytes = min(Int(request.minBytes), self.maxBytes)
     self.maxWait = .milliseconds(Int64(max(0, request.maxWaitMs)))
   }
@@ -43,7 +44,8 @@ final class MetadataLogApis<Env: Environment>: Sendable {
     self.connectionWaits = connectionWaits
   }
 
-  func handleMetadataFetch(_ context: RequestContext<Env>, _ fetch: MetadataFetch) {
+  func handleMetadataFetch(_ context: RequestContext<Env>, _ request: FetchRequest, _ fetch: MetadataFetch) {
+    if context.access?.allowsMetadataView == false { return context.reject(request, ApiError(.clusterAuthorizationFailed)) }
     let read = self.read(fetch)
     guard !self.node.isShuttingDown, fetch.maxWait > .zero, let known = Self.awaited(read, fetch) else {
       return self.answer(context, fetch, read, isLast: fetch.maxWait <= .zero)
@@ -68,7 +70,8 @@ final class MetadataLogApis<Env: Environment>: Sendable {
   /// - Parameter isLast: the time is over. A reader that is ahead of this node may be right until then.
   private func answer(_ context: RequestContext<Env>, _ fetch: MetadataFetch, _ read: MetadataRead, isLast: Bool) {
     var data = FetchResponse.PartitionData(partitionIndex: 0, highWatermark: -1)
-    var slices: [RecordSlice<Env.Disk.File>] = []
+    data.records = .bytes(ByteBuffer())
+    var slice: RecordSlice<Env.Disk.File>?
     switch read {
     case .failure(let error):
       data.errorCode = error.code
@@ -83,17 +86,30 @@ final class MetadataLogApis<Env: Environment>: Sendable {
       } else if read.isBeyond, isLast {
         data.errorCode = .offsetOutOfRange
       }
-      slices = read.slice.flatMap { RecordSlice($0) }.map { [$0] } ?? []
+      slice = read.slice.flatMap { RecordSlice($0) }
     }
-    data.records = slices.isEmpty ? .bytes(ByteBuffer()) : .external(byteCount: slices[0].byteCount)
+    guard let slice else { return Self.respond(context, data) }
+    self.node.environment.warm([], near: context.client.connectionID) { [data] in
+      var data = data
+      do throws(MetadataLogError) {
+        if context.recordMemoryAllowance > 0 { data.records = .bytes(try MetadataLogView<Env>.records(in: slice)) }
+      } catch {
+        data.errorCode = error.code
+      }
+      Self.respond(context, data)
+    }
+  }
+
+  private static func respond(_ context: RequestContext<Env>, _ data: FetchResponse.PartitionData) {
     let topic = FetchResponse.FetchableTopicResponse(topic: TopicName.clusterMetadata, topicId: .metadataTopic, partitions: [data])
-    context.respond(FetchResponse(responses: [topic]), slices: slices, recordByteCount: 0)
+    context.respond(FetchResponse(responses: [topic]))
   }
 
   private static var snapshotBytesMax: Int { 1 << 20 }
 
   /// FetchSnapshot (KIP-630) of a client. Replicas ask on the controller's listener.
   func handleSnapshotFetch(_ context: RequestContext<Env>, _ request: FetchSnapshotRequest) {
+    if context.access?.allowsMetadataView == false { return context.reject(request, ApiError(.clusterAuthorizationFailed)) }
     guard request.replicaId < 0, request.topics.count == 1, request.topics[0].name == TopicName.clusterMetadata,
       request.topics[0].partitions.count == 1, request.topics[0].partitions[0].partition == 0
     else {
@@ -109,8 +125,8 @@ final class MetadataLogApis<Env: Environment>: Sendable {
       answer.snapshotId = .init(endOffset: asked.snapshotId.endOffset, epoch: asked.snapshotId.epoch)
       answer.position = asked.position
       do throws(MetadataLogError) {
-        let part = try self.quorum.readSnapshot(
-          endOffset: Offset(asked.snapshotId.endOffset), epoch: LeaderEpoch(asked.snapshotId.epoch), from: asked.position,
+        let part = try MetadataLogView.snapshot(
+          of: self.quorum, endOffset: Offset(asked.snapshotId.endOffset), epoch: LeaderEpoch(asked.snapshotId.epoch), from: asked.position,
           byteCountMax: bytesMax)
         answer.size = part.byteCount
         answer.unalignedRecords = .bytes(part.bytes)

@@ -1,3 +1,4 @@
+import AccessControl
 import Controller
 import Metadata
 import Model
@@ -43,13 +44,20 @@ final class MetadataSubscription: MetadataListener {
   private let isBackwards: Bool
   private let offload: @Sendable (@escaping @Sendable () -> Void) -> Void
   private let state = Mutex(State())
+  private let committed: Mutex<MetadataImage?> = Mutex(nil)
 
   /// - Parameter offload: runs work that may block, one piece after the other.
   init(events: any BrokerEvents, isBackwards: Bool = false, offload: @escaping @Sendable (@escaping @Sendable () -> Void) -> Void) {
     (self.events, self.isBackwards, self.offload) = (events, isBackwards, offload)
   }
 
+  /// The committed metadata, or nil until the log is loaded. It does not wait for the lane, so a stalled disk delays no revocation.
+  var image: MetadataImage? { self.committed.withLock { $0 } }
+  var acls: AclIndex? { self.committed.withLock { $0?.acls } }
+
   func metadataChanged(_ image: MetadataImage, _ delta: MetadataDelta) {
+    // The previous image is released after unlocking.
+    _ = self.committed.withLock { exchange(&$0, with: image) }
     let course = self.state.withLock { state -> Course in
       guard state.apply != nil else {
         state.backlog.append((image, delta))

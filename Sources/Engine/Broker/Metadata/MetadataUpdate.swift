@@ -35,7 +35,7 @@ struct MetadataUpdate: Sendable {
   /// Whether topics, partition counts or group configurations changed.
   var changesSubscriptions: Bool {
     !self.delta.createdTopics.isEmpty || !self.delta.removedTopics.isEmpty || self.delta.changedConfigs.contains { $0.kind == .group }
-      || self.changedTopics.contains { self.previous.topic($0.id)?.partitions.count != $0.partitions.count }
+      || self.delta.aclsChanged || self.changedTopics.contains { self.previous.topic($0.id)?.partitions.count != $0.partitions.count }
   }
 
   /// Whether the partition is new to nobody, and led by the same broker in the same epoch.

@@ -1,4 +1,8 @@
+import AccessControl
 import Environment
+import Model
+import NIOCore
+import Records
 import Wire
 
 /// Produce: chooses between a plain append, a transactional one and the relay of a controlled shutdown.
@@ -14,6 +18,35 @@ final class ProduceApi<Env: Environment>: Sendable {
   }
 
   func handleProduce(_ context: RequestContext<Env>, _ request: ProduceRequest) {
+    guard let access = context.access else { return self.serve(context, request) }
+    if context.isFromBroker(for: "handover") {
+      // The broker that handed the request over has authorized it as its client.
+      var authorized = context
+      authorized.access = nil
+      return self.serve(authorized, request)
+    }
+    guard Self.hasTransactionalBatch(request), request.transactionalId.map({ access.allows(.write, .transactionalID, $0) }) != true else {
+      return self.serve(context, request)
+    }
+    let denial = ApiError.denied(.write, .transactionalID)
+    let response = request.refusal(denial.code, message: denial.message, version: context.version)
+    if request.acks == 0 { self.appender.endUnacknowledged(context, response) } else { context.respond(response) }
+  }
+
+  private static func hasTransactionalBatch(_ request: ProduceRequest) -> Bool {
+    for topic in request.topicData {
+      for partition in topic.partitionData {
+        guard case .bytes(var records)? = partition.records else { continue }
+        while let header = records.withUnsafeReadableBytes({ BatchHeader(reading: $0) }), header.magic == 2 {
+          if header.attributes.isTransactional { return true }
+          records.moveReaderIndex(forwardBy: min(records.readableBytes, max(header.totalByteCount, BatchHeader.byteCount)))
+        }
+      }
+    }
+    return false
+  }
+
+  private func serve(_ context: RequestContext<Env>, _ request: ProduceRequest) {
     if self.relay.isActive { return self.relay.handOver(context, request) }
     if request.transactionalId != nil { return self.transactionalAppender.handleTransactionalProduce(context, request) }
     self.appender.serveProduce(context, request)

@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Metadata
 import Model
@@ -39,11 +40,14 @@ final class ProduceAppender<Env: Environment>: Sendable {
     for topicData in request.topicData {
       let reference: TopicReference = usesTopicIDs ? .id(topicData.topicId) : .name(topicData.name)
       let topic = catalog.topic(reference)
+      let isAllowed = context.allows(.write, reference, in: catalog)
       var answered = ProduceResponse.TopicProduceResponse(name: topicData.name, topicId: topicData.topicId)
       answered.partitionResponses.reserveCapacity(topicData.partitionData.count)
       for partitionData in topicData.partitionData {
         var partition = ProduceResponse.PartitionProduceResponse(index: partitionData.index, baseOffset: -1)
-        if let topic {
+        if !isAllowed {
+          partition.fail(.topicAuthorizationFailed)
+        } else if let topic {
           self.produce(
             partitionData, request, topic, context, admission, &partition, &waits, topicIndex: response.responses.count,
             answered.partitionResponses.count)

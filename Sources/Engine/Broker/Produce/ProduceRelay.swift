@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Environment
 import Metadata
@@ -48,7 +49,7 @@ final class ProduceRelay<Env: Environment>: Sendable {
     while let (taken, changeCount) = self.handover.next(connectionID) {
       var item = taken
       let mayWait = !self.handover.isOver && self.node.environment.now() < item.deadline
-      switch self.destination(of: item.request, item.context.version) {
+      switch self.destination(of: item.request, item.context) {
       case .here where mayWait:
         let mustTime = !item.isTimed
         item.isTimed = true
@@ -88,11 +89,14 @@ final class ProduceRelay<Env: Environment>: Sendable {
     case unknown
   }
 
-  private func destination(of request: ProduceRequest, _ version: Int16) -> ProduceDestination {
+  private func destination(of request: ProduceRequest, _ context: RequestContext<Env>) -> ProduceDestination {
     guard (-1...1).contains(request.acks) else { return .unknown }
+    let catalog = self.cache.catalog
     var leaders: [NodeID] = []
     for topic in request.topicData {
-      let reference: TopicReference = version >= 13 ? .id(topic.topicId) : .name(topic.name)
+      let reference: TopicReference = context.version >= 13 ? .id(topic.topicId) : .name(topic.name)
+      // The new leader sees this broker's principal, so only a fully authorized request may go there.
+      guard catalog.topic(reference) != nil, context.allows(.write, reference, in: catalog, logsDenial: false) else { return .unknown }
       for partition in topic.partitionData {
         guard let hint = self.cache.leaderHint(reference, PartitionID(partition.index)), hint.node != .none else { return .unknown }
         leaders.append(hint.node)

@@ -117,6 +117,10 @@ final class RelayedProduce<Env: Environment>: Sendable {
       }
       var own = answer
       own.currentLeader = .init()
+      // The new leader denied this broker, not the client, which can retry there.
+      if own.errorCode == .topicAuthorizationFailed || own.errorCode == .transactionalIdAuthorizationFailed {
+        own.fail(.notLeaderOrFollower)
+      }
       state.response.responses[place.topicIndex].partitionResponses[place.partitionIndex] = own
     }
   }

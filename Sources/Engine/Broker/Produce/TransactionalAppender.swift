@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Metadata
 import Model
@@ -32,7 +33,7 @@ final class TransactionalAppender<Env: Environment>: Sendable {
     var next: TransactionalProduces<Env>.Item? = first
     while let item = next {
       let connectionID = item.context.client.connectionID
-      let beginnings = self.beginnings(in: item.request, item.context.version)
+      let beginnings = self.beginnings(in: item.request, item.context)
       if let producer = beginnings.first {
         let claim = ProducerClaim(
           transactionalID: item.request.transactionalId ?? "", producerID: producer.id, epoch: producer.epoch)
@@ -64,12 +65,14 @@ final class TransactionalAppender<Env: Environment>: Sendable {
     var epoch: ProducerEpoch
   }
 
-  private func beginnings(in request: ProduceRequest, _ version: Int16) -> [TransactionBeginning] {
+  private func beginnings(in request: ProduceRequest, _ context: RequestContext<Env>) -> [TransactionBeginning] {
     if self.node.environment.makes(.trustsTransactions) { return [] }
     let catalog = self.cache.catalog
     var beginnings: [TransactionBeginning] = []
     for topic in request.topicData {
-      let reference: TopicReference = version >= 13 ? .id(topic.topicId) : .name(topic.name)
+      let reference: TopicReference = context.version >= 13 ? .id(topic.topicId) : .name(topic.name)
+      // A denied topic must not join the transaction.
+      guard context.allows(.write, reference, in: catalog, logsDenial: false) else { continue }
       for data in topic.partitionData {
         guard case .bytes(let records)? = data.records, let header = records.withUnsafeReadableBytes({ BatchHeader(reading: $0) }),
           header.magic == 2, header.attributes.isTransactional,

@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Model
 import NIOCore
@@ -38,7 +39,7 @@ final class ForwardingManager<Env: Environment>: Sendable {
           guard let answer = response.responseData else { return context.close(reason: "the controller's response is empty") }
           context.respond(withAnswer: answer)
         case .success(let response):
-          context.respond(request.refusal(response.errorCode, message: nil, version: context.version))
+          context.reject(request, Self.failure(response.errorCode))
         case .failure(let error):
           context.respond(request.refusal(error.code, message: error.message, version: context.version))
         }
@@ -47,15 +48,16 @@ final class ForwardingManager<Env: Environment>: Sendable {
 
   /// Forwards the part of a client's request that this broker does not handle itself.
   func forward<Request: ApiRequest>(
-    part request: Request, of context: RequestContext<Env>, answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
+    part request: Request, of context: RequestContext<Env>, timeout: Duration = ForwardingManager.forwardTimeout,
+    answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
   ) {
     let envelope = self.envelope(context.frame(for: request), context)
     self.controllerClient.askController(
-      envelope, timeout: Self.forwardTimeout, isUndecided: { $0.errorCode == .notController },
+      envelope, timeout: timeout, isUndecided: { $0.errorCode == .notController },
       answer: { result in
         answer(
           result.flatMap { response in
-            guard response.errorCode == .none else { return .failure(ApiError(response.errorCode)) }
+            guard response.errorCode == .none else { return .failure(Self.failure(response.errorCode)) }
             let bytes = response.responseData ?? ByteBuffer()
             return Result { try RequestFrame.decodeAnswer(to: Request.self, version: context.version, from: bytes) }
               .mapError { ApiError(.unknownServerError, "The controller's response is malformed: \($0)") }
@@ -65,24 +67,22 @@ final class ForwardingManager<Env: Environment>: Sendable {
 
   private func envelope(_ frame: ByteBuffer, _ context: RequestContext<Env>) -> EnvelopeRequest {
     EnvelopeRequest(
-      requestData: frame, requestPrincipal: Self.anonymous, clientHostAddress: ByteBuffer(bytes: addressBytes(context.client.host)),
+      requestData: frame, requestPrincipal: context.client.principal.envelopeData,
+      clientHostAddress: ByteBuffer(bytes: addressBytes(context.client.host)),
       requestId: self.channel.nextRequestID(incarnationID: self.node.incarnationID))
   }
 
-  /// User:ANONYMOUS as Kafka writes a principal (`DefaultPrincipalData`, version 0): nobody authenticates yet.
-  private static var anonymous: ByteBuffer {
-    var writer = WireWriter()
-    writer.writeInteger(0 as Int16)
-    writer.writeString("User", flexible: true)
-    writer.writeString("ANONYMOUS", flexible: true)
-    writer.writeInteger(0 as Int8)
-    writer.writeUnsignedVarint(0)
-    return writer.buffer
+  /// An error of the envelope itself. The client must not mistake this broker's missing permission for its own.
+  private static func failure(_ code: ErrorCode) -> ApiError {
+    guard code == .clusterAuthorizationFailed else { return ApiError(code) }
+    return ApiError(.unknownServerError, "The broker cannot forward requests: its principal lacks CLUSTER_ACTION on the cluster.")
   }
 }
 
 /// An address's bytes as Java's `InetAddress` has them: 4 or 16; none if it is no address.
 func addressBytes(_ host: String) -> [UInt8] {
+  // An IPv4 client of a dual-stack listener.
+  if host.hasPrefix("::ffff:"), host.contains(".") { return addressBytes(String(host.dropFirst(7))) }
   if !host.contains(":") {
     let parts = host.split(separator: ".", omittingEmptySubsequences: false).map { UInt8($0) }
     return parts.count == 4 && !parts.contains(nil) ? parts.compactMap { $0 } : []

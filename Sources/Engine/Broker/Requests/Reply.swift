@@ -26,11 +26,14 @@ public protocol ResponseSink<File>: AnyObject, Sendable {
   func close(reason: String)
   /// How many bytes of records the next response may hold in memory, from any thread. Any value above 0 allows one whole batch.
   var recordMemoryAllowance: Int { get }
+  /// Reads and serves no further request for `duration` (KIP-219). Call it from any thread.
+  func mute(for duration: Duration)
 }
 
 extension ResponseSink {
   /// A sink that queues no responses needs no limit.
   public var recordMemoryAllowance: Int { .max }
+  public func mute(for duration: Duration) {}
 }
 
 /// The right to answer one request.

@@ -14,6 +14,8 @@ struct RequestContext<Env: Environment>: Sendable {
   var reply: Reply<File>
   /// The request in bytes, without its length prefix.
   var byteCount: Int
+  /// Nil without an authorizer, and for this node's own requests.
+  var access: RequestAccess?
 
   var version: Int16 { self.header.apiVersion }
   var clientID: String? { self.header.clientId }
@@ -62,6 +64,12 @@ struct RequestContext<Env: Environment>: Sendable {
     writer.writeInteger(self.header.correlationId)
     encode(&writer)
     if self.finish(&writer) { self.reply.send(OutgoingFrame(writer.buffer)) }
+  }
+
+  /// Rejects the whole request.
+  @_semantics("optimize.sil.specialize.generic.never") @inline(never)
+  func reject(_ request: some ApiRequest, _ error: ApiError) {
+    self.respond(request.refusal(error.code, message: error.message, version: self.version))
   }
 
   /// The ID that the forwarding broker gave the request, or `.zero`.

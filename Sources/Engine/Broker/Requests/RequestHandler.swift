@@ -1,4 +1,6 @@
+import AccessControl
 import Environment
+import Metadata
 import NIOCore
 
 /// Whom a listener is for, and so which requests it takes.
@@ -19,10 +21,19 @@ public struct ClientContext: Hashable, Sendable {
   public var host: String
   public var port: Int
   public var role: ListenerRole
+  /// The identity that the connection authenticated as. In a forwarded request, this and `host` are the original client's.
+  public var principal: Principal
+  public var securityProtocol: SecurityProtocol
+  public var saslMechanism: SASLMechanism?
+  /// This node sent the request to itself, on its own behalf.
+  private(set) var isOwnRequest: Bool = false
 
-  public init(connectionID: UInt64, listener: String, host: String, port: Int, role: ListenerRole = .broker) {
+  public init(
+    connectionID: UInt64, listener: String, host: String, port: Int, role: ListenerRole = .broker, principal: Principal = .anonymous,
+    securityProtocol: SecurityProtocol = .plaintext
+  ) {
     (self.connectionID, self.listener, self.host, self.port) = (connectionID, listener, host, port)
-    self.role = role
+    (self.role, self.principal, self.securityProtocol) = (role, principal, securityProtocol)
   }
 
   var isThisProcess: Bool { self.connectionID == 0 }
@@ -48,6 +59,15 @@ public protocol RequestHandler<File>: AnyObject, Sendable {
 
 extension ClientContext {
   static func thisProcess(listener: String) -> ClientContext {
-    ClientContext(connectionID: 0, listener: listener, host: "127.0.0.1", port: 0, role: .controller)
+    var client = ClientContext(connectionID: 0, listener: listener, host: "127.0.0.1", port: 0, role: .controller)
+    client.isOwnRequest = true
+    return client
+  }
+
+  /// The client of a request that arrived on this connection in an envelope.
+  func forwarding(for principal: Principal, host: String) -> ClientContext {
+    ClientContext(
+      connectionID: self.connectionID, listener: self.listener, host: host, port: 0, role: self.role, principal: principal,
+      securityProtocol: self.securityProtocol)
   }
 }

@@ -28,10 +28,11 @@ final class RequestRouter<Env: Environment>: Sendable {
     reader.decodedByteCountMax = self.node.config.decodedRequestBytesMax
     let header: RequestHeader
     do { header = try RequestHeader(from: &reader) } catch { return self.rejector.refuseHeader(from: client, error, reply: reply) }
-    let context = RequestContext<Env>(header: header, client: client, reply: reply, byteCount: frame.readableBytes)
+    var context = RequestContext<Env>(header: header, client: client, reply: reply, byteCount: frame.readableBytes)
     guard let route = self.routes[header.apiKey], route.isServed(on: client.role), route.versions.contains(header.apiVersion) else {
       return self.handleUnserved(context, reader)
     }
+    context.access = self.node.authorization.access(for: client, api: route.key)
     do throws(WireError) { try dispatch(route, context, reader) } catch {
       self.rejector.refuse(context, "\(route.key.name) v\(header.apiVersion): \(error)")
     }

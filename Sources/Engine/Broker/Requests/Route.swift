@@ -2,15 +2,6 @@ import Environment
 import NIOCore
 import Wire
 
-/// The ACL operation that an API requires, and on which kind of resource.
-struct RequiredPermission: Hashable, Sendable {
-  enum Operation: Sendable { case read, write, create, delete, alter, describe, clusterAction, describeConfigs, alterConfigs }
-  enum Resource: Sendable { case topic, group, cluster, transactionalID }
-
-  var operation: Operation
-  var resource: Resource
-}
-
 /// One API: its versions, the listeners that serve it, whether brokers forward it, and its handlers.
 ///
 /// A handler ends its request exactly once, with `respond`, `skip` or `close` on the context.
@@ -28,33 +19,33 @@ final class Route<Env: Environment>: Sendable {
   let isForwarded: Bool
   /// Kafka uses this key for another API, so only Apus's own nodes and commands see it listed. They send nothing that is not listed.
   let isPrivate: Bool
-  /// Apus has no authorizer, so nothing checks this.
-  let permission: RequiredPermission?
+  /// The required permission in words.
+  let permission: String
   private let broker: Dispatch<BrokerApis<Env>>?
   private let controller: Dispatch<ControllerApis<Env>>?
 
   /// An API that is served on the kinds of listener for which it has a handler.
   init<Request: ApiRequest>(
-    _: Request.Type, permission: RequiredPermission? = nil, advertisedMin: Int16? = nil, isPrivate: Bool = false,
+    _: Request.Type, requires permission: RoutePermission<Request>, advertisedMin: Int16? = nil, isPrivate: Bool = false,
     broker: Handler<BrokerApis<Env>, Request>? = nil, controller: Handler<ControllerApis<Env>, Request>? = nil
   ) {
-    (self.key, self.versions, self.permission) = (Request.apiKey, Request.supportedVersions, permission)
+    (self.key, self.versions, self.permission) = (Request.apiKey, Request.supportedVersions, permission.summary())
     (self.advertisedMin, self.isForwarded, self.isPrivate) = (advertisedMin ?? Request.supportedVersions.lowerBound, false, isPrivate)
-    (self.broker, self.controller) = (Self.decoding(broker), Self.decoding(controller))
+    (self.broker, self.controller) = (Self.decoding(broker, permission), Self.decoding(controller, permission))
   }
 
-  /// An API that controllers serve and brokers forward.
+  /// An API that controllers serve and brokers forward. The controller authorizes it.
   ///
   /// `timeoutMs` reads the request's own timeout. `intercept` runs on the broker first, and returns true if it takes over the request.
   @_semantics("optimize.sil.specialize.generic.never") @inline(never)
   init<Request: ApiRequest>(
-    forwarding _: Request.Type, permission: RequiredPermission? = nil, timeoutMs: (@Sendable (Request) -> Int32)? = nil,
+    forwarding _: Request.Type, requires permission: RoutePermission<Request>, timeoutMs: (@Sendable (Request) -> Int32)? = nil,
     intercept: (@Sendable (BrokerApis<Env>, RequestContext<Env>, Request) -> Bool)? = nil,
     controller: @escaping Handler<ControllerApis<Env>, Request>
   ) {
-    (self.key, self.versions, self.permission) = (Request.apiKey, Request.supportedVersions, permission)
+    (self.key, self.versions, self.permission) = (Request.apiKey, Request.supportedVersions, permission.summary())
     (self.advertisedMin, self.isForwarded, self.isPrivate) = (Request.supportedVersions.lowerBound, true, false)
-    self.controller = Self.decoding(controller)
+    self.controller = Self.decoding(controller, permission)
     self.broker = { apis, context, body, frame throws(WireError) in
       var reader = body
       // Whatever makes no sense is this broker's to refuse.
@@ -81,12 +72,16 @@ final class Route<Env: Environment>: Sendable {
     try controller(apis, context, body, frame)
   }
 
-  private static func decoding<Apis: AnyObject, Request: ApiRequest>(_ handler: Handler<Apis, Request>?) -> Dispatch<Apis>? {
+  private static func decoding<Apis: AnyObject, Request: ApiRequest>(
+    _ handler: Handler<Apis, Request>?, _ permission: RoutePermission<Request>
+  ) -> Dispatch<Apis>? {
     guard let handler else { return nil }
     return { apis, context, body, _ throws(WireError) in
       // Bytes behind the message are left unread, as Kafka leaves them: librdkafka 2.16 sends three with a Metadata v13 for all topics.
       var reader = body
-      handler(apis, context, try Request(from: &reader, version: context.version))
+      let request = try Request(from: &reader, version: context.version)
+      if let access = context.access, let denial = permission.denial(of: request, access) { return context.reject(request, denial) }
+      handler(apis, context, request)
     }
   }
 }

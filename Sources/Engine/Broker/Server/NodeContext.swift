@@ -15,6 +15,8 @@ final class NodeContext<Env: Environment>: Sendable {
   let clusterID: String
   let incarnationID: KafkaUUID
   let events: any BrokerEvents
+  let authorization: NodeAuthorization
+  let quotas: ClientQuotas
   let deadlines: DeadlineQueue<Env>
   private let phase = Atomic(Phase.opened)
   /// It was admitted to the cluster once, and could serve.
@@ -23,10 +25,11 @@ final class NodeContext<Env: Environment>: Sendable {
 
   init(
     environment: Env, config: BrokerConfig, staticConfig: StaticConfig, clusterID: String, incarnationID: KafkaUUID,
-    events: any BrokerEvents
+    events: any BrokerEvents, authorization: NodeAuthorization
   ) {
     (self.environment, self.config, self.staticConfig) = (environment, config, staticConfig)
     (self.clusterID, self.incarnationID, self.events) = (clusterID, incarnationID, events)
+    (self.authorization, self.quotas) = (authorization, ClientQuotas(config: config))
     self.deadlines = DeadlineQueue(environment: environment)
   }
 

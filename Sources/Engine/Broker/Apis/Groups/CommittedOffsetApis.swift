@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Groups
 import Metadata
@@ -18,22 +19,26 @@ final class CommittedOffsetApis<Env: Environment>: Sendable {
   }
 
   func handleOffsetCommit(_ context: RequestContext<Env>, _ request: OffsetCommitRequest) {
-    self.commit(request, byID: context.version >= 10, knowsMissingGroups: context.version >= 9) { context.respond($0) }
+    self.commit(request, context, byID: context.version >= 10, knowsMissingGroups: context.version >= 9) { context.respond($0) }
   }
 
   /// - Parameters:
   ///   - usesIDs: topics are named by their ids.
   ///   - writer: the producer of a transaction with which the offsets are to count.
   func commit(
-    _ request: OffsetCommitRequest, byID usesIDs: Bool, knowsMissingGroups: Bool, as writer: TransactionalWriter? = nil,
-    _ answer: @escaping @Sendable (OffsetCommitResponse) -> Void
+    _ request: OffsetCommitRequest, _ context: RequestContext<Env>, byID usesIDs: Bool, knowsMissingGroups: Bool,
+    as writer: TransactionalWriter? = nil, _ answer: @escaping @Sendable (OffsetCommitResponse) -> Void
   ) {
     let image = self.cache.catalog.image
-    let topics = request.topics.map { usesIDs ? image.topic($0.topicId) : image.topic($0.name) }
+    // Each topic, and the error for those of its partitions that do not reach the coordinator.
+    let topics = request.topics.map { asked -> (image: TopicImage?, error: ErrorCode) in
+      guard let name = usesIDs ? image.topic(asked.topicId)?.name : asked.name else { return (nil, .unknownTopicId) }
+      return context.allows(.read, .topic, name) ? (image.topic(name), .unknownTopicOrPartition) : (nil, .topicAuthorizationFailed)
+    }
     func exists(_ partition: Int32, _ topic: TopicImage) -> Bool { topic[PartitionID(partition)] != nil }
     // What does not exist is answered here; the others keep their places.
     let known = zip(request.topics, topics).compactMap { asked, topic -> TopicOffsets<OffsetToCommit>? in
-      guard let topic else { return nil }
+      guard let topic = topic.image else { return nil }
       return TopicOffsets(
         topic: topic.name, topicID: topic.id,
         partitions: asked.partitions.filter { exists($0.partitionIndex, topic) }.map { partition in
@@ -47,20 +52,23 @@ final class CommittedOffsetApis<Env: Environment>: Sendable {
         group: request.groupId, member: request.memberId, instance: request.groupInstanceId, generation: request.generationIdOrMemberEpoch),
       topics: known, retention: request.retentionTimeMs < 0 ? nil : .milliseconds(request.retentionTimeMs), producer: writer?.producerID,
       knowsMissingGroups: knowsMissingGroups)
-    self.groups.askGroup(request.groupId, .commit(commit), as: writer) { outcome in
-      let answered = outcome.commitResult
-      var errors = answered.flatMap { $0.partitions }.map { $0.error }[...]
+    @Sendable func respond(_ codes: [ErrorCode]) {
+      var errors = codes[...]
       answer(
         OffsetCommitResponse(
           topics: zip(request.topics, topics).map { asked, topic in
             .init(
               name: asked.name, topicId: asked.topicId,
               partitions: asked.partitions.map { partition in
-                var error = usesIDs && topic == nil ? ErrorCode.unknownTopicId : .unknownTopicOrPartition
-                if let topic, topic[PartitionID(partition.partitionIndex)] != nil { error = errors.popFirst() ?? .unknownServerError }
+                var error = topic.error
+                if topic.image?[PartitionID(partition.partitionIndex)] != nil { error = errors.popFirst() ?? .unknownServerError }
                 return .init(partitionIndex: partition.partitionIndex, errorCode: error)
               })
           }))
+    }
+    if known.isEmpty, topics.contains(where: { $0.error == .topicAuthorizationFailed }) { return respond([]) }
+    self.groups.askGroup(request.groupId, .commit(commit), as: writer) { outcome in
+      respond(outcome.commitResult.flatMap { $0.partitions }.map { $0.error })
     }
   }
 
@@ -91,9 +99,14 @@ final class CommittedOffsetApis<Env: Environment>: Sendable {
       let fetch = FetchOffsets(
         id: GroupMemberID(group: group.groupId, member: group.memberId ?? "", generation: group.memberEpoch), topics: topics,
         requiresStable: request.requireStable)
-      self.groups.askGroup(group.groupId, .fetch(fetch)) { answer in
+      self.groups.askGroup(group.groupId, .fetch(fetch), requiring: .describe, context) { answer in
         let error = answer.fetchResult.error
-        var topics = answer.fetchResult.topics
+        var topics = answer.fetchResult.topics.compactMap { topic -> TopicOffsets<FetchedOffset>? in
+          if group.topics == nil { return context.mayList(.topic, topic.topic) ? topic : nil }
+          if context.allows(.describe, .topic, topic.topic) { return topic }
+          let denied = topic.partitions.map { FetchedOffset(partition: $0.partition, error: .topicAuthorizationFailed) }
+          return TopicOffsets(topic: topic.topic, partitions: denied)
+        }
         // Some clients look at the partitions only, and the first version has no other place.
         if version < 8, error != .none {
           topics = (group.topics ?? []).map { topic in
@@ -143,10 +156,16 @@ final class CommittedOffsetApis<Env: Environment>: Sendable {
   }
 
   func handleOffsetDelete(_ context: RequestContext<Env>, _ request: OffsetDeleteRequest) {
-    let topics = request.topics.map { topic in
-      TopicOffsets(topic: topic.name, partitions: topic.partitions.map { PartitionID($0.partitionIndex) })
+    var (topics, denied): ([TopicOffsets<PartitionID>], [OffsetDeleteResponse.OffsetDeleteResponseTopic]) = ([], [])
+    for topic in request.topics {
+      let indexes = topic.partitions.map { $0.partitionIndex }
+      if context.allows(.read, .topic, topic.name) {
+        topics.append(TopicOffsets(topic: topic.name, partitions: indexes.map { PartitionID($0) }))
+      } else {
+        denied.append(.init(name: topic.name, partitions: indexes.map { .init(partitionIndex: $0, errorCode: .topicAuthorizationFailed) }))
+      }
     }
-    self.groups.askGroup(request.groupId, .deleteOffsets(group: request.groupId, topics)) { answer in
+    self.groups.askGroup(request.groupId, .deleteOffsets(group: request.groupId, topics)) { [denied] answer in
       let (error, topics) = answer.deleteOffsetsResult
       context.respond(
         OffsetDeleteResponse(
@@ -155,7 +174,7 @@ final class CommittedOffsetApis<Env: Environment>: Sendable {
             .init(
               name: topic.topic,
               partitions: topic.partitions.map { .init(partitionIndex: $0.partition.rawValue, errorCode: $0.error) })
-          }))
+          } + (error == .none ? denied : [])))
     }
   }
 }

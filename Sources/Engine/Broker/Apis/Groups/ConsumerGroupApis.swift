@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Environment
 import Groups
@@ -21,12 +22,16 @@ final class ConsumerGroupApis<Env: Environment>: Sendable {
   }
 
   func handleConsumerGroupHeartbeat(_ context: RequestContext<Env>, _ request: ConsumerGroupHeartbeatRequest) {
-    let heartbeat = ConsumerHeartbeat(
+    guard (request.subscribedTopicNames ?? []).allSatisfy({ context.allows(.describe, .topic, $0) }) else {
+      return context.reject(request, .denied(.describe, .topic))
+    }
+    var heartbeat = ConsumerHeartbeat(
       id: GroupMemberID(group: request.groupId, member: request.memberId, instance: request.instanceId, generation: request.memberEpoch),
       rack: request.rackId, clientID: context.clientID ?? "", clientHost: "/\(context.client.host)",
       rebalanceTimeout: request.rebalanceTimeoutMs < 0 ? nil : .milliseconds(Int64(request.rebalanceTimeoutMs)),
       topics: request.subscribedTopicNames, pattern: request.subscribedTopicRegex, assignor: request.serverAssignor,
       owned: request.topicPartitions.map { Set($0.map { ($0.topicId, $0.partitions) }) }, namesItself: context.version >= 1)
+    heartbeat.subject = context.access?.subject
     self.groups.askGroup(request.groupId, .consumerHeartbeat(heartbeat)) { answer in
       let result = answer.consumerHeartbeatResult
       switch result {
@@ -48,7 +53,6 @@ final class ConsumerGroupApis<Env: Environment>: Sendable {
     guard self.rejector.mayName(&unique.groupIds, context, by: { $0 }) else { return }
     let request = unique
     let image = self.cache.catalog.image
-    let operations = request.includeAuthorizedOperations ? AuthorizedOperations.group : .min
     @Sendable func assignment(_ partitions: Set<TopicIDPartition>) -> ConsumerGroupDescribeResponse.Assignment {
       // A topic that is gone has no name any longer.
       .init(
@@ -72,13 +76,28 @@ final class ConsumerGroupApis<Env: Environment>: Sendable {
                   assignment: assignment(member.assigned), targetAssignment: assignment(member.target),
                   memberType: member.subscription.classic == nil ? 1 : 0)
               },
-              authorizedOperations: operations)
+              authorizedOperations: request.includeAuthorizedOperations ? context.authorizedOperations(group: group.id) : .min)
           }))
     }
     for (place, group) in request.groupIds.enumerated() {
-      self.groups.askGroup(group, .describeConsumers(group: group)) { answer in
-        collector.note(answer.describeConsumersResult, at: place)
+      self.groups.askGroup(group, .describeConsumers(group: group), requiring: .describe, context) { answer in
+        collector.note(Self.authorized(answer.describeConsumersResult, context, image), at: place)
       }
     }
+  }
+
+  /// One assigned topic that the client may not describe hides the whole group. Other hidden topics are left out of the subscriptions.
+  private static func authorized(
+    _ group: DescribedConsumerGroup, _ context: RequestContext<Env>, _ image: MetadataImage
+  ) -> DescribedConsumerGroup {
+    guard context.access != nil else { return group }
+    let assigned = Set(group.members.flatMap { $0.assigned.union($0.target) }).byTopic.compactMap { id, _ in image.topic(id)?.name }
+    guard assigned.allSatisfy({ context.allows(.describe, .topic, $0) }) else {
+      let message = "Authorization failed: this requires DESCRIBE on every topic of the group."
+      return DescribedConsumerGroup(id: group.id, error: .topicAuthorizationFailed, message: message)
+    }
+    var group = group
+    for index in group.members.indices { group.members[index].subscription.topics.removeAll { !context.mayList(.topic, $0) } }
+    return group
   }
 }

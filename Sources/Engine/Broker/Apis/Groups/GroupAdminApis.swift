@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Groups
 import Model
@@ -19,10 +20,12 @@ final class GroupAdminApis<Env: Environment>: Sendable {
   func handleListGroups(_ context: RequestContext<Env>, _ request: ListGroupsRequest) {
     let states = Set(request.statesFilter.map { $0.lowercased() })
     let types = Set(request.typesFilter.map { $0.lowercased() })
+    let seesAll = context.hasClusterPermission(.describe)
     let coordinators = self.groups.all.filter { $0.isLeading }
     let collector = ResponseCollector<(ErrorCode, [ListedGroup])>(count: coordinators.count) { answers in
       let groups = answers.flatMap(\.1).filter { group in
         (states.isEmpty || states.contains(group.state.lowercased())) && (types.isEmpty || types.contains(group.type))
+          && (seesAll || context.mayList(.group, group.id))
       }
       context.respond(
         ListGroupsResponse(
@@ -44,7 +47,6 @@ final class GroupAdminApis<Env: Environment>: Sendable {
     guard self.rejector.mayName(&unique.groups, context, by: { $0 }) else { return }
     let request = unique
     let version = context.version
-    let operations = request.includeAuthorizedOperations ? AuthorizedOperations.group : .min
     let collector = ResponseCollector<DescribedGroup>(count: request.groups.count) { groups in
       context.respond(
         DescribeGroupsResponse(
@@ -59,11 +61,11 @@ final class GroupAdminApis<Env: Environment>: Sendable {
                   memberId: member.id, groupInstanceId: member.instance, clientId: member.clientID, clientHost: member.clientHost,
                   memberMetadata: ByteBuffer(bytes: member.metadata), memberAssignment: ByteBuffer(bytes: member.assignment))
               },
-              authorizedOperations: operations)
+              authorizedOperations: request.includeAuthorizedOperations ? context.authorizedOperations(group: group.id) : .min)
           }))
     }
     for (place, group) in request.groups.enumerated() {
-      self.groups.askGroup(group, .describe(group: group)) { answer in
+      self.groups.askGroup(group, .describe(group: group), requiring: .describe, context) { answer in
         collector.note(answer.describeResult, at: place)
       }
     }
@@ -78,7 +80,7 @@ final class GroupAdminApis<Env: Environment>: Sendable {
       context.respond(DeleteGroupsResponse(results: zip(names, errors).map { .init(groupId: $0, errorCode: $1) }))
     }
     for (place, group) in names.enumerated() {
-      self.groups.askGroup(group, .delete(group: group)) { answer in
+      self.groups.askGroup(group, .delete(group: group), requiring: .delete, context) { answer in
         collector.note(answer.deleteResult, at: place)
       }
     }

@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Model
 import Transactions
@@ -15,6 +16,9 @@ final class InitProducerIdApi<Env: Environment>: Sendable {
   }
 
   func handleInitProducerId(_ context: RequestContext<Env>, _ request: InitProducerIdRequest) {
+    if let access = context.access, let code = Self.denial(of: request, access) {
+      return context.respond(InitProducerIdResponse(errorCode: code, producerEpoch: -1))
+    }
     if (request.producerId == -1) != (request.producerEpoch == -1) || !TransactionCoordinators<Env>.isUsable(request.transactionalId) {
       return context.respond(InitProducerIdResponse(errorCode: .invalidRequest, producerEpoch: -1))
     }
@@ -29,6 +33,11 @@ final class InitProducerIdApi<Env: Environment>: Sendable {
         context.respond(InitProducerIdResponse(errorCode: .coordinatorLoadInProgress, producerEpoch: -1))
       }
     }
+  }
+
+  private static func denial(of request: InitProducerIdRequest, _ access: RequestAccess) -> ErrorCode? {
+    if let id = request.transactionalId { return access.allows(.write, .transactionalID, id) ? nil : .transactionalIdAuthorizationFailed }
+    return access.allowsSomeTopic(.write) || access.allowsCluster(.idempotentWrite) ? nil : .clusterAuthorizationFailed
   }
 
   private func begin(

@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Environment
 import Groups
@@ -31,6 +32,10 @@ final class TransactionAdminApis<Env: Environment>: Sendable {
       context.respond(DescribeTransactionsResponse(transactionStates: $0))
     }
     for (place, id) in ids.enumerated() {
+      guard context.allows(.describe, .transactionalID, id) else {
+        collector.note(.init(errorCode: .transactionalIdAuthorizationFailed, transactionalId: id), at: place)
+        continue
+      }
       guard TransactionCoordinators<Env>.isUsable(id) else {
         collector.note(.init(errorCode: .invalidRequest, transactionalId: id), at: place)
         continue
@@ -44,6 +49,7 @@ final class TransactionAdminApis<Env: Environment>: Sendable {
           state.transactionStartTimeMs = stored.startTime.rawValue
           (state.producerId, state.producerEpoch) = (stored.producerID.rawValue, stored.epoch.rawValue)
           state.topics = stored.partitions.byTopic.map { .init(topic: $0, partitions: $1) }
+          state.topics.removeAll { !context.mayList(.topic, $0.topic) }
         }
         collector.note(state, at: place)
       }
@@ -64,7 +70,8 @@ final class TransactionAdminApis<Env: Environment>: Sendable {
     let now = self.node.environment.wallClock().rawValue
     let coordinators = self.transactions.all.filter { $0.isLeading }
     let collector = ResponseCollector<(ErrorCode, [ListedTransaction])>(count: coordinators.count) { [pattern] answers in
-      let transactions = answers.flatMap(\.1).filter { transaction in
+      let visible = answers.flatMap(\.1).filter { context.mayList(.transactionalID, $0.id) }
+      let transactions = visible.filter { transaction in
         (request.stateFilters.isEmpty || states.contains(transaction.state))
           && (producers.isEmpty || producers.contains(transaction.producerID.rawValue))
           && (request.durationFilter < 0
@@ -95,9 +102,11 @@ final class TransactionAdminApis<Env: Environment>: Sendable {
     context.respond(
       DescribeProducersResponse(
         topics: request.topics.map { topic in
-          .init(
+          let isAllowed = context.allows(.read, .topic, topic.name)
+          return .init(
             name: topic.name,
             partitions: topic.partitionIndexes.map { index in
+              guard isAllowed else { return .init(partitionIndex: index, errorCode: .topicAuthorizationFailed) }
               guard named.insert(TopicPartition(topic.name, PartitionID(index))).inserted else {
                 return .init(partitionIndex: index, errorCode: .invalidRequest)
               }

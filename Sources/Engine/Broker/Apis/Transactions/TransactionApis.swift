@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Metadata
 import Model
@@ -33,9 +34,18 @@ final class TransactionApis<Env: Environment>: Sendable {
       context.respond(
         AddPartitionsToTxnResponse(resultsByTopicV3AndBelow: Self.results(of: request.v3AndBelowTopics, code)))
     }
+    guard context.allows(.write, .transactionalID, claim.transactionalID) else {
+      return respond { _ in .transactionalIdAuthorizationFailed }
+    }
     // All or none.
+    let names = context.access == nil ? [] : request.v3AndBelowTopics.map { $0.name }
+    let denied = Set(names.filter { TopicName.isInternal($0) || !context.allows(.write, .topic, $0) })
     let unknown = Set(partitions.filter { !self.mayTakePart($0) })
-    if !unknown.isEmpty { return respond { unknown.contains($0) ? .unknownTopicOrPartition : .operationNotAttempted } }
+    if !denied.isEmpty || !unknown.isEmpty {
+      return respond {
+        denied.contains($0.topic) ? .topicAuthorizationFailed : unknown.contains($0) ? .unknownTopicOrPartition : .operationNotAttempted
+      }
+    }
     guard TransactionCoordinators<Env>.isUsable(claim.transactionalID) else { return respond { _ in .invalidRequest } }
     self.transactions.askTransactions(claim.transactionalID, .addPartitions(claim, partitions, version: 0)) { answer in
       let (error, _) = answer.partitionsResult
@@ -54,6 +64,7 @@ final class TransactionApis<Env: Environment>: Sendable {
   /// Other brokers ask for the producers that write to them. Their questions come over one connection, so that none may wait here: who has
   /// to asks again.
   private func answerLeader(_ context: RequestContext<Env>, _ request: AddPartitionsToTxnRequest) {
+    if context.access?.allowsCluster(.clusterAction) == false { return context.reject(request, .denied(.clusterAction, .cluster)) }
     let collector = ResponseCollector<AddPartitionsToTxnResponse.AddPartitionsToTxnResult>(count: request.transactions.count) { results in
       context.respond(AddPartitionsToTxnResponse(resultsByTransaction: results))
     }

@@ -43,7 +43,7 @@ final class TxnOffsetCommitApi<Env: Environment>: Sendable {
                 committedMetadata: $0.committedMetadata)
             })
         })
-      self.committedOffsets.commit(offsets, byID: false, knowsMissingGroups: false, as: writer) { response in
+      self.committedOffsets.commit(offsets, context, byID: false, knowsMissingGroups: false, as: writer) { response in
         context.respond(
           TxnOffsetCommitResponse(
             topics: response.topics.map { topic in

@@ -76,6 +76,7 @@ struct DamageRepair<Env: Environment>: Sendable {
     switch result {
     case .failure(let error): self.goOn(without: "fetch from broker \(source) failed: \(error)")
     case .success(let response):
+      if response.responses.isEmpty, response.throttleTimeMs > 0 { return self.fetch(from: offset) }
       guard response.errorCode == .none, let data = response.responses.first?.partitions.first, data.errorCode == .none,
         case .bytes(let records)? = data.records, records.readableBytes > 0
       else {

@@ -25,6 +25,10 @@ public struct ClientConfiguration: Hashable, Sendable {
   public var metadataMaxAge: Duration = .seconds(300)
   /// An answer longer than this breaks the connection, so that a broken peer cannot exhaust memory. In bytes.
   public var responseByteCountMax = 1 << 30
+  /// Encrypts every connection (`security.protocol` SSL or SASL_SSL).
+  public var tls: ClientTLS?
+  /// Logs in on every connection (`security.protocol` SASL_PLAINTEXT or SASL_SSL).
+  public var sasl: ClientSASL?
 
   public init(bootstrap: [BrokerAddress], clientID: String = "apus") {
     (self.bootstrap, self.clientID) = (bootstrap, clientID)

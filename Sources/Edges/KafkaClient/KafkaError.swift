@@ -1,3 +1,4 @@
+import AccessControl
 import Model
 import Wire
 
@@ -25,6 +26,7 @@ public struct KafkaError: Error, Hashable, Sendable, CustomStringConvertible {
   public var kind: Kind
   /// What, why and what next.
   public var message: String
+  private var isTLSFailure: Bool = false
 
   public init(_ kind: Kind, _ message: String) { (self.kind, self.message) = (kind, message) }
 
@@ -45,6 +47,26 @@ public struct KafkaError: Error, Hashable, Sendable, CustomStringConvertible {
   /// The broker's error code, if a broker refused.
   public var code: ErrorCode? {
     if case .broker(let code, _) = self.kind { ErrorCode(rawValue: code) ?? .unknownServerError } else { nil }
+  }
+
+  /// True if the TLS handshake or the SASL login was rejected. The client does not retry these.
+  public var isAuthenticationFailure: Bool {
+    self.isTLSFailure || [.saslAuthenticationFailed, .unsupportedSaslMechanism, .illegalSaslState].contains(self.code)
+  }
+
+  /// True if the principal lacks a permission.
+  public var isAuthorizationFailure: Bool { self.code?.deniedResource != nil }
+
+  package static func tlsFailure(_ message: String, kind: Kind = .invalidArgument) -> KafkaError {
+    var error = KafkaError(kind, message)
+    error.isTLSFailure = true
+    return error
+  }
+
+  /// A broker's error. If it is a denial, the message names `operation` as the missing permission.
+  package init(_ code: ErrorCode, _ message: String? = nil, about subject: String, needs operation: AclOperation) {
+    let denial = code.deniedResource.map { "\(subject): not authorized: requires \(operation.name) on the \($0)" }
+    self.init(code, denial ?? message, about: subject)
   }
 
   /// The refusal of a broker: `code` with the broker's own message, or a sentence of ours about `subject`.
@@ -68,6 +90,17 @@ public struct KafkaError: Error, Hashable, Sendable, CustomStringConvertible {
 }
 
 extension ErrorCode {
+  /// The type of resource that an authorization error is about.
+  fileprivate var deniedResource: String? {
+    switch self {
+    case .topicAuthorizationFailed: "topic"
+    case .groupAuthorizationFailed: "group"
+    case .clusterAuthorizationFailed: "cluster"
+    case .transactionalIdAuthorizationFailed: "transactional id"
+    default: nil
+    }
+  }
+
   /// What the code means to the person at the other end, and what to do, for those that people meet.
   var explanation: String {
     switch self {
@@ -82,7 +115,10 @@ extension ErrorCode {
     case .notEnoughReplicas: "the ISR size is below min.insync.replicas"
     case .notEnoughReplicasAfterAppend: "written, but to fewer replicas than min.insync.replicas requires"
     case .offsetOutOfRange: "the offset is before the partition's first record or after its end"
-    case .topicAuthorizationFailed, .clusterAuthorizationFailed, .groupAuthorizationFailed: "not authorized"
+    case .topicAuthorizationFailed, .clusterAuthorizationFailed, .groupAuthorizationFailed, .transactionalIdAuthorizationFailed:
+      "not authorized"
+    case .securityDisabled: "the cluster has no authorizer; set authorizer.class.name"
+    case .throttlingQuotaExceeded: "the controller_mutation_rate quota is exceeded; try again later"
     case .requestTimedOut: "the request timed out on the broker"
     case .corruptMessage: "the checksum did not match on arrival"
     case .unsupportedCompressionType: "the broker does not support this compression type"

@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 import NIOCore
@@ -15,7 +16,7 @@ extension KafkaAdmin {
       let (response, version) = try await self.cluster.retrying("describe the cluster") { () throws(KafkaError) in
         let answer = try await self.cluster.sendTellingVersion(request, to: .any)
         if answer.response.errorCode != .none {
-          throw KafkaError(answer.response.errorCode, answer.response.errorMessage, about: "the cluster")
+          throw KafkaError(answer.response.errorCode, answer.response.errorMessage, about: "the cluster", needs: .alter)
         }
         return answer
       }
@@ -50,9 +51,11 @@ extension KafkaAdmin {
     let request = DescribeQuorumRequest(topics: [topic])
     return try await self.cluster.retrying("describe the quorum") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .controller)
-      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "the quorum") }
+      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "the quorum", needs: .describe) }
       guard let partition = response.topics.first?.partitions.first else { throw Self.missing("the quorum") }
-      if partition.errorCode != .none { throw KafkaError(partition.errorCode, partition.errorMessage, about: "the quorum") }
+      if partition.errorCode != .none {
+        throw KafkaError(partition.errorCode, partition.errorMessage, about: "the quorum", needs: .describe)
+      }
       let endpoints = response.nodes.flatMap { node in
         node.listeners.map {
           QuorumEndpoint(node: node.nodeId, listener: $0.name, address: BrokerAddress(host: $0.host, port: Int($0.port)))
@@ -70,7 +73,7 @@ extension KafkaAdmin {
   public func unregisterBroker(_ id: Int32) async throws(KafkaError) {
     try await self.cluster.retrying("unregister broker \(id)") { () throws(KafkaError) in
       let response = try await self.cluster.send(UnregisterBrokerRequest(brokerId: id), to: .controller)
-      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "broker \(id)") }
+      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "broker \(id)", needs: .alter) }
     }
   }
 
@@ -84,9 +87,9 @@ extension KafkaAdmin {
     try await self.cluster.retrying("update features") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .controller)
       if let refused = response.results.first(where: { $0.errorCode != .none }) {
-        throw KafkaError(refused.errorCode, refused.errorMessage, about: "feature \(refused.feature)")
+        throw KafkaError(refused.errorCode, refused.errorMessage, about: "feature \(refused.feature)", needs: .alter)
       }
-      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "features") }
+      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "features", needs: .alter) }
     }
   }
 
@@ -107,7 +110,7 @@ extension KafkaAdmin {
       clusterId: clusterID, timeoutMs: self.timeoutMs, voterId: id, voterDirectoryId: directory, listeners: listeners)
     try await self.cluster.retrying("add voter \(id)") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .controller)
-      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "voter \(id)") }
+      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "voter \(id)", needs: .alter) }
     }
   }
 
@@ -118,7 +121,7 @@ extension KafkaAdmin {
     let request = RemoveRaftVoterRequest(clusterId: clusterID, voterId: id, voterDirectoryId: directory)
     try await self.cluster.retrying("remove voter \(id)") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .controller)
-      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "voter \(id)") }
+      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "voter \(id)", needs: .alter) }
     }
   }
 

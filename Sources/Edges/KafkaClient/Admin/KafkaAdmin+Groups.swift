@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 import NIOCore
@@ -35,7 +36,7 @@ extension KafkaAdmin {
     return try await self.cluster.withCoordinator(of: name, "describe group") { node throws(KafkaError) in
       let response = try await self.cluster.send(DescribeGroupsRequest(groups: [name]), to: .node(node))
       guard let group = response.groups.first else { throw Self.missing("group \(name)") }
-      if group.errorCode != .none { throw KafkaError(group.errorCode, group.errorMessage, about: "group \(name)") }
+      if group.errorCode != .none { throw KafkaError(group.errorCode, group.errorMessage, about: "group \(name)", needs: .describe) }
       if group.groupState == "Dead" { throw KafkaError(.groupIdNotFound, "group \(name) does not exist") }
       return GroupDescription(
         name: name, state: group.groupState, type: "classic", assignor: group.protocolData, coordinator: node,
@@ -51,7 +52,7 @@ extension KafkaAdmin {
     try await self.cluster.withCoordinator(of: name, "describe group") { node throws(KafkaError) in
       let response = try await self.cluster.send(ConsumerGroupDescribeRequest(groupIds: [name]), to: .node(node))
       guard let group = response.groups.first else { throw Self.missing("group \(name)") }
-      if group.errorCode != .none { throw KafkaError(group.errorCode, group.errorMessage, about: "group \(name)") }
+      if group.errorCode != .none { throw KafkaError(group.errorCode, group.errorMessage, about: "group \(name)", needs: .describe) }
       return GroupDescription(
         name: name, state: group.groupState, type: "consumer", assignor: group.assignorName, coordinator: node,
         members: group.members.map { member in
@@ -90,7 +91,7 @@ extension KafkaAdmin {
       var offsets: [TopicPartition: CommittedGroupOffset] = [:]
       let metadata = try await self.metadata()
       if let group = response.groups.first {
-        if group.errorCode != .none { throw KafkaError(group.errorCode, about: "group \(name)") }
+        if group.errorCode != .none { throw KafkaError(group.errorCode, about: "group \(name)", needs: .describe) }
         for topic in group.topics {
           guard let topicName = topic.name.isEmpty ? metadata.name(of: topic.topicId) : topic.name else { continue }
           for partition in topic.partitions where partition.committedOffset >= 0 {
@@ -99,7 +100,7 @@ extension KafkaAdmin {
           }
         }
       } else {
-        if response.errorCode != .none { throw KafkaError(response.errorCode, about: "group \(name)") }
+        if response.errorCode != .none { throw KafkaError(response.errorCode, about: "group \(name)", needs: .describe) }
         for topic in response.topics {
           for partition in topic.partitions where partition.committedOffset >= 0 {
             offsets[TopicPartition(topic: topic.name, partition: partition.partitionIndex)] = CommittedGroupOffset(
@@ -116,7 +117,7 @@ extension KafkaAdmin {
     _ name: String, _ offsets: [TopicPartition: CommittedGroupOffset]
   ) async throws(KafkaError) -> [TopicPartition: KafkaError?] {
     try await self.refresh(Set(offsets.keys.map(\.topic)).sorted())
-    return try await self.cluster.withCoordinator(of: name, "commit offsets") { node throws(KafkaError) in
+    return try await self.cluster.withCoordinator(of: name, "commit offsets", needs: .read) { node throws(KafkaError) in
       let metadata = try await self.metadata()
       var request = OffsetCommitRequest(groupId: name)
       request.topics = Self.grouped(offsets.keys.sorted()).map { topic, partitions in
@@ -137,9 +138,10 @@ extension KafkaAdmin {
           let id = TopicPartition(topic: topicName, partition: partition.partitionIndex)
           // All of them then: another broker coordinates the group.
           if [.notCoordinator, .coordinatorLoadInProgress, .coordinatorNotAvailable].contains(partition.errorCode) {
-            throw KafkaError(partition.errorCode, about: "group \(name)")
+            throw KafkaError(partition.errorCode, about: "group \(name)", needs: .read)
           }
-          results.updateValue(partition.errorCode == .none ? nil : KafkaError(partition.errorCode, about: "\(id)"), forKey: id)
+          results.updateValue(partition.errorCode == .none
+            ? nil : KafkaError(partition.errorCode, about: "\(id)", needs: .read), forKey: id)
         }
       }
       return results
@@ -148,9 +150,9 @@ extension KafkaAdmin {
 
   /// Deletes a group and its offsets.
   public func deleteGroup(_ name: String) async throws(KafkaError) {
-    try await self.cluster.withCoordinator(of: name, "delete group") { node throws(KafkaError) in
+    try await self.cluster.withCoordinator(of: name, "delete group", needs: .delete) { node throws(KafkaError) in
       let response = try await self.cluster.send(DeleteGroupsRequest(groupsNames: [name]), to: .node(node))
-      if let code = response.results.first?.errorCode, code != .none { throw KafkaError(code, about: "group \(name)") }
+      if let code = response.results.first?.errorCode, code != .none { throw KafkaError(code, about: "group \(name)", needs: .delete) }
     }
   }
 

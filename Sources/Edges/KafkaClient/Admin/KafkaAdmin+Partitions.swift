@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 import NIOCore
@@ -23,7 +24,7 @@ extension KafkaAdmin {
     for page in pages {
       guard let name = page.name else { continue }
       if page.errorCode != .none {
-        topics[name] = .failure(KafkaError(page.errorCode, about: "topic \(name)"))
+        topics[name] = .failure(KafkaError(page.errorCode, about: "topic \(name)", needs: .describe))
         continue
       }
       var topic: TopicDescription
@@ -81,7 +82,9 @@ extension KafkaAdmin {
       }
       for result in response.results {
         if result.errorCode == .unknownTopicOrPartition { continue }
-        if result.errorCode != .none { throw KafkaError(result.errorCode, result.errorMessage, about: "topic \(result.resourceName)") }
+        if result.errorCode != .none {
+          throw KafkaError(result.errorCode, result.errorMessage, about: "topic \(result.resourceName)", needs: .describeConfigs)
+        }
         configs[result.resourceName] = Dictionary(
           result.configs.compactMap { config in config.value.map { (config.name, $0) } }, uniquingKeysWith: { $1 })
       }
@@ -107,14 +110,15 @@ extension KafkaAdmin {
       if version == 0, type == .unclean {
         throw KafkaError(.unsupportedVersion, "the cluster is too old: it supports only preferred leader elections")
       }
-      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "leader election") }
+      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "leader election", needs: .alter) }
       return response
     }
     var results: [TopicPartition: KafkaError?] = [:]
     for topic in response.replicaElectionResults {
       for answer in topic.partitionResult {
         let partition = TopicPartition(topic: topic.topic, partition: answer.partitionId)
-        let error = answer.errorCode == .none ? nil : KafkaError(answer.errorCode, answer.errorMessage, about: "\(partition)")
+        let error = answer.errorCode == .none
+          ? nil : KafkaError(answer.errorCode, answer.errorMessage, about: "\(partition)", needs: .alter)
         results.updateValue(error, forKey: partition)
       }
     }
@@ -128,7 +132,14 @@ extension KafkaAdmin {
     of partitions: [TopicPartition], on node: Int32
   ) async throws(KafkaError) -> [TopicPartition: Result<ReplicaLogEnd, KafkaError>] {
     try await self.refreshIfUnknown(node)
-    do throws(KafkaError) { return try await self.logInfo(of: partitions, on: node) } catch {
+    do throws(KafkaError) {
+      var ends = try await self.logInfo(of: partitions, on: node)
+      // GetReplicaLogInfo needs CLUSTER_ACTION, which operators rarely have.
+      let denied = partitions.filter { if case .failure(let error)? = ends[$0] { error.isAuthorizationFailure } else { false } }
+      if denied.isEmpty { return ends }
+      for case (let partition, .success(let end)) in try await self.listedEnds(of: denied, on: node) { ends[partition] = .success(end) }
+      return ends
+    } catch {
       if error.kind != .unsupportedVersion { throw error }
       return try await self.listedEnds(of: partitions, on: node)
     }
@@ -160,7 +171,8 @@ extension KafkaAdmin {
             offset: answer.logEndOffset, leaderEpoch: answer.lastWrittenLeaderEpoch < 0 ? nil : answer.lastWrittenLeaderEpoch,
             highWatermark: answer.highWatermark < 0 ? nil : answer.highWatermark)
           results[partition] =
-            answer.errorCode == .none ? .success(end) : .failure(KafkaError(answer.errorCode, about: "\(partition) on broker \(node)"))
+            answer.errorCode == .none
+              ? .success(end) : .failure(KafkaError(answer.errorCode, about: "\(partition) on broker \(node)", needs: .clusterAction))
         }
       }
     }
@@ -184,7 +196,7 @@ extension KafkaAdmin {
           answer.errorCode == .none
           ? .success(ReplicaLogEnd(
             offset: answer.offset, leaderEpoch: answer.leaderEpoch < 0 ? nil : answer.leaderEpoch, highWatermark: nil))
-          : .failure(KafkaError(answer.errorCode, about: "\(partition) on broker \(node)"))
+          : .failure(KafkaError(answer.errorCode, about: "\(partition) on broker \(node)", needs: .describe))
       }
     }
     for (partition, watermark) in try await self.highWatermarks(of: results.compactMap { (try? $1.get()) == nil ? nil : $0 }, on: node) {
@@ -251,14 +263,15 @@ extension KafkaAdmin {
     let asked = request
     let response = try await self.cluster.retrying("reassign partitions") { () throws(KafkaError) in
       let response = try await self.cluster.send(asked, to: .controller)
-      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "reassignment") }
+      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "reassignment", needs: .alter) }
       return response
     }
     var results: [TopicPartition: KafkaError?] = [:]
     for topic in response.responses {
       for answer in topic.partitions {
         let partition = TopicPartition(topic: topic.name, partition: answer.partitionIndex)
-        let error = answer.errorCode == .none ? nil : KafkaError(answer.errorCode, answer.errorMessage, about: "\(partition)")
+        let error = answer.errorCode == .none
+          ? nil : KafkaError(answer.errorCode, answer.errorMessage, about: "\(partition)", needs: .alter)
         results.updateValue(error, forKey: partition)
       }
     }
@@ -274,7 +287,9 @@ extension KafkaAdmin {
     let asked = request
     let response = try await self.cluster.retrying("list reassignments") { () throws(KafkaError) in
       let response = try await self.cluster.send(asked, to: .controller)
-      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "reassignments") }
+      if response.errorCode != .none {
+        throw KafkaError(response.errorCode, response.errorMessage, about: "reassignments", needs: .describe)
+      }
       return response
     }
     var found: [TopicPartition: Reassignment] = [:]

@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 import Wire
@@ -75,7 +76,7 @@ extension KafkaAdmin {
       let response = try await self.cluster.send(DescribeTransactionsRequest(transactionalIds: [id]), to: .node(node))
       guard let found = response.transactionStates.first else { throw Self.missing("transactional id \(id)") }
       if found.errorCode == .transactionalIdNotFound { throw KafkaError(found.errorCode, "transactional id \(id) does not exist") }
-      if found.errorCode != .none { throw KafkaError(found.errorCode, about: "transactional id \(id)") }
+      if found.errorCode != .none { throw KafkaError(found.errorCode, about: "transactional id \(id)", needs: .describe) }
       return TransactionDescription(
         id: id, state: found.transactionState, producerID: found.producerId, producerEpoch: found.producerEpoch,
         timeout: .milliseconds(Int64(found.transactionTimeoutMs)),
@@ -88,12 +89,12 @@ extension KafkaAdmin {
   /// Aborts the id's open transaction, if there is one, and fences its producer.
   public func abortTransaction(_ id: String) async throws(KafkaError) {
     let current = try await self.describeTransaction(id)
-    try await self.cluster.withCoordinator(of: id, "abort transaction", kind: .transaction) { node throws(KafkaError) in
+    try await self.cluster.withCoordinator(of: id, "abort transaction", kind: .transaction, needs: .write) { node throws(KafkaError) in
       // As a new producer with the same id does.
       let request = InitProducerIdRequest(
         transactionalId: id, transactionTimeoutMs: Int32(clamping: max(1, current.timeout.wholeMilliseconds)))
       let response = try await self.cluster.send(request, to: .node(node))
-      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "transactional id \(id)") }
+      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "transactional id \(id)", needs: .write) }
     }
   }
 
@@ -116,7 +117,9 @@ extension KafkaAdmin {
       for topic in response.topics {
         for answer in topic.partitions {
           let partition = TopicPartition(topic: topic.name, partition: answer.partitionIndex)
-          if answer.errorCode != .none { failures[partition] = KafkaError(answer.errorCode, answer.errorMessage, about: "\(partition)") }
+          if answer.errorCode != .none {
+            failures[partition] = KafkaError(answer.errorCode, answer.errorMessage, about: "\(partition)", needs: .read)
+          }
           for producer in answer.activeProducers where producer.currentTxnStartOffset >= 0 {
             open.append(
               OpenTransaction(
@@ -194,7 +197,7 @@ extension KafkaAdmin {
       let answer = try await self.cluster.send(request, to: .node(broker))
       guard let topic = answer.topics.first else { throw Self.missing("topic \(name)") }
       if topic.errorCode != .none, topic.errorCode != .unknownTopicOrPartition {
-        throw KafkaError(topic.errorCode, about: "topic \(name)")
+        throw KafkaError(topic.errorCode, about: "topic \(name)", needs: .describe)
       }
       let leaders = topic.partitions.map { Leadership(partition: $0.partitionIndex, leader: $0.leaderId, epoch: $0.leaderEpoch) }
         .sorted { $0.partition < $1.partition }
@@ -222,7 +225,7 @@ extension KafkaAdmin {
         coordinatorEpoch: max(0, transaction.coordinatorEpoch))
       let response = try await self.cluster.send(WriteTxnMarkersRequest(markers: [marker]), to: .node(node))
       let code = response.markers.first?.topics.first?.partitions.first?.errorCode ?? .unknownServerError
-      return code == .none ? [:] : [transaction.partition: KafkaError(code, about: "\(transaction.partition)")]
+      return code == .none ? [:] : [transaction.partition: KafkaError(code, about: "\(transaction.partition)", needs: .alter)]
     } failed: { _, error in failure = error }
     if let failure { throw failure }
   }

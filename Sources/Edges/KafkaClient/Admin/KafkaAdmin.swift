@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 import NIOCore
@@ -47,14 +48,20 @@ public final class KafkaAdmin: Sendable {
         assignments: topic.assignments.sorted { $0.key < $1.key }.map { .init(partitionIndex: $0.key, brokerIds: $0.value) },
         configs: topic.configs.sorted { $0.key < $1.key }.map { .init(name: $0.key, value: $0.value) })
     }
-    let answers = try await self.cluster.retrying("create topics") { () throws(KafkaError) in
+    var answers: [CreateTopicsResponse.CreatableTopicResult] = []
+    try await self.retryingThrottled("create topics") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .controller)
       if response.topics.contains(where: { $0.errorCode == .notController }) { throw KafkaError(.notController) }
-      return response.topics
+      answers = response.topics + answers.filter { $0.errorCode != .throttlingQuotaExceeded }
+      let throttled = Set(response.topics.filter { $0.errorCode == .throttlingQuotaExceeded }.map { $0.name })
+      request.topics.removeAll { !throttled.contains($0.name) }
+      return request.topics.isEmpty ? nil : response.throttleTimeMs
     }
     return topics.map { topic in
       guard let answer = answers.first(where: { $0.name == topic.name }) else { return .failure(Self.missing("topic \(topic.name)")) }
-      if answer.errorCode != .none { return .failure(KafkaError(answer.errorCode, answer.errorMessage, about: "topic \(topic.name)")) }
+      if answer.errorCode != .none {
+        return .failure(KafkaError(answer.errorCode, answer.errorMessage, about: "topic \(topic.name)", needs: .create))
+      }
       return .success(CreatedTopic(
         name: answer.name, id: answer.topicId == .zero ? nil : "\(answer.topicId)",
         partitions: answer.numPartitions, replicationFactor: answer.replicationFactor))
@@ -67,14 +74,31 @@ public final class KafkaAdmin: Sendable {
     // The list of names serves versions up to 5, the list of states those after it.
     request.topicNames = names
     request.topics = names.map { DeleteTopicsRequest.DeleteTopicState(name: $0) }
-    let answers = try await self.cluster.retrying("delete topics") { () throws(KafkaError) in
+    var answers: [DeleteTopicsResponse.DeletableTopicResult] = []
+    try await self.retryingThrottled("delete topics") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .controller)
       if response.responses.contains(where: { $0.errorCode == .notController }) { throw KafkaError(.notController) }
-      return response.responses
+      answers = response.responses + answers.filter { $0.errorCode != .throttlingQuotaExceeded }
+      request.topicNames = response.responses.filter { $0.errorCode == .throttlingQuotaExceeded }.compactMap { $0.name }
+      request.topics = request.topicNames.map { DeleteTopicsRequest.DeleteTopicState(name: $0) }
+      return request.topics.isEmpty ? nil : response.throttleTimeMs
     }
     return names.map { name in
       guard let answer = answers.first(where: { $0.name == name }) else { return Self.missing("topic \(name)") }
-      return answer.errorCode == .none ? nil : KafkaError(answer.errorCode, answer.errorMessage, about: "topic \(name)")
+      return answer.errorCode == .none ? nil : KafkaError(answer.errorCode, answer.errorMessage, about: "topic \(name)", needs: .delete)
+    }
+  }
+
+  /// Also repeats `attempt` while it returns a throttle time, because the mutation quota rejected some topics (KIP-599). They keep that
+  /// error if the wait would exceed `operationTimeout`.
+  private func retryingThrottled(_ operation: String, _ attempt: () async throws(KafkaError) -> Int32?) async throws(KafkaError) {
+    let deadline = ContinuousClock.now + self.cluster.configuration.operationTimeout
+    do throws(KafkaError) {
+      try await self.cluster.retrying(operation) { () throws(KafkaError) in
+        if let wait = try await attempt(), .now + .milliseconds(wait) < deadline { throw KafkaError(.throttlingQuotaExceeded) }
+      }
+    } catch {
+      if error.code != .throttlingQuotaExceeded { throw error }
     }
   }
 
@@ -85,7 +109,7 @@ public final class KafkaAdmin: Sendable {
     let wanted = names ?? metadata.topics.keys.sorted()
     return wanted.map { name in
       guard let topic = metadata.topics[name] else { return .failure(Self.missing("topic \(name)")) }
-      if topic.errorCode != .none { return .failure(KafkaError(topic.errorCode, about: "topic \(name)")) }
+      if topic.errorCode != .none { return .failure(KafkaError(topic.errorCode, about: "topic \(name)", needs: .describe)) }
       let partitions = topic.partitions.enumerated().compactMap { index, partition in
         partition.map { partition in
           PartitionDescription(
@@ -105,7 +129,7 @@ public final class KafkaAdmin: Sendable {
     try await self.cluster.retrying("create partitions") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .controller)
       guard let answer = response.results.first else { throw Self.missing("topic \(topic)") }
-      if answer.errorCode != .none { throw KafkaError(answer.errorCode, answer.errorMessage, about: "topic \(topic)") }
+      if answer.errorCode != .none { throw KafkaError(answer.errorCode, answer.errorMessage, about: "topic \(topic)", needs: .alter) }
     }
   }
 
@@ -118,7 +142,9 @@ public final class KafkaAdmin: Sendable {
     return try await self.cluster.retrying("describe configs") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: self.target(for: resource))
       guard let answer = response.results.first else { throw Self.missing("configuration of \(resource.name)") }
-      if answer.errorCode != .none { throw KafkaError(answer.errorCode, answer.errorMessage, about: resource.name) }
+      if answer.errorCode != .none {
+        throw KafkaError(answer.errorCode, answer.errorMessage, about: resource.name, needs: .describeConfigs)
+      }
       return answer.configs.map(ConfigEntry.init).sorted { $0.name < $1.name }
     }
   }
@@ -142,7 +168,7 @@ public final class KafkaAdmin: Sendable {
     try await self.cluster.retrying("alter configs") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: self.targetOfChange(of: resource))
       guard let answer = response.responses.first else { throw Self.missing("configuration of \(resource.name)") }
-      if answer.errorCode != .none { throw KafkaError(answer.errorCode, answer.errorMessage, about: resource.name) }
+      if answer.errorCode != .none { throw KafkaError(answer.errorCode, answer.errorMessage, about: resource.name, needs: .alterConfigs) }
     }
   }
 
@@ -175,7 +201,7 @@ public final class KafkaAdmin: Sendable {
         for answer in topic.partitions {
           let partition = TopicPartition(topic: topic.name, partition: answer.partitionIndex)
           if answer.errorCode != .none {
-            failures[partition] = KafkaError(answer.errorCode, about: "\(partition)")
+            failures[partition] = KafkaError(answer.errorCode, about: "\(partition)", needs: .describe)
           } else {
             results[partition] = .success(ListedOffset(offset: answer.offset, timestamp: answer.timestamp, leaderEpoch: answer.leaderEpoch))
           }
@@ -204,7 +230,7 @@ public final class KafkaAdmin: Sendable {
           if answer.errorCode == .none {
             results[partition] = .success(answer.lowWatermark)
           } else {
-            failures[partition] = KafkaError(answer.errorCode, about: "\(partition)")
+            failures[partition] = KafkaError(answer.errorCode, about: "\(partition)", needs: .delete)
           }
         }
       }
@@ -229,7 +255,7 @@ public final class KafkaAdmin: Sendable {
       let response = try await self.cluster.retrying("describe log directories") { () throws(KafkaError) in
         try await self.cluster.send(request, to: .node(node))
       }
-      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "log directories of broker \(node)") }
+      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "log directories of broker \(node)", needs: .describe) }
       for result in response.results {
         if result.errorCode != .none { throw KafkaError(result.errorCode, about: "log directory \(result.logDir) of broker \(node)") }
         let replicas = result.topics.flatMap { topic in
@@ -297,7 +323,7 @@ extension KafkaAdmin {
           if let known = metadata.partition(partition.partition, of: partition.topic), known.leader >= 0 {
             byLeader[known.leader, default: []].append(partition)
           } else if let topic, topic.errorCode != .none {
-            last[partition] = KafkaError(topic.errorCode, about: "topic \(partition.topic)")
+            last[partition] = KafkaError(topic.errorCode, about: "topic \(partition.topic)", needs: .describe)
           } else if metadata.partition(partition.partition, of: partition.topic) == nil {
             // A partition that is not there will not come by waiting.
             last[partition] = KafkaError(.invalidArgument, "topic \(partition.topic) has no partition \(partition.partition)")

@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 import NIOCore
@@ -47,7 +48,7 @@ public struct MetadataLogReader {
     let timeout = self.cluster.configuration.requestTimeout + wait
     // Up to version 12 topics go by their names; snapshots are told of from 12 on.
     let response = try await self.onLoop { connection.send(asked, notAbove: 12, timeout: timeout) }
-    if response.errorCode != .none { throw KafkaError(response.errorCode, about: "the metadata log") }
+    if response.errorCode != .none { throw KafkaError(response.errorCode, about: "the metadata log", needs: .describe) }
     guard let partition = response.responses.first?.partitions.first else {
       throw KafkaError(.malformed, "\(connection.address) sent a Fetch response without the metadata partition")
     }
@@ -55,7 +56,7 @@ public struct MetadataLogReader {
     if partition.snapshotId.epoch >= 0 {
       return try await self.snapshot(partition.snapshotId.endOffset, partition.snapshotId.epoch, on: connection)
     }
-    if partition.errorCode != .none { throw KafkaError(partition.errorCode, about: "the metadata log") }
+    if partition.errorCode != .none { throw KafkaError(partition.errorCode, about: "the metadata log", needs: .describe) }
     guard case .bytes(let bytes)? = partition.records else { return .batches([], highWatermark: partition.highWatermark) }
     let batches = try Self.batches(in: bytes, isWhole: false)
     if let last = batches.last { self.nextOffset = max(self.nextOffset, last.header.nextOffset.rawValue) }
@@ -80,11 +81,11 @@ public struct MetadataLogReader {
             ])
         ])
       let response = try await self.onLoop { connection.send(request) }
-      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "a snapshot of the metadata log") }
+      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "a snapshot of the metadata log", needs: .describe) }
       guard let partition = response.topics.first?.partitions.first else {
         throw KafkaError(.malformed, "\(connection.address) sent a FetchSnapshot response without the metadata partition")
       }
-      if partition.errorCode != .none { throw KafkaError(partition.errorCode, about: "a snapshot of the metadata log") }
+      if partition.errorCode != .none { throw KafkaError(partition.errorCode, about: "a snapshot of the metadata log", needs: .describe) }
       guard case .bytes(var bytes) = partition.unalignedRecords, bytes.readableBytes > 0 || partition.size == position else {
         throw KafkaError(.malformed, "\(connection.address) returned no snapshot data at position \(position)")
       }

@@ -3,6 +3,7 @@ import DequeModule
 import Model
 import NIOCore
 import NIOPosix
+import TLS
 import Wire
 
 /// One connection to one broker: requests go out as they come, answers come back in the same order (Kafka's rule), each within
@@ -21,6 +22,18 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
     var complete: Completion
   }
 
+  /// A request that has not been written yet. Its timeout starts when it is.
+  private struct OutgoingRequest {
+    var frame: [ByteBuffer]
+    var correlationID: Int32
+    var timeout: Duration?
+    var expectsAnswer: Bool = true
+    var isForLeader: Bool = false
+    var complete: Completion
+  }
+
+  private enum Stage { case negotiating, negotiated, serving }
+
   public let address: BrokerAddress
   public let eventLoop: any EventLoop
   /// What the broker speaks; empty until `connect` is done.
@@ -36,15 +49,30 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
   private var timer: Scheduled<Void>?
   private var timerDeadline = NIODeadline.distantFuture
   private var failure: KafkaError?
+  private var stage: Stage = .negotiating
+  private var gate: SendGate = SendGate()
+  /// Requests that wait for `gate`. The callers' in-flight limits bound it, as they bound `pending`.
+  private var held: Deque<OutgoingRequest> = []
+  private var gateTimer: Scheduled<Void>?
+  private var isLoggingIn: Bool = false
+  /// The broker closed the connection at the first request after ApiVersions, as a SASL listener does without a login.
+  private(set) var mayRequireSASL: Bool = false
 
   private init(_ address: BrokerAddress, _ configuration: ClientConfiguration, on eventLoop: any EventLoop) {
     (self.address, self.configuration, self.eventLoop) = (address, configuration, eventLoop)
     self.frames = FrameSplitter(frameByteCountMax: configuration.responseByteCountMax)
   }
 
-  /// Connects and asks for the broker's versions. Fails with `.connection`, `.timeout`, `.malformed` or `.unsupportedVersion`.
+  /// Connects, asks for the broker's versions and logs in. Fails with `.connection`, `.timeout`, `.malformed`, `.unsupportedVersion` or an
+  /// authentication failure.
   public static func connect(
     to address: BrokerAddress, _ configuration: ClientConfiguration, on eventLoop: any EventLoop
+  ) -> EventLoopFuture<BrokerConnection> {
+    self.connect(to: address, configuration, on: eventLoop, checksForSASL: false)
+  }
+
+  static func connect(
+    to address: BrokerAddress, _ configuration: ClientConfiguration, on eventLoop: any EventLoop, checksForSASL: Bool
   ) -> EventLoopFuture<BrokerConnection> {
     let connection = BrokerConnection(address, configuration, on: eventLoop)
     return ClientBootstrap(group: eventLoop)
@@ -58,6 +86,7 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
           connection.channel = channel
           // A broker that is busy may let records wait for long before it reads them.
           try channel.endsWhenCut(after: min(configuration.requestTimeout, .seconds(10)))
+          if let tls = configuration.tls { try channel.pipeline.syncOperations.addHandler(tls.makeHandler(host: address.host)) }
           try channel.pipeline.syncOperations.addHandler(connection)
         }
       }
@@ -67,6 +96,7 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
           .connection, "cannot connect to \(address): \(Self.reason(error)); check the address, and that a broker runs there")
       }
       .flatMap { _ in connection.negotiate(version: ApiVersionsRequest.supportedVersions.upperBound) }
+      .flatMap { checksForSASL ? ConnectionLogin.checkNotRequired(on: connection) : connection.logIn() }
       .map { connection }
       .flatMapErrorThrowing { error in
         let error = KafkaError(wrapping: error)
@@ -84,14 +114,14 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
     case let error as ChannelError:
       if case .connectTimeout(let amount) = error { return "no response within \(amount.nanoseconds / 1_000_000) ms" }
       return "\(error)"
-    default: return "\(error)"
+    default: return TLSFailure.cause(of: error) ?? "\(error)"
     }
   }
 
   // MARK: Sending
 
   /// Requests that wait for their answer.
-  public var pendingCount: Int { self.pending.count }
+  public var pendingCount: Int { self.pending.count + self.held.count }
   /// Whether the oldest of them has taken suspiciously long. Whoever gives a request more time than `requestTimeout` expects that it may
   /// take so much longer.
   public var isSilent: Bool { self.pending.first.map { $0.suspectAt < .now() } ?? false }
@@ -134,7 +164,9 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
       case .success where !expectsAnswer: promise.succeed(Request.Response())
       case .success(let body):
         do throws(WireError) {
-          promise.succeed(try RequestFrame.decodeAnswer(to: Request.self, version: version, from: body))
+          let response = try RequestFrame.decodeAnswer(to: Request.self, version: version, from: body)
+          if let throttled = response as? any ThrottledResponse { self.throttle(milliseconds: throttled.throttleTimeMs) }
+          promise.succeed(response)
         } catch {
           promise.fail(KafkaError.malformedAnswer(error, from: "\(address)"))
         }
@@ -155,16 +187,27 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
     _ complete: @escaping Completion
   ) {
     self.eventLoop.preconditionInEventLoop()
+    let request = OutgoingRequest(
+      frame: frame, correlationID: correlationID, timeout: timeout, expectsAnswer: expectsAnswer, isForLeader: isForLeader,
+      complete: complete)
+    if self.failure != nil || (self.gate.isUnrestricted && self.held.isEmpty) { return self.transmit(request) }
+    self.held.append(request)
+    self.releaseHeld()
+  }
+
+  private func transmit(_ request: OutgoingRequest) {
+    let (frame, timeout, complete) = (request.frame, request.timeout, request.complete)
     if let failure = self.failure { return complete(.failure(failure)) }
     guard let channel = self.channel else { return complete(.failure(KafkaError(.connection, "\(self.address) is not connected"))) }
-    if expectsAnswer {
+    if request.expectsAnswer {
       let now = NIODeadline.now()
       let usual = self.configuration.requestTimeout
       let deadline = now + .nanoseconds((timeout ?? usual).wholeNanoseconds)
       let suspectAt = now + Self.patience + .nanoseconds(max(.zero, (timeout ?? usual) - usual).wholeNanoseconds)
       self.pending.append(
         PendingRequest(
-          correlationID: correlationID, isForLeader: isForLeader, suspectAt: suspectAt, deadline: deadline, complete: complete))
+          correlationID: request.correlationID, isForLeader: request.isForLeader, suspectAt: suspectAt, deadline: deadline,
+          complete: complete))
       self.armTimer(for: deadline)
       for piece in frame { channel.write(piece, promise: nil) }
     } else {
@@ -177,6 +220,52 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
       channel.write(frame.last ?? ByteBuffer(), promise: written)
     }
     channel.flush()
+  }
+
+  // MARK: Throttling and login
+
+  /// Honours a response's throttle time. The broker reads nothing meanwhile, so requests in flight get that much more time.
+  package func throttle(milliseconds: Int32) {
+    guard milliseconds > 0 else { return }
+    let delay = self.gate.throttle(milliseconds: milliseconds, now: .now())
+    for index in self.pending.indices {
+      self.pending[index].deadline = self.pending[index].deadline + delay
+      self.pending[index].suspectAt = self.pending[index].suspectAt + delay
+    }
+  }
+
+  private func releaseHeld() {
+    while !self.held.isEmpty, !self.isLoggingIn, self.gateTimer == nil {
+      switch self.gate.decide(now: .now()) {
+      case .send: self.transmit(self.held.removeFirst())
+      case .wait(let deadline):
+        self.gateTimer = self.eventLoop.scheduleTask(deadline: deadline) {
+          self.gateTimer = nil
+          self.releaseHeld()
+        }
+      case .reauthenticate:
+        // Requests in flight may take longer than a login is allowed to. The last response comes back here.
+        guard self.pending.isEmpty else { return }
+        self.logIn().whenFailure { self.close(KafkaError(wrapping: $0)) }
+      }
+    }
+  }
+
+  private func logIn() -> EventLoopFuture<Void> {
+    guard let sasl = self.configuration.sasl else { return self.eventLoop.makeSucceededVoidFuture() }
+    self.isLoggingIn = true
+    return ConnectionLogin.run(sasl, on: self, clientID: self.configuration.clientID, timeout: self.configuration.requestTimeout).map {
+      self.gate.loggedIn(lifetime: $0, now: .now())
+      self.isLoggingIn = false
+      self.releaseHeld()
+    }
+  }
+
+  /// Writes a SASL request ahead of the held requests.
+  func writeLogin(_ frame: ByteBuffer, _ complete: @escaping Completion) {
+    // The length, API key and version come first.
+    let correlationID: Int32 = frame.getInteger(at: frame.readerIndex + 8) ?? 0
+    self.transmit(OutgoingRequest(frame: [frame], correlationID: correlationID, complete: complete))
   }
 
   // MARK: Negotiation
@@ -209,6 +298,7 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
         return self.eventLoop.makeFailedFuture(KafkaError(response.errorCode, about: "ApiVersions at \(self.address)"))
       }
       self.versions = VersionTable(response)
+      self.stage = .negotiated
       return self.eventLoop.makeSucceededVoidFuture()
     } catch {
       return self.eventLoop.makeFailedFuture(KafkaError.malformedAnswer(error, from: "\(self.address)"))
@@ -232,7 +322,7 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
   private func failure(of error: FramingError) -> KafkaError {
     switch error {
     case .otherProtocol(.tls):
-      KafkaError(.malformed, "\(self.address) uses TLS, which this client does not support: use a PLAINTEXT listener")
+      .tlsFailure("\(self.address) uses TLS, but this client is not configured for TLS", kind: .malformed)
     case .otherProtocol(let other):
       KafkaError(.malformed, "\(self.address) uses \(other.rawValue), not the Kafka protocol; check the address")
     case .nonPositiveLength, .tooLong, .lostRead:
@@ -250,15 +340,37 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
       throw KafkaError(.malformed, "\(self.address) sent a response with unexpected correlation id \(correlationID)")
     }
     self.pending.removeFirst()
+    if self.stage == .negotiated { self.stage = .serving }
     request.complete(.success(body))
+    self.releaseHeld()
   }
 
   public func channelInactive(context: ChannelHandlerContext) {
-    self.close(KafkaError(.connection, "\(self.address) closed the connection"))
+    self.lose("\(self.address) closed the connection")
   }
 
   public func errorCaught(context: ChannelHandlerContext, error: any Error) {
-    self.close(KafkaError(.connection, "the connection to \(self.address) failed: \(Self.reason(error))"))
+    if self.configuration.tls != nil {
+      if TLSFailure.isDisconnect(error) { return self.lose("\(self.address) closed the connection") }
+      // With TLS 1.3 the broker rejects a client certificate after the client's side of the handshake is complete.
+      if self.stage == .negotiating, let cause = TLSFailure.cause(of: error) {
+        return self.close(.tlsFailure("the TLS handshake with \(self.address) failed: \(cause)"))
+      }
+    }
+    self.lose("the connection to \(self.address) failed: \(Self.reason(error))")
+  }
+
+  /// A broker that expects another security protocol may just disconnect, so the message gets a hint.
+  private func lose(_ message: String) {
+    guard self.failure == nil else { return }
+    self.mayRequireSASL = self.stage == .negotiated && self.configuration.sasl == nil && !self.pending.isEmpty
+    var hint = ""
+    if self.stage == .negotiating {
+      hint =
+        self.configuration.tls == nil
+        ? "; check whether the listener requires TLS" : "; check that the listener uses TLS, and whether it requires a client certificate"
+    }
+    self.close(KafkaError(.connection, message + hint))
   }
 
   /// Closes the connection; every request that waits fails with `reason`. Later calls do nothing.
@@ -269,9 +381,11 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
     self.timer?.cancel()
     self.timer = nil
     self.channel?.close(promise: nil)
-    let waiting = self.pending
-    self.pending = []
-    for request in waiting { request.complete(.failure(reason)) }
+    self.gateTimer?.cancel()
+    self.gateTimer = nil
+    let waiting = self.pending.map { $0.complete } + self.held.map { $0.complete }
+    (self.pending, self.held) = ([], [])
+    for complete in waiting { complete(.failure(reason)) }
     self.onClose?(reason, !waiting.isEmpty)
     self.onClose = nil
   }

@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 import NIOCore
@@ -50,6 +51,8 @@ public final class ClusterClient: @unchecked Sendable {
     var connecting: EventLoopFuture<BrokerConnection>?
     var backoff: Backoff
     var notBefore: NIODeadline = .uptimeNanoseconds(0)
+    /// The next connection finds out whether the last one was closed for lack of a login.
+    var checksForSASL: Bool = false
   }
 
   public init(_ configuration: ClientConfiguration, on eventLoop: any EventLoop = MultiThreadedEventLoopGroup.singleton.next()) {
@@ -100,12 +103,13 @@ public final class ClusterClient: @unchecked Sendable {
     var slot = self.slots[address] ?? ConnectionSlot(backoff: fresh)
     if let connection = slot.connection, connection.isOpen { return self.eventLoop.makeSucceededFuture(connection) }
     if let connecting = slot.connecting { return connecting }
+    let checksForSASL = slot.checksForSASL
     let attempt =
       slot.notBefore > .now()
       ? self.eventLoop.scheduleTask(deadline: slot.notBefore) {}.futureResult.flatMap {
-        BrokerConnection.connect(to: address, self.configuration, on: self.eventLoop)
+        BrokerConnection.connect(to: address, self.configuration, on: self.eventLoop, checksForSASL: checksForSASL)
       }
-      : BrokerConnection.connect(to: address, self.configuration, on: self.eventLoop)
+      : BrokerConnection.connect(to: address, self.configuration, on: self.eventLoop, checksForSASL: checksForSASL)
     slot.connecting = attempt
     slot.connection = nil
     self.slots[address] = slot
@@ -121,13 +125,15 @@ public final class ClusterClient: @unchecked Sendable {
       self.slots[address]?.connection = connection
       self.slots[address]?.backoff.reset()
       if self.pinnedAddress == nil { self.watchForSilence() }
-      connection.onClose = { [weak self] reason, wasBusy in
+      connection.onClose = { [weak self, weak connection] reason, wasBusy in
         guard let self else { return }
+        self.slots[address]?.checksForSASL = connection?.mayRequireSASL == true
         self.wait(beforeReconnectingTo: address)
         self.tell(self.watch.closed(address, reason, wasBusy: wasBusy, isNamed: self.isNamed(address), now: MonotonicClock.now()))
       }
       self.tell(self.watch.connected(to: address))
     case .failure(let error):
+      if KafkaError(wrapping: error).isRetriable { self.slots[address]?.checksForSASL = false }
       self.wait(beforeReconnectingTo: address)
       self.tell(self.watch.failed(address, KafkaError(wrapping: error), isNamed: self.isNamed(address), now: MonotonicClock.now()))
     }
@@ -264,7 +270,9 @@ public final class ClusterClient: @unchecked Sendable {
       return self.eventLoop.makeFailedFuture(KafkaError(.unsupportedVersion, "the node is too old to list the cluster's controllers"))
     }
     return connection.send(DescribeClusterRequest(endpointType: DescribeClusterRequest.controllers)).flatMapThrowing { response in
-      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "the controllers") }
+      if response.errorCode != .none {
+        throw KafkaError(response.errorCode, response.errorMessage, about: "the controllers", needs: .alter)
+      }
       if response.brokers.isEmpty { throw KafkaError(.leaderNotAvailable, "the controller list is not available yet; try again") }
       self.metadata.merge(controllers: response)
     }

@@ -41,7 +41,8 @@ final class ConnectionRace {
       switch result {
       case .success: self.end(result)
       case .failure(let error):
-        self.failure = KafkaError(wrapping: error)
+        // A broker that is down must not hide that another one rejected the credentials.
+        if !self.failure.isAuthenticationFailure { self.failure = KafkaError(wrapping: error) }
         self.next()
       }
     }

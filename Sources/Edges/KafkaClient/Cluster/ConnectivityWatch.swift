@@ -47,7 +47,8 @@ public struct ConnectivityWatch: Sendable {
   }
 
   private mutating func note(_ address: BrokerAddress, _ error: KafkaError, isNamed: Bool, now: Instant) -> ConnectivityChange? {
-    if self.known.isEmpty { return nil }
+    // An authentication failure is not retried: the caller gets it as an error.
+    if self.known.isEmpty || error.isAuthenticationFailure { return nil }
     if self.open.isEmpty, self.unreachableSince == nil { self.unreachableSince = now }
     guard isNamed, self.lost.insert(address).inserted else { return nil }
     return self.known.contains(address) ? .lost(address, error) : .unreachable(address, error)

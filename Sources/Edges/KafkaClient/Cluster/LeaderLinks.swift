@@ -7,6 +7,8 @@ final class LeaderLinks: @unchecked Sendable {
   let cluster: ClusterClient
   /// Runs when there is something new to look at.
   var pump: () -> Void = {}
+  /// Runs when a leader rejects the TLS handshake or the login. The leader is nil if no broker accepted the client.
+  var onAuthenticationFailure: (KafkaError, _ leader: Int32?) -> Void = { _, _ in }
   /// What went wrong last, for whoever has waited in vain.
   var lastFailure: KafkaError?
   private(set) var isStopped = false
@@ -52,7 +54,7 @@ final class LeaderLinks: @unchecked Sendable {
     self.cluster.connection(to: leader).whenComplete { result in
       self.connecting.remove(leader)
       if case .failure(let error) = result {
-        self.lastFailure = KafkaError(wrapping: error)
+        self.record(KafkaError(wrapping: error), leader: leader)
         // It may have moved, or another may lead by now.
         self.askForMetadata()
       }
@@ -64,13 +66,18 @@ final class LeaderLinks: @unchecked Sendable {
     guard !self.isAskingForMetadata, !self.isStopped else { return }
     self.isAskingForMetadata = true
     self.cluster.refreshMetadata(elsewhere: true).whenComplete { result in
-      if case .failure(let error) = result { self.lastFailure = KafkaError(wrapping: error) }
+      if case .failure(let error) = result { self.record(KafkaError(wrapping: error), leader: nil) }
       // The next question waits, so that a cluster without a leader is not asked in a circle.
       self.cluster.eventLoop.scheduleTask(in: self.cluster.delay(&self.metadataBackoff)) {
         self.isAskingForMetadata = false
         self.pump()
       }
     }
+  }
+
+  private func record(_ failure: KafkaError, leader: Int32?) {
+    self.lastFailure = failure
+    if failure.isAuthenticationFailure, !self.isStopped { self.onAuthenticationFailure(failure, leader) }
   }
 
   /// Metadata was of use: the next question may come soon again.

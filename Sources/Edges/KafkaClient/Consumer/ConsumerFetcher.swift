@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 import NIOCore
@@ -33,6 +34,7 @@ final class ConsumerFetcher: @unchecked Sendable {
     self.generator = SeededGenerator(seed: system.next())
     self.links = LeaderLinks(cluster)
     self.links.pump = { [weak self] in self?.pump() }
+    self.links.onAuthenticationFailure = { [weak self] error, _ in self?.access { $0.fail(error) } }
     self.cluster.onMetadata = { [weak self] in
       self?.links.metadataHelped()
       self?.pump()
@@ -115,7 +117,7 @@ final class ConsumerFetcher: @unchecked Sendable {
 
   private func readiness(of partition: TopicPartition) -> Readiness {
     guard let topic = self.cluster.metadata.topics[partition.topic] else { return .notYet }
-    if topic.errorCode != .none { return .failed(KafkaError(topic.errorCode, about: "topic \(partition.topic)")) }
+    if topic.errorCode != .none { return .failed(KafkaError(topic.errorCode, about: "topic \(partition.topic)", needs: .read)) }
     guard self.cluster.metadata.partition(partition.partition, of: partition.topic) != nil else {
       return .failed(KafkaError(.unknownTopicOrPartition, "topic \(partition.topic) has no partition \(partition.partition)"))
     }
@@ -207,7 +209,7 @@ final class ConsumerFetcher: @unchecked Sendable {
         continue
       }
       if answer.errorCode != .none {
-        failures.append((order, KafkaError(answer.errorCode, about: "\(order.partition)"), false))
+        failures.append((order, KafkaError(answer.errorCode, about: "\(order.partition)", needs: .read), false))
       } else if case .timestamp = start, answer.offset < 0 {
         wantsLatest.append((order, .latest))
       } else if let back = start.distanceFromEnd {
@@ -316,7 +318,7 @@ final class ConsumerFetcher: @unchecked Sendable {
         start at the earliest or latest offset instead
         """)
     }
-    return KafkaError(answer.errorCode, about: "\(order.partition)")
+    return KafkaError(answer.errorCode, about: "\(order.partition)", needs: .read)
   }
 
   /// Takes the new leader from a refusal that names it (KIP-951). True if it did.

@@ -1,3 +1,4 @@
+import AccessControl
 import Model
 import NIOCore
 import Synchronization
@@ -72,7 +73,7 @@ public final class KafkaConsumer: Sendable {
         cluster.refreshMetadata(topics: [topic]).map { cluster.metadata.topics[topic] }
       }
       guard let known, known.errorCode != .unknownTopicOrPartition else { return nil }
-      if known.errorCode != .none { throw KafkaError(known.errorCode, about: "topic \(topic)") }
+      if known.errorCode != .none { throw KafkaError(known.errorCode, about: "topic \(topic)", needs: .read) }
       return Int32(known.partitions.count)
     }
     guard let count else { throw KafkaError(.unknownTopicOrPartition, about: "topic \(topic)") }

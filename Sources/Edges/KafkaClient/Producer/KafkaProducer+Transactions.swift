@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 import NIOCore
@@ -43,9 +44,10 @@ extension KafkaProducer {
     let request = InitProducerIdRequest(
       transactionalId: id, transactionTimeoutMs: Int32(clamping: self.configuration.transactionTimeout.wholeMilliseconds),
       producerId: former?.producerID ?? -1, producerEpoch: former?.producerEpoch ?? -1)
-    let identity = try await self.cluster.withCoordinator(of: id, "begin transactions", kind: .transaction) { node throws(KafkaError) in
+    let identity = try await self.cluster.withCoordinator(of: id, "begin transactions", kind: .transaction, needs: .write) {
+      node throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .node(node))
-      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "transactional id \(id)") }
+      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "transactional id \(id)", needs: .write) }
       // Now, and not once there are records in the log whose transaction the coordinator does not know how to end.
       let version = try await self.cluster.commonVersion(of: EndTxnRequest.self, with: .node(node))
       if version < Self.endVersion { throw Self.tooOld }
@@ -79,7 +81,10 @@ extension KafkaProducer {
       try await self.cluster.withCoordinator(of: membership.group, "commit offsets of") { [request] node throws(KafkaError) in
         let response = try await self.ask(node, request, notBelow: Self.offsetsVersion)
         let codes = response.topics.flatMap(\.partitions).map(\.errorCode)
-        if let code = codes.first(where: { $0 != .none }) { throw KafkaError(code, about: "offsets of group \(membership.group)") }
+        if let code = codes.first(where: { $0 != .none }) {
+          let operation: AclOperation = code == .transactionalIdAuthorizationFailed ? .write : .read
+          throw KafkaError(code, about: "offsets of group \(membership.group)", needs: operation)
+        }
       }
     } catch {
       self.withState { $0.transactionFailure = error }
@@ -159,7 +164,7 @@ extension KafkaProducer {
     do throws(KafkaError) {
       let next = try await self.cluster.withCoordinator(of: id, "end transaction of", kind: .transaction) { node throws(KafkaError) in
         let response = try await self.ask(node, request, notBelow: Self.endVersion)
-        if response.errorCode != .none { throw KafkaError(response.errorCode, about: "transactional id \(id)") }
+        if response.errorCode != .none { throw KafkaError(response.errorCode, about: "transactional id \(id)", needs: .write) }
         return ProducerIdentity(producerID: response.producerId, producerEpoch: response.producerEpoch)
       }
       self.withState { state in

@@ -1,7 +1,8 @@
+import AccessControl
 import Base
+import Model
 import NIOCore
 import Synchronization
-import Model
 
 /// Produces records: gathers them into batches per partition, compresses and sends them, repeats what fails for a passing reason, and
 /// says what became of each.
@@ -156,7 +157,7 @@ public final class KafkaProducer: Sendable {
         }
         self.state.withLock { $0.update(topic, from: metadata) }
         if self.state.withLock({ $0.knows(topic: topic) || $0.isClosed }) { return }
-        failure = KafkaError(metadata.topics[topic]?.errorCode ?? .leaderNotAvailable, about: "topic \(topic)")
+        failure = KafkaError(metadata.topics[topic]?.errorCode ?? .leaderNotAvailable, about: "topic \(topic)", needs: .write)
       } catch {
         failure = error
       }

@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Compression
 import Model
@@ -28,6 +29,7 @@ final class ProducerSender: @unchecked Sendable {
     self.identityBackoff = Backoff(base: configuration.client.retryBackoff, maximum: configuration.client.retryBackoffMax)
     self.links = LeaderLinks(cluster)
     self.links.pump = { [weak self] in self?.pump() }
+    self.links.onAuthenticationFailure = { [weak self] in self?.discard($0, leader: $1) }
     self.cluster.onMetadata = { [weak self] in self?.metadataChanged() }
   }
 
@@ -184,7 +186,8 @@ final class ProducerSender: @unchecked Sendable {
     _ answer: ProduceResponse.PartitionProduceResponse, of partition: TopicPartition
   ) -> KafkaError {
     let ofRecord = answer.recordErrors.first?.batchIndexErrorMessage
-    return KafkaError(answer.errorCode, (ofRecord ?? answer.errorMessage).map { "\(partition): \($0)" }, about: "\(partition)")
+    return KafkaError(
+      answer.errorCode, (ofRecord ?? answer.errorMessage).map { "\(partition): \($0)" }, about: "\(partition)", needs: .write)
   }
 
   /// Takes the new leader from a refusal that names it (KIP-951). True if it did and the leader can be asked at once.
@@ -239,10 +242,10 @@ final class ProducerSender: @unchecked Sendable {
     for waiter in room { waiter.resume(returning: true) }
   }
 
-  /// Gives up what has not been sent.
-  func discard(_ error: KafkaError) {
+  /// Gives up what has not been sent to `leader`, or to anybody.
+  func discard(_ error: KafkaError, leader: Int32? = nil) {
     var reports: [DeliveryReport<DeliveryContinuation>] = []
-    self.access { $0.accumulator.failQueued(error, into: &reports) }
+    self.access { $0.accumulator.failQueued(error, topic: nil, leader: leader, into: &reports) }
     self.settle(reports)
   }
 
@@ -262,6 +265,8 @@ final class ProducerSender: @unchecked Sendable {
       var failure: KafkaError?
       switch result {
       case .failure(let error): failure = KafkaError(wrapping: error)
+      case .success(let response) where response.errorCode == .clusterAuthorizationFailed:
+        failure = KafkaError(response.errorCode, "producer id: not authorized: requires WRITE on the topic")
       case .success(let response) where response.errorCode != .none: failure = KafkaError(response.errorCode, about: "producer id")
       case .success(let response):
         self.isAskingForIdentity = false

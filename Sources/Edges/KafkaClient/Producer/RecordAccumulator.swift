@@ -349,7 +349,12 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
 
   /// Gives up what is queued for one topic: it does not exist.
   public mutating func failQueued(_ error: KafkaError, topic: String?, into reports: inout [DeliveryReport<Waiter>]) {
+    self.failQueued(error, topic: topic, leader: nil, into: &reports)
+  }
+
+  mutating func failQueued(_ error: KafkaError, topic: String?, leader: Int32?, into reports: inout [DeliveryReport<Waiter>]) {
     for index in self.active where topic == nil || self.slots[index].partition.topic == topic {
+      if let leader, self.slots[index].leader != leader { continue }
       while let batch = self.slots[index].queue.popFirst() {
         if batch.attempts > 0 { self.abandonIdentity(of: index, batch) }
         reports.append(self.report(batch, .failure(error)))

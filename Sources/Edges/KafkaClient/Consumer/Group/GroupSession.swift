@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 import NIOCore
@@ -142,7 +143,7 @@ struct GroupSession: Sendable {
           _ = try await session.exchange(metadata, consumer)
         case .classic:
           let code = try await session.beat()
-          if code != .none, code != .rebalanceInProgress { throw KafkaError(code, about: "group \(session.group.name)") }
+          if code != .none, code != .rebalanceInProgress { throw KafkaError(code, about: "group \(session.group.name)", needs: .read) }
         }
       } catch {
         if error.code == nil || error.isRetriable { continue }
@@ -194,7 +195,8 @@ struct GroupSession: Sendable {
         ConsumerGroupHeartbeatRequest.TopicPartitions(topicId: $0.id, partitions: partitions.map(\.partition))
       }
     }
-    let response = try await self.cluster.withCoordinator(of: self.group.name, "heartbeat for group") { node throws(KafkaError) in
+    let response = try await self.cluster.withCoordinator(of: self.group.name, "heartbeat for group", needs: .read) {
+      node throws(KafkaError) in
       var request = ConsumerGroupHeartbeatRequest(
         groupId: self.group.name, memberId: self.member, memberEpoch: self.epoch, instanceId: self.group.instanceID, topicPartitions: owned)
       // Who tells everything is told everything.
@@ -205,7 +207,9 @@ struct GroupSession: Sendable {
       // Until there is an answer: Kafka tells only once what it has newly assigned, unless it is told everything again.
       self.hasNews = true
       let response = try await self.cluster.send(request, to: .node(node))
-      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "group \(self.group.name)") }
+      if response.errorCode != .none {
+        throw KafkaError(response.errorCode, response.errorMessage, about: "group \(self.group.name)", needs: .read)
+      }
       return response
     }
     self.hasNews = false
@@ -222,14 +226,14 @@ struct GroupSession: Sendable {
       groupId: self.group.name, sessionTimeoutMs: Int32(clamping: self.group.sessionTimeout.wholeMilliseconds),
       rebalanceTimeoutMs: rebalance, memberId: self.member, groupInstanceId: self.group.instanceID, protocolType: "consumer",
       protocols: [.init(name: RangeAssignor.name, metadata: RangeAssignor.subscription(self.topics))])
-    let joined = try await self.cluster.withCoordinator(of: self.group.name, "join") { node throws(KafkaError) in
+    let joined = try await self.cluster.withCoordinator(of: self.group.name, "join", needs: .read) { node throws(KafkaError) in
       try await self.sendAwaitingOthers(request, to: node)
     }
     if joined.errorCode == .memberIdRequired {
       self.member = joined.memberId
       return .zero
     }
-    if joined.errorCode != .none { throw KafkaError(joined.errorCode, about: "group \(self.group.name)") }
+    if joined.errorCode != .none { throw KafkaError(joined.errorCode, about: "group \(self.group.name)", needs: .read) }
     self.member = joined.memberId
     var sync = SyncGroupRequest(
       groupId: self.group.name, generationId: joined.generationId, memberId: self.member, groupInstanceId: self.group.instanceID,
@@ -239,7 +243,7 @@ struct GroupSession: Sendable {
     let answer = try await self.cluster.withCoordinator(of: self.group.name, "join") { [sync] node throws(KafkaError) in
       try await self.sendAwaitingOthers(sync, to: node)
     }
-    if answer.errorCode != .none { throw KafkaError(answer.errorCode, about: "group \(self.group.name)") }
+    if answer.errorCode != .none { throw KafkaError(answer.errorCode, about: "group \(self.group.name)", needs: .read) }
     consumer.note(member: self.member, epoch: joined.generationId)
     _ = try await self.change(to: Set(KafkaAdmin.partitions(inAssignment: answer.assignment)), consumer)
     // Not before: if this fails it joins again.
@@ -277,6 +281,9 @@ struct GroupSession: Sendable {
     let topics = Set(members.values.joined())
     for topic in topics { await self.cluster.onLoopNow { $0.follow(topic) } }
     let metadata = try await self.cluster.onLoop { [cluster] in cluster.refreshMetadata(topics: topics).map { cluster.metadata } }
+    for topic in self.topics where metadata.topics[topic]?.errorCode == .topicAuthorizationFailed {
+      throw KafkaError(.topicAuthorizationFailed, about: "topic \(topic)", needs: .read)
+    }
     self.sharedOut = Self.partitionCounts(of: topics, metadata)
     return RangeAssignor.assign(members, partitionCounts: self.sharedOut).sorted { $0.key < $1.key }
       .map { .init(memberId: $0.key, assignment: RangeAssignor.encode($0.value)) }
@@ -304,7 +311,7 @@ struct GroupSession: Sendable {
     // The coordinator tells the others as soon as the leader joins again.
     if code == .none, try await self.mustShareOutAnew() { code = .rebalanceInProgress }
     if code == .rebalanceInProgress { try await self.giveUp(self.owned, consumer) }
-    if code != .none { throw KafkaError(code, about: "group \(self.group.name)") }
+    if code != .none { throw KafkaError(code, about: "group \(self.group.name)", needs: .read) }
     return self.pause
   }
 

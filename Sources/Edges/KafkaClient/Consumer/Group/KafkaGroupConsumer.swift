@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 import NIOCore
@@ -185,7 +186,7 @@ public final class KafkaGroupConsumer: Sendable {
     }
     let isMissing: (ErrorCode) -> Bool = { $0 == .unknownTopicId || $0 == .unknownTopicOrPartition }
     if let code = refusals.first(where: { !takesMissing || !isMissing($0) }) {
-      throw KafkaError(code, about: "offsets of group \(self.group.name)")
+      throw KafkaError(code, about: "offsets of group \(self.group.name)", needs: .read)
     }
   }
 
@@ -350,10 +351,10 @@ public final class KafkaGroupConsumer: Sendable {
     var offsets: [TopicPartition: Result<(offset: Int64, epoch: Int32), KafkaError>] = [:]
     func note(_ topic: String, _ partition: Int32, _ offset: Int64, _ epoch: Int32, _ code: ErrorCode) {
       offsets[TopicPartition(topic: topic, partition: partition)] =
-        code == .none ? .success((offset, epoch)) : .failure(KafkaError(code, about: "offsets of group \(group)"))
+        code == .none ? .success((offset, epoch)) : .failure(KafkaError(code, about: "offsets of group \(group)", needs: .describe))
     }
     if let found = response.groups.first {
-      if found.errorCode != .none { throw KafkaError(found.errorCode, about: "group \(group)") }
+      if found.errorCode != .none { throw KafkaError(found.errorCode, about: "group \(group)", needs: .describe) }
       for topic in found.topics {
         // One that goes by its id is known by what was asked: all whose ids are not known here have the same.
         let names = topic.name.isEmpty ? topics.filter { id(of: $0.topic) == topic.topicId }.map { $0.topic } : [topic.name]
@@ -364,7 +365,7 @@ public final class KafkaGroupConsumer: Sendable {
         }
       }
     } else {
-      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "group \(group)") }
+      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "group \(group)", needs: .describe) }
       for topic in response.topics {
         for partition in topic.partitions {
           note(topic.name, partition.partitionIndex, partition.committedOffset, partition.committedLeaderEpoch, partition.errorCode)
@@ -411,7 +412,7 @@ public final class KafkaGroupConsumer: Sendable {
         if answer.errorCode == .none {
           ends[partition] = answer.offset
         } else {
-          failures.append(KafkaError(answer.errorCode, about: "\(partition)"))
+          failures.append(KafkaError(answer.errorCode, about: "\(partition)", needs: .describe))
         }
       }
     }

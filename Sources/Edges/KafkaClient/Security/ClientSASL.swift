@@ -1,0 +1,57 @@
+import AccessControl
+import NIOCore
+import SASL
+
+/// The credentials of a client's SASL logins. Copies share cached SCRAM keys and tokens. Only copies are equal.
+public struct ClientSASL: Hashable, Sendable {
+  private final class TokenProvider: Sendable {
+    let fetch: @Sendable () async throws -> Secret
+    init(_ fetch: @escaping @Sendable () async throws -> Secret) { self.fetch = fetch }
+  }
+
+  private enum Source {
+    case client(SASLClient)
+    case provider(TokenProvider)
+  }
+
+  private let source: Source
+
+  /// PLAIN or SCRAM.
+  public init(_ mechanism: SASLMechanism, username: String, password: Secret) {
+    self.init(SASLClientSettings(mechanism: mechanism, credentials: .password(user: username, password: password)))
+  }
+
+  /// OAUTHBEARER. `token` is called for every login and re-authentication. If it throws, the client retries as after a lost connection.
+  public init(token: @escaping @Sendable () async throws -> Secret) { self.source = .provider(TokenProvider(token)) }
+
+  /// From the `sasl.*` properties of the Java client or librdkafka. Throws `.invalidArgument` if they are incomplete or unsupported.
+  public init(properties: [String: String]) throws(KafkaError) {
+    do { self.init(try SASLClientSettings(lookup: { properties[$0] })) } catch { throw KafkaError(.invalidArgument, "\(error)") }
+  }
+
+  package init(_ settings: SASLClientSettings) { self.init(SASLClient(settings: settings)) }
+  package init(_ client: SASLClient) { self.source = .client(client) }
+
+  /// Nil with a token provider.
+  package var settings: SASLClientSettings? { if case .client(let client) = self.source { client.settings } else { nil } }
+
+  func client(on eventLoop: any EventLoop) -> EventLoopFuture<SASLClient> {
+    switch self.source {
+    case .client(let client): eventLoop.makeSucceededFuture(client)
+    case .provider(let provider):
+      eventLoop.makeFutureWithTask {
+        SASLClient(settings: SASLClientSettings(mechanism: .oauthBearer, credentials: .token(try await provider.fetch())))
+      }
+    }
+  }
+
+  private var identity: ObjectIdentifier {
+    switch self.source {
+    case .client(let client): ObjectIdentifier(client)
+    case .provider(let provider): ObjectIdentifier(provider)
+    }
+  }
+
+  public static func == (left: ClientSASL, right: ClientSASL) -> Bool { left.identity == right.identity }
+  public func hash(into hasher: inout Hasher) { hasher.combine(self.identity) }
+}

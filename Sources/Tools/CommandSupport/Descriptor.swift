@@ -45,6 +45,21 @@ package enum Descriptor {
     try result.get()
   }
 
+  /// Atomically replaces a file by one that has mode 0600 from its creation.
+  package static func replacePrivately(_ path: String, _ bytes: [UInt8]) throws {
+    var temporary = Array((path + ".XXXXXX").utf8CString)
+    let descriptor = mkstemp(&temporary)
+    guard descriptor >= 0 else { throw SystemFailure(number: errno) }
+    defer { Self.close(descriptor) }
+    do {
+      try bytes.withUnsafeBytes { try Self.writeAll($0, to: descriptor) }
+      guard fsync(descriptor) == 0, rename(temporary, path) == 0 else { throw SystemFailure(number: errno) }
+    } catch {
+      unlink(temporary)
+      throw error
+    }
+  }
+
   package static func isDirectory(_ path: String) -> Bool {
     var status = stat()
     return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFDIR

@@ -6,6 +6,7 @@ package enum CommandList {
   package static var all: [any ParsableCommand.Type] {
     [
       ClusterCommand.self, TopicCommand.self, GroupCommand.self, TransactionCommand.self, ProduceCommand.self, ConsumeCommand.self,
+      UserCommand.self, AclCommand.self, QuotaCommand.self, SecurityCommand.self,
       ContextCommand.self, VerifyCommand.self, ExplainCommand.self, DoctorCommand.self, DebugCommand.self, ConsoleCommand.self,
       BenchCommand.self, LogCommand.self, ConfigReferenceCommand.self,
     ]

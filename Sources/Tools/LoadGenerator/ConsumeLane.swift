@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Compression
 import KafkaClient
@@ -114,7 +115,9 @@ package final class ConsumeLane: BenchLane {
     if response.errorCode != .none { throw KafkaError(response.errorCode, about: "fetch") }
     var records = 0
     for partition in response.responses.flatMap(\.partitions) {
-      if partition.errorCode != .none { throw KafkaError(partition.errorCode, about: "partition \(partition.partitionIndex)") }
+      if partition.errorCode != .none {
+        throw KafkaError(partition.errorCode, about: "partition \(partition.partitionIndex)", needs: .read)
+      }
       guard case .bytes(let bytes)? = partition.records,
         let index = self.readings.firstIndex(where: { $0.partition == partition.partitionIndex })
       else { continue }

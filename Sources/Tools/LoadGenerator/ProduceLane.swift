@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import KafkaClient
 import Model
@@ -131,10 +132,11 @@ package final class ProduceLane: BenchLane {
   private func refusal(in body: ByteBuffer, _ frame: ProduceFrames.Frame, _ dueTimes: [Instant]) -> KafkaError? {
     do {
       let response = try RequestFrame.decodeAnswer(to: ProduceRequest.self, version: self.version, from: body)
+      self.connection.throttle(milliseconds: response.throttleTimeMs)
       for topic in response.responses {
         for partition in topic.partitionResponses {
           if partition.errorCode != .none {
-            return KafkaError(partition.errorCode, partition.errorMessage, about: "partition \(partition.index)")
+            return KafkaError(partition.errorCode, partition.errorMessage, about: "partition \(partition.index)", needs: .write)
           }
           // A response may list the partitions in any order.
           if let live, let position = frame.partitions.firstIndex(of: partition.index) {

@@ -17,7 +17,7 @@ import Testing
   }
 
   private func address(_ arguments: [String], _ environment: [String: String]) throws -> String {
-    try ClientOptions.parse(arguments).address(environment)
+    try ClientOptions.parse(arguments).profile(environment).address
   }
 
   @Test func whatIsSaidLastAndMostClearlyCounts() throws {

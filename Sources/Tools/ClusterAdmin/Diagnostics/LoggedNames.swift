@@ -2,6 +2,7 @@
 enum LoggedNames {
   private static let fields: [(key: String, kind: String)] = [
     ("topic=", "topic"), ("clientId=", "client"), ("group=", "group"), ("member=", "member"), ("transactionalId=", "transaction"),
+    ("principal=", "principal"),
   ]
   /// Older flight recordings hold names inside one field: `event="stabilized(group: \"billing\", generation: 1, members: 2)"`.
   private static let legacyLabels: [(key: String, kind: String)] = [
@@ -15,6 +16,16 @@ enum LoggedNames {
     var names: [(name: String, kind: String)] = []
     for (key, kind) in Self.fields {
       for range in line.ranges(of: key) { names.append((String(Self.fieldValue(line[range.upperBound...])), kind)) }
+    }
+    // A denial has `resource=TOPIC:orders`.
+    for range in line.ranges(of: "resource=") {
+      let parts = Self.fieldValue(line[range.upperBound...]).split(separator: ":", maxSplits: 1)
+      let kinds: [Substring: String] = ["TOPIC": "topic", "GROUP": "group", "TRANSACTIONAL_ID": "transaction"]
+      if parts.count == 2, parts[1] != "*", let kind = kinds[parts[0]] { names.append((String(parts[1]), kind)) }
+    }
+    // A failed login or handshake quotes the user or subject. The quotes stay part of the name, since users have names like `node`.
+    for label in line.contains("'") ? ["user '", "token of '", "authorization id '", "certificate '", "matches '"] : [] {
+      for range in line.ranges(of: label) { names.append(("'\(line[range.upperBound...].prefix { $0 != "'" })'", "user")) }
     }
     if line.contains(" event=") {
       for (key, kind) in Self.legacyLabels {

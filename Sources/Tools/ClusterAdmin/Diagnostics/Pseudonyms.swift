@@ -41,6 +41,9 @@ package struct Pseudonyms {
     case .object(let members):
       for (name, member) in members {
         if name == "topic", case .string(let topic) = member { self.add([topic], as: "topic") }
+        if name == "super.users", case .string(let list) = member {
+          self.add(list.split(separator: ";").map { String($0.drop { $0 == " " }) }, as: "principal")
+        }
         self.learn(from: member)
       }
     case .null, .bool, .integer, .number, .string: break

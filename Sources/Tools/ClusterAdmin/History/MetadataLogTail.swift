@@ -31,12 +31,13 @@ package struct MetadataLogTail {
 
   /// Whether an error means that this cluster's brokers never serve the log.
   static func isNotServed(_ error: KafkaError) -> Bool {
-    // UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID, TOPIC_AUTHORIZATION_FAILED, INVALID_TOPIC_EXCEPTION
-    if case .broker(let code, _) = error.kind { return [3, 100, 29, 17].contains(code) }
+    // UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID, INVALID_TOPIC_EXCEPTION
+    if case .broker(let code, _) = error.kind { return [3, 100, 17].contains(code) }
     return error.kind == .unsupportedVersion
   }
 
   private static func explained(_ error: KafkaError) -> any Error {
+    if error.isAuthorizationFailure { return MetadataLogNotServed(reason: error.message, isDenied: true) }
     guard Self.isNotServed(error) else { return error }
     if case .broker(_, let name) = error.kind { return MetadataLogNotServed(reason: name) }
     return MetadataLogNotServed(reason: error.message)
@@ -46,8 +47,12 @@ package struct MetadataLogTail {
 /// The brokers of this cluster do not let clients read the metadata log.
 package struct MetadataLogNotServed: Error, CustomStringConvertible {
   var reason: String
+  var isDenied: Bool = false
   package var description: String {
-    """
+    if self.isDenied {
+      return "not authorized to read the metadata log: requires DESCRIBE and DESCRIBE_CONFIGS on the cluster and on all topics"
+    }
+    return """
     the brokers of this cluster do not let clients read the metadata log (\(self.reason)); only Apus brokers do. Run `apus cluster \
     explain` on a node with --log-dir DIR to read its data directory instead
     """

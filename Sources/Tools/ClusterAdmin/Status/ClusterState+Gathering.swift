@@ -1,13 +1,16 @@
 import KafkaClient
 
 extension ClusterState {
-  /// Probes the cluster, then reads the metadata of one broker that responded. Throws only if none does.
+  /// Probes the cluster, then reads the metadata of one broker that responded. Throws if none does, or if the quorum may not be
+  /// described: there is no verdict without it.
   package static func gather(
     _ configuration: ClientConfiguration, probeTimeout: Duration = LivenessProber.defaultTimeout
   ) async throws(KafkaError) -> ClusterState {
     let timeout = min(probeTimeout, configuration.operationTimeout)
     let liveness = await LivenessProber.run(configuration, timeout: timeout)
-    var failure = liveness.probes.lazy.compactMap(\.failure).first
+    if case .failure(let error) = liveness.confirmedQuorum, error.isAuthorizationFailure { throw error }
+    let failures = liveness.probes.compactMap(\.failure)
+    var failure = failures.first { $0.isAuthenticationFailure } ?? failures.first
     for source in liveness.sources {
       do throws(KafkaError) { return try await Self.read(from: source.address, liveness, configuration, timeout) } catch { failure = error }
     }

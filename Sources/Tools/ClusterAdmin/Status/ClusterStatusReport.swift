@@ -88,6 +88,11 @@ package struct ClusterStatusReport {
     .object([("health", .string("unavailable")), ("reasons", .array([.string(reason)]))])
   }
 
+  /// For a client that may not look at the cluster.
+  package static func unknown(_ reason: String) -> JSONValue {
+    .object([("health", .string("unknown")), ("reasons", .array([.string(reason)]))])
+  }
+
   package var json: JSONValue {
     let counts = self.health.counts
     return .object([

@@ -46,6 +46,7 @@ package final class LivenessProber: Sendable {
         cluster = .failure(error)
       }
       self.liveness.withLock { $0.record(cluster: cluster, probe: index, latency: .now - start) }
+      if case .failure(let error) = cluster, error.isAuthenticationFailure { return }
       guard case .success = cluster else { continue }
       let quorum: Result<QuorumDescription, KafkaError>
       do throws(KafkaError) { quorum = .success(try await admin.describeQuorum()) } catch { quorum = .failure(error) }

@@ -17,15 +17,12 @@ struct QuorumOptions: ParsableArguments {
     if self.bootstrapController != nil, self.client.bootstrap != nil {
       throw ValidationError("Specify --bootstrap or --bootstrap-controller, not both.")
     }
-    do { _ = try self.configuration() } catch let error as KafkaError { throw ValidationError("\(error)") }
+    do { _ = try self.bootstrapController.map { try ClientConfiguration(bootstrap: $0) } } catch { throw ValidationError("\(error)") }
   }
 
   func configuration() throws -> ClientConfiguration {
-    var configuration = try self.client.configuration()
-    if let bootstrapController {
-      configuration.bootstrap = try ClientConfiguration(bootstrap: bootstrapController).bootstrap
-      configuration.asksControllers = true
-    }
+    var configuration = try self.client.configuration(address: self.bootstrapController)
+    configuration.asksControllers = self.bootstrapController != nil
     return configuration
   }
 }

@@ -55,7 +55,7 @@ struct ClusterLeaders: AsyncParsableCommand {
         var tail = MetadataLogTail(admin)
         try await tail.catchUp { _ in }
         history = tail.history
-      } catch { StandardError.line("Note: reasons and times are unavailable: \(error)") }
+      } catch { StandardError.line("Note: reasons and times are not shown: \(error)") }
     }
     let table = LeadersTable(topics, history, unhealthyOnly: self.unhealthy)
     var output = StandardOutput()

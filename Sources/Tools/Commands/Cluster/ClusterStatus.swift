@@ -15,11 +15,11 @@ struct ClusterStatus: AsyncParsableCommand {
       is the time since it was last caught up.
 
       Every broker is probed. Without an active controller, the last known metadata is shown and marked as stale. A damaged internal \
-      topic is reported with the commands that repair it; run them in order.
+      topic is reported with the commands that repair it; run them in order. Only topics that you may describe are counted.
 
       Exit codes: 0 healthy; 1 degraded (an under-replicated partition, a fenced, stopping or unreachable broker, a lagging voter, a \
       follower that cannot connect, or a damaged internal topic); 2 unavailable (a partition without a live leader, no active \
-      controller, or no reachable broker); 64 usage error.
+      controller, or no reachable broker); 64 usage error; 77 not authenticated, or not authorized to DESCRIBE the cluster.
       """)
 
   @Flag(name: .long, help: "Print a JSON object.") var json = false
@@ -34,12 +34,13 @@ struct ClusterStatus: AsyncParsableCommand {
     do throws(KafkaError) {
       state = try await ClusterState.gather(configuration, probeTimeout: self.probe.probeTimeout.duration)
     } catch {
+      let isDenied = error.isAuthenticationFailure || error.isAuthorizationFailure
       if self.json {
         var output = StandardOutput()
-        output.line(ClusterStatusReport.unavailable("\(error)").text)
+        output.line((isDenied ? ClusterStatusReport.unknown("\(error)") : ClusterStatusReport.unavailable("\(error)")).text)
       }
       StandardError.line("Error: \(error)")
-      throw ExitCode(ClusterHealth.Verdict.unavailable.rawValue)
+      throw ExitCode(isDenied ? 77 : ClusterHealth.Verdict.unavailable.rawValue)
     }
     let report = ClusterStatusReport(state, lagMax: self.lagMax.duration.wholeMilliseconds)
     var output = StandardOutput()

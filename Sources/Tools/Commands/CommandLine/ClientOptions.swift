@@ -2,6 +2,7 @@ import ArgumentParser
 import CommandSupport
 import FoundationEssentials
 import KafkaClient
+import Synchronization
 
 /// Where the cluster is: shared by every client command.
 struct ClientOptions: ParsableArguments {
@@ -19,14 +20,27 @@ struct ClientOptions: ParsableArguments {
   @Option(name: .long, help: ArgumentHelp("Timeout for cluster operations, such as 10s or 2m.", valueName: "duration"))
   var timeout: DurationArgument = DurationArgument(.seconds(30))
 
+  @OptionGroup(title: "Security") var security: SecurityOptions
+
+  /// A command asks for its configuration several times, but must prompt and read its files only once.
+  private static let loaded: Mutex<(key: [String?], configuration: ClientConfiguration)?> = Mutex(nil)
+
   func validate() throws {
     if self.bootstrap != nil, self.context != nil { throw ValidationError("Specify --bootstrap or --context, not both.") }
     // A bad address is a mistake on the command line, so it is told as one.
-    do { _ = try self.configuration() } catch let error as KafkaError { throw ValidationError("\(error)") }
+    let address = self.context == nil ? self.bootstrap ?? ProcessInfo.processInfo.environment["APUS_BOOTSTRAP"] : nil
+    do { _ = try address.map { try ClientConfiguration(bootstrap: $0) } } catch { throw ValidationError("\(error)") }
   }
 
-  func configuration() throws -> ClientConfiguration {
-    var configuration = try ClientConfiguration(bootstrap: self.address(ProcessInfo.processInfo.environment), clientID: "apus-cli")
+  /// - Parameter address: replaces --bootstrap.
+  func configuration(address: String? = nil) throws -> ClientConfiguration {
+    let key = [address, self.bootstrap, self.context] + SecurityKey.allCases.map { self.security.settings[$0] }
+    var configuration = try Self.loaded.withLock { loaded in
+      if let loaded, loaded.key == key { return loaded.configuration }
+      let configuration = try self.profile(ProcessInfo.processInfo.environment, address: address).configuration()
+      loaded = (key, configuration)
+      return configuration
+    }
     configuration.operationTimeout = self.timeout.duration
     // A broker that is just starting gets a moment; one that is not there should be told at once.
     configuration.unreachableTimeout = min(.seconds(3), self.timeout.duration)
@@ -35,11 +49,7 @@ struct ClientOptions: ParsableArguments {
     return configuration
   }
 
-  /// What was said last and most clearly counts.
-  func address(_ environment: [String: String]) throws(CommandFailure) -> String {
-    if let bootstrap { return bootstrap }
-    if self.context == nil, let bootstrap = environment["APUS_BOOTSTRAP"] { return bootstrap }
-    let name = self.context ?? environment["APUS_CONTEXT"].flatMap { $0.isEmpty ? nil : $0 }
-    return try ClientContexts(file: ClientContexts.path(environment)).bootstrap(of: name) ?? "127.0.0.1:9092"
+  func profile(_ environment: [String: String], address: String? = nil) throws(CommandFailure) -> ClientProfile {
+    try ClientProfile(bootstrap: address ?? self.bootstrap, context: self.context, flags: self.security.settings, environment: environment)
   }
 }

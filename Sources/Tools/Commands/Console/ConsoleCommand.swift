@@ -17,7 +17,8 @@ struct ConsoleCommand: AsyncParsableCommand {
     abstract: "Serve the web console for any Kafka cluster.",
     discussion: """
       Every Apus node serves the console at http.listener (http://127.0.0.1:9644/). Use this command for other Kafka clusters, or when a \
-      browser cannot reach the nodes. The console is read-only unless --writes is set.
+      browser cannot reach the nodes. The console is read-only unless --writes is set. It has no login of its own: every visitor acts \
+      with the credentials of this command.
 
       Exit codes: 0 stopped by a signal; 64 usage error; 69 cannot listen on the address.
       """)
@@ -27,11 +28,15 @@ struct ConsoleCommand: AsyncParsableCommand {
   @Flag(name: .long, help: "Allow the console to create and delete topics, elect leaders and produce records.") var writes = false
   @Option(name: .long, help: ArgumentHelp("An additional allowed host name; may be repeated.", valueName: "name"))
   var host: [String] = []
+  @Flag(name: .long, help: "With TLS or SASL, allow a --listen address that other machines can reach.") var shareCredentials: Bool = false
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
-    let brokers = try self.client.configuration().bootstrap
-    let answers = LazyConsoleAnswers { brokers }
+    let client = try self.client.configuration()
+    if client.tls != nil || client.sasl != nil, !["127.0.0.1", "::1", "localhost"].contains(self.listen.host), !self.shareCredentials {
+      throw ValidationError("Anyone who reaches \(self.listen) would act with your credentials. Use 127.0.0.1, or add --share-credentials.")
+    }
+    let answers = LazyConsoleAnswers(secure: { ($0.tls, $0.sasl) = (client.tls, client.sasl) }, { client.bootstrap })
     let startedAt = WallClock.milliseconds()
     let source = ConsoleSource(
       metrics: { _ in (PrometheusText.contentType, PrometheusText.render(ProcessMeasures.families(startedAt: startedAt))) },

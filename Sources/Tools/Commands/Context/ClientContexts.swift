@@ -14,6 +14,8 @@ import Metadata
 /// The clusters that a person works with, by the names that they gave them, and which of them is meant when nothing else is said.
 struct ClientContexts: Hashable {
   var bootstraps: [String: String] = [:]
+  /// Only contexts with TLS or SASL settings have an entry.
+  var security: [String: SecuritySettings] = [:]
   var current: String?
 
   /// `APUS_CONTEXTS`, or where configuration of the person's programs belongs.
@@ -37,6 +39,12 @@ struct ClientContexts: Hashable {
     for (name, context) in members {
       guard case .string(let bootstrap)? = context["bootstrap"] else { throw failure }
       self.bootstraps[name] = bootstrap
+      guard let security = context["security"] else { continue }
+      guard case .object(let settings) = security else { throw failure }
+      for (key, value) in settings {
+        guard let key = SecurityKey(rawValue: key), case .string(let text) = value else { throw failure }
+        self.security[name, default: [:]][key] = text
+      }
     }
     if case .string(let name)? = value["current"] { self.current = name }
   }
@@ -49,14 +57,24 @@ struct ClientContexts: Hashable {
     try contexts.write(to: path)
   }
 
-  /// The file is replaced as a whole, so that no command finds half of it.
+  /// A context's security settings, in a fixed order.
+  func settings(of name: String, revealsSecrets: Bool = false) -> [(String, String)] {
+    SecurityKey.allCases.compactMap { key in
+      self.security[name]?[key].map { (key.rawValue, key.isSecret && !revealsSecrets ? "[hidden]" : $0) }
+    }
+  }
+
+  /// The file is replaced as a whole, so that no command finds half of it. Only its owner can read it.
   func write(to path: String) throws(CommandFailure) {
-    let contexts = self.bootstraps.sorted { $0.key < $1.key }.map { ($0.key, JSONValue.object([("bootstrap", .string($0.value))])) }
+    let contexts = self.bootstraps.sorted { $0.key < $1.key }.map { name, bootstrap in
+      let settings = self.settings(of: name, revealsSecrets: true).map { ($0, JSONValue.string($1)) }
+      return (name, JSONValue.object([("bootstrap", .string(bootstrap))] + (settings.isEmpty ? [] : [("security", .object(settings))])))
+    }
     let document = JSONValue.object([("current", self.current.map(JSONValue.string) ?? .null), ("contexts", .object(contexts))])
     do {
       let file = URL(filePath: path)
       try FileManager.default.createDirectory(at: file.deletingLastPathComponent(), withIntermediateDirectories: true)
-      try Data(document.bytes + [UInt8(ascii: "\n")]).write(to: file, options: .atomic)
+      try Descriptor.replacePrivately(path, document.bytes + [UInt8(ascii: "\n")])
     } catch {
       let cause = (error as? CocoaError)?.underlying as? POSIXError
       let reason: String = cause.map { "\(SystemFailure(number: $0.code.rawValue))" } ?? "\(error)"

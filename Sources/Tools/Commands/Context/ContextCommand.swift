@@ -1,7 +1,10 @@
+import AccessControl
 import ArgumentParser
 import CommandSupport
+import FoundationEssentials
 import JSON
 import KafkaClient
+import SASL
 
 /// `apus context`: clusters by name.
 struct ContextCommand: ParsableCommand {
@@ -12,7 +15,7 @@ struct ContextCommand: ParsableCommand {
       Example: apus context add test --bootstrap 127.0.0.1:9092 --use
 
       Client commands connect to the current context. --bootstrap, --context, APUS_BOOTSTRAP and APUS_CONTEXT override it, in that order \
-      of precedence.
+      of precedence. A context's security settings are used only with its own address.
 
       Contexts are stored in ~/.config/apus/contexts.json. XDG_CONFIG_HOME or APUS_CONTEXTS changes the location.
 
@@ -35,12 +38,19 @@ struct ContextList: ParsableCommand {
     var output = StandardOutput()
     if self.json {
       return output.line(JSONValue.array(rows.map { name, bootstrap in
-        .object([("name", .string(name)), ("bootstrap", .string(bootstrap)), ("current", .bool(name == contexts.current))])
+        var members: [(String, JSONValue)] = [
+          ("name", .string(name)), ("bootstrap", .string(bootstrap)), ("current", .bool(name == contexts.current)),
+        ]
+        if contexts.security[name] != nil { members.append(("security", .object(contexts.settings(of: name).map { ($0, .string($1)) }))) }
+        return .object(members)
       }).text)
     }
     if rows.isEmpty { return StandardError.line("No contexts defined. Create one with `apus context add NAME --bootstrap HOST:PORT`.") }
-    var table = TextTable([("", .left), ("CONTEXT", .left), ("BOOTSTRAP", .left)])
-    for (name, bootstrap) in rows { table.add([name == contexts.current ? "*" : " ", name, bootstrap]) }
+    var table = TextTable([("", .left), ("CONTEXT", .left), ("BOOTSTRAP", .left), (contexts.security.isEmpty ? "" : "SECURITY", .left)])
+    for (name, bootstrap) in rows {
+      let security = contexts.settings(of: name).map { "\($0)=\($1)" }.joined(separator: " ")
+      table.add([name == contexts.current ? "*" : " ", name, bootstrap, TerminalText.escaped(security)])
+    }
     for line in table.lines { output.line(line) }
   }
 }
@@ -48,21 +58,39 @@ struct ContextList: ParsableCommand {
 /// `apus context add`
 struct ContextAdd: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "add", abstract: "Add a context or change its bootstrap servers.",
+    commandName: "add", abstract: "Add a context, or replace its bootstrap servers and security settings.",
     discussion: "Exit codes: 0 success; 1 the contexts file cannot be read or written; 64 usage error.")
 
   @Argument(help: "Context name.") var name: String
   @Option(name: .long, help: ArgumentHelp("Comma-separated bootstrap servers.", valueName: "host:port")) var bootstrap: String
   @Flag(name: .long, help: "Make it the current context. Implied if there is no current context.") var use = false
+  @Flag(name: .long, help: "Store the password of --username in the contexts file, unencrypted.") var savePassword: Bool = false
+  @OptionGroup(title: "Security") var security: SecurityOptions
 
   func validate() throws {
     if self.name.isEmpty || self.name.contains(where: { $0.isWhitespace }) { throw ValidationError("A context name must be one word.") }
+    if self.savePassword, self.security.username == nil { throw ValidationError("--save-password requires --username.") }
     do { _ = try ClientConfiguration(bootstrap: self.bootstrap, clientID: "apus-cli") } catch { throw ValidationError("\(error)") }
   }
 
   func run() throws {
+    var settings = self.security.settings
+    _ = try settings[.mechanism].map { try SASLMechanism(configured: $0, key: "--sasl-mechanism") }
+    if self.savePassword {
+      let environment = ProcessInfo.processInfo.environment
+      let profile = try ClientProfile(bootstrap: self.bootstrap, context: nil, flags: settings, environment: environment)
+      if case .password(_, let password)? = try profile.saslSettings()?.credentials {
+        (settings[.password], settings[.passwordFile]) = (password.revealedText, nil)
+      }
+    }
+    for (key, path) in settings where key.isPath {
+      guard FileManager.default.fileExists(atPath: path) else { throw CommandFailure("--\(key.rawValue): \(path) does not exist") }
+      if !path.hasPrefix("/") { settings[key] = FileManager.default.currentDirectoryPath + "/" + path }
+    }
     try ClientContexts.change { contexts in
+      if settings.isEmpty, contexts.security[self.name] != nil { StandardError.line("Note: the context's security settings were removed") }
       contexts.bootstraps[self.name] = self.bootstrap
+      contexts.security[self.name] = settings.isEmpty ? nil : settings
       if self.use || contexts.current == nil { contexts.current = self.name }
     }
   }
@@ -95,6 +123,7 @@ struct ContextRemove: ParsableCommand {
   func run() throws {
     try ClientContexts.change { contexts in
       guard contexts.bootstraps.removeValue(forKey: self.name) != nil else { throw CommandFailure(contexts.refusal(of: self.name)) }
+      contexts.security[self.name] = nil
       if contexts.current == self.name { contexts.current = nil }
     }
   }

@@ -1,3 +1,4 @@
+import AccessControl
 import ArgumentParser
 import BuildInfo
 import ClusterAdmin
@@ -24,8 +25,8 @@ struct DebugBundle: AsyncParsableCommand {
       The archive contains the output of `cluster status`, `cluster leaders`, `group describe` and `doctor`, the cluster events and \
       the broker configs. It also contains the local node's metrics, readiness and flight recordings.
 
-      Names of topics, groups, clients and hosts are replaced with consistent pseudonyms unless you pass --names. Records and secrets \
-      are never included. The archive is a .tar.gz of text files: review it before you share it.
+      Names of topics, groups, users, clients and hosts are replaced with consistent pseudonyms unless you pass --names. Records and \
+      secrets are never included. The archive is a .tar.gz of text files: review it before you share it.
 
       Exit codes: 0 archive written (about.txt lists anything missing); 1 cannot write the archive; 64 usage error.
       """)
@@ -36,7 +37,10 @@ struct DebugBundle: AsyncParsableCommand {
   @Option(name: .long, help: ArgumentHelp("The data directory of the node on this machine.", valueName: "dir")) var data = "./apus-data"
   @Option(name: .long, help: ArgumentHelp("The HTTP address of the local node (http.listener).", valueName: "host:port"))
   var http = ListenArgument(host: "127.0.0.1", port: 9644)
-  @Flag(name: .long, help: "Keep the real names of topics, groups, clients and hosts.") var names = false
+  @Option(name: .long, help: ArgumentHelp("The CAs to trust for HTTPS. Default: those for the brokers.", valueName: "file"))
+  var httpCa: String?
+  @Option(name: .long, help: ArgumentHelp("The node's http.metrics.token.", valueName: "file")) var metricsTokenFile: String?
+  @Flag(name: .long, help: "Keep the real names of topics, groups, users, clients and hosts.") var names = false
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
@@ -44,9 +48,10 @@ struct DebugBundle: AsyncParsableCommand {
     let stamp = String(TimeArgument.text(milliseconds: now).filter { $0 != ":" && $0 != "-" }.prefix { $0 != "." })
     let path = self.output ?? "apus-debug-\(stamp).tar.gz"
     var gathering = Gathering()
-    await self.gatherCluster(into: &gathering)
-    await self.gatherNode(into: &gathering)
-    let findings = MachineCheck.all(data: self.data) + (await ClusterCheck.all(try self.client.configuration()))
+    let configuration = try self.client.configuration()
+    await self.gatherCluster(configuration, into: &gathering)
+    try await self.gatherNode(configuration, into: &gathering)
+    let findings = MachineCheck.all(data: self.data) + (await ClusterCheck.all(configuration))
     gathering.files.append(("doctor.txt", .text(findings.flatMap(\.lines).joined(separator: "\n") + "\n")))
 
     var archive = Archive(folder: "apus-debug-\(stamp)", time: now / 1000)
@@ -88,8 +93,7 @@ struct DebugBundle: AsyncParsableCommand {
 
   // MARK: Gathering
 
-  private func gatherCluster(into gathering: inout Gathering) async {
-    guard let configuration = try? self.client.configuration() else { return }
+  private func gatherCluster(_ configuration: ClientConfiguration, into gathering: inout Gathering) async {
     let answers = ConsoleAnswers(configuration)
     let admin = answers.admin
     let cluster: ClusterDescription
@@ -136,10 +140,16 @@ struct DebugBundle: AsyncParsableCommand {
     await answers.close()
   }
 
-  private func gatherNode(into gathering: inout Gathering) async {
+  private func gatherNode(_ configuration: ClientConfiguration, into gathering: inout Gathering) async throws {
+    let tls = try self.httpCa.map { try ClientTLS(trustFile: $0) } ?? configuration.tls
+    let login = try HTTPQuestion.authorization(configuration.sasl)
+    let token = try self.metricsTokenFile.map { Secret("Bearer " + (try SecretInput.read(file: $0)).revealedText) }
     let address = BrokerAddress(host: self.http.host, port: self.http.port)
     for (name, path) in [("metrics.txt", "/metrics?by=topic"), ("readyz.json", "/readyz"), ("flight-now.log", "/flight")] {
-      await gathering.add("node/\(name)") { .text(String(decoding: try await HTTPQuestion.get(path, from: address), as: UTF8.self)) }
+      await gathering.add("node/\(name)") {
+        let body = try await HTTPQuestion.get(path, from: address, tls: tls, authorization: name == "metrics.txt" ? token : login)
+        return .text(String(decoding: body, as: UTF8.self))
+      }
     }
     let recordings = (Descriptor.names(in: self.data) ?? []).filter { $0.hasPrefix(Recording.filePrefix) }.sorted()
     for name in recordings {

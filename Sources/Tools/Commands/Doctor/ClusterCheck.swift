@@ -24,6 +24,8 @@ enum ClusterCheck {
       }
       return findings + Self.health(state)
     } catch {
+      if error.isAuthenticationFailure { return [.bad("cluster", "\(error)", fix: "check --command-config, or --tls-ca and --username")] }
+      if error.isAuthorizationFailure { return [.bad("cluster", "\(error)", fix: "grant the permission with `apus acl add`")] }
       let fix = "start a node with `apus start`, or set its address with --bootstrap HOST:PORT"
       return [.bad("cluster", "no broker is reachable at \(asked): \(error)", fix: fix)]
     }

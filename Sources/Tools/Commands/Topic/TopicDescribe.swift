@@ -30,16 +30,24 @@ struct TopicDescribe: AsyncParsableCommand {
       var output = StandardOutput()
       if self.json {
         var described: [JSONValue] = []
-        for topic in topics { described.append(TopicReport.json(topic, try await TopicReport.configs(of: topic, admin), measures)) }
+        for topic in topics { described.append(TopicReport.json(topic, try await Self.configs(of: topic, admin), measures)) }
         output.line(JSONValue.array(described).text)
       } else {
         for (index, topic) in topics.enumerated() {
           if index > 0 { output.line("") }
-          for line in Self.text(topic, try await TopicReport.configs(of: topic, admin), measures) { output.line(line) }
+          for line in Self.text(topic, try await Self.configs(of: topic, admin), measures) { output.line(line) }
         }
       }
       output.flush()
       if hasFailed { throw ExitCode.failure }
+    }
+  }
+
+  /// Producers and consumers may describe a topic, but usually not its configuration.
+  private static func configs(of topic: TopicDescription, _ admin: KafkaAdmin) async throws -> [ConfigEntry] {
+    do { return try await TopicReport.configs(of: topic, admin) } catch let error as KafkaError where error.isAuthorizationFailure {
+      StandardError.line("Note: the configuration is not shown: \(error.message)")
+      return []
     }
   }
 
@@ -49,10 +57,12 @@ struct TopicDescribe: AsyncParsableCommand {
     let total = topic.partitions.reduce(Int64(0)) {
       $0 + (measures[TopicPartition(topic: topic.name, partition: $1.partition)]?.byteCount ?? 0)
     }
+    let isMeasured = topic.partitions.contains { measures[TopicPartition(topic: topic.name, partition: $0.partition)]?.byteCount != nil }
+    let size = isMeasured ? Readable.bytes(total) : "-"
     let replication = topic.partitions.map(\.replicas.count).max() ?? 0
     let id = topic.id.map { "  id \($0)" } ?? ""
     var lines = [
-      "topic \(topic.name)\(id)  partitions \(topic.partitions.count)  replication \(replication)  size \(Readable.bytes(total))"
+      "topic \(topic.name)\(id)  partitions \(topic.partitions.count)  replication \(replication)  size \(size)"
     ]
     if !configs.isEmpty { lines.append("configs " + configs.map { "\($0.name)=\($0.value ?? "")" }.joined(separator: " ")) }
     var table = TextTable([

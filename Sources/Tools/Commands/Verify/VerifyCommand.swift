@@ -72,7 +72,9 @@ struct VerifyCommand: AsyncParsableCommand {
       let topic = NewTopic(self.topic, partitions: self.partitions, replicationFactor: replicationFactor)
       var isNew = true
       if case .failure(let error) = try await admin.createTopics([topic])[0] {
-        if error.code != .topicAlreadyExists { throw error }
+        // An existing topic needs no CREATE permission.
+        let exists = error.isAuthorizationFailure ? (try? await admin.describeTopics([self.topic])[0].get()) != nil : false
+        if error.code != .topicAlreadyExists, !exists { throw error }
         isNew = false
       }
       let known = try await self.onceKnown { try await admin.describeTopics([self.topic])[0].get() }

@@ -192,7 +192,7 @@ private struct LogMaker {
 
   @Test func unknownRecordsArePassedOver() throws {
     var log = try LogMaker.story()
-    try log.add(.clientQuota(ClientQuotaRecord(entity: [], key: "k", value: 1, remove: false)), at: 9000)
+    try log.add(.delegationToken(DelegationTokenRecord()), at: 9000)
     #expect(try self.replay(log).history.skippedCount == 1)
   }
 

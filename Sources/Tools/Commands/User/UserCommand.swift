@@ -1,0 +1,177 @@
+import AccessControl
+import ArgumentParser
+import CommandSupport
+import FoundationEssentials
+import JSON
+import KafkaClient
+
+/// `apus user`
+struct UserCommand: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "user", abstract: "Create, list and delete SCRAM users, and change their passwords.",
+    discussion: "Exit codes: 0 success; 1 request rejected or cluster unreachable, with the reason on stderr; 64 usage error.",
+    subcommands: [UserCreate.self, UserAlter.self, UserList.self, UserDelete.self])
+}
+
+/// The credentials that a command changes.
+struct UserOptions: ParsableArguments {
+  @Argument(help: "The user name, without the User: prefix.") var name: String
+  @Option(name: .long, help: ArgumentHelp("SCRAM-SHA-256 or SCRAM-SHA-512; may be repeated.", valueName: "name"))
+  var mechanism: [String] = []
+  @Flag(name: .long, help: "Print a JSON object.") var json: Bool = false
+  @OptionGroup var client: ClientOptions
+
+  var label: String { "user \(TerminalText.escaped(self.name))" }
+  /// Both, if none is given.
+  var mechanisms: [ScramMechanism] {
+    ScramMechanism.allCases.filter { known in self.mechanism.isEmpty || self.mechanism.contains { $0.uppercased() == known.name } }
+  }
+
+  func validate() throws {
+    try NameCheck.validate([self.name])
+    if self.mechanism.contains(where: { SASLMechanism(rawValue: $0.uppercased())?.scram == nil }) {
+      throw ValidationError("--mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512.")
+    }
+  }
+
+  func report(_ outcome: String, _ mechanisms: [ScramMechanism]) {
+    guard self.json else { return }
+    let names = JSONValue.array(mechanisms.map { .string($0.name) })
+    Listing.print(.object([("name", .string(self.name)), ("outcome", .string(outcome)), ("mechanisms", names)]))
+  }
+}
+
+struct NewPasswordOptions: ParsableArguments {
+  @Option(name: .long, help: ArgumentHelp("The new password; - is stdin. Default: $APUS_NEW_PASSWORD, or a prompt.", valueName: "file"))
+  var newPasswordFile: String?
+  @Option(name: .long, help: ArgumentHelp("SCRAM iterations, 4096 to 16384. Default: unchanged, or 4096.", valueName: "count"))
+  var iterations: Int32?
+
+  func validate() throws {
+    if let iterations, !ScramMechanism.iterationRange.contains(iterations) { throw ValidationError("--iterations must be 4096 to 16384.") }
+  }
+
+  func set(for user: UserOptions, isNew: Bool) async throws {
+    try await TopicCommand.withAdmin(user.client) { admin in
+      let existing: [ScramCredentialDescription]
+      do throws(KafkaError) { existing = try await admin.describeScramCredentials(users: [user.name]) } catch {
+        // ALTER implies DESCRIBE, so it is the one permission to ask for.
+        throw error.isAuthorizationFailure ? KafkaError(.clusterAuthorizationFailed, about: "users", needs: .alter) : error
+      }
+      if isNew, existing.contains(where: { user.mechanisms.contains($0.mechanism) }) {
+        throw CommandFailure("\(user.label) already exists; `apus user alter` changes the password")
+      }
+      if !isNew, existing.isEmpty { throw CommandFailure("\(user.label) does not exist; `apus user create` creates it") }
+      let mechanisms = isNew || !user.mechanism.isEmpty ? user.mechanisms : existing.map { $0.mechanism }
+      let password = try self.read(for: user)
+      // A request may name a user only once.
+      for mechanism in mechanisms {
+        let iterations = self.iterations ?? existing.first { $0.mechanism == mechanism }?.iterations ?? 4_096
+        try await admin.setScramCredential(user: user.name, mechanism: mechanism, password: password, iterations: iterations)
+      }
+      for other in existing where !isNew && !mechanisms.contains(other.mechanism) {
+        StandardError.line("Warning: the old \(other.mechanism.name) password of \(user.label) still works")
+      }
+      user.report(isNew ? "created" : "altered", mechanisms)
+    }
+  }
+
+  private func read(for user: UserOptions) throws(CommandFailure) -> Secret {
+    if let newPasswordFile { return try SecretInput.read(file: newPasswordFile) }
+    if let password = ProcessInfo.processInfo.environment["APUS_NEW_PASSWORD"], !password.isEmpty { return Secret(password) }
+    guard let password = SecretInput.prompt("New password for \(user.label): ") else {
+      throw CommandFailure("no new password: use --new-password-file, set APUS_NEW_PASSWORD, or run in a terminal")
+    }
+    guard SecretInput.prompt("Repeat the password: ") == password else { throw CommandFailure("the passwords do not match") }
+    return password
+  }
+}
+
+/// `apus user create`
+struct UserCreate: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "create", abstract: "Create a user, by default for both SCRAM mechanisms.",
+    discussion: "Exit codes: 0 success; 1 the user exists, or the request was rejected; 64 usage error.")
+
+  @OptionGroup var password: NewPasswordOptions
+  @OptionGroup var user: UserOptions
+
+  func validate() throws {
+    if self.user.name.hasPrefix("User:") { throw ValidationError("Specify the user name without the User: prefix.") }
+  }
+
+  func run() async throws { try await self.password.set(for: self.user, isNew: true) }
+}
+
+/// `apus user alter`
+struct UserAlter: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "alter", abstract: "Change a user's password, by default for every mechanism that the user has.",
+    discussion: "Exit codes: 0 success; 1 unknown user, or the request was rejected; 64 usage error.")
+
+  @OptionGroup var password: NewPasswordOptions
+  @OptionGroup var user: UserOptions
+
+  func run() async throws { try await self.password.set(for: self.user, isNew: false) }
+}
+
+/// `apus user delete`
+struct UserDelete: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "delete", abstract: "Delete a user's credentials, by default for both mechanisms.",
+    discussion: """
+      The user's ACLs and quotas remain. Open connections work until they have to re-authenticate.
+
+      Exit codes: 0 success; 1 unknown user, or the request was rejected; 64 usage error.
+      """)
+
+  @OptionGroup var user: UserOptions
+
+  func run() async throws {
+    try await TopicCommand.withAdmin(self.user.client) { admin in
+      var deleted: [ScramMechanism] = []
+      for mechanism in self.user.mechanisms {
+        do throws(KafkaError) {
+          try await admin.deleteScramCredential(user: self.user.name, mechanism: mechanism)
+          deleted.append(mechanism)
+        } catch {
+          if error.code != .resourceNotFound { throw error }
+        }
+      }
+      if deleted.isEmpty {
+        throw CommandFailure("\(self.user.label) \(self.user.mechanism.isEmpty ? "does not exist" : "has no such credential")")
+      }
+      self.user.report("deleted", deleted)
+    }
+  }
+}
+
+/// `apus user list`
+struct UserList: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "list", abstract: "List SCRAM users, one row per credential.",
+    discussion: "Exit codes: 0 success; 1 unknown user, or the request was rejected; 64 usage error.")
+
+  @Argument(help: "User names. Default: all.") var names: [String] = []
+  @Flag(name: .long, help: "Print a JSON array.") var json: Bool = false
+  @OptionGroup var client: ClientOptions
+
+  func validate() throws { try NameCheck.validate(self.names) }
+
+  func run() async throws {
+    try await TopicCommand.withAdmin(self.client) { admin in
+      let found = try await admin.describeScramCredentials(users: self.names.isEmpty ? nil : self.names)
+      if self.json {
+        let rows: [JSONValue] = found.map {
+          .object([("name", .string($0.user)), ("mechanism", .string($0.mechanism.name)), ("iterations", .integer(Int64($0.iterations)))])
+        }
+        Listing.print(.array(rows))
+      } else {
+        Listing.print(["USER", "MECHANISM", "ITERATIONS"], found.map { [$0.user, $0.mechanism.name, "\($0.iterations)"] })
+      }
+      let missing = self.names.filter { name in !found.contains { ExactName($0.user) == ExactName(name) } }
+      for name in missing { StandardError.line("Error: user \(TerminalText.escaped(name)) does not exist") }
+      if !missing.isEmpty { throw ExitCode.failure }
+    }
+  }
+}

@@ -48,7 +48,10 @@ public struct PrincipalMappingRules: Sendable, Hashable {
     while let character = rest.popFirst() {
       if character == "/" { return field }
       field.append(character)
-      if character == "\\", let escaped = rest.popFirst() { field.append(escaped) }
+      guard character == "\\", let escaped = rest.popFirst() else { continue }
+      field.append(escaped)
+      // Java reads the hyphen in `[\w-.]` as itself. Swift needs it escaped.
+      if "wdsWDS".contains(escaped), rest.first == "-" { field.append("\\") }
     }
     return nil
   }

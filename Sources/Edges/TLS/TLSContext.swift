@@ -9,6 +9,7 @@ public final class TLSContext: Sendable {
 
   public enum Reload: Sendable, Hashable {
     case unchanged
+    /// New stores are in use, or the old files are back after a failure.
     case reloaded
     /// The previous key and trust stay in use.
     case failed(TLSError)
@@ -86,8 +87,8 @@ public final class TLSContext: Sendable {
     self.rejection.withLock { rejection in
       let input = Result { () throws(TLSError) in try StoreContents(self.settings) }
       if input == .success(self.current.contents) {
-        rejection = nil
-        return .unchanged
+        defer { rejection = nil }
+        return rejection?.isReported == true ? .reloaded : .unchanged
       }
       let previous = rejection?.input == input ? rejection : nil
       if previous?.error.isRetriable ?? true {

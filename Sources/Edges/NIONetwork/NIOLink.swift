@@ -2,10 +2,12 @@ import Base
 import Environment
 import NIOCore
 import NIOPosix
+import NIOTLS
 import Synchronization
+import TLS
 import Wire
 
-/// One connection to another node: the only handler of its channel.
+/// One connection to another node: the last handler of its channel.
 ///
 /// Confined to its event loop, but for `send` and `close`, which may come from any thread and gather what they bring, so that many
 /// requests wake the loop once and leave in one write.
@@ -28,8 +30,12 @@ public final class NIOLink: NetworkLink, ChannelInboundHandler, @unchecked Senda
   private var isEnded = false
   /// False if the node may have moved since its name was last looked up.
   private var isAddressCurrent = false
+  private let security: LinkSecurity?
+  private var authenticator: LinkAuthenticator?
+  private let hasAuthenticator: Atomic<Bool> = Atomic(false)
 
-  init(eventLoop: any EventLoop, frameByteCountMax: Int, _ handler: @escaping @Sendable (LinkEvent) -> Void) {
+  init(eventLoop: any EventLoop, frameByteCountMax: Int, security: LinkSecurity?, _ handler: @escaping @Sendable (LinkEvent) -> Void) {
+    self.security = security
     self.eventLoop = eventLoop
     self.handler = handler
     self.frames = FrameSplitter(frameByteCountMax: frameByteCountMax)
@@ -40,6 +46,8 @@ public final class NIOLink: NetworkLink, ChannelInboundHandler, @unchecked Senda
   public func send(_ frame: ByteBuffer) { self.post { $0.frames.append(frame) } }
 
   public func close() { self.post { $0.isClosing = true } }
+
+  public var hasBegunAuthentication: Bool { self.hasAuthenticator.load(ordering: .relaxed) }
 
   private func post(_ change: (inout sending Outbox) -> Void) {
     let mustSchedule = self.outbox.withLock { outbox in
@@ -74,9 +82,11 @@ public final class NIOLink: NetworkLink, ChannelInboundHandler, @unchecked Senda
       case .success(let channel):
         if self.isEnded { return channel.close(promise: nil) }
         self.channel = channel
-        self.isOpen = true
-        self.handler(.opened)
-        self.drain()
+        guard let security = self.security else { return self.authenticated() }
+        self.hasAuthenticator.store(true, ordering: .relaxed)
+        let authenticator = LinkAuthenticator(security, address: address, channel: channel, link: self)
+        self.authenticator = authenticator
+        authenticator.start()
       case .failure(let error):
         let failure = Self.failure(error)
         // Another host may have the address by now: that nobody listens there does not say that the node is dead.
@@ -88,16 +98,27 @@ public final class NIOLink: NetworkLink, ChannelInboundHandler, @unchecked Senda
     }
   }
 
+  /// The link may carry requests, for the first time or after a re-authentication.
+  func authenticated() {
+    if !self.isOpen {
+      self.isOpen = true
+      self.handler(.opened)
+    }
+    self.drain()
+  }
+
   private func drain() {
+    let maySend = self.isOpen && self.authenticator?.prepareToSend() != false
     let (frames, isClosing) = self.outbox.withLock { outbox in
       outbox.isScheduled = false
       // Until the connection stands, frames stay where they are.
-      if !self.isOpen, !outbox.isClosing { return ([ByteBuffer](), false) }
+      if !maySend, !outbox.isClosing { return ([ByteBuffer](), false) }
       defer { outbox.frames = [] }
       return (outbox.frames, outbox.isClosing)
     }
     if self.isEnded { return }
-    if let channel = self.channel, !frames.isEmpty {
+    if maySend, let channel = self.channel, !frames.isEmpty {
+      self.authenticator?.noteSent(requestCount: frames.count)
       for frame in frames { channel.write(frame, promise: nil) }
       channel.flush()
     }
@@ -108,20 +129,37 @@ public final class NIOLink: NetworkLink, ChannelInboundHandler, @unchecked Senda
     self.frames.receive(self.unwrapInboundIn(data))
     while !self.isEnded {
       switch self.frames.next() {
-      case .frame(let frame): self.handler(.received(frame))
+      case .frame(let frame): if self.authenticator?.consume(frame) != true { self.handler(.received(frame)) }
       case .incomplete: return
-      case .broken(let error): return self.end(.malformed(reason: "\(error)"))
+      case .broken(let error):
+        if !self.isOpen, let authenticator = self.authenticator { return authenticator.fail("SASL login failed: received \(error)") }
+        return self.end(.malformed(reason: "\(error)"))
       }
     }
   }
 
-  public func channelInactive(context: ChannelHandlerContext) { self.end(.closedByPeer) }
+  public func channelInactive(context: ChannelHandlerContext) {
+    if self.authenticator?.hasFailed != true { self.end(.closedByPeer) }
+  }
 
-  public func errorCaught(context: ChannelHandlerContext, error: any Error) { self.end(Self.failure(error)) }
+  public func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+    if case TLSUserEvent.handshakeCompleted = event { self.authenticator?.logIn() }
+  }
 
-  private func end(_ failure: LinkFailure) {
+  public func errorCaught(context: ChannelHandlerContext, error: any Error) {
+    if let authenticator = self.authenticator {
+      if authenticator.hasFailed { return }
+      // A process that dies sends no close_notify.
+      if TLSFailure.isDisconnect(error) { return self.end(.closedByPeer) }
+      if let cause = TLSFailure.cause(of: error) { return authenticator.fail("TLS failed: \(cause)") }
+    }
+    self.end(Self.failure(error))
+  }
+
+  func end(_ failure: LinkFailure) {
     if self.isEnded { return }
     self.isEnded = true
+    self.authenticator.take()?.linkEnded(failure)
     self.channel?.close(promise: nil)
     self.channel = nil
     self.handler(.closed(failure))

@@ -11,14 +11,21 @@ public struct NIONetwork: NetworkPort {
   private let frameByteCountMax: Int
   private let connectTimeout: Duration
   private let names = NameCache()
+  /// Takes the place of `controlGroup` for links with TLS or SASL.
+  private let secureControlGroup: any EventLoopGroup
+  private let security: @Sendable (TargetListener) -> LinkSecurity?
 
   /// - Parameters:
   ///   - frameByteCountMax: a larger answer ends the connection.
   ///   - connectTimeout: after it a host that says nothing counts as unreachable.
+  ///   - security: nil for a plaintext listener.
   public init(
     controlGroup: any EventLoopGroup, dataGroup: any EventLoopGroup, frameByteCountMax: Int = 100 << 20,
-    connectTimeout: Duration = .seconds(1)
+    connectTimeout: Duration = .seconds(1), secureControlGroup: (any EventLoopGroup)? = nil,
+    security: @escaping @Sendable (TargetListener) -> LinkSecurity? = { _ in nil }
   ) {
+    self.secureControlGroup = secureControlGroup ?? controlGroup
+    self.security = security
     self.controlGroup = controlGroup
     self.dataGroup = dataGroup
     self.frameByteCountMax = frameByteCountMax
@@ -28,8 +35,10 @@ public struct NIONetwork: NetworkPort {
   public func connect(
     to address: NodeAddress, for traffic: Traffic, _ handler: @escaping @Sendable (LinkEvent) -> Void
   ) -> NIOLink {
-    let loop = (traffic == .control ? self.controlGroup : self.dataGroup).next()
-    let link = NIOLink(eventLoop: loop, frameByteCountMax: self.frameByteCountMax, handler)
+    let security = self.security(address.listener)
+    let controlGroup = security == nil ? self.controlGroup : self.secureControlGroup
+    let loop = (traffic == .control ? controlGroup : self.dataGroup).next()
+    let link = NIOLink(eventLoop: loop, frameByteCountMax: self.frameByteCountMax, security: security, handler)
     loop.execute { link.connect(to: address, timeout: self.connectTimeout, largeReads: traffic == .data, names: self.names) }
     return link
   }

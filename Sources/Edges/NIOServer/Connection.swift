@@ -1,20 +1,24 @@
+import AccessControl
 import Base
 import Broker
 import NIOCore
 import NIONetwork
+import NIOTLS
+import TLS
 import Wire
 
 /// Makes the front of a connection, on the connection's loop.
 public typealias FrontMaker = @Sendable (Connection) -> any ConnectionFront
 
-/// One connection: does what its `ConnectionMachine` says. The only handler of its channel.
+/// One connection: does what its `ConnectionMachine` says. The last handler of its channel.
 ///
-/// Confined to its event loop, but for `deliver` and `close`, which hand over to it.
+/// Confined to its event loop, but for `deliver`, `mute` and `close`, which hand over to it.
 public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   public typealias InboundIn = ByteBuffer
   public typealias OutboundOut = IOData
 
-  public let client: ClientContext
+  /// Its principal changes at login, so read it only on the loop.
+  public private(set) var client: ClientContext
   private let loop: DataLoop
   private let makeFront: FrontMaker
   private var front: (any ConnectionFront)?
@@ -30,11 +34,18 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   private var outgoing: [Answer] = []
   private let responses: ResponseBudget.Account
   private var memory: ConnectionMemory
+  private var unmuteTimer: Scheduled<Void>?
+  /// Nil on a plaintext listener.
+  private let authenticator: ConnectionAuthenticator?
+  private let tls: (gate: HandshakeGate, writer: ChunkedWriter)?
 
   init(
     client: ClientContext, loop: DataLoop, makeFront: @escaping FrontMaker, source: ReadBufferSource,
-    requests: RequestBudget, responses: ResponseBudget, report: @escaping @Sendable (ServerEvent) -> Void
+    requests: RequestBudget, responses: ResponseBudget, authenticator: ConnectionAuthenticator? = nil,
+    tls: (gate: HandshakeGate, writer: ChunkedWriter)? = nil, report: @escaping @Sendable (ServerEvent) -> Void
   ) {
+    self.authenticator = authenticator
+    self.tls = tls
     self.client = client
     self.loop = loop
     self.makeFront = makeFront
@@ -51,7 +62,10 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
 
   public func channelActive(context: ChannelHandlerContext) {
     self.loop.add(self)
-    self.front = self.makeFront(self)
+    let front = self.makeFront(self)
+    self.front = self.authenticator ?? front
+    self.authenticator?.start(self, front: front, timeout: self.source.machine.limits.authenticationTimeout)
+    self.tls?.writer.start(context, self)
     self.report(.opened(self.client))
     context.read()
   }
@@ -60,6 +74,8 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
     self.loop.remove(self)
     self.context = nil
     self.pin = nil
+    self.unmuteTimer.take()?.cancel()
+    self.tls?.writer.stop()
     // A request that is still open keeps this object alive, but must not keep its buffers.
     self.source.machine = ConnectionMachine(limits: self.source.machine.limits, now: self.loop.now)
     self.memory.release(self)
@@ -70,7 +86,20 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
 
   public func channelRead(context: ChannelHandlerContext, data: NIOAny) {
     let buffer = self.unwrapInboundIn(data)
+    if self.tls != nil { return self.receiveDecrypted(buffer) }
     if self.pin == nil { self.pin = buffer }
+    self.receive(buffer)
+  }
+
+  private func receiveDecrypted(_ buffer: ByteBuffer) {
+    var rest = buffer
+    // A partial request is completed first. Its buffer has no space for more, and would be copied.
+    let missing = (self.source.machine.splitter.nextFrameByteCount ?? 0) - self.source.machine.splitter.pendingByteCount
+    if missing > 0, !self.isClosing, let end = rest.readSlice(length: missing) { self.receive(end) }
+    if rest.readableBytes > 0, !self.isClosing, self.context != nil { self.receive(rest) }
+  }
+
+  private func receive(_ buffer: ByteBuffer) {
     self.memory.noteRead(byteCount: buffer.readableBytes)
     self.source.machine.receive(buffer, now: self.loop.now)
     self.serve()
@@ -81,19 +110,66 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   }
 
   public func channelWritabilityChanged(context: ChannelHandlerContext) {
-    self.source.machine.writabilityChanged(context.channel.isWritable, now: self.loop.now)
+    if self.tls == nil { self.writabilityChanged(context.channel.isWritable) }
+  }
+
+  func writabilityChanged(_ isWritable: Bool) {
+    self.source.machine.writabilityChanged(isWritable, now: self.loop.now)
     self.resume()
   }
 
   public func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+    if let tls = self.tls, case TLSUserEvent.handshakeCompleted = event {
+      tls.gate.isOpen = true
+      self.authenticator?.handshakeCompleted(on: context.channel)
+    }
     guard case ChannelEvent.inputClosed = event else { return }
     self.source.machine.inputClosed(now: self.loop.now)
     self.serve()
   }
 
   public func errorCaught(context: ChannelHandlerContext, error: any Error) {
-    self.end(SocketErrorText.reason(error), isError: true)
-    context.close(promise: nil)
+    if self.authenticator != nil, error is IOError {
+      // Not a failed login: health checks reset connections, and so does a client that exits with a TLS record unread.
+      self.end(SocketErrorText.reason(error), isError: false)
+    } else if self.tls == nil {
+      self.end(SocketErrorText.reason(error), isError: true)
+    } else if TLSFailure.isDisconnect(error) {
+      // Many clients close without close_notify. `inputClosed` or `channelInactive` follows.
+      return
+    } else {
+      self.end((error as? HandshakeGate.Rejection)?.reason ?? TLSFailure.cause(of: error) ?? "\(error)", isError: true)
+    }
+    if let tls = self.tls { tls.gate.closeSocket() } else { context.close(promise: nil) }
+  }
+
+  // MARK: Authentication and throttling
+
+  func authenticated(as principal: Principal, mechanism: SASLMechanism?) {
+    (self.client.principal, self.client.saslMechanism) = (principal, mechanism)
+    self.source.machine.loginByteCountMax = nil
+  }
+
+  func limitRequests(to byteCount: Int) { self.source.machine.loginByteCountMax = byteCount }
+
+  /// After a hold, serving resumes with the next response.
+  func holdRequests(_ isHeld: Bool) { self.source.machine.isHeld = isHeld }
+
+  /// Serves and reads no request for `duration`. Responses are still sent. From any thread.
+  public func mute(for duration: Duration) {
+    guard self.loop.eventLoop.inEventLoop else { return self.loop.eventLoop.execute { self.mute(for: duration) } }
+    guard self.context != nil, duration > .zero else { return }
+    self.source.machine.mute(until: self.loop.now + duration)
+    if self.unmuteTimer == nil { self.scheduleUnmute() }
+  }
+
+  private func scheduleUnmute() {
+    self.unmuteTimer = nil
+    guard let end = self.source.machine.mutedUntil else { return self.resume() }
+    self.unmuteTimer = self.loop.eventLoop.scheduleTask(in: TimeAmount(end - self.loop.now)) {
+      self.source.machine.unmute(now: self.loop.now)
+      self.scheduleUnmute()
+    }
   }
 
   // MARK: Serving
@@ -143,24 +219,39 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   private func closeIfDone() {
     guard !self.isClosing, let context = self.context, let reason = self.source.machine.shouldClose else { return }
     self.end(reason.description, isError: reason.isError)
-    // An empty write completes after everything before it; only then is it safe to close.
-    let written = context.eventLoop.makePromise(of: Void.self)
-    let channel = context.channel
-    written.futureResult.whenComplete { _ in channel.close(promise: nil) }
-    context.writeAndFlush(self.wrapOutboundOut(.byteBuffer(ByteBuffer())), promise: written)
+    self.markWrites(context).whenComplete { _ in self.closeChannel() }
+    self.flush(context)
+  }
+
+  /// Completes after everything written before it, or fails when the connection closes.
+  private func markWrites(_ context: ChannelHandlerContext) -> EventLoopFuture<Void> {
+    self.tls?.writer.mark() ?? context.write(self.wrapOutboundOut(.byteBuffer(ByteBuffer())))
+  }
+
+  private func flush(_ context: ChannelHandlerContext) {
+    if let tls = self.tls { tls.writer.flush() } else { context.flush() }
+  }
+
+  private func closeChannel() {
+    guard let context = self.context else { return }
+    guard let gate = self.tls?.gate else { return context.close(promise: nil) }
+    // Sends close_notify.
+    if gate.isOpen { context.close(mode: .output, promise: nil) }
+    gate.closeSocket()
   }
 
   private func end(_ reason: String, isError: Bool) {
     guard !self.isClosing else { return }
     self.isClosing = true
-    self.report(.closed(self.client, reason: reason, isError: isError))
+    let isReported = isError && self.authenticator?.reportFailure(reason) == true
+    self.report(.closed(self.client, reason: reason, isError: isError && !isReported))
   }
 
   /// Called now and then by the loop.
   func closeIfOverdue(now: Instant) {
     if let reason = self.source.machine.overdue(now: now) { return self.abort(reason) }
     let stall = self.memory.stall(self.source.machine, now: now) {
-      (try? self.context?.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
+      self.tls?.writer.unsentByteCount ?? (try? self.context?.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
     }
     if let stall { return self.abort(.limit(stall)) }
     // Other connections may have freed memory.
@@ -174,7 +265,7 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
 
   func abort(_ reason: ConnectionMachine.CloseReason) {
     self.end(reason.description, isError: reason.isError)
-    self.context?.close(promise: nil)
+    self.closeChannel()
   }
 
   // MARK: Answers
@@ -227,16 +318,15 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   private func writeReady() {
     guard let context = self.context, self.source.machine.hasReady else { return }
     self.source.machine.takeReady(&self.outgoing, now: self.loop.now)
-    FrameWriter(context: context).write(self.outgoing)
+    if let tls = self.tls { tls.writer.write(self.outgoing) } else { FrameWriter(context: context).write(self.outgoing) }
     if self.context != nil, let byteCount = self.memory.noteWritten(self.outgoing) {
-      // An empty write completes after everything before it, or fails when the connection closes.
-      context.write(self.wrapOutboundOut(.byteBuffer(ByteBuffer()))).whenComplete { result in
+      self.markWrites(context).whenComplete { result in
         self.responses.add(-byteCount)
         if case .success = result, !self.isServing, self.source.machine.isPaused { self.wake() }
       }
     }
     self.outgoing.removeAll(keepingCapacity: self.outgoing.count <= 64)
-    context.flush()
+    self.flush(context)
     if self.responses.isOverdrawn, self.client.role == .broker {
       let limit = self.source.machine.limits.responseBudgetByteCount
       self.abort(.limit("the node's unsent responses exceed twice queued.max.response.bytes=\(limit)"))

@@ -69,6 +69,12 @@ public struct ConnectionMachine {
   private var lastActivity: Instant
   /// Back-pressure from the node's memory budgets: no request is served or read.
   var isPaused = false
+  /// A SASL request is being verified or has failed: no further request is served or read.
+  var isHeld: Bool = false
+  /// The client is throttled: no request is served or read until `unmute`.
+  private(set) var mutedUntil: Instant?
+  /// The largest request before login; nil afterwards.
+  var loginByteCountMax: Int?
 
   public init(limits: ServerLimits, now: Instant) {
     self.limits = limits
@@ -90,6 +96,7 @@ public struct ConnectionMachine {
   private var mayServe: Bool {
     self.closing == nil && !self.isPaused && self.isWritable && self.answers.count < self.limits.inFlightRequestsMax
       && self.outboundByteCount < self.limits.outboundByteCountMax && self.answers.waitingByteCount < self.limits.inFlightByteCountMax
+      && !self.isHeld && self.mutedUntil == nil
   }
 
   /// A request is here, whole, and may be served now.
@@ -109,6 +116,14 @@ public struct ConnectionMachine {
   /// The next request, if one is complete and may be served. Bytes that are no requests begin the end of the connection.
   public mutating func next(now: Instant) -> Step {
     guard self.mayServe else { return .pause }
+    if let limit = self.loginByteCountMax, let total = self.splitter.nextFrameByteCount, total - Frame.prefixByteCount > limit {
+      var reason = CloseReason.limit("a request of \(total - Frame.prefixByteCount) bytes before login, more than the \(limit) allowed")
+      if case .broken(.otherProtocol(let other)) = self.splitter.next() {
+        reason = other == .tls ? .limit("a TLS ClientHello on a SASL_PLAINTEXT listener") : .framing(.otherProtocol(other))
+      }
+      self.close(reason, now: now)
+      return .pause
+    }
     switch self.splitter.next() {
     case .frame(let frame):
       let apiKey = frame.getInteger(at: frame.readerIndex, as: Int16.self) ?? -1
@@ -140,6 +155,15 @@ public struct ConnectionMachine {
   public mutating func writabilityChanged(_ isWritable: Bool, now: Instant) {
     self.isWritable = isWritable
     self.lastActivity = now
+  }
+
+  /// An earlier end does not shorten a running throttle.
+  mutating func mute(until end: Instant) { self.mutedUntil = max(self.mutedUntil ?? end, end) }
+
+  /// Does nothing before the end of the throttle.
+  mutating func unmute(now: Instant) {
+    guard let end = self.mutedUntil, end <= now else { return }
+    (self.mutedUntil, self.lastActivity) = (nil, now)
   }
 
   /// The peer will send no more.
@@ -176,6 +200,7 @@ public struct ConnectionMachine {
   /// Called now and then: non-nil if the connection is to be closed at once, whatever it still owes.
   public func overdue(now: Instant) -> CloseReason? {
     if let closing = self.closing { return now - closing.since > self.limits.closingMax ? .closingTooSlow : nil }
+    if self.mutedUntil != nil, !self.inputIsClosed { return nil }
     if self.inputIsClosed { return now - self.lastActivity > self.limits.closingMax ? .peerClosed : nil }
     // A request that waits on purpose (a fetch) keeps its connection; a client that takes nothing does not.
     let isWaiting = self.isWritable && self.answers.count > 0

@@ -34,6 +34,7 @@ final class DataLoop: @unchecked Sendable {
   private var servingDepth = 0
   private var sweep: RepeatedTask?
   private var sweepDue = Instant.origin
+  private var handshakeSchedulers: [String: HandshakeScheduler] = [:]
 
   init(eventLoop: any EventLoop, readByteCount: Int) {
     self.eventLoop = eventLoop
@@ -47,6 +48,13 @@ final class DataLoop: @unchecked Sendable {
   func add(_ connection: Connection) { self.connections[connection.client.connectionID] = connection }
   func remove(_ connection: Connection) { self.connections[connection.client.connectionID] = nil }
   var connectionCount: Int { self.connections.count }
+
+  /// Each listener has its own, so that a node's handshake does not queue behind those of clients.
+  func handshakeScheduler(for listener: String) -> HandshakeScheduler {
+    let scheduler = self.handshakeSchedulers[listener] ?? HandshakeScheduler(eventLoop: self.eventLoop)
+    self.handshakeSchedulers[listener] = scheduler
+    return scheduler
+  }
 
   /// Looks at every connection each `interval`, for those that are idle or take too long to end, and notes how late it comes to that.
   func startSweeping(every interval: Duration) {

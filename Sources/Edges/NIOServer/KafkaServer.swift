@@ -1,19 +1,38 @@
+import AccessControl
 import Base
 import Broker
+import Environment
+import Metadata
 import NIOCore
 import NIONetwork
 import NIOPosix
 import Synchronization
+import TLS
 
 /// The listeners of a node and the event loops behind them.
 ///
 /// `init` makes the threads, `bind` takes the ports, `serve` begins to accept: between the last two the node can open its log while
 /// clients queue in the kernel. `stop` ends it all and blocks.
 public final class KafkaServer: Sendable {
+  /// What the connections of one listener share.
+  private struct Acceptor: Sendable {
+    var name: String
+    var role: ListenerRole
+    var credentials: ListenerCredentials
+    /// Nil on a plaintext listener.
+    var unauthenticated: UnauthenticatedConnections?
+  }
+
+  /// Threads that read records outside the page cache for TLS connections. They start on first use.
+  private static let readerCount: UInt64 = 4
+
+  private let readers: WorkLanes = WorkLanes()
+  /// Runs the control connections that use TLS or SASL, to keep their handshakes off the control thread.
+  public let secureControlGroup: MultiThreadedEventLoopGroup?
   private let acceptGroup: MultiThreadedEventLoopGroup
   private let ownGroup: MultiThreadedEventLoopGroup
   public let dataGroup: MultiThreadedEventLoopGroup
-  /// One for each loop that has connections: those of data, and last that of control.
+  /// One for each loop that has connections: those of data, and last those of control.
   private let loops: [DataLoop]
   private let limits: ServerLimits
   private let quota = ConnectionQuota()
@@ -30,14 +49,17 @@ public final class KafkaServer: Sendable {
   /// `limits.descriptorsMax` files have taken just now.
   public init(
     loopCount: Int, limits: ServerLimits, readByteCount: Int = 1 << 20, openFileCount: @escaping @Sendable () -> Int = { 0 },
-    report: @escaping @Sendable (ServerEvent) -> Void
+    isSecured: Bool = false, report: @escaping @Sendable (ServerEvent) -> Void
   ) {
+    self.secureControlGroup = isSecured ? MultiThreadedEventLoopGroup(numberOfThreads: 1) : nil
     self.acceptGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     self.ownGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     self.dataGroup = MultiThreadedEventLoopGroup(numberOfThreads: loopCount)
     // What is said of control is short, snapshots aside.
-    let control = DataLoop(eventLoop: self.ownGroup.next(), readByteCount: min(readByteCount, 1 << 16))
-    self.loops = (0..<loopCount).map { [dataGroup] _ in DataLoop(eventLoop: dataGroup.next(), readByteCount: readByteCount) } + [control]
+    let control = [self.ownGroup, self.secureControlGroup].compactMap { group in
+      group.map { DataLoop(eventLoop: $0.next(), readByteCount: min(readByteCount, 1 << 16)) }
+    }
+    self.loops = (0..<loopCount).map { [dataGroup] _ in DataLoop(eventLoop: dataGroup.next(), readByteCount: readByteCount) } + control
     self.limits = limits
     self.requests = RequestBudget(byteCountMax: limits.requestBudgetByteCount)
     self.responses = ResponseBudget(byteCountMax: limits.responseBudgetByteCount)
@@ -57,6 +79,11 @@ public final class KafkaServer: Sendable {
   public var queuedResponseByteCount: Int { self.responses.byteCount }
   /// Connections whose next request does not fit into `queued.max.request.bytes`.
   public var waitingConnectionCount: Int { self.requests.waitingCount }
+  /// Connections delayed or rejected by a limit on the connection rate.
+  public var connectionThrottles: ThrottleTotals { self.quota.throttles }
+
+  /// Sets the source of the cluster's `connection_creation_rate` quotas.
+  public func followQuotas(_ table: @escaping @Sendable () -> QuotaTable) { self.quota.follow(table) }
 
   /// What all loops have counted since the start.
   public func requestMeter() async throws -> RequestMeter {
@@ -68,8 +95,15 @@ public final class KafkaServer: Sendable {
   // MARK: Life
 
   /// Takes the port. Returns the address with the port that the system chose if it was 0. Blocks on name resolution.
-  public func bind(_ address: ListenerAddress, backlog: Int = 4096) throws(BindError) -> ListenerAddress {
-    let bootstrap = ServerBootstrap(group: self.acceptGroup, childGroup: address.role == .controller ? self.ownGroup : self.dataGroup)
+  public func bind(
+    _ address: ListenerAddress, backlog: Int = 4096, credentials: ListenerCredentials = ListenerCredentials()
+  ) throws(BindError) -> ListenerAddress {
+    let isSecured = credentials.securityProtocol != .plaintext
+    let acceptor = Acceptor(
+      name: address.name, role: address.role, credentials: credentials,
+      unauthenticated: isSecured ? UnauthenticatedConnections(limit: self.limits.unauthenticatedConnectionsMax) : nil)
+    let controlGroup = isSecured ? self.secureControlGroup ?? self.ownGroup : self.ownGroup
+    let bootstrap = ServerBootstrap(group: self.acceptGroup, childGroup: address.role == .controller ? controlGroup : self.dataGroup)
       .serverChannelOption(.backlog, value: CInt(clamping: backlog))
       .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
       .serverChannelOption(.autoRead, value: false)
@@ -78,9 +112,7 @@ public final class KafkaServer: Sendable {
           try channel.pipeline.syncOperations.addHandler(AcceptErrorReporter(listener: address.name, report: report))
         }
       }
-      .childChannelInitializer { channel in
-        channel.eventLoop.makeCompletedFuture { try self.prepare(channel, listener: address.name, address.role) }
-      }
+      .childChannelInitializer { self.prepare($0, acceptor) }
     do {
       var bound = address
       let channel: any Channel
@@ -135,7 +167,9 @@ public final class KafkaServer: Sendable {
     if self.isStopped.exchange(true, ordering: .sequentiallyConsistent) { return }
     self.stopAccepting()
     self.closeConnections(grace: grace)
+    self.readers.stop()
     try? self.dataGroup.syncShutdownGracefully()
+    try? self.secureControlGroup?.syncShutdownGracefully()
     try? self.ownGroup.syncShutdownGracefully()
     try? self.acceptGroup.syncShutdownGracefully()
     self.makeFront.withLock { $0 = nil }
@@ -144,29 +178,49 @@ public final class KafkaServer: Sendable {
   // MARK: Connections
 
   /// Runs on the connection's own loop, before it is active.
-  private func prepare(_ channel: any Channel, listener: String, _ role: ListenerRole) throws {
-    let host = channel.remoteAddress?.ipAddress ?? "unknown"
-    guard let makeFront = self.makeFront.withLock({ $0 }) else { throw ChannelError.alreadyClosed }
+  private func prepare(_ channel: any Channel, _ acceptor: Acceptor) -> EventLoopFuture<Void> {
+    guard let makeFront = self.makeFront.withLock({ $0 }), let loop = self.loops.first(where: { $0.eventLoop === channel.eventLoop }) else {
+      return channel.eventLoop.makeFailedFuture(ChannelError.alreadyClosed)
+    }
+    let (host, listener, role) = (channel.remoteAddress?.ipAddress ?? "unknown", acceptor.name, acceptor.role)
     let address = AddressOverrides.canonical(host)
     let isClient = role == .broker && listener != self.limits.exemptListener
-    if let reason = self.quota.admit(address, self.limits, role, isClient: isClient, openFileCount: self.openFileCount()) {
+    let reject: @Sendable (String) -> EventLoopFuture<Void> = { reason in
       self.report(.refused(host: host, listener: listener, reason: reason))
-      throw ChannelError.alreadyClosed
+      return channel.eventLoop.makeFailedFuture(ChannelError.alreadyClosed)
     }
-    channel.closeFuture.whenComplete { [quota] _ in quota.release(address, isClient: isClient) }
-    do { try self.setUp(channel, host: host, listener: listener, role, makeFront) } catch {
-      self.report(.refused(host: host, listener: listener, reason: "the connection cannot be set up: \(SocketErrorText.reason(error))"))
-      throw error
+    if let reason = self.quota.admit(
+      address, self.limits, role, isClient: isClient, openFileCount: self.openFileCount(), listener: listener)
+    {
+      return reject(reason)
     }
+    channel.closeFuture.whenComplete { [quota] _ in quota.release(address, isClient: isClient, listener: listener) }
+    let verdict = self.quota.throttle(address, listener: listener, self.limits, isClient: isClient, now: loop.now)
+    let proceed: @Sendable () -> EventLoopFuture<Void> = {
+      if let reason = verdict.rejection { return reject(reason) }
+      guard acceptor.unauthenticated?.admit(address) != false else {
+        return reject("max.unauthenticated.connections=\(self.limits.unauthenticatedConnectionsMax) reached")
+      }
+      let authenticator = acceptor.unauthenticated.map { pending in
+        ConnectionAuthenticator(acceptor.credentials, loop: loop, report: self.report) { pending.release(address) }
+      }
+      // The channel may close without ever becoming active.
+      if let authenticator { channel.closeFuture.whenComplete { _ in authenticator.finish() } }
+      do { try self.setUp(channel, on: loop, host: host, acceptor, authenticator, makeFront) } catch {
+        return reject("the connection cannot be set up: \(SocketErrorText.reason(error))")
+      }
+      return channel.eventLoop.makeSucceededVoidFuture()
+    }
+    return verdict.delay > .zero ? channel.eventLoop.flatScheduleTask(in: TimeAmount(verdict.delay), proceed).futureResult : proceed()
   }
 
   private func setUp(
-    _ channel: any Channel, host: String, listener: String, _ role: ListenerRole, _ makeFront: @escaping FrontMaker
+    _ channel: any Channel, on loop: DataLoop, host: String, _ acceptor: Acceptor, _ authenticator: ConnectionAuthenticator?,
+    _ makeFront: @escaping FrontMaker
   ) throws {
-    guard let loop = self.loops.first(where: { $0.eventLoop === channel.eventLoop }) else { throw ChannelError.alreadyClosed }
     let client = ClientContext(
-      connectionID: self.nextConnectionID.add(1, ordering: .relaxed).oldValue, listener: listener, host: host,
-      port: channel.remoteAddress?.port ?? 0, role: role)
+      connectionID: self.nextConnectionID.add(1, ordering: .relaxed).oldValue, listener: acceptor.name, host: host,
+      port: channel.remoteAddress?.port ?? 0, role: acceptor.role, securityProtocol: acceptor.credentials.securityProtocol)
     let source = ReadBufferSource(
       machine: ConnectionMachine(limits: self.limits, now: loop.now), buffers: loop.buffers, budget: self.requests)
     let options = channel.syncOptions
@@ -176,13 +230,22 @@ public final class KafkaServer: Sendable {
     try options?.setOption(.autoRead, value: false)
     try options?.setOption(.maxMessagesPerRead, value: 1)
     try options?.setOption(.allowRemoteHalfClosure, value: true)
-    try options?.setOption(.recvAllocator, value: source)
     let high = self.limits.outboundByteCountMax
     try options?.setOption(.writeBufferWaterMark, value: .init(low: max(1, high / 2), high: max(2, high)))
+    var tls: (gate: HandshakeGate, writer: ChunkedWriter)?
+    if let context = acceptor.credentials.tls {
+      try options?.setOption(.recvAllocator, value: AdaptiveRecvByteBufferAllocator(minimum: 2048, initial: 4096, maximum: 128 << 10))
+      let gate = HandshakeGate(scheduler: loop.handshakeScheduler(for: acceptor.name))
+      let lane = WorkLane.reading(worker: Int(client.connectionID % Self.readerCount))
+      tls = (gate, ChunkedWriter(loop: loop, highWatermark: high) { [readers] in readers.submit(to: lane, $0) })
+      try channel.pipeline.syncOperations.addHandlers([gate, context.makeServerHandler()])
+    } else {
+      try options?.setOption(.recvAllocator, value: source)
+    }
     try channel.pipeline.syncOperations.addHandler(
       Connection(
         client: client, loop: loop, makeFront: makeFront, source: source, requests: self.requests, responses: self.responses,
-        report: self.report))
+        authenticator: authenticator, tls: tls, report: self.report))
   }
 }
 

@@ -11,4 +11,14 @@ public enum ServerEvent: Sendable {
   case refused(host: String, listener: String, reason: String)
   /// The system would not accept a connection (too many open files, no memory); accepting pauses for a second.
   case acceptFailed(listener: String, reason: String)
+  /// The connection has its principal.
+  case authenticated(ClientContext, AuthenticationStage)
+  case authenticationFailed(ClientContext, AuthenticationStage, reason: String)
+}
+
+/// A step of authentication. The raw value is a metric label.
+public enum AuthenticationStage: String, Sendable {
+  case handshake = "tls"
+  case login = "sasl"
+  case reauthentication
 }

@@ -1,3 +1,5 @@
+import AccessControl
+
 /// What one listener allows its clients. Every limit is a configuration key; the defaults are Kafka's where Kafka has the key.
 public struct ServerLimits: Hashable, Sendable {
   /// `socket.request.max.bytes`.
@@ -33,6 +35,12 @@ public struct ServerLimits: Hashable, Sendable {
   public var sendBufferByteCount: Int?
   /// How long a connection that is being closed may take to accept its last answers.
   public var closingMax: Duration = .seconds(5)
+  /// `connection.authentication.timeout.ms`.
+  public var authenticationTimeout: Duration = .seconds(10)
+  /// `max.unauthenticated.connections`, for each listener with TLS or SASL.
+  public var unauthenticatedConnectionsMax: Int = 1024
+  /// Limits on the rate of new connections, and on connections per listener.
+  public var connectionQuotas: ConnectionQuotaConfig = ConnectionQuotaConfig()
 
   public init() {}
 

@@ -63,6 +63,8 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case authorizesEnvelopeAsBroker
   /// Incremental fetches are not authorized, so a fetch session outlives a revoked permission.
   case trustsFetchSession
+  /// Metadata snapshots omit users, ACLs and quotas.
+  case dropsSecurityFromSnapshots
 }
 
 extension Environment {

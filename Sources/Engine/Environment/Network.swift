@@ -19,6 +19,12 @@ public protocol NetworkLink: AnyObject, Sendable {
   func send(_ frame: ByteBuffer)
   /// Ends the connection; `.closed(.closedHere)` follows. Does nothing the second time.
   func close()
+  /// Whether the link has connected and needs a TLS handshake or a SASL login for `.opened`. The link applies its own timeout to them.
+  var hasBegunAuthentication: Bool { get }
+}
+
+extension NetworkLink {
+  public var hasBegunAuthentication: Bool { false }
 }
 
 /// What a connection is for. Each kind has threads of its own, so that a heartbeat or a vote never waits behind records.
@@ -41,7 +47,7 @@ public enum LinkFailure: Hashable, Sendable, CustomStringConvertible {
   case refused
   /// The other side closed it, or its system did because the process died.
   case closedByPeer
-  /// Nothing was heard in time, or the host cannot be reached.
+  /// Nothing was heard in time, the host cannot be reached, or the TLS handshake or SASL login failed.
   case unreachable(reason: String)
   /// What arrived were no frames, or one larger than allowed.
   case malformed(reason: String)
@@ -58,10 +64,31 @@ public enum LinkFailure: Hashable, Sendable, CustomStringConvertible {
   }
 }
 
+/// The listener that a link connects to. It selects the link's TLS and SASL settings.
+public enum TargetListener: Hashable, Sendable {
+  /// The first of `controller.listener.names`.
+  case controller
+  /// `securityProtocol` is the code in the broker's registration.
+  case broker(name: String, securityProtocol: Int16)
+}
+
 /// Where a node listens: a name or an address (IPv6 without brackets), and a port.
 public struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
   public var host: String
   public var port: UInt16
-  public init(host: String, port: UInt16) { (self.host, self.port) = (host, port) }
+  /// Not compared: a host and port have one listener.
+  public var listener: TargetListener
+
+  public init(host: String, port: UInt16, listener: TargetListener = .controller) {
+    (self.host, self.port, self.listener) = (host, port, listener)
+  }
+
+  public static func == (left: NodeAddress, right: NodeAddress) -> Bool { left.port == right.port && left.host == right.host }
+
+  public func hash(into hasher: inout Hasher) {
+    hasher.combine(self.host)
+    hasher.combine(self.port)
+  }
+
   public var description: String { self.host.contains(":") ? "[\(self.host)]:\(self.port)" : "\(self.host):\(self.port)" }
 }

@@ -16,6 +16,7 @@ public final class Peer<Env: Environment>: Sendable {
   /// A request that was not sent yet, because nobody knows the other node's versions.
   private struct Draft: Sendable {
     var deadline: Instant
+    var timeout: Duration
     /// The frame in the best common version and what takes its answer, or nil where there is no common version.
     var encode: @Sendable (VersionTable, _ correlationID: Int32) -> (frame: ByteBuffer, complete: Completion)?
     var fail: @Sendable (PeerError) -> Void
@@ -94,7 +95,7 @@ public final class Peer<Env: Environment>: Sendable {
   ) {
     let clientID = self.clientID
     let draft = Draft(
-      deadline: self.environment.now() + timeout,
+      deadline: self.environment.now() + timeout, timeout: timeout,
       encode: { versions, correlationID in
         guard let version = versions.commonVersion(of: Request.self, notAbove: limit) else { return nil }
         let frame = Frame.request(request, version: version, correlationId: correlationID, clientId: clientID).buffer
@@ -155,7 +156,13 @@ public final class Peer<Env: Environment>: Sendable {
     self.step { state, effects in
       guard generation == state.generation, state.link != nil else { return }
       switch event {
-      case .opened: self.askForVersions(ApiVersionsRequest.supportedVersions.upperBound, &state)
+      case .opened:
+        if state.link?.hasBegunAuthentication == true {
+          // The handshake and the login do not count against the requests that waited for them.
+          let now = self.environment.now()
+          for index in state.drafts.indices { state.drafts[index].deadline = now + state.drafts[index].timeout }
+        }
+        self.askForVersions(ApiVersionsRequest.supportedVersions.upperBound, &state)
       case .received(let body): self.receive(body, &state, &effects)
       case .closed(let failure): self.lose(failure, &state, &effects)
       }
@@ -252,7 +259,13 @@ public final class Peer<Env: Environment>: Sendable {
       if earliest > now { return self.arm(&state, for: earliest) }
       let onDisconnect = self.onDisconnect
       effects.append { onDisconnect(.unreachable(reason: "request timed out")) }
-      self.drop(&state, .timedOut, &effects)
+      guard state.versions == nil, state.waiting.isEmpty, state.link?.hasBegunAuthentication == true else {
+        return self.drop(&state, .timedOut, &effects)
+      }
+      // Nothing was sent yet. The link stays, or a login that takes longer than a request's timeout would never finish.
+      let drafts = state.drafts
+      state.drafts = []
+      effects.append { for draft in drafts { draft.fail(.timedOut) } }
     }
   }
 }

@@ -6,7 +6,7 @@ import Wire
 public enum PeerError: Error, Hashable, Sendable, CustomStringConvertible {
   /// The connection could not be made, or ended while the request waited.
   case disconnected(LinkFailure)
-  /// No answer came in time. The connection was closed, as what comes later on it could be taken for another answer.
+  /// No answer came in time. If the request was sent, the connection was closed: a late answer could be taken for another.
   case timedOut
   /// The other node does not speak any version of the request that this one does.
   case unsupported(ApiKey)

@@ -16,16 +16,18 @@ struct ClusterIDDiscovery: Sendable {
   }
 
   private let config: BrokerConfig
+  private let security: NodeSecurity
   private let directories: EmptyLogDirectories
   private let controllers: [BrokerAddress]
   private var derivedID: String? { self.config.cluster.derivedClusterID?.description }
 
   /// Nil if the node has data, or has no other controller to ask.
-  init?(_ config: BrokerConfig) {
+  init?(_ config: BrokerConfig, security: NodeSecurity) {
     let cluster = config.cluster
     let others = cluster.isStatic ? cluster.quorumVoters.filter { $0.node != config.nodeID }.map(\.address) : cluster.bootstrapServers
     guard !others.isEmpty, let directories = EmptyLogDirectories(config) else { return nil }
     self.config = config
+    self.security = security
     self.directories = directories
     self.controllers = others.map { BrokerAddress(host: $0.host, port: Int($0.port)) }
   }
@@ -70,16 +72,17 @@ struct ClusterIDDiscovery: Sendable {
 
   private func reports() async -> [Report] {
     await withTaskGroup(of: Report?.self) { group in
-      for address in self.controllers { group.addTask { await Self.report(of: address) } }
+      for address in self.controllers { group.addTask { await self.report(of: address) } }
       var reports: [Report] = []
       for await case let report? in group { reports.append(report) }
       return reports
     }
   }
 
-  private static func report(of address: BrokerAddress) async -> Report? {
+  private func report(of address: BrokerAddress) async -> Report? {
     var client = ClientConfiguration(bootstrap: [address], clientID: "apus-start")
     client.asksControllers = true
+    self.security.secure(&client, listener: nil)
     (client.connectTimeout, client.requestTimeout) = (.seconds(2), .seconds(2))
     let admin = KafkaAdmin(client, pinnedTo: address)
     let cluster = try? await admin.describeCluster()

@@ -16,7 +16,7 @@ enum ExistingQuorum {
   /// The id of the cluster to join; nil: there is none, or the directory is not new and says where the node belongs.
   ///
   /// - Parameter clusterID: only this one is joined, if it is known.
-  static func clusterID(toJoinInsteadOf clusterID: String?, _ config: BrokerConfig, _ log: Logger) -> String? {
+  static func clusterID(toJoinInsteadOf clusterID: String?, _ config: BrokerConfig, _ security: NodeSecurity, _ log: Logger) -> String? {
     let cluster = config.cluster
     let others = cluster.bootstrapServers.filter { server in
       !(cluster.controllerListeners + cluster.advertisedControllerListeners).contains { $0.host == server.host && $0.port == server.port }
@@ -25,6 +25,7 @@ enum ExistingQuorum {
     guard cluster.isController, !cluster.isStatic, !others.isEmpty, isUsed == false else { return nil }
     var client = ClientConfiguration(bootstrap: others.map { BrokerAddress(host: $0.host, port: Int($0.port)) }, clientID: "apus-start")
     client.asksControllers = true
+    security.secure(&client, listener: nil)
     (client.operationTimeout, client.unreachableTimeout, client.connectTimeout) = (self.patience, self.patience, self.patience)
     guard let found = self.wait({ [client] in await Self.ask(client) }), clusterID == nil || clusterID == found else { return nil }
     log.notice(

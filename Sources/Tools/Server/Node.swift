@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Broker
 import CommandSupport
@@ -6,6 +7,7 @@ import Metadata
 import Model
 import NIOCore
 import NIONetwork
+import NIOPosix
 import NIOServer
 import Observability
 import PosixDisk
@@ -38,12 +40,13 @@ struct Node {
   /// - Parameter descriptorsMax: how many the process may have.
   init(
     _ config: NodeConfig, identity: Identity, descriptorsMax: Int, log: Logger, logLevels: any LogLevels, status: NodeStatus,
-    console backend: any ConsoleBackend.Type
+    console backend: any ConsoleBackend.Type, security: NodeSecurity
   ) throws(StartError) {
-    let metrics = EventMetrics()
+    let metrics = EventMetrics(listeners: config.broker.security.listeners)
     let flight = NodeFlight(directory: config.broker.metadataLogDirectory, node: config.broker.nodeID)
     CrashRecorder.install { flight.writeCrash("crashed with signal \($0)") }
-    let events = NodeEvents(log: BrokerEventLog(log: log), metrics: metrics, flight: flight, status: status)
+    let events = NodeEvents(
+      log: BrokerEventLog(log: log), metrics: metrics, flight: flight, status: status, failureLog: security.failureLog)
     var limits = ServerLimits(config.broker)
     let overrides = AddressOverrides(config.broker.connectionsPerAddressOverrides)
     limits.connectionsPerAddressOverrides = overrides.limits
@@ -51,16 +54,19 @@ struct Node {
     // The rest is for what must not wait for a client to leave: votes, checkpoints, connections to other nodes, the console.
     limits.descriptorsMax = descriptorsMax - descriptorsMax / 16
     let server = KafkaServer(
-      loopCount: config.broker.networkThreads ?? System.coreCount, limits: limits, openFileCount: { PosixFile.openCount }
+      loopCount: config.broker.networkThreads ?? System.coreCount, limits: limits, openFileCount: { PosixFile.openCount },
+      isSecured: config.broker.security.isEnabled
     ) { events.record($0) }
     let lanes = WorkLanes()
     do throws(StartError) {
       // Before a directory is touched, as the other ports.
       try NodeConsole.checkPort(config.broker)
       let listeners: [Listener]
-      (self.bound, listeners, self.broker) = try Self.open(config, identity, server, lanes, events, log, logLevels, descriptorsMax)
+      (self.bound, listeners, self.broker) = try Self.open(
+        config, identity, security, server, lanes, events, log, logLevels, descriptorsMax)
       self.console = try NodeConsole.open(
-        config.broker, self.broker, NodeMetrics(self.broker, server, metrics), flight, listeners: listeners, log: log, backend: backend)
+        config.broker, self.broker, NodeMetrics(self.broker, server, metrics, security.certificates), flight, listeners: listeners,
+        log: log, backend: backend, security: security)
     } catch {
       lanes.stop()
       server.stop(grace: .zero)
@@ -69,6 +75,8 @@ struct Node {
     self.server = server
     self.lanes = lanes
     let broker = self.broker
+    security.users.follow(broker)
+    server.followQuotas { broker.quotaTable }
     broker.start { result in
       switch result {
       case .success: status.noteReady()
@@ -80,8 +88,8 @@ struct Node {
   }
 
   private static func open(
-    _ config: NodeConfig, _ identity: Identity, _ server: KafkaServer, _ lanes: WorkLanes, _ events: NodeEvents, _ log: Logger,
-    _ logLevels: any LogLevels, _ descriptorsMax: Int
+    _ config: NodeConfig, _ identity: Identity, _ security: NodeSecurity, _ server: KafkaServer, _ lanes: WorkLanes, _ events: NodeEvents,
+    _ log: Logger, _ logLevels: any LogLevels, _ descriptorsMax: Int
   ) throws(StartError) -> ([ListenerAddress], advertised: [Listener], NodeBroker) {
     // The ports first: a second broker started by mistake should not touch a directory.
     var bound: [ListenerAddress] = []
@@ -89,8 +97,11 @@ struct Node {
     let all = config.broker.listeners.map { ($0, ListenerRole.broker) } + cluster.controllerListeners.map { ($0, ListenerRole.controller) }
     for (listener, role) in all {
       let address = ListenerAddress(name: listener.name, host: listener.host, port: Int(listener.port), role: role)
+      guard let credentials = security.credentials(of: listener.name) else {
+        throw StartError(.configuration, "listener \(listener.name) has no security protocol")
+      }
       do throws(BindError) {
-        bound.append(try server.bind(address, backlog: max(config.broker.listenBacklog, Self.backlogMin)))
+        bound.append(try server.bind(address, backlog: max(config.broker.listenBacklog, Self.backlogMin), credentials: credentials))
       } catch {
         throw StartError(.address, "\(error); choose another address with --listen, or stop the process that uses this one")
       }
@@ -99,7 +110,11 @@ struct Node {
     for warning in endpoints.warnings { log.warning("\(warning)") }
     // An answer that is refused is asked for again and again: there is room for any batch, a full fetch, and what stands around them.
     let answerBytesMax = max(config.broker.requestBytesMax, config.broker.replicaFetchResponseBytesMax) + (100 << 20)
-    let network = NIONetwork(controlGroup: server.controlGroup, dataGroup: server.dataGroup, frameByteCountMax: answerBytesMax)
+    let network = NIONetwork(
+      controlGroup: server.controlGroup, dataGroup: server.dataGroup, frameByteCountMax: answerBytesMax,
+      secureControlGroup: server.secureControlGroup, security: security.link)
+    let environment = ServerEnvironment(
+      network: network, lanes: lanes, loop: server.controlLoop, secureLoop: server.secureControlGroup?.next())
     // With more busy partitions than open files, each append, flush and fetch opens one and closes another.
     let share = min(descriptorsMax / 3 * 2 / config.broker.logDirectories.count, Self.openFilesPerDirectoryMax)
     // Files stop short of where clients are turned away, so that there is room for some more of these.
@@ -107,9 +122,10 @@ struct Node {
     let broker: NodeBroker
     do throws(BrokerStartError) {
       broker = try NodeBroker.open(
-        environment: ServerEnvironment(network: network, lanes: lanes, loop: server.controlLoop), staticConfig: config.settings,
+        environment: environment, staticConfig: config.settings,
         endpoints: endpoints.listeners, controllerEndpoints: endpoints.controllers, clusterID: identity.clusterID,
-        isFirst: identity.isFirst, events: events, logLevels: logLevels, openFilesMax: openFilesMax)
+        isFirst: identity.isFirst, events: events, logLevels: logLevels, openFilesMax: openFilesMax, securityAdmin: security.admin,
+        nodePrincipals: security.nodePrincipals)
     } catch {
       throw StartError(error)
     }
@@ -174,5 +190,8 @@ extension ServerLimits {
     self.stallMax = config.connectionsStallMax
     self.receiveBufferByteCount = config.receiveBufferBytes
     self.sendBufferByteCount = config.sendBufferBytes
+    self.authenticationTimeout = config.security.loginTimeout
+    self.unauthenticatedConnectionsMax = config.security.unauthenticatedConnectionsMax
+    self.connectionQuotas = config.security.quotas.connections
   }
 }

@@ -40,13 +40,15 @@ package struct NodeRunner {
     if descriptorsMax < 10_000 {
       log.warning("the open file limit is low: raise the hard limit of ulimit -n", metadata: ["max": "\(descriptorsMax)"])
     }
+    let security = try NodeSecurity(config, log: log)
     let status = NodeStatus()
-    let existing = self.standalone ? ExistingQuorum.clusterID(toJoinInsteadOf: self.clusterID, config.broker, log) : nil
-    let discovery = self.standalone && !config.broker.cluster.isStatic ? nil : ClusterIDDiscovery(config.broker)
+    let existing = self.standalone ? ExistingQuorum.clusterID(toJoinInsteadOf: self.clusterID, config.broker, security, log) : nil
+    let discovery = self.standalone && !config.broker.cluster.isStatic ? nil : ClusterIDDiscovery(config.broker, security: security)
     let clusterID = try discovery?.resolve(explicitID: self.clusterID, log) ?? self.clusterID
     let node = try Node(
       config, identity: .init(clusterID: existing ?? clusterID, isFirst: self.standalone && existing == nil),
-      descriptorsMax: descriptorsMax, log: log, logLevels: ProcessLogLevels(threshold: threshold), status: status, console: console)
+      descriptorsMax: descriptorsMax, log: log, logLevels: ProcessLogLevels(threshold: threshold), status: status, console: console,
+      security: security)
     let watch = Task { [clusterID = node.clusterID] in await discovery?.watch(clusterID: clusterID, status) }
     defer { watch.cancel() }
     while true {

@@ -22,6 +22,8 @@ struct ServerEnvironment: Environment {
   let lanes: WorkLanes
   /// The control thread.
   let loop: any EventLoop
+  /// Runs the control connections that use TLS or SASL.
+  var secureLoop: (any EventLoop)?
 
   /// Also the time counts that the machine was suspended: a lease has ended by then, as the controller sees it.
   func now() -> Instant {
@@ -42,7 +44,9 @@ struct ServerEnvironment: Environment {
 
   func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> NIOTimer {
     // `body` may wait for a partition lock, which an append holds while the kernel throttles it.
-    if let own = MultiThreadedEventLoopGroup.currentEventLoop, !self.loop.inEventLoop { return NIOTimer(after: delay, on: own, body) }
+    if let own = MultiThreadedEventLoopGroup.currentEventLoop, !self.loop.inEventLoop, own !== self.secureLoop {
+      return NIOTimer(after: delay, on: own, body)
+    }
     return NIOTimer(after: delay, on: self.network.dataGroup.next(), body)
   }
 

@@ -1,3 +1,4 @@
+import Controller
 import Environment
 import Metadata
 import Model
@@ -13,7 +14,7 @@ struct BrokerRoute: Sendable, Hashable, CustomStringConvertible {
     var addresses: [NodeAddress] = []
     for case let name? in [listener, fallback] {
       guard let endpoint = broker.endpoint(name), broker.nodeID == local?.nodeID || endpoint != local?.endpoint(name) else { continue }
-      addresses.append(NodeAddress(host: endpoint.host, port: endpoint.port))
+      addresses.append(NodeAddress(broker: endpoint))
     }
     guard let first = addresses.first else { return nil }
     self.address = first

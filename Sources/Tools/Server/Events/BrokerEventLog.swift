@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Broker
 import Controller
@@ -169,6 +170,13 @@ struct BrokerEventLog: BrokerEvents {
       self.log.critical("fatal error, stopping the node", metadata: ["reason": "\(error)"])
     case .controller(let event): self.record(event)
     case .metadataCloseFailed(let error): self.log.error("the metadata log could not be closed", metadata: ["reason": "\(error)"])
+    case .accessDenied(let denial):
+      var metadata: Logger.Metadata = [
+        "principal": "\(denial.principal)", "peer": "\(denial.host)", "listener": "\(denial.listener)", "api": "\(denial.api)",
+        "operation": "\(denial.operation)", "resource": "\(denial.resourceType):\(denial.resourceName)",
+      ]
+      if denial.suppressedCount > 0 { metadata["suppressed"] = "\(denial.suppressedCount)" }
+      self.log.info("access denied", metadata: metadata)
     case .shutdownBegan: self.log.info("shutdown started")
     case .shutdownEnded(let took): self.log.info("shutdown completed", metadata: ["ms": "\(took.wholeMilliseconds)"])
     }
@@ -211,11 +219,11 @@ struct BrokerEventLog: BrokerEvents {
   private func record(_ event: ControllerEvent) {
     switch event {
     case .loaded, .snapshotLoaded, .snapshotTaken, .quorumLeaderChanged, .becameActive, .brokerRegistered, .brokerUnfenced,
-      .controllerRegistered, .brokerShutsDown, .brokerUnregistered, .brokerFenced(_, _, cause: .controlledShutdown):
+      .controllerRegistered, .brokerShutsDown, .brokerUnregistered, .brokerFenced(_, _, cause: .controlledShutdown), .initialUsersCreated:
       self.log.info("\(event)")
     case .partitionChanged(let partition, let change): self.log.debug("\(partition): \(PartitionLogText.message(change))")
     case .quorum(let trace): self.log.debug("quorum: \(QuorumLogText.message(trace))")
-    case .steppedDown, .brokerFenced, .cleanUpFailed, .uncleanElectionGaveUp: self.log.warning("\(event)")
+    case .steppedDown, .brokerFenced, .cleanUpFailed, .uncleanElectionGaveUp, .initialUsersDelayed: self.log.warning("\(event)")
     case .snapshotFailed, .snapshotRefused, .commitDelayed, .failed: self.log.error("\(event)")
     }
   }
@@ -237,6 +245,14 @@ struct BrokerEventLog: BrokerEvents {
         metadata: ["peer": "\(client.host):\(client.port)", "listener": "\(client.listener)", "reason": "\(reason)"])
     case .refused(let host, let listener, let reason):
       self.log.warning("connection rejected", metadata: ["peer": "\(host)", "listener": "\(listener)", "reason": "\(reason)"])
+    case .authenticated(let client, _):
+      self.log.debug(
+        "authenticated",
+        metadata: ["peer": "\(client.host):\(client.port)", "listener": "\(client.listener)", "principal": "\(client.principal)"])
+    case .authenticationFailed(let client, let stage, let reason):
+      self.log.warning(
+        stage == .handshake ? "TLS handshake failed" : "authentication failed",
+        metadata: ["peer": "\(client.host):\(client.port)", "listener": "\(client.listener)", "reason": "\(reason)"])
     case .acceptFailed(let listener, let reason):
       self.log.error("cannot accept connections, retrying in 1 s", metadata: ["listener": "\(listener)", "reason": "\(reason)"])
     }

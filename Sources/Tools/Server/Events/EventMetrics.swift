@@ -29,7 +29,7 @@ final class EventMetrics: Sendable {
   private let elections: [PartitionChangeReason: Counter]
   private let shrinks, expansions: Counter
 
-  init() {
+  init(listeners: [ListenerSecurity] = []) {
     let registry = self.registry
     for (name, help) in Self.descriptions { registry.describe(name, help) }
     self.elections = Dictionary(uniqueKeysWithValues: PartitionChangeReason.allCases.map { reason in
@@ -38,6 +38,11 @@ final class EventMetrics: Sendable {
     // A series that begins with its first event hides it from whoever watches the rate.
     for (name, label, values) in Self.counted {
       for value in values { _ = Counter(label: name, dimensions: label.isEmpty ? [] : [(label, value)], factory: registry) }
+    }
+    for listener in listeners where listener.securityProtocol != .plaintext {
+      for result in ["success", "tls_failure", "sasl_failure", "reauthentication_success", "reauthentication_failure"] {
+        _ = Counter(label: "apus_authentications_total", dimensions: [("listener", listener.name), ("result", result)], factory: registry)
+      }
     }
     self.shrinks = Counter(label: "apus_isr_changes_total", dimensions: [("change", "shrink")], factory: registry)
     self.expansions = Counter(label: "apus_isr_changes_total", dimensions: [("change", "expand")], factory: registry)
@@ -48,7 +53,7 @@ final class EventMetrics: Sendable {
     ("apus_brokers_fenced_total", "cause", FencingCause.allCases.map { "\($0)" } + ["registration"]),
     ("apus_quorum_leader_changes_total", "", [""]), ("apus_slow_requests_total", "", [""]), ("apus_group_rebalances_total", "", [""]),
     ("apus_storage_errors_total", "what", ["partition_offline", "directory_failed", "append_refused", "read_failed"]),
-    ("apus_damaged_ranges_total", "state", ["found", "repaired"]),
+    ("apus_damaged_ranges_total", "state", ["found", "repaired"]), ("apus_authorization_denials_total", "", [""]),
   ]
 
   private static let descriptions = [
@@ -62,6 +67,8 @@ final class EventMetrics: Sendable {
     ("apus_storage_errors_total", "Storage errors: offline partitions, failed log directories, failed appends and failed reads."),
     ("apus_damaged_ranges_total", "Corrupt record ranges found, and ranges repaired from another replica."),
     ("apus_group_rebalances_total", "Rebalances of consumer groups that this node coordinates."),
+    ("apus_authentications_total", "Authentications of inbound connections, by listener and result."),
+    ("apus_authorization_denials_total", "Operations that the authorizer denied."),
   ]
 
   private func count(_ name: String, _ labels: (String, String)...) {
@@ -71,6 +78,8 @@ final class EventMetrics: Sendable {
   func record(_ event: BrokerEvent) {
     switch event {
     case .controller(let event): self.record(event)
+    case .accessDenied(let denial):
+      Counter(label: "apus_authorization_denials_total", factory: self.registry).increment(by: 1 + denial.suppressedCount)
     case .partitionOffline: self.count("apus_storage_errors_total", ("what", "partition_offline"))
     case .logDirectoryFailed: self.count("apus_storage_errors_total", ("what", "directory_failed"))
     case .appendRefused: self.count("apus_storage_errors_total", ("what", "append_refused"))
@@ -87,6 +96,11 @@ final class EventMetrics: Sendable {
     case .opened(let client): self.count("apus_connections_opened_total", ("listener", client.listener))
     case .refused(_, let listener, _), .acceptFailed(let listener, _): self.count("apus_connections_refused_total", ("listener", listener))
     case .slow: self.count("apus_slow_requests_total")
+    case .authenticated(let client, let stage):
+      let result = stage == .reauthentication ? "reauthentication_success" : "success"
+      self.count("apus_authentications_total", ("listener", client.listener), ("result", result))
+    case .authenticationFailed(let client, let stage, _):
+      self.count("apus_authentications_total", ("listener", client.listener), ("result", "\(stage.rawValue)_failure"))
     case .closed: break
     }
   }

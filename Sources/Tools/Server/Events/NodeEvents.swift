@@ -9,6 +9,7 @@ struct NodeEvents: BrokerEvents {
   let metrics: EventMetrics
   let flight: NodeFlight
   let status: NodeStatus
+  let failureLog: RateLimitedLog
 
   func record(_ event: BrokerEvent) {
     self.flight.record(event)
@@ -22,8 +23,13 @@ struct NodeEvents: BrokerEvents {
   }
 
   func record(_ event: ServerEvent) {
-    self.flight.record(event)
     self.metrics.record(event)
+    switch event {
+    case .authenticationFailed(let client, _, let reason): guard self.failureLog.admits(host: client.host, reason: reason) else { return }
+    case .refused(let host, _, let reason): guard self.failureLog.admits(host: host, reason: reason) else { return }
+    case .opened, .slow, .closed, .acceptFailed, .authenticated: break
+    }
+    self.flight.record(event)
     self.log.record(event)
   }
 }

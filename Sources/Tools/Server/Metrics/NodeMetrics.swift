@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Broker
 import BuildInfo
@@ -21,10 +22,11 @@ struct NodeMetrics: Sendable {
   let broker: Node.NodeBroker
   let server: KafkaServer
   let events: EventMetrics
+  let certificates: CertificateReloader
   private let startedAt = WallClock.milliseconds()
 
-  init(_ broker: Node.NodeBroker, _ server: KafkaServer, _ events: EventMetrics) {
-    (self.broker, self.server, self.events) = (broker, server, events)
+  init(_ broker: Node.NodeBroker, _ server: KafkaServer, _ events: EventMetrics, _ certificates: CertificateReloader) {
+    (self.broker, self.server, self.events, self.certificates) = (broker, server, events, certificates)
   }
 
   func families(by detail: ConsoleSource.Detail) async -> [MetricFamily] {
@@ -51,13 +53,23 @@ struct NodeMetrics: Sendable {
     families.append(
       MetricFamily(
         "apus_unreachable_leaders", .gauge, "Brokers that this broker follows but cannot connect to.", self.broker.unreachableLeaderCount))
-    families += self.events.registry.families
+    families += self.events.registry.families + self.certificates.metrics + self.throttles()
     switch detail {
     case .cluster: break
     case .topic: families += Self.byTopic(measures)
     case .partition: families += Self.byPartition(measures)
     }
     return families
+  }
+
+  private func throttles() -> [MetricFamily] {
+    var times = MetricFamily("apus_quota_throttle_seconds_total", .counter, "Throttle time imposed on clients, by quota, in seconds.")
+    var totals = self.broker.throttleTotals
+    totals[.connectionCreationRate] = self.server.connectionThrottles
+    for key in QuotaKey.allCases {
+      times.add((totals[key]?.time ?? .zero) / .seconds(1), ("quota", key.rawValue))
+    }
+    return [times]
   }
 
   private static func requests(_ meter: RequestMeter, _ connectionCount: Int) -> [MetricFamily] {

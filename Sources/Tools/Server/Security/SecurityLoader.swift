@@ -1,0 +1,125 @@
+import AccessControl
+import CommandSupport
+import Logging
+import Metadata
+import Model
+import NIONetwork
+import NIOServer
+import SASL
+import TLS
+
+/// Turns a node's configuration into TLS contexts, SASL servers and clients, and hashed first users. Its methods block.
+struct SecurityLoader {
+  private let node: NodeConfig
+  private let users: StoredUsers
+  private let log: Logger
+  private let failureLog: RateLimitedLog
+  /// Everything that `tls` has loaded.
+  private(set) var contexts: [CertificateReloader.Entry] = []
+  /// This node's identities on the controller listeners that `credentials` has loaded.
+  private(set) var nodePrincipals: [Principal] = []
+
+  init(_ node: NodeConfig, users: StoredUsers, log: Logger, failureLog: RateLimitedLog) {
+    (self.node, self.users, self.log, self.failureLog) = (node, users, log, failureLog)
+  }
+
+  private var config: SecurityConfig { self.node.broker.security }
+
+  mutating func tls(_ listener: ListenerSecurity, role: TLSContext.Role) throws(StartError) -> TLSContext? {
+    guard listener.securityProtocol.usesTLS else { return nil }
+    do throws(TLSError) {
+      let context = try TLSContext(TLSSettings(lookup: listener.lookup), role: role)
+      self.contexts.append(CertificateReloader.Entry(listener: listener.name, context: context))
+      return context
+    } catch {
+      throw self.failure(listener, error.description)
+    }
+  }
+
+  mutating func credentials(of listener: ListenerSecurity) throws(StartError) -> ListenerCredentials {
+    let tls = try self.tls(listener, role: .server)
+    let isController = self.node.broker.cluster.controllerListenerNames.contains(listener.name)
+    guard listener.securityProtocol.usesSASL else {
+      if isController, let tls, tls.settings.clientAuth != .none, let own = tls.principal { self.nodePrincipals.append(own) }
+      return ListenerCredentials(tls: tls)
+    }
+    do throws(SASLError) {
+      let settings = try SASLServerSettings(
+        listener: listener.name, lookup: listener.lookup, mechanismLookup: { listener.value($1, mechanism: $0) },
+        jaasFile: self.jaasFile(listener))
+      let warn: @Sendable (String) -> Void = { [log, node = self.node.settings] in
+        log.warning("\(node.redact($0))", metadata: ["listener": "\(listener.name)"])
+      }
+      settings.warnings.forEach(warn)
+      let role = self.role(of: listener, isController: isController)
+      if case .controller(let login) = role, let user = login.user { self.nodePrincipals.append(Principal(user: user)) }
+      let server = try SASLServer(
+        settings: settings, role: role, firstUsers: self.config.initialUsers.map { $0.name },
+        credentials: self.users.credential, hasMetadata: { [users] in users.isLoaded }, warn: warn)
+      return ListenerCredentials(tls: tls, sasl: server)
+    } catch {
+      throw self.failure(listener, error.description)
+    }
+  }
+
+  /// Every controller listener accepts the node's login, because during a migration other nodes may already use the second one.
+  /// `link` reports a login that is needed but invalid.
+  private func role(of listener: ListenerSecurity, isController: Bool) -> SASLServer.Role {
+    guard isController || listener.name == self.config.interBroker.listener.name else { return .client }
+    let key = isController ? "sasl.mechanism.controller.protocol" : "sasl.mechanism.inter.broker.protocol"
+    guard let login = try? self.login(to: listener, SASLMechanism(configured: listener.value(key), key: key)) else { return .client }
+    return isController ? .controller(login) : .interBroker(login)
+  }
+
+  /// Nil for a plaintext listener. Unless the link is required, bad settings only make it unusable.
+  mutating func link(to peer: PeerSecurity, isRequired: Bool) throws(StartError) -> LinkSecurity? {
+    let listener = peer.listener
+    guard listener.securityProtocol != .plaintext else { return nil }
+    var link = LinkSecurity(tls: nil, sasl: nil, log: self.failureLog)
+    do throws(StartError) {
+      link.tls = try self.tls(listener, role: .client)
+      guard listener.securityProtocol.usesSASL else { return link }
+      guard let mechanism = peer.mechanism else { throw self.failure(listener, "no SASL mechanism is set for connections between nodes") }
+      do throws(SASLError) { link.sasl = SASLClient(settings: try self.login(to: listener, mechanism)) } catch {
+        throw self.failure(listener, error.description)
+      }
+    } catch {
+      if isRequired { throw error }
+      link.unusableReason = error.message
+    }
+    return link
+  }
+
+  func initialUsers() throws(StartError) -> [ScramUser] {
+    try self.config.initialUsers.map { user throws(StartError) in
+      let salt = user.salt ?? Scram.randomSalt()
+      var salted = user.saltedPassword
+      if salted == nil, let password = user.password {
+        do throws(SASLError) {
+          salted = try Scram.saltedPassword(user.mechanism, password: password, salt: salt, iterations: user.iterations)
+        } catch {
+          throw StartError(.configuration, "sasl.scram.initial.users: \(error)")
+        }
+      }
+      guard let salted else { throw StartError(.configuration, "sasl.scram.initial.users: a user has no password") }
+      let credential = Scram.credential(user.mechanism, saltedPassword: salted, salt: salt, iterations: user.iterations)
+      return ScramUser(name: user.name, mechanism: user.mechanism, credential: credential)
+    }
+  }
+
+  private func login(to listener: ListenerSecurity, _ mechanism: SASLMechanism) throws(SASLError) -> SASLClientSettings {
+    try SASLClientSettings(
+      listener: listener.name, mechanism: mechanism, lookup: listener.lookup, mechanismLookup: { listener.value($1, mechanism: $0) },
+      jaasFile: self.jaasFile(listener))
+  }
+
+  private func jaasFile(_ listener: ListenerSecurity) throws(SASLError) -> JAASFile? {
+    let options = Process.environment.first { $0.name == "KAFKA_OPTS" }?.value ?? ""
+    guard let path = listener.value("java.security.auth.login.config") ?? JAASFile.path(inJavaOptions: options) else { return nil }
+    return try JAASFile(path: path)
+  }
+
+  private func failure(_ listener: ListenerSecurity, _ reason: String) -> StartError {
+    StartError(.configuration, "listener \(listener.name): \(self.node.settings.redact(reason))")
+  }
+}

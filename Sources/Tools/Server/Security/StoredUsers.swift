@@ -1,0 +1,16 @@
+import AccessControl
+import Broker
+import Synchronization
+
+/// The SCRAM users in the cluster's metadata, for SASL servers that are created before the broker.
+final class StoredUsers: Sendable {
+  private let broker: Mutex<Node.NodeBroker?> = Mutex(nil)
+
+  func follow(_ broker: Node.NodeBroker) { self.broker.withLock { $0 = broker } }
+
+  var isLoaded: Bool { self.broker.withLock { $0 }?.isMetadataLoaded ?? false }
+
+  func credential(_ user: String, _ mechanism: ScramMechanism) -> ScramCredential? {
+    self.broker.withLock { $0 }?.scramCredential(user: user, mechanism: mechanism)
+  }
+}

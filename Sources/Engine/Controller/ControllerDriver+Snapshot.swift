@@ -2,6 +2,7 @@ import Base
 import Environment
 import Metadata
 import Model
+import NIOCore
 
 /// Where a node stands with its snapshots.
 struct SnapshotState: Sendable {
@@ -43,9 +44,16 @@ extension ControllerDriver {
     state.snapshot.isUnderWay = true
     // Behind the present step, which may hold the state.
     self.quorum.perform {
-      self.quorum.takeSnapshot(endOffset: end, records: { MetadataSnapshot(image).map { $0.encoded } }) { error in
+      self.quorum.takeSnapshot(endOffset: end, records: { self.snapshotRecords(of: image) }) { error in
         self.quorum.perform { self.snapshotEnded(at: end, of: bytes, began, error) }
       }
+    }
+  }
+
+  private func snapshotRecords(of image: MetadataImage) -> [ByteBuffer] {
+    MetadataSnapshot(image).compactMap { change in
+      if case .security = change, self.environment.makes(.dropsSecurityFromSnapshots) { return nil }
+      return change.encoded
     }
   }
 

@@ -16,7 +16,8 @@ import Wire
   private static let changes: [SecurityChange] = [
     .acl(
       id: id,
-      AclBinding(pattern: AclPattern(.group, "MARKER", .prefixed), principal: .anonymous, host: "::1", operation: .read, permission: .deny)),
+      AclBinding(
+        pattern: AclPattern(.group, "MARKER", .prefixed), principal: .anonymous, host: "::1", operation: .read, permission: .deny)),
     .removeAcl(id: id), .scramCredential(user: "a", .sha512, credential), .scramCredential(user: "", .sha256, nil),
     .quota(QuotaEntity(user: .init("MARKER"), clientID: .default), .requestPercentage, 1.5),
     .quota(QuotaEntity(ip: .default), .connectionCreationRate, nil), .initialUser("MARKER"),

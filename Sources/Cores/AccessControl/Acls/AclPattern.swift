@@ -15,8 +15,13 @@ public struct AclPattern: Sendable, Hashable, Comparable, CustomStringConvertibl
 
   public func covers(_ type: AclResourceType, _ name: String) -> Bool {
     guard type == self.resourceType else { return false }
-    return self.patternType == .prefixed
-      ? name.utf8.starts(with: self.name.utf8) : self.isWildcard || ExactName(name) == ExactName(self.name)
+    // Spans are several times faster than iterating over a UTF8View.
+    let (ownUTF8, otherUTF8) = (self.name.utf8, name.utf8)
+    let own = ownUTF8.span
+    let other = otherUTF8.span
+    guard self.patternType == .prefixed ? own.count <= other.count : own.count == other.count else { return self.isWildcard }
+    for index in own.indices where own[index] != other[index] { return self.isWildcard }
+    return true
   }
 
   public var description: String { "\(self.resourceType.name):\(self.patternType.name):\(self.name)" }

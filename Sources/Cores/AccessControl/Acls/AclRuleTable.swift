@@ -83,12 +83,14 @@ struct AclRuleTable: Sendable, Hashable {
     var hash = Self.seed(type)
     if self.wildcardCount > 0 { self.visit(Self.mix(hash, UInt8(ascii: "*")), type, name, body) }
     var next = 0
-    for (length, byte) in name.utf8.enumerated() {
+    let utf8 = name.utf8
+    let bytes = utf8.span
+    for length in bytes.indices {
       if next < self.prefixLengths.count, self.prefixLengths[next].length == length {
         self.visit(hash, type, name, body)
         next += 1
       }
-      hash = Self.mix(hash, byte)
+      hash = Self.mix(hash, bytes[length])
     }
     self.visit(hash, type, name, body)
   }

@@ -53,6 +53,8 @@ extension MetadataImage {
   public var acls: AclIndex { self.security.value.acls }
   public var scramCredentials: ScramCredentials { self.security.value.credentials }
   public var clientQuotas: QuotaTable { self.security.value.quotas }
+  /// Stays true after the user is deleted.
+  public func wasInitialUser(_ name: String) -> Bool { self.security.value.initialUsers.contains(ExactName(name)) }
 }
 
 /// Keeps a `SecurityImage` behind one copy-on-write reference. Every request copies the metadata image, and pays for each reference in it.

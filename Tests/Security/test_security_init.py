@@ -95,9 +95,9 @@ def test_the_admin_uses_the_cluster(cluster):
 def test_nobody_else_has_access(cluster):
     directory, ports, _ = cluster
     trust = ["--tls-ca", directory / "ca.crt"]
-    for port in range(ports[0], ports[0] + 3):
-        done = apus("topic", "list", "--bootstrap", f"127.0.0.1:{port}", *trust, "--timeout", "1s", check=False)
-        assert done.returncode == 1, done.stdout
+    for port, cause in enumerate(["SASL", "requires a client certificate", "requires a client certificate"], ports[0]):
+        command = ["topic", "list", "--bootstrap", f"127.0.0.1:{port}", *trust, "--timeout", "1s"]
+        wait_until(lambda command=command, cause=cause: cause in apus(*command, check=False).stderr, f"port {port}: {cause}", 30)
     passwords = {"APUS_NEW_PASSWORD": "alice-secret", "APUS_PASSWORD": "alice-secret"}
     apus("user", "create", "alice", "--command-config", directory / "client.properties", environment=passwords)
     create = ["topic", "create", "denied", "--bootstrap", f"127.0.0.1:{ports[0]}", *trust, "--username", "alice"]

@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519
 from apus_process import Apus, apus
 from certificates import Authority
 from ports import free_ports
-from raw import Connection, api_versions
+from raw import Connection, api_versions, header
 from secure_cluster import SecureCluster
 from stalled_clients import wait_until
 
@@ -173,7 +173,8 @@ def test_versions_and_cipher_suites(node):
 ])
 def test_the_client_verifies_the_server(node, other, tmp_path, name, host, settings, error):
     config = tmp_path / "client.properties"
-    config.write_text(f"security.protocol=SSL\nssl.ca.location={other.certificate}\n{settings.format(stores=STORES)}\n")
+    trust = "" if "ssl.ca.location" in settings else f"ssl.ca.location={other.certificate}"
+    config.write_text(f"security.protocol=SSL\n{trust}\n{settings.format(stores=STORES)}\n")
     done = apus("topic", "list", "--bootstrap", f"{host}:{node.ports[name]}", "--command-config", config, check=False)
     assert done.returncode == (1 if error else 0) and (error or "") in done.stderr, done.stderr
 
@@ -228,6 +229,19 @@ def test_mutual_tls_with_three_clients(mutual):
 def test_the_mapped_name_is_authorized(mutual):
     assert mutual.apus("topic", "create", "denied", user="outsider", check=False).returncode == 1
     wait_until(lambda: "User:ann@sales" in mutual.nodes[1].log_text(), "the denial is logged")
+
+
+def test_a_resumed_session_keeps_its_principal(mutual):
+    node = mutual.nodes[1]
+    first = mutual.connect(node, "ann")
+    with first.socket:
+        api_versions(first)
+        second = Connection(node)
+        with first.socket.context.wrap_socket(second.socket, server_hostname="127.0.0.1", session=first.socket.session) as second.socket:
+            assert second.socket.session_reused
+            # DescribeAcls for everything, which only the super users may send.
+            second.send(header(29, 1) + b"\1\xff\xff\1\xff\xff\xff\xff\1\1")
+            assert second.receive()[1][4:6] == b"\0\0"
 
 
 def test_failed_handshakes_are_explained(mutual, other):

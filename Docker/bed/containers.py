@@ -101,7 +101,7 @@ class Containers:
         return cls(found) if found else None
 
     @classmethod
-    def up(cls, keep=False):
+    def up(cls, keep=False, secure=False):
         """`keep`: with the data in volumes that stay, not on small disks."""
         if run(DOCKER, "info", check=False).returncode != 0:
             raise Refusal("cannot reach a container engine: start Docker, or run without it using `Docker/chaos up --local`")
@@ -109,6 +109,8 @@ class Containers:
             raise Refusal(f"image {IMAGE} not found: `make image` builds it")
         project = os.environ.get("COMPOSE_PROJECT_NAME", "apus")
         files = [DIRECTORY / "compose.yml", *([] if keep else [DIRECTORY / "small-disks.yml"])]
+        if secure:
+            files.append(DIRECTORY / "secure.yml")
         try:
             compose(project, files, "up", "--detach", "--no-build")
         except Refusal as refusal:
@@ -127,6 +129,13 @@ class Containers:
     def client(self, *command):
         """The command as it is to be run to reach the cluster."""
         return [DOCKER, "exec", "--interactive", self.client_id, *command]
+
+    @property
+    def login(self):
+        """The commands that give this machine the admin's credentials for a secured bed."""
+        cat = f"{DOCKER} exec {self.client_id[:12]} cat /etc/apus/security"
+        return (f"{cat}/ca.crt > bed-ca.crt\n"
+                f"  export APUS_TLS_CA=$PWD/bed-ca.crt APUS_USERNAME=admin APUS_PASSWORD=$({cat}/admin.password)")
 
     @property
     def orders(self):

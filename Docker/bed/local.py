@@ -20,12 +20,13 @@ DIRECTORY = Path(os.environ.get("BED_DIRECTORY", ROOT / "apus-bed"))
 BINARY = Path(os.environ.get("BROKER_BINARY", ROOT / ".build/release/apus")).absolute()
 LIBRARY = ROOT / ".build/image/faults.so"
 DISK = "1g"
+SECURITY = DIRECTORY.absolute() / "security"
 
 
 class Node:
     has_own_disk = True
 
-    def __init__(self, number, network):
+    def __init__(self, number, network, secure=False):
         self.name, self.network = f"apus-{number}", network
         self.address = network.address(number)
         self.inside = network.inside(number)
@@ -39,6 +40,9 @@ class Node:
             "APUS_DEFAULT_REPLICATION_FACTOR": "3", "APUS_MIN_INSYNC_REPLICAS": "2",
             "APUS_LOG_DIRS": str(self.disk), "FAULTS": str(DIRECTORY / f"{self.name}.faults"),
         }
+        self.arguments = ["--config", str(SECURITY / f"node-{number}/server.properties")] if secure else []
+        if secure:
+            del self.environment["APUS_LISTENERS"]
 
     @property
     def reached_at(self):
@@ -86,8 +90,8 @@ class Node:
         Path(self.environment["FAULTS"]).unlink(missing_ok=True)
         with open(self.log_file, "a") as log:
             process = subprocess.Popen(
-                [*self.inside, str(BINARY), "start"], cwd=self.disk, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
-                env={**inherited, **self.environment, "LD_PRELOAD": str(LIBRARY)})
+                [*self.inside, str(BINARY), "start", *self.arguments], cwd=self.disk, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                start_new_session=True, env={**inherited, **self.environment, "LD_PRELOAD": str(LIBRARY)})
         self.pid_file.write_text(str(process.pid))
 
     def log(self):
@@ -97,7 +101,8 @@ class Node:
 class Processes:
     def __init__(self, about):
         self.network = lab.Lab(3, about["prefix"], about["network"])
-        self.nodes = {node.name: node for node in (Node(number, self.network) for number in (1, 2, 3))}
+        self.secure = about.get("secure", False)
+        self.nodes = {node.name: node for node in (Node(number, self.network, self.secure) for number in (1, 2, 3))}
 
     @classmethod
     def find(cls):
@@ -108,10 +113,11 @@ class Processes:
     def client(self, *command):
         """The command as it is to be run to reach the cluster."""
         bootstrap = ",".join(f"{node.address}:9092" for node in self.nodes.values())
-        return ["env", f"APUS_BOOTSTRAP={bootstrap}", f"PATH={BINARY.parent}:{os.environ['PATH']}", *command]
+        login = [f"APUS_COMMAND_CONFIG={SECURITY}/client.properties"] if self.secure else []
+        return ["env", f"APUS_BOOTSTRAP={bootstrap}", *login, f"PATH={BINARY.parent}:{os.environ['PATH']}", *command]
 
     @classmethod
-    def up(cls):
+    def up(cls, secure=False):
         if reason := lab.unavailable():
             raise Refusal(f"cannot start a test bed without Docker on this machine: {reason}")
         if not BINARY.exists():
@@ -120,7 +126,7 @@ class Processes:
         if DIRECTORY.exists():
             raise Refusal(f"{DIRECTORY} exists but is not a test bed: remove it, or set another path in BED_DIRECTORY")
         DIRECTORY.mkdir(parents=True)
-        about = {"prefix": f"apusbed{os.getpid()}-", "network": lab.free_network()}
+        about = {"prefix": f"apusbed{os.getpid()}-", "network": lab.free_network(), "secure": secure}
         (DIRECTORY / "bed.json").write_text(json.dumps(about))
         bed = cls(about)
         try:
@@ -133,6 +139,8 @@ class Processes:
     def begin(self):
         self.network.up()
         self.network.join()
+        if self.secure:
+            run(BINARY, "security", "init", SECURITY, *(f"--node={node.address}" for node in self.nodes.values()))
         for node in self.nodes.values():
             node.disk.mkdir()
             run("mount", "-t", "tmpfs", "-o", f"size={DISK}", "apus-bed", node.disk)
@@ -153,6 +161,11 @@ class Processes:
                 run("umount", "--lazy", node.disk)
         self.network.down()
         shutil.rmtree(DIRECTORY)
+
+    @property
+    def login(self):
+        """The command that gives this machine the admin's credentials for a secured bed."""
+        return f"export APUS_COMMAND_CONFIG={SECURITY}/client.properties"
 
     @property
     def orders(self):

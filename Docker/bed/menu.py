@@ -67,13 +67,14 @@ def up(options):
     if find():
         raise Refusal("a test bed is already running: `Docker/chaos status` shows it, `Docker/chaos down` stops it")
     began = time.monotonic()
-    bed = Processes.up() if options.local else Containers.up(options.keep)
+    bed = Processes.up(options.secure) if options.local else Containers.up(options.keep, options.secure)
     wait_until_orders_flow(bed)
     check_advertised(bed)
     bootstrap = ",".join(f"{host}:{port}" for host, port in (node.reached_at for node in bed.nodes.values()))
+    login = f"\n  {bed.login}" if options.secure else ""
     print(f"""{', '.join(bed.nodes)} are up after {time.monotonic() - began:.1f} s. A sample client is producing to the topic orders.
   {bed.orders}
-  export APUS_BOOTSTRAP={bootstrap}
+  export APUS_BOOTSTRAP={bootstrap}{login}
   Docker/chaos kill apus-1        # or another fault: Docker/chaos --help
   Docker/chaos status
   Docker/chaos heal""")
@@ -125,6 +126,7 @@ def parser():
         return command
 
     start = add("up", up, "start the test bed in containers: three nodes, each with a small disk, and a sample client")
+    start.add_argument("--secure", action="store_true", help="enable TLS, SASL and ACLs, as `apus security init` sets them up")
     start = start.add_mutually_exclusive_group()
     start.add_argument("--local", action="store_true", help="run processes in network namespaces, without Docker; needs root")
     start.add_argument("--keep", action="store_true", help="keep the data in persistent Docker volumes")

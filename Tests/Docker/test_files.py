@@ -58,10 +58,10 @@ def is_ready(address, port):
 class Container:
     """Runs ENTRYPOINT and CMD with this environment and nothing else of Apus's."""
 
-    def __init__(self, environment, data):
+    def __init__(self, environment, data, arguments=None):
         inherited = {key: value for key, value in os.environ.items() if not key.startswith("APUS_")}
         self.environment = {**inherited, **environment, "APUS_LOG_DIRS": str(data), "PATH": f"{BINARY.parent}:{os.environ['PATH']}"}
-        command = json.loads(instruction("ENTRYPOINT")) + json.loads(instruction("CMD"))
+        command = json.loads(instruction("ENTRYPOINT")) + (arguments or json.loads(instruction("CMD")))
         self.process = subprocess.Popen(command, env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
     def wait_until_ready(self):
@@ -80,8 +80,8 @@ class Container:
 def contain(tmp_path):
     started = []
 
-    def contain(environment):
-        started.append(Container(environment, tmp_path / f"data-{len(started)}"))
+    def contain(environment, arguments=None):
+        started.append(Container(environment, tmp_path / f"data-{len(started)}", arguments))
         return started[-1]
 
     yield contain
@@ -132,6 +132,30 @@ def test_the_nodes_of_a_compose_file_are_one_cluster(contain, file, network):
     assert set(client.split(",")) <= {f"{name}:19092" for name in brokers}
 
 
+def test_the_secured_overlay_is_one_cluster(contain, tmp_path):
+    """Loopback addresses replace the nodes' names, and a directory replaces the volume."""
+    def services(file):
+        text = re.sub(r"apus-(\d)", r"127.0.4.\1", json.dumps(composed(file)["services"]))
+        return json.loads(re.sub("/etc/apus|/var/lib/apus", str(tmp_path), text))
+
+    def run(command, environment):
+        return subprocess.run(command, env={**environment, "PATH": f"{BINARY.parent}:{os.environ['PATH']}"}, timeout=60).returncode
+
+    base, overlay = services("compose.yml"), services("secure.yml")
+    assert [run(overlay["security"]["entrypoint"], {}) for _ in range(2)] == [0, 0], "a second `up` keeps the credentials"
+    containers = []
+    for address in ["127.0.4.1", "127.0.4.2", "127.0.4.3"]:
+        merged = base[address]["environment"] | overlay[address]["environment"]
+        environment = {key: str(value).replace("://:", f"://{address}:") for key, value in merged.items() if key.startswith("APUS_")}
+        environment |= {"APUS_HTTP_LISTENER": f"{address}:9644", "APUS_BOOTSTRAP": f"{address}:19092"}
+        containers.append(contain(environment, overlay[address]["command"]))
+    for container in containers:
+        wait_until(container.wait_until_ready().is_healthy, "the health check passes")
+    client = base["client"]["environment"]
+    wait_until(lambda: run(["apus", "cluster", "status"], client | overlay["client"]["environment"]) == 0, "the cluster is healthy")
+    assert run(["apus", "topic", "list", "--timeout", "1s"], client) == 1
+
+
 @pytest.mark.parametrize("file", ["compose.yml", "compose.5.yml"])
 def test_compose_runs_this_image_on_loopback_and_keeps_its_data(file):
     for name, service in composed(file)["services"].items():
@@ -145,7 +169,7 @@ def test_compose_runs_this_image_on_loopback_and_keeps_its_data(file):
     assert len(set(outside)) == len(outside)
 
 
-@pytest.mark.parametrize("file", ["compose.yml", "compose.5.yml", "small-disks.yml"])
+@pytest.mark.parametrize("file", ["compose.yml", "compose.5.yml", "small-disks.yml", "secure.yml"])
 def test_what_is_set_for_compose_does_not_stop_a_broker(file):
     """`apus start` refuses APUS_ variables that are no key: what people export for the containers must have other names."""
     text = (ROOT / "Docker" / file).read_text()

@@ -34,7 +34,9 @@ public final class NIOLink: NetworkLink, ChannelInboundHandler, @unchecked Senda
   private var authenticator: LinkAuthenticator?
   private let hasAuthenticator: Atomic<Bool> = Atomic(false)
 
-  init(eventLoop: any EventLoop, frameByteCountMax: Int, security: LinkSecurity?, _ handler: @escaping @Sendable (LinkEvent) -> Void) {
+  init(
+    eventLoop: any EventLoop, frameByteCountMax: Int, security: LinkSecurity? = nil, _ handler: @escaping @Sendable (LinkEvent) -> Void
+  ) {
     self.security = security
     self.eventLoop = eventLoop
     self.handler = handler

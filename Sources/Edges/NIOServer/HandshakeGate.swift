@@ -11,6 +11,8 @@ final class HandshakeGate: ChannelInboundHandler {
   }
 
   private static let byteCountMax: Int = 128 << 10
+  /// A handshake that has begun goes before new ones, so that it does not time out after the costly step.
+  private static let urgentSteps: ClosedRange<Int> = 2...4
   private static let handshakeRecordType: UInt8 = 22
   /// A fatal `protocol_version` alert. Clients recognize it, and report that the listener expects TLS.
   private static let alert: [UInt8] = [21, 3, 3, 0, 2, 2, 70]
@@ -20,6 +22,7 @@ final class HandshakeGate: ChannelInboundHandler {
   private var held: ByteBuffer?
   private var holdsInputClosed: Bool = false
   private var passedByteCount: Int = 0
+  private var stepCount: Int = 0
   /// Set when the handshake is complete.
   var isOpen: Bool = false
 
@@ -43,7 +46,9 @@ final class HandshakeGate: ChannelInboundHandler {
       return context.fireErrorCaught(Rejection(reason: "the TLS handshake exceeds \(Self.byteCountMax) bytes"))
     }
     self.held.setOrWriteImmutableBuffer(bytes)
-    if !isQueued { self.scheduler.submit { self.release() } }
+    if isQueued { return }
+    self.stepCount += 1
+    self.scheduler.submit(isUrgent: Self.urgentSteps.contains(self.stepCount)) { self.release() }
   }
 
   func channelReadComplete(context: ChannelHandlerContext) {

@@ -15,8 +15,8 @@ final class HandshakeScheduler: @unchecked Sendable {
 
   init(eventLoop: any EventLoop) { self.eventLoop = eventLoop }
 
-  func submit(_ step: @escaping () -> Void) {
-    self.steps.append(step)
+  func submit(isUrgent: Bool, _ step: @escaping () -> Void) {
+    if isUrgent { self.steps.prepend(step) } else { self.steps.append(step) }
     if !self.isRunning { self.run() }
   }
 

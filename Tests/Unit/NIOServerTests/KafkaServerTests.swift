@@ -28,7 +28,7 @@ final class ServerFixture {
     self.server = KafkaServer(loopCount: loopCount, limits: limits, readByteCount: 64 << 10) { event in
       let text: String? =
         switch event {
-        case .opened, .slow: nil
+        case .opened, .slow, .authenticated, .authenticationFailed: nil
         case .closed(_, let reason, let isError): (isError ? "error: " : "closed: ") + reason
         case .refused(_, _, let reason): "refused: " + reason
         case .acceptFailed(_, let reason): "accept: " + reason

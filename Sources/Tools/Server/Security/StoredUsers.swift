@@ -1,5 +1,6 @@
 import AccessControl
 import Broker
+import Metadata
 import Synchronization
 
 /// The SCRAM users in the cluster's metadata, for SASL servers that are created before the broker.
@@ -9,6 +10,8 @@ final class StoredUsers: Sendable {
   func follow(_ broker: Node.NodeBroker) { self.broker.withLock { $0 = broker } }
 
   var isLoaded: Bool { self.broker.withLock { $0 }?.isMetadataLoaded ?? false }
+
+  func wasInitialUser(_ name: String) -> Bool { self.broker.withLock { $0 }?.securityImage?.wasInitialUser(name) ?? false }
 
   func credential(_ user: String, _ mechanism: ScramMechanism) -> ScramCredential? {
     self.broker.withLock { $0 }?.scramCredential(user: user, mechanism: mechanism)

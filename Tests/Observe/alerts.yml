@@ -292,3 +292,21 @@ tests:
             exp_annotations:
               summary: 'Consumer group stopped of apus lags by 30m 0s.'
               runbook_url: Docs/runbooks.md#apusgroupbehind
+
+  # Both have 14 days and 5 minutes left at the start. "two" is renewed.
+  - name: a certificate that is not renewed
+    interval: 1m
+    input_series:
+      - series: 'apus_tls_certificate_expiry_timestamp_seconds{job="apus", instance="one", listener="SSL", store="key"}'
+        values: '1209900x30'
+      - series: 'apus_tls_certificate_expiry_timestamp_seconds{job="apus", instance="two", listener="SSL", store="key"}'
+        values: '1209900x10 9000000x20'
+    alert_rule_test:
+      - {alertname: ApusCertificateExpiring, eval_time: 14m}
+      - alertname: ApusCertificateExpiring
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: apus, instance: one, listener: SSL, store: key, severity: ticket}
+            exp_annotations:
+              summary: 'A certificate in the key store of SSL on one has under 14 days left.'
+              runbook_url: Docs/runbooks.md#apuscertificateexpiring

@@ -4,6 +4,7 @@ import time
 import pytest
 
 from apus_process import ROOT
+from certificates import Authority
 from cluster import Cluster, free_ports
 from trouble import make_trouble
 from watching import Prometheus, scrape
@@ -23,7 +24,7 @@ def tools():
 def watched(tools, tmp_path_factory):
     """A Prometheus that has seen three nodes through everything that has a metric of its own; `.nodes` are their addresses."""
     directory = tmp_path_factory.mktemp("observe")
-    *ports, own = free_ports(4)
+    *ports, own, secured = free_ports(5)
     nodes = [f"127.0.0.1:{port}" for port in ports]
     settings = {
         "min.insync.replicas": 2, "offsets.topic.num.partitions": 1,
@@ -34,13 +35,20 @@ def watched(tools, tmp_path_factory):
         "log.cleaner.backoff.ms": 50, "log.flush.offset.checkpoint.interval.ms": 100, "segment.cache.bytes": 0,
     }
     listeners = {number + 1: {"http.listener": node} for number, node in enumerate(nodes)}
-    with Prometheus(tools, directory / "prometheus", own, nodes) as prometheus:
-        with Cluster(directory / "cluster", 3, settings, per_node=listeners) as cluster:
-            began = time.time()
-            make_trouble(cluster, lambda: cluster.wait_until(lambda: prometheus.values("sum(up) == 3"), "the first scrape"))
-            # A reading taken during the failover can lack the age. All records are younger than `began`, so this one is taken later.
-            recent_lag = f"apus_group_lag_seconds > {time.time() - began}"
-            cluster.wait_until(lambda: prometheus.values(recent_lag), "the lag of a group after the failover")
-            prometheus.scrapes = {by: [scrape(node, by) for node in nodes] for by in ("cluster", "topic", "partition")}
-            prometheus.wait_for_scrapes(2)
-            yield prometheus
+    # One node also has a TLS listener, for the metrics of certificates and authentication.
+    keystore = Authority(directory / "certificates").issue("node").keystore
+    listeners[1] |= {
+        "ssl.keystore.location": keystore, "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
+        "inter.broker.listener.name": "PLAINTEXT",
+    }
+    cluster = Cluster(directory / "cluster", 3, settings, per_node=listeners)
+    cluster.nodes[1].settings["listeners"] += f",SSL://127.0.0.1:{secured}"
+    with Prometheus(tools, directory / "prometheus", own, nodes) as prometheus, cluster:
+        began = time.time()
+        make_trouble(cluster, lambda: cluster.wait_until(lambda: prometheus.values("sum(up) == 3"), "the first scrape"))
+        # A reading taken during the failover can lack the age. All records are younger than `began`, so this one is taken later.
+        recent_lag = f"apus_group_lag_seconds > {time.time() - began}"
+        cluster.wait_until(lambda: prometheus.values(recent_lag), "the lag of a group after the failover")
+        prometheus.scrapes = {by: [scrape(node, by) for node in nodes] for by in ("cluster", "topic", "partition")}
+        prometheus.wait_for_scrapes(2)
+        yield prometheus

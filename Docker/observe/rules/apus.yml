@@ -146,3 +146,11 @@ groups:
         annotations:
           summary: 'Consumer group {{ $labels.group }} of {{ $labels.job }} lags by {{ $value | humanizeDuration }}.'
           runbook_url: Docs/runbooks.md#apusgroupbehind
+
+      - alert: ApusCertificateExpiring
+        expr: min by (job, instance, listener, store) (apus_tls_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'A certificate in the {{ $labels.store }} store of {{ $labels.listener }} on {{ $labels.instance }} has under 14 days left.'
+          runbook_url: Docs/runbooks.md#apuscertificateexpiring

@@ -12,12 +12,26 @@ let common: [SwiftSetting] = [
   .unsafeFlags(["-sanitize=fuzzer,address"]),
 ]
 let nioCore: Target.Dependency = .product(name: "NIOCore", package: "swift-nio")
+let nioPosix: Target.Dependency = .product(name: "NIOPosix", package: "swift-nio")
+let nioHTTP1: Target.Dependency = .product(name: "NIOHTTP1", package: "swift-nio")
+let nioSSL: Target.Dependency = .product(name: "NIOSSL", package: "swift-nio-ssl")
+let nioTLS: Target.Dependency = .product(name: "NIOTLS", package: "swift-nio")
+let crypto: Target.Dependency = .product(name: "Crypto", package: "swift-crypto")
+let cryptoExtras: Target.Dependency = .product(name: "CryptoExtras", package: "swift-crypto")
+let x509: Target.Dependency = .product(name: "X509", package: "swift-certificates")
+let asn1: Target.Dependency = .product(name: "SwiftASN1", package: "swift-asn1")
+let hashTrees: Target.Dependency = .product(name: "HashTreeCollections", package: "swift-collections")
 
 let package = Package(
   name: "apus-fuzz",
   platforms: [.macOS("26.0")],
   dependencies: [
     .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
+    .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.0"),
+    .package(url: "https://github.com/apple/swift-crypto", from: "4.5.0"),
+    .package(url: "https://github.com/apple/swift-certificates", from: "1.21.0"),
+    .package(url: "https://github.com/apple/swift-asn1", from: "1.7.0"),
+    .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
   ],
   targets: [
     .systemLibrary(name: "CISAL", path: "Sources/Ground/System/CISAL", pkgConfig: "libisal"),
@@ -33,9 +47,19 @@ let package = Package(
       path: "Sources/Formats/Records", swiftSettings: common),
     .target(name: "Wire", dependencies: ["Base", "Model", nioCore], path: "Sources/Formats/Wire",
       exclude: ["Schemas/README.md"], swiftSettings: common, plugins: ["WirePlugin"]),
+    .target(name: "JSON", path: "Sources/Formats/JSON", swiftSettings: common),
+    .target(name: "AccessControl", dependencies: ["Base", "Model", hashTrees], path: "Sources/Cores/AccessControl", swiftSettings: common),
+    .target(name: "Metadata", dependencies: ["Base", "Model", "AccessControl", hashTrees],
+      path: "Sources/Cores/Metadata", swiftSettings: common),
+    .target(name: "TLS", dependencies: ["Base", "Model", "AccessControl", nioCore, nioSSL, nioTLS, crypto, cryptoExtras, x509, asn1],
+      path: "Sources/Edges/TLS", swiftSettings: common),
+    .target(name: "SASL",
+      dependencies: ["Base", "Model", "JSON", "Wire", "AccessControl", "TLS", nioCore, nioPosix, nioHTTP1, nioSSL, crypto, cryptoExtras],
+      path: "Sources/Edges/SASL", swiftSettings: common),
     .executableTarget(name: "wiregen", path: "Sources/Tools/wiregen"),
     .plugin(name: "WirePlugin", capability: .buildTool(), dependencies: ["wiregen"], path: "Sources/Tools/WirePlugin"),
-    .executableTarget(name: "fuzz", dependencies: ["Base", "Model", "Compression", "Records", "Wire", nioCore],
+    .executableTarget(name: "fuzz",
+      dependencies: ["Base", "Model", "Compression", "Records", "Wire", "AccessControl", "Metadata", "TLS", "SASL", nioCore],
       path: "Targets", swiftSettings: common,
       linkerSettings: [.unsafeFlags(["-sanitize=fuzzer,address", "-use-ld=lld"])]),
   ],

@@ -3,6 +3,7 @@ import Compression
 import Model
 import NIOCore
 import Records
+import TLS
 import Wire
 
 /// What the fuzzer attacks. Each takes any bytes and must neither trap nor hang; where something decodes, encoding it and
@@ -18,6 +19,18 @@ enum FuzzTarget: String, CaseIterable {
   case fetched
   /// One value of the metadata log.
   case metadata
+  /// The frames of a connection that has not logged in.
+  case login
+  /// One SASL message, at each step of each mechanism, on the server and on the client.
+  case sasl
+  /// A JAAS line or file, or JVM options.
+  case jaas
+  /// A key set, a token, a token's claims or a token endpoint's response.
+  case oauth
+  /// A PEM, JKS or PKCS12 store, or principal mapping rules.
+  case keystore
+  /// A properties file of a node or a client, with config providers and initial users.
+  case config
 
   func run(_ bytes: UnsafeRawBufferPointer) {
     switch self {
@@ -26,6 +39,12 @@ enum FuzzTarget: String, CaseIterable {
     case .produce: Self.produce(bytes)
     case .fetched: Self.fetched(bytes)
     case .metadata: Self.metadata(bytes)
+    case .login: SecurityTargets.login(Array(bytes))
+    case .sasl: SecurityTargets.sasl(Array(bytes))
+    case .jaas: SecurityTargets.jaas(Array(bytes))
+    case .oauth: SecurityTargets.oauth(Array(bytes))
+    case .keystore: KeyStoreFuzzing.parse(Array(bytes))
+    case .config: SecurityTargets.config(Array(bytes))
     }
   }
 

@@ -1,7 +1,8 @@
 import AccessControl
 import Synchronization
 
-/// Reuses an access token for 80 % of its lifetime, and until it expires if the provider is down.
+/// Reuses an access token for 70 % of its lifetime, and until it expires if the provider is down.
+/// Connections re-authenticate later than that, so they get a new token.
 final class AccessTokenCache: Sendable {
   typealias Request = @Sendable () throws(SASLError) -> (token: Secret, lifetime: Duration)
 
@@ -48,7 +49,7 @@ final class AccessTokenCache: Sendable {
     let response = Result(catching: self.request)
     let result = response.map { $0.token }
     self.state.withLock { state in
-      if case .success(let (token, lifetime)) = response { state.current = (token, start + lifetime * 0.8, start + lifetime) }
+      if case .success(let (token, lifetime)) = response { state.current = (token, start + lifetime * 0.7, start + lifetime) }
       state.lastAttempt = (result, self.now())
     }
     return result

@@ -30,7 +30,7 @@ package struct JWT: Sendable {
   var claims: JSONValue? { Self.parse(self.payload) }
 
   /// - Parameter now: Unix time in seconds.
-  func checkClaims(_ settings: OAuthSettings, now: Double) throws(SASLError) -> (user: String, lifetime: Duration) {
+  package func checkClaims(_ settings: OAuthSettings, now: Double) throws(SASLError) -> (user: String, lifetime: Duration) {
     guard let claims = self.claims, let user = claims.text(settings.subjectClaim), !Text.trimmed(user).isEmpty else {
       throw SASLError("the token has no \(Text.quoted(settings.subjectClaim)) claim")
     }

@@ -16,16 +16,20 @@ public final class SASLServer: Sendable {
 
   /// Blocks for the first attempt to load the JWKS.
   /// - Parameters:
-  ///   - firstUsers: the names that the configuration writes to the metadata of a new cluster.
+  ///   - firstUsers: the names in this node's `sasl.scram.initial.users`.
+  ///   - wasFirstUser: whether the metadata says that any controller has created the user from that key.
   ///   - credentials: looks up the current metadata, on any thread.
   ///   - hasMetadata: while false, a failed password login ends without an error response, so that the client retries.
   public init(
     settings: SASLServerSettings, role: Role = .client, firstUsers: [String] = [],
+    wasFirstUser: @escaping @Sendable (String) -> Bool = { _ in false },
     credentials: @escaping @Sendable (String, ScramMechanism) -> ScramCredential?, hasMetadata: @escaping @Sendable () -> Bool = { true },
     warn: @escaping @Sendable (String) -> Void = { _ in }
   ) throws(SASLError) {
     self.settings = settings
-    self.users = UserDirectory(role: role, firstUsers: firstUsers, credentials: credentials, hasMetadata: hasMetadata)
+    self.users = UserDirectory(
+      role: role, isFirstUser: { user in firstUsers.contains { ExactName($0) == ExactName(user) } || wasFirstUser(user) },
+      credentials: credentials, hasMetadata: hasMetadata)
     self.plain = PlainServer(settings: settings, users: self.users)
     self.oauth = if let oauth = settings.oauth { try OAuthServer(settings: oauth, warn: warn) } else { nil }
   }

@@ -11,19 +11,19 @@ final class UserDirectory: Sendable {
   /// Hashes only the node's password, so that a flood of PLAIN logins cannot delay other nodes.
   let nodeQueue: WorkQueue = WorkQueue()
   private let node: (user: ExactName, passwords: SaltedPasswordCache, overridesMetadata: Bool)?
+  private let isFirstUser: @Sendable (String) -> Bool
   private let credentials: @Sendable (String, ScramMechanism) -> ScramCredential?
   private let hasMetadata: @Sendable () -> Bool
 
   init(
-    role: SASLServer.Role, firstUsers: [String], credentials: @escaping @Sendable (String, ScramMechanism) -> ScramCredential?,
+    role: SASLServer.Role, isFirstUser: @escaping @Sendable (String) -> Bool,
+    credentials: @escaping @Sendable (String, ScramMechanism) -> ScramCredential?,
     hasMetadata: @escaping @Sendable () -> Bool
   ) {
-    (self.credentials, self.hasMetadata) = (credentials, hasMetadata)
+    (self.isFirstUser, self.credentials, self.hasMetadata) = (isFirstUser, credentials, hasMetadata)
     if case .controller(let login) = role, case .password(let user, let password) = login.credentials {
       self.node = (ExactName(user), SaltedPasswordCache(password: password), true)
-    } else if case .interBroker(let login) = role, case .password(let user, let password) = login.credentials,
-      !firstUsers.contains(where: { ExactName($0) == ExactName(user) })
-    {
+    } else if case .interBroker(let login) = role, case .password(let user, let password) = login.credentials {
       self.node = (ExactName(user), SaltedPasswordCache(password: password), false)
     } else {
       self.node = nil
@@ -40,10 +40,11 @@ final class UserDirectory: Sendable {
   /// The configured password of this node, if `user` may log in with it.
   ///
   /// A controller listener always accepts it, because metadata cannot change without a quorum. Clients often share the inter-broker
-  /// listener, so there a stored credential replaces it.
+  /// listener, so there a stored credential replaces it, and a deleted initial user stays deleted.
   func nodePassword(for user: String) -> SaltedPasswordCache? {
     guard let node = self.node, node.user == ExactName(user) else { return nil }
-    return node.overridesMetadata || ScramMechanism.allCases.allSatisfy { self.credentials(user, $0) == nil } ? node.passwords : nil
+    if node.overridesMetadata { return node.passwords }
+    return !self.isFirstUser(user) && ScramMechanism.allCases.allSatisfy { self.credentials(user, $0) == nil } ? node.passwords : nil
   }
 
   func rejection(of user: String, exists: Bool, needsMetadata: Bool = true) -> SASLError {

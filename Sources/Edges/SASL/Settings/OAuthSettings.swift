@@ -1,7 +1,7 @@
 import AccessControl
 
 /// How a listener validates OAUTHBEARER tokens.
-struct OAuthSettings: Sendable, Hashable {
+package struct OAuthSettings: Sendable, Hashable {
   let jwks: Endpoint
   let issuer: ExactName
   let audiences: [ExactName]

@@ -22,7 +22,7 @@ public struct SASLServerSettings: Sendable, Hashable {
   var policy: AuthenticationPolicy
   /// The `user_NAME` options of PlainLoginModule.
   var plainUsers: [ExactName: Secret] = [:]
-  var oauth: OAuthSettings?
+  package var oauth: OAuthSettings?
 
   public var mechanisms: [SASLMechanism] { self.policy.mechanisms }
 
@@ -44,6 +44,9 @@ public struct SASLServerSettings: Sendable, Hashable {
       let values = try SettingValues { mechanismLookup(mechanism, $0) ?? lookup($0) }
       let lifetime = try values.integer("connections.max.reauth.ms", default: 0)
       if lifetime > 0 { self.policy.sessionLifetimesMax[mechanism] = .milliseconds(lifetime) }
+      if (1..<2_000).contains(lifetime) {
+        self.warnings.append("connections.max.reauth.ms=\(lifetime) is too short: \(name) clients can re-authenticate only once a second")
+      }
       let property = mechanismLookup(mechanism, "sasl.jaas.config")
       if property == nil, common["sasl.jaas.config"] != nil {
         self.warnings.append("sasl.jaas.config is ignored without a mechanism prefix; set \(mechanism.jaasKey(listener: listener))")

@@ -7,7 +7,7 @@ import Wire
 extension BrokerApis {
   /// Dispatches a request and charges it to its client's quotas.
   ///
-  /// The connection is muted before the handler runs: the response may wait for replication, and pipelined requests must not pass meanwhile.
+  /// The connection is muted before the handler runs: pipelined requests must not pass while the response waits for replication.
   /// The handler's time is known only afterwards, so it throttles the client's next request.
   func dispatchWithQuotas(
     _ route: Route<Env>, _ context: RequestContext<Env>, body: WireReader, frame: ByteBuffer, node: NodeContext<Env>

@@ -10,9 +10,7 @@ extension RequestContext {
   var hasClusterAction: Bool { self.access?.mayActAsNode ?? true }
 
   /// A repair looks like a consumer's fetch, so only a login and an authorizer can tell it from one.
-  var isRepairFetch: Bool {
-    self.claimedBroker("repair") != nil && self.client.principal != .anonymous && self.access?.isDeclaredNode == true
-  }
+  var isRepairFetch: Bool { self.isFromBroker(for: "repair") && self.client.principal != .anonymous }
 
   /// Whether a request on a broker listener is exempt from all quotas.
   func isExemptFromQuotas(_ key: ApiKey, body: WireReader, node: NodeContext<Env>) -> Bool {

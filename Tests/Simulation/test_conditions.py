@@ -1,4 +1,4 @@
-"""Simulated clusters under conditions that are never healed: slow syncs, long round trips, several log directories and retention."""
+"""Simulated clusters under conditions that are never healed: slow syncs, long round trips, several log directories, retention, ACLs."""
 
 import json
 import subprocess
@@ -87,6 +87,12 @@ def test_replicas_move_and_log_directories_fail():
 def test_retention_overtakes_consumers_and_followers():
     coverage = passing("--seed 1 --seeds 6 --seconds 40 --load varied --faults isolate,power --conditions retention")[-1]["coverage"]
     assert {"deleted-by-age", "deleted-by-size", "consumer-reset", "follower-reset"} <= set(coverage)
+
+
+@pytest.mark.parametrize("roles", ["combined", "separate"])
+def test_security_changes_survive_faults_and_are_enforced(roles):
+    coverage = passing(f"--seed 1 --seeds 3 --seconds 35 --load varied --roles {roles} --conditions security")[-1]["coverage"]
+    assert {"security-created", "security-removed", "access-granted", "access-revoked", "access-denied"} <= set(coverage)
 
 
 @pytest.mark.parametrize(("seed", "options"), REGRESSIONS)

@@ -32,6 +32,8 @@ FIRST_WITH_ALL_FAULTS = 9_025_300
 # From this seed on, chunks take turns in these. Their number is coprime to ten, so each meets every kind of cluster.
 FIRST_WITH_CONDITIONS = 9_296_200
 CONDITIONS = ["", "slow-sync", "log-dirs", "", "slow-network,slow-sync", "log-dirs,retention", "", "slow-network", "retention"]
+# From this seed on, two of seven chunks also have the security condition.
+FIRST_WITH_SECURITY = 9_298_900
 # Seeds of one process, and of one kind of cluster.
 CHUNK = 50
 COLUMNS = ["first_seed", "seeds", "commit", "least_virtual_seconds", "failed"]
@@ -44,6 +46,8 @@ def options_of(seed):
     cluster = {4: ["--nodes", "5"], 9: ["--roles", "separate"]}.get(seed // CHUNK % 10, [])
     faults = ["--faults", "all"] if seed >= FIRST_WITH_ALL_FAULTS else []
     names = CONDITIONS[(seed - FIRST_WITH_CONDITIONS) // CHUNK % len(CONDITIONS)] if seed >= FIRST_WITH_CONDITIONS else ""
+    if seed >= FIRST_WITH_SECURITY and (seed - FIRST_WITH_SECURITY) // CHUNK % 7 < 2:
+        names = f"{names},security".lstrip(",")
     conditions = ["--conditions", names] if names else []
     return ["--seed", str(seed), "--seconds", "75", "--load", "varied" if "slow" in names else "mixed", *cluster, *faults, *conditions]
 

@@ -28,6 +28,8 @@ final class SimCluster: Sendable {
   let writers: [SimWriter]
   /// Nil where nobody writes in transactions.
   let ledgerReader: SimCommittedReader?
+  /// Nil without the `security` condition.
+  let security: SecurityWorkload?
   let quorumCheck: QuorumCheck
   let metadataCheck: MetadataCheck
   let retentionCheck: RetentionCheck
@@ -96,6 +98,9 @@ final class SimCluster: Sendable {
     self.writers = (0..<plan.writerCount).map { SimWriter($0, restMax: plan.restMax, accountant("writer-\($0)", Int($0)), accounts) }
     self.ledgerReader = plan.writerCount == 0 ? nil : SimCommittedReader(accountant("reader", 9), accounts)
     self.transactions = accounts
+    let intruder = SimulatedLogin.clientID(of: SimIntruder.user)
+    self.security =
+      plan.isSecured ? SecurityWorkload(client("security", 100), intruder: client(intruder, 101), brokers: brokers, topic: topics[0]) : nil
     (self.plan, self.world, self.board, self.ledger) = (plan, world, board, ledger)
   }
 

@@ -56,6 +56,7 @@ public struct Simulation {
     for member in self.cluster.members { member.start() }
     for writer in self.cluster.writers { writer.start() }
     self.cluster.ledgerReader?.start()
+    self.cluster.security?.start()
     if self.cluster.plan.clocks.contains(where: { $0.driftPartsPerMillion != 0 }) { self.board.count(.clockError) }
     if self.cluster.plan.topics.contains(where: \.isUnclean) { self.board.count(.uncleanTopic) }
     self.advance(by: max(.zero, self.cluster.plan.calm - (self.world.now - .origin)))
@@ -183,9 +184,10 @@ public struct Simulation {
     for producer in self.cluster.producers { producer.stop() }
     for member in self.cluster.members { member.stop() }
     for writer in self.cluster.writers { writer.stop() }
+    self.cluster.security?.stop()
     let patience = self.cluster.plan.healing
     guard
-      self.wait(patience, "\(self.openCount) batches were not acknowledged", until: { self.openCount == 0 }),
+      self.wait(patience, "\(self.openCount) batches were not acknowledged", until: { self.openCount == 0 }), self.auditSecurity(),
       ProgressCheck(simulation: self).checkFailover(), LogDirectoryCheck(simulation: self).checkFailure(),
       self.wait(patience, "consumers did not reach the log end", until: { self.cluster.consumers.allSatisfy(\.isAtEnd) })
     else { return }
@@ -199,6 +201,11 @@ public struct Simulation {
     Audit(cluster: self.cluster).check(self.cluster.plan.topics.flatMap(\.partitions).map { ($0, auditor.records(of: $0)) })
     var overdue: [String] { self.cluster.retentionCheck.overdue(in: self.cluster) }
     _ = self.wait(patience + self.cluster.retentionCheck.expiry, "retention did not trim \(overdue)", until: { overdue.isEmpty })
+  }
+
+  private func auditSecurity() -> Bool {
+    var differences: [String] { self.cluster.security?.check.differences(on: self.cluster.nodes) ?? [] }
+    return self.wait(self.cluster.plan.healing, "security metadata \(differences) did not converge", until: { differences.isEmpty })
   }
 
   /// False if a partition stays without a leader that could have one.

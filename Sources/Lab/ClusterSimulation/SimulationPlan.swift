@@ -67,6 +67,7 @@ struct SimulationPlan: Sendable {
   var replicaLag: Int64
   /// Lines of `server.properties`, for `FaultKind.upkeep` and for retention.
   var upkeep: [String] = []
+  var isSecured: Bool = false
   /// `broker.heartbeat.interval.ms`
   var heartbeat: Int64 = 100
   /// Milliseconds that a client waits at most before it tries again.

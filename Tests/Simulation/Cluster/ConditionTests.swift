@@ -1,5 +1,6 @@
 import Base
 import Environment
+import Metadata
 import Model
 import Synchronization
 import Testing
@@ -18,6 +19,18 @@ struct ConditionTests {
 
   @Test func aClusterWithSlowSyncsReplacesItsController() {
     #expect(SimulationTests.run([1], self.options(Conditions(syncDelayMilliseconds: 100)))[.timedFailover] == 1)
+  }
+
+  @Test func aSecuredClusterEnforcesItsChanges() {
+    let coverage = SimulationTests.run([1], self.options(Conditions([.security]), faults: [.kill, .power]))
+    for mark in [Coverage.Mark.securityCreated, .securityRemoved, .accessGranted, .accessDenied] { #expect(coverage[mark] > 0, "\(mark)") }
+  }
+
+  @Test func theSecurityCheckReportsLostChanges() {
+    let items = SecurityItem.Kind.allCases.map { SecurityItem(kind: $0, user: "alice") }
+    let empty = MetadataImage(clusterID: "cluster")
+    #expect(SecurityCheck(present: items, absent: []).differences(in: empty) == items.map { "lacks \($0)" })
+    #expect(SecurityCheck(present: [], absent: items).differences(in: empty).isEmpty)
   }
 
   @Test func conditionsDoNotChangeTheFaultsOfASeed() {

@@ -10,6 +10,8 @@ public struct Conditions: Sendable, Hashable {
     case logDirectories = "log-dirs"
     /// An additional topic has `retention.ms`, `retention.bytes` or both.
     case retention
+    /// An authorizer is on. ACLs, users and quotas change, and a user without rights sends requests.
+    case security
   }
 
   /// All of these apply. The seed chooses their parameters, except for those set below.

@@ -10,6 +10,7 @@ extension SimulationPlan {
     if options.conditions.kinds.contains(.retention) { self.addExpiringTopic(nodeCount: options.nodeCount, using: &generator) }
     if options.conditions.kinds.contains(.logDirectories) { self.directories = LogDirectoryPlan(span: self.trouble, using: &generator) }
     if self.delays.isSlow { self.scaleToDelays() }
+    self.isSecured = options.conditions.kinds.contains(.security)
   }
 
   /// The producer with which checkers test that partitions accept `acks=all`.
@@ -27,6 +28,7 @@ extension SimulationPlan {
     for topic in self.topics where topic.hasRetention {
       parts.append("retention.ms=\(topic.retentionMilliseconds ?? -1), retention.bytes=\(topic.retentionBytes ?? -1)")
     }
+    if self.isSecured { parts.append("authorizer on") }
     return parts.map { "; " + $0 }.joined()
   }
 

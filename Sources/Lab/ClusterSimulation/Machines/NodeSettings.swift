@@ -74,7 +74,8 @@ struct NodeSettings: Sendable {
       "log.scrub.interval.ms=7000",
       "metadata.log.max.record.bytes.between.snapshots=\(self.plan.snapshotBytes)",
     ]
-    return (lines + self.quorum + self.plan.upkeep).joined(separator: "\n") + "\n"
+    let security = self.plan.isSecured ? SimulatedLogin.settings : []
+    return (lines + self.quorum + self.plan.upkeep + security).joined(separator: "\n") + "\n"
   }
 
   func parse() throws(StaticConfigError) -> StaticConfig { try StaticConfig(file: (name: "server.properties", text: self.text)) }

@@ -29,14 +29,16 @@ final class ServedConnection: ResponseSink, Sendable {
   private let environment: WorldNode
   /// Of ten thousand answers with parts of files, how many find the socket full.
   private let stallShare: UInt64
+  private let isSecured: Bool
   private let state = Mutex(State())
 
-  init(_ client: ClientContext, _ broker: Broker<WorldNode>, _ link: WorldLink, _ environment: WorldNode, stallShare: UInt64) {
+  init(_ client: ClientContext, _ broker: Broker<WorldNode>, _ link: WorldLink, _ environment: WorldNode, plan: SimulationPlan) {
     self.client = client
     self.broker = broker
     self.link = link
     self.environment = environment
-    self.stallShare = stallShare
+    self.stallShare = plan.stallShare
+    self.isSecured = plan.isSecured
     broker.connected(client)
   }
 
@@ -52,7 +54,9 @@ final class ServedConnection: ResponseSink, Sendable {
         return slot
       }
       guard let slot else { return }
-      self.broker.handle(frame, from: self.client, reply: Reply(sink: self, slot: slot))
+      var client = self.client
+      if self.isSecured { client.principal = SimulatedLogin.principal(of: frame) }
+      self.broker.handle(frame, from: client, reply: Reply(sink: self, slot: slot))
       self.state.withLock { $0.slotBeingServed = nil }
       self.closeIfDone()
     case .closed:

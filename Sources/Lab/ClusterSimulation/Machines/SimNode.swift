@@ -148,7 +148,7 @@ final class SimNode: Sendable {
       broker = try NodeBroker.open(
         environment: environment, staticConfig: self.staticConfig, clusterID: self.settings.clusterID, isFirst: self.settings.isFirst,
         leadership: self.settings.elector.map { .appointment(commitsAlone: $0.decidesAlone) } ?? .votes,
-        events: NodeEvents(node: self, life: number))
+        events: NodeEvents(node: self, life: number), securityAdmin: SecurityAdminSetup(keyDeriver: SimulatedLogin()))
     } catch {
       return self.startFailed(error, number)
     }
@@ -193,7 +193,7 @@ final class SimNode: Sendable {
       return state.nextConnection
     }
     let client = ClientContext(connectionID: number, listener: listener, host: "client", port: Int(number % 60_000), role: role)
-    return ServedConnection(client, broker, link, environment, stallShare: self.settings.plan.stallShare)
+    return ServedConnection(client, broker, link, environment, plan: self.settings.plan)
   }
 
   private func startFailed(_ error: BrokerStartError, _ number: Int) {

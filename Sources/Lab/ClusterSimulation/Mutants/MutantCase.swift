@@ -67,6 +67,11 @@
       MutantCase("expiresRecordsEarly", 1..<7, seconds: 25, faults: [], load: .varied, conditions: Conditions([.retention]), quick: true),
       MutantCase(
         "hidesReplicaDirectories", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.logDirectories]), quick: true),
+      // Authorization.
+      MutantCase(
+        "authorizesEnvelopeAsBroker", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.security]), quick: true),
+      MutantCase("trustsFetchSession", 1..<5, seconds: 25, faults: [], load: .varied, conditions: Conditions([.security]), quick: true),
+      MutantCase("dropsSecurityFromSnapshots", 1..<11, faults: [.kill, .restart], load: .varied, conditions: Conditions([.security])),
       // The write-ahead log.
       MutantCase("leavesWriteAheadUnsynced", 1..<5, faults: [.power], quick: true),
       MutantCase("reusesWriteAheadEarly", 1..<5, faults: [.power], quick: true),

@@ -15,6 +15,7 @@ public struct Coverage: Sendable, Hashable {
     case groupAssigned, offsetCommitted, transactionCommitted, transactionAborted, writerFenced, committedRead
     // Lasting conditions.
     case timedFailover, replicaMoved, directoryFailed, deletedByAge, deletedBySize, consumerReset, followerReset
+    case securityCreated, securityRemoved, accessGranted, accessRevoked, accessDenied
 
     /// As reports show it: `crash-at-write`.
     public var name: String {

@@ -45,6 +45,8 @@ public struct Violation: Sendable, Hashable, CustomStringConvertible {
     case placement
     /// Only records beyond `retention.ms` or `retention.bytes` are deleted.
     case retention
+    /// No request succeeds without the right to it.
+    case authorization
   }
   public var property: Property
   public var text: String

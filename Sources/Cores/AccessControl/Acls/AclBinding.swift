@@ -30,11 +30,14 @@ public struct AclBinding: Sendable, Hashable, Comparable, CustomStringConvertibl
 
   public var description: String { "\(self.permission.name) \(self.principal) from \(self.host) to \(self.operation.name) \(self.pattern)" }
 
-  private var key: (AclPattern, ExactName, ExactName, ExactName, Int8, Int8) {
+  private var key: (ExactName, ExactName, ExactName, Int8, Int8) {
     let (type, name) = (ExactName(self.principal.type), ExactName(self.principal.name))
-    return (self.pattern, type, name, ExactName(self.host), self.operation.rawValue, self.permission.rawValue)
+    return (type, name, ExactName(self.host), self.operation.rawValue, self.permission.rawValue)
   }
-  public static func == (left: AclBinding, right: AclBinding) -> Bool { left.key == right.key }
+  public static func == (left: AclBinding, right: AclBinding) -> Bool { left.pattern == right.pattern && left.key == right.key }
   @inline(never)
-  public static func < (left: AclBinding, right: AclBinding) -> Bool { left.key < right.key }
+  public static func < (left: AclBinding, right: AclBinding) -> Bool {
+    let order = left.pattern.compared(to: right.pattern)
+    return order == 0 ? left.key < right.key : order < 0
+  }
 }

@@ -23,6 +23,7 @@ extension AclCode {
   }
 }
 
+/// What a request does to a resource. In an ACL, `all` matches every operation.
 public enum AclOperation: Int8, AclCode {
   case all = 2
   case read, write, create, delete, alter, describe, clusterAction, describeConfigs, alterConfigs, idempotentWrite
@@ -57,6 +58,7 @@ public enum AclOperation: Int8, AclCode {
   }
 }
 
+/// The kind of resource that an ACL protects.
 public enum AclResourceType: Int8, AclCode {
   case topic = 2
   case group, cluster, transactionalID, delegationToken, user
@@ -98,6 +100,7 @@ public enum AclResourceType: Int8, AclCode {
   }
 }
 
+/// Whether the name in an ACL is a whole resource name or a prefix.
 public enum AclPatternType: Int8, AclCode {
   case literal = 3
   case prefixed = 4
@@ -105,6 +108,7 @@ public enum AclPatternType: Int8, AclCode {
   public var name: String { self == .literal ? "LITERAL" : "PREFIXED" }
 }
 
+/// The effect of a matching ACL. A DENY overrides every ALLOW.
 public enum AclPermission: Int8, AclCode {
   case deny = 2
   case allow = 3

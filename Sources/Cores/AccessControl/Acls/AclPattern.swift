@@ -26,7 +26,16 @@ public struct AclPattern: Sendable, Hashable, Comparable, CustomStringConvertibl
 
   public var description: String { "\(self.resourceType.name):\(self.patternType.name):\(self.name)" }
 
-  private var key: (Int8, ExactName, Int8) { (self.resourceType.rawValue, ExactName(self.name), self.patternType.rawValue) }
-  public static func == (left: AclPattern, right: AclPattern) -> Bool { left.key == right.key }
-  public static func < (left: AclPattern, right: AclPattern) -> Bool { left.key < right.key }
+  public static func == (left: AclPattern, right: AclPattern) -> Bool { left.compared(to: right) == 0 }
+  public static func < (left: AclPattern, right: AclPattern) -> Bool { left.compared(to: right) < 0 }
+
+  /// Negative, zero or positive, in one pass over the names. DeleteAcls sorts up to 10,000 ACLs on the control thread.
+  func compared(to pattern: AclPattern) -> Int {
+    if self.resourceType != pattern.resourceType { return Int(self.resourceType.rawValue - pattern.resourceType.rawValue) }
+    let (ownUTF8, otherUTF8) = (self.name.utf8, pattern.name.utf8)
+    let own = ownUTF8.span
+    let other = otherUTF8.span
+    for index in 0..<min(own.count, other.count) where own[index] != other[index] { return Int(own[index]) - Int(other[index]) }
+    return own.count != other.count ? own.count - other.count : Int(self.patternType.rawValue - pattern.patternType.rawValue)
+  }
 }

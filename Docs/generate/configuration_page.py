@@ -21,18 +21,28 @@ class Key(TypedDict):
 
 # The definitions do not record which keys Kafka lacks. Add new ones here.
 APUS_ONLY = [
+    "connection.authentication.timeout.ms",
     "console.*",
     "disk.reserve.bytes",
     "fenced.broker.linger.ms",
     "flush.policy",
     "http.listener",
+    "http.metrics.token",
+    "http.ssl.enable",
+    "java.security.auth.login.config",
     "log.scrub.*",
+    "max.unauthenticated.connections",
     "reassignment.target.timeout.ms",
     "records.validation",
     "replica.silence.time.max.ms",
+    "sasl.scram.initial.users*",
     "segment.cache.bytes",
     "segment.compression",
     "segment.zstd.*",
+    "ssl.ca.location",
+    "ssl.certificate.location",
+    "ssl.key.location",
+    "ssl.reload.interval.ms",
 ]
 
 INTRODUCTION = """\

@@ -19,6 +19,7 @@ from apus_process import apus
 from raw import Connection, api_versions, header, produce_error, produce_v3, string
 
 CORRUPT_MESSAGE, REQUEST_TIMED_OUT, UNSUPPORTED_VERSION, KAFKA_STORAGE_ERROR, INVALID_RECORD = 2, 7, 35, 56, 87
+INVALID_REQUEST, DELEGATION_TOKEN_REQUEST_NOT_ALLOWED = 42, 64
 
 
 @pytest.fixture
@@ -233,16 +234,16 @@ def test_what_is_not_served_is_answered_in_its_own_form(broker, cls, version):
         assert (correlation, struct.unpack_from(">h", body)[0]) == (42, 0)
 
 
-def test_unserved_requests_are_refused_item_by_item(broker):
+def test_invalid_requests_are_refused_item_by_item(broker):
     """AlterClientQuotas has no error of its own: each entry has one, and says whose it is."""
-    users = [struct.pack(">i", 1) + string("user") + string(name) for name in ("ada", "bob")]
+    users = [struct.pack(">i", 1) + string("team") + string(name) for name in ("ada", "bob")]
     with Connection(broker) as connection:
         connection.send(header(49, 0, 5) + struct.pack(">i", 2) + b"".join(user + struct.pack(">i", 0) for user in users) + b"\0")
         correlation, body = connection.receive()
         assert correlation == 5 and body[:8] == struct.pack(">ii", 0, 2)
         for user in users:
             code, length = struct.unpack_from(">hh", body, 8)
-            assert code == UNSUPPORTED_VERSION
+            assert code == INVALID_REQUEST
             body = body[4 + max(length, 0):]
             assert body[8:8 + len(user)] == user
             body = body[len(user):]
@@ -250,7 +251,7 @@ def test_unserved_requests_are_refused_item_by_item(broker):
         # ExpireDelegationToken v1: only an error, before what is not there.
         connection.send(header(40, 1, 6) + struct.pack(">iq", 0, 1))
         correlation, body = connection.receive()
-        assert (correlation, body[:2]) == (6, struct.pack(">h", UNSUPPORTED_VERSION))
+        assert (correlation, body[:2]) == (6, struct.pack(">h", DELEGATION_TOKEN_REQUEST_NOT_ALLOWED))
 
 
 def test_protocols_of_others(broker, healthy):

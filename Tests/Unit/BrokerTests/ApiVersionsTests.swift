@@ -19,6 +19,9 @@ struct ApiVersionsTests {
     .syncGroup: 0...5, .describeGroups: 0...6, .listGroups: 0...5, .deleteGroups: 0...2, .offsetDelete: 0...0,
     .consumerGroupHeartbeat: 0...1, .consumerGroupDescribe: 0...1, .addPartitionsToTxn: 0...5, .addOffsetsToTxn: 0...4, .endTxn: 0...5,
     .writeTxnMarkers: 1...2, .txnOffsetCommit: 0...5, .describeProducers: 0...0, .describeTransactions: 0...0, .listTransactions: 0...2,
+    .saslHandshake: 0...1, .saslAuthenticate: 0...2, .describeAcls: 1...3, .createAcls: 1...3, .deleteAcls: 1...3,
+    .createDelegationToken: 1...3, .renewDelegationToken: 1...2, .expireDelegationToken: 1...2, .describeDelegationToken: 1...3,
+    .describeClientQuotas: 0...1, .alterClientQuotas: 0...1, .describeUserScramCredentials: 0...0, .alterUserScramCredentials: 0...0,
   ]
   private static let advertised = Self.kafka.filter { $0.key != .getReplicaLogInfo }
 
@@ -35,7 +38,7 @@ struct ApiVersionsTests {
     }
     // The level 0 of a feature was not foreseen before version 4.
     let features = ["eligible.leader.replicas.version", "metadata.version", "transaction.version"]
-    let supported = features + ["kraft.version"]
+    let supported = ["apus.security.version"] + features + ["kraft.version"]
     #expect(response.supportedFeatures.map(\.name) == (version >= 4 ? supported : version == 3 ? ["metadata.version"] : []))
     #expect(response.finalizedFeatures.map(\.name) == (version >= 3 ? features : []))
   }
@@ -168,19 +171,17 @@ struct ApiVersionsTests {
   @Test("Each thing that was asked for is refused where a response has no error at its top")
   func unservedItems() throws {
     let node = try TestNode()
-    let quotas = AlterClientQuotasRequest(
-      entries: [.init(entity: [.init(entityType: "user", entityName: "a"), .init(entityType: "client-id", entityName: nil)])])
-    let answer = try node.ask(quotas)
-    #expect(answer.entries.map(\.errorCode) == [.unsupportedVersion])
-    #expect(answer.entries[0].entity.map(\.entityType) == ["user", "client-id"])
-    #expect(answer.entries[0].entity.map(\.entityName) == ["a", nil])
+    let request = DeleteGroupsRequest(groupsNames: ["a", "b"])
+    let answer = try node.ask(request, from: TestClient(connectionID: 9, role: .controller))
+    #expect(answer.results.map(\.errorCode) == [.unsupportedVersion, .unsupportedVersion])
+    #expect(answer.results.map(\.groupId) == ["a", "b"])
   }
 
   @Test("A request that is not served and has too much in it for a refusal of its own closes the connection")
   func largeRefusal() throws {
     let node = try TestNode()
-    let entries = Array(repeating: AlterClientQuotasRequest.EntryData(entity: []), count: 100_000)
-    let (sink, slot) = node.send(raw: TestNode.frame(AlterClientQuotasRequest(entries: entries)))
+    let request = PushTelemetryRequest(metrics: ByteBuffer(repeating: 0, count: 100_000))
+    let (sink, slot) = node.send(raw: TestNode.frame(request))
     #expect(sink.frame(slot) == nil)
     #expect(sink.closeReason?.contains("too large") == true)
   }

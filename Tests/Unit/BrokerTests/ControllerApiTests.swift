@@ -287,7 +287,7 @@ import Wire
 
   // MARK: - Envelopes
 
-  private func envelope(_ inner: ByteBuffer, principal: ByteBuffer? = ByteBuffer(bytes: [0, 0])) -> EnvelopeRequest {
+  private func envelope(_ inner: ByteBuffer, principal: ByteBuffer? = anonymousPrincipalData) -> EnvelopeRequest {
     EnvelopeRequest(requestData: inner, requestPrincipal: principal, clientHostAddress: ByteBuffer(bytes: [127, 0, 0, 1]))
   }
 

@@ -119,6 +119,7 @@ final class TestNode {
 final class TestClient: Sendable {
   let context: ClientContext
   let sink = TestSink()
+  init(_ context: ClientContext) { self.context = context }
   init(connectionID: UInt64, listener: String = "PLAINTEXT", role: ListenerRole = .broker) {
     self.context = ClientContext(
       connectionID: connectionID, listener: listener, host: "127.0.0.1", port: 40_000 + Int(connectionID), role: role)

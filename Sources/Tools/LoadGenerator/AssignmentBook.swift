@@ -42,10 +42,12 @@ package final class AssignmentBook: Sendable {
     }
   }
 
-  /// Waits until every partition is read and each of so many members has its share. Returns since when.
-  package func settled(members: Int, since start: Instant, within patience: Duration) async throws -> Instant {
+  /// Waits until every partition is read and each of the members has its share. Returns since when.
+  package func settled(members consumers: [KafkaGroupConsumer], since start: Instant, within patience: Duration) async throws -> Instant {
+    let members = consumers.count
     let share = self.partitionCount / members
     while true {
+      for consumer in consumers { if let failure = consumer.failure { throw failure } }
       let (changedAt, isSettled) = self.state.withLock { state in
         let isShared = state.counts.count == min(members, self.partitionCount) && state.counts.values.allSatisfy { $0 >= share }
         return (state.changedAt, isShared && state.owners.count == self.partitionCount)

@@ -237,7 +237,8 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
   private func releaseHeld() {
     while !self.held.isEmpty, !self.isLoggingIn, self.gateTimer == nil {
       switch self.gate.decide(now: .now()) {
-      case .send: self.transmit(self.held.removeFirst())
+      case .sendAlone where !self.pending.isEmpty: return
+      case .send, .sendAlone: self.transmit(self.held.removeFirst())
       case .wait(let deadline):
         self.gateTimer = self.eventLoop.scheduleTask(deadline: deadline) {
           self.gateTimer = nil

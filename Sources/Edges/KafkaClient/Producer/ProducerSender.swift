@@ -101,6 +101,7 @@ final class ProducerSender: @unchecked Sendable {
       case .failure(let error): self.sendFailed(sent, KafkaError(wrapping: error))
       case .success(let response):
         self.links.metadataHelped()
+        if response.throttleTimeMs > 0 { self.links.lastFailure = KafkaError(.timeout, "a quota throttles this client") }
         if expectsAnswer {
           self.answered(sent, response, by: leader)
         } else {

@@ -4,6 +4,8 @@ import NIOCore
 struct SendGate {
   enum Decision: Equatable {
     case send
+    /// Send only if no request is in flight. A pipelined request could wait out a throttle at the broker, past the session's end.
+    case sendAlone
     case wait(until: NIODeadline)
     case reauthenticate
   }
@@ -13,6 +15,7 @@ struct SendGate {
   private static let lifetimeMax: Duration = .seconds(365 * 86_400)
 
   private var throttledUntil: NIODeadline?
+  private var pipelinesFrom: NIODeadline = .distantPast
   private var session: (start: NIODeadline, renewal: NIODeadline)?
 
   /// If true, `decide` returns `.send` at any time.
@@ -23,6 +26,7 @@ struct SendGate {
     let before = max(self.throttledUntil ?? now, now)
     let after = max(before, now + min(.milliseconds(Int64(milliseconds)), Self.throttleMax))
     self.throttledUntil = after
+    self.pipelinesFrom = after + .minutes(1)
     return after - before
   }
 
@@ -33,7 +37,8 @@ struct SendGate {
   mutating func decide(now: NIODeadline) -> Decision {
     if let throttledUntil, now < throttledUntil { return .wait(until: throttledUntil) }
     self.throttledUntil = nil
-    guard let session, now >= session.renewal else { return .send }
+    guard let session else { return .send }
+    if now < session.renewal { return now < self.pipelinesFrom ? .sendAlone : .send }
     // Brokers reject more than one re-authentication per second.
     let earliest = session.start + .seconds(1)
     return now < earliest ? .wait(until: earliest) : .reauthenticate

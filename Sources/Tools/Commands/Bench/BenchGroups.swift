@@ -57,7 +57,7 @@ struct BenchGroups: AsyncParsableCommand {
     func measure(_ place: Int, _ change: () async -> Void) async throws {
       let start = MonotonicClock.now()
       await change()
-      let settled = try await book.settled(members: members.count, since: start, within: self.client.timeout.duration)
+      let settled = try await book.settled(members: members, since: start, within: self.client.timeout.duration)
       times[place].histogram.record(nanoseconds: (settled - start).wholeNanoseconds)
     }
     try await measure(0) { for _ in 0..<self.members { members.append(member()) } }

@@ -76,7 +76,7 @@ struct ClientProfile {
       let path = values["sasl.jaas.config"] == nil ? self.environment["KAFKA_OPTS"].flatMap { JAASFile.path(inJavaOptions: $0) } : nil
       return self.file.usesSASL ? try SASLClientSettings(lookup: { values[$0] }, jaasFile: path.map { try JAASFile(path: $0) }) : nil
     }
-    guard let user = identity?[.username] ?? (try? stored.get())?.user ?? values["sasl.username"] else {
+    guard let user = identity?[.username] ?? (try? stored.get())?.user ?? values["sasl.username"], !user.isEmpty else {
       if !self.file.usesSASL, self.sources[0][.mechanism] != nil || self.sources[0][.passwordFile] != nil {
         throw CommandFailure("a SASL login needs --username or --token-file")
       }

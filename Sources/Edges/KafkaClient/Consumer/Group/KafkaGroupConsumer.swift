@@ -117,6 +117,8 @@ public final class KafkaGroupConsumer: Sendable {
 
   /// Why there is a partition that can never be begun with. The member's own task ends with that.
   var startFailure: KafkaError? { self.state.withLock { $0.startFailure } }
+  /// The error that ended the membership, for callers that do not call `next`.
+  package var failure: KafkaError? { self.state.withLock { $0.failure } }
 
   /// The member could not go on, and has given up its partitions: `next` tells why.
   func fail(_ error: KafkaError) async {

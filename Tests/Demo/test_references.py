@@ -53,7 +53,7 @@ def test_the_cli_reference_has_the_options_that_help_shows(command):
         ("Keys only Apus has", "| `flush.policy` | broker, topic |"),
         ("Keys accepted and ignored", "`num.io.threads`"),
         ("Keys accepted and ignored", "`preallocate`"),
-        ("Unsupported keys", "`authorizer.class.name`"),
+        ("Unsupported keys", "`create.topic.policy.class.name`"),
     ],
 )
 def test_keys_are_in_their_section(heading, text):

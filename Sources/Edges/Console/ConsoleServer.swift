@@ -44,6 +44,7 @@ public final class ConsoleServer: Sendable {
     public var adviceOnWrites = "console.writes.enable=true"
     /// Nil for plain HTTP.
     public var tls: TLSContext?
+    public var reportTLSFailure: @Sendable (_ host: String, _ reason: String) -> Void = { _, _ in }
     /// If set, each request is served as its user, and `ConsoleSource.answer` is not called.
     public var authentication: ConsoleAuthentication?
     /// Nil if /metrics is open.
@@ -92,7 +93,7 @@ public final class ConsoleServer: Sendable {
           if let tls = settings.tls { try channel.pipeline.syncOperations.addHandler(tls.makeServerHandler()) }
           try channel.pipeline.syncOperations.configureHTTPServerPipeline()
           try channel.pipeline.syncOperations.addHandler(
-            HTTPConnection(responder, bodyByteCountMax: bodyByteCountMax, timeout: settings.timeout, tls: settings.tls))
+            HTTPConnection(responder, bodyByteCountMax: bodyByteCountMax, settings: settings))
         }
       }
       .bind(host: settings.host, port: settings.port).get()

@@ -10,8 +10,8 @@ final class HTTPConnection: ChannelDuplexHandler {
 
   private let responder: ConsoleResponder
   private let bodyByteCountMax: Int
-  private let timeout: TimeAmount
-  private let tls: TLSContext?
+  private let settings: ConsoleServer.Settings
+  private var host: String = ""
   private var head: HTTPRequestHead?
   private var body: ByteBuffer?
   private var timer: Scheduled<Void>?
@@ -19,24 +19,29 @@ final class HTTPConnection: ChannelDuplexHandler {
   private var task: Task<Void, Never>?
   private var isInputClosed: Bool = false
 
-  /// - Parameters:
-  ///   - bodyByteCountMax: a larger request body is read and discarded.
-  ///   - timeout: how long a client may take to send a request, and to read a response.
-  init(_ responder: ConsoleResponder, bodyByteCountMax: Int, timeout: TimeAmount, tls: TLSContext?) {
-    self.tls = tls
+  /// - Parameter bodyByteCountMax: a larger request body is read and discarded.
+  init(_ responder: ConsoleResponder, bodyByteCountMax: Int, settings: ConsoleServer.Settings) {
     self.responder = responder
     self.bodyByteCountMax = bodyByteCountMax
-    self.timeout = timeout
+    self.settings = settings
   }
 
-  func channelActive(context: ChannelHandlerContext) { self.restartTimer(context.channel) }
+  func channelActive(context: ChannelHandlerContext) {
+    self.host = context.remoteAddress?.ipAddress ?? ""
+    self.restartTimer(context.channel)
+  }
 
   func channelInactive(context: ChannelHandlerContext) {
     self.timer?.cancel()
     self.task?.cancel()
   }
 
-  func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
+  func errorCaught(context: ChannelHandlerContext, error: any Error) {
+    if let cause = TLSFailure.cause(of: error), !TLSFailure.isDisconnect(error) {
+      self.settings.reportTLSFailure(self.host, cause)
+    }
+    context.close(promise: nil)
+  }
 
   func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
     // The pipelining handler delivers this event after the last request, whose response may still be in progress.
@@ -57,8 +62,7 @@ final class HTTPConnection: ChannelDuplexHandler {
       guard let head = self.head.take() else { return }
       self.timer?.cancel()
       var request = HTTPRequest(head, body: self.body.take())
-      request.peer = HTTPPeer(
-        host: context.remoteAddress?.ipAddress ?? "", principal: (try? self.tls?.principal(of: context.channel)) ?? .anonymous)
+      request.peer = HTTPPeer(host: self.host, principal: (try? self.settings.tls?.principal(of: context.channel)) ?? .anonymous)
       self.task = Task { [request, responder = self.responder, channel = context.channel] in
         let response: HTTPResponse = await responder.respond(to: request)
         let isSent: Bool = (try? await HTTPConnection.send(response, to: head, on: channel)) != nil
@@ -91,6 +95,6 @@ final class HTTPConnection: ChannelDuplexHandler {
   private func restartTimer(_ channel: any Channel) {
     self.timer?.cancel()
     guard channel.isActive else { return }
-    self.timer = channel.eventLoop.scheduleTask(in: self.timeout) { channel.close(promise: nil) }
+    self.timer = channel.eventLoop.scheduleTask(in: self.settings.timeout) { channel.close(promise: nil) }
   }
 }

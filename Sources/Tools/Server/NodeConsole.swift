@@ -38,6 +38,10 @@ struct NodeConsole {
       host: address.host, port: address.port, allowsWrites: config.console.allowsWrites, hosts: config.console.hosts,
       about: [("version", .string(BuildInfo.version)), ("node", .integer(Int64(config.nodeID.rawValue)))])
     (settings.tls, settings.metricsToken) = (security.httpTLS, config.console.metricsToken)
+    settings.reportTLSFailure = { host, reason in
+      guard security.failureLog.admits(host: host, reason: reason) else { return }
+      log.warning("TLS handshake failed", metadata: ["listener": "HTTP", "peer": "\(host)", "reason": "\(reason)"])
+    }
     let control = ConsoleAccessControl(broker, clients: clients, anonymous: answers, security: security, log: log)
     settings.authentication = control.authentication
     let receivesSecrets = config.console.hasPages && config.console.access.mode == .sasl || settings.metricsToken != nil

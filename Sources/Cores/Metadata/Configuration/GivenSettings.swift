@@ -5,6 +5,8 @@ struct GivenSettings {
   struct Entry {
     var key: String
     var setting: StaticConfig.Setting
+    /// Set for a variable that matches no key. `key` is then the name of the variable.
+    var problem: String?
 
     var isFromEnvironment: Bool { if case .environment = self.setting.origin { true } else { false } }
   }
@@ -17,7 +19,6 @@ struct GivenSettings {
   /// A later entry overrides an earlier one.
   private(set) var entries: [Entry] = []
   private(set) var problems: [String] = []
-  private var unknownVariables: [ConfigError] = []
 
   /// The non-empty value in effect for each key.
   var values: [String: String] {
@@ -35,7 +36,7 @@ struct GivenSettings {
       let isPrefixed = ListenerKey(spelled) != nil || spelled.hasPrefix(ConfigProviders.key + ".")
       switch isPrefixed ? .success(spelled) : environmentKey(name) {
       case .success(let key): self.add(key, value, .environment(variable: name))
-      case .failure(let problem): self.unknownVariables.append(problem)
+      case .failure(let problem): self.add(name, "", .environment(variable: name), problem: problem.reason)
       }
     }
     for (key, value) in arguments { self.add(key, value, .argument) }
@@ -61,7 +62,7 @@ struct GivenSettings {
       let key = entry.isFromEnvironment ? ListenerKey(approximately: entry.key, listeners: names) : ListenerKey(entry.key)
       if let key { self.entries[index].key = key.name }
     }
-    problems += self.unknownVariables.filter { !providers.usedVariables.contains($0.name) }.map { $0.reason }
+    self.entries.removeAll { $0.problem != nil && providers.usedVariables.contains($0.key) }
     return problems + self.keepSecuredListeners(protocolMap: map)
   }
 
@@ -99,7 +100,7 @@ struct GivenSettings {
     }
   }
 
-  private mutating func add(_ key: String, _ value: String, _ origin: ConfigOrigin) {
-    self.entries.append(Entry(key: key, setting: StaticConfig.Setting(content: Secret(value), origin: origin)))
+  private mutating func add(_ key: String, _ value: String, _ origin: ConfigOrigin, problem: String? = nil) {
+    self.entries.append(Entry(key: key, setting: StaticConfig.Setting(content: Secret(value), origin: origin), problem: problem))
   }
 }

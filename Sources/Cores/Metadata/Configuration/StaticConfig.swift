@@ -48,8 +48,8 @@ public struct StaticConfig: Sendable, Hashable {
 
   /// Replaces each value from a config provider by its reference, where the value is not part of a longer word.
   public func redact(_ message: String) -> String {
-    let values = self.resolvedValues.map { (reference: $0.key, text: trimmed($0.value.revealedText)) }.filter { !$0.text.isEmpty }
-      .sorted { ($0.text.count, $0.reference) > ($1.text.count, $1.reference) }
+    let values = self.resolvedValues.sorted { ($0.value.revealedBytes.count, $0.key) > ($1.value.revealedBytes.count, $1.key) }
+      .map { (reference: $0.key, text: trimmed($0.value.revealedText)) }.filter { !$0.text.isEmpty }
     func isWord(_ character: Character?) -> Bool { character.map { $0.isLetter || $0.isNumber } ?? false }
     var (result, rest) = ("", message[...])
     while let next = rest.first {
@@ -83,7 +83,7 @@ public struct StaticConfig: Sendable, Hashable {
       var providers = try ConfigProviders(given.values, environment: environment, files: files)
       problems += given.resolve(with: &providers)
       self.resolvedValues = providers.resolved.mapValues { Secret($0) }
-      for entry in given.entries { self.set(entry.key, entry.setting, &problems) }
+      for entry in given.entries { self.set(entry, &problems) }
       if let path = self[InitialScramUser.fileKey] {
         do throws(ConfigError) { self.initialUsersFile = Secret(try providers.read(path)) } catch {
           problems.append(self.redact("\(InitialScramUser.fileKey): \(error.reason)"))
@@ -91,7 +91,7 @@ public struct StaticConfig: Sendable, Hashable {
       }
     } catch {
       problems.append(error.reason)
-      for entry in given.entries where !entry.setting.value.contains("${") { self.set(entry.key, entry.setting, &problems) }
+      for entry in given.entries where !entry.setting.value.contains("${") { self.set(entry, &problems) }
     }
     if !problems.isEmpty { throw StaticConfigError(problems: problems) }
     self.notes = self.settings.keys.sorted().compactMap { name in
@@ -105,6 +105,10 @@ public struct StaticConfig: Sendable, Hashable {
     var problems: [String] = []
     self.set(name, Setting(content: Secret(value), origin: .argument), &problems)
     if !problems.isEmpty { throw StaticConfigError(problems: problems) }
+  }
+
+  private mutating func set(_ entry: GivenSettings.Entry, _ problems: inout [String]) {
+    if let problem = entry.problem { problems.append(problem) } else { self.set(entry.key, entry.setting, &problems) }
   }
 
   private mutating func set(_ name: String, _ setting: Setting, _ problems: inout [String]) {

@@ -71,7 +71,7 @@ function draw() {
   const sources = page.sources(parts, choices, live.documents);
   // Pages that show leaders must say when these are stale.
   const showsLeaders = page === topic || ['leaders', 'partitions'].includes(section);
-  const status = showsLeaders && { status: { path: '/api/status', every: 2000 } };
+  const status = showsLeaders && { status: { path: '/api/status', every: 2000, ifDenied: null } };
   live.follow({ about: aboutSource, ...status, ...sources });
 
   const title = page.title(parts, live.documents, live.lostSince || live.errors.status);

@@ -25,11 +25,15 @@ const DENIED = [];
 export default {
   title: (parts, { status }, isLost) => (status ? `The cluster ${isLost ? 'was' : 'is'} ${status.health}` : 'Overview'),
   sources: () => ({
-    status: { path: '/api/status' },
+    status: { path: '/api/status', ifDenied: null },
     leaders: { path: '/api/leaders', news: true },
     events: { path: `/api/events?limit=${LOOKED_AT}&only=elections`, news: true, ifDenied: DENIED },
   }),
   view({ status, leaders, events }, { choices }) {
+    if (!status) {
+      return h('p', null, 'The overview needs DESCRIBE on the cluster. You can still open your ',
+        h('a', { href: place('topics') }, 'topics'), ' and ', h('a', { href: place('groups') }, 'groups'), '.');
+    }
     const last = stories(events).filter((story) => story.isElection).slice(0, 4);
     return [
       h('div', { class: 'columns' },

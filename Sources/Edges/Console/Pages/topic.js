@@ -14,13 +14,14 @@ export default {
   sources: ([name]) => ({ topic: { path: `/api/topic?${question({ name })}` } }),
   view({ topic: { configs, internal, partitions } }, { parts: [name], choices, writes, live }) {
     const rows = partitions.map((each) => ({ ...each, topic: name }));
-    const amount = `${counted(rows.length, 'partition')}, ${size(rows.reduce((sum, each) => sum + (each.size ?? 0), 0))}`;
+    const total = rows.some((each) => each.size !== null) ? size(rows.reduce((sum, each) => sum + (each.size ?? 0), 0)) : 'size unknown';
+    const amount = `${counted(rows.length, 'partition')}, ${total}`;
     return [
       h('div', { class: 'choices' },
         h('span', null, amount), h('a', { href: place('messages', name) }, 'Messages'), writes && !internal && remove(live, name, amount)),
       table({
-        noun: 'config', rows: Object.entries(configs), choices, key: ([config]) => config,
-        empty: 'No topic-level overrides. The broker defaults apply.',
+        noun: 'config', rows: Object.entries(configs ?? {}), choices, key: ([config]) => config,
+        empty: configs ? 'No topic-level overrides. The broker defaults apply.' : 'The configs need DESCRIBE_CONFIGS on the topic.',
         columns: [{ title: 'Config', value: ([config]) => config }, { title: 'Value', value: ([, value]) => value, cell: readable }],
       }),
       table({

@@ -56,16 +56,25 @@ package final class ConsoleAnswers: Sendable {
     case .explain(let topic, let partition): return try await self.explain(topic, PartitionID(partition))
     case .events(let limit): return try await self.events(limit)
     case .topics: return .array(try await self.admin.describeTopics().compactMap { try? $0.get() }.map(Self.summary))
-    case .topic(let name):
-      let topic = try await self.admin.describeTopics([name])[0].get()
-      let measures = try await PartitionMeasures.take(of: [topic], self.admin)
-      return TopicReport.json(topic, try await TopicReport.configs(of: topic, self.admin), measures)
+    case .topic(let name): return try await self.topic(name)
     case .groups: return GroupReport.json(try await self.admin.listGroups())
     case .group(let name):
       let group = try await self.admin.describeGroup(name)
       return GroupReport.json(group, try await GroupReport.rows(of: group, self.admin), now: WallClock.milliseconds())
     case .records(let query): return try await ConsoleRecords(self.configuration).read(query)
     case .elect, .createTopic, .deleteTopic, .produce: return try await self.change(question)
+    }
+  }
+
+  /// `configs` is null for a user without DESCRIBE_CONFIGS, who still needs the partitions to read records.
+  private func topic(_ name: String) async throws -> JSONValue {
+    let topic = try await self.admin.describeTopics([name])[0].get()
+    let measures = try await PartitionMeasures.take(of: [topic], self.admin)
+    do {
+      return TopicReport.json(topic, try await TopicReport.configs(of: topic, self.admin), measures)
+    } catch let error as KafkaError where error.isAuthorizationFailure {
+      guard case .object(let members) = TopicReport.json(topic, [], measures) else { throw error }
+      return .object(members.map { ($0.0, $0.0 == "configs" ? .null : $0.1) })
     }
   }
 

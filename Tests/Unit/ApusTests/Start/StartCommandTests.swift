@@ -91,7 +91,7 @@ struct StartCommandTests {
     (["--set", "log.retention.mss=1"], "unknown configuration key log.retention.mss (did you mean log.retention.ms?)"),
     (["--set", "log.retention.ms=soon"], "log.retention.ms"), (["--set", "log.retention.ms"], "expected KEY=VALUE"),
     (["--listen", "nowhere"], "expected HOST:PORT"), (["--config", "no-such.properties"], "no-such.properties: no such file"),
-    (["--set", "listeners=SSL://127.0.0.1:0", "--set", "node.id=1"], "SSL listeners are not supported"),
+    (["--set", "listeners=SSL://127.0.0.1:0", "--set", "node.id=1"], "ssl.keystore.location"),
   ] as [([String], String)])
   func wrongConfigurations(arguments: [String], message: String) throws {
     let end = try ApusProcess(["start", "--data", self.data] + arguments).finish()

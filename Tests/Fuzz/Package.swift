@@ -54,7 +54,7 @@ let package = Package(
     .target(name: "TLS", dependencies: ["Base", "Model", "AccessControl", nioCore, nioSSL, nioTLS, crypto, cryptoExtras, x509, asn1],
       path: "Sources/Edges/TLS", swiftSettings: common),
     .target(name: "SASL",
-      dependencies: ["Base", "Model", "JSON", "Wire", "AccessControl", "TLS", nioCore, nioPosix, nioHTTP1, nioSSL, crypto, cryptoExtras],
+      dependencies: ["Base", "Model", "JSON", "Wire", "AccessControl", "TLS", nioCore, nioPosix, nioHTTP1, crypto, cryptoExtras],
       path: "Sources/Edges/SASL", swiftSettings: common),
     .executableTarget(name: "wiregen", path: "Sources/Tools/wiregen"),
     .plugin(name: "WirePlugin", capability: .buildTool(), dependencies: ["wiregen"], path: "Sources/Tools/WirePlugin"),

@@ -10,7 +10,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 from confluent_kafka.admin import AclBinding, AdminClient, NewTopic
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
-from raw import Connection, header, produce_error, produce_v3, string
+from raw import Connection, header, string
 from secure_cluster import USERS, SecureCluster, jaas
 
 TOPIC_DENIED = KafkaError.TOPIC_AUTHORIZATION_FAILED
@@ -188,6 +188,16 @@ def test_clients_read_no_credential_from_the_metadata_log_of_an_open_cluster(tmp
         assert b"later" in view and b"marker" not in view
 
 
+def test_other_users_cannot_open_the_metadata_directory(tmp_path):
+    with SecureCluster(tmp_path, protocol="PLAINTEXT", authorizer=False) as cluster:
+        directory = cluster.nodes[1].data / "__cluster_metadata-0"
+        assert directory.stat().st_mode & 0o7 == 0
+        assert cluster.nodes[1].stop() == 0
+        directory.chmod(0o775)
+        cluster.start(1)
+        assert directory.stat().st_mode & 0o777 == 0o770
+
+
 def test_a_broker_repairs_records_without_read(three):
     create(three, "damaged", **{"segment.bytes": "20000", "segment.compression": "none"})
     three.apus("produce", "damaged", "--batch-size", 4_000, input=("x" * 100 + "\n") * 2_000)
@@ -204,21 +214,35 @@ def test_a_broker_repairs_records_without_read(three):
 
 def test_a_handover_relays_no_denied_record(disposable):
     create(disposable, "moving")
-    leader = disposable.nodes[disposable.leader("moving", 0)]
 
     def send(connection, value):
+        """Returns the error code of a Produce v10, and whether the response names another leader."""
         builder = DefaultRecordBatchBuilder(2, 0, False, -1, -1, -1, 1 << 20)
         builder.append(0, int(time.time() * 1000), None, value, [])
-        connection.send(produce_v3("moving", bytes(builder.build())))
-        return produce_error(connection.receive()[1])
+        records = bytes(builder.build())
+        topics = b"\2\7moving\2" + struct.pack(">iB", 0, len(records) + 1) + records + bytes(3)
+        connection.send(header(0, 10) + bytes(2) + struct.pack(">hi", -1, 10_000) + topics)
+        body = connection.receive()[1]
+        return struct.unpack_from(">h", body, 14)[0], b"127.0.0.1" in body
 
-    with disposable.connect(leader, "alice") as alice, disposable.connect(leader) as admin:
-        disposable.wait_until(lambda: send(admin, b"allowed") == 0, "the first record")
-        leader.terminate()
-        with pytest.raises((OSError, EOFError)):
-            while True:
-                assert send(alice, b"denied") == TOPIC_DENIED
-                assert send(admin, b"allowed") != TOPIC_DENIED
-    disposable.wait_until(lambda: not leader.is_running, "the shutdown")
+    def shutdown_relays():
+        disposable.wait_replicated("moving")
+        number = disposable.leader("moving", 0)
+        leader, results = disposable.nodes[number], set()
+        with disposable.connect(leader, "alice") as alice, disposable.connect(leader) as admin:
+            leader.terminate()
+            with pytest.raises((OSError, EOFError)):
+                while True:
+                    assert send(alice, b"denied")[0] == TOPIC_DENIED
+                    results.add(send(admin, b"allowed"))
+        assert TOPIC_DENIED not in dict(results)
+        disposable.wait_until(lambda: not leader.is_running, "the shutdown")
+        if (0, True) in results:
+            return True
+        disposable.start(number)
+        return False
+
+    # A client that stalls for 30 ms misses the relay.
+    assert any(shutdown_relays() for _ in range(5))
     assert set(disposable.apus("consume", "moving", "--from-beginning", "--exit-at-end").stdout.split()) == {"allowed"}
     assert not any("User:bob" in line and "WRITE" in line for line in disposable.log_text().splitlines())

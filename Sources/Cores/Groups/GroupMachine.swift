@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 import OrderedCollections
@@ -11,9 +12,9 @@ import OrderedCollections
 /// A new coordinator replays the log and then begins. `Token` names a waiting request, and is handed back once.
 public struct GroupMachine<Token: Sendable>: Sendable {
   var desk: GroupDesk<Token>
-  var classicGroups: [String: ClassicGroup<Token>] = [:]
+  var classicGroups: [ExactName: ClassicGroup<Token>] = [:]
   /// A name belongs to a group of one kind or the other.
-  var consumerGroups: [String: ConsumerGroup] = [:]
+  var consumerGroups: [ExactName: ConsumerGroup] = [:]
   var offsets = OffsetStore()
 
   public init(settings: GroupSettings, seed: UInt64, now: Instant) {
@@ -46,7 +47,7 @@ public struct GroupMachine<Token: Sendable>: Sendable {
       self.classicGroups[group] = stored.map { ClassicGroup(id: group, $0, now: self.desk.now) }
     case .consumerGroup(let group, nil): self.consumerGroups[group] = nil
     case .consumerGroup(let group, let epoch?):
-      self.consumerGroups[group, default: ConsumerGroup(id: group)].replay(epoch: epoch, writtenAt: time)
+      self.consumerGroups[ExactName(group), default: ConsumerGroup(id: group)].replay(epoch: epoch, writtenAt: time)
     case .consumerTargetEpoch(let group, let epoch):
       if epoch != nil, self.consumerGroups[group] == nil { self.consumerGroups[group] = ConsumerGroup(id: group) }
       self.consumerGroups[group]?.replay(assignmentEpoch: epoch ?? 0)
@@ -71,8 +72,8 @@ public struct GroupMachine<Token: Sendable>: Sendable {
   /// The log was read: from now on the groups are served.
   public mutating func begin(now: Instant, time: Timestamp, into effects: inout [GroupEffect<Token>]) {
     self.turn(now, time, &effects) { machine in
-      for group in machine.classicGroups.keys.sorted() { machine.classicGroups[group]!.resume(&machine.desk) }
-      for group in machine.consumerGroups.keys.sorted() { machine.consumerGroups[group]!.resume(&machine.desk) }
+      for group in machine.classicGroups.sortedNames { machine.classicGroups[group]!.resume(&machine.desk) }
+      for group in machine.consumerGroups.sortedNames { machine.consumerGroups[group]!.resume(&machine.desk) }
       machine.dropOffsetsOfMissingTopics()
       machine.scheduleRetention()
     }
@@ -81,7 +82,7 @@ public struct GroupMachine<Token: Sendable>: Sendable {
   /// Others lead the partition, or it cannot be written to: everyone who waits is told.
   public mutating func resign(_ error: ErrorCode, into effects: inout [GroupEffect<Token>]) {
     self.turn(self.desk.now, self.desk.time, &effects) { machine in
-      for group in machine.classicGroups.keys.sorted() { machine.classicGroups[group]!.resign(error, &machine.desk) }
+      for group in machine.classicGroups.sortedNames { machine.classicGroups[group]!.resign(error, &machine.desk) }
       machine.classicGroups = [:]
     }
   }
@@ -113,8 +114,8 @@ public struct GroupMachine<Token: Sendable>: Sendable {
   /// The log could not be written to for a while, so that members were refused.
   public mutating func writableAgain(now: Instant) {
     self.desk.now = now
-    for group in self.classicGroups.keys.sorted() { self.classicGroups[group]!.extendDeadlines(&self.desk) }
-    for group in self.consumerGroups.keys.sorted() { self.consumerGroups[group]!.extendDeadlines(&self.desk) }
+    for group in self.classicGroups.sortedNames { self.classicGroups[group]!.extendDeadlines(&self.desk) }
+    for group in self.consumerGroups.sortedNames { self.consumerGroups[group]!.extendDeadlines(&self.desk) }
   }
 
   // MARK: Requests
@@ -281,7 +282,7 @@ public struct GroupMachine<Token: Sendable>: Sendable {
   }
 
   /// All groups, in the order of their names.
-  var ids: [String] { Set(self.classicGroups.keys).union(self.consumerGroups.keys).union(self.offsets.groups).sorted() }
+  var ids: [String] { Set(self.classicGroups.keys).union(self.consumerGroups.keys).union(self.offsets.groups).sorted().map { $0.text } }
 
   func exists(_ group: String) -> Bool {
     self.classicGroups[group] != nil || self.consumerGroups[group] != nil || self.offsets[group] != nil
@@ -324,7 +325,9 @@ public struct GroupMachine<Token: Sendable>: Sendable {
       for (partition, _) in topic.partitions { self.write(.offset(group: group, TopicPartition(topic.topic, partition), nil)) }
     }
     // Those of open transactions would count later.
-    for (_, partition) in self.offsets.pendingPartitions({ name, _ in name == group }) { self.write(.offset(group: group, partition, nil)) }
+    for (_, partition) in self.offsets.pendingPartitions({ name, _ in ExactName(name) == ExactName(group) }) {
+      self.write(.offset(group: group, partition, nil))
+    }
     self.deleteEmpty(group)
     return .none
   }

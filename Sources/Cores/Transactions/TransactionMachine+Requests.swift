@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 
@@ -14,7 +15,7 @@ extension TransactionMachine {
       self.answer(token, .describe(DescribedTransaction(id: id, error: stored == nil ? .transactionalIdNotFound : .none, stored: stored)))
     case .list:
       let all = self.entries.sorted { $0.key < $1.key }.map { id, entry in
-        ListedTransaction(id: id, producerID: entry.stored.producerID, state: entry.stored.state, startTime: entry.stored.startTime)
+        ListedTransaction(id: id.text, producerID: entry.stored.producerID, state: entry.stored.state, startTime: entry.stored.startTime)
       }
       self.answer(token, .list(.none, all))
     }

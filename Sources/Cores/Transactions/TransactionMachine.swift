@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Model
 
@@ -35,7 +36,7 @@ public struct TransactionMachine<Token: Sendable>: Sendable {
   }
 
   let settings: TransactionSettings
-  var entries: [String: Entry] = [:]
+  var entries: [ExactName: Entry] = [:]
   private var timers: TimerWheel<TransactionTimer>
   private var outcomeCount: UInt64
   var now: Instant
@@ -74,7 +75,7 @@ public struct TransactionMachine<Token: Sendable>: Sendable {
   /// The log was read: from now on transactions are served, and what was decided is completed.
   public mutating func begin(now: Instant, time: Timestamp, into effects: inout [TransactionEffect<Token>]) {
     self.turn(now, time, &effects) { machine in
-      for id in machine.entries.keys.sorted() {
+      for id in machine.entries.sortedNames {
         let state = machine.entries[id]!.stored.state
         if state == .ongoing { machine.setTimeout(id) }
         if state.isPrepared, machine.mutant != .leavesDecisions { machine.mark(id) }
@@ -85,7 +86,7 @@ public struct TransactionMachine<Token: Sendable>: Sendable {
 
   /// Others lead the partition, or it cannot be written to: everyone who waits is told.
   public mutating func resign(_ error: ErrorCode, into effects: inout [TransactionEffect<Token>]) {
-    for id in self.entries.keys.sorted() {
+    for id in self.entries.sortedNames {
       for waiting in self.entries[id]!.waiting { effects.append(.answer(waiting.token, waiting.request.refusal(error))) }
     }
     self.entries = [:]
@@ -197,7 +198,7 @@ public struct TransactionMachine<Token: Sendable>: Sendable {
   private mutating func expireIDs() {
     let limit = self.time.rawValue - self.settings.idExpiration.wholeMilliseconds
     var count = 0
-    for id in self.entries.keys.sorted() {
+    for id in self.entries.sortedNames {
       let entry = self.entries[id]!
       guard entry.stored.state.isAtRest, entry.waiting.isEmpty, entry.stored.updateTime.rawValue <= limit else { continue }
       self.entries[id] = nil

@@ -109,6 +109,13 @@ public struct PosixDisk: DiskPort {
     }
   }
 
+  public func removeAccessForOthers(_ path: String) throws(DiskError) {
+    var status = stat()
+    guard stat(path, &status) == 0, status.st_mode & 0o7 == 0 || chmod(path, status.st_mode & 0o7770) == 0 else {
+      throw lastError("change the permissions of", path)
+    }
+  }
+
   public func rename(_ from: String, to: String) throws(DiskError) {
     #if canImport(Glibc)
       let result = Glibc.rename(from, to)

@@ -84,10 +84,14 @@ public final class Broker<Env: Environment>: RequestHandler {
       for served in directories.all { served.store.unlock() }
       throw .controller(error)
     }
+    do throws(DiskError) { try environment.disk.removeAccessForOthers(directory.directory(of: RaftDriver<Env>.topicPartition)) } catch {
+      events.record(.configWarning("other users of this machine may be able to read credentials in the metadata log: \(error)"))
+    }
     let incarnationID = KafkaUUID.random(using: &generator)
     if cluster.isBroker { controller.accompany(config.nodeID, incarnationID) }
     let authorization = NodeAuthorization(
-      config: config.security, nodePrincipals: nodePrincipals, metadata: metadata, denials: DenialLog(events: events) { environment.now() })
+      config: config.security, nodePrincipals: nodePrincipals, metadata: metadata,
+      denials: DenialLog(events: events) { _ = environment.schedule(after: $0, $1) })
     let node = NodeContext(
       environment: environment, config: config, staticConfig: staticConfig, clusterID: properties.clusterID, incarnationID: incarnationID,
       events: events, authorization: authorization)
@@ -239,6 +243,11 @@ public final class Broker<Env: Environment>: RequestHandler {
   }
 
   // MARK: - Monitoring
+
+  /// The cluster's quotas, as this node knows them.
+  public var quotaTable: QuotaTable { self.node.quotas.table }
+  /// The throttling of requests since this node started.
+  public var throttleTotals: [QuotaKey: ThrottleTotals] { self.node.quotas.totals }
 
   public var condition: BrokerCondition {
     if self.node.isShuttingDown { return .shuttingDown }

@@ -22,6 +22,8 @@ public protocol DiskPort: Sendable {
   func status(of path: String) throws(DiskError) -> FileStatus
   /// Creates the directory and those above it; no error if it is there.
   func createDirectory(_ path: String) throws(DiskError)
+  /// Leaves access to the owner and the group only, as `chmod o=` does.
+  func removeAccessForOthers(_ path: String) throws(DiskError)
   /// Replaces what stands at `to`, atomically.
   func rename(_ from: String, to: String) throws(DiskError)
   func removeFile(_ path: String) throws(DiskError)
@@ -45,6 +47,8 @@ public protocol DiskPort: Sendable {
 extension DiskPort {
   public func forEach(below count: Int, _ body: @Sendable (Int) -> Void) { for number in 0..<count { body(number) } }
   public func syncsFileSystemSafely(at path: String) -> Bool { self.syncsFileSystemsSafely }
+  /// For a disk that has no users.
+  public func removeAccessForOthers(_ path: String) throws(DiskError) {}
   /// For a disk that keeps no file times.
   public func status(of path: String) throws(DiskError) -> FileStatus {
     FileStatus(byteCount: try self.byteCount(of: path), modificationTime: nil)

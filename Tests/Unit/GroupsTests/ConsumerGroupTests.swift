@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 @testable import Groups
 import Model

@@ -1,10 +1,11 @@
+import AccessControl
 import Model
 
 /// The offsets of all groups of a coordinator: those that count, and those of transactions that are still open. Of two commits for a
 /// partition the one that stands later in the log counts, whenever its transaction ends.
 struct OffsetStore: Sendable {
   private struct Place: Hashable, Comparable {
-    var group: String
+    var group: ExactName
     var partition: TopicPartition
 
     static func < (a: Place, b: Place) -> Bool { (a.group, a.partition) < (b.group, b.partition) }
@@ -13,13 +14,13 @@ struct OffsetStore: Sendable {
     var producer: ProducerID
     var offset: CommittedOffset
   }
-  private var committed: [String: GroupOffsets] = [:]
+  private var committed: [ExactName: GroupOffsets] = [:]
   /// What open transactions have committed, in the order of the log: one of each producer.
   private var pending: [Place: [Pending]] = [:]
   private var places: [ProducerID: Set<Place>] = [:]
 
   /// In no particular order.
-  var groups: Dictionary<String, GroupOffsets>.Keys { self.committed.keys }
+  var groups: Dictionary<ExactName, GroupOffsets>.Keys { self.committed.keys }
   subscript(_ group: String) -> GroupOffsets? { self.committed[group] }
 
   /// Offsets of topics that are not there, or not those that the offsets were committed for, in their order.
@@ -43,18 +44,18 @@ struct OffsetStore: Sendable {
       guard let last = self.pending[place]?.last, last.offset.topicID == id(place.partition.topic) else { return false }
       return self.committed[place.group]?[place.partition.topic, place.partition.partition]?.topicID != KafkaUUID.zero
     }
-    return strays.sorted().filter { !isSpared($0) }.map { ($0.group, $0.partition) }
+    return strays.sorted().filter { !isSpared($0) }.map { ($0.group.text, $0.partition) }
   }
 
   /// Sets or deletes an offset. What was committed before in transactions that are open counts no more.
   mutating func set(_ group: String, _ partition: TopicPartition, _ offset: CommittedOffset?) {
-    if !self.pending.isEmpty { self.dropPending(Place(group: group, partition: partition), .max) }
+    if !self.pending.isEmpty { self.dropPending(Place(group: ExactName(group), partition: partition), .max) }
     self.change(group, partition, offset)
   }
 
   private mutating func change(_ group: String, _ partition: TopicPartition, _ offset: CommittedOffset?) {
     if offset != nil || self.committed[group] != nil {
-      self.committed[group, default: GroupOffsets()][partition.topic, partition.partition] = offset
+      self.committed[ExactName(group), default: GroupOffsets()][partition.topic, partition.partition] = offset
       if offset == nil, self.committed[group]!.isEmpty { self.committed[group] = nil }
     }
   }
@@ -62,7 +63,7 @@ struct OffsetStore: Sendable {
   // MARK: Transactions
 
   mutating func add(_ group: String, _ partition: TopicPartition, _ offset: CommittedOffset, of producer: ProducerID) {
-    let place = Place(group: group, partition: partition)
+    let place = Place(group: ExactName(group), partition: partition)
     self.pending[place, default: []].removeAll { $0.producer == producer }
     self.pending[place]!.append(Pending(producer: producer, offset: offset))
     self.places[producer, default: []].insert(place)
@@ -73,7 +74,7 @@ struct OffsetStore: Sendable {
     for place in (self.places[producer] ?? []).sorted() {
       let index = self.pending[place]!.firstIndex { $0.producer == producer }!
       if isCommitted {
-        self.change(place.group, place.partition, self.pending[place]![index].offset)
+        self.change(place.group.text, place.partition, self.pending[place]![index].offset)
         self.dropPending(place, index + 1)
       } else {
         self.pending[place]!.remove(at: index)
@@ -95,13 +96,13 @@ struct OffsetStore: Sendable {
 
   /// Whether an open transaction may change the offset.
   func isUnstable(_ group: String, _ partition: TopicPartition) -> Bool {
-    !self.pending.isEmpty && self.pending[Place(group: group, partition: partition)] != nil
+    !self.pending.isEmpty && self.pending[Place(group: ExactName(group), partition: partition)] != nil
   }
 
-  func hasPending(_ group: String) -> Bool { self.pending.keys.contains { $0.group == group } }
+  func hasPending(_ group: String) -> Bool { self.pending.keys.contains { $0.group == ExactName(group) } }
 
   /// Those that `isWanted` names, in their order.
   func pendingPartitions(_ isWanted: (_ group: String, _ topic: String) -> Bool) -> [(group: String, partition: TopicPartition)] {
-    self.pending.keys.filter { isWanted($0.group, $0.partition.topic) }.sorted().map { ($0.group, $0.partition) }
+    self.pending.keys.filter { isWanted($0.group.text, $0.partition.topic) }.sorted().map { ($0.group.text, $0.partition) }
   }
 }

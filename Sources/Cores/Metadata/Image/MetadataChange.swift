@@ -1,3 +1,4 @@
+import AccessControl
 import Model
 
 /// One record of the metadata log in Apus' own terms. The Controller translates to and from Kafka's stored records.
@@ -90,5 +91,13 @@ public struct ConfigResource: Sendable, Hashable, Comparable, CustomStringConver
   public static let defaultBroker = ConfigResource(.broker, "")
 
   public var description: String { "\(self.kind.displayName) \(self.name.isEmpty ? "<default>" : self.name)" }
-  public static func < (a: ConfigResource, b: ConfigResource) -> Bool { (a.kind.rawValue, a.name) < (b.kind.rawValue, b.name) }
+
+  /// Group IDs are compared by their bytes, as ACLs and coordinators compare them.
+  public static func == (a: ConfigResource, b: ConfigResource) -> Bool {
+    a.kind == b.kind && (a.kind == .group ? ExactName(a.name) == ExactName(b.name) : a.name == b.name)
+  }
+
+  public static func < (a: ConfigResource, b: ConfigResource) -> Bool {
+    a.kind == .group && b.kind == .group ? ExactName(a.name) < ExactName(b.name) : (a.kind.rawValue, a.name) < (b.kind.rawValue, b.name)
+  }
 }

@@ -35,8 +35,10 @@ extension RequestAccess {
     let deletedNames = Dictionary(image.receipts[requestID].map { ($0.topicID, $0.name) }) { first, _ in first }
     var (allowed, denied) = (request, [DeleteTopicsResponse.DeletableTopicResult]())
     func admit(_ given: String?, _ id: KafkaUUID) -> Bool {
-      // The controller rejects an entry that has both a name and an ID, or neither.
-      if (given == nil) == (id == .zero) { return true }
+      if (given == nil) == (id == .zero) {
+        denied.append(.init(name: given, topicId: id, errorCode: .invalidRequest, errorMessage: "Specify either a topic name or an ID."))
+        return false
+      }
       guard let name = given ?? image.topic(id)?.name ?? deletedNames[id] else {
         denied.append(.init(name: nil, topicId: id, errorCode: .unknownTopicId))
         return false

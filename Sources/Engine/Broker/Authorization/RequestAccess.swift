@@ -19,7 +19,7 @@ final class RequestAccess: Sendable {
   /// Pass `logsDenial: false` to filter a list, or to try the first of two alternatives.
   func allows(_ operation: AclOperation, _ type: AclResourceType, _ name: String, logsDenial: Bool = true) -> Bool {
     var isAllowed = self.decision(operation, type, name).isAllowed
-    if isAllowed, let alias = Self.asciiAlias(of: name) { isAllowed = self.decision(operation, type, alias).isAllowed }
+    if isAllowed, type == .topic, let alias = Self.asciiAlias(of: name) { isAllowed = self.decision(operation, type, alias).isAllowed }
     if !isAllowed, logsDenial { self.denials.record(self.client, api: self.api.name, operation, type, name) }
     return isAllowed
   }
@@ -40,6 +40,11 @@ final class RequestAccess: Sendable {
 
   func allowsSomeTopic(_ operation: AclOperation) -> Bool {
     self.authorizer.authorizeByResourceType(self.subject, operation, .topic, in: self.acls)
+  }
+
+  /// Whether the client may create, change or delete anything in the cluster's or a topic's metadata.
+  var hasAdminPermission: Bool {
+    [AclOperation.alter, .alterConfigs, .create, .delete].contains { self.allowsCluster($0, logsDenial: false) || self.allowsSomeTopic($0) }
   }
 
   /// Whether the operation is allowed on every possible topic, including deleted ones. Logs a denial.
@@ -71,7 +76,7 @@ final class RequestAccess: Sendable {
     self.authorizer.authorize(self.subject, operation, type, name, in: self.acls)
   }
 
-  /// ACLs compare bytes, but resources are looked up by `String`, for which three characters equal ASCII ones. Without a check of both
+  /// ACLs compare bytes, but topics are looked up by `String`, for which three characters equal ASCII ones. Without a check of both
   /// spellings, the Kelvin sign would evade a DENY on a name that contains `K`.
   private static func asciiAlias(of name: String) -> String? {
     if name.utf8.allSatisfy({ $0 < 0x80 }) { return nil }

@@ -1,3 +1,4 @@
+import AccessControl
 import Environment
 import Model
 import Wire
@@ -30,8 +31,8 @@ final class RequestRejector<Env: Environment>: Sendable {
       self.refuse(context, "the request lists \(items.count) \(things); the limit is \(Self.namesMax)")
       return false
     }
-    var names: Set<String> = []
-    items.removeAll { !names.insert(name($0)).inserted }
+    var names: Set<ExactName> = []
+    items.removeAll { !names.insert(ExactName(name($0))).inserted }
     return true
   }
 

@@ -48,8 +48,15 @@ final class Route<Env: Environment>: Sendable {
     self.controller = Self.decoding(controller, permission)
     self.broker = { apis, context, body, frame throws(WireError) in
       var reader = body
+      // The controller would deny a large request entry by entry, on the thread that also runs Raft and heartbeats.
+      let isLimited = context.access?.hasAdminPermission == false
+      if isLimited { reader.decodedByteCountMax = 1 << 20 }
       // Whatever makes no sense is this broker's to refuse.
-      let request = try Request(from: &reader, version: context.version)
+      let request: Request
+      do throws(WireError) { request = try Request(from: &reader, version: context.version) } catch {
+        guard isLimited, case .decodedTooLarge = error else { throw error }
+        return apis.common.rejector.refuse(context, "\(Request.apiKey.name): over 1 MiB decoded, from a user without admin permissions")
+      }
       if intercept?(apis, context, request) == true { return }
       apis.forwarding.forward(request, context, frame: frame, timeoutMs: timeoutMs?(request))
     }

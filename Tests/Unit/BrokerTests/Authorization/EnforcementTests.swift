@@ -19,13 +19,47 @@ import Wire
   @Test func aDenialNamesPrincipalAddressOperationAndResource() throws {
     let user = try self.world.user([], host: "192.0.2.7")
     for _ in 0..<130 { self.node.send(fetchRequest(self.topic, from: 0), version: 12, from: user) }
-    #expect(self.world.denials.count == DenialLog.eventsPerSecondMax)
+    #expect(self.world.denials.count == DenialLog.clientEventsMax)
     self.node.environment.advance(by: .seconds(1))
-    self.node.send(fetchRequest(self.topic, from: 0), version: 12, from: user)
     let expected = AccessDenial(
       principal: user.context.principal, host: "192.0.2.7", listener: "PLAINTEXT", api: "Fetch", operation: "READ", resourceType: "TOPIC",
-      resourceName: self.topic, suppressedCount: 30)
+      resourceName: self.topic, suppressedCount: 29)
     #expect(self.world.denials.last == expected)
+  }
+
+  @Test(arguments: [1, 6]) func noisyClientsDoNotHideTheDenialOfAnother(noisyCount: Int) throws {
+    let (noisy, quiet) = (try (0..<noisyCount).map { _ in try self.world.user([]) }, try self.world.user([]))
+    let flood = DeleteGroupsRequest(groupsNames: (0..<600).map { "group-\($0)" })
+    for round in 1...2 {
+      for user in noisy { self.node.send(flood, from: user) }
+      self.node.send(fetchRequest(self.topic, from: 0), version: 12, from: quiet)
+      self.node.environment.advance(by: .seconds(1))
+      let denials = self.world.denials
+      #expect(denials.filter { $0.principal == quiet.context.principal }.count == round)
+      #expect(denials.count <= round * (DenialLog.nodeEventsMax + noisyCount + 1))
+      let total: Int = denials.reduce(denials.count) { $0 + $1.suppressedCount }
+      #expect(total == round * (600 * noisyCount + 1))
+    }
+  }
+
+  @Test func aThrottledDeletionRevealsNoHiddenTopic() throws {
+    let user = try self.world.user([.topic(.create, "own")])
+    let quota = AlterClientQuotasRequest.EntryData(
+      entity: [.init(entityType: "user", entityName: nil)], ops: [.init(key: "controller_mutation_rate", value: 0.01)])
+    try #require(errorCodes(in: try self.node.ask(AlterClientQuotasRequest(entries: [quota]))).isEmpty)
+    let creation = CreateTopicsRequest(topics: [.init(name: "own", numPartitions: 2, replicationFactor: 1)])
+    try #require(try self.node.ask(creation, from: user).topics.map(\.errorCode) == [.none])
+    let deletion = DeleteTopicsRequest(topics: [.init(name: "guess", topicId: self.world.topicID)], timeoutMs: 1_000)
+    let results = try self.node.ask(deletion, from: user).responses
+    #expect(results.map(\.name) == ["guess"] && results.map(\.errorCode) == [.invalidRequest])
+  }
+
+  @Test func aLargeRequestIsForwardedOnlyForAnAdmin() throws {
+    let request = DeleteTopicsRequest(topicNames: (0..<40).map { String(repeating: "x", count: 30_000 + $0) }, timeoutMs: 1_000)
+    let consumer = try self.world.user([.topic(.read)])
+    self.node.send(request, version: 5, from: consumer)
+    #expect(consumer.sink.closeReason != nil && self.world.denials.isEmpty)
+    #expect(try self.world.errors(request, 5, from: self.world.user([.topic(.delete)])).count == 40)
   }
 
   @Test func theAllowedPartOfARequestIsServed() throws {

@@ -77,7 +77,7 @@ import Wire
       try config.set("super.users", superUsers)
       let authorization = NodeAuthorization(
         config: try BrokerConfig(BrokerConfigLayers(staticConfig: config)).security, nodePrincipals: [Principal(user: "n1")],
-        metadata: MetadataSubscription(events: EventList()) { $0() }, denials: DenialLog(events: EventList()) { .origin })
+        metadata: MetadataSubscription(events: EventList()) { $0() }, denials: DenialLog(events: EventList()) { _, _ in })
       var client = ClientContext(connectionID: 1, listener: "C", host: "::1", port: 1, role: .controller, principal: Principal(user: user))
       client.saslMechanism = mechanism
       return authorization.allowsMetadataReplication(client, api: .fetch)

@@ -13,9 +13,11 @@ final class ConnectionQuota: Sendable {
     var perListener: [String: Int] = [:]
   }
 
+  private struct TableSource { var read: @Sendable () -> QuotaTable = { QuotaTable() } }
+
   private let counts = Mutex(Counts())
   private let rates: Mutex<ConnectionRateLimiter> = Mutex(ConnectionRateLimiter())
-  private let table: Mutex<(@Sendable () -> QuotaTable)?> = Mutex(nil)
+  private let table: Mutex<TableSource> = Mutex(TableSource())
 
   /// Nil if the connection may stay (it must be released later), else why not. However many clients there are, controllers and brokers
   /// reach each other by the controllers' listeners (KIP-402).
@@ -54,12 +56,12 @@ final class ConnectionQuota: Sendable {
   }
 
   /// Sets the source of the cluster's `connection_creation_rate` quotas.
-  func follow(_ table: @escaping @Sendable () -> QuotaTable) { self.table.withLock { $0 = table } }
+  func follow(_ table: @escaping @Sendable () -> QuotaTable) { self.table.withLock { $0.read = table } }
 
   /// Applies the rate limits to an admitted connection.
   func throttle(_ address: String, listener: String, _ limits: ServerLimits, isClient: Bool, now: Instant) -> ConnectionRateLimiter.Verdict
   {
-    let table = self.table.withLock { $0 }?() ?? QuotaTable()
+    let table = self.table.withLock { $0 }.read()
     return self.rates.withLock {
       $0.admit(address: address, listener: listener, isClient: isClient, config: limits.connectionQuotas, table: table, now: now)
     }

@@ -93,8 +93,9 @@ public struct QuotaLedger: Sendable {
   private mutating func reserve(_ id: AccountID, now: Instant) -> Bool {
     if self.byteCount + id.byteCount > self.byteCountMax, now >= self.nextEviction {
       self.nextEviction = now + .seconds(1)
+      // Each bucket is judged alone, so any order gives the same result.
       self.accounts = self.mutant == .evictsDebtors ? [:] : self.accounts.filter { !$0.value.isFull(at: now) }
-      self.overflow = self.overflow.filter { !$0.value.isFull(at: now) }
+      self.overflow = self.overflow.filter { !$0.value.isFull(at: now) }  // In any order.
       self.byteCount = self.accounts.keys.reduce(0) { $0 + $1.byteCount }
     }
     if self.byteCount + id.byteCount > self.byteCountMax { return false }

@@ -26,7 +26,7 @@ public struct QuotaTable: Sendable, Hashable {
 
   public var isEmpty: Bool { self.quotas.isEmpty }
   /// The number of values, which is the number of records in a snapshot.
-  public var count: Int { self.quotas.values.reduce(0) { $0 + $1.count } }
+  public var count: Int { QuotaKey.allCases.reduce(0) { $0 + (self.quotas[$1]?.count ?? 0) } }
   public func contains(_ key: QuotaKey) -> Bool { self.quotas[key] != nil }
 
   /// Setting nil removes the quota. So does a value that is not a finite number above 0.

@@ -95,10 +95,3 @@ final class ClientQuotas: Sendable {
     return names.filter { TopicName.isInternal($0) || self.admit(partitionCount: count, to: quota, now: now) != nil }
   }
 }
-
-extension Broker {
-  /// The cluster's quotas, as this node knows them.
-  public var quotaTable: QuotaTable { self.shared.node.quotas.table }
-  /// The throttling of requests since this node started.
-  public var throttleTotals: [QuotaKey: ThrottleTotals] { self.shared.node.quotas.totals }
-}

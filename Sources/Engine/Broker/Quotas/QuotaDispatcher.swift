@@ -1,23 +1,22 @@
 import AccessControl
 import Base
 import Environment
-import NIOCore
 import Wire
 
-extension BrokerApis {
-  /// Dispatches a request and charges it to its client's quotas.
-  ///
+/// Runs a request on a broker listener and charges it to its client's quotas.
+enum QuotaDispatcher<Env: Environment> {
   /// The connection is muted before the handler runs: pipelined requests must not pass while the response waits for replication.
   /// The handler's time is known only afterwards, so it throttles the client's next request.
-  func dispatchWithQuotas(
-    _ route: Route<Env>, _ context: RequestContext<Env>, body: WireReader, frame: ByteBuffer, node: NodeContext<Env>
+  static func dispatch(
+    _ route: Route<Env>, _ context: RequestContext<Env>, body: WireReader, node: NodeContext<Env>,
+    handle: (RequestContext<Env>) throws(WireError) -> Void
   ) throws(WireError) {
     let (quotas, client) = (node.quotas, context.client)
     let usage = Self.usageKey(of: route.key).flatMap { quotas.resolve($0, client, clientID: context.clientID) }
     var time = quotas.resolve(.requestPercentage, client, clientID: context.clientID)
     if time != nil, route.key == .produce, Self.acks(body, version: context.version) == 0 { time = nil }
     if usage == nil && time == nil || context.isExemptFromQuotas(route.key, body: body, node: node) {
-      return try route.dispatch(to: self, context, body: body, frame: frame)
+      return try handle(context)
     }
 
     let began = node.environment.now()
@@ -38,7 +37,7 @@ extension BrokerApis {
         quotas.record((now - began) / .milliseconds(10), to: time, now: now)
       }
     }
-    try route.dispatch(to: self, charged, body: body, frame: frame)
+    try handle(charged)
   }
 
   private static func usageKey(of key: ApiKey) -> QuotaKey? {

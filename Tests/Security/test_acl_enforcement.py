@@ -188,14 +188,15 @@ def test_clients_read_no_credential_from_the_metadata_log_of_an_open_cluster(tmp
         assert b"later" in view and b"marker" not in view
 
 
-def test_other_users_cannot_open_the_metadata_directory(tmp_path):
-    with SecureCluster(tmp_path, protocol="PLAINTEXT", authorizer=False) as cluster:
+@pytest.mark.parametrize(("protocol", "mode"), [("SASL_PLAINTEXT", 0o770), ("PLAINTEXT", 0o775)])
+def test_only_a_secured_node_restricts_the_metadata_directory(tmp_path, protocol, mode):
+    with SecureCluster(tmp_path, protocol=protocol, authorizer=False) as cluster:
         directory = cluster.nodes[1].data / "__cluster_metadata-0"
-        assert directory.stat().st_mode & 0o7 == 0
+        assert directory.stat().st_mode & 0o7 == 0 or protocol == "PLAINTEXT"
         assert cluster.nodes[1].stop() == 0
         directory.chmod(0o775)
         cluster.start(1)
-        assert directory.stat().st_mode & 0o777 == 0o770
+        assert directory.stat().st_mode & 0o777 == mode
 
 
 def test_a_broker_repairs_records_without_read(three):

@@ -84,8 +84,10 @@ public final class Broker<Env: Environment>: RequestHandler {
       for served in directories.all { served.store.unlock() }
       throw .controller(error)
     }
-    do throws(DiskError) { try environment.disk.removeAccessForOthers(directory.directory(of: RaftDriver<Env>.topicPartition)) } catch {
-      events.record(.configWarning("other users of this machine may be able to read credentials in the metadata log: \(error)"))
+    if config.security.isEnabled || !config.security.initialUsers.isEmpty {
+      do throws(DiskError) { try environment.disk.removeAccessForOthers(directory.directory(of: RaftDriver<Env>.topicPartition)) } catch {
+        events.record(.configWarning("other users of this machine may be able to read credentials in the metadata log: \(error)"))
+      }
     }
     let incarnationID = KafkaUUID.random(using: &generator)
     if cluster.isBroker { controller.accompany(config.nodeID, incarnationID) }

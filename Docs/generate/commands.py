@@ -31,11 +31,16 @@ class Command:
     discussion: list[Block]
     arguments: list[Argument]
     subcommands: list["Command"]
+    # The same for every command that connects, so the pages list them once.
+    security_options: list[Argument]
 
     def descendants(self) -> Iterator["Command"]:
         for command in self.subcommands:
             yield command
             yield from command.descendants()
+
+    def all_security_options(self) -> list[Argument]:
+        return list(dict.fromkeys(option for command in self.descendants() for option in command.security_options))
 
 
 def parse(dump: dict[str, Any], parent: str = "") -> Command:
@@ -46,13 +51,15 @@ def parse(dump: dict[str, Any], parent: str = "") -> Command:
     discussion = list(blocks(dump.get("discussion", "")))
     if default := dump.get("defaultSubcommand"):
         discussion.append(Block(f"The default subcommand is `{default}`.", is_literal=False))
+    security = [each for each in arguments if each.get("sectionTitle") == "Security"]
     return Command(
         name=name,
         abstract=dump.get("abstract", ""),
         usage=usage(name, arguments) + (" <subcommand>" if children else ""),
         discussion=discussion,
-        arguments=[Argument(label(each), description(each)) for each in arguments],
+        arguments=[Argument(label(each), description(each)) for each in arguments if each not in security],
         subcommands=[parse(each, name) for each in children],
+        security_options=[Argument(label(each), description(each)) for each in security],
     )
 
 

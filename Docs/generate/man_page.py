@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator
 
-from commands import COMMON_OPTIONS, Command
+from commands import COMMON_OPTIONS, Argument, Command
 
 # roff interprets these characters or replaces them with typographic ones, which a shell would not accept.
 ESCAPES = str.maketrans({"\\": r"\e", "-": r"\-", "'": r"\(aq", '"': r"\(dq", "~": r"\(ti", "^": r"\(ha"})
@@ -18,7 +18,13 @@ def escape(text: str) -> str:
 def details(command: Command) -> Iterator[str]:
     for block in command.discussion:
         yield from [".IP", ".nf", escape(block.text), ".fi"] if block.is_literal else [".PP", escape(block.text)]
-    for argument in command.arguments:
+    yield from argument_list(command.arguments)
+    if command.security_options:
+        yield from [".PP", "Also accepts the SECURITY OPTIONS."]
+
+
+def argument_list(arguments: list[Argument]) -> Iterator[str]:
+    for argument in arguments:
         yield from [".TP", escape(f"`{argument.label}`"), escape(argument.description)]
 
 
@@ -29,4 +35,5 @@ def render(root: Command) -> str:
     lines += [".SH DESCRIPTION", escape(COMMON_OPTIONS), *details(root), ".SH COMMANDS"]
     for command in root.descendants():
         lines += [f'.SS "{escape(command.name)}"', escape(command.abstract), ".PP", escape(f"`{command.usage}`"), *details(command)]
+    lines += ['.SH "SECURITY OPTIONS"', *argument_list(root.all_security_options())]
     return "".join(f"{line}\n" for line in lines if line)

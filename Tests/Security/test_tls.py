@@ -151,6 +151,20 @@ def test_client_certificates_are_verified(node, other, name, tmp_path):
     assert not request(port, signed_by_leaf)
 
 
+@pytest.mark.parametrize("is_self_signed", [True, False])
+def test_a_trusted_peer_cannot_issue_certificates(other, tmp_path, is_self_signed):
+    peer = Authority(tmp_path / "peer", "peer")
+    own = (peer if is_self_signed else other).issue("own", "CN=peer", key=peer.key)
+    trust = tmp_path / "trust.crt"
+    trust.write_text(own.certificate.read_text() + ("" if is_self_signed else other.certificate.read_text()))
+    [port] = free_ports(1)
+    settings = {"listeners": f"SSL://127.0.0.1:{port}"} | {f"ssl.{key}": value for key, value in truststore(trust, "").items()}
+    with Apus(tmp_path / "data", settings, listen=None):
+        assert request(port, own)
+        assert not request(port, peer.issue("admin"))
+        assert not request(port)
+
+
 def test_a_requested_certificate_is_optional_but_verified(node, other):
     assert request(node.ports["requested"]) and request(node.ports["requested"], RSA)
     assert not request(node.ports["requested"], other.issue("stranger"))

@@ -11,6 +11,7 @@ struct CertificateInfo: Sendable {
   /// Unix seconds.
   let notBefore: Int64
   let notAfter: Int64
+  /// Whether it may issue certificates. Version 1 has no basic constraints, so as in Java a self-issued one counts.
   private(set) var isCA: Bool = false
   /// The DNS alternative names or, without any, the common name.
   private var hostNames: [String] = []
@@ -19,11 +20,13 @@ struct CertificateInfo: Sendable {
   static var now: Int64 { Int64(Date().timeIntervalSince1970) }
 
   init(der: [UInt8]) throws {
-    let fields = Array(try BER.parse(der).at(0).children.drop { $0.tag == 0xA0 })
+    let body = try BER.parse(der).at(0).children
+    let fields = Array(body.drop { $0.tag == 0xA0 })
     guard fields.count >= 6 else { throw TLSError.malformed }
     self.der = der
     (self.issuer, self.subject) = try (RFC2253.text(of: fields[2]), RFC2253.text(of: fields[4]))
     (self.notBefore, self.notAfter) = try (Self.time(fields[3].at(0)), Self.time(fields[3].at(1)))
+    self.isCA = body[0].tag != 0xA0 && self.isSelfIssued
     for field in try fields.first(where: { $0.tag == 0xA3 })?.at(0).children ?? [] {
       let value = field.children.last?.bytes ?? []
       switch try? field.at(0).oid() {

@@ -13,7 +13,7 @@ struct PinningVerifier: Sendable {
 
   init(_ anchors: [CertificateInfo]) {
     self.pinned = anchors
-    self.authorities = CertificateStore(anchors.filter { $0.isCA || $0.isSelfIssued }.compactMap { try? Certificate(derEncoded: $0.der) })
+    self.authorities = CertificateStore(anchors.filter { $0.isCA }.compactMap { try? Certificate(derEncoded: $0.der) })
   }
 
   func callback(for role: TLSContext.Role) -> NIOSSLCustomVerificationCallback {

@@ -1,6 +1,6 @@
 import NIOSSL
 
-/// The certificates of a truststore. As in Java, each one is an anchor: a root, an intermediate CA or a peer's own certificate.
+/// The certificates of a truststore. A root or intermediate CA vouches for what it issued, any other certificate only for itself.
 struct TrustAnchors: Sendable {
   let certificates: [CertificateInfo]
   let roots: [NIOSSLCertificate]
@@ -19,8 +19,12 @@ struct TrustAnchors: Sendable {
     if unexpired.isEmpty, let problem = first.validityProblem() { throw problem }
     // BoringSSL ends a chain at an intermediate CA only if it carries OpenSSL's trust attributes, here for servers and clients.
     let attributes = try derElement(0x30, derElement(0x30, derOID("1.3.6.1.5.5.7.3.1"), derOID("1.3.6.1.5.5.7.3.2")))
-    self.roots = try unexpired.flatMap { try NIOSSLCertificate.fromPEMBytes(PEM.encode("TRUSTED CERTIFICATE", $0.der + attributes)) }
-    let needsPinning = unexpired.contains { pinned in !pinned.isCA && !unexpired.contains { $0.subject == pinned.issuer } }
+    // BoringSSL lets any anchor issue certificates, so a peer's own certificate must not be one: its owner could become any user.
+    let authorities = unexpired.filter { $0.isCA }
+    self.roots = try authorities.flatMap { try NIOSSLCertificate.fromPEMBytes(PEM.encode("TRUSTED CERTIFICATE", $0.der + attributes)) }
+    let needsPinning = unexpired.contains { pinned in
+      !pinned.isCA && (pinned.isSelfIssued || !authorities.contains { $0.subject == pinned.issuer })
+    }
     self.pinning = needsPinning ? PinningVerifier(unexpired) : nil
   }
 

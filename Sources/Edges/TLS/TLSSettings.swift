@@ -38,7 +38,7 @@ public struct TLSSettings: Sendable, Hashable {
     self.truststore = caFile.map { .file($0) }
     self.certificateChain = certificateFile.map { .file($0) }
     self.keystore = keyFile.map { .file($0) }
-    self.keyPassword = keyPassword
+    (self.keystorePassword, self.keyPassword) = (keyPassword, keyPassword)
   }
 
   /// Reads Kafka's and librdkafka's keys. `lookup` returns nil for a key that is not set.

@@ -30,6 +30,33 @@ import Testing
     #expect(try Identity.load(settings, StoreContents(settings))?.chain.map { $0.subject } == ["CN=ec", "CN=issuer", "CN=root"])
   }
 
+  @Test(arguments: ["keytool.p12", "keytool.jks"]) func theKeyPasswordAlsoOpensAKeystore(file: String) throws {
+    let settings = TLSSettings(keyFile: StoreFixtures.path(file), keyPassword: Secret("changeit"))
+    #expect(try TLSContext(settings, role: .client).principal == Principal(user: "CN=ec"))
+  }
+
+  @Test(arguments: ["ec.key", "ec-sec1.key", "ec-aes.key", "ec-3des.key", "rsa.key", "rsa-pkcs1.key"])
+  func keysAndCertificatesMayBeDER(key: String) throws {
+    func der(_ file: String) throws -> TLSSettings.Source {
+      let lines = try StoreFixtures.text(file).split(separator: "\n").dropFirst().prefix { !$0.hasPrefix("-") }
+      return .inline(Secret(bytes: Array(try #require(Data(base64Encoded: lines.joined())))))
+    }
+    let name = key.prefix { $0.isLetter }
+    var settings = TLSSettings(keyPassword: Secret("changeit"))
+    (settings.keystore, settings.certificateChain, settings.truststore) = try (der(key), der("\(name).crt"), der("root.crt"))
+    let stores = try LoadedStores(settings, role: .server, contents: StoreContents(settings))
+    #expect(stores.identity?.chain.map { $0.subject } == ["CN=\(name)"])
+    #expect(stores.trust?.certificates.map { $0.subject } == ["CN=root"])
+  }
+
+  @Test(arguments: [
+    ("rsa.key ec.key ec.crt rsa.crt", "CN=rsa"), ("rsa.key ec.key ec.crt", "CN=ec"), ("ec-aes.key rsa.key ec.crt rsa.crt", "CN=rsa"),
+  ])
+  func theFirstUsableKeyIsPresented(files: String, subject: String) throws {
+    let text = try files.split(separator: " ").map { try StoreFixtures.text(String($0)) }.joined()
+    #expect(try StoreFixtures.context(["keystore.key": text]).principal == Principal(user: subject))
+  }
+
   private static let badInputs: [([String: String], String)] = [
     (["keystore.location": "keytool.p12"], "a password is required: set ssl.keystore.password"),
     (["keystore.location": "key-password.jks", "keystore.password": "changeit"], "wrong password for the private key"),

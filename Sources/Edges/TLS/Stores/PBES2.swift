@@ -1,6 +1,7 @@
 import AccessControl
 import Crypto
 import CryptoExtras
+import FoundationEssentials
 import SwiftASN1
 
 /// Password-based encryption with PBKDF2 and AES-CBC (RFC 8018), the default of current keytool and openssl. For local files only.
@@ -44,14 +45,7 @@ struct PBES2 {
   /// Nil if the password is wrong.
   func decrypt(_ encrypted: [UInt8]) throws -> ASN1Node? {
     guard encrypted.count % 16 == 0 else { throw TLSError.malformed }
-    let previous = self.iv + encrypted
-    var plain: [UInt8] = []
-    for start in stride(from: 0, to: encrypted.count, by: 16) {
-      var block = Array(encrypted[start..<start + 16])
-      try AES.inversePermute(&block, key: self.key)
-      plain += zip(block, previous[start...]).map { $0 ^ $1 }
-    }
-    guard let padding = plain.last, (1...16).contains(padding), plain.suffix(Int(padding)).allSatisfy({ $0 == padding }) else { return nil }
-    return try? BER.parse(plain.dropLast(Int(padding)) as ArraySlice)
+    guard let plain = try? AES._CBC.decrypt(encrypted, using: self.key, iv: .init(ivBytes: self.iv)) else { return nil }
+    return try? BER.parse(Array(plain))
   }
 }

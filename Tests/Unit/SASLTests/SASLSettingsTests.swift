@@ -61,6 +61,16 @@ struct SASLSettingsTests {
     #expect(throws: SASLError.self) { try serverSettings(file: file) }
   }
 
+  @Test func misplacedPlainUsersAreAnError() throws {
+    let line = "\(plainModule) required user_a=b;"
+    for text in ["", "KafkaSever { \(line) };"] {
+      let error = try #require(throws: SASLError.self) { try serverSettings(file: JAASFile(parsing: text)) }
+      #expect(error.description.contains("no KafkaServer section"))
+    }
+    let error = try #require(throws: SASLError.self) { try serverSettings(["sasl.enabled.mechanisms": "PLAIN", "sasl.jaas.config": line]) }
+    #expect(error.description.contains("no mechanism prefix"))
+  }
+
   @Test func findsTheFileInJavaOptions() {
     #expect(JAASFile.path(inJavaOptions: "-Xmx1g -Djava.security.auth.login.config=\"/a b/c\"\n-Dx=y") == "/a b/c")
     #expect(JAASFile.path(inJavaOptions: "-Djava.security.auth.login.config=/a -Djava.security.auth.login.config==/b") == "/b")

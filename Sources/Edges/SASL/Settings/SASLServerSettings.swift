@@ -51,8 +51,13 @@ public struct SASLServerSettings: Sendable, Hashable {
       if property == nil, common["sasl.jaas.config"] != nil {
         self.warnings.append("sasl.jaas.config is ignored without a mechanism prefix; set \(mechanism.jaasKey(listener: listener))")
       }
-      let modules = try mechanism.serverModules(listener: listener, property: property, file: jaasFile)
-        .filter { $0.mechanisms.contains(mechanism) }
+      let found = try mechanism.serverModules(listener: listener, property: property, file: jaasFile)
+      // Without its list of users, the listener would admit every SCRAM user instead.
+      if mechanism == .plain, found.isEmpty, jaasFile != nil || common["sasl.jaas.config"] != nil {
+        let cause = jaasFile == nil ? "sasl.jaas.config has no mechanism prefix" : "the JAAS file has no KafkaServer section"
+        throw SASLError("PLAIN has no login module, because \(cause); set \(mechanism.jaasKey(listener: listener))")
+      }
+      let modules = found.filter { $0.mechanisms.contains(mechanism) }
       if mechanism == .oauthBearer { self.oauth = try OAuthSettings(values, module: modules.first) }
       for module in modules.reversed() where mechanism == .plain {
         for (option, password) in module.options {

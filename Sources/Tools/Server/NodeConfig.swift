@@ -35,7 +35,7 @@ struct NodeConfig {
     do throws(StaticConfigError) {
       settings = try StaticConfig(
         file: file.map { (name: $0, text: text ?? "") }, environment: environment, otherVariables: Self.otherVariables,
-        arguments: arguments, files: Files(disk: disk))
+        arguments: arguments, files: Files())
       if let data { try settings.set("log.dirs", data) }
       if let listen { try settings.listen(on: listen) }
     } catch {
@@ -59,10 +59,8 @@ struct NodeConfig {
   }
 
   private struct Files: ConfigFiles {
-    let disk: PosixDisk
-
     func text(at path: String) throws(ConfigError) -> String {
-      do { return try NodeConfig.read(path, self.disk) } catch { throw ConfigError(path, error.message) }
+      do { return try SecretInput.text(ofFile: path) } catch { throw ConfigError(path, "\(error)") }
     }
   }
 

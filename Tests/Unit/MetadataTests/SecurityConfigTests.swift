@@ -8,7 +8,7 @@ import Testing
     func text(at path: String) throws(ConfigError) -> String {
       let files: [String: String] = [
         "/s/p": "\u{FEFF}secret=MARKER\r\n\r\nlist=PLAIN,MARKER2\r\nhours=77\r\nempty=\r\n", "/s/one": "MARKER\n",
-        "/s/users": "\u{FEFF}# first\r\n\r\nscram-sha-256=[name=c, password=x]\r\n",
+        "/s/users": "\u{FEFF}# first\r\n\r\nscram-sha-256=[name=c, password=x]\r\n", "/s/empty": "",
       ]
       guard let text = files[path] else { throw ConfigError(path, "no such file") }
       return text
@@ -103,7 +103,12 @@ import Testing
     ("super.users=User:a", "not enforced"), ("principal.builder.class=com.X", "cannot load"),
     ("\(sasl)listener.name.typo.ssl.client.auth=required", "no listener TYPO"), ("\(sasl)ssl.client.auth=required", "ignored on SASL_SSL"),
     ("\(sasl)sasl.jaas.config=x", "<mechanism>"),
-    ("listeners=SSL://h:1,PLAINTEXT://h:2\nssl.client.auth=required\ncontroller.listener.names=PLAINTEXT", "read SCRAM credentials"),
+    (
+      "listeners=SSL://h:1,PLAINTEXT://h:2\nssl.client.auth=required\nssl.ca.location=x\ncontroller.listener.names=PLAINTEXT",
+      "read SCRAM credentials"
+    ),
+    ("listeners=SSL://h:1\nssl.client.auth=required", "system's CAs"), ("\(sasl)ssl.key.password=\u{FFFD}", "not UTF-8"),
+    ("\(sasl)sasl.scram.initial.users.file=/s/empty", "no entries"),
   ]
 
   @Test(arguments: warnings) func noKeyIsIgnoredSilently(text: String, warning: String) throws {

@@ -11,6 +11,7 @@ struct SecurityWarnings {
       guard let setting = self.settings.settings[name], let reason = self.reasonForNoEffect(name, setting.value) else { continue }
       warnings.append("\(name) (\(setting.origin)) has no effect: \(reason)")
     }
+    warnings += self.credentialWarnings()
     let authorizer = self.security.authorizer
     if authorizer?.superUsers.contains(where: { $0.name.contains(",User:") || $0.name.contains(", User:") }) == true {
       warnings.append("super.users has a comma before \"User:\" and is read as one principal; separate principals with semicolons")
@@ -23,6 +24,22 @@ struct SecurityWarnings {
     for listener in self.security.listeners where !listener.authenticatesClients {
       let risk = controllerNames.contains(listener.name) ? "read SCRAM credentials and change the cluster" : "use the cluster"
       warnings.append("listener \(listener.name) requires no authentication: anyone who can reach it can \(risk)")
+    }
+    return warnings
+  }
+
+  private func credentialWarnings() -> [String] {
+    var warnings: [String] = []
+    let trustKeys = ["ssl.truststore.location", "ssl.truststore.certificates", "ssl.ca.location"]
+    for listener in self.security.listeners + (self.security.http.map { [$0] } ?? []) where listener.clientAuth != "none" {
+      guard trustKeys.allSatisfy({ listener.value($0) == nil }) else { continue }
+      warnings.append("listener \(listener.name) accepts client certificates from all of the system's CAs: set ssl.truststore.location")
+    }
+    for name in self.settings.settings.keys.sorted() where self.settings[name]?.unicodeScalars.contains("\u{FFFD}") == true {
+      warnings.append("\(name) has bytes that are not UTF-8, which changes its value: save the configuration as UTF-8")
+    }
+    if self.settings.initialUsersFile != nil, self.security.initialUsers.isEmpty {
+      warnings.append("\(InitialScramUser.fileKey) has no entries, so no user is created")
     }
     return warnings
   }

@@ -65,13 +65,16 @@ public final class NIOLink: NetworkLink, ChannelInboundHandler, @unchecked Senda
   func connect(to address: NodeAddress, timeout: Duration, largeReads: Bool, names: NameCache) {
     let query = names.ask(for: address.host, port: Int(address.port), on: self.eventLoop)
     query.answer.futureResult.whenSuccess { self.isAddressCurrent = $0.isCurrent }
+    // Decryption is faster while its buffers fit into the CPU cache.
+    let largeReadMax = self.security?.tls == nil ? 1 << 20 : 128 << 10
     let bootstrap = ClientBootstrap(group: self.eventLoop)
       .resolver(query)
       .connectTimeout(.nanoseconds(timeout.wholeNanoseconds))
       .channelOption(.tcpOption(.tcp_nodelay), value: 1)
       .channelOption(
         .recvAllocator,
-        value: AdaptiveRecvByteBufferAllocator(minimum: 1024, initial: largeReads ? 65_536 : 2048, maximum: largeReads ? 1 << 20 : 65_536))
+        value: AdaptiveRecvByteBufferAllocator(
+          minimum: 1024, initial: largeReads ? 65_536 : 2048, maximum: largeReads ? largeReadMax : 65_536))
       .channelInitializer { channel in
         channel.eventLoop.makeCompletedFuture {
           // Enough for several attempts where packets get lost.
@@ -132,7 +135,9 @@ public final class NIOLink: NetworkLink, ChannelInboundHandler, @unchecked Senda
     while !self.isEnded {
       switch self.frames.next() {
       case .frame(let frame): if self.authenticator?.consume(frame) != true { self.handler(.received(frame)) }
-      case .incomplete: return
+      case .incomplete:
+        if self.security?.tls != nil { self.frames.releaseReceivedBuffer() }
+        return
       case .broken(let error):
         if !self.isOpen, let authenticator = self.authenticator { return authenticator.fail("SASL login failed: received \(error)") }
         return self.end(.malformed(reason: "\(error)"))

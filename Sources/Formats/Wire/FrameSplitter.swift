@@ -158,6 +158,17 @@ public struct FrameSplitter {
     }
   }
 
+  /// Copies an incomplete frame out of the received buffer. A TLS handler reuses that buffer, and copies all of it if it is still shared.
+  public mutating func releaseReceivedBuffer() {
+    guard self.holding == .shared else { return }
+    let rest = self.input
+    self.input = ByteBuffer()
+    guard rest.readableBytes > 0 else { return }
+    self.input.reserveCapacity(min(rest.frameByteCount ?? 0, max(4 * rest.readableBytes, Self.largeBufferByteCountMin)))
+    self.input.writeImmutableBuffer(rest)
+    self.holding = .growing
+  }
+
   private mutating func keep(_ have: Int, _ pool: ReceiveBuffers) {
     let left = self.input
     let total = left.frameByteCount ?? have

@@ -312,7 +312,9 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
     self.frames.receive(self.unwrapInboundIn(data))
     while self.failure == nil {
       switch self.frames.next() {
-      case .incomplete: return
+      case .incomplete:
+        if self.configuration.tls != nil { self.frames.releaseReceivedBuffer() }
+        return
       case .broken(let error): self.close(self.failure(of: error))
       case .frame(let body):
         do throws(KafkaError) { try self.receive(body) } catch { self.close(error) }

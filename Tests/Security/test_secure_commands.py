@@ -7,9 +7,11 @@ import pty
 import subprocess
 import tarfile
 import termios
+import threading
 import time
 import urllib.request
 from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
@@ -130,6 +132,30 @@ def test_debug_bundle_over_https_hides_users_and_secrets(node, tmp_path):
         text = "".join(archive.extractfile(member).read().decode() for member in archive if member.isfile())
     assert "access denied" in text and "authentication failed" in text and "apus_authorization_denials_total" in text
     assert [word for word in ("-secret", "payroll", "User:bob", "User:admin", "mallory") if word in text] == []
+
+
+@pytest.mark.serial
+def test_debug_bundle_sends_no_password_to_the_default_port(node, tmp_path):
+    logins = []
+
+    class AsksForLogin(BaseHTTPRequestHandler):
+        def do_GET(self):
+            logins.append(self.headers["Authorization"])
+            self.send_error(401)
+
+    try:
+        server = HTTPServer(("127.0.0.1", 9644), AsksForLogin)
+    except OSError:
+        pytest.skip("port 9644 is in use")
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    with server:
+        try:
+            assert "pass --http 127.0.0.1:9644" in node.run("debug bundle --output first.tgz", cwd=tmp_path).stderr
+            assert set(logins) == {None}
+            node.run("debug bundle --http 127.0.0.1:9644 --output second.tgz", cwd=tmp_path)
+            assert logins[-1].startswith("Basic ")
+        finally:
+            server.shutdown()
 
 
 def test_flags_variables_and_librdkafka_file(node, tmp_path):

@@ -27,9 +27,9 @@ package enum HTTPQuestion {
 
   /// The response's body, unless access is denied. Uses HTTPS if the node does not serve plain HTTP.
   ///
-  /// `authorization` is sent only if the node asks for it, and only over HTTPS or to this machine.
+  /// `authorization` is sent only if the node asks for it, and only over HTTPS or to a loopback address that the user named.
   package static func get(
-    _ path: String, from address: BrokerAddress, tls: ClientTLS? = nil, authorization: Secret? = nil
+    _ path: String, from address: BrokerAddress, isDefault: Bool, tls: ClientTLS? = nil, authorization: Secret? = nil
   ) async throws -> [UInt8] {
     var transport: ClientTLS?
     var response: Response
@@ -43,6 +43,9 @@ package enum HTTPQuestion {
     if response.status == 401, let authorization {
       guard transport != nil || ["127.0.0.1", "::1", "localhost"].contains(address.host) else {
         throw CommandFailure("\(address) requires a login, but does not use HTTPS; run the command on the node")
+      }
+      guard transport != nil || !isDefault else {
+        throw CommandFailure("\(address) requires a login, but does not use HTTPS; if it is your node, pass --http \(address)")
       }
       response = try await Self.request(path, address, transport, authorization)
     }

@@ -35,8 +35,8 @@ struct DebugBundle: AsyncParsableCommand {
 
   @Option(name: .long, help: ArgumentHelp("The file to write. Default: apus-debug-<time>.tar.gz.", valueName: "file")) var output: String?
   @Option(name: .long, help: ArgumentHelp("The data directory of the node on this machine.", valueName: "dir")) var data = "./apus-data"
-  @Option(name: .long, help: ArgumentHelp("The HTTP address of the local node (http.listener).", valueName: "host:port"))
-  var http = ListenArgument(host: "127.0.0.1", port: 9644)
+  @Option(name: .long, help: ArgumentHelp("The local node's http.listener. Default: 127.0.0.1:9644.", valueName: "host:port"))
+  var http: ListenArgument?
   @Option(name: .long, help: ArgumentHelp("The CAs to trust for HTTPS. Default: those for the brokers.", valueName: "file"))
   var httpCa: String?
   @Option(name: .long, help: ArgumentHelp("The node's http.metrics.token.", valueName: "file")) var metricsTokenFile: String?
@@ -144,10 +144,11 @@ struct DebugBundle: AsyncParsableCommand {
     let tls = try self.httpCa.map { try ClientTLS(trustFile: $0) } ?? configuration.tls
     let login = try HTTPQuestion.authorization(configuration.sasl)
     let token = try self.metricsTokenFile.map { Secret("Bearer " + (try SecretInput.read(file: $0)).revealedText) }
-    let address = BrokerAddress(host: self.http.host, port: self.http.port)
+    let address = BrokerAddress(host: self.http?.host ?? "127.0.0.1", port: self.http?.port ?? 9644)
     for (name, path) in [("metrics.txt", "/metrics?by=topic"), ("readyz.json", "/readyz"), ("flight-now.log", "/flight")] {
       await gathering.add("node/\(name)") {
-        let body = try await HTTPQuestion.get(path, from: address, tls: tls, authorization: name == "metrics.txt" ? token : login)
+        let body = try await HTTPQuestion.get(
+          path, from: address, isDefault: self.http == nil, tls: tls, authorization: name == "metrics.txt" ? token : login)
         return .text(String(decoding: body, as: UTF8.self))
       }
     }

@@ -5,7 +5,8 @@ import sys
 from pathlib import Path
 
 sys.path.extend(
-    str(Path(__file__).resolve().parents[2] / name) for name in ("Benchmarks", "Benchmarks/matrix", "Tests/Clients", "Tests/Cluster")
+    str(Path(__file__).resolve().parents[2] / name)
+    for name in ("Benchmarks", "Benchmarks/matrix", "Tests/Clients", "Tests/Cluster", "Tests/Security")
 )
 
 import conditions

@@ -18,9 +18,12 @@ class LoadClient:
     # Holds the brokers' data.
     directory: Path
     combines_partitions: bool
+    # Added to every command.
+    arguments: tuple[str, ...] = ()
 
     def run(self, *command: object, seconds: float = 0) -> dict[str, Any]:
-        result: dict[str, Any] = processes.run([*command, "--bootstrap", self.bootstrap], seconds + 2 * processes.PATIENCE)
+        whole = [*command, *self.arguments, "--bootstrap", self.bootstrap]
+        result: dict[str, Any] = processes.run(whole, seconds + 2 * processes.PATIENCE)
         return result
 
     def create_topic(self, workload: Workload, settings: Iterable[str] = ()) -> str:

@@ -223,11 +223,11 @@ class Probe:
                 raise AssertionError(f"{left} records were neither acknowledged nor refused")
 
 
-def read_all(bootstrap, topic, partition, timeout=60):
+def read_all(bootstrap, topic, partition, timeout=60, security=None):
     """The records of a partition, committed ones, as (offset, number)."""
     consumer = Consumer({
         "bootstrap.servers": bootstrap, "group.id": "none", "enable.auto.commit": False, "enable.partition.eof": True,
-        "auto.offset.reset": "error", "log_level": 0,
+        "auto.offset.reset": "error", "log_level": 0, **(security or {}),
     })
     consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING)])
     records, deadline = [], time.monotonic() + timeout
@@ -247,7 +247,7 @@ def read_all(bootstrap, topic, partition, timeout=60):
         consumer.close()
 
 
-def check(probe, bootstrap, topic, once):
+def check(probe, bootstrap, topic, once, security=None):
     """Holds what the cluster has against what it acknowledged. Returns counts; raises with all violations if there is one.
 
     once: the clients were idempotent, so that every record is there once and in the order in which it was sent.
@@ -255,7 +255,7 @@ def check(probe, bootstrap, topic, once):
     totals = {"sent": 0, "acknowledged": 0, "stored": 0, "duplicates": 0, "failed": 0, "reordered": 0}
     violations = []
     for each in probe.partitions.values():
-        records = read_all(bootstrap, topic, each.number)
+        records = read_all(bootstrap, topic, each.number, security=security)
         violations += [f"partition {each.number}: {violation}" for violation in violations_of(each, records, once)]
         numbers = [number for _, number in records]
         first_seen = list(dict.fromkeys(numbers))

@@ -3,13 +3,15 @@ SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 .PHONY: help build build-apus demo test test-long lint docs sim sweep mutants elections run cluster cluster-down failover bench \
-  bench-replicated bench-reference micro image up down tidy fuzz clean test-swift test-compute build-tests
+  bench-replicated bench-security bench-reference micro image up down tidy fuzz clean test-swift test-compute build-tests
 
 # Docs/internals/build.md explains these flags. DEBUG_INFO=dwarf adds line numbers to backtraces and profiles.
 DEBUG_INFO ?= none
 SWIFT_FLAGS := -debug-info-format $(DEBUG_INFO) --disable-index-store
 SWIFT_BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=67108864 swift build $(SWIFT_FLAGS)
-RELEASE := $(SWIFT_BUILD) -c release --static-swift-stdlib -Xswiftc -cross-module-optimization
+SMALL_BINARY := -Xswiftc -Xfrontend -Xswiftc -function-sections -Xswiftc -Xfrontend -Xswiftc -internalize-at-link \
+  -Xcc -ffunction-sections -Xcc -fdata-sections -Xlinker --no-export-dynamic
+RELEASE := $(SWIFT_BUILD) -c release --static-swift-stdlib -Xswiftc -cross-module-optimization $(if $(filter Linux,$(shell uname)),$(SMALL_BINARY))
 SWIFT_TEST := swift test $(SWIFT_FLAGS) --scratch-path .build/tests --skip-build --disable-xctest --enable-swift-testing
 # `swift test` also succeeds when it runs nothing.
 REQUIRE_TESTS := 2>&1 | awk '{ print; fflush() } /Test run with [1-9]/ { ran = 1 } END { if (!ran) { print "no Swift test ran"; exit 1 } }'
@@ -113,6 +115,10 @@ bench: build-apus ## the workload matrix, then bench-replicated; BENCH=--quick f
 bench-replicated: build-apus ## three replicas with and without fsync, against the targets; BENCH=--quick or --help; KAFKA_HOME adds Kafka
 	@.ci/setup test
 	.build/venv/bin/python Benchmarks/replicated/bench.py $(BENCH)
+
+bench-security: build-apus ## the cost of TLS, SASL and ACLs, and the accuracy of quotas; BENCH=--help
+	@.ci/setup test
+	.build/venv/bin/python Benchmarks/replicated/security_bench.py $(BENCH)
 
 bench-reference: build-apus ## compare the broker's CPU time with a plain C server's
 	Benchmarks/standard.sh

@@ -25,7 +25,7 @@ from secure_cluster import SecureCluster, password_of
 
 SCRAM = "SCRAM-SHA-256"
 QUOTA_BYTES = 2_000_000
-# A quota allows a burst until its 11 windows have filled.
+# Leaves out the burst that an idle client is allowed.
 QUOTA_WARM_UP_SECONDS = 12
 
 
@@ -104,7 +104,7 @@ def measure_quota_rates(root: Path, seconds: float) -> dict[str, float]:
         backlog = int(3 * QUOTA_BYTES * (seconds + QUOTA_WARM_UP_SECONDS) / len(value))
         cluster.apus("bench", "produce", "--topic", "quota", "--record-size", len(value), "--records", backlog)
         cluster.apus("quota", "set", "--user", "alice", f"producer_byte_rate={QUOTA_BYTES}", f"consumer_byte_rate={QUOTA_BYTES}")
-        login = cluster.librdkafka("alice", SCRAM)
+        login = cluster.librdkafka("alice", SCRAM) | {"log_level": 0}
         producer, consumer = Producer(login), Consumer(login | {"group.id": "quota", "enable.auto.commit": False})
         consumer.assign([TopicPartition("quota", 0, OFFSET_BEGINNING)])
         start = time.monotonic() + QUOTA_WARM_UP_SECONDS

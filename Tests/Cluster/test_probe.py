@@ -45,13 +45,13 @@ def test_recovery_is_of_records_that_were_sent_afterwards():
     ([(0, 0), (1, 1), (2, 2), (2, 2)], "offsets twice or out of order"),
 ])
 def test_violations_are_found(stored, words, monkeypatch):
-    monkeypatch.setattr(probe, "read_all", lambda *_: stored)
+    monkeypatch.setattr(probe, "read_all", lambda *_, **__: stored)
     with pytest.raises(AssertionError, match=words):
         probe.check(SimpleNamespace(partitions={0: partition([1, 1, 1])}), "", "", once=True)
 
 
 def test_records_out_of_order_are_found(monkeypatch):
-    monkeypatch.setattr(probe, "read_all", lambda *_: [(0, 1), (1, 0), (2, 2)])
+    monkeypatch.setattr(probe, "read_all", lambda *_, **__: [(0, 1), (1, 0), (2, 2)])
     client = partition([1, 1, 1], offsets=[1, 0, 2])
     with pytest.raises(AssertionError, match="out of order"):
         probe.check(SimpleNamespace(partitions={0: client}), "", "", once=True)
@@ -62,7 +62,7 @@ def test_records_out_of_order_are_found(monkeypatch):
 
 def test_a_whole_log_passes(monkeypatch):
     # Offset 1 is a control record's; record 2 was refused, and is there all the same, which is allowed.
-    monkeypatch.setattr(probe, "read_all", lambda *_: [(0, 0), (2, 1), (3, 2), (4, 3)])
+    monkeypatch.setattr(probe, "read_all", lambda *_, **__: [(0, 0), (2, 1), (3, 2), (4, 3)])
     client = partition([1, 1, 0, 1], offsets=[0, 2, -1, -1])
     totals = probe.check(SimpleNamespace(partitions={0: client}), "", "", once=True)
     assert totals == {"sent": 4, "acknowledged": 3, "stored": 4, "duplicates": 0, "failed": 0, "reordered": 0}

@@ -1,0 +1,20 @@
+"""The security benchmark runs and reports every figure. Its values are not checked."""
+
+import re
+import subprocess
+import sys
+
+import pytest
+
+from apus_process import ROOT
+
+
+@pytest.mark.long
+@pytest.mark.serial
+def test_the_report_has_every_ratio(tmp_path):
+    script = ROOT / "Benchmarks/replicated/security_bench.py"
+    command = [sys.executable, script, "--rounds=1", "--seconds=0.3", "--quota-seconds=2", "--directory", tmp_path]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    rows = re.findall(r"^\| ([\w-]+) \|.* \d+\.\d\d \|$", done.stdout, re.MULTILINE)
+    assert rows == ["bulk"] * 3 + ["small"] * 3 + ["kill-leader", "kill-leader-and-controller", "producer", "consumer"]

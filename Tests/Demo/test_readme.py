@@ -15,6 +15,8 @@ from raw import Connection, api_versions
 
 GENERATED = {"Docs/cli.md", "Docs/configuration.md"}
 WORD_LIMITS = {"README.md": 900, "CHANGELOG.md": 800}
+# The broker for these pages has the page's first `properties` block, with these changes.
+CONFIGURED = {"Docs/security/acls.md": {"super.users": "User:ANONYMOUS"}, "Docs/security/sasl.md": {}}
 
 
 def test_demo():
@@ -31,7 +33,10 @@ def test_demo():
 @pytest.mark.parametrize("document", [page for page in PAGES if blocks(page, "sh")])
 def test_commands_of(document, start, tmp_path):
     """Runs a page's `sh` blocks in order, in one shell, against one broker; every command must succeed."""
-    running = start(settings={"offsets.topic.replication.factor": "1", "http.listener": ""})
+    settings = {"offsets.topic.replication.factor": "1", "http.listener": ""}
+    if document in CONFIGURED:
+        settings |= dict(line.split("=", 1) for line in blocks(document, "properties")[0].splitlines()) | CONFIGURED[document]
+    running = start(settings=settings)
     environment = {
         **os.environ,
         "APUS_BOOTSTRAP": running.address,

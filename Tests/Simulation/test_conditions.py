@@ -42,6 +42,8 @@ REGRESSIONS = [
     # A disk error interrupted retention, and the broker did not report its new log start offset.
     (9296633, "--seconds 75 --load mixed --faults all --conditions retention"),
     (9430226, RETENTION),
+    # A replaced controller woke from a pause and reported that a new credential did not exist.
+    (9300744, "--seconds 75 --load mixed --nodes 5 --faults all --conditions security"),
 ]
 
 

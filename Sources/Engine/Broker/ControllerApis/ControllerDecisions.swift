@@ -33,6 +33,23 @@ final class ControllerDecisions<Env: Environment>: Sendable {
     self.decide(Deduplicated(request, id: context.requestID), for: context, timeoutMs: timeoutMs, answer: answer)
   }
 
+  /// Like `decideOnce`, but first confirms with the quorum that this node is still the active controller.
+  ///
+  /// A decision without records needs no commit. A replaced controller could otherwise report that there is nothing to revoke.
+  func decideOnCurrentState<Request: RetriableRequest>(
+    _ request: Request, for context: RequestContext<Env>, answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
+  ) {
+    let call = self.operation(for: context, timeoutMs: self.controlTimeoutMs, answer)
+    let once = Deduplicated(request, id: context.requestID)
+    self.controller.read { _ in
+    } completion: { confirmed in
+      switch confirmed {
+      case .success: self.controller.submit(once) { call.complete($0) }
+      case .failure(let error): call.complete(.failure(error))
+      }
+    }
+  }
+
   /// An operation for the controller to complete. It fails with REQUEST_TIMED_OUT after `timeoutMs`.
   func operation<Value: Sendable>(
     for context: RequestContext<Env>, timeoutMs: Int32, _ completion: @escaping @Sendable (Result<Value, ApiError>) -> Void

@@ -79,7 +79,7 @@ final class SecurityAlterApis<Env: Environment>: Sendable {
     _ change: Change, _ context: RequestContext<Env>, _ request: Request,
     response: @escaping @Sendable (Change.Response) -> Request.Response
   ) {
-    self.decisions.decideOnce(change, for: context, timeoutMs: self.decisions.controlTimeoutMs) { result in
+    self.decisions.decideOnCurrentState(change, for: context) { result in
       switch result {
       case .success(let value): context.respond(response(value))
       case .failure(let error): context.respond(request.refusal(error.code, message: error.message, version: context.version))

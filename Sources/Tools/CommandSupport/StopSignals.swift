@@ -51,6 +51,11 @@ package struct StopSignals {
     return StopSignals(readEnd: ends[0])
   }
 
+  /// Treats SIGHUP, which a lost terminal sends, as SIGTERM. Under `nohup` it stays ignored.
+  package static func includeHangup() {
+    if let previous = signal(SIGHUP, { _ in raise(SIGTERM) }) { signal(SIGHUP, previous) }
+  }
+
   /// Waits for the first signal and returns its name, or for `wake` and returns nil. Blocks.
   package func wait() -> String? {
     var byte: UInt8 = 0

@@ -27,6 +27,7 @@ extension MetadataChange {
     case .producerIDs(let broker, let epoch, let next):
       .producerIds(ProducerIdsRecord(brokerId: broker.rawValue, brokerEpoch: epoch.rawValue, nextProducerId: next.rawValue))
     case .clearEligibleLeaderReplicas(let name): .clearElr(ClearElrRecord(topicName: name ?? ""))
+    case .leaderRestriction(let restriction): .noOp(NoOpRecord(restriction))
     case .receipt(let receipt):
       .noOp(
         NoOpRecord(
@@ -71,6 +72,8 @@ extension MetadataChange {
       self = .producerIDs(
         broker: NodeID(record.brokerId), epoch: BrokerEpoch(record.brokerEpoch), next: ProducerID(record.nextProducerId))
     case .clearElr(let record): self = .clearEligibleLeaderReplicas(topicName: record.topicName.isEmpty ? nil : record.topicName)
+    case .noOp(let record) where !record.leaderRestrictions.isEmpty:
+      self = .leaderRestriction(LeaderRestriction(record.leaderRestrictions[0]))
     case .noOp(let record) where record.requestId != .zero:
       let items = record.appliedItems.map { RequestReceipt.Item(name: $0.name, number: $0.number, topicID: $0.topicId) }
       self = .receipt(RequestReceipt(requestID: record.requestId, items: items))

@@ -63,6 +63,11 @@ extension PartitionChangeRecord {
       eligibleLeaderReplicas: change.eligibleLeaderReplicas.map(numbers), lastKnownElr: change.lastKnownEligibleLeaderReplicas.map(numbers),
       reason: change.reason.rawValue, unconfirmedReplicas: change.unconfirmedReplicas.map(numbers),
       targetReplicationFactor: change.targetReplicationFactor ?? sameTarget)
+    if let cause = change.cause {
+      self.causes = [
+        .init(brokerId: cause.nodeID.rawValue, signal: cause.signal.rawValue, measured: cause.measured, reference: cause.reference)
+      ]
+    }
   }
 }
 
@@ -82,6 +87,9 @@ extension PartitionChange {
     self.lastKnownEligibleLeaderReplicas = record.lastKnownElr.map(nodes)
     self.unconfirmedReplicas = record.unconfirmedReplicas.map(nodes)
     self.targetReplicationFactor = record.targetReplicationFactor == sameTarget ? nil : record.targetReplicationFactor
+    self.cause = record.causes.first.flatMap {
+      MoveCause(broker: $0.brokerId, signal: $0.signal, measured: $0.measured, reference: $0.reference)
+    }
     self.reason = changeReason(record.reason)
   }
 }

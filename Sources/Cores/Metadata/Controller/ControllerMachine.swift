@@ -19,6 +19,8 @@ public struct ControllerMachine: Sendable {
   private var catchUpOffsets: [NodeID: Offset] = [:]
   /// Of the last record by which a broker in controlled shutdown lost a partition.
   private var shutdownOffsets: [NodeID: Offset] = [:]
+  /// The partitions whose current leader was chosen by load. `BalanceLeaders` leaves them alone in that mode.
+  private(set) var placedByLoad: Set<TopicIDPartition> = []
   public var mutant: ControllerMutant? {
     didSet { self.sessions.mutant = self.mutant }
   }
@@ -30,6 +32,7 @@ public struct ControllerMachine: Sendable {
     self.settings = settings
     self.index = ReplicaIndex(image)
     self.seed = seed
+    self.placedByLoad = self.index.imbalanced.filter { image.partition($0)?.reason == .loadBalance }
     // The records behind the image are not known one by one; they all are at or before its offset.
     for broker in image.brokers {
       self.catchUpOffsets[broker.nodeID] = image.offset
@@ -45,11 +48,17 @@ public struct ControllerMachine: Sendable {
     if let removed {
       for (number, partition) in removed.partitions.enumerated() {
         self.index.replace(partition, by: nil, TopicIDPartition(removed.id, PartitionID(Int32(number))))
+        self.placedByLoad.remove(TopicIDPartition(removed.id, PartitionID(Int32(number))))
       }
       return
     }
     for transition in delta.transitions[transitionCount...] {
       self.index.replace(transition.before, by: transition.after, transition.partition)
+      if transition.reason == .loadBalance {
+        self.placedByLoad.insert(transition.partition)
+      } else if !self.placedByLoad.isEmpty, transition.leaderChanged {
+        self.placedByLoad.remove(transition.partition)
+      }
       guard let loser = transition.before?.leader, loser != transition.after.leader else { continue }
       if self.catchUpOffsets[loser] != nil { self.catchUpOffsets[loser] = offset }
       if self.shutdownOffsets[loser] != nil { self.shutdownOffsets[loser] = offset }
@@ -69,7 +78,7 @@ public struct ControllerMachine: Sendable {
     case .fenceBroker(let id, let epoch): self.noteFencing(id, epoch, true, offset)
     case .unfenceBroker(let id, let epoch): self.noteFencing(id, epoch, false, offset)
     case .topic, .partition, .partitionChange, .removeTopic, .config, .featureLevel, .producerIDs, .clearEligibleLeaderReplicas,
-      .registerController, .receipt, .security, .noOp:
+      .registerController, .receipt, .leaderRestriction, .security, .noOp:
       break
     }
   }

@@ -22,6 +22,8 @@ public enum MetadataChange: Sendable, Hashable {
   case clearEligibleLeaderReplicas(topicName: String?)
   /// Stored in tagged fields of a NoOpRecord, which older nodes and Kafka skip.
   case receipt(RequestReceipt)
+  /// Also stored in a NoOpRecord.
+  case leaderRestriction(LeaderRestriction)
   indirect case security(SecurityChange)
   case noOp
 }
@@ -42,12 +44,14 @@ public struct PartitionChange: Sendable, Hashable {
   public var targetReplicationFactor: Int16?
   /// Says nothing about the partition itself: it goes along with the change.
   public var reason: PartitionChangeReason = .unspecified
+  /// The measurement behind `slowBroker` and `loadBalance`.
+  public var cause: MoveCause?
   public init() {}
 
   /// Whether nothing of the partition would be changed but its epoch.
   public var isEmpty: Bool {
     var same = PartitionChange()
-    same.reason = self.reason
+    (same.reason, same.cause) = (self.reason, self.cause)
     return self == same
   }
 }

@@ -24,6 +24,7 @@ public struct MetadataImage: Sendable, Hashable {
   /// The first producer id not given out yet.
   public private(set) var nextProducerID = ProducerID(0)
   public private(set) var receipts = RequestReceipts()
+  public private(set) var restrictions: LeaderRestrictions = LeaderRestrictions()
   private(set) var security: BoxedSecurityImage = BoxedSecurityImage()
 
   public struct FeatureLevel: Sendable, Hashable {
@@ -89,7 +90,13 @@ public struct MetadataImage: Sendable, Hashable {
       let place = self.controllers.firstIndex { $0.nodeID > registration.nodeID } ?? self.controllers.endIndex
       self.controllers.insert(registration, at: place)
       delta.changedControllers.insert(registration.nodeID)
-    case .unregisterBroker(let id, let epoch): self.brokers.remove(at: try self.place(of: id, epoch, &delta))
+    case .unregisterBroker(let id, let epoch):
+      self.brokers.remove(at: try self.place(of: id, epoch, &delta))
+      self.restrictions.set(LeaderRestriction(nodeID: id))
+    case .leaderRestriction(let restriction):
+      guard self.place(of: restriction.nodeID) != nil else { throw .unknownBroker(restriction.nodeID, .unknown) }
+      self.restrictions.set(restriction)
+      delta.changedBrokers.insert(restriction.nodeID)
     case .brokerRegistrationChange(let change):
       let place = try self.place(of: change.nodeID, change.epoch, &delta)
       if let isFenced = change.isFenced { self.brokers[place].isFenced = isFenced }
@@ -118,7 +125,8 @@ public struct MetadataImage: Sendable, Hashable {
     after.apply(change)
     self.topics[partition.topicID]!.partitions[index] = after
     delta.changedPartitions.insert(partition)
-    delta.transitions.append(PartitionTransition(partition: partition, reason: change.reason, before: before, after: after))
+    delta.transitions.append(
+      PartitionTransition(partition: partition, reason: change.reason, before: before, after: after, cause: change.cause))
   }
 
   private mutating func clearEligibleLeaderReplicas(_ name: String?, _ delta: inout MetadataDelta) throws(ReplayError) {

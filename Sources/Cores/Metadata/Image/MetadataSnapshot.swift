@@ -53,6 +53,9 @@ public struct MetadataSnapshot: Sequence, IteratorProtocol, Sendable {
     case .brokers:
       if place == self.image.brokers.count { return self.advance(to: .controllers) }
       self.pending = [.registerBroker(self.image.brokers[place])]
+      for restriction in self.image.restrictions.all where restriction.nodeID == self.image.brokers[place].nodeID {
+        self.pending.append(.leaderRestriction(restriction))
+      }
     case .controllers:
       if place == self.image.controllers.count { return self.advance(to: .topics) }
       self.pending = [.registerController(self.image.controllers[place])]
@@ -136,7 +139,8 @@ extension MetadataDelta {
       let isReplaced = removed.contains(resource) && !new.configs(of: resource).isEmpty
       if !isGone && (isReplaced || old.configs(of: resource) != new.configs(of: resource)) { self.changedConfigs.insert(resource) }
     }
-    for id in Set(old.brokers.map(\.nodeID)).union(new.brokers.map(\.nodeID)).sorted() where old.broker(id) != new.broker(id) {
+    for id in Set(old.brokers.map(\.nodeID)).union(new.brokers.map(\.nodeID)).sorted()
+    where old.broker(id) != new.broker(id) || old.restrictions[id] != new.restrictions[id] {
       self.changedBrokers.insert(id)
     }
     for id in Set(old.controllers.map(\.nodeID)).union(new.controllers.map(\.nodeID)).sorted()

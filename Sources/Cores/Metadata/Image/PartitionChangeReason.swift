@@ -50,6 +50,12 @@ public enum PartitionChangeReason: Int8, Sendable, Hashable, CaseIterable {
   case reassignmentReplanned = 24
   /// The controller is growing an internal topic to its default replication factor.
   case internalTopicGrowth = 25
+  /// A replica's broker or log directory was demoted for being much slower than its peers.
+  case slowBroker = 26
+  /// The leader's broker is in maintenance.
+  case maintenance = 27
+  /// Leadership moved to a broker with less load (`leader.balance.mode=load`).
+  case loadBalance = 28
 }
 
 /// A change of one partition as it was replayed: what an operator is told when asking why a leader or an ISR is what it is.
@@ -59,8 +65,12 @@ public struct PartitionTransition: Sendable, Hashable {
   /// Nil: the partition is new.
   public var before: PartitionImage?
   public var after: PartitionImage
+  public var cause: MoveCause?
 
-  public init(partition: TopicIDPartition, reason: PartitionChangeReason, before: PartitionImage?, after: PartitionImage) {
+  public init(
+    partition: TopicIDPartition, reason: PartitionChangeReason, before: PartitionImage?, after: PartitionImage, cause: MoveCause? = nil
+  ) {
+    self.cause = cause
     (self.partition, self.reason, self.before, self.after) = (partition, reason, before, after)
   }
 

@@ -6,7 +6,8 @@ enum PartitionLogText {
   static func message(_ change: PartitionTransition) -> String {
     let state = change.after
     let leader = state.hasLeader ? "leader \(state.leader)" : "no leader"
-    return "\(leader) in epoch \(state.leaderEpoch), ISR \(state.inSyncReplicas) (\(Self.describe(change.reason)))"
+    let cause = change.cause.map { ": \($0)" } ?? ""
+    return "\(leader) in epoch \(state.leaderEpoch), ISR \(state.inSyncReplicas) (\(Self.describe(change.reason))\(cause))"
   }
 
   private static func describe(_ reason: PartitionChangeReason) -> String {
@@ -33,6 +34,9 @@ enum PartitionLogText {
     case .minInSyncReplicasChanged: "min.insync.replicas changed"
     case .eligibleLeaderReplicasDisabled: "eligible leader replicas disabled"
     case .directoryAssigned: "log directory assigned"
+    case .slowBroker: "slow broker"
+    case .maintenance: "broker in maintenance"
+    case .loadBalance: "load balancing"
     case .diskFull: "disk full"
     case .logsCompared: "leader elected by comparing replica logs"
     case .internalTopicGrowth: "internal topic grows to its default replication factor"

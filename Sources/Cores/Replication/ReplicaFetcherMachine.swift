@@ -18,6 +18,8 @@ public struct FetchPlan<Key: Hashable & Sendable>: Sendable {
   public var positions: [Item]
   /// Partitions that leave the session.
   public var forgotten: [Key]
+  /// Lowers the time that the leader may delay the request.
+  public var waitMax: Duration?
 }
 
 /// Fetches many partitions from one broker with one request at a time.
@@ -98,6 +100,9 @@ public struct ReplicaFetcherMachine<Key: Hashable & Sendable>: Sendable {
     var isNoted = false
     var delay: TimerWheel<Int>.Handle?
   }
+
+  /// Kafka reads a connection's next request only after its response, so a request cannot overtake a delayed one.
+  public var leaderIsKafka: Bool = false
 
   private let settings: Settings
   private var slots: [Slot?] = []
@@ -338,7 +343,9 @@ public struct ReplicaFetcherMachine<Key: Hashable & Sendable>: Sendable {
     self.backoffEnd = nil
     if self.inFlight == nil, self.busyCount > 0, let patienceEnd, now < patienceEnd { return }
     let plan = self.sessionEpoch == 0 ? self.fullPlan() : self.incrementalPlan(now)
-    guard let plan else { return }
+    guard var plan else { return }
+    // The report of a flush would otherwise wait behind this request, and so would `acks=all`.
+    if self.leaderIsKafka, self.busyCount > 0 { plan.waitMax = self.settings.patience }
     self.overtaken = self.inFlight
     self.inFlight = plan.number
     // Epochs run from 1 to the largest, and start over at 1. A full request's answer says whether there is a session at all.
@@ -348,7 +355,7 @@ public struct ReplicaFetcherMachine<Key: Hashable & Sendable>: Sendable {
 
   /// Only for a partition that could bring records: whoever leaves the session can do so later.
   private var mayOvertake: Bool {
-    guard self.settings.overtakes, self.overtaken == nil, self.sessionEpoch > 0 else { return false }
+    guard self.settings.overtakes, !self.leaderIsKafka, self.overtaken == nil, self.sessionEpoch > 0 else { return false }
     return self.changed.contains { place in self.slots[place].map { self.isActive($0) && self.differs($0) } ?? false }
   }
 

@@ -59,9 +59,11 @@ extension ControllerDriver {
       self.step { state, aftermath in
         guard self.isReady(&state, &aftermath, completion) else { return }
         var effects: [BrokerSessions.Effect] = []
+        let hasKafkaVoters: Bool = state.image.hasKafkaController(among: self.quorum.voterIDs)
+        state.active?.machine.sessions.hasKafkaVoters = hasKafkaVoters
         state.active?.machine.heard(request, now: self.environment.now(), into: &effects)
         self.carryOut(effects, &state, &aftermath)
-        let session = self.setup.session
+        let session = state.active?.machine.sessions.timeout(of: request.nodeID) ?? self.setup.session
         let answer = ConfirmedAnswer<BrokerHeartbeat.Answer> { result in
           completion(result.map { HeartbeatOutcome(answer: $0, session: session) })
         }
@@ -139,6 +141,8 @@ extension ControllerDriver {
     state.leading = nil
     let now = self.environment.now()
     machine.sessions.rule = self.setup.lease
+    machine.sessions.kafkaSession = self.setup.kafkaSession
+    machine.sessions.hasKafkaVoters = machine.image.hasKafkaController(among: self.quorum.voterIDs)
     machine.sessions.own = state.ownBroker?.incarnationID
     var effects: [BrokerSessions.Effect] = []
     // A broker that is registered by this very process has come through what there was to wait for. Before that, also other controllers

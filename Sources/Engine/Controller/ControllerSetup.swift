@@ -15,6 +15,8 @@ public struct ControllerSetup: Sendable {
   public var broker: BrokerConfig
   /// `broker.session.timeout.ms`
   public var session: Duration = .seconds(9)
+  /// See `BrokerSessions.kafkaSession`.
+  public var kafkaSession: Duration = .seconds(9)
   public var upkeep = ControllerUpkeep.Settings()
   public var snapshots = SnapshotPolicy()
   public var history = MetadataHistory()

@@ -40,6 +40,7 @@ public final class Peer<Env: Environment>: Sendable {
     var timerDeadline = Instant.distantFuture
     var isClosed = false
     var usesFallback = false
+    var isKafka: Bool = false
   }
   private typealias Completion = @Sendable (Result<ByteBuffer, PeerError>) -> Void
   /// What is to run once the lock is released.
@@ -71,6 +72,9 @@ public final class Peer<Env: Environment>: Sendable {
 
   /// Whether a connection stands and the other node's versions are known.
   public var isConnected: Bool { self.state.withLock { $0.versions != nil } }
+
+  /// Whether Apache Kafka responded on the latest connection.
+  public var isKafka: Bool { self.state.withLock { $0.isKafka } }
 
   /// The address of the open connection, or of the next attempt.
   public var currentAddress: NodeAddress { self.state.withLock { self.target($0) } }
@@ -225,6 +229,8 @@ public final class Peer<Env: Environment>: Sendable {
         guard response.errorCode == .none else { return self.drop(&state, .refusedVersions(response.errorCode), &effects) }
         let versions = VersionTable(response)
         state.versions = versions
+        // Every KRaft node lists this feature, and only Apus adds its incarnation ID.
+        state.isKafka = response.brokerIncarnationId == .zero && response.supportedFeatures.contains { $0.name == "metadata.version" }
         let drafts = state.drafts
         state.drafts = []
         for draft in drafts { self.send(draft, versions, &state, &effects) }

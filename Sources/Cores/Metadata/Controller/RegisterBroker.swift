@@ -123,7 +123,9 @@ public struct RegisterBroker: ControllerRequest {
     if isClean, !state.keepsEligible { others.removeAll { state.image.partition($0)?.hasLeader == false } }
     if isClean { return records + planner.remove(self.nodeID, from: others, .brokerRestarted) }
     others += state.index.eligible(self.nodeID)
-    let isSynced = self.syncedEpoch == existing.epoch && state.keepsEligible
+    // Kafka brokers cannot take part in a log comparison, and a Kafka controller would elect the replica without one.
+    let isMixed: Bool = state.image.hasKafkaBrokers || state.sessions.hasKafkaVoters
+    let isSynced = self.syncedEpoch == existing.epoch && state.keepsEligible && !isMixed
     var (whole, torn): ([TopicIDPartition], [TopicIDPartition]) = ([], [])
     for id in others {
       // One that waits for a comparison has not been in sync since it vouched last. It may have died before it could note its new epoch.

@@ -27,7 +27,10 @@ extension RaftMachine {
     let (left, leading, term, download) = (self.role, self.leading, self.term, self.following.download)
     self.calls.removeAll(keepingCapacity: true)
     self.campaign = Campaign()
+    // An isolated Kafka voter names its last leader forever, so each search starts at another voter.
+    let nextVoter: Int = self.kafkaContact == nil ? 0 : self.search.next + (role == .unattached ? 1 : 0)
     self.search = LeaderSearch(askAt: self.now)
+    self.search.next = nextVoter
     self.following = Following()
     self.leading = Leading()
     self.resigning = Resigning()
@@ -76,9 +79,7 @@ extension RaftMachine {
     self.isWantedAsVoter = false
     self.following.leader = leader
     self.following.address = address
-    // Followers that lose their leader at one moment would stand at one moment, and split the votes.
-    let patience = self.config.fetchTimeout + .drawn(below: self.config.electionTimeout / 2, using: &self.generator)
-    self.following.silence = SilenceDetector(timeout: patience, heard: self.now)
+    self.following.silence = SilenceDetector(timeout: self.drawLeaderTimeout(), heard: self.now)
     self.following.askAt = self.now
     self.following.keepAliveAt = self.now + self.keepAliveInterval
     self.following.joinAt = self.now + self.config.fetchTimeout

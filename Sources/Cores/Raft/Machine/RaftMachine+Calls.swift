@@ -34,6 +34,7 @@ extension RaftMachine {
   }
 
   mutating func receive(_ answer: IncomingAnswer, to id: CallID) {
+    self.chooseTimeouts(afterResponseFromKafka: answer.isFromKafka)
     self.measureRoundTrip(id, answer)
     guard let call = self.endCall(id) else { return }
     switch call.purpose {
@@ -43,7 +44,10 @@ extension RaftMachine {
     case .join: return self.handleJoin(answer, call)
     case .vote, .announce, .confirm, .resign, .search, .fetch, .keepAlive, .fetchSnapshot: break
     }
-    guard self.observe(answer.status, call) else { return }
+    var status: QuorumStatus = answer.status
+    // Kafka names the leader it has lost even when it grants a pre-vote. Following that leader again would discard the vote.
+    if answer.isFromKafka, status.term == self.term, case .vote(isGranted: true) = answer.body { status.leader = nil }
+    guard self.observe(status, call) else { return }
     switch call.purpose {
     case .vote(let voter): self.handleVoteAnswer(answer, voter, call)
     case .announce(let voter): self.handleAnnounced(answer, voter, call)

@@ -39,6 +39,11 @@ extension RaftMachine {
     self.now + self.config.electionTimeout.spread(using: &self.generator) + self.networkAllowance
   }
 
+  /// Randomized, or followers that lose their leader at the same moment would split the vote.
+  mutating func drawLeaderTimeout() -> Duration {
+    self.config.fetchTimeout + .drawn(below: self.config.electionTimeout / 2, using: &self.generator)
+  }
+
   /// Extra time for an election after one that timed out. A voter responds to nothing while it writes its vote, so the pre-vote that
   /// followed has measured that write.
   var slowVoterAllowance: Duration {

@@ -14,7 +14,7 @@ import Model
 /// - a leader commits by counting only up to an entry of its own term, and never moves the high watermark back;
 /// - a term is led once: a replica that starts again neither stands nor leads in a term it knew.
 public struct RaftMachine: Sendable, Equatable {
-  public let config: RaftConfig
+  public internal(set) var config: RaftConfig
   public internal(set) var hardState: HardState
   public internal(set) var role: RaftRole = .unattached
   public internal(set) var log: LogSummary
@@ -54,6 +54,7 @@ public struct RaftMachine: Sendable, Equatable {
   var stateIsDirty = false
   var termOrVoteIsDirty = false
   var latency = ObservedLatency()
+  var kafkaContact: KafkaContact?
   var lastToken = PersistToken.none
   var lastCall = CallID(0)
 

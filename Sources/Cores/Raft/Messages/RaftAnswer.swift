@@ -24,6 +24,8 @@ public struct RaftAnswer<Entries: Hashable & Sendable, Chunk: Hashable & Sendabl
   }
   public var status: QuorumStatus
   public var body: Body
+  /// The responding replica runs Apache Kafka.
+  public var isFromKafka: Bool = false
   public init(_ status: QuorumStatus, _ body: Body = .status) { (self.status, self.body) = (status, body) }
 }
 

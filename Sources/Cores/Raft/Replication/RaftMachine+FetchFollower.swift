@@ -104,6 +104,11 @@ extension RaftMachine {
     case .refused:
       if self.following.leaderIsGone || self.following.leaderResigned { return }
       self.following.leaderIsGone = true
+      if self.kafkaContact != nil {
+        // Kafka voters name a dead leader until their fetch timeout. Without a pause this replica would spin between them and it.
+        self.following.standAt = self.now + (self.config.electionTimeout / 4).spread(using: &self.generator)
+        return
+      }
       let backoff = self.config.retryBackoff
       // An observer does not stand: it looks for the next leader.
       self.following.standAt = self.mayStand ? self.now + backoff / 4 + .drawn(below: backoff, using: &self.generator) : self.now

@@ -110,6 +110,9 @@ extension RaftMachine {
     return self.log.validate(fetch.position)
   }
 
+  /// Zero stands for unknown. A new leader's high watermark can be below a follower's, and Kafka exits if it receives a lower one.
+  private var reportedHighWatermark: LogIndex { self.termIsEstablished ? self.highWatermark : .zero }
+
   /// Answers if there is something to tell, or else lets the fetch wait.
   private mutating func answerFetch(_ fetch: FetchRequest, _ request: RequestID, mayWait: Bool) {
     let content: FetchAnswer<EntryRange>.Content
@@ -119,14 +122,14 @@ extension RaftMachine {
     case .valid where fetch.position.index < self.log.endIndex:
       content = .entries(EntryRange(start: fetch.position.index, end: self.log.endIndex, bytesMax: fetch.bytesMax))
     case .valid:
-      let isNews = fetch.highWatermark.map { $0 < self.highWatermark } ?? false
+      let isNews = fetch.highWatermark.map { $0 < self.reportedHighWatermark } ?? false
       if mayWait, !isNews, fetch.waitMax > .zero, self.leading.waitingFetches.count < self.config.waitingFetchesMax {
         let deadline = self.now + min(fetch.waitMax, self.config.fetchWaitMax)
         return self.leading.waitingFetches.append(WaitingFetch(request: request, fetch: fetch, deadline: deadline))
       }
       content = .nothing
     }
-    let answer = FetchAnswer(highWatermark: self.highWatermark, logStart: self.log.startIndex, content: content)
+    let answer = FetchAnswer(highWatermark: self.reportedHighWatermark, logStart: self.log.startIndex, content: content)
     self.answer(request, .fetch(answer))
   }
 
@@ -145,7 +148,7 @@ extension RaftMachine {
 
   /// Answers all for which there is something by now.
   mutating func wakeFetches() {
-    let (end, highWatermark) = (self.log.endIndex, self.highWatermark)
+    let (end, highWatermark) = (self.log.endIndex, self.reportedHighWatermark)
     self.answerWaitingFetches { fetch in
       fetch.position.index < end || fetch.highWatermark.map { $0 < highWatermark } ?? false
     }

@@ -43,6 +43,8 @@ public struct RaftConfig: Hashable, Sendable {
   public var fetchTimeout: Duration = .milliseconds(2000)
   /// `controller.quorum.request.timeout.ms`
   public var requestTimeout: Duration = .milliseconds(2000)
+  /// Replace the four timeouts above while Kafka replicas respond to this one.
+  public var kafkaTimeouts: QuorumTimeouts?
   /// `controller.quorum.retry.backoff.ms`
   public var retryBackoff: Duration = .milliseconds(20)
   /// How long a leader may let a fetch wait for something to tell.

@@ -22,6 +22,10 @@ public struct BrokerLifecycleMachine: Sendable {
   /// By the last answer. A broker is registered fenced.
   public private(set) var isFenced = true
   public private(set) var lease = BrokerLease.none
+  /// Whether the last heartbeat response came from Apus.
+  public private(set) var hasApusController: Bool = false
+  /// The session timeout of the controller that sent it; zero before the first.
+  private var controllerSession: Duration = .zero
   #if APUS_MUTANTS
     public var mutant: Mutant? {
       get { self.lease.mutant }
@@ -132,6 +136,14 @@ public struct BrokerLifecycleMachine: Sendable {
     consider(self.leaving?.silenceEnd)
     consider(self.failureNoticeEnd)
     return next
+  }
+
+  /// A later response is of no use, and its connection may be dead.
+  public var heartbeatTimeout: Duration { max(self.settings.session, self.controllerSession / 2) }
+
+  /// A quorum with a longer session than this node's, such as Kafka's, also takes longer to elect a leader.
+  private var leavingSilenceMax: Duration {
+    max(self.settings.leavingSilenceMax, self.controllerSession > self.settings.session ? self.controllerSession : .zero)
   }
 
   private var isOver: Bool { self.phase == .left || self.phase == .failed }
@@ -272,7 +284,8 @@ public struct BrokerLifecycleMachine: Sendable {
     case .refused(let error): effects.append(.event(.heartbeatRefused(error)))
     case .answered(let answer):
       self.beatFailures = 0
-      self.leaving?.silenceEnd = now + self.settings.leavingSilenceMax
+      let silenceEnd: Instant = now + self.leavingSilenceMax
+      self.leaving?.silenceEnd = silenceEnd
       guard beat.number > self.answeredNumber else { return }
       self.answeredNumber = beat.number
       if beat.toldOfFailure, self.leaving == nil { return self.fail(.directoriesFailed, into: &effects) }
@@ -287,6 +300,11 @@ public struct BrokerLifecycleMachine: Sendable {
   private mutating func note(
     _ answer: HeartbeatAnswer, of beat: Beat, _ now: Instant, into effects: inout [BrokerLifecycleEffect]
   ) {
+    (self.hasApusController, self.controllerSession) = (answer.session != nil, answer.session ?? self.settings.kafkaSession)
+    // Only a routine heartbeat is postponed, never one that is due early because it has something to report.
+    if answer.session == nil, self.leaving == nil, self.beatAt == beat.sentAt + self.settings.heartbeatInterval {
+      self.beatAt = beat.sentAt + self.settings.kafkaHeartbeatInterval
+    }
     // The interval was held against this node's own session only. With a shorter one it would be fenced after each heartbeat.
     if let session = answer.session, self.settings.heartbeatInterval * 2 >= session, let due = self.beatAt {
       self.beatAt = min(due, max(now, beat.sentAt + session / 4))
@@ -306,7 +324,7 @@ public struct BrokerLifecycleMachine: Sendable {
     if self.phase == .fenced { self.phase = .unfenced }
     // Before the partitions follow the metadata there is nothing to serve, whatever the controller says.
     guard self.phase == .unfenced || self.phase == .leaving, !self.hasNothingLeft, !self.isStuck else { return }
-    let rule = LeaseRule(session: answer.session ?? self.settings.session, driftMaxPerMille: self.settings.driftMaxPerMille)
+    let rule = LeaseRule(session: self.controllerSession, driftMaxPerMille: self.settings.driftMaxPerMille)
     let grant = WithheldLeases.Grant(sentAt: beat.sentAt, rule: rule, offset: answer.catchUpOffset)
     // With a longer lease it would go on leading what it has lost. A shorter one counts at once.
     if grant.offset > self.metadataOffset, grant.expiry > self.lease.expiry { return self.withheld.add(grant, now: now) }
@@ -365,7 +383,7 @@ public struct BrokerLifecycleMachine: Sendable {
       // What was granted holds to its end: what waits for the disk may still be acknowledged.
       return self.leave(isControlled ? .notRegistered : .unasked, into: &effects)
     }
-    self.leaving = Leaving(deadline: now + self.settings.leavingTimeout, silenceEnd: now + self.settings.leavingSilenceMax)
+    self.leaving = Leaving(deadline: now + self.settings.leavingTimeout, silenceEnd: now + self.leavingSilenceMax)
     self.phase = .leaving
     self.beatAt = now
   }

@@ -3,10 +3,13 @@ import Model
 
 /// How patient a broker is with its cluster.
 public struct BrokerLifecycleSettings: Sendable, Hashable {
-  /// `broker.session.timeout.ms`, where the controller does not say what it applies.
+  /// `broker.session.timeout.ms`
   public var session: Duration
   /// `broker.heartbeat.interval.ms`
   public var heartbeatInterval: Duration
+  /// The same two under Kafka's controller, which does not report its session timeout.
+  public var kafkaSession: Duration
+  public var kafkaHeartbeatInterval: Duration
   /// `initial.broker.registration.timeout.ms`
   public var registrationTimeout: Duration
   /// By how many thousandths a clock may be wrong (`LeaseRule`).
@@ -29,6 +32,7 @@ public struct BrokerLifecycleSettings: Sendable, Hashable {
 
   public init(session: Duration, heartbeatInterval: Duration, registrationTimeout: Duration) {
     (self.session, self.heartbeatInterval) = (session, heartbeatInterval)
+    (self.kafkaSession, self.kafkaHeartbeatInterval) = (session, heartbeatInterval)
     self.registrationTimeout = registrationTimeout
   }
 }
@@ -82,7 +86,7 @@ public enum RegistrationOutcome: Sendable, Hashable {
 public struct HeartbeatAnswer: Sendable, Hashable {
   public var isFenced: Bool
   public var shouldShutDown: Bool
-  /// The session that the controller applies; nil if it does not tell.
+  /// The session that the controller applies; nil from Kafka's controller.
   public var session: Duration?
   /// The answer gives a lease only once the metadata are applied up to here; `unknown`: they are far enough.
   public var catchUpOffset: Offset

@@ -25,7 +25,7 @@ final class TransactionMarkerWriter<Env: Environment>: Sendable {
       for topic in marker.topics { ends += topic.partitionIndexes.map { (end, TopicPartition(topic.name, PartitionID($0))) } }
     }
     self.end(ends) { codes in
-      var codes = codes[...]
+      var codes = codes.map { $0.forMarkerResponse }[...]
       context.respond(
         WriteTxnMarkersResponse(
           markers: request.markers.map { marker in

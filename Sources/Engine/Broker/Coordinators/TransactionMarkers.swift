@@ -120,9 +120,8 @@ final class TransactionMarkers<Env: Environment>: Sendable {
       rest = rest[same.endIndex...]
     }
     peer.call(request, timeout: Self.timeout) { result in
-      // In the order in which they were asked for.
-      let codes = (try? result.get())?.markers.flatMap { $0.topics.flatMap { $0.partitions.map { $0.errorCode } } } ?? []
-      self.answered(orders, codes.count == orders.count ? codes : orders.map { _ in .networkException }, by: leader)
+      let response = (try? result.get()) ?? WriteTxnMarkersResponse()
+      self.answered(orders, response.codes(for: orders.map { ($0.marker.producerID, $0.partition) }), by: leader)
     }
   }
 

@@ -74,10 +74,8 @@ final class TransactionVerifier<Env: Environment>: Sendable {
       // The missing permission is this broker's, not the producer's.
       if response.errorCode == .clusterAuthorizationFailed { return answer(.invalidTxnState, []) }
       if response.errorCode != .none { return answer(response.errorCode, []) }
-      let codes = response.resultsByTransaction.flatMap { $0.topicResults.flatMap { $0.resultsByPartition.map { $0.partitionErrorCode } } }
-      guard codes.count == partitions.count else { return answer(.networkException, []) }
-      if let error = codes.first(where: { $0 != .none && $0 != .transactionAbortable }) { return answer(error, []) }
-      answer(.none, zip(partitions, codes).filter { $0.1 != .none }.map(\.0))
+      let (error, missing) = response.verification(of: partitions)
+      answer(error, missing)
     }
   }
 }

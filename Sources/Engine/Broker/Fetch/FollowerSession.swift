@@ -229,15 +229,16 @@ final class FollowerSession<Env: Environment>: Expirable {
     while true {
       guard let (batch, request) = self.takeDirty() else { return }
       for (position, look) in batch.enumerated() {
-        let left = request.limits.maxBytes - byteCount
-        if left <= 0, byteCount > 0 {
+        let left = max(0, request.limits.maxBytes - byteCount)
+        // Kafka discards a full response that omits a partition, so it lists even those whose records have to wait.
+        if left == 0, byteCount > 0, !request.isFull {
           self.putBack(batch[position...])
           break
         }
         var read = self.read(look, request, left: left, isFirst: byteCount == 0, &consumers)
         if let cold = read.cold {
           self.warm(look, cold)
-          continue
+          if !request.isFull { continue }
         }
         if look.isNew, !request.isFull, read.error == .none { read.owesOffsets = true }
         // Consumers that read from followers wait for the high watermark.
@@ -427,6 +428,8 @@ final class FollowerSession<Env: Environment>: Expirable {
       if isEnough || request.isDue || reads.contains(where: { $0.isUrgent || $0.owesOffsets }) {
         state.isLooking = false
         state.request = nil
+        // Partitions that got no records in a full response come first in the next.
+        if request.isFull { for (look, read) in zip(looks, reads) where read.byteCount == 0 { state.told.append(look.slot) } }
         state.told += looks.map { $0.slot }
         // Whoever refused it did not count its position, and the follower need not say it again: by its next request this broker may lead.
         for (look, read) in zip(looks, reads) where read.error != .none { state.slots[look.slot]?.isPosition = true }

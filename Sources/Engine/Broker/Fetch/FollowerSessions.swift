@@ -16,9 +16,9 @@ final class FollowerSessions<Env: Environment>: Sendable {
   func hears(_ node: NodeID) -> Bool { self.watch.withLock { $0.hears(node) } }
 
   /// Who fell silent, and who is heard again. To be asked at equal intervals.
-  func look() -> (silent: [NodeID], speaking: [NodeID]) {
+  func look(exempting exempt: [NodeID]) -> (silent: [NodeID], speaking: [NodeID]) {
     let sessions = self.state.withLock { Array($0.sessions.values) }
-    return self.watch.withLock { $0.look(Set(sessions.compactMap { $0.takeSign() })) }
+    return self.watch.withLock { $0.look(Set(sessions.compactMap { $0.takeSign() } + exempt)) }
   }
 
   var count: Int { self.state.withLock { $0.sessions.count } }

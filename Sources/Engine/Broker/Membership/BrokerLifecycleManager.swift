@@ -74,6 +74,8 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
   var phase: BrokerPhase { self.state.withLock { $0.machine.phase } }
   /// Of the present registration; `unknown` while there is none.
   var epoch: BrokerEpoch { self.state.withLock { $0.machine.epoch } }
+  /// False under Kafka's controller, and until the first heartbeat response.
+  var hasApusController: Bool { self.state.withLock { $0.machine.hasApusController } }
 
   func start(_ hooks: Hooks) {
     self.state.withLock { $0.hooks = hooks }
@@ -201,8 +203,7 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
       currentMetadataOffset: heartbeat.metadataOffset.rawValue, wantFence: heartbeat.wantsFence, wantShutDown: heartbeat.wantsShutdown)
     request.offlineLogDirs = heartbeat.offlineDirectories
     request.fullLogDirs = heartbeat.fullDirectories
-    // An answer that comes later than a session is of no use, and its connection may lead nowhere.
-    self.channel.call(request, timeout: self.state.withLock { $0.machine.settings.session }) { result in
+    self.channel.call(request, timeout: self.state.withLock { $0.machine.heartbeatTimeout }) { result in
       let isAlone = self.state.withLock { $0.isAlone }
       let outcome: BeatOutcome =
         switch result {

@@ -89,24 +89,22 @@ final class RelayedProduce<Env: Environment>: Sendable {
     let patience = Duration.milliseconds(Int64(max(0, self.request.timeoutMs))) + .seconds(1)
     // By the version a leader knows whether the producer adds partitions to its transactions itself.
     let limit = ProduceRequest.addsPartitions(self.context.version) ? Int16.max : ProduceRequest.lastVersionWithoutAdding
-    peer.call(request, notAbove: limit, timeout: patience) { [sent] result in
-      self.conclude(sent, try? result.get())
+    peer.call(request, notAbove: limit, timeout: patience) { [sent, request] result in
+      self.conclude(sent, try? result.get().results(inOrderOf: request))
       done()
     }
   }
 
   /// - Parameter places: those that were sent.
-  private func conclude(_ places: [Place], _ response: ProduceResponse?) {
+  private func conclude(_ places: [Place], _ answers: [ProduceResponse.PartitionProduceResponse]?) {
     self.state.withLock { state in
       // Without an answer they may be written, and the client may be another broker that sends on: it is told as by a leader.
       for place in places { state.response.responses[place.topicIndex].partitionResponses[place.partitionIndex].logStartOffset = 0 }
-      if let response { self.note(response, places, &state) }
+      if let answers { self.note(answers, places, &state) }
     }
   }
 
-  private func note(_ response: ProduceResponse, _ places: [Place], _ state: inout State) {
-    // In the order in which they were asked for.
-    let answers = response.responses.flatMap { $0.partitionResponses }
+  private func note(_ answers: [ProduceResponse.PartitionProduceResponse], _ places: [Place], _ state: inout State) {
     guard answers.count == places.count else { return }
     for (place, answer) in zip(places, answers) where answer.index == place.partition.rawValue {
       switch answer.errorCode {

@@ -56,6 +56,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
     let settings = Machine.Settings(backoff: owner.settings.backoff, backoffMax: owner.settings.backoffMax, overtakes: true)
     var state = State(machine: Machine(settings: settings, now: owner.environment.now()), brokerEpoch: brokerEpoch)
     state.place = place
+    state.machine.leaderIsKafka = place?.isKafka ?? false
     var none: [Machine.Effect] = []
     state.machine.handle(.quotaExceeded(owner.throttle.isExceeded), now: owner.environment.now(), into: &none)
     self.state = Mutex(state)
@@ -139,6 +140,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
     let old: Peer<Env>? = self.state.withLock { state in
       guard place != state.place else { return nil }
       state.place = place
+      state.machine.leaderIsKafka = place?.isKafka ?? false
       state.outage = nil
       defer { state.peer = nil }
       return state.peer
@@ -253,6 +255,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
     var request = FetchRequest(
       maxWaitMs: Int32(clamping: self.settings.maxWait.wholeMilliseconds), minBytes: Int32(clamping: self.settings.minBytes),
       maxBytes: Int32(clamping: self.settings.maxBytes), sessionId: plan.sessionID, sessionEpoch: plan.sessionEpoch)
+    if let waitMax = plan.waitMax { request.maxWaitMs = min(request.maxWaitMs, Int32(clamping: waitMax.wholeMilliseconds)) }
     request.replicaState = .init(replicaId: self.node.rawValue, replicaEpoch: epoch.rawValue)
     var places: [KafkaUUID: Int] = [:]
     for item in plan.positions {

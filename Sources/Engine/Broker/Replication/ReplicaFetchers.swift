@@ -25,6 +25,7 @@ struct ReplicaFetcherSettings: Sendable {
 struct LeaderPlace: Sendable, Hashable {
   var route: BrokerRoute
   var brokerEpoch: BrokerEpoch
+  var isKafka: Bool = false
 }
 
 /// Everything this broker fetches as a follower: one `ReplicaFetcher` for each broker that leads something for it, or several.
@@ -58,6 +59,7 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
   /// answer sends the next request: called directly, one deadline would leave a follower in generic code for good.
   let conclude: @Sendable (ReplicaFetcher<Env>, _ number: UInt64, Result<FetchResponse, PeerError>) -> Void
   private let state = Mutex(State())
+  private let fetchersPerLeader: Atomic<Int>
 
   init(
     node: NodeID, environment: Env, deadlines: DeadlineQueue<Env>, settings: ReplicaFetcherSettings,
@@ -67,6 +69,7 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
     self.environment = environment
     self.deadlines = deadlines
     self.settings = settings
+    self.fetchersPerLeader = Atomic(settings.fetchersPerLeader)
     self.throttle = throttle
     self.events = events
     self.doubts = doubts
@@ -135,8 +138,11 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
   /// The same in every process, so that what a broker fetches over which connection does not depend on chance.
   private func index(of key: TopicIDPartition) -> Int {
     let mixed = (key.topicID.high ^ key.topicID.low) &* 0x9E37_79B9_7F4A_7C15 &+ UInt64(UInt32(bitPattern: key.partition.rawValue))
-    return Int(mixed % UInt64(self.settings.fetchersPerLeader))
+    return Int(mixed % UInt64(self.fetchersPerLeader.load(ordering: .relaxed)))
   }
+
+  /// Sets `num.replica.fetchers`. Each partition moves to its new fetcher after its next records.
+  func resize(to count: Int) { self.fetchersPerLeader.store(count, ordering: .relaxed) }
 
   /// A fetcher without partitions closes its connection, and its session with it.
   private func closeIfIdle(_ fetcher: ReplicaFetcher<Env>) {
@@ -211,7 +217,7 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
     let local = brokers.first { $0.nodeID == self.node }
     for broker in brokers {
       if let route = BrokerRoute(to: broker, from: local, listener: listener, fallback: self.settings.fallbackListener) {
-        leaders[broker.nodeID] = LeaderPlace(route: route, brokerEpoch: broker.epoch)
+        leaders[broker.nodeID] = LeaderPlace(route: route, brokerEpoch: broker.epoch, isKafka: broker.isKafka)
       } else if !broker.isFenced, broker.nodeID != self.node {
         let reason = BrokerRoute.failure(to: broker, listener: listener)
         failures[broker.nodeID] = reason

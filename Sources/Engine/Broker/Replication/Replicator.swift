@@ -51,6 +51,7 @@ final class Replicator<Env: Environment>: Sendable {
     let layers = self.node.configLayers(image)
     _ = self.leaderThrottle.limit(to: layers.throttledRate("leader.replication.throttled.rate"))
     self.fetchers.limit(to: layers.throttledRate("follower.replication.throttled.rate"))
+    self.fetchers.resize(to: self.node.dynamicConfig.settings.replicaFetchers)
   }
 
   /// The lease lives again: partitions that stopped acknowledging may go on, and what this broker follows is asked for anew.
@@ -68,7 +69,9 @@ final class Replicator<Env: Environment>: Sendable {
   func watchFollowers() {
     _ = self.node.environment.schedule(after: self.node.config.replicaSilenceTimeMax / FollowerWatch.looksMax) { [weak self] in
       guard let self, !self.node.isShuttingDown else { return }
-      let (silent, speaking) = self.followerSessions.look()
+      // A healthy Kafka follower pauses for a second after an error. Only `replica.lag.time.max.ms` applies to it.
+      let kafkaBrokers: [NodeID] = self.cache.catalog.image.brokers.filter { $0.isKafka }.map { $0.nodeID }
+      let (silent, speaking) = self.followerSessions.look(exempting: kafkaBrokers)
       if !silent.isEmpty || !speaking.isEmpty {
         for partition in self.cache.catalog.hostedPartitions {
           for node in silent { partition.silenceChanged(node, isSilent: true) }

@@ -66,6 +66,8 @@ final class BrokerServer<Env: Environment>: Sendable {
     let (config, cluster) = (node.config, node.config.cluster)
     var lifecycle = BrokerLifecycleSettings(
       session: cluster.session, heartbeatInterval: cluster.heartbeatInterval, registrationTimeout: cluster.registrationTimeout)
+    let kafka = KafkaTimeouts(cluster, staticConfig: node.staticConfig)
+    (lifecycle.kafkaSession, lifecycle.kafkaHeartbeatInterval) = (kafka.session, kafka.heartbeatInterval)
     // A heartbeat can wait two sessions for its response. If the next ones stopped meanwhile, the session would expire.
     lifecycle.beatsInFlightMax = min(max(lifecycle.beatsInFlightMax, Int(cluster.session * 2 / cluster.heartbeatInterval) + 2), 64)
     return BrokerLifecycleManager(
@@ -128,6 +130,7 @@ final class BrokerServer<Env: Environment>: Sendable {
 
   private func load(_ loaded: @escaping @Sendable (MetadataImage) -> Void, _ failed: @escaping @Sendable (BrokerStartError) -> Void) {
     let image = self.controller.image
+    self.node.dynamicConfig.publish(image, waits: true)
     self.loader.load(
       image,
       prepare: {

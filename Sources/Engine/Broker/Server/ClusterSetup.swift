@@ -27,6 +27,8 @@ extension ControllerSetup {
     raft.fetchTimeout = cluster.fetchTimeout
     raft.requestTimeout = cluster.requestTimeout
     raft.retryBackoff = cluster.retryBackoff
+    let kafka = KafkaTimeouts(cluster, staticConfig: staticConfig)
+    raft.kafkaTimeouts = kafka.quorum
     // A leader that pauses and then lets a fetch wait must be back within the follower's patience.
     raft.fetchWaitMax = min(raft.fetchWaitMax, cluster.fetchTimeout / 5)
 
@@ -50,6 +52,7 @@ extension ControllerSetup {
     self.init(
       raft: raft, voters: voters, kraftVersion: version, settings: ControllerSettings(config, staticConfig: staticConfig), broker: config)
     self.session = cluster.session
+    self.kafkaSession = kafka.session
     // A request to a broker takes three round trips on its new connection, and a single voter has no peer to measure them with.
     self.probeTimeout = max(self.probeTimeout, cluster.requestTimeout)
     self.upkeep.balanceInterval = cluster.balanceInterval

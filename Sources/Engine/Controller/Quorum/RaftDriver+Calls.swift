@@ -13,41 +13,41 @@ extension RaftDriver {
     switch request {
     case .vote(let vote):
       peer.call(Wire.VoteRequest(vote), timeout: timeout) {
-        self.receive($0, id) { response, _ throws(QuorumMessageError) in try response.decoded() }
+        self.receive($0, id, peer) { response, _ throws(QuorumMessageError) in try response.decoded() }
       }
     case .beginQuorum(let begin):
       peer.call(BeginQuorumEpochRequest(begin), timeout: timeout) {
-        self.receive($0, id) { response, _ throws(QuorumMessageError) in try response.decoded() }
+        self.receive($0, id, peer) { response, _ throws(QuorumMessageError) in try response.decoded() }
       }
     case .endQuorum(let end):
       peer.call(EndQuorumEpochRequest(end), timeout: timeout) {
-        self.receive($0, id) { response, _ throws(QuorumMessageError) in try response.decoded() }
+        self.receive($0, id, peer) { response, _ throws(QuorumMessageError) in try response.decoded() }
       }
     case .fetch(let fetch):
       // The leader may let it wait on top of the time that any answer may take.
       peer.call(Wire.FetchRequest(fetch), timeout: timeout + fetch.waitMax) {
-        self.receive($0, id) { response, keep throws(QuorumMessageError) in try response.decoded { keep(.batches($0)) } }
+        self.receive($0, id, peer) { response, keep throws(QuorumMessageError) in try response.decoded { keep(.batches($0)) } }
       }
     case .fetchSnapshot(let fetch):
       peer.call(Wire.FetchSnapshotRequest(fetch), timeout: timeout) {
-        self.receive($0, id) { response, keep throws(QuorumMessageError) in try response.decoded { keep(.chunk($0)) } }
+        self.receive($0, id, peer) { response, keep throws(QuorumMessageError) in try response.decoded { keep(.chunk($0)) } }
       }
     case .addVoter(let add):
       let timeoutMs = Int32(clamping: timeout.wholeMilliseconds)
       peer.call(AddRaftVoterRequest(add, timeoutMs: timeoutMs), timeout: timeout) {
-        self.receive($0, id) { response, _ throws(QuorumMessageError) in response.decoded }
+        self.receive($0, id, peer) { response, _ throws(QuorumMessageError) in response.decoded }
       }
     case .removeVoter(let remove):
       peer.call(RemoveRaftVoterRequest(remove), timeout: timeout) {
-        self.receive($0, id) { response, _ throws(QuorumMessageError) in response.decoded }
+        self.receive($0, id, peer) { response, _ throws(QuorumMessageError) in response.decoded }
       }
     case .updateVoter(let update):
       peer.call(UpdateRaftVoterRequest(update), timeout: timeout) {
-        self.receive($0, id) { response, _ throws(QuorumMessageError) in response.decoded }
+        self.receive($0, id, peer) { response, _ throws(QuorumMessageError) in response.decoded }
       }
     case .versions:
       peer.call(ApiVersionsRequest(clientSoftwareName: "apus", clientSoftwareVersion: "0"), timeout: timeout) {
-        self.receive($0, id) { response, _ throws(QuorumMessageError) in
+        self.receive($0, id, peer) { response, _ throws(QuorumMessageError) in
           let range = response.supportedFeatures.first { $0.name == Self.versionFeature }
           let versions = SupportedVersions(KRaftVersion(range?.minVersion ?? 0), KRaftVersion(range?.maxVersion ?? 0))
           return IncomingAnswer(QuorumStatus(error: response.errorCode, term: .zero), .versions(versions))
@@ -60,9 +60,10 @@ extension RaftDriver {
   public static var versionFeature: String { KRaftVersion.feature }
 
   private func receive<Response: Sendable>(
-    _ result: Result<Response, PeerError>, _ id: CallID,
+    _ result: Result<Response, PeerError>, _ id: CallID, _ peer: Peer<Env>,
     _ decode: @escaping @Sendable (Response, (Payload) -> PayloadID) throws(QuorumMessageError) -> IncomingAnswer
   ) {
+    let isFromKafka: Bool = peer.isKafka
     self.work.add {
       let response: Response
       switch result {
@@ -73,7 +74,8 @@ extension RaftDriver {
         var aftermath: Aftermath = []
         let first = state.nextPayload
         do throws(QuorumMessageError) {
-          let answer = try decode(response) { Self.keep($0, &state) }
+          var answer = try decode(response) { Self.keep($0, &state) }
+          answer.isFromKafka = isFromKafka
           self.take(.answer(id, answer), &state, &aftermath)
         } catch {
           // As good as no answer: the next request may get a better one.

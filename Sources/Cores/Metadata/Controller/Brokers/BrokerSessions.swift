@@ -58,6 +58,7 @@ public struct BrokerSessions: Sendable, Equatable {
   private struct Contact: Sendable, Equatable {
     var epoch: BrokerEpoch
     var incarnationID: KafkaUUID
+    var isKafka: Bool = false
     /// Where the session ends; nil if the broker was not heard of since this controller became active, and is fenced.
     var end: Instant?
     /// The last metadata offset it named.
@@ -94,6 +95,10 @@ public struct BrokerSessions: Sendable, Equatable {
   public static let reliefInterval = Duration.seconds(5)
 
   public var rule = LeaseRule()
+  /// The session timeout of a Kafka broker, whose heartbeats are seconds apart.
+  public var kafkaSession: Duration = .seconds(9)
+  /// Every broker then gets `kafkaSession`: it may hold a lease from a Kafka controller, and its lease must outlast their elections.
+  public var hasKafkaVoters: Bool = false
   /// The incarnation of the broker in the controller's own process. It is never silent while there is a controller: where it stood still
   /// the controller did, too.
   public var own: KafkaUUID?
@@ -208,8 +213,15 @@ public struct BrokerSessions: Sendable, Equatable {
   }
 
   /// When the session of a broker ends that was just heard of.
-  private func end(of incarnationID: KafkaUUID) -> Instant {
-    incarnationID == self.own ? .distantFuture : self.now + self.rule.session
+  private func end(of contact: Contact) -> Instant {
+    contact.incarnationID == self.own ? .distantFuture : self.now + self.timeout(isKafka: contact.isKafka)
+  }
+
+  /// The session timeout that applies to a broker.
+  public func timeout(of id: NodeID) -> Duration { self.timeout(isKafka: self.contacts[id]?.isKafka ?? false) }
+
+  private func timeout(isKafka: Bool) -> Duration {
+    isKafka || self.hasKafkaVoters ? max(self.rule.session, self.kafkaSession) : self.rule.session
   }
 
   // MARK: Told by replay
@@ -222,7 +234,8 @@ public struct BrokerSessions: Sendable, Equatable {
       contact.metadataOffset = known.metadataOffset
       contact.aliveSince = known.aliveSince
     }
-    contact.end = self.end(of: contact.incarnationID)
+    contact.isKafka = registration.isKafka
+    contact.end = self.end(of: contact)
     self.contacts[registration.nodeID] = contact
   }
 
@@ -255,9 +268,10 @@ public struct BrokerSessions: Sendable, Equatable {
     let afterStop = afterStop && brokers.count { !$0.isFenced } > 1
     for broker in brokers {
       var contact = Contact(epoch: broker.epoch, incarnationID: broker.incarnationID, isFenced: broker.isFenced)
+      contact.isKafka = broker.isKafka
       if !broker.isFenced {
-        contact.end = self.end(of: broker.incarnationID)
-        if broker.incarnationID != self.own { contact.end = self.now + self.rule.deposedMax + self.rule.session }
+        contact.end = self.end(of: contact)
+        if broker.incarnationID != self.own { contact.end = self.end(of: contact) + self.rule.deposedMax }
         contact.aliveSince = self.now
         contact.isAwaited = afterStop && !mutates(self.mutant, .stoppedClusterIsFencedInTurn)
       }
@@ -280,7 +294,7 @@ public struct BrokerSessions: Sendable, Equatable {
     contact.isProbed = false
     contact.outlivedRefusal = contact.wasRefused
     contact.fencingRetry = nil
-    contact.end = self.end(of: contact.incarnationID)
+    contact.end = self.end(of: contact)
     if !contact.isFenced { contact.aliveSince = contact.aliveSince ?? self.now }
     contact.metadataOffset = max(contact.metadataOffset, offset)
     let isNews = contact.fullDirectories != full

@@ -13,6 +13,8 @@ public struct UncleanElections: Sendable, Equatable {
     /// With another epoch the answers are of no use any more.
     public var partitionEpoch: PartitionEpoch
     public var replicas: [NodeID]
+    /// Those that run Kafka and cannot report their log ends. They rank below every replica that does.
+    public var kafkaReplicas: [NodeID]
 
     /// Nil: there is nobody to ask, or nobody else may lead yet.
     init?(_ id: TopicIDPartition, _ partition: PartitionImage, on state: ControllerMachine) {
@@ -20,6 +22,7 @@ public struct UncleanElections: Sendable, Equatable {
       let replicas = partition.assignedReplicas.filter { image.isActive($0) && image.hasOnline(partition.directory(of: $0), $0) }
       if replicas.isEmpty || state.someoneMayStillServe(partition) { return nil }
       (self.partition, self.partitionEpoch, self.replicas) = (id, partition.partitionEpoch, replicas)
+      self.kafkaReplicas = replicas.filter { image.broker($0)?.isKafka == true }
     }
   }
 
@@ -105,7 +108,14 @@ public struct UncleanElections: Sendable, Equatable {
     self.inquiries[question.partition] = Inquiry(
       question: question, isForced: isForced || wasForced, open: question.replicas, end: end)
     self.nextDeadline = min(self.nextDeadline ?? end, end)
-    for replica in question.replicas { effects.append(.ask(replica, question.partition, question.partitionEpoch)) }
+    for replica in question.replicas {
+      if question.kafkaReplicas.contains(replica) {
+        let unknown = LogEnd(replica, leaderEpoch: .unknown, endOffset: .unknown)
+        self.close(question.partition, question.partitionEpoch, replica, answer: unknown, into: &effects)
+      } else {
+        effects.append(.ask(replica, question.partition, question.partitionEpoch))
+      }
+    }
   }
 
   private mutating func close(

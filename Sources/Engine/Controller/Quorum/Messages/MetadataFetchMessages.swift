@@ -37,13 +37,15 @@ extension Wire.FetchRequest {
     else { throw .otherTopic }
     let partition = self.topics[0].partitions[0]
     let node = version >= 15 ? self.replicaState.replicaId : self.replicaId
+    // Kafka leaves the partition's limit at zero.
+    let bytesMax: Int32 = partition.partitionMaxBytes == 0 ? self.maxBytes : min(self.maxBytes, partition.partitionMaxBytes)
     return Raft.FetchRequest(
       clusterID: self.clusterId, replica: ReplicaKey(NodeID(node), partition.replicaDirectoryId),
       term: Term(partition.currentLeaderEpoch),
       position: LogEnd(epoch: max(0, partition.lastFetchedEpoch), offset: partition.fetchOffset),
       // Kafka's default stands for "does not say".
-      highWatermark: partition.highWatermark == .max ? nil : LogIndex(partition.highWatermark),
-      waitMax: .milliseconds(Int64(self.maxWaitMs)), bytesMax: min(self.maxBytes, partition.partitionMaxBytes))
+      highWatermark: partition.highWatermark == .max ? nil : LogIndex(max(0, partition.highWatermark)),
+      waitMax: .milliseconds(Int64(self.maxWaitMs)), bytesMax: bytesMax)
   }
 }
 
@@ -56,8 +58,8 @@ extension FetchResponse {
     partition.currentLeader = .init(leaderId: answer.status.leaderField, leaderEpoch: answer.status.termField)
     partition.records = records.map { .bytes($0) } ?? .bytes(ByteBuffer())
     if case .fetch(let fetch) = answer.body {
-      partition.highWatermark = fetch.highWatermark.rawValue
-      partition.lastStableOffset = fetch.highWatermark.rawValue
+      partition.highWatermark = fetch.highWatermark == .zero ? -1 : fetch.highWatermark.rawValue
+      partition.lastStableOffset = partition.highWatermark
       partition.logStartOffset = fetch.logStart.rawValue
       switch fetch.content {
       case .nothing, .entries: break

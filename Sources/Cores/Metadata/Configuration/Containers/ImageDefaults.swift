@@ -1,0 +1,86 @@
+/// Supplies the listeners and the data directory of a container. The Dockerfile sets the `APUS_IMAGE_*` variables.
+struct ImageDefaults {
+  /// The data directories of Bitnami, of apache/kafka without and with variables, of Confluent, and of Apus.
+  private static let dataPaths: [String] = configList(
+    "/bitnami/kafka/data, /tmp/kraft-combined-logs, /tmp/kafka-logs, /var/lib/kafka/data, /var/lib/apus")
+
+  private let context: ContainerContext
+
+  init(_ context: ContainerContext) { self.context = context }
+
+  /// Without a Kafka node's variables, the defaults rank as `APUS_*` variables: existing containers rely on them overriding `--config`.
+  func applyAsVariables() {
+    for key in ["listeners", "advertised.listeners", "log.dirs"] { self.applyAsVariable(key) }
+  }
+
+  func apply(isBitnami: Bool) {
+    let context = self.context
+    if context["listeners"] == nil, let advertised = context["advertised.listeners"], context.explicit("advertised.listeners") == nil {
+      let listeners = configList(advertised).map { "\($0.prefix { $0 != ":" })://0.0.0.0:\($0.split(separator: ":").last ?? "")" }
+      let source = context.result.settings.first { $0.key == "advertised.listeners" }?.variable
+      // Bitnami's image and a mounted file leave the listeners at their default.
+      if source != nil, !isBitnami { context.setDefault("listeners", listeners.joined(separator: ","), from: source) }
+    }
+    guard context.isInImage else { return }
+    if context["listeners"] == nil, let listeners = self.value(of: "listeners") {
+      let isAlone = context["process.roles"] == nil && context["controller.quorum.voters"] == nil
+      if isAlone, let advertised = self.value(of: "advertised.listeners") { context.setDefault("advertised.listeners", advertised) }
+      context.setDefault("listeners", listeners)
+      if isAlone, context.variables["APUS_IMAGE_KAFKA"] == "true" { self.applySingleNodeQuorum(listeners: listeners) }
+    }
+    self.chooseDataDirectory()
+  }
+
+  /// What apache/kafka runs without variables. The controller listener stays inside the container.
+  private func applySingleNodeQuorum(listeners: String) {
+    let context = self.context
+    let others = ["zookeeper.connect", "broker.id", "controller.quorum.bootstrap.servers", "listener.security.protocol.map"]
+    guard others.allSatisfy({ context[$0] == nil }), let address = context.variables["APUS_IMAGE_CONTROLLER"] else { return }
+    context.set("listeners", "\(listeners),CONTROLLER://\(address)", from: nil)
+    context.setDefault("node.id", "1")
+    context.setDefault("process.roles", "broker,controller")
+    context.setDefault("controller.listener.names", "CONTROLLER")
+    context.setDefault("controller.quorum.voters", "\(context["node.id"] ?? "1")@\(address)")
+  }
+
+  /// The variables do not always tell which image wrote a volume, so the directory with data wins, and then one on a volume.
+  private func chooseDataDirectory() {
+    let context = self.context
+    guard let fallback = self.value(of: "log.dirs") else { return }
+    let paths = Self.dataPaths.map { context.path($0) }.filter { $0 != fallback } + [fallback]
+    let formatted = paths.filter { context.files.exists($0 + "/meta.properties") }
+    if let configured = context["log.dirs"] ?? context["log.dir"] {
+      let hasData = configList(configured).contains { context.files.exists($0 + "/meta.properties") }
+      guard !hasData, let other = formatted.first, other != context["metadata.log.dir"] else { return }
+      // Confluent and Bitnami always set log.dirs, so their data is not where log.dir says.
+      if context["log.dirs"] != nil {
+        if context.variables["APUS_LOG_DIRS"] != nil { return }
+        return context.result.problems.append("log.dirs has no data, but \(other) has: set APUS_LOG_DIRS to the directory to use")
+      }
+    }
+    if formatted.count > 1 {
+      context.result.problems.append("\(formatted.joined(separator: " and ")) each have data: set APUS_LOG_DIRS to the directory to use")
+    }
+    let table = (try? context.files.text(at: context.path("/proc/self/mounts"))) ?? ""
+    let mounts = table.split(separator: "\n").compactMap { $0.split(separator: " ").dropFirst().first }.filter { $0 != "/tmp" }
+    let mounted = paths.first { path in mounts.contains { (path + "/").hasPrefix(context.path("\($0)/")) } }
+    context.setDefault("log.dirs", formatted.first ?? mounted ?? fallback)
+  }
+
+  private func applyAsVariable(_ key: String) {
+    let (context, name) = (self.context, environmentVariable(forKey: key))
+    guard let value = self.value(of: key), context.variables[name] == nil else { return }
+    let isSet = context[key] != nil && context.result.settings.contains { $0.key == key }
+    if !isSet {
+      context.result.environment.append((name, value))
+    } else if key == "log.dirs" {
+      self.chooseDataDirectory()
+    }
+  }
+
+  /// An empty variable turns the default off.
+  private func value(of key: String) -> String? {
+    let value = self.context.variables[environmentVariable(forKey: "image." + key)]
+    return value == "" ? nil : value
+  }
+}

@@ -15,6 +15,7 @@ let nioCore: Target.Dependency = .product(name: "NIOCore", package: "swift-nio")
 let nioPosix: Target.Dependency = .product(name: "NIOPosix", package: "swift-nio")
 let nioHTTP1: Target.Dependency = .product(name: "NIOHTTP1", package: "swift-nio")
 let nioSSL: Target.Dependency = .product(name: "NIOSSL", package: "swift-nio-ssl")
+let nioEmbedded: Target.Dependency = .product(name: "NIOEmbedded", package: "swift-nio")
 let nioTLS: Target.Dependency = .product(name: "NIOTLS", package: "swift-nio")
 let crypto: Target.Dependency = .product(name: "Crypto", package: "swift-crypto")
 let cryptoExtras: Target.Dependency = .product(name: "CryptoExtras", package: "swift-crypto")
@@ -51,7 +52,7 @@ let package = Package(
     .target(name: "AccessControl", dependencies: ["Base", "Model", hashTrees], path: "Sources/Cores/AccessControl", swiftSettings: common),
     .target(name: "Metadata", dependencies: ["Base", "Model", "AccessControl", hashTrees],
       path: "Sources/Cores/Metadata", swiftSettings: common),
-    .target(name: "TLS", dependencies: ["Base", "Model", "AccessControl", nioCore, nioSSL, nioTLS, crypto, cryptoExtras, x509, asn1],
+    .target(name: "TLS", dependencies: ["Base", "Model", "AccessControl", nioCore, nioSSL, nioTLS, nioEmbedded, crypto, cryptoExtras, x509, asn1],
       path: "Sources/Edges/TLS", swiftSettings: common),
     .target(name: "SASL",
       dependencies: ["Base", "Model", "JSON", "Wire", "AccessControl", "TLS", nioCore, nioPosix, nioHTTP1, crypto, cryptoExtras],

@@ -77,8 +77,10 @@ final class DataLoop: @unchecked Sendable {
   }
 
   /// Every connection ends now.
-  func abortConnections() {
-    for connection in Array(self.connections.values) { connection.abort(.shutdown) }
+  func abortConnections(of listener: String? = nil) {
+    for connection in Array(self.connections.values) where listener == nil || connection.client.listener == listener {
+      connection.abort(.shutdown)
+    }
   }
 
   // MARK: Answers

@@ -35,6 +35,8 @@ public final class KafkaServer: Sendable {
   /// One for each loop that has connections: those of data, and last those of control.
   private let loops: [DataLoop]
   private let limits: ServerLimits
+  /// The limits on the number and rate of connections, which can change at run time.
+  private let admission: Mutex<ServerLimits>
   private let quota = ConnectionQuota()
   private let requests: RequestBudget
   private let responses: ResponseBudget
@@ -42,7 +44,7 @@ public final class KafkaServer: Sendable {
   private let nextConnectionID = Atomic<UInt64>(1)
   private let report: @Sendable (ServerEvent) -> Void
   private let makeFront = Mutex<FrontMaker?>(nil)
-  private let channels = Mutex<[any Channel]>([])
+  private let channels = Mutex<[(listener: String, channel: any Channel)]>([])
   private let isStopped = Atomic<Bool>(false)
 
   /// `loopCount` data loops; `readByteCount` is the size of their read buffers. `openFileCount` says how much of
@@ -61,6 +63,7 @@ public final class KafkaServer: Sendable {
     }
     self.loops = (0..<loopCount).map { [dataGroup] _ in DataLoop(eventLoop: dataGroup.next(), readByteCount: readByteCount) } + control
     self.limits = limits
+    self.admission = Mutex(limits)
     self.requests = RequestBudget(byteCountMax: limits.requestBudgetByteCount)
     self.responses = ResponseBudget(byteCountMax: limits.responseBudgetByteCount)
     self.openFileCount = openFileCount
@@ -125,7 +128,7 @@ public final class KafkaServer: Sendable {
       } else {
         channel = try bootstrap.bind(host: address.host, port: address.port).wait()
       }
-      self.channels.withLock { $0.append(channel) }
+      self.channels.withLock { $0.append((address.name, channel)) }
       bound.port = channel.localAddress?.port ?? address.port
       return bound
     } catch {
@@ -141,7 +144,29 @@ public final class KafkaServer: Sendable {
     self.makeFront.withLock { $0 = makeFront }
     let interval = max(.milliseconds(1), min(.seconds(1), self.limits.idleMax / 4, self.limits.stallMax / 12))
     for loop in self.loops { loop.eventLoop.execute { loop.startSweeping(every: interval) } }
-    for channel in self.channels.withLock({ $0 }) { channel.setOption(.autoRead, value: true).whenSuccess { channel.read() } }
+    for (listener, _) in self.channels.withLock({ $0 }) { self.accept(on: listener) }
+  }
+
+  /// Starts to accept connections on a listener that was bound after `serve`.
+  public func accept(on listener: String) {
+    for (name, channel) in self.channels.withLock({ $0 }) where name == listener {
+      channel.setOption(.autoRead, value: true).whenSuccess { channel.read() }
+    }
+  }
+
+  /// Closes a listener and its connections. Blocks.
+  public func unbind(_ listener: String) {
+    let removed = self.channels.withLock { all in all.firstIndex { $0.listener == listener }.map { all.remove(at: $0) } }
+    guard let removed else { return }
+    try? removed.channel.close().wait()
+    for loop in self.loops { try? loop.eventLoop.submit { loop.abortConnections(of: listener) }.wait() }
+  }
+
+  /// Applies the limits on the number and rate of connections to new connections.
+  public func limitConnections(_ limits: ServerLimits) {
+    var limits = limits
+    limits.descriptorsMax = self.limits.descriptorsMax
+    self.admission.withLock { $0 = limits }
   }
 
   /// Gives the ports back. Connections stay. Blocks.
@@ -150,7 +175,7 @@ public final class KafkaServer: Sendable {
       defer { channels = [] }
       return channels
     }
-    for channel in channels { try? channel.close().wait() }
+    for (_, channel) in channels { try? channel.close().wait() }
   }
 
   /// Lets requests that are being served finish for up to `grace`, and closes every connection. Blocks.
@@ -184,20 +209,22 @@ public final class KafkaServer: Sendable {
     }
     let (host, listener, role) = (channel.remoteAddress?.ipAddress ?? "unknown", acceptor.name, acceptor.role)
     let address = AddressOverrides.canonical(host)
-    let isClient = role == .broker && listener != self.limits.exemptListener
+    let limits = self.admission.withLock { $0 }
+    let isClient = role == .broker && listener != limits.exemptListener
     let reject: @Sendable (String) -> EventLoopFuture<Void> = { reason in
       self.report(.refused(host: host, listener: listener, reason: reason))
       return channel.eventLoop.makeFailedFuture(ChannelError.alreadyClosed)
     }
     if let reason = self.quota.admit(
-      address, self.limits, role, isClient: isClient, openFileCount: self.openFileCount(), listener: listener)
+      address, limits, role, isClient: isClient, openFileCount: self.openFileCount(), listener: listener)
     {
       return reject(reason)
     }
     channel.closeFuture.whenComplete { [quota] _ in quota.release(address, isClient: isClient, listener: listener) }
-    let verdict = self.quota.throttle(address, listener: listener, self.limits, isClient: isClient, now: loop.now)
+    let verdict = self.quota.throttle(address, listener: listener, limits, isClient: isClient, now: loop.now)
     let proceed: @Sendable () -> EventLoopFuture<Void> = {
       if let reason = verdict.rejection { return reject(reason) }
+      guard channel.parent?.isActive != false else { return reject("the listener is closed") }
       guard acceptor.unauthenticated?.admit(address) != false else {
         return reject("max.unauthenticated.connections=\(self.limits.unauthenticatedConnectionsMax) reached")
       }

@@ -4,6 +4,7 @@ import NIOSSL
 
 /// One version of a context's key and trust, ready for handshakes.
 final class LoadedStores: Sendable {
+  let settings: TLSSettings
   let contents: StoreContents
   let identity: Identity?
   let trust: TrustAnchors?
@@ -41,6 +42,6 @@ final class LoadedStores: Sendable {
     do { self.context = try NIOSSLContext(configuration: configuration) } catch {
       throw TLSError(trust == nil ? "cannot load the system's CA certificates: set ssl.truststore.location" : "cannot set up TLS: \(error)")
     }
-    (self.contents, self.identity, self.trust) = (contents, identity, trust)
+    (self.settings, self.contents, self.identity, self.trust) = (settings, contents, identity, trust)
   }
 }

@@ -21,8 +21,7 @@ public final class TLSContext: Sendable {
     var isReported: Bool = false
   }
 
-  public let settings: TLSSettings
-  private let role: Role
+  public let role: Role
   private let stores: Mutex<LoadedStores>
   /// Locked during a reload. Event loops never take this lock.
   private let rejection: Mutex<Rejection?> = Mutex(nil)
@@ -30,11 +29,23 @@ public final class TLSContext: Sendable {
   /// Reads the stores, so it blocks.
   public init(_ settings: TLSSettings, role: Role) throws(TLSError) {
     let stores = try LoadedStores(settings, role: role, contents: StoreContents(settings))
-    (self.settings, self.role) = (settings, role)
+    self.role = role
     self.stores = Mutex(stores)
   }
 
-  private var current: LoadedStores { self.stores.withLock { $0 } }
+  var current: LoadedStores { self.stores.withLock { $0 } }
+  public var settings: TLSSettings { self.current.settings }
+  /// Reads the stores, so it blocks.
+  public var hasChangedFiles: Bool { (try? StoreContents(self.settings)) != self.current.contents }
+
+  /// New connections use the stores of `other`, and reloads watch its files. Waits for a reload in progress.
+  public func adoptStores(of other: TLSContext) {
+    let stores = other.current
+    self.rejection.withLock { rejection in
+      self.stores.withLock { $0 = stores }
+      rejection = nil
+    }
+  }
 
   /// The earliest expiry in the certificate chain, in Unix seconds.
   public var certificateExpiry: Int64? { self.current.identity?.chain.map { $0.notAfter }.min() }
@@ -52,7 +63,7 @@ public final class TLSContext: Sendable {
   }
 
   /// - Parameter host: the name or IP address that the caller connects to.
-  public func makeClientHandler(host: String) throws(TLSError) -> any ChannelHandler {
+  public func makeClientHandler(host: String, verifiesHostName: Bool = true) throws(TLSError) -> any ChannelHandler {
     let stores = self.current
     let host = host.hasPrefix("[") && host.hasSuffix("]") ? String(host.dropFirst().dropLast()) : host
     let isAddress = (try? SocketAddress(ipAddress: host, port: 0)) != nil
@@ -62,7 +73,8 @@ public final class TLSContext: Sendable {
       let handler = try? NIOSSLClientHandler(
         context: stores.context, serverHostname: serverName, customVerificationCallback: callback, configuration: .init())
     else { throw TLSError("'\(host)' is not a valid host name for TLS") }
-    return HandshakeHandler(handler, expectedHost: self.settings.verifiesServer && self.settings.verifiesHostName ? host : nil)
+    let verifies = verifiesHostName && stores.settings.verifiesServer && stores.settings.verifiesHostName
+    return HandshakeHandler(handler, expectedHost: verifies ? host : nil)
   }
 
   /// The peer's principal. Call it on the channel's event loop, after the handshake.

@@ -32,6 +32,7 @@ public final class Broker<Env: Environment>: RequestHandler {
   private var node: NodeContext<Env> { self.shared.node }
   public var environment: Env { self.node.environment }
   public var config: BrokerConfig { self.node.config }
+  public var dynamicConfig: DynamicConfigPublisher { self.node.dynamicConfig }
   public var clusterID: String { self.node.clusterID }
   public var controller: ControllerDriver<Env> { self.shared.controller }
 
@@ -183,6 +184,7 @@ public final class Broker<Env: Environment>: RequestHandler {
     self.shared.metadata.attach(after: offset) { image, delta in
       // First, so that a produce request that is handed over to a new leader is not charged twice.
       self.node.quotas.apply(image, now: self.environment.now())
+      self.node.dynamicConfig.publish(image)
       publish(image, delta)
       self.metadataApplied(image)
     }

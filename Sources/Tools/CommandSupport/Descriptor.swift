@@ -65,6 +65,11 @@ package enum Descriptor {
     return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFDIR
   }
 
+  package static func isRegularFile(_ path: String) -> Bool {
+    var status = stat()
+    return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+  }
+
   /// In no order; nil if the directory cannot be read.
   package static func names(in directory: String) -> [String]? {
     guard let stream = opendir(directory) else { return nil }

@@ -47,10 +47,7 @@ struct Node {
     CrashRecorder.install { flight.writeCrash("crashed with signal \($0)") }
     let events = NodeEvents(
       log: BrokerEventLog(log: log), metrics: metrics, flight: flight, status: status, failureLog: security.failureLog)
-    var limits = ServerLimits(config.broker)
-    let overrides = AddressOverrides(config.broker.connectionsPerAddressOverrides)
-    limits.connectionsPerAddressOverrides = overrides.limits
-    for host in overrides.unresolved { log.warning("max.connections.per.ip.overrides: cannot resolve \(host); its override is ignored") }
+    var limits = ServerLimits(config.broker, log: log)
     // The rest is for what must not wait for a client to leave: votes, checkpoints, connections to other nodes, the console.
     limits.descriptorsMax = descriptorsMax - descriptorsMax / 16
     let server = KafkaServer(
@@ -76,6 +73,7 @@ struct Node {
     self.lanes = lanes
     let broker = self.broker
     security.users.follow(broker)
+    broker.dynamicConfig.attach(ListenerReconfigurer(config, bound: self.bound, server: server, security: security, log: log))
     server.followQuotas { broker.quotaTable }
     broker.start { result in
       switch result {
@@ -177,6 +175,14 @@ extension StartError {
 }
 
 extension ServerLimits {
+  /// Also resolves the hosts of `max.connections.per.ip.overrides`, so it blocks.
+  init(_ config: BrokerConfig, log: Logger) {
+    self.init(config)
+    let overrides = AddressOverrides(config.connectionsPerAddressOverrides)
+    self.connectionsPerAddressOverrides = overrides.limits
+    for host in overrides.unresolved { log.warning("max.connections.per.ip.overrides: cannot resolve \(host); its override is ignored") }
+  }
+
   init(_ config: BrokerConfig) {
     self.init()
     self.frameByteCountMax = config.requestBytesMax

@@ -11,7 +11,7 @@ public struct QuotaConfig: Sendable, Hashable {
   public init() {}
 }
 
-/// Connection limits from the static configuration. The dictionaries are keyed by listener name.
+/// Connection limits from the broker configuration. The dictionaries are keyed by listener name.
 public struct ConnectionQuotaConfig: Sendable, Hashable {
   /// `max.connection.creation.rate`. `Int32.max` means no limit.
   public var creationRate: Int = Int(Int32.max)

@@ -51,10 +51,12 @@ private struct AcceptedGroup {
 
 private let acceptedGroups = [
   AcceptedGroup(.accepted("Apache Kafka removed it before 4.2"), """
+    auto.include.jmx.reporter boolean true
     broker.id.generation.enable boolean true
     control.plane.listener.name string
     controlled.shutdown.max.retries int 3
     controlled.shutdown.retry.backoff.ms long 5000
+    delegation.token.master.key password
     eligible.leader.replicas.enable boolean false
     group.coordinator.new.enable boolean true
     group.share.max.groups short 10
@@ -62,8 +64,8 @@ private let acceptedGroups = [
     leader.imbalance.per.broker.percentage int 10
     log.message.downconversion.enable boolean true
     log.message.format.version string 3.0-IV1
-    log.message.timestamp.difference.max.ms long 9223372036854775807
     metadata.log.segment.min.bytes int 8388608
+    offsets.commit.required.acks short -1
     password.encoder.cipher.algorithm string AES/CBC/PKCS5Padding
     password.encoder.iterations int 4096
     password.encoder.key.length int 128
@@ -76,7 +78,6 @@ private let acceptedGroups = [
     zookeeper.connect string
     zookeeper.connection.timeout.ms int
     zookeeper.max.in.flight.requests int 10
-    zookeeper.metadata.migration.enable boolean false
     zookeeper.metadata.migration.min.batch.size int 200
     zookeeper.session.timeout.ms int 18000
     zookeeper.set.acl boolean false
@@ -184,10 +185,6 @@ private let acceptedGroups = [
     sasl.oauthbearer.assertion.private.key.passphrase password
     sasl.oauthbearer.assertion.template.file string
     """),
-  AcceptedGroup(.accepted("a reloaded certificate may always change its names"), """
-    ssl.allow.dn.changes boolean false
-    ssl.allow.san.changes boolean false
-    """),
   AcceptedGroup(.accepted("Apus does not use Java security providers"), """
     security.providers string
     ssl.keymanager.algorithm string SunX509
@@ -289,6 +286,12 @@ private let acceptedGroups = [
   AcceptedGroup(.accepted("only released versions of the protocol are supported"), """
     unstable.api.versions.enable boolean false
     unstable.feature.versions.enable boolean false
+    """),
+  AcceptedGroup(.accepted("use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms"), """
+    log.message.timestamp.difference.max.ms long 9223372036854775807
+    """),
+  AcceptedGroup(.unsupported("finish the migration from ZooKeeper with Kafka 3.9, then remove this key"), """
+    zookeeper.metadata.migration.enable boolean false
     """),
   AcceptedGroup(.unsupported("this version does not implement it, and ignoring it would be unsafe"), """
     alter.config.policy.class.name class

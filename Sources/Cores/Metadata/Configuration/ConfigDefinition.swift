@@ -62,7 +62,7 @@ public struct ConfigDefinition: Sendable, Hashable {
     self.defaultValue = defaultValue
     self.validator = validator
     self.status = status
-    self.isDynamic = isDynamic
+    self.isDynamic = isDynamic || DynamicBrokerConfig.includes(name)
     self.documentation = documentation
   }
 

@@ -19,7 +19,8 @@ public struct ConfigDescription: Sendable, Hashable {
 
   /// All configs of a topic in the order of their names, over `broker`'s.
   public static func topic(overrides: ConfigValues, broker: BrokerConfigLayers) -> [ConfigDescription] {
-    ConfigRegistry.topicConfigs.map { definition in
+    let unlisted = unlistedTopicConfigDefinitions.filter { overrides[$0.name] != nil }
+    return (ConfigRegistry.topicConfigs + unlisted).sorted { $0.name < $1.name }.map { definition in
       var synonyms: [Synonym] = []
       if let value = overrides[definition.name] { synonyms.append(Synonym(name: definition.name, value: value, source: .dynamicTopic)) }
       let brokerNames = ConfigRegistry.synonyms(ofTopicConfig: definition.name)
@@ -96,10 +97,11 @@ public struct ConfigDescription: Sendable, Hashable {
     var names = ConfigRegistry.brokerConfigs.map(\.name)
     // Keys whose ending is free are not in the registry's list.
     names += layers.staticConfig.settings.keys.filter { ConfigRegistry.isFreeBrokerKey($0) }
-    names.sort()
-    return names.compactMap { name in
-      guard let definition = ConfigRegistry.brokerConfig(name) else { return nil }
-      let settings = layers.settings(of: name)
+    names += (layers.dynamicDefault.pairs + layers.dynamicBroker.pairs).map { $0.name }
+    return Set(names).sorted().compactMap { name in
+      // Kafka stores any key. An unknown one may hold a secret.
+      let definition = ConfigRegistry.brokerConfig(name) ?? ConfigDefinition(name, .password, nil, isDynamic: true, "Unknown to Apus.")
+      let settings = layers.settings(of: name).filter { !dynamicOnly || $0.source != .dynamicBroker }
       if dynamicOnly && !settings.contains(where: { $0.source == .dynamicDefaultBroker }) { return nil }
       var synonyms = settings.map { Synonym(name: name, value: definition.isSensitive ? nil : $0.value, source: $0.source) }
       if let defaultValue = definition.defaultValue {

@@ -43,21 +43,28 @@ public struct IncrementalAlterConfigs: RetriableRequest {
   ) throws(ApiError) -> Decision<[AlterConfigsResult]> {
     try decideResources(self.resources.map { ($0.resource, $0.changes) }, state, applied: Set(applied), validateOnly: self.validateOnly) {
       (resource, changes, current) throws(ApiError) in
-      var proposed = current
-      var names: Set<String> = []
-      for change in changes {
-        if !names.insert(change.name).inserted { throw ApiError(.invalidRequest, "\(change.name) is changed twice in one request.") }
-        proposed[change.name] = try self.newValue(of: change, resource, current)
-      }
-      return proposed
+      try Resource(resource, changes).applied(to: current)
     }
   }
+}
 
-  private func newValue(of change: Change, _ resource: ConfigResource, _ current: ConfigValues) throws(ApiError) -> String? {
+extension IncrementalAlterConfigs.Resource {
+  /// The resource's configs after the changes. They are not validated.
+  public func applied(to current: ConfigValues) throws(ApiError) -> ConfigValues {
+    var proposed = current
+    var names: Set<String> = []
+    for change in self.changes {
+      if !names.insert(change.name).inserted { throw ApiError(.invalidRequest, "\(change.name) is changed twice in one request.") }
+      proposed[change.name] = try self.newValue(of: change, current)
+    }
+    return proposed
+  }
+
+  private func newValue(of change: IncrementalAlterConfigs.Change, _ current: ConfigValues) throws(ApiError) -> String? {
     if change.operation == .delete { return nil }
     guard let value = change.value else { throw ApiError(.invalidRequest, "\(change.name) needs a value.") }
     if change.operation == .set { return value }
-    let definition = resource.kind == .topic ? ConfigRegistry.topicConfig(change.name) : ConfigRegistry.brokerConfig(change.name)
+    let definition = self.resource.kind == .topic ? ConfigRegistry.topicConfig(change.name) : ConfigRegistry.brokerConfig(change.name)
     guard let definition, definition.type == .list else {
       throw ApiError(.invalidConfig, "\(change.operation.name) is not allowed for \(change.name): it is not a list config.")
     }
@@ -79,6 +86,15 @@ public struct AlterConfigs: RetriableRequest {
     public var resource: ConfigResource
     public var configs: [CreateTopics.Topic.Config]
     public init(_ resource: ConfigResource, _ configs: [CreateTopics.Topic.Config]) { (self.resource, self.configs) = (resource, configs) }
+
+    public func values() throws(ApiError) -> ConfigValues {
+      var values = ConfigValues()
+      for config in self.configs {
+        guard let value = config.value else { throw ApiError(.invalidRequest, "\(config.name) needs a value.") }
+        values[config.name] = value
+      }
+      return values
+    }
   }
 
   public var resources: [Resource]
@@ -95,13 +111,7 @@ public struct AlterConfigs: RetriableRequest {
     on state: ControllerMachine, nextOffset: Offset, applied: [RequestReceipt.Item]
   ) throws(ApiError) -> Decision<[AlterConfigsResult]> {
     try decideResources(self.resources.map { ($0.resource, $0.configs) }, state, applied: Set(applied), validateOnly: self.validateOnly) {
-      (_, configs, _) throws(ApiError) in
-      var proposed = ConfigValues()
-      for config in configs {
-        guard let value = config.value else { throw ApiError(.invalidRequest, "\(config.name) needs a value.") }
-        proposed[config.name] = value
-      }
-      return proposed
+      (resource, configs, _) throws(ApiError) in try Resource(resource, configs).values()
     }
   }
 }
@@ -201,7 +211,9 @@ private func validateExists(_ resource: ConfigResource, _ image: MetadataImage) 
     guard let id = Int32(resource.name), String(id) == resource.name else {
       throw ApiError(.invalidRequest, "The broker id must be a decimal integer, not \(resource.name).")
     }
-    if image.broker(NodeID(id)) == nil { throw ApiError(.brokerIdNotRegistered, "Broker \(id) is not registered.") }
+    if image.broker(NodeID(id)) == nil, image.controller(NodeID(id)) == nil {
+      throw ApiError(.brokerIdNotRegistered, "Broker \(id) is not registered.")
+    }
   case .group:
     // Whether there is one only its coordinator knows, and configs may be set before.
     if resource.name.isEmpty {
@@ -234,20 +246,15 @@ private func validate(
     }
     if proposed[minimum] == nil { throw ApiError(.invalidConfig, "The cluster's \(minimum) cannot be removed while ELR is enabled.") }
   }
-  for pair in proposed.pairs where current[pair.name] != pair.value {
-    guard let definition = ConfigRegistry.brokerConfig(pair.name) else {
-      throw ApiError(.invalidRequest, ConfigRegistry.unknownBrokerConfig(pair.name))
-    }
-    if case .accepted(let reason) = definition.status {
-      throw ApiError(.invalidRequest, "\(pair.name) would have no effect: \(reason)")
-    }
-    if !definition.isDynamic {
-      throw ApiError(.invalidRequest, "\(pair.name) cannot be changed while the broker runs; set it in server.properties and restart.")
-    }
+  let isPerBroker = resource != .defaultBroker
+  do throws(ConfigError) {
+    try DynamicBrokerConfig.check(proposed, replacing: current, isPerBroker: isPerBroker)
+    var layers = state.layers(nodeConfigs: [:])
+    layers.dynamicDefault = DynamicBrokerConfig.usable(isPerBroker ? layers.dynamicDefault : proposed, isPerBroker: false)
+    if isPerBroker { layers.dynamicBroker = DynamicBrokerConfig.usable(proposed, isPerBroker: true) }
+    _ = try layers.topicDefaults()
+  } catch {
     // Kafka answers a bad value of a broker config with INVALID_REQUEST, where a topic's gives INVALID_CONFIG.
-    do throws(ConfigError) { try definition.validate(pair.value) } catch { throw ApiError(.invalidRequest, error.description) }
+    throw ApiError(.invalidRequest, error.description)
   }
-  var layers = state.layers(nodeConfigs: [:])
-  if resource == .defaultBroker { layers.dynamicDefault = proposed } else { layers.dynamicBroker = proposed }
-  do throws(ConfigError) { _ = try layers.topicDefaults() } catch { throw ApiError(.invalidRequest, error.description) }
 }

@@ -20,7 +20,7 @@ final class BrokerApis<Env: Environment>: Sendable {
   let logDirs: LogDirApis<Env>
   let replicaLogInfo: ReplicaLogInfoApi<Env>
   let cluster: DescribeClusterApi<Env>
-  let alterLoggers: AlterLoggersApi<Env>
+  let localConfigs: LocalConfigApis<Env>
   let findCoordinator: FindCoordinatorApi<Env>
   let classicGroups: ClassicGroupApis<Env>
   let consumerGroups: ConsumerGroupApis<Env>
@@ -68,7 +68,7 @@ final class BrokerApis<Env: Environment>: Sendable {
       node: node, cache: cache, directories: logs.directories, background: logs.background, rewriter: logs.rewriter, replicas: replicas)
     self.replicaLogInfo = ReplicaLogInfoApi(node: node, cache: cache)
     self.cluster = DescribeClusterApi(node: node, cache: cache, controller: shared.controller, fetchers: replicator.fetchers)
-    self.alterLoggers = AlterLoggersApi(forwarding: self.forwarding, loggers: common.loggers)
+    self.localConfigs = LocalConfigApis(node: node, cache: cache, forwarding: self.forwarding, loggers: common.loggers)
 
     self.findCoordinator = FindCoordinatorApi(node: node, cache: cache, doubts: doubts, rejector: rejector, topicCreator: self.topicCreator)
     self.classicGroups = ClassicGroupApis(groups: groups)

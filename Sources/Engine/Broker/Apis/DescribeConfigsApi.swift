@@ -53,7 +53,11 @@ final class DescribeConfigsApi<Env: Environment>: Sendable {
       guard image.topicID(name) != nil else { return .failure(ApiError(.unknownTopicOrPartition)) }
       return .success(ConfigDescription.topic(overrides: image.configs(of: .topic(name)), broker: layers))
     case .broker:
-      if name.isEmpty { return .success(ConfigDescription.broker(layers, dynamicOnly: true)) }
+      if name.isEmpty {
+        // As in Kafka, the cluster defaults are shown as stored, including those that this broker ignores.
+        let stored = BrokerConfigLayers(staticConfig: layers.staticConfig, dynamicDefault: image.configs(of: .defaultBroker))
+        return .success(ConfigDescription.broker(stored, dynamicOnly: true))
+      }
       guard Int32(name) == self.node.config.nodeID.rawValue else {
         let message = "Broker \(self.node.config.nodeID) cannot describe broker \(name): send the request there, or use an empty name."
         return .failure(ApiError(.invalidRequest, message))

@@ -28,14 +28,7 @@ final class AlterConfigsApis<Env: Environment>: Sendable {
         }
         try context.authorizeConfigs(.alterConfigs, resourceType: asked.resourceType, name: asked.resourceName)
         let resource = try self.resource(asked.resourceType, asked.resourceName)
-        var changes: [IncrementalAlterConfigs.Change] = []
-        for config in asked.configs {
-          guard let operation = IncrementalAlterConfigs.Operation(rawValue: config.configOperation) else {
-            throw ApiError(.invalidRequest, "Unknown operation \(config.configOperation) for \(config.name).")
-          }
-          changes.append(.init(config.name, operation, config.value))
-        }
-        resources.append(.init(resource, changes))
+        resources.append(try .init(resource, asked))
       } catch {
         settled.append((place, error))
       }

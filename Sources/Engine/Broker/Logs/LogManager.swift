@@ -50,7 +50,8 @@ final class LogManager<Env: Environment>: Sendable {
     self.background.every(self.node.config.logStartOffsetCheckpointInterval) { self.writeCheckpoints() }
     self.background.every(self.node.config.producerIDExpirationCheckInterval) {
       let now = self.node.environment.wallClock()
-      for partition in self.cache.catalog.hostedPartitions { partition.expireProducers(now: now) }
+      let expiration = self.node.dynamicConfig.settings.producerIDExpiration
+      for partition in self.cache.catalog.hostedPartitions { partition.expireProducers(now: now, after: expiration) }
     }
   }
 

@@ -119,7 +119,12 @@ extension Partition {
   }
 
   /// Forgets idempotent producers that were silent for long. On the background lane.
-  func expireProducers(now: Timestamp) { self.withAttachedLog { state in _ = state.log.expireProducers(now: now) } }
+  func expireProducers(now: Timestamp, after expiration: Duration) {
+    self.withAttachedLog { state in
+      state.log.config.producerIDExpiration = expiration
+      _ = state.log.expireProducers(now: now)
+    }
+  }
 
   /// What the log repaired while it was read.
   func takeNotices() -> [StorageNotice] { self.withAttachedLog { $0.log.takeNotices() } }

@@ -99,7 +99,7 @@ final class TransactionalAppender<Env: Environment>: Sendable {
       admission[other.partition] = .failure(.init(code: .invalidProducerIdMapping))
     }
     let adds = ProduceRequest.addsPartitions(version)
-    if !adds, !self.node.config.transactions.verifiesPartitions {
+    if !adds, !self.node.dynamicConfig.settings.verifiesPartitions {
       for beginning in own { admission[beginning.partition] = .success(.waived) }
       return done(admission)
     }

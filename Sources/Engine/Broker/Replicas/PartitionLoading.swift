@@ -47,11 +47,11 @@ final class PartitionLoading<Env: Environment>: Sendable {
     self.load = load
     let slots = topics.map { [HostedTopic<Env>.Slot](repeating: .elsewhere, count: $0.partitions.count) }
     progress.begin(topics.reduce(0) { $0 + $1.partitions.count { $0.isReplica(node.config.nodeID) } })
-    self.state = Mutex(State(workersLeft: node.config.recoveryThreads, slots: slots))
+    self.state = Mutex(State(workersLeft: node.dynamicConfig.settings.recoveryThreads, slots: slots))
   }
 
   func start(_ done: @escaping @Sendable ([HostedTopic<Env>]) -> Void) {
-    for worker in 0..<self.node.config.recoveryThreads {
+    for worker in 0..<self.state.withLock({ $0.workersLeft }) {
       self.node.environment.submit(to: .loading(worker: worker)) {
         self.work()
         let loaded: [[HostedTopic<Env>.Slot]]? = self.state.withLock { state in

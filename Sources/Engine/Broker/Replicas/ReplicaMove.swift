@@ -51,6 +51,15 @@ struct ReplicaMove<Env: Environment>: Sendable {
 
   private func goOn() { self.services.node.environment.submit(to: Self.lane) { self.step() } }
 
+  /// Waits for as long as `byteCount` takes at the configured rate. A new rate or a cancellation applies within a second.
+  private func pause(for byteCount: Double) {
+    let rate = self.services.node.dynamicConfig.settings.replicaMoveRate
+    let seconds = byteCount < rate ? byteCount / rate : 1
+    _ = self.services.node.environment.schedule(after: .microseconds(Int64(seconds * 1e6))) {
+      if byteCount > rate, self.isCurrent { self.pause(for: byteCount - rate) } else { self.goOn() }
+    }
+  }
+
   /// Whether records were cut from the log since the copy was begun. Then it is begun anew, here where nobody waits for it.
   private var wasCut: Bool { self.partition.awaitCutCount() != self.cutCount }
 
@@ -68,8 +77,7 @@ struct ReplicaMove<Env: Environment>: Sendable {
       let byteCount = try self.copy.copyClosed(below: active)
       if let byteCount {
         self.services.moves.copied(self.partition.key, self.number, byteCount, upTo: active)
-        let pause = self.services.node.config.replicaMoveRate.isFinite ? Double(byteCount) / self.services.node.config.replicaMoveRate : 0
-        _ = self.services.node.environment.schedule(after: .microseconds(Int64(min(pause, 3_600) * 1e6))) { self.goOn() }
+        self.pause(for: Double(byteCount))
       } else if !self.hasRolled {
         try self.partition.rollActiveSegment()
         var next = self

@@ -30,8 +30,9 @@ final class TopicSettings<Env: Environment>: Sendable {
   func settings(_ config: TopicConfig) -> PartitionSettings {
     let jitterMax = min(config.segmentJitter, config.segmentAge).wholeMilliseconds
     let jitter = jitterMax > 0 ? Int64(self.node.environment.entropy() % UInt64(jitterMax)) : 0
+    let expiration = self.node.dynamicConfig.settings.producerIDExpiration
     return PartitionSettings(
-      log: LogConfig(config, segmentJitter: .milliseconds(jitter), producerIDExpiration: self.node.config.producerIDExpiration),
+      log: LogConfig(config, segmentJitter: .milliseconds(jitter), producerIDExpiration: expiration),
       leader: self.leaderSettings(config), follower: self.followerSettings(config), flushInterval: config.flushInterval,
       throttledLeaders: config.throttledLeaders, throttledFollowers: config.throttledFollowers)
   }

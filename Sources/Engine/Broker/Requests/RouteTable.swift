@@ -104,7 +104,7 @@ final class RouteTable<Env: Environment>: Sendable {
       Entry(
         forwarding: AlterConfigsRequest.self,
         requires: .inHandler("ALTER_CONFIGS on each topic or group, or on the cluster for other resources"),
-        controller: { $0.alterConfigs.handleAlterConfigs($1, $2) }),
+        intercept: { $0.localConfigs.intercept($1, $2) }, controller: { $0.alterConfigs.handleAlterConfigs($1, $2) }),
       Entry(AlterReplicaLogDirsRequest.self, requires: .cluster(.alter), broker: { $0.logDirs.handleAlterReplicaLogDirs($1, $2) }),
       Entry(DescribeLogDirsRequest.self, requires: .cluster(.describe), broker: { $0.logDirs.handleDescribeLogDirs($1, $2) }),
       Entry(SaslAuthenticateRequest.self, requires: .open, broker: { SaslApis.reject($1, $2) }, controller: { SaslApis.reject($1, $2) }),
@@ -122,7 +122,7 @@ final class RouteTable<Env: Environment>: Sendable {
       Entry(
         forwarding: IncrementalAlterConfigsRequest.self,
         requires: .inHandler("As AlterConfigs. Log levels on a controller listener: CLUSTER_ACTION on the cluster"),
-        intercept: { $0.alterLoggers.intercept($1, $2) }, controller: { $0.alterConfigs.handleIncrementalAlterConfigs($1, $2) }),
+        intercept: { $0.localConfigs.intercept($1, $2) }, controller: { $0.alterConfigs.handleIncrementalAlterConfigs($1, $2) }),
       Entry(
         forwarding: AlterPartitionReassignmentsRequest.self, requires: .cluster(.alter), timeoutMs: { $0.timeoutMs },
         controller: { $0.partitionAdmin.handleAlterPartitionReassignments($1, $2) }),

@@ -12,6 +12,7 @@ final class NodeContext<Env: Environment>: Sendable {
   /// As the process was started; what topics inherit may be changed while it runs.
   let config: BrokerConfig
   let staticConfig: StaticConfig
+  let dynamicConfig: DynamicConfigPublisher
   let clusterID: String
   let incarnationID: KafkaUUID
   let events: any BrokerEvents
@@ -30,6 +31,7 @@ final class NodeContext<Env: Environment>: Sendable {
     (self.environment, self.config, self.staticConfig) = (environment, config, staticConfig)
     (self.clusterID, self.incarnationID, self.events) = (clusterID, incarnationID, events)
     (self.authorization, self.quotas) = (authorization, ClientQuotas(config: config))
+    self.dynamicConfig = DynamicConfigPublisher(config: config, staticConfig: staticConfig, events: events)
     self.deadlines = DeadlineQueue(environment: environment)
   }
 
@@ -48,11 +50,7 @@ final class NodeContext<Env: Environment>: Sendable {
   func beginShutdown() { self.phase.store(.shuttingDown, ordering: .releasing) }
 
   /// The configuration of this broker with what was set dynamically.
-  func configLayers(_ image: MetadataImage) -> BrokerConfigLayers {
-    BrokerConfigLayers(
-      staticConfig: self.staticConfig, dynamicDefault: image.configs(of: .defaultBroker),
-      dynamicBroker: image.configs(of: .broker(self.config.nodeID)))
-  }
+  func configLayers(_ image: MetadataImage) -> BrokerConfigLayers { self.dynamicConfig.layers(image) }
 
   func randomID() -> KafkaUUID {
     var generator = SeededGenerator(seed: self.environment.entropy())

@@ -13,8 +13,7 @@ final class CertificateReloader: Sendable {
     var context: TLSContext
   }
 
-  /// A listener that nodes connect to has two contexts for the same files: the server's and the client's.
-  private let listeners: [(name: String, contexts: [TLSContext])]
+  private let entries: Mutex<[Entry]>
   private let settings: StaticConfig
   private let log: Logger
   private let queue: DispatchQueue = DispatchQueue(label: "apus.certificates")
@@ -22,11 +21,23 @@ final class CertificateReloader: Sendable {
 
   /// Runs until it is released. With no `interval` it never reloads.
   init(_ entries: [Entry], interval: Duration?, settings: StaticConfig, log: Logger) {
-    self.listeners = Set(entries.map { $0.listener }).sorted().map { name in
-      (name, entries.filter { $0.listener == name }.map { $0.context })
-    }
+    self.entries = Mutex(entries)
     (self.settings, self.log) = (settings, log)
-    if let interval, !entries.isEmpty { self.schedule(every: interval) }
+    if let interval { self.schedule(every: interval) }
+  }
+
+  /// A listener that nodes connect to has two contexts for the same files: the server's and the client's.
+  var listeners: [(name: String, contexts: [TLSContext])] {
+    let entries = self.entries.withLock { $0 }
+    return Set(entries.map { $0.listener }).sorted().map { name in (name, entries.filter { $0.listener == name }.map { $0.context }) }
+  }
+
+  /// For a listener that opens or closes while the node runs.
+  func setServerContext(_ context: TLSContext?, of listener: String) {
+    self.entries.withLock { entries in
+      entries.removeAll { $0.listener == listener && $0.context.role == .server }
+      if let context { entries.append(Entry(listener: listener, context: context)) }
+    }
   }
 
   private func schedule(every interval: Duration) {
@@ -36,7 +47,7 @@ final class CertificateReloader: Sendable {
     }
   }
 
-  private func reload() {
+  func reload() {
     for (name, contexts) in self.listeners {
       let results = contexts.map { $0.reloadIfChanged() }
       if case .failed(let error) = results.first(where: { $0 != .unchanged && $0 != .reloaded }) {

@@ -29,7 +29,7 @@ final class NodeSecurity: Sendable {
   init(_ node: NodeConfig, log: Logger) throws(StartError) {
     let (config, cluster) = (node.broker.security, node.broker.cluster)
     self.failureLog = RateLimitedLog(log)
-    var loader = SecurityLoader(node, users: self.users, log: log, failureLog: self.failureLog)
+    var loader = SecurityLoader((node.settings, node.broker), users: self.users, log: log, failureLog: self.failureLog)
     var listeners: [String: ListenerCredentials] = [:]
     for listener in config.listeners { listeners[listener.name] = try loader.credentials(of: listener) }
     self.listeners = listeners

@@ -10,7 +10,7 @@ import TLS
 
 /// Turns a node's configuration into TLS contexts, SASL servers and clients, and hashed first users. Its methods block.
 struct SecurityLoader {
-  private let node: NodeConfig
+  private let node: (settings: StaticConfig, broker: BrokerConfig)
   private let users: StoredUsers
   private let log: Logger
   private let failureLog: RateLimitedLog
@@ -19,7 +19,7 @@ struct SecurityLoader {
   /// This node's identities on the controller listeners that `credentials` has loaded.
   private(set) var nodePrincipals: [Principal] = []
 
-  init(_ node: NodeConfig, users: StoredUsers, log: Logger, failureLog: RateLimitedLog) {
+  init(_ node: (settings: StaticConfig, broker: BrokerConfig), users: StoredUsers, log: Logger, failureLog: RateLimitedLog) {
     (self.node, self.users, self.log, self.failureLog) = (node, users, log, failureLog)
   }
 

@@ -1,4 +1,4 @@
-/// Gives static configuration access to files. Only `apus start` passes one, so no request can make a node open a file.
+/// Gives static configuration access to files. Only providers named in the static configuration use it.
 public protocol ConfigFiles {
   func text(at path: String) throws(ConfigError) -> String
 }
@@ -17,6 +17,10 @@ public struct ConfigProviders {
 
   /// `restriction` is the provider's `allowed.paths` or `allowlist.pattern`.
   private var providers: [String: (kind: Kind, restriction: String?)] = [:]
+  /// Providers that fail if a reference uses them, with the reason.
+  private var unusable: [String: String] = [:]
+  /// The keys below `config.providers.` that belong to no usable provider.
+  private(set) var unusedKeys: [String] = []
   private let environment: [(name: String, value: String)]
   private let files: (any ConfigFiles)?
   /// Every reference that has been resolved, with its value.
@@ -26,22 +30,29 @@ public struct ConfigProviders {
   public init(_ settings: [String: String], environment: [(name: String, value: String)], files: (any ConfigFiles)?) throws(ConfigError) {
     (self.environment, self.files) = (environment, files)
     var known: [String] = []
-    for name in configList(settings[Self.key] ?? "") {
+    for name in distinctConfigList(settings[Self.key] ?? "") {
       let classKey = "\(Self.key).\(name).class"
       guard let className = settings[classKey] ?? Self.usualNames[name]?.rawValue else {
-        throw .invalid(Self.key, name, "\(classKey) is not set")
+        self.unusable[name] = "\(classKey) is not set"
+        continue
       }
       guard let kind = Kind(rawValue: trimmed(className)) else {
-        throw .invalid(
-          classKey, className,
-          "Apus cannot load this Java class; use Kafka's FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider")
+        self.unusable[name] =
+          "Apus cannot load \(className); use Kafka's FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider"
+        continue
       }
       let parameter = "\(Self.key).\(name).param.\(kind == .environment ? "allowlist.pattern" : "allowed.paths")"
       self.providers[name] = (kind, settings[parameter])
       known += [classKey, parameter]
     }
     for key in settings.keys.sorted() where key.hasPrefix(Self.key + ".") && !known.contains(key) {
-      throw ConfigError(key, "\(key) is not a setting of a provider listed in \(Self.key)")
+      let name = String(key.dropFirst(Self.key.count + 1).prefix { $0 != "." })
+      // A misspelled restriction would leave the provider unrestricted.
+      if let provider = self.providers[name], provider.restriction == nil, key.contains("allow") {
+        throw ConfigError(key, "\(key) is not a setting of provider \(name); use param.allowed.paths or param.allowlist.pattern")
+      }
+      if self.providers[name] == nil, self.unusable[name] == nil { self.unusable[name] = "add \(name) to \(Self.key)" }
+      self.unusedKeys.append(key)
     }
   }
 
@@ -51,7 +62,7 @@ public struct ConfigProviders {
     while let start = rest.firstRange(of: "${"), let end = rest[start.upperBound...].firstIndex(of: "}") {
       let reference = String(rest[start.lowerBound...end])
       let parts = rest[start.upperBound..<end].split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false).map { String($0) }
-      guard parts.count > 1, self.providers[parts[0]] != nil || Self.usualNames[parts[0]] != nil else {
+      guard parts.count > 1, self.providers[parts[0]] != nil || self.unusable[parts[0]] != nil || Self.usualNames[parts[0]] != nil else {
         result += rest[..<start.upperBound]
         rest = rest[start.upperBound...]
         continue
@@ -75,6 +86,7 @@ public struct ConfigProviders {
   }
 
   private mutating func value(provider: String, path: String, key: String) throws(ConfigError) -> String {
+    if let reason = self.unusable[provider] { throw Self.failure(reason) }
     guard let (kind, restriction) = self.providers[provider] else { throw Self.failure("add \(provider) to \(Self.key)") }
     if kind == .environment {
       guard path.isEmpty else { throw Self.failure("expected ${\(provider):NAME}") }
@@ -95,8 +107,8 @@ public struct ConfigProviders {
     let text = try self.read(file)
     if kind == .directory { return trimmed(text) }
     let properties: [Property]
-    do { properties = try parseProperties(text) } catch { throw Self.failure("line \(error.line) is malformed or repeats a key") }
-    guard let property = properties.first(where: { $0.key == key }) else { throw Self.failure("the file has no such key") }
+    do { properties = try parseProperties(text) } catch { throw Self.failure("line \(error.line) is malformed") }
+    guard let property = properties.last(where: { $0.key == key }) else { throw Self.failure("the file has no such key") }
     return property.value
   }
 

@@ -41,7 +41,7 @@ struct ListenerKey {
 
   var definition: ConfigDefinition {
     var definition = self.base
-    (definition.name, definition.defaultValue, definition.isDynamic) = (self.name, nil, false)
+    (definition.name, definition.defaultValue) = (self.name, nil)
     if definition.status == .used, !self.isAllowed {
       definition.status = .accepted("\(self.base.name) cannot be set per \(self.mechanism == nil ? "listener" : "mechanism")")
     }

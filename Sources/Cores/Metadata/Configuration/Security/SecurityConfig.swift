@@ -1,6 +1,6 @@
 import AccessControl
 
-/// A node's settings for TLS, SASL, authorization and quotas. They come from static configuration only.
+/// A node's settings for TLS, SASL, authorization and quotas. `DynamicListenerConfig` applies dynamic values.
 public struct SecurityConfig: Sendable, Hashable {
   /// Nil if every request is allowed.
   public var authorizer: AuthorizerConfig?
@@ -89,6 +89,8 @@ extension BrokerConfigReader {
       let text = trimmed(field)
       if text.isEmpty { continue }
       guard let principal = Principal(parsing: text) else {
+        // In Kafka, only the authorizer reads this key.
+        if self.text("authorizer.class.name") == nil { continue }
         throw .invalid("super.users", text, "each principal must have the form User:name, with semicolons between principals")
       }
       principals.append(principal)

@@ -31,6 +31,8 @@ private let tlsConfigs: [ConfigDefinition] = [
   .broker(
     "ssl.reload.interval.ms", .int, "5000", .atLeast(0),
     "How often keystore and truststore files are checked for changes. 0 disables reloading."),
+  .broker("ssl.allow.dn.changes", .boolean, "false", "Whether a keystore set as a dynamic config may have another subject."),
+  .broker("ssl.allow.san.changes", .boolean, "false", "Whether a keystore set as a dynamic config may drop host names."),
 ]
 
 private let saslConfigs: [ConfigDefinition] = [

@@ -62,7 +62,7 @@ final class TxnOffsetCommitApi<Env: Environment>: Sendable {
       let verification = partition.verification(of: claim.producerID, claim.epoch)
     else { return commit(.unasked) }
     let adds = context.version >= 5
-    if !adds, !self.node.config.transactions.verifiesPartitions { return commit(.waived) }
+    if !adds, !self.node.dynamicConfig.settings.verifiesPartitions { return commit(.waived) }
     self.verifier.verify(claim, [partition.topicPartition], adds: adds) { error, missing in
       let code = error == .none && !missing.isEmpty ? ErrorCode.transactionAbortable : error
       if code == .none { return commit(.verified(verification)) }

@@ -23,7 +23,9 @@ extension ControllerDriver {
       try self.quorum.read(from: state.position, upTo: end) { (offset, value) throws(ControllerLoadError) in
         let change: MetadataChange
         do throws(MetadataRecordError) { change = try MetadataChange(decoding: value) } catch { throw .record(at: offset, error) }
-        do throws(ReplayError) { try machine.replay(change, at: offset, into: &delta) } catch { throw .replay(at: offset, error) }
+        do throws(ReplayError) {
+          try state.transaction.replay(change) { (change) throws(ReplayError) in try machine.replay(change, at: offset, into: &delta) }
+        } catch { throw .replay(at: offset, error) }
         // Nobody asks what changed since the log began.
         if !state.isLoaded { delta = MetadataDelta() }
         recordCount += 1
@@ -73,7 +75,8 @@ extension ControllerDriver {
     let records: [ByteBuffer]
     do throws(MetadataLogError) { records = try self.quorum.snapshotRecords(endOffset: end, epoch: epoch) } catch { throw .log(error) }
     let image = try MetadataImage.decoding(snapshot: records, end: end, clusterID: clusterID)
-    if let error = Self.unsupportedVersion(of: image) { throw error }
+    // The log may raise a level that is too low. `finishLoading` checks the result.
+    if image.metadataVersion > MetadataVersion.latest { throw .metadataVersion(image.metadataVersion) }
     return image
   }
 
@@ -86,6 +89,7 @@ extension ControllerDriver {
     if let old = state.standby { machine.sessions = old.sessions }
     let image = machine.image
     (state.standby, state.image, state.position) = (machine, image, end)
+    state.transaction = MetadataTransaction()
     (state.snapshot.bytes, state.snapshot.end, state.snapshot.loading) = (0, end, nil)
     if let delta {
       aftermath.append {
@@ -142,6 +146,7 @@ extension MetadataImage {
         throw .snapshotRecord(number: changes.count, of: end, error)
       }
     }
+    changes = MetadataChange.orderingPartitions(changes)
     do throws(ReplayError) { return try MetadataImage(clusterID: clusterID, snapshot: changes, offset: end + -1) } catch {
       throw .snapshotReplay(of: end, error)
     }

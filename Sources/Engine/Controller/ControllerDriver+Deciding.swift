@@ -154,14 +154,11 @@ extension ControllerDriver {
     machine.sessions.handle(.activated(machine.image.brokers, afterStop: afterStop), now: now, into: &effects)
     var upkeep = ControllerUpkeep(self.setup.upkeep)
     upkeep.activate(now: now)
-    let isNew = machine.image.featureLevel(MetadataVersion.feature) == nil
+    let firstRecords = machine.activationRecords(hasOpenTransaction: state.transaction.isOpen)
     state.active = Active(
       epoch: epoch, machine: machine, upkeep: upkeep, elections: UncleanElections(answerTimeout: self.probeTimeout))
     aftermath.append { self.listener.controllerEvent(.becameActive(epoch: epoch, took: now - since)) }
-    if isNew {
-      self.appendOwn(
-        ControllerMachine.bootstrapRecords(minInSyncReplicas: self.setup.settings.minInSyncReplicas), &state, &aftermath)
-    }
+    if !firstRecords.isEmpty { self.appendOwn(firstRecords, &state, &aftermath) }
     self.carryOut(effects, &state, &aftermath)
     self.decide(ElectOfflineLeaders(), &state, &aftermath) { _ in }
   }
@@ -269,7 +266,8 @@ extension ControllerDriver {
     guard var active = state.active else { throw MetadataLogError("this node is not the active controller", code: .notController) }
     state.active = nil
     defer { state.active = active }
-    let encoded = records.map { $0.encoded }
+    let version = active.machine.image.metadataVersion
+    let encoded = records.map { $0.encoded(metadataVersion: version) }
     let first = try self.quorum.propose(encoded, in: active.epoch)
     var delta = MetadataDelta()
     for (index, record) in records.enumerated() {
@@ -312,6 +310,8 @@ extension ControllerDriver {
       aftermath.append { pending.answer(nil) }
     }
     active.pending.removeFirst(count)
+    // An active controller's first batch aborts an open transaction.
+    if count > 0 { state.transaction = MetadataTransaction() }
     // The rest are records of the log's own.
     if active.pending.isEmpty { state.position = max(state.position, end) }
     let isDrained = active.pending.isEmpty

@@ -26,7 +26,7 @@ extension ControllerDriver.State {
   var snapshotEnd: Offset { self.image.offset + 1 }
 
   var snapshotDeadline: Instant? {
-    if self.snapshot.loading != nil { return nil }
+    if self.snapshot.loading != nil || self.transaction.isOpen { return nil }
     return self.isLoaded && !self.snapshot.isUnderWay && self.snapshotEnd > self.snapshot.end ? self.snapshot.dueAt : nil
   }
 }
@@ -37,7 +37,8 @@ extension ControllerDriver {
 
   func takeSnapshotIfDue(_ state: inout State) {
     guard state.failure == nil, state.isLoaded, !state.snapshot.isUnderWay, state.snapshotEnd > state.snapshot.end else { return }
-    guard state.snapshot.loading == nil else { return }
+    // A transaction can begin in the middle of a batch, where no snapshot can end.
+    guard state.snapshot.loading == nil, !state.transaction.isOpen else { return }
     let began = self.environment.now()
     guard state.snapshot.bytes >= self.setup.snapshots.bytes || state.snapshot.dueAt.map({ $0 <= began }) ?? false else { return }
     let (image, end, bytes) = (state.image, state.snapshotEnd, state.snapshot.bytes)
@@ -51,9 +52,10 @@ extension ControllerDriver {
   }
 
   private func snapshotRecords(of image: MetadataImage) -> [ByteBuffer] {
-    MetadataSnapshot(image).compactMap { change in
+    let version = image.metadataVersion
+    return MetadataSnapshot(image).compactMap { change in
       if case .security = change, self.environment.makes(.dropsSecurityFromSnapshots) { return nil }
-      return change.encoded
+      return change.encoded(metadataVersion: version)
     }
   }
 

@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Environment
 import Metadata
@@ -66,6 +67,8 @@ public final class ControllerDriver<Env: Environment>: Sendable {
     var image: MetadataImage
     /// Everything below is applied.
     var position = Offset.zero
+    /// The committed records below `position` that wait for the end of their transaction.
+    var transaction: MetadataTransaction = MetadataTransaction()
     /// Records applied until the node had caught up.
     var recordCount = 0
     /// Until then nobody is told of any change.
@@ -105,6 +108,13 @@ public final class ControllerDriver<Env: Environment>: Sendable {
       let (quorum, report) = try RaftDriver.open(
         setup.raft, voters: setup.voters, version: setup.kraftVersion, environment: environment, store: store, broker: setup.broker,
         history: setup.history, seed: seed, listener: relay)
+      var setup = setup
+      do throws(MetadataLogError) {
+        setup.settings.formattedRecords = try MetadataFiles(store.path, on: environment.disk).formattedRecords()
+      } catch {
+        // A cluster that has metadata does not need the file.
+        if quorum.logEndOffset == .zero { throw error }
+      }
       let controller = ControllerDriver(quorum, setup, environment, seed, listener)
       relay.target.withLock { $0.handle = { [weak controller] event in controller?.handle(event) } }
       return (controller, report)
@@ -157,7 +167,9 @@ public final class ControllerDriver<Env: Environment>: Sendable {
       defer { published.image = image }
       return published.image
     }
-    _ = old
+    if delta.aclsChanged, image.hasKafkaOrigin, old.acls.isEmpty, !image.acls.isEmpty, self.setup.broker.security.authorizer == nil {
+      self.listener.controllerEvent(.aclsNotEnforced)
+    }
     self.listener.metadataChanged(image, delta)
   }
 

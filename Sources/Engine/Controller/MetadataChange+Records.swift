@@ -5,8 +5,17 @@ import Wire
 
 /// The one place where the core's changes meet Kafka's stored records.
 extension MetadataChange {
-  /// The record as it stands in the log: Kafka's frame and the record, in the newest version (`MetadataVersion.minimum` has them all).
+  /// The record as it stands in the log: Kafka's frame and the record, in the newest version.
   public var encoded: ByteBuffer { self.record.encoded() }
+
+  /// The record in the version that `metadataVersion` prescribes.
+  public func encoded(metadataVersion: Int16) -> ByteBuffer {
+    if metadataVersion < MetadataVersion.eligibleLeaderReplicas {
+      if case .partition = self { return self.record.encoded(version: 1) }
+      if case .partitionChange = self { return self.record.encoded(version: 1) }
+    }
+    return self.encoded
+  }
 
   public var record: MetadataRecord {
     switch self {
@@ -33,6 +42,7 @@ extension MetadataChange {
         NoOpRecord(
           requestId: receipt.requestID, appliedItems: receipt.items.map { .init(name: $0.name, number: $0.number, topicId: $0.topicID) }))
     case .security(let change): change.record
+    case .kafka(let change): change.record
     case .noOp: .noOp(NoOpRecord())
     }
   }
@@ -72,6 +82,7 @@ extension MetadataChange {
       self = .producerIDs(
         broker: NodeID(record.brokerId), epoch: BrokerEpoch(record.brokerEpoch), next: ProducerID(record.nextProducerId))
     case .clearElr(let record): self = .clearEligibleLeaderReplicas(topicName: record.topicName.isEmpty ? nil : record.topicName)
+    case .noOp(let record) where record.hasKafkaOrigin: self = .kafkaOrigin
     case .noOp(let record) where !record.leaderRestrictions.isEmpty:
       self = .leaderRestriction(LeaderRestriction(record.leaderRestrictions[0]))
     case .noOp(let record) where record.requestId != .zero:
@@ -82,9 +93,17 @@ extension MetadataChange {
     case .removeAccessControlEntry(let record): self = .security(.removeAcl(id: record.id))
     case .userScramCredential(let record): self = .security(try SecurityChange(record))
     case .removeUserScramCredential(let record): self = .security(try SecurityChange(record))
-    case .clientQuota(let record): self = .security(try SecurityChange(record))
-    case .delegationToken, .zkMigrationState, .beginTransaction, .endTransaction, .abortTransaction, .removeDelegationToken:
-      throw .notSupported(type: UInt32(type(of: record.value).apiKey))
+    case .clientQuota(let record):
+      do throws(MetadataRecordError) { self = .security(try SecurityChange(record)) } catch {
+        guard let unused = KafkaChange(hostQuota: record) else { throw error }
+        self = .kafka(unused)
+      }
+    case .delegationToken(let token): self = .kafka(KafkaChange(record, .delegationToken, token.tokenId, isRemoval: false))
+    case .removeDelegationToken(let token): self = .kafka(KafkaChange(record, .delegationToken, token.tokenId, isRemoval: true))
+    case .zkMigrationState(let record): self = .kafka(.zooKeeperMigrationState(record.zkMigrationState))
+    case .beginTransaction: self = .kafka(.beginTransaction)
+    case .endTransaction: self = .kafka(.endTransaction)
+    case .abortTransaction: self = .kafka(.abortTransaction)
     }
   }
 }

@@ -61,6 +61,8 @@ public enum ControllerEvent: Sendable {
   case uncleanElectionGaveUp(TopicIDPartition)
   case initialUsersCreated(count: Int)
   case initialUsersDelayed(ApiError)
+  /// A cluster that came from Kafka has ACLs, and this node has no authorizer.
+  case aclsNotEnforced
 
   /// Changes wait to be committed, which is tried again and again.
   case commitDelayed(MetadataLogError)
@@ -106,6 +108,7 @@ extension ControllerEvent: CustomStringConvertible {
     case .uncleanElectionGaveUp(let partition): "\(partition): unclean leader election failed: no replica responded"
     case .initialUsersCreated(let count): "created \(count) initial SCRAM \(count == 1 ? "user" : "users") from the configuration"
     case .initialUsersDelayed(let error): "the initial SCRAM users are not created yet: \(error)"
+    case .aclsNotEnforced: "the cluster has ACLs, but authorizer.class.name is not set: this node allows every request"
     case .commitDelayed(let error): "metadata commit delayed, retrying: \(error)"
     case .failed(let error): "fatal controller error: \(error)"
     }

@@ -7,6 +7,9 @@ import Wire
 private func numbers(_ nodes: [NodeID]) -> [Int32] { nodes.map { $0.rawValue } }
 private func nodes(_ numbers: [Int32]) -> [NodeID] { numbers.map { NodeID($0) } }
 
+/// Kafka has two ids for an unknown directory, "migrating" (0) and "unassigned" (1), and treats them alike. Apus uses 0.
+private func directoryIDs(_ ids: [KafkaUUID]) -> [KafkaUUID] { ids.map { $0 == KafkaUUID(high: 0, low: 1) ? .zero : $0 } }
+
 private func recoveryState(_ number: Int8, _ field: String) throws(MetadataRecordError) -> PartitionImage.LeaderRecoveryState {
   guard let state = PartitionImage.LeaderRecoveryState(rawValue: number) else { throw .invalidField(field, Int64(number)) }
   return state
@@ -35,7 +38,8 @@ extension PartitionImage {
   init(_ record: PartitionRecord) throws(MetadataRecordError) {
     self.init(
       assignedReplicas: nodes(record.replicas), inSyncReplicas: nodes(record.isr), leader: NodeID(record.leader),
-      leaderEpoch: LeaderEpoch(record.leaderEpoch), partitionEpoch: PartitionEpoch(record.partitionEpoch), directories: record.directories)
+      leaderEpoch: LeaderEpoch(record.leaderEpoch), partitionEpoch: PartitionEpoch(record.partitionEpoch),
+      directories: directoryIDs(record.directories))
     self.leaderRecoveryState = try recoveryState(record.leaderRecoveryState, "PartitionRecord.leaderRecoveryState")
     self.removingReplicas = nodes(record.removingReplicas)
     self.addingReplicas = nodes(record.addingReplicas)
@@ -82,7 +86,7 @@ extension PartitionChange {
     if record.leaderRecoveryState != sameRecoveryState {
       self.leaderRecoveryState = try recoveryState(record.leaderRecoveryState, "PartitionChangeRecord.leaderRecoveryState")
     }
-    self.directories = record.directories
+    self.directories = record.directories.map(directoryIDs)
     self.eligibleLeaderReplicas = record.eligibleLeaderReplicas.map(nodes)
     self.lastKnownEligibleLeaderReplicas = record.lastKnownElr.map(nodes)
     self.unconfirmedReplicas = record.unconfirmedReplicas.map(nodes)

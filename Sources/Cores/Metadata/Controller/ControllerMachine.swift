@@ -78,7 +78,7 @@ public struct ControllerMachine: Sendable {
     case .fenceBroker(let id, let epoch): self.noteFencing(id, epoch, true, offset)
     case .unfenceBroker(let id, let epoch): self.noteFencing(id, epoch, false, offset)
     case .topic, .partition, .partitionChange, .removeTopic, .config, .featureLevel, .producerIDs, .clearEligibleLeaderReplicas,
-      .registerController, .receipt, .leaderRestriction, .security, .noOp:
+      .registerController, .receipt, .leaderRestriction, .security, .kafka, .noOp:
       break
     }
   }
@@ -155,6 +155,8 @@ public struct ControllerSettings: Sendable {
   public var initialUsers: [ScramUser] = []
   /// Random bytes for the credential of `ScramCredentials.decoyName`. Nil: none is written.
   public var scramDecoyKey: Secret?
+  /// The records of `bootstrap.checkpoint`, if Kafka formatted the directory.
+  public var formattedRecords: [MetadataChange] = []
   /// What a new cluster's `min.insync.replicas` is, as text.
   public var minInSyncReplicas: String { self.staticConfig[ControllerConfig.minInSyncReplicas] ?? "1" }
 

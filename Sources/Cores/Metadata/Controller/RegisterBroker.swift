@@ -48,6 +48,7 @@ public struct RegisterBroker: ControllerRequest {
     var registration = BrokerRegistration(
       nodeID: self.nodeID, incarnationID: self.incarnationID, epoch: BrokerEpoch(nextOffset.rawValue), endpoints: self.endpoints,
       features: self.features, rack: self.rack, logDirectories: self.logDirectories)
+    if registration.isKafka { try state.image.checkKafkaMayRegister() }
     if let existing, isSameIncarnation {
       registration.epoch = existing.epoch
       registration.isFenced = existing.isFenced
@@ -77,7 +78,7 @@ public struct RegisterBroker: ControllerRequest {
     if self.endpoints.isEmpty { throw ApiError(.invalidRegistration, "A broker needs at least one listener.") }
     if self.logDirectories.isEmpty { throw ApiError(.invalidRegistration, "A broker needs at least one log directory.") }
     for (index, directory) in self.logDirectories.enumerated() {
-      // Kafka keeps the first hundred ids for itself; of them 0, 1 and 2 mean "unassigned", "lost" and "migrating".
+      // Kafka keeps the first hundred ids for itself; of them 0, 1 and 2 mean "migrating", "unassigned" and "lost".
       if directory.high == 0 && directory.low < 100 { throw ApiError(.invalidRegistration, "Log directory id \(directory) is reserved.") }
       if self.logDirectories[..<index].contains(directory) {
         throw ApiError(.invalidRegistration, "Duplicate log directory id \(directory).")

@@ -15,6 +15,7 @@ public struct RegisterController: ControllerRequest {
       throw ApiError(.invalidRegistration, "Controller id \(self.registration.nodeID) must not be negative.")
     }
     if self.registration.endpoints.isEmpty { throw ApiError(.invalidRegistration, "A controller needs at least one listener.") }
+    if self.registration.isKafka { try state.image.checkKafkaMayRegister() }
     // Said twice, it is true already: the answer to the first may have been lost.
     if state.image.controller(self.registration.nodeID) == self.registration { return Decision([], ()) }
     return Decision([.registerController(self.registration)], ())

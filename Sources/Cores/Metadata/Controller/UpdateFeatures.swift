@@ -37,6 +37,10 @@ public struct UpdateFeatures: RetriableRequest {
     on state: ControllerMachine, nextOffset: Offset, applied: [RequestReceipt.Item]
   ) throws(ApiError) -> Decision<Int16?> {
     if !applied.isEmpty { return Decision([], nil) }
+    if self.updates == [Update(MigrationVersion.feature, MigrationVersion.finalized)] {
+      let records = try state.finalizeRecords()
+      return Decision(self.validateOnly ? [] : records, nil)
+    }
     var records = BoundedRecords()
     var kraftVersion: Int16?
     var eligible: [MetadataChange] = []
@@ -46,6 +50,7 @@ public struct UpdateFeatures: RetriableRequest {
       let current = update.name == KRaftVersion.feature ? self.kraftVersion : state.image.featureLevel(update.name) ?? 0
       try self.validate(update, current, state)
       if update.level == current { continue }
+      if let reason = self.obstacle(to: update, current, state.image) { throw Self.refusal(update, reason) }
       switch update.name {
       case KRaftVersion.feature: kraftVersion = update.level
       case EligibleLeaderReplicasVersion.feature where update.level > 0:
@@ -84,6 +89,8 @@ public struct UpdateFeatures: RetriableRequest {
     }
     // Each of them may lead the quorum one day.
     for controller in state.image.controllers where controller.nodeID != state.settings.nodeID {
+      // A Kafka controller that was replaced keeps its registration.
+      if controller.isKafka, state.voters?.contains(controller.nodeID) == false { continue }
       let range = controller.features.first { $0.name == update.name }?.versions ?? 0...0
       if !range.contains(update.level) {
         throw Self.refusal(update, "Controller \(controller.nodeID) supports \(range.lowerBound) to \(range.upperBound).")
@@ -98,6 +105,23 @@ public struct UpdateFeatures: RetriableRequest {
       }
     } else if update.level > current && type != .upgrade {
       throw Self.refusal(update, "The current level is \(current), so this is not a downgrade.")
+    }
+  }
+
+  /// Why this cluster cannot change to a level that all its nodes support.
+  private func obstacle(to update: Update, _ current: Int16, _ image: MetadataImage) -> String? {
+    let isUpgrade = update.level > current
+    let elrLevel = MetadataVersion.eligibleLeaderReplicas
+    switch update.name {
+    case MigrationVersion.feature: return "Use `apus migrate \(isUpgrade ? "finalize" : "export")`."
+    case GroupFeatures.share.name, GroupFeatures.streams.name: return isUpgrade ? "Apus does not support this kind of group." : nil
+    case _ where isUpgrade && image.isAdopted: return "This cluster keeps Kafka's feature levels until `apus migrate finalize`."
+    case GroupFeatures.consumer.name where !isUpgrade && !image.isAdopted: return "This feature cannot be downgraded."
+    case MetadataVersion.feature where !isUpgrade && update.level < elrLevel: return "It cannot be downgraded below \(elrLevel)."
+    case EligibleLeaderReplicasVersion.feature where isUpgrade:
+      let level = self.updates.first { $0.name == MetadataVersion.feature }?.level ?? image.metadataVersion
+      return level < elrLevel ? "It requires metadata.version \(elrLevel)." : nil
+    default: return nil
     }
   }
 

@@ -25,6 +25,7 @@ public enum MetadataChange: Sendable, Hashable {
   /// Also stored in a NoOpRecord.
   case leaderRestriction(LeaderRestriction)
   indirect case security(SecurityChange)
+  indirect case kafka(KafkaChange)
   case noOp
 }
 

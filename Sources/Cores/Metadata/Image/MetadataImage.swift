@@ -26,6 +26,10 @@ public struct MetadataImage: Sendable, Hashable {
   public private(set) var receipts = RequestReceipts()
   public private(set) var restrictions: LeaderRestrictions = LeaderRestrictions()
   private(set) var security: BoxedSecurityImage = BoxedSecurityImage()
+  /// Kafka created the cluster, or it was exported to Kafka. Stays true when the migration is finalized; see `isAdopted`.
+  public private(set) var hasKafkaOrigin: Bool = false
+  /// Kafka 3's `ZkMigrationState`.
+  public private(set) var zooKeeperMigrationState: Int8?
 
   public struct FeatureLevel: Sendable, Hashable {
     public var name: String
@@ -112,8 +116,11 @@ public struct MetadataImage: Sendable, Hashable {
     case .clearEligibleLeaderReplicas(let name): try self.clearEligibleLeaderReplicas(name, &delta)
     case .receipt(let receipt): self.receipts.append(receipt)
     case .security(let change): try self.security.apply(change, into: &delta)
-    case .noOp: break
+    case .kafka(.zooKeeperMigrationState(let state)): self.zooKeeperMigrationState = state
+    case .kafka(.unused(let key, let value, let isRemoval)): self.security.setUnused(key, isRemoval ? nil : value)
+    case .kafka, .noOp: break
     }
+    if !self.hasKafkaOrigin, change.showsKafkaOrigin { (self.hasKafkaOrigin, delta.featuresChanged) = (true, true) }
     self.offset = offset
   }
 
@@ -194,6 +201,8 @@ public struct MetadataImage: Sendable, Hashable {
   }
 
   private mutating func setFeature(_ name: String, _ level: Int16, _ delta: inout MetadataDelta) {
+    // Kafka 3.9 writes this record by mistake. The quorum's control records hold the level.
+    if name == KRaftVersion.feature { return }
     self.features.removeAll { $0.name == name }
     // Level 0 is how the log says that a feature is off.
     if level != 0 {
@@ -223,6 +232,7 @@ public enum ReplayError: Error, Sendable, Hashable, CustomStringConvertible {
   case producerIDsWentBack(ProducerID)
   case aclExists(KafkaUUID)
   case unknownAcl(KafkaUUID)
+  case invalidTransaction(String)
 
   public var description: String {
     switch self {
@@ -234,6 +244,7 @@ public enum ReplayError: Error, Sendable, Hashable, CustomStringConvertible {
     case .unknownBroker(let id, let epoch): "broker \(id) is not registered with epoch \(epoch)"
     case .producerIDsWentBack(let next): "the next producer id would decrease to \(next)"
     case .aclExists(let id): "an ACL with id \(id) or with the same fields already exists"
+    case .invalidTransaction(let reason): "invalid metadata transaction: \(reason)"
     case .unknownAcl(let id): "there is no ACL with id \(id)"
     }
   }

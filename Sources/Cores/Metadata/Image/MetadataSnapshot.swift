@@ -74,6 +74,7 @@ public struct MetadataSnapshot: Sequence, IteratorProtocol, Sendable {
       _ = self.advance(to: .security)
     case .security:
       self.pending = self.image.security.value.records.map { .security($0) }
+      self.pending += self.image.kafkaRecords.map { .kafka($0) }
       _ = self.advance(to: .receipts)
     case .receipts:
       self.pending = self.image.receipts.all.map { .receipt($0) }
@@ -147,7 +148,7 @@ extension MetadataDelta {
     where old.controller(id) != new.controller(id) {
       self.changedControllers.insert(id)
     }
-    self.featuresChanged = old.features != new.features
+    self.featuresChanged = old.features != new.features || old.hasKafkaOrigin != new.hasKafkaOrigin
     self.aclsChanged = old.acls != new.acls
     self.scramCredentialsChanged = old.scramCredentials != new.scramCredentials
     self.clientQuotasChanged = old.clientQuotas != new.clientQuotas

@@ -3,8 +3,10 @@ import Model
 /// Levels of the feature `metadata.version`: which records the metadata log may hold, and in which versions.
 public enum MetadataVersion {
   public static let feature = "metadata.version"
-  /// 4.0-IV1, the oldest with the record versions that are written here (KIP-966).
-  public static let minimum: Int16 = 23
+  /// 3.7-IV2, the oldest with log directory ids (KIP-858).
+  public static let minimum: Int16 = 17
+  /// 4.0-IV1, the oldest whose partition records have an ELR (KIP-966). Only a cluster that came from Kafka can be below it.
+  public static let eligibleLeaderReplicas: Int16 = 23
   /// 4.2-IV1, that of Kafka 4.2. A new cluster begins with it.
   public static let latest: Int16 = 29
   /// 3.7-IV0, from which on controllers register (KIP-919).
@@ -37,7 +39,8 @@ extension KRaftVersion {
 public enum SupportedFeatures {
   /// In the order of their names.
   public static let all = [
-    SecurityVersion.supported, EligibleLeaderReplicasVersion.supported, MetadataVersion.supported, TransactionVersion.supported,
+    MigrationVersion.supported, SecurityVersion.supported, EligibleLeaderReplicasVersion.supported, GroupFeatures.consumer,
+    MetadataVersion.supported, GroupFeatures.share, GroupFeatures.streams, TransactionVersion.supported,
   ]
   public static func range(_ name: String) -> ClosedRange<Int16>? { self.all.first { $0.name == name }?.versions }
 }

@@ -1,4 +1,5 @@
 import AccessControl
+import HashTreeCollections
 import Model
 
 /// A metadata record about ACLs, SCRAM credentials or client quotas.
@@ -19,6 +20,8 @@ struct SecurityImage: Sendable, Hashable {
   private(set) var credentials: ScramCredentials = ScramCredentials()
   private(set) var quotas: QuotaTable = QuotaTable()
   private(set) var initialUsers: Set<ExactName> = []
+  /// Kafka's delegation tokens, and its quotas that Apus cannot apply.
+  fileprivate(set) var unused: TreeDictionary<UnusedRecordKey, [UInt8]> = [:]
 
   mutating func apply(_ change: SecurityChange, into delta: inout MetadataDelta) throws(ReplayError) {
     switch change {
@@ -63,6 +66,8 @@ struct BoxedSecurityImage: Sendable, Hashable {
   private var storage: [SecurityImage] = [SecurityImage()]
 
   var value: SecurityImage { self.storage[0] }
+
+  mutating func setUnused(_ key: UnusedRecordKey, _ record: [UInt8]?) { self.storage[0].unused[key] = record }
 
   mutating func apply(_ change: SecurityChange, into delta: inout MetadataDelta) throws(ReplayError) {
     try self.storage[0].apply(change, into: &delta)

@@ -12,15 +12,14 @@ extension ControlEntry {
       grantedBy: message.grantingVoters.map { ReplicaKey(NodeID($0.voterId), $0.voterDirectoryId) })
   }
 
-  /// The record that says the same. Leader changes name directories as soon as voters have them (version 1 of the message).
+  /// The record that says the same. Kafka reads every leader change as version 0, which has no directory ids.
   var record: ControlRecord {
     switch self {
     case .leaderChange(let leader, let voters, let grantedBy):
-      let version: Int16 = (voters + grantedBy).contains { $0.directory != .zero } ? 1 : 0
-      func voter(_ key: ReplicaKey) -> LeaderChangeMessage.Voter { .init(voterId: key.node.rawValue, voterDirectoryId: key.directory) }
+      func voter(_ key: ReplicaKey) -> LeaderChangeMessage.Voter { .init(voterId: key.node.rawValue) }
       return .leaderChange(
         LeaderChangeMessage(
-          version: version, leaderId: leader.rawValue, voters: voters.map(voter), grantingVoters: grantedBy.map(voter)))
+          version: 0, leaderId: leader.rawValue, voters: voters.map(voter), grantingVoters: grantedBy.map(voter)))
     case .voters(let voters): return .voters(VotersRecord(voters))
     case .kraftVersion(let version): return .kraftVersion(KRaftVersionRecord(version: 0, kRaftVersion: version.rawValue))
     }

@@ -36,6 +36,8 @@ extension RaftDriver {
           in: store, topicPartition: Self.topicPartition, topicID: .metadataTopic, config: logConfig, now: now)
         try log.beginFlush()?.run()
       }
+      var (voters, version) = (voters, version)
+      if let initial = try snapshots.initialQuorum(), let formatted = initial.voters { (voters, version) = (formatted, initial.version) }
       var summary = LogSummary(voters: voters, version: version)
       try snapshots.removeDownloads()
       let found = try snapshots.list()
@@ -44,7 +46,7 @@ extension RaftDriver {
         // A crash came between the leader's snapshot and what it replaces: a log that ends before it, or that the leader's had parted from.
         // Logs that have one entry of a term at one place are the same up to there, and only up to there is the snapshot made from.
         let end = Offset(latest.index.rawValue)
-        let isOther = log.logStartOffset < end && log.leaderEpochs.epoch(at: end + -1)?.rawValue != latest.term.rawValue
+        let isOther = try log.logStartOffset < end && Self.epoch(at: end + -1, in: &log)?.rawValue != latest.term.rawValue
         if log.logEndOffset < end || isOther { try log.truncateFully(to: end, now: now) }
         if let longer = Self.summary(&log, upTo: snapshot, of: found, snapshots, voters, version) {
           summary = longer
@@ -71,6 +73,14 @@ extension RaftDriver {
     } catch {
       throw error as? MetadataLogError ?? MetadataLogError("\(error)")
     }
+  }
+
+  /// Kafka removes the epochs below a snapshot from its checkpoint file while their segment remains. The batch still has its epoch.
+  private static func epoch(at offset: Offset, in log: inout PartitionLog<Env.Disk>) throws -> LeaderEpoch? {
+    if let epoch = log.leaderEpochs.epoch(at: offset) { return epoch }
+    guard offset < log.logEndOffset else { return nil }
+    let slice = try log.read(from: offset, maxBytes: 1, upTo: log.logEndOffset, minOneBatch: true)
+    return try RecordBatchView(frontOf: ByteBuffer(bytes: try slice.bytes())).header.partitionLeaderEpoch
   }
 
   /// What this replica has promised. It is made to stand by that even if the process before it could not sync what it wrote: a vote that

@@ -3,15 +3,10 @@ import Environment
 import Model
 import NIOCore
 import Raft
-import Records
 import Storage
 import Synchronization
-import Wire
 
 extension RaftDriver {
-  /// Values in one batch of a snapshot.
-  private static var recordsPerBatch: Int { 1024 }
-
   /// Writes a snapshot of everything below `endOffset`, which must be committed and the end of a batch, and lets the log begin there.
   ///
   /// - Parameters:
@@ -32,7 +27,7 @@ extension RaftDriver {
       }
       self.environment.submit(to: .background) {
         do {
-          let contents = try self.snapshotContents(plan.id, plan.voters, plan.version, records())
+          let contents = try SnapshotEncoder.contents(plan.id, plan.voters, plan.version, records(), now: self.environment.wallClock())
           let info = try self.snapshots.write(contents, as: plan.id)
           try self.syncDirectory()
           self.performAfterTruncation { self.addSnapshot(info) }
@@ -106,38 +101,5 @@ extension RaftDriver {
       let failure = error as? MetadataLogError ?? MetadataLogError("\(error)")
       self.work.add { self.listener.quorumEvent(.cleanUpFailed(failure)) }
     }
-  }
-
-  private func snapshotContents(
-    _ id: LogEnd, _ voters: VoterSet, _ version: KRaftVersion, _ records: [ByteBuffer]
-  ) throws(RecordError) -> ByteBuffer {
-    let now = self.environment.wallClock()
-    let epoch = LeaderEpoch(id.term.rawValue)
-    let workspace = RecordWorkspace()
-    var offset = Offset.zero
-    var contents = ByteBuffer()
-    func add(_ values: ArraySlice<(key: ByteBuffer?, value: ByteBuffer)>, isControl: Bool) throws(RecordError) {
-      var builder = RecordBatchBuilder(.init(baseOffset: offset, leaderEpoch: epoch, isControl: isControl))
-      for value in values { try builder.append(timestamp: now, key: value.key, value: value.value) }
-      var batch = try builder.finish(using: workspace.compressor)
-      contents.writeBuffer(&batch)
-      offset = offset + Int64(values.count)
-    }
-    func add(_ records: [ControlRecord]) throws(RecordError) {
-      try add(records.map { ($0.key, $0.encodedValue) }[...], isControl: true)
-    }
-    var head: [ControlRecord] = [.snapshotHeader(SnapshotHeaderRecord(version: 0, lastContainedLogTimestamp: now.rawValue))]
-    // Voters from the configuration are the configuration's to tell.
-    if version >= .dynamicVoters {
-      head += [ControlEntry.kraftVersion(version).record, ControlEntry.voters(voters).record]
-    }
-    try add(head)
-    var rest = records.map { (key: nil as ByteBuffer?, value: $0) }[...]
-    while !rest.isEmpty {
-      try add(rest.prefix(Self.recordsPerBatch), isControl: false)
-      rest = rest.dropFirst(Self.recordsPerBatch)
-    }
-    try add([.snapshotFooter(SnapshotFooterRecord(version: 0))])
-    return contents
   }
 }

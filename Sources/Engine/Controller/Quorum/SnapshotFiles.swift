@@ -49,11 +49,16 @@ struct SnapshotFiles<Disk: DiskPort>: Sendable {
     return LogEnd(term: Term(term), index: LogIndex(index))
   }
 
-  private func path(_ id: LogEnd) -> String { self.directory + "/" + Self.name(id) + Self.suffix }
+  func path(_ id: LogEnd) -> String { self.directory + "/" + Self.name(id) + Self.suffix }
   private func partPath(_ id: LogEnd) -> String { self.directory + "/" + Self.name(id) + Self.partSuffix }
 
-  /// Those on the disk, oldest first.
-  func list() throws(DiskError) -> [LogEnd] { try self.disk.list(self.directory).compactMap { Self.parse($0.name) }.ordered() }
+  /// Those on the disk, oldest first, without the one of `initialQuorum`.
+  func list() throws(DiskError) -> [LogEnd] {
+    try self.disk.list(self.directory).compactMap { Self.parse($0.name) }.filter { $0 != .zero }.ordered()
+  }
+
+  /// Kafka's format tool stores the first voters of a dynamic quorum in a snapshot at offset 0. It has no metadata and is never fetched.
+  func initialQuorum() throws -> SnapshotSummary? { try self.disk.kind(of: self.path(.zero)) == nil ? nil : self.summary(of: .zero) }
 
   /// Removes downloads that a crash interrupted. Only before the replica is set to work.
   func removeDownloads() throws(DiskError) {

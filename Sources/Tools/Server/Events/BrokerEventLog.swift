@@ -224,6 +224,7 @@ struct BrokerEventLog: BrokerEvents {
     case .partitionChanged(let partition, let change): self.log.debug("\(partition): \(PartitionLogText.message(change))")
     case .quorum(let trace): self.log.debug("quorum: \(QuorumLogText.message(trace))")
     case .steppedDown, .brokerFenced, .cleanUpFailed, .uncleanElectionGaveUp, .initialUsersDelayed: self.log.warning("\(event)")
+    case .aclsNotEnforced: self.log.warning("\(event)")
     case .snapshotFailed, .snapshotRefused, .commitDelayed, .failed: self.log.error("\(event)")
     }
   }

@@ -44,7 +44,11 @@ public enum InternalTopic: String, Sendable, CaseIterable {
 
   /// The topic as the controller creates it, and its `PartitionImage.targetReplicationFactor`.
   func resolve(_ requested: CreateTopics.Topic, on state: ControllerMachine) throws(ApiError) -> (CreateTopics.Topic, Int16) {
-    let topic = self.configured(requested, by: state.settings.staticConfig)
+    var topic = self.configured(requested, by: state.settings.staticConfig)
+    // Kafka 3.9 allows smaller segments than Kafka 4. Such a setting must not leave an adopted cluster without its coordinators.
+    for (index, config) in topic.configs.enumerated() where state.image.isAdopted {
+      topic.configs[index].value = KafkaCompatibility.nearestValue(config.name, config.value) ?? config.value
+    }
     let brokerCount = ReplicaPlacer.usable(state.image.brokers).count
     if topic.assignments.isEmpty, topic.replicationFactor > brokerCount {
       throw ApiError(

@@ -97,8 +97,8 @@ extension ControllerMachine {
 }
 
 extension MetadataImage {
-  /// Kafka's reserved directory ids (KIP-858): 0 "not assigned yet", 1 "lost", 2 "being migrated".
-  private static let lostDirectory = KafkaUUID(high: 0, low: 1)
+  /// Kafka's reserved directory ids (KIP-858): 0 "migrating", 1 "unassigned", 2 "lost".
+  private static let lostDirectory = KafkaUUID(high: 0, low: 2)
 
   /// Whether the broker can reach what it keeps in the directory. Where it is not known which one that is, it is taken to be fine.
   func hasOnline(_ directory: KafkaUUID, _ broker: NodeID) -> Bool {

@@ -22,6 +22,7 @@ extension ControllerMachine {
   private func records(for changes: [SecurityChange]) throws(ApiError) -> [MetadataChange] {
     if changes.isEmpty { return [] }
     if changes.count > BoundedRecords.countMax { throw BoundedRecords.tooMany }
+    if self.image.isAdopted { return changes.map { .security($0) } }
     var records: [MetadataChange] = []
     if self.image.featureLevel(SecurityVersion.feature) == nil {
       try self.checkSecuritySupport()
@@ -46,7 +47,7 @@ extension ControllerMachine {
   }
 
   /// A mechanism's decoy is written with its first credential, and copies that credential's salt length and iteration count.
-  private func decoys(for changes: [SecurityChange]) -> [SecurityChange] {
+  func decoys(for changes: [SecurityChange]) -> [SecurityChange] {
     guard let key = self.settings.scramDecoyKey else { return [] }
     var decoys: [SecurityChange] = []
     for mechanism in ScramMechanism.allCases where self.image.scramCredentials[ScramCredentials.decoyName, mechanism] == nil {

@@ -1,0 +1,38 @@
+import AccessControl
+import Model
+
+extension ControllerMachine {
+  /// The first batch of a newly active controller; usually empty.
+  public func activationRecords(hasOpenTransaction: Bool) -> [MetadataChange] {
+    var records: [MetadataChange] = hasOpenTransaction ? [.kafka(.abortTransaction)] : []
+    // An export marks only the snapshots, and `apus migrate status` may read the log alone.
+    if self.image.metadataVersion > 0 { return records + (self.image.isAdopted ? [.kafkaOrigin] : []) }
+    let (formatted, minimum) = (self.settings.formattedRecords, self.settings.minInSyncReplicas)
+    if formatted.isEmpty { return records + Self.bootstrapRecords(minInSyncReplicas: minimum) }
+    records += formatted
+    if formatted.contains(.featureLevel(name: EligibleLeaderReplicasVersion.feature, level: 1)) {
+      records.append(.config(.defaultBroker, name: ControllerConfig.minInSyncReplicas, value: minimum))
+    }
+    return records + [.kafkaOrigin]
+  }
+
+  /// Ends the adopted state, and adds what the controller held back during it. Empty if the cluster is not adopted.
+  func finalizeRecords() throws(ApiError) -> [MetadataChange] {
+    guard self.image.isAdopted else { return [] }
+    let voters = self.voters ?? self.image.controllers.map { $0.nodeID }
+    let blockers = self.image.finalizeBlockers(voters: voters == [self.settings.nodeID] ? [] : voters)
+    guard blockers.isEmpty else {
+      throw ApiError(
+        .invalidUpdateVersion,
+        "Cannot finalize the migration: \(blockers.joined(separator: ", ")). Start these nodes with Apus, or remove them from the cluster.")
+    }
+    let users: [SecurityChange] = self.image.scramCredentials.all.map { .scramCredential(user: $0.name, $0.mechanism, $0.credential) }
+    let features: [MetadataChange] = [
+      .featureLevel(name: MigrationVersion.feature, level: MigrationVersion.finalized),
+      .featureLevel(name: SecurityVersion.feature, level: SecurityVersion.latest),
+      // Apus serves KIP-848 groups from now on. Kafka needs the feature for them after an export.
+      .featureLevel(name: GroupFeatures.consumer.name, level: 1),
+    ]
+    return features + self.decoys(for: users).map { .security($0) }
+  }
+}

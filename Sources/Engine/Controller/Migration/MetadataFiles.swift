@@ -1,0 +1,99 @@
+import Base
+import Environment
+import LogCore
+import Metadata
+import Model
+import NIOCore
+import Raft
+import Records
+import Storage
+
+/// Reads the metadata files of a log directory without recovering or changing them.
+struct MetadataFiles<Disk: DiskPort> {
+  let logDirectory: String
+  let snapshots: SnapshotFiles<Disk>
+  var disk: Disk { self.snapshots.disk }
+  var directory: String { self.snapshots.directory }
+
+  init(_ logDirectory: String, on disk: Disk) {
+    self.logDirectory = logDirectory
+    self.snapshots = SnapshotFiles(disk: disk, directory: "\(logDirectory)/\(TopicName.clusterMetadata)-0")
+  }
+
+  func path(_ base: Offset, _ kind: LogFileName.Kind = .log) -> String { self.directory + "/" + LogFileName.name(base, kind) }
+
+  /// The base offsets, ascending.
+  func segments() throws(DiskError) -> [Offset] {
+    try self.disk.list(self.directory).compactMap { LogFileName.parse($0.name) }.filter { $0.kind == .log }.map { $0.offset }.ordered()
+  }
+
+  /// The features and SCRAM users that `kafka-storage.sh format` chose for a new cluster. Empty if it did not format this directory.
+  func formattedRecords() throws(MetadataLogError) -> [MetadataChange] {
+    let path = self.logDirectory + "/bootstrap.checkpoint"
+    do {
+      guard let bytes = try SmallFile.read(path, on: self.disk) else { return [] }
+      let records = try MetadataRecordReader.values(in: ByteBuffer(bytes: bytes)).map { try MetadataChange(decoding: $0) }
+      let image = try MetadataImage(clusterID: "", snapshot: records, offset: .zero)
+      if image.metadataVersion == 0 { throw MetadataLogError("it has no metadata.version") }
+      return records
+    } catch { throw MetadataLogError("\(path) is invalid: \(error)") }
+  }
+
+  /// Calls `body` for each batch of a file, up to the first invalid one.
+  ///
+  /// - Returns: the position of that batch; nil if the file ends after a valid batch, or continues with preallocated zeros.
+  func forEachBatch(in path: String, _ body: (RecordBatchView) throws -> Void) throws -> Int64? {
+    let file = try self.disk.open(path, .read)
+    let byteCount = try file.byteCount()
+    var position: Int64 = 0
+    while position < byteCount {
+      let head = try SmallFile.bytes(of: file, at: position, count: BatchHeader.byteCount)
+      if head.allSatisfy({ $0 == 0 }) { return nil }
+      guard let header = head.withUnsafeBytes({ BatchHeader(reading: $0) }),
+        Int64(header.totalByteCount) <= min(byteCount - position, SmallFile.byteCountMax)
+      else { return position }
+      var batches = BatchSequence(
+        ByteBuffer(bytes: try SmallFile.bytes(of: file, at: position, count: max(header.totalByteCount, 1 << 20))))
+      let start = position
+      while let batch = try? batches.next() {
+        try body(batch)
+        position += Int64(batch.header.totalByteCount)
+      }
+      if position == start { return position }
+    }
+    return nil
+  }
+
+  /// Replays the latest snapshot and the log after it, as far as recovery would keep that log.
+  ///
+  /// - Returns: also the place of the first invalid batch, if there is one.
+  func replay() throws -> (replay: MetadataReplay, damage: String?) {
+    var replay = MetadataReplay()
+    guard try self.disk.kind(of: self.directory) != nil else { return (replay, nil) }
+    _ = try self.snapshots.initialQuorum()
+    _ = try QuorumStateFile(disk: self.disk, directory: self.directory).read()
+    let snapshot = try self.snapshots.list().last ?? .zero
+    let start = Offset(snapshot.index.rawValue)
+    if snapshot != .zero {
+      _ = try self.snapshots.summary(of: snapshot)
+      replay = try MetadataReplay(snapshot: [try self.snapshots.contents(of: snapshot)], endOffset: start)
+    }
+    let segments = try self.segments()
+    if let first = segments.first, first > start {
+      throw MetadataLogError("the log starts at offset \(first), and no snapshot covers the offsets from \(start)")
+    }
+    // A crash can leave a log that the leader's snapshot was about to replace, or a gap after an unsynced segment.
+    var isDiscarded = false
+    for base in segments[(segments.lastIndex { $0 < start } ?? 0)...] {
+      let damage = try self.forEachBatch(in: self.path(base)) { batch in
+        let header = batch.header
+        let endsSnapshot = header.baseOffset < start && header.nextOffset >= start
+        if endsSnapshot && header.partitionLeaderEpoch.rawValue != snapshot.term.rawValue { isDiscarded = true }
+        if header.baseOffset > replay.endOffset { isDiscarded = true }
+        if !isDiscarded { try replay.append(batch) }
+      }
+      if let damage { return (replay, "\(self.path(base)) has an incomplete or corrupt batch at byte \(damage)") }
+    }
+    return (replay, nil)
+  }
+}

@@ -1,0 +1,83 @@
+import AccessControl
+import Environment
+import Metadata
+import Model
+
+/// The metadata in a log directory, and the parts of it that would not carry over from Kafka.
+public struct MetadataInspection: Sendable {
+  public struct Finding: Sendable, Hashable {
+    /// Apus must not start on the directory.
+    public var isBlocking: Bool
+    public var message: String
+  }
+
+  /// Includes uncommitted records. Nil if the directory has no metadata, or a blocking finding says why it is unreadable.
+  public var image: MetadataImage?
+  public var findings: [Finding] = []
+
+  /// Only reads. Blocks.
+  ///
+  /// - Parameter hasAuthorizer: nil if the node's configuration is unknown.
+  public init(logDirectory: String, on disk: some DiskPort, hasAuthorizer: Bool? = nil) {
+    let files = MetadataFiles(logDirectory, on: disk)
+    do {
+      let (replay, damage) = try files.replay()
+      if let damage { self.warn("\(damage); the metadata after it was not checked") }
+      if replay.image.metadataVersion > 0 {
+        self.image = replay.image
+      } else if try Self.mayBootstrap(files), case let formatted = try files.formattedRecords(), !formatted.isEmpty {
+        self.image = try MetadataImage(clusterID: "", snapshot: formatted + [.kafkaOrigin], offset: Offset(-1))
+      }
+    } catch { self.block("\(files.directory): \(error)") }
+    guard let image = self.image else { return }
+    self.checkFeatures(image)
+    if image.isAdopted { self.checkAdopted(image, hasAuthorizer: hasAuthorizer) }
+  }
+
+  /// Kafka formats every log directory with `bootstrap.checkpoint`. The file is obsolete in one that only holds partitions.
+  private static func mayBootstrap(_ files: MetadataFiles<some DiskPort>) throws -> Bool {
+    try files.disk.kind(of: files.directory) != nil || files.disk.kind(of: files.logDirectory + "/recovery-point-offset-checkpoint") == nil
+  }
+
+  private mutating func block(_ message: String) { self.findings.append(Finding(isBlocking: true, message: message)) }
+  private mutating func warn(_ message: String) { self.findings.append(Finding(isBlocking: false, message: message)) }
+
+  private mutating func checkFeatures(_ image: MetadataImage) {
+    for feature in image.features where SupportedFeatures.range(feature.name)?.contains(feature.level) != true {
+      if feature.name == MetadataVersion.feature {
+        self.block(ControllerLoadError.metadataVersion(feature.level).description)
+      } else {
+        self.block("Apus does not support level \(feature.level) of the feature \(feature.name.debugDescription); downgrade it first")
+      }
+    }
+  }
+
+  private mutating func checkAdopted(_ image: MetadataImage, hasAuthorizer: Bool?) {
+    // Kafka's states NONE and POST_MIGRATION.
+    if let state = image.zooKeeperMigrationState, state != 0, state != 3 {
+      self.block("the migration from ZooKeeper is not finished; finalize it under Kafka first")
+    }
+    if !image.acls.isEmpty, hasAuthorizer != true {
+      self.warn(
+        hasAuthorizer == nil
+          ? "the cluster has ACLs; they are enforced only on nodes that set authorizer.class.name, as in Kafka"
+          : ControllerEvent.aclsNotEnforced.description)
+    }
+    let unused = image.unusedRecordKeys
+    let tokenCount = unused.count { $0.kind == .delegationToken }
+    if tokenCount > 0 { self.warn("\(tokenCount) delegation token(s) are kept for Kafka, but clients cannot log in to Apus with them") }
+    for key in unused where key.kind == .clientQuota {
+      self.warn("the connection quota of the host name \(key.name.text.debugDescription) is not enforced; set it for the IP address")
+    }
+    for resource in image.configuredResources {
+      let name = resource.name.debugDescription
+      if resource.kind == .clientMetrics {
+        self.warn("the client metrics subscription \(name) is kept, but Apus collects no client metrics")
+      }
+      let tiered = image.configs(of: resource)["remote.storage.enable"]
+      if resource.kind == .topic, tiered?.lowercased().filter({ !$0.isWhitespace }) == "true" {
+        self.block("topic \(name) uses tiered storage (remote.storage.enable=true), and Apus cannot read remote segments")
+      }
+    }
+  }
+}

@@ -48,9 +48,14 @@ package enum Process {
     var buffer = [CChar](repeating: 0, count: 256)
     guard gethostname(&buffer, buffer.count - 1) == 0 else { return nil }
     var found: UnsafeMutablePointer<addrinfo>?
-    guard getaddrinfo(buffer, nil, nil, &found) == 0 else { return nil }
-    freeaddrinfo(found)
-    return String(decoding: buffer.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
+    var hints = addrinfo()
+    hints.ai_flags = AI_CANONNAME
+    guard getaddrinfo(buffer, nil, &hints, &found) == 0 else { return nil }
+    defer { freeaddrinfo(found) }
+    let name = String(decoding: buffer.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
+    // Kafka advertises the fully qualified name. In Kubernetes, other pods cannot resolve the short one.
+    let canonical = found?.pointee.ai_canonname.map { String(cString: $0) } ?? name
+    return canonical.hasPrefix(name + ".") ? canonical : name
   }
 
   /// Writes all of `text` to a descriptor at once, past any buffer of the C library.

@@ -22,7 +22,10 @@ package enum SecretInput {
     }
     guard !bytes.contains(0) else { throw CommandFailure("\(path) is not a text file; save it as UTF-8") }
     let body = bytes.dropFirst(bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0)
-    return String(validating: body, as: UTF8.self) ?? String(decoding: body.map { UInt16($0) }, as: UTF16.self)
+    // Line by line, so that a Latin-1 comment does not change a UTF-8 value.
+    return body.split(separator: 0x0A, omittingEmptySubsequences: false).map { line in
+      String(validating: line, as: UTF8.self) ?? String(decoding: line.map { UInt16($0) }, as: UTF16.self)
+    }.joined(separator: "\n")
   }
 
   /// The file's only line. Spaces are part of the secret.

@@ -18,7 +18,7 @@ struct AdvertisedListeners {
       if ["", "0.0.0.0", "::"].contains(advertised.host) {
         advertised.host = hostName() ?? "127.0.0.1"
         self.warnings.append(
-          "listener \(listener.name) is bound to all interfaces and has no host in advertised.listeners: "
+          "listener \(listener.name) has no host in advertised.listeners: "
             + "advertising \(advertised.host):\(advertised.port)")
       }
       if config.cluster.controllerListenerNames.contains(advertised.name) {

@@ -3,13 +3,13 @@ import Environment
 import LogCore
 import Metadata
 import Model
-import NIOCore
 import PosixDisk
 
 /// A node's configuration, gathered from everything that may say something about it.
 struct NodeConfig {
   let settings: StaticConfig
   let broker: BrokerConfig
+  let container: ContainerConfig
 
   /// Variables that begin with `APUS_` and are not configuration keys.
   static let logLevelVariable = "APUS_LOG_LEVEL"
@@ -22,7 +22,7 @@ struct NodeConfig {
   init(
     file: String?, overrides: [String], data: String?, listen: String?, environment: [(name: String, value: String)], disk: PosixDisk
   ) throws(StartError) {
-    let text = try file.map { path throws(StartError) in try Self.read(path, disk) }
+    let text = try file.map { path throws(StartError) in try Self.read(path) }
     var arguments: [(key: String, value: String)] = []
     for override in overrides {
       guard let equals = override.firstIndex(of: "="), equals > override.startIndex else {
@@ -31,31 +31,28 @@ struct NodeConfig {
       arguments.append((String(override[..<equals]), String(override[override.index(after: equals)...])))
     }
     if let listen { try Self.checkAddress(listen) }
-    var settings: StaticConfig
+    let container = ContainerConfig(
+      environment: environment, file: text, arguments: arguments + (data.map { [(key: "log.dirs", value: $0)] } ?? []),
+      files: LocalContainerFiles())
+    self.container = container
     do throws(StaticConfigError) {
-      settings = try StaticConfig(
+      var settings = try StaticConfig(
         file: file.map { (name: $0, text: text ?? "") }, environment: environment, otherVariables: Self.otherVariables,
-        arguments: arguments, files: Files())
-      if let data { try settings.set("log.dirs", data) }
+        arguments: arguments, files: Files(), container: container)
+      if let data { try settings.set("log.dirs", data, origin: .derived("--data")) }
       if let listen { try settings.listen(on: listen) }
+      let config = try StartupConfig(settings, directories: Directories(disk: disk))
+      (self.settings, self.broker) = (config.settings, config.broker)
     } catch {
-      throw StartError(.configuration, error.description)
+      throw StartError(.configuration, error.problems.map(TerminalText.escaped).joined(separator: "\n"))
     }
-    do throws(ConfigError) {
-      var broker = try BrokerConfig(BrokerConfigLayers(staticConfig: settings))
-      if settings["node.id"] == nil, settings["broker.id"] == nil, let known = try Self.storedNodeID(broker.logDirectories[0], disk) {
-        // The directory remembers who it belongs to; only a number that is asked for can contradict it.
-        do throws(StaticConfigError) { try settings.set("node.id", known.description) } catch {
-          throw ConfigError("node.id", error.description)
-        }
-        broker = try BrokerConfig(BrokerConfigLayers(staticConfig: settings))
-      }
-      self.broker = broker
-      settings.notes += broker.security.warnings
-    } catch {
-      throw StartError(.configuration, settings.message(for: error))
-    }
-    self.settings = settings
+  }
+
+  private struct Directories: ConfigDirectories {
+    let disk: PosixDisk
+
+    func nodeID(in directory: String) -> NodeID? { NodeConfig.storedProperties(in: directory)?.nodeID }
+    func hasMetadataLog(in directory: String) -> Bool { (try? self.disk.kind(of: "\(directory)/\(TopicName.clusterMetadata)-0")) != nil }
   }
 
   private struct Files: ConfigFiles {
@@ -71,29 +68,20 @@ struct NodeConfig {
     }
   }
 
-  private static func read(_ path: String, _ disk: PosixDisk) throws(StartError) -> String {
-    do throws(DiskError) {
-      if try disk.kind(of: path) != .directory { return try self.text(path, disk) }
-    } catch {
-      throw StartError(.configuration, error.description)
+  /// Reads to the end, so `path` may be a pipe.
+  private static func read(_ path: String) throws(StartError) -> String {
+    do { return try SecretInput.text(ofFile: path) } catch {
+      switch Result(catching: { try PosixDisk().kind(of: path) }) {
+      case .success(nil) where path != "-": throw StartError(.configuration, "cannot read \(path): no such file or directory")
+      case .success(.directory): throw StartError(.configuration, "\(path) is a directory, not a file")
+      default: throw StartError(.configuration, "\(error)")
+      }
     }
-    throw StartError(.configuration, "\(path) is a directory, not a file")
-  }
-
-  private static func text(_ path: String, _ disk: PosixDisk) throws(DiskError) -> String {
-    let file = try disk.open(path, .read)
-    let byteCount = Int(try file.byteCount())
-    guard byteCount <= 1 << 20 else { throw DiskError(.io, operation: "read all \(byteCount) bytes of", path: path) }
-    var bytes = [UInt8](repeating: 0, count: byteCount)
-    let result = bytes.withUnsafeMutableBytes { buffer in
-      Result<Int, DiskError> { () throws(DiskError) in try file.read(into: buffer, at: 0) }
-    }
-    return String(decoding: bytes.prefix(try result.get()), as: UTF8.self)
   }
 
   /// Nil if there is no directory yet, or nothing that can be read: opening it will say what is wrong.
-  private static func storedNodeID(_ directory: String, _ disk: PosixDisk) throws(ConfigError) -> NodeID? {
-    guard let text = try? Self.read(directory + "/" + LogDirectoryFile.metaProperties, disk) else { return nil }
-    return (try? MetaProperties(text: text, newDirectoryID: .zero))?.nodeID
+  static func storedProperties(in directory: String) -> MetaProperties? {
+    guard let text = try? Self.read(directory + "/" + LogDirectoryFile.metaProperties) else { return nil }
+    return try? MetaProperties(text: text, newDirectoryID: .zero)
   }
 }

@@ -29,8 +29,8 @@ package struct NodeRunner {
     let variables = Process.environment
     let threshold = LogThreshold(try Self.logLevel(variables))
     let log = Logger(label: "apus") { _ in StderrLog(threshold: threshold) }
-    let config = try NodeConfig(
-      file: self.config, overrides: self.overrides, data: self.data, listen: self.listen, environment: variables, disk: PosixDisk())
+    let config = try self.readConfig(variables)
+    let (givenID, standalone) = (self.clusterID ?? config.container.clusterID?.value, self.standalone || config.container.isStandalone)
     for note in config.settings.notes { log.warning("\(note)") }
     if let fallback = config.broker.interBrokerFallbackName, !config.broker.cluster.isAlone {
       let name = config.broker.interBrokerListenerName
@@ -42,11 +42,11 @@ package struct NodeRunner {
     }
     let security = try NodeSecurity(config, log: log)
     let status = NodeStatus()
-    let existing = self.standalone ? ExistingQuorum.clusterID(toJoinInsteadOf: self.clusterID, config.broker, security, log) : nil
-    let discovery = self.standalone && !config.broker.cluster.isStatic ? nil : ClusterIDDiscovery(config.broker, security: security)
-    let clusterID = try discovery?.resolve(explicitID: self.clusterID, log) ?? self.clusterID
+    let existing = standalone ? ExistingQuorum.clusterID(toJoinInsteadOf: givenID, config.broker, security, log) : nil
+    let discovery = standalone && !config.broker.cluster.isStatic ? nil : ClusterIDDiscovery(config.broker, security: security)
+    let clusterID = try discovery?.resolve(explicitID: givenID, log) ?? givenID
     let node = try Node(
-      config, identity: .init(clusterID: existing ?? clusterID, isFirst: self.standalone && existing == nil),
+      config, identity: .init(clusterID: existing ?? clusterID, isFirst: standalone && existing == nil),
       descriptorsMax: descriptorsMax, log: log, logLevels: ProcessLogLevels(threshold: threshold), status: status, console: console,
       security: security)
     let watch = Task { [clusterID = node.clusterID] in await discovery?.watch(clusterID: clusterID, status) }
@@ -68,6 +68,23 @@ package struct NodeRunner {
       let addresses = (forClients.isEmpty ? node.bound : forClients).map(\.hostAndPort).joined(separator: ",")
       Process.write("apus ready node=\(config.broker.nodeID) listen=\(addresses) cluster=\(node.clusterID)\n", to: 1)
     }
+  }
+
+  /// Reads and validates what `serve` would start with. Opens no port and writes no file.
+  package func check() -> ConfigCheck {
+    var check = ConfigCheck()
+    do throws(StartError) {
+      _ = try Self.logLevel(Process.environment)
+      try check.run(self.readConfig(Process.environment), clusterID: self.clusterID)
+    } catch {
+      check.errors += error.message.split(separator: "\n").map { String($0) }
+    }
+    return check
+  }
+
+  private func readConfig(_ variables: [(name: String, value: String)]) throws(StartError) -> NodeConfig {
+    try NodeConfig(
+      file: self.config, overrides: self.overrides, data: self.data, listen: self.listen, environment: variables, disk: PosixDisk())
   }
 
   private static func logLevel(_ variables: [(name: String, value: String)]) throws(StartError) -> Logger.Level {

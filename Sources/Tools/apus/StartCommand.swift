@@ -16,8 +16,9 @@ struct StartCommand: ParsableCommand {
       The log goes to standard error. APUS_LOG_LEVEL sets the level: trace, debug, info, notice, warning, error or critical. \
       To change it at run time with Kafka's tools, alter the logger root of entity type broker-loggers.
 
-      Configuration sources, from lowest to highest precedence: the --config file, the environment (APUS_LOG_RETENTION_MS sets \
-      log.retention.ms), --set, then --data and --listen. Names, units and defaults follow Apache Kafka.
+      Configuration sources, from lowest to highest precedence: KAFKA_* variables, the --config file, APUS_* variables \
+      (APUS_LOG_RETENTION_MS sets log.retention.ms), --set, then --data and --listen. Names, units and defaults follow Apache Kafka. \
+      `apus config check` prints the result without starting.
 
       For a static quorum, set the same controller.quorum.voters=1@host:port,2@host:port,... on every node, and give each voter a \
       controller listener (listeners, controller.listener.names). A new cluster derives its ID from the voters, and forms once \
@@ -33,30 +34,12 @@ struct StartCommand: ParsableCommand {
       74 unusable data directory; 78 invalid configuration; 130 interrupted by a second signal.
       """)
 
-  @Option(name: .long, help: ArgumentHelp("A configuration file in Kafka's server.properties format.", valueName: "file"))
-  var config: String?
-  @Option(name: .long, help: ArgumentHelp("The data directory (log.dirs).", valueName: "dir"))
-  var data: String?
-  @Option(name: .long, help: ArgumentHelp("The address to listen on (listeners); port 0 picks a free one.", valueName: "host:port"))
-  var listen: String?
-  @Option(name: .customLong("set"), help: ArgumentHelp("Override one configuration key; may be repeated.", valueName: "key=value"))
-  var overrides: [String] = []
-
-  @Option(
-    name: .customLong("cluster-id"),
-    help: ArgumentHelp("The cluster ID. A new data directory is formatted with it.", valueName: "id"))
-  var clusterID: String?
-  @Flag(name: .long, help: ArgumentHelp(
-    "Bootstrap a cluster with this node as the only voter, if the data directory is new and no other bootstrap server has a quorum."))
-  var standalone = false
+  @OptionGroup var node: NodeOptions
 
   func run() throws {
     let signals = StopSignals.install()
     do throws(StartError) {
-      let runner = NodeRunner(
-        config: self.config, overrides: self.overrides, data: self.data, listen: self.listen, clusterID: self.clusterID,
-        standalone: self.standalone)
-      try runner.serve(until: signals, console: LazyConsoleAnswers.self)
+      try self.node.runner.serve(until: signals, console: LazyConsoleAnswers.self)
     } catch {
       for line in error.message.split(separator: "\n") { Process.write("apus start: \(line)\n", to: 2) }
       throw ExitCode(error.cause.rawValue)

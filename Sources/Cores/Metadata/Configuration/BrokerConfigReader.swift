@@ -46,14 +46,21 @@ struct BrokerConfigReader {
     guard let text = self.text("log.dirs") ?? self.text("log.dir") else {
       throw .invalid("log.dirs", "", "at least one log directory is required")
     }
-    let directories = configList(text)
-    if directories.contains("") { throw .invalid("log.dirs", text, "a directory name is empty") }
-    if Set(directories).count < directories.count { throw .invalid("log.dirs", text, "a directory is listed twice") }
+    let directories = distinctConfigList(text)
+    if directories.isEmpty { throw .invalid("log.dirs", text, "at least one log directory is required") }
+    if Set(directories.map(Self.normalized)).count < directories.count { throw .invalid("log.dirs", text, "a directory is listed twice") }
     return directories
   }
 
   /// - Parameter directories: `log.dirs`. The first has the metadata log unless another is named, of these or apart from them.
-  func metadataLogDirectory(_ directories: [String]) -> String { self.text("metadata.log.dir") ?? directories[0] }
+  func metadataLogDirectory(_ directories: [String]) -> String {
+    guard let path = self.text("metadata.log.dir") else { return directories[0] }
+    return directories.first { Self.normalized($0) == Self.normalized(path) } ?? path
+  }
+
+  private static func normalized(_ path: String) -> String {
+    (path.hasPrefix("/") ? "/" : "") + path.split(separator: "/").filter { $0 != "." }.joined(separator: "/")
+  }
 
   /// As Kafka checks them.
   func checkReplicaTimes(wait: Duration, lag: Duration, socket: Duration) throws(ConfigError) {
@@ -65,14 +72,14 @@ struct BrokerConfigReader {
   func connectionOverrides() throws(ConfigError) -> [String: Int] {
     let config = "max.connections.per.ip.overrides"
     var overrides: [String: Int] = [:]
-    for element in configList(self.layers.value(config) ?? "") {
+    for element in configList(self.layers.value(config) ?? "") where !element.isEmpty {
       // The address may itself contain colons (IPv6), so the limit is what follows the last.
       guard let colon = element.lastIndex(of: ":"), colon > element.startIndex,
-        let limit = Int(element[element.index(after: colon)...]), limit >= 0
+        let limit = Int(trimmed(element[element.index(after: colon)...]))
       else {
         throw .invalid(config, element, "each override must have the form address:limit")
       }
-      overrides[String(element[..<colon])] = limit
+      overrides[trimmed(element[..<colon])] = max(limit, 0)
     }
     return overrides
   }

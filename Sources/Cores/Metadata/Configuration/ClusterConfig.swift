@@ -182,23 +182,26 @@ public struct HostAndPort: Sendable, Hashable, CustomStringConvertible {
 
   /// Nil if there is no host, or no port from 1 to 65535.
   init?(_ text: some StringProtocol) {
-    guard let (host, port) = splitAddress(text), !host.isEmpty, port > 0 else { return nil }
+    // Kafka skips a scheme, as in CONTROLLER://host:port.
+    let whole = String(text)
+    let address = whole.firstRange(of: "://").map { whole[$0.upperBound...] } ?? whole[...]
+    guard let (host, port) = splitAddress(address), !host.isEmpty, port > 0 else { return nil }
     self.init(host: host, port: port)
   }
 }
 
 extension BrokerConfigReader {
   func roles() throws(ConfigError) -> [String] {
-    let roles = configList(self.text("process.roles") ?? "")
-    if roles.isEmpty || Set(roles).count != roles.count {
-      throw .invalid("process.roles", roles.joined(separator: ","), "it must be broker, controller, or both, without duplicates")
+    let roles = distinctConfigList(self.text("process.roles") ?? "")
+    if roles.isEmpty {
+      throw .invalid("process.roles", roles.joined(separator: ","), "it must be broker, controller, or both")
     }
     return roles
   }
 
   func quorumVoters() throws(ConfigError) -> [QuorumVoter] {
     var voters: [QuorumVoter] = []
-    for element in configList(self.text("controller.quorum.voters") ?? "") {
+    for element in distinctConfigList(self.text("controller.quorum.voters") ?? "") {
       guard let at = element.firstIndex(of: "@"), let id = Int32(element[..<at]), id >= 0,
         let address = HostAndPort(element[element.index(after: at)...])
       else {
@@ -216,7 +219,7 @@ extension BrokerConfigReader {
   }
 
   func bootstrapServers() throws(ConfigError) -> [HostAndPort] {
-    try configList(self.text("controller.quorum.bootstrap.servers") ?? "").map { element throws(ConfigError) in
+    try distinctConfigList(self.text("controller.quorum.bootstrap.servers") ?? "").map { element throws(ConfigError) in
       guard let address = HostAndPort(element) else {
         throw .invalid(
           "controller.quorum.bootstrap.servers", element, "each server must have the form host:port, with a port from 1 to 65535")

@@ -8,7 +8,9 @@ public enum ConfigRegistry {
   private static let topicByName = index(topicConfigs)
   private static let brokerByName = index(brokerConfigs)
 
-  public static func topicConfig(_ name: String) -> ConfigDefinition? { self.topicByName[name].map { self.topicConfigs[$0] } }
+  public static func topicConfig(_ name: String) -> ConfigDefinition? {
+    self.topicByName[name].map { self.topicConfigs[$0] } ?? unlistedTopicConfigDefinitions.first { $0.name == name }
+  }
 
   /// The definition of a broker config, also of one whose ending is free (`listener.name.<name>.…`).
   public static func brokerConfig(_ name: String) -> ConfigDefinition? {
@@ -41,7 +43,7 @@ public enum ConfigRegistry {
     ConfigError(name, "Unknown topic config name: \(name)" + suggestion(name, self.topicConfigs))
   }
 
-  private static func suggestion(_ name: String, _ definitions: [ConfigDefinition]) -> String {
+  static func suggestion(_ name: String, _ definitions: [ConfigDefinition]) -> String {
     nearestMatch(to: name, among: definitions.lazy.map(\.name)).map { " (did you mean \($0)?)" } ?? ""
   }
 

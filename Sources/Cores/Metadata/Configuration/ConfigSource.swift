@@ -65,6 +65,7 @@ public struct BrokerConfigLayers: Sendable, Hashable {
 
 /// A broker config's text in the unit of the topic config it stands for.
 func scaled(_ text: String, _ synonym: BrokerSynonym) throws(ConfigError) -> String {
+  if synonym.name == "log.retention.ms", let value = Int64(trimmed(text)), value < 0 { return "-1" }
   guard synonym.factor != 1, let definition = ConfigRegistry.brokerConfig(synonym.name) else { return text }
   let value = try definition.integer(text)
   // Any negative number of hours or minutes means "no limit", which in milliseconds is written -1.

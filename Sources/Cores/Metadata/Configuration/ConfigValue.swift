@@ -13,10 +13,19 @@ extension ConfigDefinition {
     case .double: _ = try self.double(text)
     case .list: try self.checkElements(text)
     case .string, .class, .password:
-      if case .oneOf(let allowed) = self.validator, !allowed.contains(text) {
+      // The only enumeration that Kafka reads in any letter case.
+      let value = self.name == "group.consumer.migration.policy" ? trimmed(text).lowercased() : trimmed(text)
+      if case .oneOf(let allowed) = self.validator, !allowed.contains(value) {
         throw self.invalid(text, "String must be one of: \(allowed.joined(separator: ", "))")
       }
     }
+  }
+
+  /// Why Apus rejects `text`, if it turns on a feature that Apus lacks.
+  func unsupportedReason(_ text: String) -> String? {
+    guard case .unsupported(let reason) = self.status else { return nil }
+    let value = trimmed(text).lowercased()
+    return value.isEmpty || value == self.defaultValue ? nil : reason
   }
 
   public func boolean(_ text: String) throws(ConfigError) -> Bool {
@@ -35,7 +44,10 @@ extension ConfigDefinition {
   }
 
   public func double(_ text: String) throws(ConfigError) -> Double {
-    guard let value = Double(trimmed(text)), !value.isNaN else {
+    let number = trimmed(text)
+    // Java allows the type suffix of a literal: 0.5d or 0.5f.
+    let hasSuffix = number.last.map { "dDfF".contains($0) } ?? false
+    guard let value = Double(number) ?? (hasSuffix ? Double(String(number.dropLast())) : nil), !value.isNaN else {
       throw self.invalid(text, "Not a number of type \(self.type.name)")
     }
     if case .fraction(let low, let high) = self.validator {
@@ -86,6 +98,12 @@ public func configList(_ text: String) -> [String] {
   let whole = trimmed(text)
   if whole.isEmpty { return [] }
   return whole.fields(separatedBy: ",", omittingEmpty: false).map { trimmed($0) }
+}
+
+/// The elements of a list without empty ones, which Kafka 3.9 skips, and without repeated ones, which Kafka 4.2 skips.
+func distinctConfigList(_ text: String) -> [String] {
+  var seen: Set<[UInt8]> = [[]]
+  return configList(text).filter { seen.insert(Array($0.utf8)).inserted }
 }
 
 /// `text` without leading and trailing white space and control characters (Java's `trim`).

@@ -9,6 +9,9 @@ struct GivenSettings {
     var problem: String?
 
     var isFromEnvironment: Bool { if case .environment = self.setting.origin { true } else { false } }
+    var isApusVariable: Bool { if case .environment(let name) = self.setting.origin { name.hasPrefix(environmentPrefix) } else { false } }
+    /// Such a setting was not written for Kafka, so an unknown key is a mistake.
+    var isWrittenForApus: Bool { self.isApusVariable || self.setting.origin == .argument }
   }
 
   /// What the container image sets in the environment.
@@ -19,6 +22,8 @@ struct GivenSettings {
   /// A later entry overrides an earlier one.
   private(set) var entries: [Entry] = []
   private(set) var problems: [String] = []
+  /// The entries that a later one has replaced.
+  private(set) var overridden: [IgnoredKey] = []
 
   /// The non-empty value in effect for each key.
   var values: [String: String] {
@@ -27,7 +32,14 @@ struct GivenSettings {
     return values
   }
 
-  init(file: (name: String, text: String)?, environment: [(name: String, value: String)], arguments: [(key: String, value: String)]) {
+  init(
+    container: ContainerConfig?, file: (name: String, text: String)?, environment: [(name: String, value: String)],
+    arguments: [(key: String, value: String)]
+  ) {
+    if let mounted = container?.mountedFile { self.read(mounted.text, name: mounted.name) }
+    for setting in container?.settings ?? [] {
+      self.add(setting.key, setting.value.revealedText, setting.variable.map { .environment(variable: $0) } ?? .derived("image default"))
+    }
     if let file { self.read(file.text, name: file.name) }
     for (name, value) in environment.sorted(by: { $0.name < $1.name }) where name.hasPrefix(environmentPrefix) && !isServiceVariable(name) {
       // The convention of Kafka's container image: three underscores are a dash, two are an underscore, one is a dot.
@@ -47,10 +59,14 @@ struct GivenSettings {
     var (problems, resolved) = ([String](), [Entry]())
     for (index, var entry) in self.entries.enumerated() {
       do throws(ConfigError) {
-        let value = Secret(try providers.resolve(entry.setting.value))
+        let value = Secret(trimmed(try providers.resolve(entry.setting.value)))
         if value != entry.setting.content { (entry.setting.unresolved, entry.setting.content) = (entry.setting.content, value) }
         resolved.append(entry)
       } catch {
+        if ConfigRegistry.brokerConfig(entry.key)?.status != .used {
+          resolved.append(entry)
+          continue
+        }
         let isOverridden = self.entries[(index + 1)...].contains { $0.key == entry.key && !Self.isImageDefault($0) }
         if !isOverridden { problems.append("\(entry.setting.origin): \(entry.key): \(error.reason)") }
       }
@@ -62,8 +78,28 @@ struct GivenSettings {
       let key = entry.isFromEnvironment ? ListenerKey(approximately: entry.key, listeners: names) : ListenerKey(entry.key)
       if let key { self.entries[index].key = key.name }
     }
-    self.entries.removeAll { $0.problem != nil && providers.usedVariables.contains($0.key) }
-    return problems + self.keepSecuredListeners(protocolMap: map)
+    self.entries.removeAll { entry in
+      guard case .environment(let variable) = entry.setting.origin else { return false }
+      return providers.usedVariables.contains(variable) && ConfigRegistry.brokerConfig(entry.key) == nil
+    }
+    problems += self.keepSecuredListeners(protocolMap: map)
+    self.removeOverridden(from: 0)
+    return problems
+  }
+
+  /// As in Kafka, only the value that counts is validated.
+  private mutating func removeOverridden(from start: Int) {
+    let all = self.entries
+    var last: [String: Int] = [:]
+    for index in start..<all.count { last[all[index].key] = index }
+    self.entries.removeSubrange(start...)
+    for index in start..<all.count {
+      if let winner = last[all[index].key], winner != index {
+        self.overridden.append(IgnoredKey(all[index].key, all[index].setting.origin, "overridden by \(all[winner].setting.origin)"))
+      } else {
+        self.entries.append(all[index])
+      }
+    }
   }
 
   /// The environment overrides the file, but an inherited variable must not turn security off.
@@ -74,33 +110,47 @@ struct GivenSettings {
     let keepsName = configList(secured.setting.value).contains { $0.hasPrefix("PLAINTEXT:") }
     let keepsAddress = keepsName && self.entries.count { $0.key == "advertised.listeners" } == 1
     self.entries.removeAll { Self.isImageDefault($0) && $0.setting != secured.setting && ($0.key == "listeners" || !keepsAddress) }
-    guard let last = self.entries.last(where: { $0.key == "listeners" }), last.isFromEnvironment,
+    guard let last = self.entries.last(where: { $0.key == "listeners" }), last.isApusVariable,
       securedListenerNames(last.setting.value, protocolMap: map).isEmpty
     else { return [] }
     return ["\(last.setting.origin) would replace the secured listeners of \(secured.setting.origin) by PLAINTEXT; unset it"]
   }
 
   private static func isImageDefault(_ entry: Entry) -> Bool {
-    entry.isFromEnvironment && self.imageDefaults[entry.key] == entry.setting.value
+    entry.isApusVariable && self.imageDefaults[entry.key] == entry.setting.value
   }
 
   private mutating func read(_ text: String, name: String) {
     let properties: [Property]
     do { properties = try parseProperties(text) } catch { return self.problems.append("\(name):\(error.line): \(error.reason)") }
-    var precedingSecret: String?
+    let start = self.entries.count
+    var precedingSecret: Property?
     for property in properties {
       let origin = ConfigOrigin.file(name: name, line: property.line)
-      if let definition = ConfigRegistry.brokerConfig(property.key) {
-        precedingSecret = definition.isSensitive ? property.key : nil
-      } else if let precedingSecret, !property.key.contains(".") || property.value.isEmpty {
-        // The line is probably the rest of a private key or a JAAS entry, so the message must not quote it.
-        return self.problems.append("\(origin): unknown configuration key; if \(precedingSecret) continues here, end its lines with \\")
+      var key = property.key
+      if let definition = ConfigRegistry.brokerConfig(key) {
+        precedingSecret = definition.isSensitive ? property : nil
+      } else if let secret = precedingSecret, !key.contains(".") || property.value.isEmpty {
+        // The line may be the rest of a private key or a JAAS entry, so no message may quote it.
+        if Self.isIncomplete(secret), ConfigRegistry.brokerConfig(secret.key)?.status == .used {
+          return self.problems.append("\(origin): unknown configuration key; if \(secret.key) continues here, end its lines with \\")
+        }
+        key = "line \(property.line), after \(secret.key)"
+      } else if property.value.contains("-----BEGIN") {
+        precedingSecret = property
       }
-      self.add(property.key, property.value, origin)
+      self.add(key.isEmpty ? "line \(property.line)" : key, property.value, origin)
     }
+    self.removeOverridden(from: start)
+  }
+
+  private static func isIncomplete(_ secret: Property) -> Bool {
+    if secret.value.contains("-----BEGIN") { return !secret.value.contains("-----END") }
+    if secret.key.hasSuffix("sasl.jaas.config") { return !secret.value.hasSuffix(";") && !secret.value.hasSuffix("}") }
+    return secret.key == "sasl.scram.initial.users" || secret.key == "http.metrics.token"
   }
 
   private mutating func add(_ key: String, _ value: String, _ origin: ConfigOrigin, problem: String? = nil) {
-    self.entries.append(Entry(key: key, setting: StaticConfig.Setting(content: Secret(value), origin: origin), problem: problem))
+    self.entries.append(Entry(key: key, setting: StaticConfig.Setting(content: Secret(trimmed(value)), origin: origin), problem: problem))
   }
 }

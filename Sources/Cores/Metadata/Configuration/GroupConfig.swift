@@ -70,7 +70,7 @@ let groupConfigs: [ConfigDefinition] = [
   .broker("group.consumer.assignors", .list, "uniform,range", .elements(["uniform", "range"] + assignorClasses.keys.sorted()),
     "The server-side assignors available with group.protocol=consumer. The first is the default."),
   .broker("group.consumer.migration.policy", .string, "bidirectional",
-    .oneOf(["disabled", "upgrade", "downgrade", "bidirectional", "DISABLED", "UPGRADE", "DOWNGRADE", "BIDIRECTIONAL"]),
+    .oneOf(["disabled", "upgrade", "downgrade", "bidirectional"]),
     """
     Whether a non-empty group can switch protocols: from classic to consumer (upgrade), back (downgrade), both ways (bidirectional), or \
     not at all (disabled).

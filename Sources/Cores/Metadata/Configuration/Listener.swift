@@ -1,7 +1,7 @@
 /// One `NAME://host:port` of `listeners` or `advertised.listeners`.
 public struct Listener: Sendable, Hashable, CustomStringConvertible {
   public var name: String
-  /// Empty: all interfaces (in `listeners` only).
+  /// Empty: all interfaces in `listeners`, and the name of this machine in `advertised.listeners`.
   public var host: String
   public var port: UInt16
   public var securityProtocol: SecurityProtocol
@@ -42,7 +42,7 @@ public enum SecurityProtocol: Int16, Sendable, Hashable {
 /// Reads a list of listeners. Each name must be in `protocols`.
 func parseListeners(_ text: String, config: String, protocols: [String: SecurityProtocol]) throws(ConfigError) -> [Listener] {
   var listeners: [Listener] = []
-  for element in configList(text) {
+  for element in distinctConfigList(text) {
     func bad(_ why: String) -> ConfigError { .invalid(config, element, why) }
     guard let (name, host, port) = splitEndpoint(element) else {
       throw bad("a listener must have the form NAME://host:port, with a port from 0 to 65535")
@@ -52,7 +52,7 @@ func parseListeners(_ text: String, config: String, protocols: [String: Security
     }
     let listener = Listener(name: name.uppercased(), host: host, port: port, securityProtocol: securityProtocol)
     if listeners.contains(where: { $0.name == listener.name }) { throw bad("each listener must have a different name") }
-    if port != 0, listeners.contains(where: { $0.port == port && $0.host == host }) {
+    if config == "listeners", port != 0, listeners.contains(where: { $0.port == port && $0.host == host }) {
       throw bad("each listener must have a different address")
     }
     listeners.append(listener)
@@ -64,43 +64,33 @@ func parseListeners(_ text: String, config: String, protocols: [String: Security
 func parseProtocolMap(_ text: String) throws(ConfigError) -> [String: SecurityProtocol] {
   let config = "listener.security.protocol.map"
   var map: [String: SecurityProtocol] = [:]
-  for element in configList(text) {
+  for element in configList(text) where !element.isEmpty {
     let parts = element.split(separator: ":", omittingEmptySubsequences: false).map { trimmed($0) }
     guard parts.count == 2, !parts[0].isEmpty else { throw .invalid(config, element, "each pair must have the form NAME:PROTOCOL") }
     guard let value = SecurityProtocol(name: parts[1]) else {
       throw .invalid(config, element, "the protocol must be one of: \(securityProtocols.joined(separator: ", "))")
     }
-    if map.updateValue(value, forKey: parts[0].uppercased()) != nil { throw .invalid(config, element, "the listener is listed twice") }
+    map[parts[0].uppercased()] = value
   }
   return map
 }
 
 private func splitEndpoint(_ text: String) -> (name: String, host: String, port: UInt16)? {
   let parts = text.split(separator: "://", maxSplits: 1, omittingEmptySubsequences: false)
-  guard parts.count == 2, !parts[0].isEmpty, parts[0].utf8.allSatisfy(isNameByte), let (host, port) = splitAddress(parts[1]) else {
+  guard parts.count == 2, !parts[0].isEmpty, !parts[0].contains(":"), let (host, port) = splitAddress(parts[1]) else {
     return nil
   }
   return (String(parts[0]), host, port)
 }
 
-/// `host:port`, `[v6]:port` or `:port`.
+/// `host:port`, `[v6]:port` or `:port`. As in Kafka, the brackets are optional: the port follows the last colon.
 func splitAddress(_ address: some StringProtocol) -> (host: String, port: UInt16)? {
   guard let colon = address.lastIndex(of: ":"), let port = UInt16(address[address.index(after: colon)...]) else { return nil }
   var host = Substring(address[..<colon])
   if host.hasPrefix("[") {
     guard host.hasSuffix("]") else { return nil }
     host = host.dropFirst().dropLast()
-  } else if host.contains(":") {
-    return nil  // an IPv6 address needs brackets, or its last group would be taken for the port
   }
   guard host.utf8.allSatisfy({ $0 > 0x20 && $0 != UInt8(ascii: "/") }) else { return nil }
   return (String(host), port)
-}
-
-private func isNameByte(_ byte: UInt8) -> Bool {
-  switch byte {
-  case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"), UInt8(ascii: "0")...UInt8(ascii: "9"),
-    UInt8(ascii: "_"), UInt8(ascii: "-"), UInt8(ascii: "."): true
-  default: false
-  }
 }

@@ -15,7 +15,7 @@ struct ListenerConfig {
     let text = reader.layers.value("listeners") ?? ""
     let roles = try reader.roles()
     var protocols = try parseProtocolMap(reader.layers.value("listener.security.protocol.map") ?? "")
-    self.controllerNames = configList(reader.text("controller.listener.names") ?? "").map { $0.uppercased() }
+    self.controllerNames = distinctConfigList(reader.text("controller.listener.names") ?? "").map { $0.uppercased() }
     // As in Kafka, a controller listener that the map leaves out is PLAINTEXT, but only on a node without secured listeners.
     let unmapped = self.controllerNames.filter { protocols[$0] == nil }
     for name in unmapped { protocols[name] = .plaintext }
@@ -43,15 +43,20 @@ struct ListenerConfig {
     (self.advertised, self.advertisedControllers) = (self.bound, self.controllers)
     if let text = reader.text("advertised.listeners") {
       let advertised = try parseListeners(text, config: "advertised.listeners", protocols: protocols)
-      for listener in advertised { try Self.check(advertised: listener, all) }
-      self.advertised = advertised.filter { !names.contains($0.name) }
-      for listener in self.bound where !self.advertised.contains(where: { $0.name == listener.name }) {
-        throw .invalid("advertised.listeners", text, "listener \(listener.name) is not advertised")
+      // Nodes with different roles may share the value, so each ignores the entries of a role that it does not have.
+      self.advertised = self.bound.isEmpty ? [] : advertised.filter { !names.contains($0.name) }
+      for listener in advertised where self.advertised.contains(listener) || all.contains(where: { $0.name == listener.name }) {
+        try Self.check(advertised: listener, all)
       }
       // A controller's that is not named there is advertised as it is bound.
       self.advertisedControllers = self.controllers.map { bound in advertised.first { $0.name == bound.name } ?? bound }
     }
     self.interBrokerName = try Self.interBrokerName(reader, self.bound, names)
+    let interBrokerName = self.interBrokerName
+    if !self.bound.isEmpty, !self.advertised.contains(where: { $0.name == interBrokerName }) {
+      throw .invalid(
+        "advertised.listeners", reader.text("advertised.listeners") ?? "", "the inter-broker listener \(interBrokerName) is not advertised")
+    }
     let isPlaintext = self.bound.first?.securityProtocol == .plaintext && protocols[self.interBrokerName] == .plaintext
     if isPlaintext, reader.text("inter.broker.listener.name") == nil, self.bound.first?.name != self.interBrokerName {
       self.interBrokerFallbackName = self.bound.first?.name
@@ -62,7 +67,7 @@ struct ListenerConfig {
     if !bound.contains(where: { $0.name == listener.name }) {
       throw .invalid("advertised.listeners", listener.description, "there is no listener of that name in listeners")
     }
-    if listener.host.isEmpty || listener.host == "0.0.0.0" || listener.host == "::" {
+    if listener.host == "0.0.0.0" {
       throw .invalid(
         "advertised.listeners", listener.description, "clients cannot connect to a wildcard address; use a routable host")
     }

@@ -44,6 +44,6 @@ public struct RewritingSettings: Hashable, Sendable {
   /// How long one of the workers is to take for reading and writing so many bytes.
   public func pause(after byteCount: Int64) -> Duration {
     let seconds = 2 * Double(byteCount) * Double(self.workers) / self.bytesPerSecond
-    return seconds < 1e-6 ? .zero : .microseconds(Int64(min(seconds, 3_600) * 1e6))
+    return seconds.isNaN || seconds < 1e-6 ? .zero : .microseconds(Int64(min(seconds, 3_600) * 1e6))
   }
 }

@@ -12,6 +12,6 @@ public struct ScrubSettings: Hashable, Sendable {
   /// How long reading so many bytes is to take.
   public func pause(after byteCount: Int64) -> Duration {
     let seconds = Double(byteCount) / self.bytesPerSecond
-    return seconds < 1e-6 ? .zero : .microseconds(Int64(min(seconds, 3_600) * 1e6))
+    return seconds.isNaN || seconds < 1e-6 ? .zero : .microseconds(Int64(min(seconds, 3_600) * 1e6))
   }
 }

@@ -5,12 +5,15 @@ public enum ConfigOrigin: Sendable, Hashable, CustomStringConvertible {
   case file(name: String, line: Int)
   case environment(variable: String)
   case argument
+  /// Another source, by name: a flag, or the key from which the value follows.
+  case derived(String)
 
   public var description: String {
     switch self {
     case .file(let name, let line): "\(name):\(line)"
     case .environment(let variable): "environment variable \(variable)"
     case .argument: "--set"
+    case .derived(let source): source
     }
   }
 }
@@ -36,6 +39,10 @@ public struct StaticConfig: Sendable, Hashable {
   public private(set) var settings: [String: Setting] = [:]
   /// What the operator should hear once: keys that have no effect here, in the order of their names.
   public var notes: [String] = []
+  /// The keys without effect. Each also has a note.
+  private(set) var ignored: [IgnoredKey] = []
+  /// Settings that need no warning: overridden ones, and variables that are not configuration.
+  private(set) var skipped: [IgnoredKey] = []
   private(set) var initialUsersFile: Secret?
   /// What config providers returned, by reference.
   private var resolvedValues: [String: Secret] = [:]
@@ -72,18 +79,31 @@ public struct StaticConfig: Sendable, Hashable {
   ///   - otherVariables: variables beginning with `APUS_` that are not configuration.
   ///   - arguments: the `--set KEY=VALUE`s in their order; a later one wins.
   ///   - files: reads the files that config providers and `sasl.scram.initial.users.file` name.
+  ///   - container: the settings from `KAFKA_*` variables and the image, which all other sources override.
   /// - Throws: all the problems at once.
   public init(
     file: (name: String, text: String)? = nil, environment: [(name: String, value: String)] = [],
-    otherVariables: [String] = ["APUS_BOOTSTRAP"], arguments: [(key: String, value: String)] = [], files: (any ConfigFiles)? = nil
+    otherVariables: [String] = ["APUS_BOOTSTRAP"], arguments: [(key: String, value: String)] = [], files: (any ConfigFiles)? = nil,
+    container: ContainerConfig? = nil
   ) throws(StaticConfigError) {
-    var given = GivenSettings(file: file, environment: environment.filter { !otherVariables.contains($0.name) }, arguments: arguments)
-    var problems = given.problems
+    let variables = (container?.environment ?? environment).filter { !otherVariables.contains($0.name) }
+    var given = GivenSettings(container: container, file: file, environment: variables, arguments: arguments)
+    var problems = (container?.problems ?? []) + given.problems
     do throws(ConfigError) {
       var providers = try ConfigProviders(given.values, environment: environment, files: files)
       problems += given.resolve(with: &providers)
       self.resolvedValues = providers.resolved.mapValues { Secret($0) }
-      for entry in given.entries { self.set(entry, &problems) }
+      let isBrokerOnly = given.values["process.roles"] == "broker"
+      let unusedKeys = Set(providers.unusedKeys)
+      for entry in given.entries {
+        if unusedKeys.contains(entry.key) {
+          self.ignore(entry, "no config provider in use reads it")
+        } else if isBrokerOnly, ["alter.config.policy.class.name", "create.topic.policy.class.name"].contains(entry.key) {
+          self.ignore(entry, "only Kafka's controllers apply policies")
+        } else {
+          self.set(entry, &problems)
+        }
+      }
       if let path = self[InitialScramUser.fileKey] {
         do throws(ConfigError) { self.initialUsersFile = Secret(try providers.read(path)) } catch {
           problems.append(self.redact("\(InitialScramUser.fileKey): \(error.reason)"))
@@ -94,21 +114,49 @@ public struct StaticConfig: Sendable, Hashable {
       for entry in given.entries where !entry.setting.value.contains("${") { self.set(entry, &problems) }
     }
     if !problems.isEmpty { throw StaticConfigError(problems: problems) }
-    self.notes = self.settings.keys.sorted().compactMap { name in
-      guard case .accepted(let reason)? = ConfigRegistry.brokerConfig(name)?.status else { return nil }
-      return "\(name) (\(self.settings[name]!.origin)) has no effect: \(reason)"
-    }
+    self.ignored.sort { $0.key < $1.key }
+    self.notes = self.ignored.map { $0.warning } + self.notes + (container?.notes ?? [])
+    self.skipped = given.overridden + (container?.ignored ?? []).map { IgnoredKey($0.variable, .derived("environment"), $0.reason) }
+    try self.reconcileRelatedKeys()
   }
 
   /// Sets one known, valid setting as if it stood in the file's place; for callers that derive settings (`--listen`, `--data`).
-  public mutating func set(_ name: String, _ value: String) throws(StaticConfigError) {
+  public mutating func set(_ name: String, _ value: String, origin: ConfigOrigin = .argument) throws(StaticConfigError) {
     var problems: [String] = []
-    self.set(name, Setting(content: Secret(value), origin: .argument), &problems)
+    if let old = self.settings[name] { self.skipped.append(IgnoredKey(name, old.origin, "overridden by \(origin)")) }
+    self.set(name, Setting(content: Secret(value), origin: origin), &problems)
     if !problems.isEmpty { throw StaticConfigError(problems: problems) }
   }
 
   private mutating func set(_ entry: GivenSettings.Entry, _ problems: inout [String]) {
-    if let problem = entry.problem { problems.append(problem) } else { self.set(entry.key, entry.setting, &problems) }
+    if let problem = entry.problem { return problems.append(problem) }
+    var (name, setting) = (entry.key, entry.setting)
+    guard let definition = ConfigRegistry.brokerConfig(name) else {
+      if entry.isWrittenForApus { return self.set(name, setting, &problems) }
+      if let reason = ForeignSettings.reasonToReject(vendorKey: name, value: setting.value) {
+        return problems.append("\(setting.origin): \(name) is not supported: \(reason)")
+      }
+      return self.ignore(entry, ForeignSettings.describe(unknownKey: name))
+    }
+    if setting.value.isEmpty {
+      // Kafka then deletes nothing. Falling back to the default would delete records.
+      if name == "log.cleanup.policy", !entry.isWrittenForApus {
+        self.settings[name] = setting
+        return self.notes.append("\(name) (\(setting.origin)) is empty: by default, topics are neither deleted from nor compacted")
+      }
+    } else if case .accepted(let reason) = definition.status {
+      self.ignore(entry, reason + ForeignSettings.suggestion(forListenerKey: name))
+      if !entry.isWrittenForApus, (try? definition.validate(setting.value)) == nil { return }
+    } else if let substitute = ForeignSettings.substitute(for: setting.value, of: definition) {
+      if substitute.isEmpty { return self.ignore(entry, "Apus does not support this value, and uses the default") }
+      self.notes.append("\(name) (\(setting.origin)): Apus does not support this value, and uses \(substitute)")
+      setting.content = Secret(substitute)
+    }
+    self.set(name, setting, &problems)
+  }
+
+  private mutating func ignore(_ entry: GivenSettings.Entry, _ reason: String) {
+    self.ignored.append(IgnoredKey(entry.key, entry.setting.origin, reason))
   }
 
   private mutating func set(_ name: String, _ setting: Setting, _ problems: inout [String]) {
@@ -123,7 +171,7 @@ public struct StaticConfig: Sendable, Hashable {
       if name == "authorizer.class.name" { try JavaClasses.checkAuthorizer(value) }
       let protects = ["http.metrics.token", "authorizer.class.name", "listeners"].contains(name) || name.hasSuffix("ssl.client.auth")
       if protects, setting.unresolved != nil, trimmed(value).isEmpty { throw .invalid(name, value, "the reference resolves to nothing") }
-      if case .unsupported(let reason) = definition.status, !value.isEmpty, value != definition.defaultValue {
+      if let reason = definition.unsupportedReason(value) {
         problems.append("\(origin): \(name) is not supported: \(reason)")
         return
       }

@@ -68,21 +68,40 @@ public struct TopicConfig: Sendable, Hashable {
     self = defaults
     for pair in overrides.pairs {
       do throws(ConfigError) { try self.set(pair.name, pair.value) } catch { problems.append(error) }
+      guard let definition = ConfigRegistry.topicConfig(pair.name) else { continue }
+      var reason = definition.unsupportedReason(pair.value)
+      if case .accepted(let text) = definition.status { reason = text }
+      if let reason { problems.append(ConfigError(pair.name, "\(pair.name) has no effect: \(reason)")) }
     }
+    if let text = overrides["internal.segment.bytes"] { try? self.set("segment.bytes", text) }
   }
 
   /// Checks what would be a topic's overrides: each name and value, and the values against each other.
-  public static func validate(_ overrides: ConfigValues, over defaults: TopicConfig) throws(ConfigError) {
+  ///
+  /// - Parameter existing: the topic's current overrides. Kafka may have written some that Apus rejects; they do not block a change.
+  public static func validate(_ overrides: ConfigValues, over defaults: TopicConfig, existing: ConfigValues = [:]) throws(ConfigError) {
     var config = defaults
     for pair in overrides.pairs {
-      try config.set(pair.name, pair.value)
-      if let definition = ConfigRegistry.topicConfig(pair.name), case .unsupported(let reason) = definition.status,
-        pair.value != definition.defaultValue
-      {
-        throw .invalid(pair.name, pair.value, reason)
+      if existing[pair.name] == pair.value {
+        try? config.set(pair.name, pair.value)
+        continue
       }
+      try config.set(pair.name, pair.value)
+      if let reason = ConfigRegistry.topicConfig(pair.name)?.unsupportedReason(pair.value) { throw .invalid(pair.name, pair.value, reason) }
+      if pair.name == "compression.gzip.level", config.gzipLevel == 0 { throw .invalid(pair.name, pair.value, "it must be 1 to 9, or -1") }
     }
     try config.validateRelations()
+  }
+
+  /// One sentence for each override that has no effect.
+  public static func ignoredOverrides(_ overrides: ConfigValues) -> [String] {
+    var problems: [ConfigError] = []
+    _ = TopicConfig(overrides: overrides, over: TopicConfig(), problems: &problems)
+    return problems.map { $0.reason }
+  }
+
+  public static func usesTieredStorage(_ overrides: ConfigValues) -> Bool {
+    trimmed(overrides["remote.storage.enable"] ?? "").lowercased() == "true"
   }
 
   func validateRelations() throws(ConfigError) {
@@ -92,7 +111,6 @@ public struct TopicConfig: Sendable, Hashable {
         "min.compaction.lag.ms (\(self.minCompactionLag.wholeMilliseconds)) must not be greater than "
           + "max.compaction.lag.ms (\(self.maxCompactionLag.wholeMilliseconds))")
     }
-    if self.cleanupPolicy.isEmpty { throw .invalid("cleanup.policy", "", "must be delete, compact or both") }
   }
 
   /// Sets one config by its topic name.
@@ -103,7 +121,7 @@ public struct TopicConfig: Sendable, Hashable {
     case .boolean: self.setBoolean(name, try definition.boolean(text))
     case .double: self.minCleanableDirtyRatio = try definition.double(text)
     case .int, .short, .long: self.setInteger(name, try definition.integer(text))
-    case .string, .list, .class, .password: self.setText(name, text)
+    case .string, .list, .class, .password: self.setText(name, trimmed(text))
     }
   }
 

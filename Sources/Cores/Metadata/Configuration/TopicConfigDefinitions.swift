@@ -94,6 +94,17 @@ let topicConfigDefinitions: [ConfigDefinition] = [
     "Whether a replica outside the ISR can be elected leader as a last resort. Such an election can lose records."),
 ]
 
+/// Topic configs that are described only where they are set: an internal one of Kafka 4.2, and those that Kafka 4.0 removed.
+let unlistedTopicConfigDefinitions: [ConfigDefinition] = [
+  .topic("internal.segment.bytes", .int, "1073741824", .atLeast(14), "Overrides segment.bytes."),
+  .topic("message.downconversion.enable", .boolean, "true", .any, status: .accepted("records are never converted to older formats"),
+    "Removed in Kafka 4.0."),
+  .topic("message.format.version", .string, "3.0-IV1", .any, status: .accepted("records are always stored in format 2"),
+    "Removed in Kafka 4.0."),
+  .topic("message.timestamp.difference.max.ms", .long, "9223372036854775807", .atLeast(0),
+    status: .accepted("use message.timestamp.before.max.ms and message.timestamp.after.max.ms"), "Removed in Kafka 4.0."),
+]
+
 let compressionTypes = ["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]
 let timestampTypes = ["CreateTime", "LogAppendTime"]
 let flushPolicies = ["fsync", "os"]

@@ -17,6 +17,9 @@ public struct ConsoleAccess: Sendable, Hashable {
     let key = "console.listener.name"
     let names = (listeners.bound.isEmpty ? listeners.controllers : listeners.bound).map { $0.name }
     var candidates = security.listeners.filter { names.contains($0.name) }
+    // The console cannot find the brokers on a listener that is not advertised, so those come last.
+    let advertised = listeners.advertised.map { $0.name }
+    candidates = candidates.filter { advertised.contains($0.name) } + candidates.filter { !advertised.contains($0.name) }
     // A node that is only a controller may share its configuration with the brokers.
     let chosen = listeners.bound.isEmpty ? nil : reader.text(key)
     if let chosen {

@@ -3,16 +3,16 @@ extension StaticConfig {
   public mutating func listen(on address: String) throws(StaticConfigError) {
     let current = self["listeners"] ?? ""
     if securedListenerNames(current, protocolMap: self["listener.security.protocol.map"] ?? "").isEmpty {
-      return try self.set("listeners", "PLAINTEXT://\(address)")
+      return try self.set("listeners", "PLAINTEXT://\(address)", origin: .derived("--listen"))
     }
     let controllers = configList((self["controller.listener.names"] ?? "").uppercased())
-    var listeners = configList(current)
+    var listeners = distinctConfigList(current)
     let movable = listeners.indices.filter { !controllers.contains(listenerName(listeners[$0])) }
     guard movable.count == 1, let index = movable.first else {
       throw StaticConfigError(problems: ["--listen would replace secured listeners by PLAINTEXT; use --set listeners=... instead"])
     }
     listeners[index] = "\(listenerName(listeners[index]))://\(address)"
-    try self.set("listeners", listeners.joined(separator: ","))
+    try self.set("listeners", listeners.joined(separator: ","), origin: .derived("--listen"))
   }
 }
 

@@ -9,7 +9,7 @@ struct SecurityWarnings {
     var warnings: [String] = []
     for name in self.settings.settings.keys.sorted() where ConfigRegistry.brokerConfig(name)?.status == .used {
       guard let setting = self.settings.settings[name], let reason = self.reasonForNoEffect(name, setting.value) else { continue }
-      warnings.append("\(name) (\(setting.origin)) has no effect: \(reason)")
+      warnings.append(IgnoredKey(name, setting.origin, reason).warning)
     }
     warnings += self.credentialWarnings()
     let authorizer = self.security.authorizer
@@ -44,7 +44,7 @@ struct SecurityWarnings {
     return warnings
   }
 
-  private func reasonForNoEffect(_ name: String, _ value: String) -> String? {
+  func reasonForNoEffect(_ name: String, _ value: String) -> String? {
     let prefixed = ListenerKey(name)
     let key = prefixed?.base.name ?? name
     if JavaClasses.isUnknown(value, for: key) { return "Apus cannot load Java classes" }

@@ -1,0 +1,81 @@
+import Model
+
+/// What the configuration needs to know about the data directories.
+public protocol ConfigDirectories {
+  /// The node ID in the directory's `meta.properties`, if it can be read.
+  func nodeID(in directory: String) -> NodeID?
+  func hasMetadataLog(in directory: String) -> Bool
+}
+
+/// Completes the given settings with the defaults that depend on the node's role and on its data directories.
+public struct StartupConfig: Sendable {
+  private static let kafkaLogDirectory: String = "/tmp/kafka-logs"
+
+  public private(set) var settings: StaticConfig
+  public private(set) var broker: BrokerConfig
+
+  public init(_ settings: StaticConfig, directories: any ConfigDirectories) throws(StaticConfigError) {
+    self.settings = settings
+    self.broker = try Self.read(settings)
+    if !self.hasNodeID, let stored = directories.nodeID(in: self.broker.logDirectories[0]) {
+      try self.set("node.id", stored.description, source: "meta.properties")
+    }
+    try self.applyKafkaDefaults(directories)
+    try self.checkZooKeeper(directories)
+    for listener in self.broker.listeners where !self.broker.advertisedListeners.contains(where: { $0.name == listener.name }) {
+      self.settings.notes.append("listener \(listener.name) is not in advertised.listeners: its clients cannot discover this broker")
+    }
+    self.settings.notes += self.broker.security.warnings
+  }
+
+  private var hasNodeID: Bool { self.settings["node.id"] != nil || Int(self.settings["broker.id"] ?? "") ?? -1 >= 0 }
+
+  /// Every KRaft configuration sets `process.roles`. It may rely on two defaults that differ in Apus.
+  private mutating func applyKafkaDefaults(_ directories: any ConfigDirectories) throws(StaticConfigError) {
+    guard self.settings["process.roles"] != nil else { return }
+    if self.settings["log.dirs"] == nil, self.settings["log.dir"] == nil, directories.nodeID(in: self.broker.logDirectories[0]) == nil,
+      directories.nodeID(in: Self.kafkaLogDirectory) == self.broker.nodeID
+    {
+      try self.useKafkaDefault("log.dirs", Self.kafkaLogDirectory)
+    }
+    let cluster = self.broker.cluster
+    let controllers = cluster.quorumVoters.map { $0.address } + cluster.bootstrapServers
+    let hosts = controllers.map { $0.host } + self.broker.advertisedListeners.map { $0.host }
+    let isLocal = hosts.allSatisfy { $0 == "localhost" || $0 == "::1" || $0.hasPrefix("127.") }
+    if self.settings["listeners"] == nil, !cluster.isController, !isLocal { try self.useKafkaDefault("listeners", "PLAINTEXT://:9092") }
+  }
+
+  /// Without ZooKeeper, each broker's file would start a cluster of its own. At most one of them may do so.
+  private mutating func checkZooKeeper(_ directories: any ConfigDirectories) throws(StaticConfigError) {
+    guard let origin = self.settings.settings["zookeeper.connect"]?.origin, self.broker.cluster.isAlone else { return }
+    if self.settings["process.roles"] != nil { return }
+    let id = self.hasNodeID ? self.broker.nodeID.rawValue : 0
+    // Kafka 3's sample file has ID 0, and single-broker compose files often have none. Both keep one replica of the offsets.
+    let isSingle = id == 0 && self.settings["offsets.topic.replication.factor"] == "1" && self.broker.defaultReplicationFactor == 1
+    let advice =
+      "To form one cluster, set process.roles, controller.quorum.voters and controller.listener.names on every node. "
+      + "For a single node, remove zookeeper.connect"
+    guard id == 1 || isSingle || directories.hasMetadataLog(in: self.broker.metadataLogDirectory) else {
+      let problem = "zookeeper.connect is set, but Apus does not use ZooKeeper: this broker would start a separate cluster"
+      throw StaticConfigError(problems: ["\(origin): \(problem). \(advice)"])
+    }
+    self.settings.notes.append("Apus does not use ZooKeeper: this node is a cluster of its own. \(advice)")
+  }
+
+  private mutating func useKafkaDefault(_ key: String, _ value: String) throws(StaticConfigError) {
+    self.settings.notes.append("\(key) is not set: using Kafka's default, \(value)")
+    try self.set(key, value, source: "Kafka's default")
+  }
+
+  private mutating func set(_ key: String, _ value: String, source: String) throws(StaticConfigError) {
+    try self.settings.set(key, value, origin: .derived(source))
+    self.broker = try Self.read(self.settings)
+  }
+
+  private static func read(_ settings: StaticConfig) throws(StaticConfigError) -> BrokerConfig {
+    do { return try BrokerConfig(BrokerConfigLayers(staticConfig: settings)) } catch {
+      let place = settings.settings[error.name].map { "\($0.origin): " } ?? ""
+      throw StaticConfigError(problems: [place + settings.message(for: error)])
+    }
+  }
+}

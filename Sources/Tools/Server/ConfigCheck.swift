@@ -1,0 +1,98 @@
+import CommandSupport
+import JSON
+import LogCore
+import Logging
+import Metadata
+import Model
+import NIOCore
+import Synchronization
+
+/// The result of `apus config check`, as text or JSON.
+package struct ConfigCheck {
+  /// What would stop `apus start`.
+  package internal(set) var errors: [String] = []
+  private var warnings: [String] = []
+  private var report: ConfigReport?
+  private var clusterID: (value: String, source: String)?
+
+  mutating func run(_ config: NodeConfig, clusterID: String?) throws(StartError) {
+    let report = ConfigReport(config.settings, config.broker, processorCount: System.coreCount)
+    self.report = report
+    self.warnings = report.warnings
+    self.warnings += AdvertisedListeners(config.broker, bound: [], hostName: { Process.resolvableHostName }).warnings
+    self.clusterID = clusterID.map { ($0, "--cluster-id") } ?? config.container.clusterID
+    self.checkDirectories(config)
+    let collector = WarningCollector()
+    defer { self.warnings += collector.store.lines.withLock { $0 } }
+    _ = try NodeSecurity(config, log: Logger(label: "apus") { _ in collector })
+  }
+
+  private mutating func checkDirectories(_ config: NodeConfig) {
+    let broker = config.broker
+    guard let stored = NodeConfig.storedProperties(in: broker.metadataLogDirectory) else { return }
+    let path = config.settings.redact(broker.metadataLogDirectory)
+    if stored.nodeID != broker.nodeID { self.errors.append("\(path) belongs to node \(stored.nodeID), but node.id is \(broker.nodeID)") }
+    let given = self.clusterID ?? (stored.clusterID, LogDirectoryFile.metaProperties)
+    self.clusterID = given
+    // A start replaces an ID that was only derived, as long as the directories hold no data.
+    let isReplaceable = stored.clusterID == broker.cluster.derivedClusterID?.description && EmptyLogDirectories(broker) != nil
+    if given.value != stored.clusterID, !isReplaceable {
+      self.errors.append("\(path) belongs to cluster \(stored.clusterID), but \(given.source) is \(given.value)")
+    }
+  }
+
+  /// Everything but the errors.
+  package func lines(includesDefaults: Bool) -> [String] {
+    guard let report = self.report else { return [] }
+    // The value comes last, because a list of listeners can be very long.
+    var values = TextTable([("KEY", .left), ("SOURCE", .left), ("VALUE", .left)])
+    for entry in report.entries where includesDefaults || !entry.isDefault {
+      values.add([entry.key, entry.source, entry.isHidden ? "[hidden]" : entry.value ?? ""].map(TerminalText.escaped))
+    }
+    var ignored = TextTable([("IGNORED", .left), ("SOURCE", .left), ("REASON", .left)])
+    for entry in report.ignored { ignored.add([entry.key, entry.origin.description, entry.reason].map(TerminalText.escaped)) }
+    var summary = self.warnings.map { "warning: \($0)" }
+    if let clusterID { summary.append("Cluster ID: \(clusterID.value) (\(clusterID.source))") }
+    if self.errors.isEmpty { summary.append("The configuration is valid.") }
+    let sections = [values.lines, report.ignored.isEmpty ? [] : ignored.lines, summary.map(TerminalText.escaped)]
+    return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
+  }
+
+  package func json(includesDefaults: Bool) -> String {
+    let values = (self.report?.entries ?? []).filter { includesDefaults || !$0.isDefault }.map { entry in
+      JSONValue.object([
+        ("key", .string(entry.key)), ("value", entry.value.map(JSONValue.string) ?? .null), ("source", .string(entry.source)),
+        ("default", .bool(entry.isDefault)), ("hidden", .bool(entry.isHidden)),
+      ])
+    }
+    let ignored = (self.report?.ignored ?? []).map { entry in
+      JSONValue.object([("key", .string(entry.key)), ("source", .string(entry.origin.description)), ("reason", .string(entry.reason))])
+    }
+    let clusterID: JSONValue = self.clusterID.map { .string($0.value) } ?? .null
+    return JSONValue.object([
+      ("valid", .bool(self.errors.isEmpty)), ("clusterId", clusterID), ("values", .array(values)), ("ignored", .array(ignored)),
+      ("warnings", .array(self.warnings.map(JSONValue.string))), ("errors", .array(self.errors.map(JSONValue.string))),
+    ]).text
+  }
+}
+
+/// Keeps the warnings that are logged while keys and credentials load.
+private struct WarningCollector: LogHandler {
+  final class Store: Sendable {
+    let lines: Mutex<[String]> = Mutex([])
+  }
+
+  let store: Store = Store()
+  var metadata: Logger.Metadata = [:]
+  var logLevel: Logger.Level = .warning
+
+  subscript(metadataKey key: String) -> Logger.Metadata.Value? {
+    get { self.metadata[key] }
+    set { self.metadata[key] = newValue }
+  }
+
+  func log(event: LogEvent) {
+    let fields = (event.metadata ?? [:]).map { " \($0.key)=\($0.value)" }.sorted().joined()
+    self.store.lines.withLock { $0.append(event.message.description + fields) }
+  }
+}

@@ -3,6 +3,7 @@ SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 .PHONY: help build build-apus demo test test-long lint docs sim sweep mutants elections run cluster cluster-down failover bench \
+  bench-slow-disk bench-even-load bench-controller \
   bench-replicated bench-security bench-reference micro image up down tidy fuzz clean test-swift test-compute build-tests
 
 # Docs/internals/build.md explains these flags. DEBUG_INFO=dwarf adds line numbers to backtraces and profiles.
@@ -119,6 +120,18 @@ bench-replicated: build-apus ## three replicas with and without fsync, against t
 bench-security: build-apus ## the cost of TLS, SASL and ACLs, and the accuracy of quotas; BENCH=--help
 	@.ci/setup test
 	.build/venv/bin/python Benchmarks/replicated/security_bench.py $(BENCH)
+
+bench-slow-disk: build-apus ## latency with one slow disk; KAFKA_HOME adds Kafka; overwrites Benchmarks/results/slow-disk.md
+	@.ci/setup test
+	.build/venv/bin/python Benchmarks/replicated/slow_disk_bench.py $(BENCH)
+
+bench-even-load: build-apus ## ten minutes of saturating load must demote no broker; overwrites Benchmarks/results/even-load.md
+	@.ci/setup test
+	.build/venv/bin/python Benchmarks/replicated/even_load_bench.py $(BENCH)
+
+bench-controller: build ## the controller core with up to 1,000,000 partitions; overwrites Benchmarks/results/controller.md
+	@.ci/setup test
+	.build/venv/bin/python Benchmarks/replicated/controller_bench.py $(BENCH)
 
 bench-reference: build-apus ## compare the broker's CPU time with a plain C server's
 	Benchmarks/standard.sh

@@ -59,6 +59,25 @@ struct FollowerFetchTests {
     #expect(try self.ask(self.request([7], leaderEpoch: 1)).onlyPartition?.errorCode == .unknownTopicOrPartition)
   }
 
+  @Test("A full response lists every partition even beyond its byte limit, as Kafka followers require")
+  func fullResponseIsComplete() throws {
+    for index in [0, 1, 2] as [Int32] {
+      var change = PartitionChange()
+      change.leader = NodeID(1)
+      try self.cluster.commit([.partitionChange(TopicIDPartition(self.topic, PartitionID(index)), change)])
+      self.cluster.run(.milliseconds(20))
+      _ = self.cluster[1].send(produceRequest("t", partition: index, try batch(["\(index)"]), acks: 1), version: 12)
+    }
+    self.cluster.run(.milliseconds(20))
+    var request = self.request([0, 1, 2], leaderEpoch: 1)
+    request.maxBytes = 1
+    let full = try self.ask(request)
+    #expect(try full.responses.flatMap(\.partitions).map { try $0.values() } == [["0"], [], []])
+    request = self.request([], sessionID: full.sessionId, sessionEpoch: 1)
+    request.maxBytes = 1
+    #expect(try self.ask(request).onlyPartition?.values() == ["1"])
+  }
+
   @Test("A replica reads beyond the high watermark, and its next fetch raises it")
   func highWatermark() throws {
     var change = PartitionChange()

@@ -22,6 +22,15 @@ import Wire
 
   private func bare(_ key: ReplicaKey) -> ReplicaKey { ReplicaKey(key.node) }
 
+  @Test func fetchesOfKafkaReplicas() throws {
+    let partition = Wire.FetchRequest.FetchPartition(partitionMaxBytes: 0, highWatermark: -1)
+    let request = Wire.FetchRequest(maxBytes: 8 << 20, topics: [.init(topicId: .metadataTopic, partitions: [partition])])
+    let fetch = try request.decoded(version: 18)
+    #expect(fetch.bytesMax == 8 << 20 && fetch.highWatermark == .zero)
+    let unknown = OutgoingAnswer(QuorumStatus(term: Term(1)), .fetch(FetchAnswer(highWatermark: .zero, logStart: .zero, content: .nothing)))
+    #expect(FetchResponse(unknown, records: nil).responses[0].partitions[0].highWatermark == -1)
+  }
+
   @Test(arguments: Wire.VoteRequest.supportedVersions)
   func votes(_ version: Int16) throws {
     var request = Raft.VoteRequest(

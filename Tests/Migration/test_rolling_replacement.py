@@ -1,0 +1,131 @@
+"""Apus replaces the nodes of a running Kafka cluster one at a time, under load."""
+
+import base64
+import os
+import re
+import shutil
+from contextlib import contextmanager
+
+import pytest
+
+from kafka_cluster import APUS, KAFKA, KafkaCluster, needs_kafka
+from rolling_workload import Workload
+
+pytestmark = [needs_kafka, pytest.mark.long, pytest.mark.timeout(900)]
+
+# No timeout is set: Apus has to choose Kafka's.
+SETTINGS = {"min.insync.replicas": 2, "metadata.log.max.record.bytes.between.snapshots": 4096}
+KAFKA_FAULT = re.compile(r"Encountered .*fault|Non-monotonic|invalid (full|incremental) fetch response|while sending txn marker")
+
+
+class Rollout:
+    """Every step waits for a healthy cluster and for the workload."""
+
+    def __init__(self, cluster, workload):
+        self.cluster, self.workload = cluster, workload
+
+    def start(self, number, program=None):
+        cluster = self.cluster
+        cluster.start(number, program=program)
+
+        def leads():
+            cluster.apus("cluster", "elect", "--preferred", "--all", check=False)
+            return all(each["leader"] == each["replicas"][0] for each in cluster.partitions("orders").values())
+
+        cluster.wait_until(leads, "preferred replicas lead", interval=0.5)
+        programs = " ".join(node.program for node in cluster.nodes.values())
+        self.workload.wait_for_progress(f"{programs}, controller {cluster.controller()}")
+
+    def stop(self, number):
+        node = self.cluster.nodes[number]
+        assert node.stop() == (0 if node.program == APUS else 143), node.log_text()
+
+    def replace(self, number, program):
+        self.stop(number)
+        self.start(number, program)
+
+    def crash(self, number, program=None):
+        self.cluster.nodes[number].kill()
+        self.workload.wait_for_progress(f"killed {self.cluster.nodes[number].program} {number}")
+        self.start(number, program)
+
+    def controller(self):
+        seen = []
+        self.cluster.wait_until(lambda: seen.append(self.cluster.controller()) or seen[-1], "an active controller")
+        return seen[-1]
+
+    def elect(self, program):
+        """Restarts the active controller until a node that runs `program` takes over."""
+        while self.cluster.nodes[number := self.controller()].program != program:
+            self.replace(number, None)
+        return number
+
+
+@contextmanager
+def rollout(cluster):
+    with cluster, Workload(cluster) as workload:
+        yield Rollout(cluster, workload)
+    for path in cluster.directory.glob(f"*.{KAFKA}.*.log"):
+        assert not [line for line in path.read_text().splitlines() if KAFKA_FAULT.search(line)], path
+
+
+def test_brokers_under_kafkas_controller(tmp_path):
+    # With this limit, a returning follower's backlog exceeds one response.
+    cluster = KafkaCluster(tmp_path, 4, SETTINGS | {"replica.fetch.response.max.bytes": 4096}, controllers=[4])
+    with rollout(cluster) as steps:
+        steps.replace(1, APUS)
+        steps.crash(1)
+        steps.crash(2, APUS)
+        steps.replace(1, KAFKA)
+        for number in (1, 3, 4):
+            steps.replace(number, APUS)
+
+
+def test_combined_nodes(tmp_path):
+    cluster = KafkaCluster(tmp_path, 3, SETTINGS)
+    with rollout(cluster) as steps:
+        last = steps.controller()
+        first, second = sorted(set(cluster.nodes) - {last})
+        steps.replace(first, APUS)
+        steps.replace(second, APUS)
+        steps.crash(last)
+        # A Kafka broker and voter now run under an Apus controller.
+        cluster.apus("topic", "create", "forwarded", bootstrap=cluster.nodes[last].address)
+        assert cluster.apus("migrate", "finalize", check=False).returncode == 1
+        steps.crash(steps.elect(APUS))
+        steps.replace(first, KAFKA)
+        steps.replace(first, APUS)
+        steps.replace(last, APUS)
+        cluster.apus("migrate", "finalize")
+        steps.workload.wait_for_progress("finalized")
+
+
+def test_dedicated_controllers_of_a_dynamic_quorum(tmp_path):
+    cluster = KafkaCluster(tmp_path, 5, SETTINGS | {"min.insync.replicas": 1, "transaction.state.log.min.isr": 1}, controllers=[3, 4, 5])
+    voters = cluster.voters.split(",")
+    servers = ",".join(voter.partition("@")[2] for voter in voters)
+    for node in cluster.nodes.values():
+        node.settings |= {"controller.quorum.voters": None, "controller.quorum.bootstrap.servers": servers}
+    initial = (f"{voter}:{base64.urlsafe_b64encode(os.urandom(16)).decode().rstrip('=')}" for voter in voters)
+    cluster.format_arguments = ["--initial-controllers", ",".join(initial)]
+
+    def restart_from_snapshot(number, program):
+        steps.stop(number)
+        shutil.rmtree(cluster.nodes[number].data / "__cluster_metadata-0")
+        steps.start(number, program)
+
+    with rollout(cluster) as steps:
+        restart_from_snapshot(1, APUS)
+        last = steps.controller()
+        first, second = sorted({3, 4, 5} - {last})
+        steps.replace(first, APUS)
+        steps.replace(second, APUS)
+        steps.crash(last)
+        steps.elect(APUS)
+        restart_from_snapshot(2, KAFKA)
+        # Back to a Kafka majority, and to a Kafka leader on records that Apus wrote.
+        steps.crash(steps.elect(APUS), KAFKA)
+        steps.elect(KAFKA)
+        for number, node in cluster.nodes.items():
+            if node.program == KAFKA:
+                steps.replace(number, APUS)

@@ -76,6 +76,16 @@ public struct PosixDisk: DiskPort {
     }
   }
 
+  /// Whether this process may write to the file or directory.
+  public func isWritable(_ path: String) -> Bool { access(path, W_OK) == 0 }
+
+  /// Identifies the file system that holds `path`.
+  public func device(of path: String) throws(DiskError) -> UInt64 {
+    var status = stat()
+    guard stat(path, &status) == 0 else { throw lastError("stat", path) }
+    return UInt64(truncatingIfNeeded: status.st_dev)
+  }
+
   public func byteCount(of path: String) throws(DiskError) -> Int64 {
     var status = stat()
     guard stat(path, &status) == 0 else { throw lastError("get the size of", path) }

@@ -185,6 +185,7 @@ public final class Broker<Env: Environment>: RequestHandler {
       // First, so that a produce request that is handed over to a new leader is not charged twice.
       self.node.quotas.apply(image, now: self.environment.now())
       self.node.dynamicConfig.publish(image)
+      self.shared.logs.format.apply(image)
       publish(image, delta)
       self.metadataApplied(image)
     }

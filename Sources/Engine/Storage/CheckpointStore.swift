@@ -92,9 +92,16 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
     }
   }
 
+  /// Marks a log that Kafka wrote and Apus has not opened since: it may have gaps anywhere.
+  static var unknownGapsEnd: Offset { Offset(.max) }
+  func hasUnknownGaps(_ partition: TopicPartition) -> Bool {
+    self.tables.withLock { $0.gapsEnds.offsets[partition] == Self.unknownGapsEnd }
+  }
+
   /// Up to this offset a segment may end in front of the next one. Gaps that were copied do not count: a segment is begun where the log
   /// ends, so that they lie within one.
   func shortSegmentsEnd(of partition: TopicPartition) -> Offset {
+    if self.hasUnknownGaps(partition) { return Self.unknownGapsEnd }
     let settled = self.tables.withLock { tables -> Offset in
       // A log with gaps has a recovery point. Where that is lost, any of them may lie between two segments.
       if tables.mayMissGaps || tables.recoveryPoints.offsets[partition] == nil { return Offset(.max) }

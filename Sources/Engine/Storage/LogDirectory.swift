@@ -42,6 +42,13 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   /// Logs that were opened or made.
   private let opened = Mutex<Set<TopicPartition>>([])
 
+  /// Kafka must be able to start on the directory after any crash: no sealing, no write-ahead log, and Kafka's swap files.
+  public var keepsKafkaFormat: Bool {
+    get { self.isKafkaFormat.load(ordering: .acquiring) }
+    set { self.isKafkaFormat.store(newValue, ordering: .releasing) }
+  }
+  private let isKafkaFormat: Atomic<Bool> = Atomic(false)
+
   /// Opens the directory for this process alone, creating it if it is missing.
   ///
   /// - Parameters:
@@ -66,6 +73,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
     let marker = path + "/" + LogDirectoryFile.cleanShutdown
     let markerText = try onDisk { () throws(DiskError) in try SmallFile.readText(marker, on: disk) }
     let synced = try onDisk { () throws(DiskError) in try SmallFile.readText(path + "/" + LogDirectoryFile.synced, on: disk) }
+    let isAdopted = try onDisk { () throws(DiskError) in try disk.kind(of: path + "/" + MigrationFile.adopted) != nil }
     let names = DirectoryNames(path, on: disk)
     let isOutdated = markerText != nil || synced.map(LogDirectoryFile.isWithoutWriteAhead) == true
     let replay = try WriteAheadReplay(disk: disk, names: names, isOutdated: isOutdated, notices: &notices)
@@ -81,6 +89,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
     let store = LogDirectory(
       path: path, disk: disk, metaProperties: metaProperties, marker: markerText, synced: synced, files: files, checkpoints: checkpoints,
       names: names, lock: lock, anchor: anchor, notices: notices, writeAhead: writeAhead, replay: replay, mutant: mutant)
+    store.keepsKafkaFormat = isAdopted
     if markerText == nil {
       try replay.run(in: store) { () throws(StorageError) in if !store.makes(.trustsPageCache) { try store.makeDurable() } }
     }
@@ -360,7 +369,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
           }
         } else if LogFileName.isStrayDirectory(entry.name) {
           listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "stray partition; delete it to free disk space"))
-        } else if entry.name != "lost+found" {
+        } else if entry.name != "lost+found", entry.name != MigrationFile.remoteIndexCache {
           listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "its name is not <topic>-<partition>"))
         }
       }

@@ -69,7 +69,9 @@ extension PartitionLog {
       try log.addSegment(now: now)
       log.unsyncedDirectories = [directory, store.path]
     }
-    var wasClean = store.wasClosedCleanly && !isRetry && epochs != nil
+    // Kafka's clean shutdown file does not cover the metadata log, so adoption resets that log's recovery point.
+    let isUncovered = store.keepsKafkaFormat && topicPartition.topic == TopicName.clusterMetadata && recoveryPoint == .zero
+    var wasClean = store.wasClosedCleanly && !isRetry && epochs != nil && !isUncovered
     if wasClean {
       do { try log.readCleanTail() } catch {
         guard let (path, reason) = error.damage else { throw error }
@@ -90,6 +92,7 @@ extension PartitionLog {
     }
     try log.openProducers(wasClean: wasClean)
     if log.leaderEpochs.truncate(toEnd: log.logEndOffset) { log.leaderEpochsChanged = true }
+    if !wasClean { try log.checkpointAdoptedSegments() }
     // If what was synced is missing: were the point left beyond the end, it would vouch for what is appended there next. Asked of the
     // file and not of the table in memory, which an attempt before this one may have changed without coming to write it.
     try store.checkpoints.lower(topicPartition, recoveryPoint: log.logEndOffset, logStartOffset: log.logStartOffset)
@@ -173,10 +176,9 @@ struct DirectoryContents {
 
   /// Lists the directory, and removes what an interrupted deletion or replacement left.
   init(of directory: String, on disk: some DiskPort, report: inout RecoveryReport) throws(StorageError) {
-    var entries: [DirectoryEntry]
+    let entries: [DirectoryEntry]
     do throws(DiskError) {
-      entries = try disk.list(directory)
-      if try SegmentReplacement.finishAll(entries.map { $0.name }, in: directory, on: disk) { entries = try disk.list(directory) }
+      entries = try SwapFiles(directory: directory, disk: disk).recoveredEntries()
     } catch {
       throw error.kind == .notFound ? .notFound(path: directory) : .disk(error)
     }
@@ -189,6 +191,7 @@ struct DirectoryContents {
         case .offsetIndex, .timeIndex, .transactionIndex: break
         }
       } else if !LogFileName.isBrokerFile(entry.name) {
+        if MigrationFile.isMarker(entry.name) { continue }
         report.notices.append(.strangeEntry(path: directory + "/" + entry.name, reason: "not a partition log file"))
       } else if entry.name.hasSuffix(LogFileName.deletedSuffix) || entry.name.hasSuffix(LogFileName.temporarySuffix) {
         try onDisk { () throws(DiskError) in try disk.removeFile(directory + "/" + entry.name) }

@@ -149,6 +149,9 @@ struct SegmentScanner<Disk: DiskPort> {
     if self.window.count < needed { self.window = [UInt8](repeating: 0, count: needed) }
     while scan.validEnd < segment.byteCount {
       if let defect = scan.defect {
+        if let format = try onDisk({ () throws(DiskError) in try SegmentOutline.oldFormat(of: file, at: scan.validEnd) }) {
+          throw .invalidFile(path: segment.log.path, reason: "message format \(format) at byte \(scan.validEnd) is not supported")
+        }
         guard scan.nextOffset < syncedEnd else { break }
         let (position, offset) = (scan.validEnd, scan.nextOffset)
         let possible = offset...max(offset, segment.baseOffset + Int64(Int32.max))

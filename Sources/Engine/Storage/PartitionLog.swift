@@ -128,7 +128,10 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
       leaderEpochs: LeaderEpochCache(), producers: .loaded(ProducerTable(endOffset: startOffset)), snapshots: [])
     try onDisk { () throws(DiskError) in
       try disk.createDirectory(directory)
-      if let topicID {
+      if let topicID, store.keepsKafkaFormat {
+        // A torn file would make Kafka take the log directory offline.
+        try SmallFile.replace(directory + "/" + LogFileName.partitionMetadata, with: PartitionMetadataFile.text(topicID: topicID), on: disk)
+      } else if let topicID {
         let file = try disk.open(directory + "/" + LogFileName.partitionMetadata, .create)
         try SmallFile.write(Array(PartitionMetadataFile.text(topicID: topicID).utf8), to: file, at: 0)
         log.isMetadataUnsynced = true

@@ -2,6 +2,8 @@ import AccessControl
 import Base
 import Broker
 import CommandSupport
+import Controller
+import Environment
 import Logging
 import Metadata
 import Model
@@ -77,7 +79,11 @@ struct Node {
     server.followQuotas { broker.quotaTable }
     broker.start { result in
       switch result {
-      case .success: status.noteReady()
+      case .success:
+        broker.environment.submit(to: .partitions) {
+          StartupCheck.blockKafka(broker.config, unlessAdopted: broker.controller.image, log: log)
+          status.noteReady()
+        }
       case .failure(let error): status.noteFailure(StartError(error))
       }
     }
@@ -117,6 +123,7 @@ struct Node {
     let share = min(descriptorsMax / 3 * 2 / config.broker.logDirectories.count, Self.openFilesPerDirectoryMax)
     // Files stop short of where clients are turned away, so that there is room for some more of these.
     let openFilesMax = OpenFileLimit(share) { server.connectionCount + PosixFile.openCount < descriptorsMax - descriptorsMax / 8 }
+    try StartupCheck.run(config.broker, clusterID: identity.clusterID, log: log)
     let broker: NodeBroker
     do throws(BrokerStartError) {
       broker = try NodeBroker.open(

@@ -15,6 +15,7 @@ final class LogManager<Env: Environment>: Sendable {
   let scrubber: LogScrubber<Env>
   let remover: LogRemover<Env>
   let strays: StrayLogs<Env>
+  let format: LogFormatSwitch<Env>
 
   init(node: NodeContext<Env>, cache: MetadataCache<Env>, quorum: RaftDriver<Env>, directories: ServedDirectories<Env>) {
     self.node = node
@@ -26,6 +27,7 @@ final class LogManager<Env: Environment>: Sendable {
     self.scrubber = LogScrubber(
       environment: node.environment, config: node.config, background: background, rewriter: self.rewriter, events: node.events)
     self.remover = LogRemover(node: node, directories: directories, background: background)
+    self.format = LogFormatSwitch(node: node, directories: directories)
     self.strays = StrayLogs(node: node, directories: directories)
   }
 

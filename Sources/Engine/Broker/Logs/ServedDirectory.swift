@@ -56,12 +56,15 @@ final class ServedDirectories<Env: Environment>: Sendable {
   var ids: [KafkaUUID] { self.forPartitions.map { $0.id } }
 
   /// The broker epoch with which all of them were closed in good order; `unknown` if they were not (KIP-966).
-  var previousEpoch: BrokerEpoch { self.common(\.cleanShutdownBrokerEpoch) }
+  /// Kafka writes no clean shutdown file to a separate metadata directory.
+  var previousEpoch: BrokerEpoch {
+    self.common(\.cleanShutdownBrokerEpoch, of: self.metadata.store.keepsKafkaFormat ? self.forPartitions : self.all)
+  }
   /// The broker epoch since which all of them have whatever counted, however the broker stopped; `unknown` if that is not sure.
-  var syncedEpoch: BrokerEpoch { self.common(\.syncedBrokerEpoch) }
+  var syncedEpoch: BrokerEpoch { self.common(\.syncedBrokerEpoch, of: self.all) }
 
-  private func common(_ epoch: KeyPath<LogDirectory<Env.Disk>, BrokerEpoch?>) -> BrokerEpoch {
-    let epochs = Set(self.all.map { $0.store[keyPath: epoch] })
+  private func common(_ epoch: KeyPath<LogDirectory<Env.Disk>, BrokerEpoch?>, of directories: [ServedDirectory<Env>]) -> BrokerEpoch {
+    let epochs = Set(directories.map { $0.store[keyPath: epoch] })
     return self.missing.isEmpty && epochs.count == 1 ? epochs.first.flatMap { $0 } ?? .unknown : .unknown
   }
 

@@ -134,6 +134,7 @@ final class BrokerServer<Env: Environment>: Sendable {
     self.loader.load(
       image,
       prepare: {
+        self.logs.format.apply(image)
         self.replicator.updateEndpoints(image)
         self.replicator.limitReplication(image)
         self.logs.configure(image)

@@ -22,9 +22,15 @@ public struct SegmentReplacement<Disk: DiskPort>: Sendable {
   let directory: String
   let store: LogDirectory<Disk>
   let topicPartition: TopicPartition
+  /// Kafka cannot start beside a marker. In its protocol, the new log under its swap name is the marker.
+  let usesSwapFiles: Bool
+
+  var swapFiles: SwapFiles<Disk> { SwapFiles(directory: self.directory, disk: self.store.disk, gate: self.gate) }
 
   var markerPath: String {
-    self.directory + "/" + LogFileName.replacementMarker(of: self.segment.baseOffset..<self.endOffset, isSealed: self.segment.sealed != nil)
+    if self.usesSwapFiles { return self.swapFiles.path(self.segment.baseOffset) }
+    let offsets = self.segment.baseOffset..<self.endOffset
+    return self.directory + "/" + LogFileName.replacementMarker(of: offsets, isSealed: self.segment.sealed != nil)
   }
 
   /// Makes sure that the log will have the new segment, and no other, after any crash from now on. Blocks, without the owner's lock. False:
@@ -36,8 +42,12 @@ public struct SegmentReplacement<Disk: DiskPort>: Sendable {
     do throws(DiskError) {
       try self.store.writeAhead.revoke(self.topicPartition)
       try self.gate.pass(self.generation) { () throws(DiskError) in
-        _ = try self.store.disk.open(self.markerPath, .create)
-        try self.syncNames()
+        if self.usesSwapFiles {
+          try self.swapFiles.commit(self.segment.baseOffset)
+        } else {
+          _ = try self.store.disk.open(self.markerPath, .create)
+          try self.syncNames()
+        }
         isCommitted = true
       }
     } catch { throw .disk(error) }
@@ -56,6 +66,7 @@ public struct SegmentReplacement<Disk: DiskPort>: Sendable {
 
   /// Removes what was written, and the marker if there is one. Blocks.
   public func abandon() throws(DiskError) {
+    if self.usesSwapFiles { try self.swapFiles.revoke(self.segment.baseOffset) }
     try Self.remove(self.markerPath, self.store.disk)
     // Also if it was gone: an attempt before this one may have come that far.
     try self.syncNames()
@@ -131,8 +142,13 @@ extension PartitionLog {
       disk: self.store.disk)
     do throws(DiskError) {
       if old.first?.log.path == segment.log.path { removal.nameless = try old.first?.log.open() }
-      for (from, to) in zip(new.paths, segment.paths).reversed() { try self.store.disk.rename(from, to: to) }
-      try removal.mark()
+      if replacement.usesSwapFiles {
+        try removal.mark()
+        try replacement.swapFiles.install(new.baseOffset)
+      } else {
+        for (from, to) in zip(new.paths, segment.paths).reversed() { try self.store.disk.rename(from, to: to) }
+        try removal.mark()
+      }
     } catch {
       // The marker stands: the next start finishes it.
       self.takeOffline("cannot swap in a rewritten segment: \(error)")
@@ -164,6 +180,9 @@ extension PartitionLog {
     try onDisk { () throws(DiskError) in
       // First whatever of it is in place.
       try self.gate.syncing { () throws(DiskError) in try self.store.syncDirectory(self.directory) }
+      if let swap = LogFileName.parse(String(marker.dropFirst(self.directory.count + 1).dropLast(SwapRecovery.suffix.count))) {
+        try SwapFiles(directory: self.directory, disk: self.store.disk, gate: self.gate).revoke(swap.offset)
+      }
       try SegmentReplacement.remove(marker, self.store.disk)
       try self.gate.syncing { () throws(DiskError) in try self.store.syncDirectory(self.directory) }
     }

@@ -88,6 +88,8 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
     }
   }
 
+  func isPending(_ partition: TopicPartition) -> Bool { self.pending.withLock { $0[partition] != nil } }
+
   /// Call it when every partition was opened or is gone.
   func discardPending() throws(StorageError) {
     try self.pending.withLock { pending throws(StorageError) in

@@ -86,8 +86,8 @@ struct FileCheck {
 
   /// What is left over, or says nothing that could be wrong.
   private static func saysSomething(_ name: String) -> Bool {
-    let leftovers = [LogFileName.deletedSuffix, LogFileName.temporarySuffix, LogFileName.cleanedSuffix]
-    if leftovers.contains(where: name.hasSuffix) || LogFileName.replacement(marker: name) != nil { return false }
+    let leftovers = [LogFileName.deletedSuffix, LogFileName.temporarySuffix, LogFileName.cleanedSuffix, SwapRecovery.suffix]
+    if leftovers.contains(where: name.hasSuffix) || name == MigrationFile.adopted { return false }
     return ![LogDirectoryFile.lock, LogDirectoryFile.cleanShutdown, LogDirectoryFile.synced, LogFileName.quorumState].contains(name)
       && !name.hasSuffix(LogFileName.metadataDownloadSuffix) && !name.hasPrefix(Recording.filePrefix)
       && !Self.isWriteAheadLog(name)

@@ -111,6 +111,9 @@ struct OfflineOptions: ParsableArguments {
     else { throw CommandFailure("not a partition directory, such as apus-data/orders-0") }
     guard partition.topic != "__cluster_metadata" else { throw CommandFailure("the metadata log cannot be sealed or compacted") }
     let data = Self.parent(of: directory)
+    if try MigrationMarkers(metadataLogDirectory: data, on: PosixDisk()).keepsKafkaFormat(data) {
+      throw CommandFailure("\(data) must stay readable by Kafka: segments are rewritten offline only after `apus migrate finalize`")
+    }
     let config = try self.config(of: partition.topic, in: data)
     let store = try Self.open(data)
     // Also where something fails: the next start checks what there is, then.

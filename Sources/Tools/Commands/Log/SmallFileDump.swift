@@ -18,6 +18,8 @@ enum SmallFileDump {
   }
 
   static func leaderEpochs(_ path: String, _ output: inout DumpOutput) throws(DumpFailure) {
+    // Kafka creates its checkpoint files empty.
+    if try self.text(path).isEmpty { return }
     guard let cache = LeaderEpochCache(checkpointText: try self.text(path)) else {
       throw DumpFailure("not a leader epoch checkpoint: expected version 0, a count, and that many ascending lines of epoch and offset")
     }
@@ -29,6 +31,7 @@ enum SmallFileDump {
   }
 
   static func offsets(_ path: String, _ output: inout DumpOutput) throws(DumpFailure) {
+    if try self.text(path).isEmpty { return }
     guard let offsets = CheckpointText.offsets(of: try self.text(path)) else {
       throw DumpFailure("not an offset checkpoint: expected version 0, a count, and that many lines of topic, partition and offset")
     }

@@ -59,6 +59,10 @@ extension LeaderMachine {
       }
       self.followers[index].isInSync = isInSync
     }
+    for index in self.followers.indices where !self.followers[index].isInSync && before.contains(self.followers[index].node) {
+      if !lost.contains(self.followers[index].node) { self.holdBackIfDemoted(index, now) }
+    }
+    self.recallDemoted(now)
     if self.inSyncReplicas != before { effects.append(.trace(.inSyncReplicasChanged(self.inSyncReplicas, self.partitionEpoch))) }
     self.noteMinInSync(into: &effects)
   }
@@ -196,6 +200,7 @@ extension LeaderMachine {
         // The more often the seldomer, but nobody tells that a full disk has room again: it must not take long to be noticed.
         self.followers[index].refusedUntil = now + self.settings.proposalLifetime * (1 << min(self.followers[index].refusals, 2))
         self.followers[index].refusals += 1
+        self.holdBackIfDemoted(index, now)
       }
       if pending.attempts > 1 || answer.sendCount > 1 {
         // The refusal speaks for one copy. Another may yet arrive at a controller that has changed its mind about the replica.

@@ -316,6 +316,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
 
   private mutating func change(_ settings: LeaderSettings, _ now: Instant, _ lease: BrokerLease, into effects: inout [Effect]) {
     self.settings = settings
+    self.recallDemoted(now)
     self.requestFlushIfNeeded(into: &effects)
     self.noteMinInSync(into: &effects)
     self.advanceHighWatermark(now, lease, into: &effects)

@@ -41,6 +41,8 @@ public struct BrokerStanding: Hashable, Sendable {
   /// It asked to be shut down, and is about to lose its leaderships and its places in the ISRs.
   public var isShuttingDown: Bool
   public var rack: String?
+  /// The controller keeps some or all of its replicas out of the ISR unless they are needed.
+  public var isDemoted: Bool = false
 
   public init(node: NodeID, brokerEpoch: BrokerEpoch, isFenced: Bool = false, isShuttingDown: Bool = false, rack: String? = nil) {
     self.node = node

@@ -11,6 +11,7 @@ public struct HeartbeatOutcome: Hashable, Sendable {
   public var answer: BrokerHeartbeat.Answer
   /// How long this controller waits for the next one. The broker's lease follows from it by `LeaseRule`.
   public var session: Duration
+  public var reportLevel: LoadReport.Level = .off
 }
 
 // Requests, and what the active controller makes of them.
@@ -65,7 +66,7 @@ extension ControllerDriver {
         self.carryOut(effects, &state, &aftermath)
         let session = state.active?.machine.sessions.timeout(of: request.nodeID) ?? self.setup.session
         let answer = ConfirmedAnswer<BrokerHeartbeat.Answer> { result in
-          completion(result.map { HeartbeatOutcome(answer: $0, session: session) })
+          completion(result.map { HeartbeatOutcome(answer: $0, session: session, reportLevel: reportLevel) })
         }
         let ahead = state.active.flatMap { $0.pending.isEmpty ? nil : request.responseBeforeCommit(on: $0.machine, committed: state.image) }
         if let ahead {
@@ -157,6 +158,7 @@ extension ControllerDriver {
     let firstRecords = machine.activationRecords(hasOpenTransaction: state.transaction.isOpen)
     state.active = Active(
       epoch: epoch, machine: machine, upkeep: upkeep, elections: UncleanElections(answerTimeout: self.probeTimeout))
+    self.configurePolicy(&state.active!)
     aftermath.append { self.listener.controllerEvent(.becameActive(epoch: epoch, took: now - since)) }
     if !firstRecords.isEmpty { self.appendOwn(firstRecords, &state, &aftermath) }
     self.carryOut(effects, &state, &aftermath)
@@ -213,6 +215,8 @@ extension ControllerDriver {
     do throws(ApiError) {
       let decision = try request.decide(on: machine, nextOffset: self.quorum.logEndOffset)
       let response = decision.response
+      // A second reference would make the replay copy every index that it changes.
+      _ = consume machine
       // What prepares for records that can never follow is not written either.
       if !decision.tail.isEmpty, let excess = self.quorum.excess(of: decision.tail.map { $0.encoded }) {
         throw ApiError(excess.code, "The change could not be written: \(excess.reason)")
@@ -283,6 +287,8 @@ extension ControllerDriver {
       Pending(endOffset: first + Int64(records.count), published: (active.machine.image, delta)) { if !isHasty { answer($0) } })
     state.snapshot.bytes += encoded.reduce(0) { $0 + Int64($1.readableBytes) }
     active.upkeep.changed(delta, on: active.machine, now: self.environment.now())
+    active.policy.changed(delta, on: active.machine, now: self.environment.now())
+    if delta.changedConfigs.contains(where: { $0.kind == .broker }) { self.configurePolicy(&active) }
     // Also where a broker was fenced or came back: who is waited for, and who can be asked, may be others now.
     if delta.transitions.contains(where: { !$0.after.hasLeader }) || !delta.changedConfigs.isEmpty || !delta.changedBrokers.isEmpty {
       active.upkeep.leaderLost(now: self.environment.now())
@@ -340,6 +346,7 @@ extension ControllerDriver {
         events.append(event)
       }
       if broker.isInControlledShutdown, before?.isInControlledShutdown != true { events.append(.brokerShutsDown(id, broker.epoch)) }
+      events += ControllerEvent.changes(from: old.restrictions[id], to: new.restrictions[id])
       causes[id] = nil
     }
     for id in delta.changedControllers {

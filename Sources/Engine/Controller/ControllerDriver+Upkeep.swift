@@ -15,6 +15,7 @@ extension ControllerDriver {
     var next = state.snapshotDeadline
     if let active = state.active {
       next = [next, active.machine.sessions.nextDeadline, active.upkeep.nextDeadline, active.elections.nextDeadline].compactMap { $0 }.min()
+      if let due = active.policy.nextDeadline { next = min(next ?? due, due) }
     }
     guard let earliest = next, state.failure == nil else {
       state.timer?.cancel()
@@ -40,6 +41,7 @@ extension ControllerDriver {
       self.passTime(&state, &aftermath)
       self.tellElections(.timeAdvanced, &state, &aftermath)
       self.keepUp(&state, &aftermath)
+      self.stepPolicy(&state, &aftermath)
       self.takeSnapshotIfDue(&state)
     }
   }
@@ -54,6 +56,7 @@ extension ControllerDriver {
   private func keepUp(_ state: inout State, _ aftermath: inout Aftermath) {
     let now = self.environment.now()
     guard let machine = state.active?.machine, let work = state.active?.upkeep.due(on: machine, now: now) else { return }
+    _ = consume machine
     for work in work {
       switch work {
       case .balance(let balance):

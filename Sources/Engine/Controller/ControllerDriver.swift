@@ -41,6 +41,7 @@ public final class ControllerDriver<Env: Environment>: Sendable {
     var machine: ControllerMachine
     var pending: [Pending] = []
     var upkeep: ControllerUpkeep
+    var policy: LeaderPolicy = LeaderPolicy()
     var elections: UncleanElections
     /// Why brokers are being fenced, until it is told.
     var fencingCauses: [NodeID: FencingCause] = [:]
@@ -75,6 +76,7 @@ public final class ControllerDriver<Env: Environment>: Sendable {
     var isLoaded = false
     var whenLoaded: (@Sendable (Result<MetadataImage, ControllerLoadError>) -> Void)?
     var snapshot = SnapshotState()
+    var slowController: SlowControllerDetector = SlowControllerDetector()
     /// Once set, nothing is decided or applied any more.
     var failure: ApiError?
     var whenHandedOver: [@Sendable () -> Void] = []

@@ -55,6 +55,12 @@ public enum ControllerEvent: Sendable {
   case brokerUnfenced(NodeID, BrokerEpoch)
   case brokerShutsDown(NodeID, BrokerEpoch)
   case brokerUnregistered(NodeID)
+  /// `directories` is empty if the whole broker is demoted.
+  case brokerDemoted(MoveCause, directories: [KafkaUUID])
+  case demotionEnded(NodeID)
+  case maintenanceChanged(NodeID, isEnabled: Bool)
+  /// This node is slow and resigns as the quorum's leader.
+  case handingOver(reason: String)
   /// The leader or the ISR of a partition changed, it is new, or its move was sent to another broker.
   case partitionChanged(TopicPartition, PartitionTransition)
   /// Nobody of those who might lead the partition, though not without loss, answered.
@@ -102,6 +108,11 @@ extension ControllerEvent: CustomStringConvertible {
     case .brokerUnfenced(let id, let epoch): "broker \(id) (epoch \(epoch)) unfenced"
     case .brokerShutsDown(let id, let epoch): "broker \(id) (epoch \(epoch)) is in controlled shutdown"
     case .brokerUnregistered(let id): "broker \(id) unregistered"
+    case .brokerDemoted(let cause, let directories):
+      "broker \(cause.nodeID) demoted\(directories.isEmpty ? "" : " for log directories \(directories)"): \(cause)"
+    case .demotionEnded(let id): "broker \(id) is no longer demoted"
+    case .maintenanceChanged(let id, let isEnabled): "broker \(id) \(isEnabled ? "entered" : "left") maintenance"
+    case .handingOver(let reason): "the active controller is slow and hands over: \(reason)"
     case .partitionChanged(let partition, let change):
       "\(partition): leader \(change.after.leader) in epoch \(change.after.leaderEpoch), ISR \(change.after.inSyncReplicas)"
         + " (\(change.reason))"

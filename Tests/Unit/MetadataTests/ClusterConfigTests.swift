@@ -40,7 +40,7 @@ import Testing
     #expect(cluster.fetchTimeout == .milliseconds(350))
     #expect(cluster.electionTimeout == .milliseconds(200))
     #expect(cluster.requestTimeout == .seconds(1))
-    #expect(cluster.balanceInterval == .seconds(300))
+    #expect(cluster.balanceInterval == .seconds(5))
     #expect(cluster.controlledShutdown)
   }
 

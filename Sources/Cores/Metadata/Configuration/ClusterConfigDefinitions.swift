@@ -1,6 +1,6 @@
 /// The configs by which nodes are one cluster. Where a default is not Kafka's it is to find out sooner that a node is gone: with Kafka's a
 /// silent death takes nine seconds to be noticed.
-let clusterConfigs: [ConfigDefinition] = [
+let clusterConfigs: [ConfigDefinition] = leaderPolicyConfigs + [
   .broker("process.roles", .list, "broker,controller", .elements(["broker", "controller"]),
     "The roles of this node: broker, controller, or both. Default in Apus: both."),
   .broker("controller.listener.names", .string, nil,
@@ -42,8 +42,8 @@ let clusterConfigs: [ConfigDefinition] = [
   .broker("controlled.shutdown.enable", .boolean, "true", "Whether a broker transfers partition leadership before it shuts down."),
   .broker("auto.leader.rebalance.enable", .boolean, "true",
     "Whether leadership automatically returns to the preferred replica once it is in the ISR."),
-  .broker("leader.imbalance.check.interval.seconds", .long, "300", .atLeast(1),
-    "How often the controller checks for partitions not led by their preferred replica, in seconds."),
+  .broker("leader.imbalance.check.interval.seconds", .long, "5", .atLeast(1),
+    "How often the controller checks for partitions not led by their preferred replica, in seconds. Default in Apus: 5; Kafka's is 300."),
   .broker("unclean.leader.election.interval.ms", .long, "300000", .atLeast(1),
     "How often the controller checks for partitions that need an unclean leader election, in milliseconds."),
   .broker("reassignment.target.timeout.ms", .int, "600000", .atLeast(100),

@@ -158,6 +158,7 @@ public struct RaftMachine: Sendable, Equatable {
     case .raiseVersion(let id, let version): self.raiseVersion(to: version, id)
     case .appoint(let leads): self.appoint(leads)
     case .shutDown: self.beginShutDown()
+    case .handOver: if self.canHandOver { self.becomeResigned(.handedOver, successors: self.successors) }
     }
     self.advance()
     self.flush()

@@ -61,4 +61,6 @@ public enum RaftInput: Hashable, Sendable {
   case appoint(Bool)
   /// The process ends: hand over, then say that it is done.
   case shutDown
+  /// Resign in favor of the other voters and keep running. Ignored unless `canHandOver`.
+  case handOver
 }

@@ -59,6 +59,8 @@ public enum ResignCause: Hashable, Sendable {
   /// It was started again in a term it had led.
   case restarted
   case shutDown
+  /// It is slow, and left the leadership to another voter.
+  case handedOver
   /// A majority of the voters did not fetch (KIP-595, check quorum).
   case quorumLost
   /// It is no longer a voter, and that is committed (Raft dissertation, section 4.2.2).

@@ -91,6 +91,11 @@ extension RaftMachine {
     // One whose log has parted from this one's asks again and again, and follows nobody.
     self.leading.voters.filter { $0.endIndex != nil && self.now < $0.lastHeard + self.config.fetchTimeout }
   }
+  /// Whether the other voters can elect a leader among themselves right now.
+  public var canHandOver: Bool {
+    self.role == .leader && self.config.leadership == .votes && self.leading.change == nil
+      && self.followers.count { $0.endIndex ?? .zero >= self.highWatermark } >= self.log.voters.majority
+  }
   /// How many have to agree, this replica with them.
   var agreementCount: Int { self.commitsAlone ? self.followers.count + 1 : self.log.voters.majority }
 

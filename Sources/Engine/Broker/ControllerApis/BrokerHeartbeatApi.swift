@@ -17,10 +17,11 @@ final class BrokerHeartbeatApi<Env: Environment>: Sendable {
   }
 
   func handleBrokerHeartbeat(_ context: RequestContext<Env>, _ request: BrokerHeartbeatRequest) {
-    let heartbeat = Metadata.BrokerHeartbeat(
+    var heartbeat = Metadata.BrokerHeartbeat(
       nodeID: NodeID(request.brokerId), epoch: BrokerEpoch(request.brokerEpoch), metadataOffset: Offset(request.currentMetadataOffset),
       wantsFence: request.wantFence, wantsShutdown: request.wantShutDown, offlineDirectories: request.offlineLogDirs,
       fullDirectories: request.fullLogDirs)
+    heartbeat.report = request.loadReports.first.map { LoadReport($0) }
     // Before the answer, so that it is known when the connection ends. Who only claims to be that broker is left out.
     if self.controller.image.broker(heartbeat.nodeID)?.epoch == heartbeat.epoch {
       self.heartbeatConnections.heard(heartbeat.nodeID, by: context.client)
@@ -34,7 +35,7 @@ final class BrokerHeartbeatApi<Env: Environment>: Sendable {
             errorCode: .none, isCaughtUp: outcome.answer.isCaughtUp, isFenced: outcome.answer.isFenced,
             shouldShutDown: outcome.answer.shouldShutDown,
             sessionTimeoutMs: Int32(clamping: outcome.session.wholeMilliseconds),
-            catchUpOffset: (outcome.answer.catchUpOffset ?? .unknown).rawValue))
+            catchUpOffset: (outcome.answer.catchUpOffset ?? .unknown).rawValue, loadReportLevel: outcome.reportLevel.rawValue))
       case .failure(let error):
         self.rejector.note(error.code, request.brokerId, context)
         context.respond(BrokerHeartbeatResponse(errorCode: error.code))

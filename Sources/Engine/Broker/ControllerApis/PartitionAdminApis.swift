@@ -55,6 +55,7 @@ final class PartitionAdminApis<Env: Environment>: Sendable {
 
   /// AlterPartitionReassignments and ListPartitionReassignments (KIP-455).
   func handleAlterPartitionReassignments(_ context: RequestContext<Env>, _ request: AlterPartitionReassignmentsRequest) {
+    if request.maintenanceBrokerId != -1 { return self.setMaintenance(context, request) }
     let partitions = request.topics.flatMap { topic in
       topic.partitions.map { partition in
         AlterPartitionReassignments.Partition(
@@ -83,6 +84,19 @@ final class PartitionAdminApis<Env: Environment>: Sendable {
     }
   }
 
+  private func setMaintenance(_ context: RequestContext<Env>, _ request: AlterPartitionReassignmentsRequest) {
+    guard request.topics.isEmpty else {
+      return context.reject(request, ApiError(.invalidRequest, "One request cannot both set maintenance and reassign partitions."))
+    }
+    let change = SetMaintenance(nodeID: NodeID(request.maintenanceBrokerId), isEnabled: request.inMaintenance)
+    self.decisions.decideOnCurrentState(change, for: context) { result in
+      switch result {
+      case .failure(let error): context.respond(request.refusal(error.code, message: error.message, version: context.version))
+      case .success: context.respond(AlterPartitionReassignmentsResponse(errorMessage: nil, maintenanceApplied: true))
+      }
+    }
+  }
+
   func handleListPartitionReassignments(_ context: RequestContext<Env>, _ request: ListPartitionReassignmentsRequest) {
     let query = ListPartitionReassignments(
       request.topics?.map { topic in .init(topic.name, topic.partitionIndexes.map { PartitionID($0) }) })
@@ -91,7 +105,14 @@ final class PartitionAdminApis<Env: Environment>: Sendable {
       switch result {
       case .failure(let error):
         context.respond(request.refusal(error.code, message: error.message, version: context.version))
-      case .success(let ongoing): context.respond(Self.reassignments(ongoing))
+      case .success(let ongoing):
+        var response = Self.reassignments(ongoing)
+        let image = self.controller.image
+        for broker in image.brokers where request.includeLoad > 0 {
+          let latest = self.controller.latestReport(of: broker.nodeID)
+          response.brokerLoads.append(.init(image.restrictions[broker.nodeID], latest, includesPartitions: request.includeLoad > 1))
+        }
+        context.respond(response)
       }
     }
     self.controller.read({ query.answer(from: $0) }, completion: { call.complete($0) })

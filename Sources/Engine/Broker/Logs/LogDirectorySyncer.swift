@@ -20,6 +20,9 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
     var pace = SyncPace()
     var durations = DurationHistogram()
     var writeAheadByteCount = 0
+    /// Of the passes that a produce or a follower waits for, and of the probes.
+    var latency: LatencyWindow = LatencyWindow()
+    var probeLatency: LatencyWindow = LatencyWindow()
   }
   private let environment: Env
   private let lane: WorkLane
@@ -42,6 +45,31 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
   var durations: DurationHistogram { self.state.withLock { $0.durations } }
   /// The record bytes that were committed through the write-ahead log.
   var writeAheadByteCount: Int { self.state.withLock { $0.writeAheadByteCount } }
+
+  /// The sync latency since the last call in microseconds, for the load report. A probe's result goes into the next call.
+  func takeLatency(probesIfIdle: Bool) -> Int64? {
+    let now = self.environment.now()
+    let (micros, probes) = self.state.withLock { state in
+      let (passes, probe) = (state.latency.take(now: now), state.probeLatency.take(now: now))
+      let probes = probesIfIdle && passes == nil && !state.machine.isBusy && state.probeLatency.pendingSince == nil
+      if probes { state.probeLatency.begin(at: now) }
+      return (passes ?? probe, probes)
+    }
+    if probes { self.environment.submit(to: self.lane) { self.probe() } }
+    return micros
+  }
+
+  /// Syncs a scratch file. An error only means that there is no measurement.
+  private func probe() {
+    do throws(DiskError) {
+      let path = "\(self.store.path)/.sync-probe"
+      let file = try self.store.disk.open(path, .create)
+      defer { try? self.store.disk.removeFile(path) }
+      try SmallFile.write([0], to: file, at: 0)
+      try file.sync()
+      self.state.withLock { $0.probeLatency.end(at: self.environment.now()) }
+    } catch { self.state.withLock { $0.probeLatency.cancel() } }
+  }
 
   /// - Parameter sealedOnly: of closed segments, as nobody waits for the rest.
   func request(_ partition: Partition<Env>, sealedOnly: Bool = false) {
@@ -67,7 +95,10 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
     switch effect {
     case nil: break
     // A submission of its own, so that other work of the lane (a shutdown's last flush) gets its turn.
-    case .startPass: self.environment.submit(to: self.lane) { self.pass() }
+    case .startPass:
+      let now = self.environment.now()
+      self.state.withLock { if $0.wanting.contains(where: { !$0.sealedOnly }) { $0.latency.begin(at: now) } }
+      self.environment.submit(to: self.lane) { self.pass() }
     case .setTimer(let delay, let pass): _ = self.environment.schedule(after: delay) { self.handle(.timerFired(pass: pass)) }
     }
   }
@@ -85,7 +116,10 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
     let (rest, leaders) = self.flushToWriteAhead(batch)
     if !rest.isEmpty { self.flushSegments(rest) }
     let took = self.environment.now() - before
-    self.state.withLock { $0.durations.note(took) }
+    self.state.withLock { state in
+      state.durations.note(took)
+      state.latency.end(at: before + took)
+    }
     self.handle(.passEnded(leaders: rest.isEmpty ? leaders : [], took: took))
   }
 

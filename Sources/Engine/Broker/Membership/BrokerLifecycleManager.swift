@@ -52,6 +52,7 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
     var armedFor: Instant?
   }
 
+  let loadReports: LoadReportSlot = LoadReportSlot()
   private let environment: Env
   private let channel: any ControllerChannel
   private let identity: Identity
@@ -216,6 +217,7 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
         case .success(let response): .refused(response.errorCode)
         case .failure: .noAnswer
         }
+      if case .success(let response) = result { self.loadReports.request(level: response.loadReportLevel) }
       self.tell(.heartbeatEnded(heartbeat.number, outcome))
     }
   }

@@ -1,5 +1,6 @@
 import Environment
 import LogCore
+import Metadata
 import Model
 import Replication
 import Storage
@@ -58,6 +59,10 @@ extension Partition {
         }
         if state.isRefusingReads, slice.cold == nil { state.isRefusingReads = false }
         read.take(slice)
+        if read.slice != nil {
+          state.traffic.bytesOut &+= Int64(read.byteCount)
+          state.traffic.requests &+= 1
+        }
         read.hasMore = !slice.isEmpty && slice.nextOffset < read.readableEnd
         // Nothing more will come: who waited for it would be woken at once, again and again.
         if state.hasFailed, read.cold == nil {

@@ -58,6 +58,8 @@ final class Partition<Env: Environment>: Sendable {
     var armedFor: Instant?
     var settings: PartitionSettings
     var sampler: CommitSampler
+    /// Counts since the last load report.
+    var traffic: LoadReport.Rates = LoadReport.Rates()
     /// The replication quotas hold for this replica, as a leader and as a follower, while it or the follower is not in sync.
     var isThrottledLeader = false
     var isThrottledFollower = false
@@ -328,6 +330,8 @@ final class Partition<Env: Environment>: Sendable {
         if header.attributes.isTransactional, let refusal = try self.refusal(of: header, proof, &state) { return .failure(refusal) }
         let appended = try self.write(header, batch.bytes, &state, admitsStrangers: admitsStrangers, now: now)
         state.isRefusingAppends = false
+        state.traffic.bytesIn &+= Int64(batch.bytes.readableBytes)
+        state.traffic.requests &+= 1
         if !appended.isDuplicate {
           state.sequenceGaps.close(header.producerID)
           if header.attributes.isTransactional { self.noteTransactions(&state, &effects) }

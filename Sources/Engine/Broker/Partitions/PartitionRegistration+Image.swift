@@ -13,9 +13,10 @@ extension PartitionRegistration {
 
 extension BrokerStanding {
   /// What leaders act on, out of what the metadata log says of a broker.
-  init(_ registration: BrokerRegistration) {
+  init(_ registration: BrokerRegistration, in image: MetadataImage) {
     self.init(
       node: registration.nodeID, brokerEpoch: registration.epoch, isFenced: registration.isFenced,
       isShuttingDown: registration.isInControlledShutdown, rack: registration.rack)
+    self.isDemoted = image.restrictions[registration.nodeID].demotion != nil
   }
 }

@@ -112,6 +112,6 @@ final class PartitionFactory<Env: Environment>: Sendable {
 
   /// Where the brokers with a replica of the partition stand, for its leader.
   func standings(of partition: PartitionImage, _ image: MetadataImage) -> [BrokerStanding] {
-    partition.assignedReplicas.compactMap { image.broker($0) }.map { BrokerStanding($0) }
+    partition.assignedReplicas.compactMap { image.broker($0) }.map { BrokerStanding($0, in: image) }
   }
 }

@@ -155,7 +155,8 @@ final class ReplicaManager<Env: Environment>: Sendable {
   private func tellStandings(of brokers: some Sequence<NodeID>, _ image: MetadataImage, _ partitions: [Partition<Env>]) {
     for node in brokers where node != self.node.config.nodeID {
       // One that is not registered any more is as good as fenced.
-      let standing = image.broker(node).map { BrokerStanding($0) } ?? BrokerStanding(node: node, brokerEpoch: .unknown, isFenced: true)
+      let standing =
+        image.broker(node).map { BrokerStanding($0, in: image) } ?? BrokerStanding(node: node, brokerEpoch: .unknown, isFenced: true)
       for partition in partitions { partition.standingChanged(standing) }
     }
   }

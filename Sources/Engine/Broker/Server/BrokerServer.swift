@@ -20,6 +20,7 @@ final class BrokerServer<Env: Environment>: Sendable {
   private let directoryAssignments: DirectoryAssignments<Env>
   private let replicas: ReplicaManager<Env>
   private let loader: PartitionLoader<Env>
+  private let loadReporter: LoadReporter<Env>
   private let controlledShutdown: ControlledShutdown<Env>
 
   init(shared: SharedServer<Env>, channel: QuorumChannel<Env>, lease: ServingLease, endpoints: [Listener], seed: UInt64) {
@@ -50,6 +51,8 @@ final class BrokerServer<Env: Environment>: Sendable {
     self.publisher = BrokerMetadataPublisher(
       nodeID: node.config.nodeID, cache: cache, logs: logs, replicas: replicas, replicator: replicator, coordinators: coordinators,
       doubts: doubts, relay: self.apis.relay)
+    self.loadReporter = LoadReporter(
+      node: node, cache: cache, directories: logs.directories, traffic: self.apis.traffic, slot: membership.loadReports)
     self.controlledShutdown = ControlledShutdown(node: node, controller: shared.controller, membership: membership, relay: self.apis.relay)
 
     replicator.connect(to: channel)
@@ -151,6 +154,7 @@ final class BrokerServer<Env: Environment>: Sendable {
     self.replicas.retryOfflinePartitions()
     self.logs.startCleanup { self.membership.tell(.directoriesFull($0)) }
     self.replicator.watchFollowers()
+    self.loadReporter.start()
     self.logs.startCheckpoints()
   }
 
@@ -158,7 +162,10 @@ final class BrokerServer<Env: Environment>: Sendable {
 
   func disconnected(_ client: ClientContext) { self.apis.followerFetch.endFollowerSession(connectionID: client.connectionID) }
 
-  func controllerChanged() { self.membership.tell(.controllerChanged) }
+  func controllerChanged() {
+    self.membership.loadReports.request(level: LoadReport.Level.off.rawValue)
+    self.membership.tell(.controllerChanged)
+  }
 
   /// The membership knows how far the partitions follow the metadata.
   func metadataApplied(_ image: MetadataImage) {
@@ -183,6 +190,7 @@ final class BrokerServer<Env: Environment>: Sendable {
 
   func closeConnections() {
     self.directoryAssignments.close()
+    self.loadReporter.close()
     self.replicator.fetchers.close()
     self.coordinators.closeConnections()
   }

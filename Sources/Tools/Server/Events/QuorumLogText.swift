@@ -82,6 +82,7 @@ enum QuorumLogText {
     switch cause {
     case .restarted: "this node restarted"
     case .shutDown: "this node is shutting down"
+    case .handedOver: "this node is slow"
     case .quorumLost: "a majority of the voters stopped fetching"
     case .removed: "this node is no longer a voter"
     case .higherTerm: "another node reported a higher epoch"

@@ -19,6 +19,8 @@ public struct BrokerHeartbeat: ControllerRequest {
   public var offlineDirectories: [KafkaUUID]
   /// Log directories that have no room for more records now.
   public var fullDirectories: [KafkaUUID]
+  /// For `LeaderPolicy`.
+  public var report: LoadReport?
 
   public init(
     nodeID: NodeID, epoch: BrokerEpoch, metadataOffset: Offset, wantsFence: Bool = false, wantsShutdown: Bool = false,

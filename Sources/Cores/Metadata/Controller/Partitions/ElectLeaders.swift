@@ -81,6 +81,9 @@ public struct ElectLeaders: RetriableRequest {
     switch type {
     case .preferred:
       if partition.hasPreferredLeader { throw ApiError(.electionNotNeeded) }
+      if partition.hasLeader, state.image.restrictions[partition.preferredLeader].isInMaintenance {
+        throw ApiError(.preferredLeaderNotAvailable, "Broker \(partition.preferredLeader) is in maintenance.")
+      }
       var plan = planner.plan(id, .preferredElection)
       plan?.election = .preferred
       guard let change = plan?.change() else { throw ApiError(.preferredLeaderNotAvailable) }
@@ -126,7 +129,9 @@ public struct BalanceLeaders: ControllerRequest {
   public var warmUp: Duration
   /// After this time a broker counts as warm even if some of its replicas are not in sync: they may never be.
   public var warmUpMax: Duration
-  public init(count: Int = Self.countMax, warmUp: Duration = .seconds(10), warmUpMax: Duration = .seconds(300)) {
+  /// Leaves the leaders that `LoadBalancer` chose where they are.
+  public var keepsLoadPlacement: Bool = false
+  public init(count: Int = Self.countMax, warmUp: Duration = .seconds(10), warmUpMax: Duration = .seconds(20)) {
     (self.count, self.warmUp, self.warmUpMax) = (count, warmUp, warmUpMax)
   }
 
@@ -140,11 +145,8 @@ public struct BalanceLeaders: ControllerRequest {
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Answer> {
     var planner = PartitionPlanner(state)
     var records: [MetadataChange] = []
-    let warm = Set(state.image.brokers.filter { self.isWarm($0, state) }.map(\.nodeID))
-    for id in state.index.imbalanced {
-      guard let partition = state.image.partition(id), warm.contains(partition.preferredLeader),
-        state.hasRoom(partition, on: partition.preferredLeader)
-      else { continue }
+    for id in self.candidates(state) {
+      guard let partition = state.image.partition(id) else { continue }
       var plan = planner.plan(id, .preferredElection)
       plan?.election = .preferred
       guard let change = plan?.change(), change.leader == partition.preferredLeader else { continue }
@@ -154,6 +156,22 @@ public struct BalanceLeaders: ControllerRequest {
       records.append(.partitionChange(id, change))
     }
     return Decision(records, Answer(moved: records.count, hasMore: false), isDivisible: true)
+  }
+
+  /// Goes broker by broker and stops once a round is full, so the cost does not grow with the cluster.
+  private func candidates(_ state: ControllerMachine) -> [TopicIDPartition] {
+    var found: [TopicIDPartition] = []
+    for broker in state.image.brokers where found.count <= Self.countMax && self.isWarm(broker, state) {
+      let restriction = state.image.restrictions[broker.nodeID]
+      if restriction.isInMaintenance || (restriction.demotion != nil && restriction.slowDirectories.isEmpty) { continue }
+      for id in state.index.reclaimable(broker.nodeID) where found.count <= Self.countMax {
+        guard !self.keepsLoadPlacement || !state.placedByLoad.contains(id), let partition = state.image.partition(id),
+          !restriction.demotes(partition), state.hasRoom(partition, on: broker.nodeID)
+        else { continue }
+        found.append(id)
+      }
+    }
+    return found.sorted()
   }
 
   private func isWarm(_ broker: BrokerRegistration, _ state: ControllerMachine) -> Bool {

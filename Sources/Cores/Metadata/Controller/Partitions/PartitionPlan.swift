@@ -16,6 +16,8 @@ struct PartitionPlan {
     case online
     /// The first of the assignment, if it may lead.
     case preferred
+    /// This member of the ISR, if it may lead.
+    case chosen(NodeID)
     /// As `online`, and if that finds nobody this one of the ELR: its log was compared with others.
     case compared(NodeID)
     /// As `online`, and if that finds nobody this one: it may lack records that were acknowledged.
@@ -32,6 +34,7 @@ struct PartitionPlan {
   /// The directory of a replica that is new.
   let newDirectory: (NodeID) -> KafkaUUID
   var mutant: ControllerMutant?
+  var restrictions: LeaderRestrictions = LeaderRestrictions()
 
   var election = Election.online
   var inSyncReplicas: [NodeID]
@@ -213,9 +216,13 @@ struct PartitionPlan {
 
   private func cleanLeader() -> NodeID? {
     if self.election == .preferred, let preferred = self.assignedReplicas.first, self.isClean(preferred) { return preferred }
+    if case .chosen(let node) = self.election, self.isClean(node) { return node }
     if self.isClean(self.partition.leader) && !self.isMutated(.leaderIsNotKept) { return self.partition.leader }
-    return self.assignedReplicas.first { self.isClean($0) }
+    if self.restrictions.all.isEmpty { return self.assignedReplicas.first { self.isClean($0) } }
+    return self.assignedReplicas.filter { self.isClean($0) }.min { self.penalty($0) < self.penalty($1) }
   }
+
+  func penalty(_ node: NodeID) -> Int { self.restrictions.penalty(of: node, for: self.partition) }
 
   private func isClean(_ node: NodeID) -> Bool {
     let isIn =

@@ -52,6 +52,7 @@ struct PartitionPlanner {
       },
       newDirectory: { image.onlyDirectory(of: $0) })
     plan.mutant = self.state.mutant
+    plan.restrictions = image.restrictions
     return plan
   }
 

@@ -12,6 +12,7 @@ public struct ReplicaIndex: Sendable, Equatable {
   private var withEligible: Set<TopicIDPartition> = []
   private var inReassignment: Set<TopicIDPartition> = []
   private var withOtherLeader: Set<TopicIDPartition> = []
+  private var reclaimable: [NodeID: Set<TopicIDPartition>] = [:]
 
   init() {}
 
@@ -35,7 +36,10 @@ public struct ReplicaIndex: Sendable, Equatable {
   public var leaderless: [TopicIDPartition] { self.withoutLeader.sorted() }
   public var reassigning: [TopicIDPartition] { self.inReassignment.sorted() }
   /// Somebody leads them, but not the preferred leader.
-  var imbalanced: [TopicIDPartition] { self.withOtherLeader.sorted() }
+  var imbalanced: Set<TopicIDPartition> { self.withOtherLeader }
+  /// Those of `imbalanced` whose preferred leader is this broker and is in the ISR.
+  func reclaimable(_ broker: NodeID) -> [TopicIDPartition] { (self.reclaimable[broker] ?? []).sorted() }
+  func led(_ broker: NodeID) -> [TopicIDPartition] { (self.led[broker] ?? []).sorted() }
   var partitionsWithEligible: [TopicIDPartition] { self.withEligible.sorted() }
 
   public func ledCount(_ broker: NodeID) -> Int { self.led[broker]?.count ?? 0 }
@@ -56,6 +60,13 @@ public struct ReplicaIndex: Sendable, Equatable {
     Self.set(id, new.map { !$0.eligibleLeaderReplicas.isEmpty } ?? false, in: &self.withEligible)
     Self.set(id, new?.isReassigning ?? false, in: &self.inReassignment)
     Self.set(id, new.map { $0.hasLeader && !$0.hasPreferredLeader } ?? false, in: &self.withOtherLeader)
+    Self.move(id, Self.claimants(old), Self.claimants(new), in: &self.reclaimable)
+  }
+
+  private static func claimants(_ partition: PartitionImage?) -> [NodeID] {
+    guard let partition, partition.hasLeader, !partition.hasPreferredLeader, partition.inSyncReplicas.contains(partition.preferredLeader)
+    else { return [] }
+    return [partition.preferredLeader]
   }
 
   private static func leaders(_ partition: PartitionImage?) -> [NodeID] {

@@ -1,0 +1,94 @@
+import Base
+import Model
+
+/// Takes leaderships from restricted brokers, and demoted replicas out of the ISR, one slice of partitions at a time.
+struct RestrictionEnforcer: Sendable {
+  static var sliceCount: Int { 500 }
+  /// Covers changes that write no record, such as a disk that has free space again.
+  private static var rescanInterval: Duration { .seconds(5) }
+
+  private var brokers: [NodeID] = []
+  /// What is left of one broker's partitions.
+  private var partitions: ArraySlice<TopicIDPartition> = []
+  private var scanAt: Instant = .origin
+  /// The partitions for which an operator has elected a demoted leader.
+  private var pinned: Set<TopicIDPartition> = []
+
+  var isScanning: Bool { !self.brokers.isEmpty || !self.partitions.isEmpty }
+  func isDone(now: Instant) -> Bool { !self.isScanning && now < self.scanAt }
+
+  mutating func changed(_ delta: MetadataDelta, _ restrictions: LeaderRestrictions) {
+    guard restrictions.all.contains(where: { $0.isInEffect }) else { return self = RestrictionEnforcer() }
+    if !delta.changedBrokers.isEmpty || !delta.changedConfigs.isEmpty { self.scanAt = .origin }
+    for transition in delta.transitions {
+      let partition = transition.after
+      if partition.inSyncReplicas.contains(where: { restrictions[$0].isInEffect }) { self.scanAt = .origin }
+      guard transition.leaderChanged else { continue }
+      if transition.reason == .preferredElection, restrictions[partition.leader].demotes(partition) {
+        self.pinned.insert(transition.partition)
+      } else {
+        self.pinned.remove(transition.partition)
+      }
+    }
+  }
+
+  mutating func step(on state: ControllerMachine, _ settings: LeaderPolicy.Settings, now: Instant) -> [MetadataChange] {
+    let restrictions = state.image.restrictions
+    if !self.isScanning, self.scanAt <= now {
+      self.scanAt = now + Self.rescanInterval
+      self.brokers = restrictions.all.filter { $0.isInEffect }.map { $0.nodeID }
+    }
+    if self.partitions.isEmpty, let node = self.brokers.popLast() {
+      self.partitions = (restrictions[node].demotion == nil ? state.index.led(node) : state.index.inSyncOrLed(node))[...]
+    }
+    if self.partitions.isEmpty { return [] }
+    var planner = PartitionPlanner(state)
+    let slice = self.partitions.prefix(Self.sliceCount)
+    self.partitions = self.partitions.dropFirst(Self.sliceCount)
+    return slice.compactMap { id in self.change(id, &planner, state, settings).map { .partitionChange(id, $0) } }
+  }
+
+  private func change(
+    _ id: TopicIDPartition, _ planner: inout PartitionPlanner, _ state: ControllerMachine, _ settings: LeaderPolicy.Settings
+  ) -> PartitionChange? {
+    guard var plan = planner.plan(id, .slowBroker), plan.partition.hasLeader else { return nil }
+    let (partition, restrictions) = (plan.partition, state.image.restrictions)
+    let old = restrictions[partition.leader]
+    if !old.isInMaintenance, self.pinned.contains(id) { return nil }
+    if settings.mutates(.movesLeaderOutOfISR) { plan.inSyncReplicas = partition.assignedReplicas }
+    // In the order of the assignment, where `apus cluster drain --leaders-only` puts a broker last.
+    var leader = partition.leader
+    for node in partition.assignedReplicas
+    where plan.penalty(node) < plan.penalty(leader) && plan.inSyncReplicas.contains(node) && plan.mayLead(node)
+      && state.hasRoom(partition, on: node)
+    {
+      leader = node
+    }
+    let mayEvict = state.canSpareDemoted(partition, members: partition.inSyncReplicas, plan.minInSyncReplicas)
+    let evicted = partition.inSyncReplicas.filter {
+      (mayEvict || settings.mutates(.evictsNeededReplica)) && $0 != leader && restrictions[$0].demotes(partition)
+    }
+    if leader == partition.leader, evicted.isEmpty { return nil }
+    plan.election = .chosen(leader)
+    plan.inSyncReplicas.removeAll { evicted.contains($0) }
+    guard var change = plan.change() else { return nil }
+    if leader != partition.leader, old.isInMaintenance {
+      change.reason = .maintenance
+    } else {
+      change.cause = leader == partition.leader ? restrictions[evicted[0]].demotion : old.demotion
+    }
+    return change
+  }
+}
+
+extension ControllerMachine {
+  /// Whether the unrestricted `members` satisfy `min.insync.replicas` and are a majority of the replicas.
+  ///
+  /// Never during a reassignment, which may be waiting for the demoted replica. A broker in maintenance does not count: it is about to stop.
+  func canSpareDemoted(_ partition: PartitionImage, members: [NodeID], _ minInSyncReplicas: Int) -> Bool {
+    let count = members.count {
+      self.image.restrictions.penalty(of: $0, for: partition) == 0 && self.image.isActive($0) && self.hasRoom(partition, on: $0)
+    }
+    return !partition.isReassigning && count >= max(minInSyncReplicas, partition.assignedReplicas.count / 2 + 1)
+  }
+}

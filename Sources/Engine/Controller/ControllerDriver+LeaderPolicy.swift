@@ -1,0 +1,64 @@
+import Base
+import Environment
+import Metadata
+import Model
+import Raft
+import Synchronization
+
+// Runs the active controller's `LeaderPolicy`.
+extension ControllerDriver {
+  /// Nil if the broker has no recent report, or this node is not the active controller.
+  public func latestReport(of node: NodeID) -> (report: LoadReport, age: Duration)? {
+    self.state.withLock { $0.active?.policy.latestReport(of: node, now: self.environment.now()) }
+  }
+
+  func configurePolicy(_ active: inout Active) {
+    active.policy.configure(self.policySettings(active.machine), on: active.machine, now: self.environment.now())
+    active.upkeep.settings.balance.keepsLoadPlacement = active.policy.settings.balancesLoad
+  }
+
+  private func policySettings(_ machine: ControllerMachine) -> LeaderPolicy.Settings {
+    let settings = LeaderPolicy.Settings(machine.layers, balanceInterval: self.setup.upkeep.balanceInterval)
+    #if APUS_MUTANTS
+      var mutated = settings
+      mutated.mutant = self.environment.mutant.flatMap { LeaderPolicyMutant(rawValue: $0) }
+      return mutated
+    #else
+      return settings
+    #endif
+  }
+
+  func stepPolicy(_ state: inout State, _ aftermath: inout Aftermath) {
+    let now = self.environment.now()
+    guard let due = state.active?.policy.nextDeadline, due <= now, var active = state.active.take() else { return }
+    // Bounds the uncommitted records that a fencing would have to wait for.
+    if active.pending.count(where: { $0.published != nil }) >= 8 {
+      active.policy.postpone(now: now)
+      return state.active = active
+    }
+    let records = active.policy.step(on: active.machine, now: now)
+    let sample = SlowControllerDetector.Sample(delay: now - due, highWatermark: state.position, flushedOffset: self.quorum.flushedOffset)
+    if let reason = state.slowController.observe(sample, active.policy, on: active.machine, now: now), records.isEmpty,
+      active.pending.isEmpty, self.quorum.machine.canHandOver
+    {
+      state.slowController.handedOver(now: now)
+      aftermath.append {
+        self.listener.controllerEvent(.handingOver(reason: reason))
+        self.quorum.step(.handOver)
+      }
+    }
+    state.active = consume active
+    if !records.isEmpty { self.decide(ApplyLeaderPolicy(records), &state, &aftermath) { _ in } }
+  }
+}
+
+extension ControllerEvent {
+  static func changes(from old: LeaderRestriction, to new: LeaderRestriction) -> [ControllerEvent] {
+    var events: [ControllerEvent] = []
+    if old.isInMaintenance != new.isInMaintenance { events.append(.maintenanceChanged(new.nodeID, isEnabled: new.isInMaintenance)) }
+    if old.demotion != new.demotion {
+      events.append(new.demotion.map { .brokerDemoted($0, directories: new.slowDirectories) } ?? .demotionEnded(new.nodeID))
+    }
+    return events
+  }
+}

@@ -163,8 +163,7 @@ import Wire
   }
 
   @Test func whatHasNoMeaningHereIsRefused() {
-    let record = MetadataRecord.delegationToken(DelegationTokenRecord())
-    #expect(throws: MetadataRecordError.notSupported(type: 10)) { try MetadataChange(record) }
+    #expect(throws: MetadataRecordError.notSupported(type: 99)) { try MetadataChange(decoding: ByteBuffer(bytes: [1, 99, 0])) }
     var change = BrokerRegistrationChangeRecord(brokerId: 1, brokerEpoch: 1)
     change.fenced = 3
     #expect(throws: MetadataRecordError.invalidField("BrokerRegistrationChangeRecord.fenced", 3)) {

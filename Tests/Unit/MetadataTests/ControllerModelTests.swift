@@ -44,6 +44,7 @@ import Testing
   #if DEBUG
     /// Each mistake is noticed within eight times as many lives as the other test lives.
     @Test(arguments: Campaign.cases(ControllerMutant.allCases)) func mutantsAreFound(_ mutant: ControllerMutant) {
+      if mutant == .snapshotForgetsKafkaOrigin { return #expect(!MigrationTests.staysAdoptedThroughSnapshot(mutant: mutant)) }
       let live = GrowthModelTests.mutants.contains(mutant) ? GrowthModelTests.live : Self.live
       let finder = (0..<8 * Self.seeds).first { !live($0, mutant).violations.isEmpty }
       #expect(finder != nil)

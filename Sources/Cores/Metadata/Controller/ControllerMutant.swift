@@ -23,6 +23,7 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case snapshotForgetsEpochs
   case registrationKeepsSync
   case retryIsDecidedAgain
+  case snapshotForgetsKafkaOrigin
   case internalTopicNeverGrows
   case growthOverridesOperator
   case growthRaisesMinimumEarly

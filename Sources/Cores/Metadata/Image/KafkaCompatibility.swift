@@ -5,7 +5,7 @@ import Model
 public enum KafkaCompatibility {
   /// The topic configs and dynamic broker configs that Kafka does not have.
   private static let apusOnlyPrefixes: [String] = [
-    "disk.reserve.bytes", "flush.policy", "log.scrub.", "records.validation", "segment.cache.bytes", "segment.compression", "segment.zstd.",
+    "flush.policy", "leader.balance.", "records.validation", "segment.compression", "segment.zstd.", "slow.broker.",
   ]
   private static let segmentBytesMin: Int64 = 1 << 20
 

@@ -74,7 +74,7 @@ public struct MetadataSnapshot: Sequence, IteratorProtocol, Sendable {
       _ = self.advance(to: .security)
     case .security:
       self.pending = self.image.security.value.records.map { .security($0) }
-      self.pending += self.image.kafkaRecords.map { .kafka($0) }
+      if !mutates(self.mutant, .snapshotForgetsKafkaOrigin) { self.pending += self.image.kafkaRecords.map { .kafka($0) } }
       _ = self.advance(to: .receipts)
     case .receipts:
       self.pending = self.image.receipts.all.map { .receipt($0) }

@@ -28,7 +28,7 @@ private struct LogMaker {
     try self.add([(record.key, record.encodedValue)], at: time, isControl: true)
   }
 
-  private mutating func add(_ records: [(key: ByteBuffer?, value: ByteBuffer)], at time: Int64, isControl: Bool) throws {
+  mutating func add(_ records: [(key: ByteBuffer?, value: ByteBuffer)], at time: Int64, isControl: Bool) throws {
     var builder = RecordBatchBuilder(.init(baseOffset: Offset(self.end), leaderEpoch: LeaderEpoch(self.epoch), isControl: isControl))
     for record in records { try builder.append(timestamp: Timestamp(time), key: record.key, value: record.value) }
     self.batches.append(try RecordBatchView(frontOf: try builder.finish(using: Compressor())))
@@ -192,7 +192,7 @@ private struct LogMaker {
 
   @Test func unknownRecordsArePassedOver() throws {
     var log = try LogMaker.story()
-    try log.add(.delegationToken(DelegationTokenRecord()), at: 9000)
+    try log.add([(nil, ByteBuffer(bytes: [1, 99, 0]))], at: 9000, isControl: false)
     #expect(try self.replay(log).history.skippedCount == 1)
   }
 

@@ -65,6 +65,10 @@ extension ControllerDriver {
         state.active?.machine.heard(request, now: self.environment.now(), into: &effects)
         self.carryOut(effects, &state, &aftermath)
         let session = state.active?.machine.sessions.timeout(of: request.nodeID) ?? self.setup.session
+        if let report = request.report, let machine = state.active?.machine {
+          state.active?.policy.receive(report, from: request.nodeID, epoch: request.epoch, on: machine, now: self.environment.now())
+        }
+        let reportLevel = state.active?.policy.reportLevel ?? .off
         let answer = ConfirmedAnswer<BrokerHeartbeat.Answer> { result in
           completion(result.map { HeartbeatOutcome(answer: $0, session: session, reportLevel: reportLevel) })
         }

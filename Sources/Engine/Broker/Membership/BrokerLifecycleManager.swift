@@ -202,6 +202,7 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
     var request = BrokerHeartbeatRequest(
       brokerId: self.identity.nodeID.rawValue, brokerEpoch: heartbeat.epoch.rawValue,
       currentMetadataOffset: heartbeat.metadataOffset.rawValue, wantFence: heartbeat.wantsFence, wantShutDown: heartbeat.wantsShutdown)
+    request.loadReports = self.loadReports.take(now: self.environment.now())
     request.offlineLogDirs = heartbeat.offlineDirectories
     request.fullLogDirs = heartbeat.fullDirectories
     self.channel.call(request, timeout: self.state.withLock { $0.machine.heartbeatTimeout }) { result in

@@ -16,8 +16,10 @@ struct NodeOptions: ParsableArguments {
     name: .customLong("cluster-id"),
     help: ArgumentHelp("The cluster ID. A new data directory is formatted with it.", valueName: "id"))
   var clusterID: String?
-  @Flag(name: .long, help: ArgumentHelp(
-    "Bootstrap a cluster with this node as the only voter, if the data directory is new and no other bootstrap server has a quorum."))
+  @Flag(
+    name: .long,
+    help: ArgumentHelp(
+      "Bootstrap a cluster with this node as the only voter, if the data directory is new and no other bootstrap server has a quorum."))
   var standalone: Bool = false
 
   var runner: NodeRunner {

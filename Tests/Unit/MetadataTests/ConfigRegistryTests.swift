@@ -106,7 +106,7 @@ import Testing
       try TopicConfig.validate(["min.compaction.lag.ms": "10", "max.compaction.lag.ms": "9"], over: TopicConfig())
     }
     #expect(error.name == "min.compaction.lag.ms")
-    #expect(throws: ConfigError.self) { try TopicConfig.validate(["cleanup.policy": ""], over: TopicConfig()) }
+    #expect(throws: Never.self) { try TopicConfig.validate(["cleanup.policy": ""], over: TopicConfig()) }
     #expect(throws: Never.self) { try TopicConfig.validate(["cleanup.policy": " compact , delete "], over: TopicConfig()) }
   }
 

@@ -39,7 +39,8 @@ import Testing
     #expect(harness.image.configs(of: topic) == ["cleanup.policy": "delete,compact"])
     try self.alter(&harness, topic, Change("cleanup.policy", .subtract, "delete"))
     #expect(harness.image.configs(of: topic) == ["cleanup.policy": "compact"])
-    #expect(try self.alter(&harness, topic, Change("cleanup.policy", .subtract, "compact")) == .invalidConfig)
+    try self.alter(&harness, topic, Change("cleanup.policy", .subtract, "compact"))
+    #expect(harness.image.configs(of: topic) == ["cleanup.policy": ""])
     #expect(try self.alter(&harness, topic, Change("retention.ms", .append, "1")) == .invalidConfig)
     #expect(try self.alter(&harness, topic, Change("nonsense", .append, "1")) == .invalidConfig)
   }

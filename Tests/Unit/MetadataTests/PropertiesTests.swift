@@ -11,6 +11,7 @@ import Testing
     ("a\\:b=c", "a:b", "c"), ("a=b\\tc", "a", "b\tc"), ("a=b\\nc", "a", "b\nc"), ("a=\\u0041\\u00e9", "a", "Aé"),
     ("a=\\ud83d\\ude00", "a", "😀"), ("a=b\\qc", "a", "bqc"), ("a=b\\\n   c", "a", "bc"), ("a=b,\\\r\n  c,\\\n  d", "a", "b,c,d"),
     ("listeners=PLAINTEXT://:9092", "listeners", "PLAINTEXT://:9092"), ("a=b\\", "a", "b"), ("a=b # no comment", "a", "b # no comment"),
+    ("=x", "", "x"), ("a \\\n = b", "a", "b"), ("a=\\u00\\\n 41", "a", "A"), ("a=\\ud83d\\u0041", "a", "\u{FFFD}A"),
   ])
   func onePair(_ text: String, _ key: String, _ value: String) throws {
     #expect(try self.pairs(text) == [[key, value]])
@@ -27,9 +28,8 @@ import Testing
   @Test func aCommentDoesNotContinue() throws { #expect(try self.pairs("# a\\\nb=c") == [["b", "c"]]) }
 
   @Test(arguments: [
-    ("\n=x", 2, "without a key"), ("a=1\n\nb=2\na=3", 4, "already set"),
     ("a=\\u12", 1, "hexadecimal"),
-    ("x=1\na=\\u12g4", 2, "hexadecimal"), ("a=\\ud83d", 1, "hexadecimal"), ("a=\\ud83d\\u0041", 1, "hexadecimal"),
+    ("x=1\na=\\u12g4", 2, "hexadecimal"),
     ("a=\\u+123", 1, "hexadecimal"),
   ])
   func errorsNameTheLine(_ text: String, _ line: Int, _ words: String) throws {
@@ -39,7 +39,7 @@ import Testing
     #expect(error.reason.contains(words))
   }
 
-  @Test func theSameValueTwiceIsNoError() throws { #expect(try self.pairs("a=1\na=1") == [["a", "1"]]) }
+  @Test func repeatedKeysAreKeptInOrder() throws { #expect(try self.pairs("a=1\na=2") == [["a", "1"], ["a", "2"]]) }
 
   @Test func randomBytesGiveAnAnswer() {
     // Never a trap, whatever the text: half the letters are those with a meaning.

@@ -78,7 +78,7 @@ import Testing
     ("\(authorizer)super.users=admin", "User:name"),
     ("\(authorizer)early.start.listeners=X", "no listener of that name"),
     ("ssl.key.password=${file:/s/p:secret}", "add file to config.providers"),
-    ("config.providers=v\nconfig.providers.v.class=com.Vault", "com.Vault"),
+    ("config.providers=v\nconfig.providers.v.class=com.Vault\nssl.key.password=${v:a}", "com.Vault"),
     ("\(providers)ssl.key.password=${file:/s/p:other}", "no such key"),
     ("\(providers)ssl.key.password=${env:NONE}", "not set"),
     ("\(providers)config.providers.env.param.allowlist.pattern=A.*\nssl.key.password=${env:BA}", "allowlist.pattern"),

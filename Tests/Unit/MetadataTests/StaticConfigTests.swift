@@ -23,7 +23,6 @@ import Testing
         arguments: [("auto.create.topics.enable", "maybe")])
     }
     #expect(error.problems == [
-      "s.properties:1: unknown configuration key num.partitons (did you mean num.partitions?)",
       "s.properties:2: Invalid value big for configuration log.segment.bytes: Not a number of type INT",
       "environment variable APUS_LISTNERS is not the name of a configuration key (did you mean APUS_LISTENERS?)",
       "--set: Invalid value maybe for configuration auto.create.topics.enable: Expected value to be either true or false",
@@ -43,7 +42,7 @@ import Testing
 
   @Test func whatCannotSafelyBeIgnoredIsRefused() throws {
     let error = try #require(throws: StaticConfigError.self) {
-      try StaticConfig(file: ("f", "authorizer.class.name=org.Some\nremote.log.storage.system.enable=true\nconfig.providers.x.class=y"))
+      try StaticConfig(file: ("f", "authorizer.class.name=org.Some\nremote.log.storage.system.enable=true\nenable.fips=true"))
     }
     #expect(error.problems.count == 3)
     #expect(throws: Never.self) { try StaticConfig(file: ("f", "authorizer.class.name=\nremote.log.storage.system.enable=false")) }

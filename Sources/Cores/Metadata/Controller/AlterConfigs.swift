@@ -229,7 +229,7 @@ private func validate(
 ) throws(ApiError) {
   switch resource.kind {
   case .topic:
-    do throws(ConfigError) { return try TopicConfig.validate(proposed, over: state.topicDefaults()) } catch {
+    do throws(ConfigError) { return try TopicConfig.validate(proposed, over: state.topicDefaults(), existing: current) } catch {
       throw ApiError(.invalidConfig, error.description)
     }
   case .group:

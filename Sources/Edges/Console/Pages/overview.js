@@ -5,7 +5,7 @@ import { h } from './dom.js';
 import { map } from './map.js';
 import { isShort, legend } from './replicas.js';
 import { some, stories, storyList } from './stories.js';
-import { ago, count, counted, duration, sentence } from './text.js';
+import { ago, count, counted, duration, sentence, size } from './text.js';
 
 const LOOKED_AT = 500;
 
@@ -50,7 +50,7 @@ export default {
           h('p', null, h('a', { href: place('events') }, 'All events')))),
       h('section', { 'aria-labelledby': 'nodes' },
         h('h2', { id: 'nodes' }, 'Nodes'),
-        h('div', { class: 'nodes' }, nodes(status).map((node) => card(node, status.quorum, leaders))),
+        h('div', { class: 'nodes' }, nodes(status).map((node) => card(node, status, leaders))),
         legend),
     ];
   },
@@ -94,9 +94,9 @@ function nodes({ brokers = [], quorum }) {
   }));
 }
 
-function card({ id, broker, voter }, quorum, leaders) {
+function card({ id, broker, voter }, { quorum, brokers }, leaders) {
   const state = broker && standing(broker, quorum);
-  return h('article', { key: id, class: state && state !== 'alive' ? 'troubled' : null, 'aria-label': `node ${id}` },
+  return h('article', { key: id, class: state && !['alive', 'maintenance'].includes(state) ? 'troubled' : null, 'aria-label': `node ${id}` },
     h('h3', null, `Node ${id}`, state && h('span', { class: 'state' }, state)),
     h('dl', null,
       h('dt', null, 'Controller'), h('dd', null, raft(voter, quorum)),
@@ -105,15 +105,33 @@ function card({ id, broker, voter }, quorum, leaders) {
         h('dd', null,
           h('a', { href: place('partitions', { leader: id }) }, count(broker.leaders)), ` of ${counted(broker.replicas, 'partition')}`),
         h('dt', null, 'Address'), h('dd', null, broker.address, broker.rack && `, rack ${broker.rack}`),
+        broker.load && loadRows(broker.load, brokers),
       ]),
     broker && map(leaders, id));
+}
+
+const traffic = (load) => (load?.bytesInPerSecond ?? 0) + (load?.bytesOutPerSecond ?? 0);
+const measured = (value, format) => (value === null ? '–' : format(value));
+const latency = (micros) => measured(micros, () => `${(micros / 1000).toFixed(1)} ms`);
+
+/** The bar shows the broker's share of the cluster's client traffic. */
+function loadRows(load, brokers) {
+  const share = Math.round(100 * traffic(load) / Math.max(1, brokers.reduce((sum, each) => sum + traffic(each.load), 0)));
+  return [
+    ['Traffic', `${measured(load.bytesInPerSecond, size)}/s in, ${measured(load.bytesOutPerSecond, size)}/s out`],
+    ['Share', [h('progress', { max: 100, value: share, 'aria-label': 'Share of the cluster\'s traffic' }), ` ${share}%`]],
+    ['Requests', `${measured(load.requestsPerSecond, count)}/s, latency ${latency(load.requestMicros)}`],
+    ['Disk sync', latency(load.syncMicros)],
+    ['Replication', latency(load.replicationMicros)],
+  ].map(([name, value]) => [h('dt', null, name), h('dd', null, value)]);
 }
 
 function standing(broker, quorum) {
   if (broker.state === 'unreachable' || (!quorum && broker.reachable === false)) return 'unreachable';
   // Without a controller nobody notices who fails.
   if ((quorum?.leader ?? null) === null) return 'unknown';
-  return broker.fenced ? 'fenced' : broker.inControlledShutdown ? 'shutting down' : 'alive';
+  const fault = broker.fenced ? 'fenced' : broker.inControlledShutdown ? 'shutting down' : broker.demotion && 'demoted';
+  return [fault, broker.maintenance && 'maintenance'].filter(Boolean).join(', ') || 'alive';
 }
 
 /** What a node is in the quorum, and whether it keeps up. */

@@ -35,6 +35,10 @@ package struct ClusterHistory {
     case unfenced
     case shutdownBegun
     case unregistered
+    case maintenance(isEnabled: Bool)
+    /// No directories: the whole broker.
+    case demoted(MoveCause, directories: [KafkaUUID])
+    case restored
   }
   package struct Entry: Sendable, Hashable {
     package var place: Place
@@ -65,6 +69,7 @@ package struct ClusterHistory {
   /// The topics' own, by name.
   package private(set) var topicConfigs: [String: [String: String]] = [:]
   private(set) var brokers: [NodeID: Broker] = [:]
+  private var restrictions: [NodeID: LeaderRestriction] = [:]
   /// The last controller that the log names, and its epoch.
   private(set) var controller: (node: NodeID, epoch: Int32)?
   /// The snapshot that stands for what came before: its end, and the time of the last record that it contains. Nil: the log is whole.
@@ -148,7 +153,8 @@ package struct ClusterHistory {
     case .partitionChange(let id, let change):
       guard var image = self.topics[id.topicID]?.partitions[id.partition]?.image else { return nil }
       image.apply(change)
-      return self.set(id, image, place)
+      return self.set(id, image, place, cause: change.cause)
+    case .leaderRestriction(let restriction): return self.replay(restriction)
     case .clearEligibleLeaderReplicas(let name):
       self.clearEligible(name)
       return nil
@@ -156,18 +162,25 @@ package struct ClusterHistory {
     case .config(let resource, let name, let value) where resource.kind == .topic:
       self.topicConfigs[resource.name, default: [:]][name] = value
       return place == nil ? nil : .topicConfigured(name: resource.name, config: name, value: value)
-    case .config, .security, .featureLevel, .producerIDs, .registerController, .receipt, .noOp: return nil
+    case .config, .security, .featureLevel, .producerIDs, .registerController, .receipt, .kafka, .noOp: return nil
     }
   }
 
-  private mutating func set(_ id: TopicIDPartition, _ image: PartitionImage, _ place: Place?) -> Event? {
+  private mutating func replay(_ new: LeaderRestriction) -> Event? {
+    let old = self.restrictions.updateValue(new, forKey: new.nodeID) ?? LeaderRestriction(nodeID: new.nodeID)
+    if new.isInMaintenance != old.isInMaintenance { return .broker(new.nodeID, .maintenance(isEnabled: new.isInMaintenance)) }
+    if new.demotion == old.demotion, new.slowDirectories == old.slowDirectories { return nil }
+    return .broker(new.nodeID, new.demotion.map { .demoted($0, directories: new.slowDirectories) } ?? .restored)
+  }
+
+  private mutating func set(_ id: TopicIDPartition, _ image: PartitionImage, _ place: Place?, cause: MoveCause? = nil) -> Event? {
     // Of the topic no more than its name: with a copy of it in hand, each change would copy all of its partitions.
     guard let name = self.topics[id.topicID]?.name else { return nil }
     let before = self.topics[id.topicID]?.partitions[id.partition]
     let leaderless: Place? = image.hasLeader ? nil : (before?.image.hasLeader == false ? before?.leaderless : place)
     self.topics[id.topicID]?.partitions[id.partition] = Partition(image: image, changed: place, leaderless: leaderless)
     return .partition(
-      topic: name, PartitionTransition(partition: id, reason: image.reason, before: before?.image, after: image))
+      topic: name, PartitionTransition(partition: id, reason: image.reason, before: before?.image, after: image, cause: cause))
   }
 
   private mutating func clearEligible(_ name: String?) {
@@ -187,6 +200,7 @@ package struct ClusterHistory {
       return .broker(registration.nodeID, .registered(isFenced: registration.isFenced, rack: registration.rack))
     case .unregisterBroker(let node, _):
       self.brokers[node] = nil
+      self.restrictions[node] = nil
       return .broker(node, .unregistered)
     case .fenceBroker(let node, _):
       self.brokers[node]?.isFenced = true

@@ -16,6 +16,13 @@ package enum HistoryJSON {
     ])
   }
 
+  static func measurement(_ cause: MoveCause) -> JSONValue {
+    .object([
+      ("broker", .integer(Int64(cause.nodeID.rawValue))), ("signal", .string("\(cause.signal)")), ("measured", .integer(cause.measured)),
+      ("reference", .integer(cause.reference)), ("unit", .string(cause.signal == .load ? "bytesPerSecond" : "microseconds")),
+    ])
+  }
+
   /// - Parameters:
   ///   - gap: milliseconds without a leader that the entry ends.
   ///   - fencing: why the broker that a partition lost was fenced.
@@ -42,6 +49,7 @@ package enum HistoryJSON {
         ("reason", .string(HistoryWords.name(transition.reason))), ("before", transition.before.map(Self.partition) ?? .null),
         ("after", Self.partition(transition.after)), ("leaderlessMs", ClusterText.json(gap)),
       ]
+      if let cause = transition.cause { members.append(("measurement", Self.measurement(cause))) }
     case .broker(let node, let change):
       let name =
         switch change {
@@ -50,8 +58,12 @@ package enum HistoryJSON {
         case .unfenced: "unfenced"
         case .shutdownBegun: "shutdownBegun"
         case .unregistered: "unregistered"
+        case .maintenance(let isEnabled): isEnabled ? "maintenanceEnabled" : "maintenanceDisabled"
+        case .demoted: "demoted"
+        case .restored: "restored"
         }
       members += [("event", .string("broker")), ("node", .integer(Int64(node.rawValue))), ("change", .string(name))]
+      if case .demoted(let cause, _) = change { members.append(("measurement", Self.measurement(cause))) }
       if case .fenced(let cause) = change { members.append(("cause", cause.map { .string("\($0)") } ?? .null)) }
     }
     members.append(("text", .string(HistoryWords.text(entry, fencing: fencing))))

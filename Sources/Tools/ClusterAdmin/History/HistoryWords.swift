@@ -26,6 +26,7 @@ package enum HistoryWords {
     let come = transition.after.inSyncReplicas.filter { !(before?.inSyncReplicas ?? []).contains($0) }
     let (left, joined) = (gone.isEmpty ? "a replica's broker" : Self.brokers(gone), come.isEmpty ? "a replica" : Self.brokers(come))
     let were = gone.count > 1 ? "were" : "was"
+    let measured = transition.cause.map { ": \($0)" } ?? ""
     switch transition.reason {
     case .unspecified: return nil
     case .created: return "the partition was created"
@@ -53,6 +54,9 @@ package enum HistoryWords {
     case .minInSyncReplicasChanged: return "min.insync.replicas changed"
     case .eligibleLeaderReplicasDisabled: return "eligible leader replicas were disabled"
     case .directoryAssigned: return "a replica was assigned to a log directory"
+    case .slowBroker: return "\(left) \(were) slow\(measured)"
+    case .maintenance: return "\(left) \(were) in maintenance"
+    case .loadBalance: return "leader load was uneven\(measured)"
     }
   }
 
@@ -104,6 +108,11 @@ package enum HistoryWords {
     case .unfenced: "broker \(node) was unfenced"
     case .shutdownBegun: "broker \(node) began a controlled shutdown"
     case .unregistered: "broker \(node) was unregistered"
+    case .maintenance(let isEnabled): "broker \(node) \(isEnabled ? "entered" : "left") maintenance"
+    case .demoted(let cause, []): "broker \(node) was demoted: \(cause)"
+    case .demoted(let cause, let directories):
+      "broker \(node) was demoted for log directory \(directories.map { "\($0)" }.joined(separator: ", ")): \(cause)"
+    case .restored: "broker \(node) is no longer demoted"
     }
   }
 

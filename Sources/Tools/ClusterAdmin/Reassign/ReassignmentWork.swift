@@ -16,6 +16,8 @@ package struct ReassignmentMoves {
   /// Partitions whose assignment changes at all, if only in its order.
   package let moves: [Move]
 
+  init(_ moves: [Move]) { self.moves = moves }
+
   package init(from current: [TopicPartition: [Int32]], to target: [TopicPartition: [Int32]], byteCounts: [TopicPartition: Int64]) {
     self.moves = target.sorted { $0.key < $1.key }.compactMap { id, to in
       guard let from = current[id], from != to else { return nil }

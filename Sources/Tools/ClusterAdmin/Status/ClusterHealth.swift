@@ -1,5 +1,6 @@
 import CommandSupport
 import KafkaClient
+import Metadata
 
 /// What several requests said of a cluster at about one moment.
 package struct ClusterState {
@@ -21,6 +22,7 @@ package struct ClusterState {
   var unreachableBrokers: [Int32] = []
   var replicationFailures: [ReplicationFailure] = []
   var internalTopics = InternalTopicCheck()
+  var loads: [Int32: BrokerLoadStatus] = [:]
 
   /// Without an active controller, leaders and ISRs are only the last known ones.
   package var isStale: Bool {
@@ -108,6 +110,10 @@ package struct ClusterHealth {
     let stopping = state.cluster.brokers.filter { $0.isInControlledShutdown == true && $0.isFenced != true }.map(\.id)
     if !stopping.isEmpty {
       self.note(.degraded, "shutting down: \(stopping.count == 1 ? "broker" : "brokers") \(ClusterText.list(stopping))")
+    }
+    for broker in state.cluster.brokers where broker.isFenced != true {
+      guard let cause = state.loads[broker.id]?.demotion else { continue }
+      self.note(.degraded, "broker \(broker.id) is demoted, and may be kept out of ISRs until it recovers: \(cause)")
     }
   }
 

@@ -39,7 +39,10 @@ extension ClusterState {
       state.internalTopics = await InternalTopicCheck(own, broker: broker.id)
     }
     // A timeout here does not mean that the quorum is lost: the controller responds only after its pending commits.
-    if case .success = state.quorum { state.reassignments = (try? await admin.listReassignments()) ?? [:] }
+    if case .success = state.quorum, let reassignments = try? await admin.listReassignments() {
+      state.reassignments = reassignments
+      state.loads = (try? await BrokerLoadStatus.byBroker(admin)) ?? [:]
+    }
     return state
   }
 

@@ -24,7 +24,8 @@ package struct ClusterStatusReport {
       let source = self.state.source.map { " to \($0)" } ?? ""
       lines += ["", "stale data: the leaders and partition counts below are the last ones known\(source)"]
     }
-    lines += [""] + self.quorumLines + [""] + self.brokerLines + [""] + self.partitionLines
+    lines += [""] + self.quorumLines + [""] + self.brokerLines + [""]
+    lines += self.loadLines + self.partitionLines
     return lines
   }
 
@@ -61,13 +62,23 @@ package struct ClusterStatusReport {
       ("BROKER", .right), ("STATE", .left), ("RACK", .left), ("ADDRESS", .left), ("LEADS", .right), ("HOLDS", .right),
     ])
     for broker in self.state.cluster.brokers {
+      let standing = self.standing(broker) + (self.state.loads[broker.id]?.restriction.map { ", \($0)" } ?? "")
       table.add([
-        "\(broker.id)", self.standing(broker), broker.rack ?? "-", "\(broker.address)", "\(self.health.leaders[broker.id] ?? 0)",
+        "\(broker.id)", standing, broker.rack ?? "-", "\(broker.address)", "\(self.health.leaders[broker.id] ?? 0)",
         "\(self.health.replicas[broker.id] ?? 0)",
       ])
     }
     let hidden = self.state.cluster.brokers.filter { self.standing($0) == "alive" && self.state.probeFailures[$0.id] != nil }
     return table.lines + hidden.map { "broker \($0.id) is running, but this machine cannot reach it at \($0.address)" }
+  }
+
+  private var loadLines: [String] {
+    guard self.state.loads.values.contains(where: \.hasReport) else { return [] }
+    var table = TextTable((["BROKER"] + BrokerLoadStatus.titles).map { ($0, .right) })
+    for broker in self.state.cluster.brokers {
+      if let load = self.state.loads[broker.id] { table.add(["\(broker.id)"] + load.cells) }
+    }
+    return table.lines + [""]
   }
 
   private var partitionLines: [String] {
@@ -130,12 +141,15 @@ package struct ClusterStatusReport {
   }
 
   private func json(_ broker: BrokerDescription) -> JSONValue {
-    .object([
+    let load = self.state.loads[broker.id]
+    return .object([
       ("id", .integer(Int64(broker.id))), ("rack", ClusterText.json(broker.rack)), ("address", .string("\(broker.address)")),
       ("fenced", ClusterText.json(broker.isFenced)), ("inControlledShutdown", ClusterText.json(broker.isInControlledShutdown)),
       ("leaders", .integer(Int64(self.health.leaders[broker.id] ?? 0))),
       ("replicas", .integer(Int64(self.health.replicas[broker.id] ?? 0))),
       ("state", .string(self.standing(broker))), ("reachable", .bool(self.state.probeFailures[broker.id] == nil)),
+      ("maintenance", ClusterText.json(load?.isInMaintenance)), ("demotion", load?.demotion.map(HistoryJSON.measurement) ?? .null),
+      ("load", load?.json ?? .null),
     ])
   }
 }

@@ -11,13 +11,13 @@ struct ClusterCommand: AsyncParsableCommand {
     abstract: "Inspect a cluster, explain its elections, and manage leaders, replicas and voters.",
     discussion: """
       Works with any Kafka cluster. `explain` and the reasons in `leaders` read the metadata log, which only Apus brokers serve to \
-      clients. `explain` can also read it from a node's data directory.
+      clients. `explain` can also read it from a node's data directory. `maintenance` needs an Apus controller.
 
-      Exit codes: 0 success; 1 rejected or failed, with the reason on stderr; 64 usage error. `status` has its own exit codes.
+      Exit codes: 0 success; 1 rejected or failed, with the reason on stderr; 64 usage error. Some subcommands add their own.
       """,
     subcommands: [
       ClusterStatus.self, ClusterLeaders.self, ClusterExplain.self, ClusterElect.self, ClusterReassign.self, ClusterDrain.self,
-      ClusterVoters.self, ClusterControllers.self, ClusterUnregister.self,
+      ClusterBalance.self, ClusterMaintenance.self, ClusterCanStop.self, ClusterVoters.self, ClusterControllers.self, ClusterUnregister.self,
     ])
 
   /// A client's configuration for looking at a cluster that may be ill: whoever does not answer must not keep the others waiting.

@@ -30,6 +30,7 @@ struct ClusterElect: AsyncParsableCommand {
   @Flag(name: .long, help: "Select all partitions in the cluster.") var all = false
   @Flag(name: .long, help: "Show the expected result without running the election.") var preview = false
   @Flag(name: .long, help: "Print a JSON array.") var json = false
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
@@ -39,6 +40,7 @@ struct ClusterElect: AsyncParsableCommand {
   }
 
   func run() async throws {
+    if self.kind == .unclean, !self.preview { try self.confirmation.ask("An unclean election can lose committed records. Run it?") }
     let isDone = try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { admin in
       let partitions = try await self.partitions(admin)
       return self.preview ? try await self.show(partitions, admin) : try await self.elect(Array(partitions.keys), admin)

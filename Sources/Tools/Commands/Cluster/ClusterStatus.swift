@@ -12,13 +12,13 @@ struct ClusterStatus: AsyncParsableCommand {
     abstract: "Show the health of the controller quorum, brokers and partitions.",
     discussion: """
       LAG is the number of metadata log records that a controller or broker is behind. FETCHED is the time since its last fetch. CAUGHT UP \
-      is the time since it was last caught up.
+      is the time since it was last caught up. SYNC, REQUEST and REPLICATION are the latencies that each broker last reported.
 
       Every broker is probed. Without an active controller, the last known metadata is shown and marked as stale. A damaged internal \
       topic is reported with the commands that repair it; run them in order. Only topics that you may describe are counted.
 
-      Exit codes: 0 healthy; 1 degraded (an under-replicated partition, a fenced, stopping or unreachable broker, a lagging voter, a \
-      follower that cannot connect, or a damaged internal topic); 2 unavailable (a partition without a live leader, no active \
+      Exit codes: 0 healthy; 1 degraded (an under-replicated partition, a fenced, stopping, demoted or unreachable broker, a lagging \
+      voter, a follower that cannot connect, or a damaged internal topic); 2 unavailable (a partition without a live leader, no active \
       controller, or no reachable broker); 64 usage error; 77 not authenticated, or not authorized to DESCRIBE the cluster.
       """)
 

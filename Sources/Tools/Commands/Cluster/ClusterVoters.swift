@@ -110,9 +110,11 @@ struct VotersRemove: AsyncParsableCommand {
     name: .long, help: ArgumentHelp("The directory ID, if several voters have this node ID.", valueName: "id"))
   var directoryID: String?
   @Flag(name: .long, help: "Print a JSON object.") var json = false
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: QuorumOptions
 
   func run() async throws {
+    try self.confirmation.ask("Remove node \(self.node) from the controller quorum?")
     try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { admin in
       let directory: String
       if let directoryID {

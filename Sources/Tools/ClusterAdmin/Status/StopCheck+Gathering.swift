@@ -1,0 +1,28 @@
+import KafkaClient
+
+extension StopCheck {
+  package static func gather(_ node: Int32, _ configuration: ClientConfiguration, probeTimeout: Duration) async throws(KafkaError) -> Self {
+    let state = try await ClusterState.gather(configuration, probeTimeout: probeTimeout)
+    guard let baseline = try? state.quorum.get(), let source = state.source else { return StopCheck(node, state, current: [], hosted: []) }
+    var hosted: [String] = []
+    // A fenced broker is in no ISR, so stopping it takes nothing from a hidden topic.
+    if let broker = state.cluster.brokers.first(where: { $0.id == node }), broker.isFenced != true {
+      hosted = try await KafkaAdmin(configuration, pinnedTo: broker.address).hostedTopics()
+    }
+    let admin = KafkaAdmin(configuration, pinnedTo: source)
+    let deadline = ContinuousClock.now + probeTimeout
+    let start = baseline.voters.flatMap { [$0.lastFetch, $0.lastCaughtUp] }.compactMap { $0 }.max() ?? .max
+    let expected = baseline.voters.map(\.id) + state.cluster.brokers.filter { $0.isFenced != true }.map(\.id)
+    while true {
+      let quorum = try await admin.describeQuorum()
+      guard quorum.leaderEpoch == baseline.leaderEpoch else { return StopCheck(node, unknown: "the active controller has just changed") }
+      // A node that died a moment ago still looks caught up, so only a new fetch counts. The extra millisecond allows for rounding.
+      let current = (quorum.voters + quorum.observers).filter {
+        $0.id == quorum.leader || (($0.lastFetch ?? 0) - 1 > start && $0.logEndOffset ?? -1 >= baseline.highWatermark ?? .max)
+      }.map(\.id)
+      let check = StopCheck(node, state, current: Set(current), hosted: hosted)
+      if check.canStop || expected.allSatisfy(current.contains) || .now >= deadline { return check }
+      try? await Task.sleep(for: .milliseconds(100))
+    }
+  }
+}

@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 
 from harness import BINARY, conditions
-from kafka_cluster import START, STORAGE
+from kafka_nodes import START, STORAGE
 from workloads import GROUPS, WORKLOADS
 
 ROUNDS, SECONDS = 3, 5

@@ -12,7 +12,7 @@ from statistics import median
 
 from harness import BINARY, processes
 from jvm import compiler_seconds_since, compiler_threads, prioritizing_compilers, resumed
-from kafka_cluster import kafka_cluster
+from kafka_nodes import kafka_cluster
 from load_client import LoadClient
 from metering import measure_load, wait_until_idle
 from workloads import BULK, LIVE, Workload

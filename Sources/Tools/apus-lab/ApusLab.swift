@@ -7,7 +7,7 @@ import CommandSupport
 struct ApusLab: AsyncParsableCommand {
   static let configuration: CommandConfiguration = .init(
     commandName: "apus", abstract: "The Apus simulator and election harness.", version: BuildInfo.versionAndCommit,
-    subcommands: [SimCommand.self, ElectionsCommand.self])
+    subcommands: [SimCommand.self, ElectionsCommand.self, ControllerBenchCommand.self])
 
   static func main() async { await self.runAsRoot(Array(CommandLine.arguments.dropFirst())) }
 }

@@ -39,8 +39,10 @@ def wait_for_brokers(bootstrap: str, count: int) -> None:
 
 
 @contextmanager
-def kafka_cluster(home: Path, directory: Path, count: int) -> Iterator[tuple[str, list[int]]]:
-    """Yields the bootstrap addresses and the process ids."""
+def kafka_cluster(
+    home: Path, directory: Path, count: int, *, wrappers: dict[int, list[str]] | None = None, may_suspend: bool = True
+) -> Iterator[tuple[str, list[int]]]:
+    """Yields the bootstrap addresses and the process ids. `wrappers` has command prefixes by node."""
     ports = {node: free_ports(2) for node in range(1, count + 1)}
     cluster_id = storage_tool(home, directory, "random-uuid").split()[-1]
     with ExitStack() as stack:
@@ -58,16 +60,16 @@ def kafka_cluster(home: Path, directory: Path, count: int) -> Iterator[tuple[str
                 # Frees the space of deleted topics before the next run. With 0, Kafka busy-waits.
                 "log.segment.delete.delay.ms": 200,
                 "log.initial.task.delay.ms": 1000,
-                # The nodes are suspended between their turns, which must not fence a broker or start an election.
-                "broker.session.timeout.ms": DAY_MS,
-                "controller.quorum.fetch.timeout.ms": DAY_MS,
             }
+            if may_suspend:
+                # The nodes are suspended between their turns, which must not fence a broker or start an election.
+                settings |= {"broker.session.timeout.ms": DAY_MS, "controller.quorum.fetch.timeout.ms": DAY_MS}
             config = directory / f"node-{node}.properties"
             config.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
             storage_tool(home, directory, "format", "--cluster-id", cluster_id, "--config", str(config))
         # A node exits if it finds no quorum for too long, so all are formatted before the first one starts.
         for node, (port, _) in ports.items():
-            command = [home / START, directory / f"node-{node}.properties"]
+            command = [*(wrappers or {}).get(node, []), home / START, directory / f"node-{node}.properties"]
             # The default JMX options open a port on every interface.
             environment = {"LOG_DIR": str(directory / f"logs-{node}"), "KAFKA_JMX_OPTS": " "}
             services[port] = processes.Service(command, directory / f"node-{node}.out", environment)

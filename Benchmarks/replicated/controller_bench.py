@@ -1,0 +1,70 @@
+"""Measures the memory and decision times of the controller core with 100 brokers, in one process per run."""
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+from statistics import median
+from typing import Any
+
+from harness import BINARY, conditions
+from leader_runs import table, write_report
+
+PHASES = {
+    "replay": "Replay all partitions",
+    "fence": "Fence a broker",
+    "balance": "Plan by load, for 60 s",
+    "demote": "Demote a slow broker",
+    "maintenance": "Begin maintenance",
+    "preferred": "Restore preferred leaders",
+    "heartbeats": "Heartbeats and load reports, for 100 s",
+}
+
+
+def measure(partitions: int) -> dict[str, Any]:
+    command = [BINARY.with_name("apus-lab"), "controller-bench", f"--partitions={partitions}"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
+        output = process.stdout.read() if process.stdout else b""
+        _, status, usage = os.wait4(process.pid, 0)
+    if status != 0:
+        sys.exit(f"apus-lab controller-bench failed with {partitions} partitions")
+    phases: dict[str, Any] = json.loads(output)
+    if idle := [name for name in PHASES if name != "heartbeats" and not phases[name]["records"]]:
+        sys.exit(f"these phases changed nothing, so their times mean nothing: {', '.join(idle)}")
+    return phases | {"memory": {"mib": usage.ru_maxrss / 1024}}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--partitions", type=int, nargs="+", default=[100_000, 1_000_000])
+    parser.add_argument("--rounds", type=int, choices=range(1, 10), default=3)
+    parser.add_argument("--out", type=Path, default=conditions.RESULTS, help="the directory for the report (default: Benchmarks/results)")
+    options = parser.parse_args()
+    runs = {size: [measure(size) for _ in range(options.rounds)] for size in options.partitions}
+
+    def section(title: str, key: str, phases: dict[str, str], decimals: int) -> list[str]:
+        rows = [[title, *(f"{size:,} partitions" for size in runs), "Growth"]]
+        for phase, name in phases.items():
+            values = [median(run[phase][key] for run in each) for each in runs.values()]
+            if values[0]:
+                rows.append([name, *(f"{value:,.{decimals}f}" for value in values), f"{values[-1] / values[0]:.1f}x"])
+        return table(rows)
+
+    header = conditions.header("The controller core at scale", conditions.own_command(), conditions.ROOT)
+    write_report(options.out / "controller.md", [
+        *(line for line in header if not line.startswith("- Data")),
+        "100 brokers, three replicas, 100 partitions per topic. Each broker reports up to 128 busy partitions per second.",
+        "Times cover deciding and replaying the records once, without encoding, disk or network. Memory is that of one core;",
+        f"a running controller needs more. A heartbeat can wait for one step. Each value is the median of {options.rounds} runs.",
+        "",
+        *section("Memory, MiB", "mib", {"memory": "Peak resident size"}, 0),
+        *section("Total time, ms", "total_ms", PHASES, 1),
+        *section("Longest step, ms", "longest_ms", PHASES, 2),
+        *section("Metadata records", "records", PHASES, 0),
+    ])
+
+
+if __name__ == "__main__":
+    main()

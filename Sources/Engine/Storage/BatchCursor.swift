@@ -1,4 +1,5 @@
 import Environment
+import Model
 import Records
 
 /// Walks the batch headers of a stretch of a segment that is known to be good, without reading the records.
@@ -44,6 +45,23 @@ struct BatchCursor<Disk: DiskPort> {
     self.position += Int64(header.totalByteCount)
     return header
   }
+
+  /// Whether the batch at `position` fits an index entry for `offset`. A follower of Kafka 3.9 indexes a whole fetch at once: the entry has
+  /// the position of its first batch and the offset of its last.
+  mutating func isIndexed(as offset: Offset) throws(StorageError) -> Bool {
+    guard var header = try self.peek() else { return false }
+    if header.lastOffset >= offset { return header.lastOffset == offset }
+    var ahead = self
+    while header.lastOffset < offset, ahead.position - self.position < Self.fetchByteCountMax {
+      ahead.position += Int64(header.totalByteCount)
+      guard let next = try? ahead.peek(), next.baseOffset == header.nextOffset else { return false }
+      header = next
+    }
+    return header.lastOffset == offset
+  }
+
+  /// Beyond this, the index is rebuilt instead.
+  private static var fetchByteCountMax: Int64 { 16 << 20 }
 
   private func corrupt(_ reason: String) -> StorageError { .corrupt(path: self.path, position: self.position, reason: reason) }
 }

@@ -141,7 +141,7 @@ struct Segment<Disk: DiskPort>: Sendable {
     let last = try self.offsetIndex.last()
     var cursor = try self.cursor(from: last?.position ?? 0)
     if let last {
-      guard last.position > 0, last.position < self.byteCount, let header = try cursor.peek(), header.lastOffset == last.offset else {
+      guard last.position > 0, last.position < self.byteCount, try cursor.isIndexed(as: last.offset) else {
         throw self.corruptIndex("its last entry does not point to a batch that ends at offset \(last.offset)")
       }
     }

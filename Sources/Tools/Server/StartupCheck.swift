@@ -1,3 +1,4 @@
+import Broker
 import Controller
 import Environment
 import LogCore

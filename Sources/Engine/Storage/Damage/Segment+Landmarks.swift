@@ -52,7 +52,7 @@ extension Segment {
       // What is wrong may have led the search astray.
       if predicate(candidate), candidate.position >= 0 {
         var cursor = try self.cursor(from: candidate.position, to: end)
-        do throws(StorageError) { if try cursor.peek()?.lastOffset == candidate.offset { return cursor } } catch {
+        do throws(StorageError) { if try cursor.isIndexed(as: candidate.offset) { return cursor } } catch {
           guard error.damagedFile != nil else { throw error }
         }
       }

@@ -28,7 +28,9 @@ struct NodeConfig {
       guard let equals = override.firstIndex(of: "="), equals > override.startIndex else {
         throw StartError(.configuration, "--set \(override): expected KEY=VALUE")
       }
-      arguments.append((String(override[..<equals]), String(override[override.index(after: equals)...])))
+      let (key, value) = (String(override[..<equals]), String(override[override.index(after: equals)...]))
+      // A value that does not convert is reported with the other invalid ones.
+      arguments.append((key, (try? ConfigUnits.convert(value, of: key)) ?? value))
     }
     if let listen { try Self.checkAddress(listen) }
     let container = ContainerConfig(

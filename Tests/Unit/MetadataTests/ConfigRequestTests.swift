@@ -83,8 +83,9 @@ import Testing
     #expect(try self.alter(&harness, broker, Change("zookeeper.connect", .set, "x")) == .invalidRequest)
     #expect(try self.alter(&harness, broker, Change("unheard.of", .set, "x")) == .invalidRequest)
     #expect(try self.alter(&harness, broker, Change("message.max.bytes", .set, "-1")) == .invalidRequest)
-    // Of no effect in this version, and said so, rather than taken and forgotten.
-    #expect(try self.alter(&harness, .defaultBroker, Change("log.preallocate", .set, "true")) == .invalidRequest)
+    // Dynamic in Kafka, so it is stored although it has no effect.
+    #expect(try self.alter(&harness, .defaultBroker, Change("log.preallocate", .set, "true")) == nil)
+    #expect(harness.image.configs(of: .defaultBroker)["log.preallocate"] == "true")
     #expect(try self.alter(&harness, .defaultBroker, Change("log.roll.ms", .set, "0")) == .invalidRequest)
     #expect(try self.alter(&harness, .defaultBroker, Change("compression.type", .set, "zstd")) == nil)
     #expect(try self.alter(&harness, broker, Change("flush.policy", .set, "os")) == nil)

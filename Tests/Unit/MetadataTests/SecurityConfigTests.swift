@@ -152,9 +152,11 @@ import Testing
     #expect(try additions.map { try self.config(mixed + $0).console.access.mode } == [.sasl, .anonymous, .certificate])
   }
 
-  @Test func noSecurityKeyIsDynamic() {
+  @Test func noSecurityKeyIsAClusterDefault() {
     for key in securityConfigDefinitions.flatMap({ [$0.name, "listener.name.a." + $0.name] }) {
-      #expect(ConfigRegistry.brokerConfig(key)?.isDynamic == false)
+      if key.hasSuffix("max.connection.creation.rate") || DynamicBrokerConfig.noEffectReason(key) != nil { continue }
+      let error = #expect(throws: ConfigError.self) { try DynamicBrokerConfig.check(key, "1", isPerBroker: false) }
+      #expect(error?.reason.hasPrefix("\(key) can") == true, "rejected for its scope, not its value")
     }
   }
 }

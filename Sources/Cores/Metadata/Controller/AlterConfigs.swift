@@ -227,13 +227,19 @@ private func validateExists(_ resource: ConfigResource, _ image: MetadataImage) 
 private func validate(
   _ proposed: ConfigValues, _ current: ConfigValues, of resource: ConfigResource, _ state: ControllerMachine
 ) throws(ApiError) {
+  for pair in proposed.pairs where current[pair.name] != pair.value {
+    try state.image.checkKafkaReads(resource.kind, name: pair.name, value: pair.value)
+  }
   switch resource.kind {
   case .topic:
     do throws(ConfigError) { return try TopicConfig.validate(proposed, over: state.topicDefaults(), existing: current) } catch {
       throw ApiError(.invalidConfig, error.description)
     }
   case .group:
-    do throws(ConfigError) { return try GroupOverrides.validate(proposed, over: state.layers) } catch {
+    // Share and streams configs that Kafka stored must not block other changes.
+    var checked = proposed
+    for pair in current.pairs where !pair.name.hasPrefix("consumer.") && proposed[pair.name] == pair.value { checked[pair.name] = nil }
+    do throws(ConfigError) { return try GroupOverrides.validate(checked, over: state.layers) } catch {
       throw ApiError(.invalidConfig, error.description)
     }
   case .broker, .brokerLogger, .clientMetrics: break

@@ -156,6 +156,26 @@ extension KafkaAdmin {
     }
   }
 
+  /// Deletes committed offsets. Returns the rejections.
+  package func deleteGroupOffsets(_ name: String, _ partitions: [TopicPartition]) async throws(KafkaError) -> [TopicPartition: KafkaError] {
+    var request = OffsetDeleteRequest(groupId: name)
+    request.topics = Self.grouped(partitions).map { topic, partitions in
+      .init(name: topic, partitions: partitions.map { .init(partitionIndex: $0.partition) })
+    }
+    return try await self.cluster.withCoordinator(of: name, "delete offsets", needs: .delete) { node throws(KafkaError) in
+      let response = try await self.cluster.send(request, to: .node(node))
+      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "group \(name)", needs: .delete) }
+      var errors: [TopicPartition: KafkaError] = [:]
+      for topic in response.topics {
+        for answer in topic.partitions where answer.errorCode != .none {
+          let partition = TopicPartition(topic: topic.name, partition: answer.partitionIndex)
+          errors[partition] = KafkaError(answer.errorCode, about: "\(partition)", needs: .read)
+        }
+      }
+      return errors
+    }
+  }
+
   /// When the first record at or after each offset was written, in milliseconds since 1970; nothing where there is none.
   public func timestamps(at offsets: [TopicPartition: Int64]) async throws(KafkaError) -> [TopicPartition: Int64] {
     try await self.refresh(Set(offsets.keys.map(\.topic)).sorted())

@@ -108,6 +108,22 @@ extension KafkaAdmin {
       }
     }
     var open: [OpenTransaction] = []
+    for (partition, producers) in try await self.describeProducers(all) {
+      for producer in producers where producer.currentTxnStartOffset >= 0 {
+        open.append(
+          OpenTransaction(
+            partition: partition, producerID: producer.producerId, producerEpoch: Int16(clamping: producer.producerEpoch),
+            coordinatorEpoch: producer.coordinatorEpoch, firstOffset: producer.currentTxnStartOffset,
+            lastWrittenAt: producer.lastTimestamp))
+      }
+    }
+    return open.sorted { ($0.partition, $0.firstOffset) < ($1.partition, $1.firstOffset) }
+  }
+
+  package func describeProducers(
+    _ all: [TopicPartition]
+  ) async throws(KafkaError) -> [TopicPartition: [DescribeProducersResponse.ProducerState]] {
+    var producers: [TopicPartition: [DescribeProducersResponse.ProducerState]] = [:]
     var failure: KafkaError?
     try await self.perLeader(all, "describe producers") { node, partitions throws(KafkaError) in
       let request = DescribeProducersRequest(
@@ -120,19 +136,13 @@ extension KafkaAdmin {
           if answer.errorCode != .none {
             failures[partition] = KafkaError(answer.errorCode, answer.errorMessage, about: "\(partition)", needs: .read)
           }
-          for producer in answer.activeProducers where producer.currentTxnStartOffset >= 0 {
-            open.append(
-              OpenTransaction(
-                partition: partition, producerID: producer.producerId, producerEpoch: Int16(clamping: producer.producerEpoch),
-                coordinatorEpoch: producer.coordinatorEpoch, firstOffset: producer.currentTxnStartOffset,
-                lastWrittenAt: producer.lastTimestamp))
-          }
+          producers[partition] = answer.activeProducers
         }
       }
       return failures
     } failed: { _, error in failure = error }
     if let failure { throw failure }
-    return open.sorted { ($0.partition, $0.firstOffset) < ($1.partition, $1.firstOffset) }
+    return producers
   }
 
   // MARK: Those that hang

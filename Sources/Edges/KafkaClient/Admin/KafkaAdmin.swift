@@ -137,13 +137,17 @@ public final class KafkaAdmin: Sendable {
 
   /// The configuration of a topic or a broker, by name. Without `names` all of it.
   public func describeConfigs(_ resource: ConfigResource, names: [String]? = nil) async throws(KafkaError) -> [ConfigEntry] {
+    try await self.describeConfigs(in: .resource(resource), names: names)
+  }
+
+  package func describeConfigs(in resource: ConfigScope, names: [String]? = nil) async throws(KafkaError) -> [ConfigEntry] {
     let request = DescribeConfigsRequest(
       resources: [.init(resourceType: resource.type, resourceName: resource.name, configurationKeys: names)], includeSynonyms: true)
     return try await self.cluster.retrying("describe configs") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: self.target(for: resource))
       guard let answer = response.results.first else { throw Self.missing("configuration of \(resource.name)") }
       if answer.errorCode != .none {
-        throw KafkaError(answer.errorCode, answer.errorMessage, about: resource.name, needs: .describeConfigs)
+        throw KafkaError(answer.errorCode, answer.errorMessage, about: resource.subject, needs: .describeConfigs)
       }
       return answer.configs.map(ConfigEntry.init).sorted { $0.name < $1.name }
     }
@@ -153,6 +157,10 @@ public final class KafkaAdmin: Sendable {
   public func alterConfigs(
     _ resource: ConfigResource, _ changes: [String: ConfigChange], validateOnly: Bool = false
   ) async throws(KafkaError) {
+    try await self.alterConfigs(in: .resource(resource), changes, validateOnly: validateOnly)
+  }
+
+  package func alterConfigs(in resource: ConfigScope, _ changes: [String: ConfigChange], validateOnly: Bool) async throws(KafkaError) {
     let configs = changes.sorted { $0.key < $1.key }.map { name, change in
       let (operation, value): (Int8, String?) =
         switch change {
@@ -168,19 +176,21 @@ public final class KafkaAdmin: Sendable {
     try await self.cluster.retrying("alter configs") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: self.targetOfChange(of: resource))
       guard let answer = response.responses.first else { throw Self.missing("configuration of \(resource.name)") }
-      if answer.errorCode != .none { throw KafkaError(answer.errorCode, answer.errorMessage, about: resource.name, needs: .alterConfigs) }
+      if answer.errorCode != .none {
+        throw KafkaError(answer.errorCode, answer.errorMessage, about: resource.subject, needs: .alterConfigs)
+      }
     }
   }
 
   /// Kafka's brokers take changes of their own configuration only. One that is dead has a configuration as well, which Apus's other brokers
   /// pass on to the controller.
-  private func targetOfChange(of resource: ConfigResource) -> ClusterClient.Target {
-    if case .broker(let id) = resource { .preferably(id) } else { .any }
+  private func targetOfChange(of resource: ConfigScope) -> ClusterClient.Target {
+    if let id = resource.broker { .preferably(id) } else { .any }
   }
 
   /// A broker answers for itself; for topics any broker does.
-  private func target(for resource: ConfigResource) -> ClusterClient.Target {
-    if case .broker(let id) = resource { .node(id) } else { .any }
+  private func target(for resource: ConfigScope) -> ClusterClient.Target {
+    if let id = resource.broker { .node(id) } else { .any }
   }
 
   // MARK: Records and offsets

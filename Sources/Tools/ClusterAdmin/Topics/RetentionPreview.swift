@@ -91,6 +91,9 @@ extension RetentionPreview {
       return (losses.reduce(0) { $0 + $1.recordCount }, losses.reduce(0) { $0 + $1.byteCount })
     }
 
+    /// Also true if a partition is unavailable.
+    package var deletesRecords: Bool { self.partitions.contains { self.loss($0)?.recordCount != 0 } }
+
     package var lines: [String] {
       var output: [String] = []
       let kept = [

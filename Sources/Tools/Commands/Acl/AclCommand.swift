@@ -61,6 +61,7 @@ struct AclRemove: AsyncParsableCommand {
   @Flag(name: .long, help: "Print the matching ACLs without removing them.") var dryRun: Bool = false
   @Flag(name: .long, help: "Allow the principal or the resource to be omitted.") var force: Bool = false
   @Flag(name: .long, help: "Print a JSON array.") var json: Bool = false
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
@@ -71,6 +72,12 @@ struct AclRemove: AsyncParsableCommand {
 
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
+      if self.confirmation.isNeeded, !self.dryRun {
+        var found: Set<AclBinding> = []
+        for filter in try self.rules.filters() { found.formUnion(try await admin.describeAcls(filter)) }
+        let lines = found.sorted().map { AclReport.row($0).joined(separator: "  ") }
+        if !found.isEmpty { try self.confirmation.ask("Remove these ACLs?", details: lines) }
+      }
       var matched: [AclBinding] = []
       // Also reports what was removed before an error.
       defer { AclCommand.print(matched, json: self.json) }

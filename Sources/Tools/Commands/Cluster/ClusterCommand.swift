@@ -18,6 +18,7 @@ struct ClusterCommand: AsyncParsableCommand {
     subcommands: [
       ClusterStatus.self, ClusterLeaders.self, ClusterExplain.self, ClusterElect.self, ClusterReassign.self, ClusterDrain.self,
       ClusterBalance.self, ClusterMaintenance.self, ClusterCanStop.self, ClusterVoters.self, ClusterControllers.self, ClusterUnregister.self,
+      ClusterFeatures.self,
     ])
 
   /// A client's configuration for looking at a cluster that may be ill: whoever does not answer must not keep the others waiting.
@@ -54,9 +55,11 @@ struct ClusterUnregister: AsyncParsableCommand {
 
   @Argument(help: ArgumentHelp("The broker ID.", valueName: "node")) var node: Int32
   @Flag(name: .long, help: "Print a JSON object.") var json = false
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: QuorumOptions
 
   func run() async throws {
+    try self.confirmation.ask("Unregister broker \(self.node)?")
     try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { try await $0.unregisterBroker(self.node) }
     if self.json { ClusterText.print(.object([("node", .integer(Int64(self.node))), ("outcome", .string("unregistered"))])) }
   }

@@ -119,8 +119,10 @@ struct ContextRemove: ParsableCommand {
     discussion: "Exit codes: 0 success; 1 unknown context, or the contexts file cannot be read or written; 64 usage error.")
 
   @Argument(help: "Context name.") var name: String
+  @OptionGroup var confirmation: Confirmation
 
   func run() throws {
+    try self.confirmation.ask("Remove context \(self.name) with its settings?")
     try ClientContexts.change { contexts in
       guard contexts.bootstraps.removeValue(forKey: self.name) != nil else { throw CommandFailure(contexts.refusal(of: self.name)) }
       contexts.security[self.name] = nil

@@ -10,7 +10,9 @@ struct GroupCommand: AsyncParsableCommand {
     commandName: "group",
     abstract: "List, describe and delete consumer groups, and reset their offsets.",
     discussion: "Exit codes: 0 success; 1 request rejected or cluster unreachable, with the reason on stderr; 64 usage error.",
-    subcommands: [GroupList.self, GroupDescribe.self, GroupResetOffsets.self, GroupDelete.self])
+    subcommands: [
+      GroupList.self, GroupDescribe.self, GroupConfigCommand.self, GroupResetOffsets.self, GroupDeleteOffsets.self, GroupDelete.self,
+    ])
 }
 
 /// `apus group list`
@@ -41,9 +43,11 @@ struct GroupDelete: AsyncParsableCommand {
     discussion: "Exit codes: 0 all groups deleted; 1 a deletion was rejected, for example of a group with members; 64 usage error.")
 
   @Argument(help: "Group ids.") var names: [String]
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
+    try self.confirmation.ask("Delete \(self.names.joined(separator: ", ")) with all committed offsets?")
     try await TopicCommand.withAdmin(self.client) { admin in
       var hasFailed = false
       for name in self.names {

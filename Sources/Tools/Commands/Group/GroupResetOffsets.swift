@@ -19,8 +19,8 @@ struct GroupResetOffsets: AsyncParsableCommand {
 
   @Argument(help: "Group id.") var name: String
   @Option(
-    name: .long, parsing: .singleValue, help: ArgumentHelp("Reset all partitions of this topic; may be repeated.", valueName: "name"))
-  var topic: [String] = []
+    name: .long, parsing: .singleValue, help: ArgumentHelp("Reset this topic, or topic:0,2; may be repeated.", valueName: "name"))
+  var topic: [PartitionSelection] = []
   @Flag(name: .long, help: "Reset to the earliest offset.") var toEarliest = false
   @Flag(name: .long, help: "Reset to the latest offset.") var toLatest = false
   @Option(name: .long, help: ArgumentHelp("Reset to this offset.", valueName: "n")) var toOffset: Int64?
@@ -31,6 +31,7 @@ struct GroupResetOffsets: AsyncParsableCommand {
   var toTime: TimeArgument?
   @Flag(name: .long, help: "Show the new offsets without committing them.") var dryRun = false
   @Flag(name: .long, help: "Print a JSON array of partitions.") var json = false
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
@@ -43,12 +44,7 @@ struct GroupResetOffsets: AsyncParsableCommand {
     try await TopicCommand.withAdmin(self.client) { admin in
       let committed = try await admin.groupOffsets(self.name)
       var partitions = committed.keys.sorted()
-      if !self.topic.isEmpty {
-        partitions = try await admin.describeTopics(Set(self.topic).sorted()).flatMap { topic in
-          let topic = try topic.get()
-          return topic.partitions.map { TopicPartition(topic: topic.name, partition: $0.partition) }
-        }
-      }
+      if !self.topic.isEmpty { partitions = try await PartitionSelection.resolve(self.topic, admin) }
       if partitions.isEmpty {
         throw CommandFailure("group \(self.name) has no committed offsets: specify its topics with --topic")
       }
@@ -65,6 +61,7 @@ struct GroupResetOffsets: AsyncParsableCommand {
       }
       var refused: [TopicPartition: KafkaError] = [:]
       if !self.dryRun {
+        try self.confirmation.ask("Reset the offsets of group \(self.name)?", details: table.lines)
         let results = try await admin.setGroupOffsets(self.name, targets.mapValues { CommittedGroupOffset(offset: $0) })
         refused = results.compactMapValues { $0 }
         for (_, error) in refused.sorted(by: { $0.key < $1.key }) { StandardError.line("Error: \(error)") }
@@ -98,9 +95,7 @@ struct GroupResetOffsets: AsyncParsableCommand {
   private func targets(
     _ partitions: [TopicPartition], _ committed: [TopicPartition: CommittedGroupOffset], _ admin: KafkaAdmin
   ) async throws -> [TopicPartition: Int64] {
-    func offsets(_ spec: OffsetSpec) async throws -> [TopicPartition: Int64] {
-      try await admin.listOffsets(Dictionary(uniqueKeysWithValues: partitions.map { ($0, spec) })).mapValues { try $0.get().offset }
-    }
+    func offsets(_ spec: OffsetSpec) async throws -> [TopicPartition: Int64] { try await admin.offsets(spec, of: partitions) }
     let (first, end) = (try await offsets(.earliest), try await offsets(.latest))
     if self.toEarliest { return first }
     if self.toLatest { return end }

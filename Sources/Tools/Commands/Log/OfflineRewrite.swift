@@ -54,6 +54,7 @@ struct LogCompact: AsyncParsableCommand {
 
   @Option(name: .long, help: ArgumentHelp("Memory for the offset map. If it fills up, compaction takes several passes.", valueName: "size"))
   var memory: ByteCountArgument = ByteCountArgument(128 << 20)
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var options: OfflineOptions
 
   func validate() throws {
@@ -61,6 +62,7 @@ struct LogCompact: AsyncParsableCommand {
   }
 
   func run() async throws {
+    try self.confirmation.ask("Compact these logs? Older records of each key are deleted.", details: self.options.directories)
     try self.options.run { log, now throws in
       guard log.config.compaction != nil else {
         throw CommandFailure(
@@ -91,9 +93,13 @@ struct OfflineOptions: ParsableArguments {
   /// Runs `body` on each log, and prints what it says.
   func run(_ body: (inout PartitionLog<PosixDisk>, Timestamp) throws -> String) throws {
     var hasFailed = false
-    for directory in self.directories {
+    var bar = ProgressBar("logs")
+    for (index, directory) in self.directories.enumerated() {
+      bar.show(index, of: self.directories.count)
+      let result = Result { try self.run(directory, body) }
+      bar.clear()
       do {
-        let text = try self.run(directory, body)
+        let text = try result.get()
         var output = StandardOutput()
         output.line("\(directory): \(text)")
       } catch {
@@ -160,7 +166,7 @@ struct OfflineOptions: ParsableArguments {
     if Descriptor.isDirectory(data + "/__cluster_metadata-0") { try MetadataLogFiles(data).replay(into: &history) { _ in } }
     var values = ConfigValues()
     for (name, value) in history.topicConfigs[topic] ?? [:] { values[name] = value }
-    for pair in self.config { values[pair.name] = pair.value }
+    for (name, value) in try ConfigUnits.convert(self.config) { values[name] = value }
     do throws(ConfigError) { try TopicConfig.validate(values, over: TopicConfig()) } catch { throw CommandFailure("\(error)") }
     var problems: [ConfigError] = []
     var config = LogConfig(

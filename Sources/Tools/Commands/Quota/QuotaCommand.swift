@@ -108,6 +108,7 @@ struct QuotaDelete: AsyncParsableCommand {
     discussion: "Exit codes: 0 success, also if the quota was not set; 1 rejected; 64 usage error.")
 
   @Argument(help: "The quotas to delete. Default: all.") var keys: [String] = []
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var options: QuotaOptions
 
   func validate() throws { _ = (try self.options.entity(), try self.keys.map(QuotaCommand.key)) }
@@ -116,6 +117,7 @@ struct QuotaDelete: AsyncParsableCommand {
     let entity = try self.options.entity()
     let all = QuotaKey.allCases.filter { ($0 == .connectionCreationRate) == (entity.ip != nil) }
     let keys = self.keys.isEmpty ? all : try self.keys.map(QuotaCommand.key)
+    try self.confirmation.ask("Delete the quotas \(keys.map { $0.rawValue }.joined(separator: ", "))?")
     try await TopicCommand.withAdmin(self.options.client) { try await $0.alterQuotas(entity, remove: keys) }
     if self.options.json {
       Listing.print(.object([("entity", QuotaCommand.json(entity)), ("keys", .array(keys.map { .string($0.rawValue) }))]))

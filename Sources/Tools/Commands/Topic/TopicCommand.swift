@@ -10,7 +10,10 @@ struct TopicCommand: AsyncParsableCommand {
     commandName: "topic",
     abstract: "Create, list, describe, alter and delete topics.",
     discussion: "Exit codes: 0 success; 1 request rejected or cluster unreachable, with the reason on stderr; 64 usage error.",
-    subcommands: [TopicCreate.self, TopicList.self, TopicDescribe.self, TopicAlter.self, TopicDelete.self])
+    subcommands: [
+      TopicCreate.self, TopicList.self, TopicDescribe.self, TopicConfigCommand.self, TopicOffsets.self, TopicAlter.self,
+      TopicDeleteRecords.self, TopicDelete.self,
+    ])
 
   /// Runs `body` with an administration client and closes it afterwards.
   static func withAdmin(_ options: ClientOptions, _ body: (KafkaAdmin) async throws -> Void) async throws {
@@ -23,7 +26,7 @@ struct TopicCreate: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "create", abstract: "Create topics.",
     discussion: """
-      Example: apus topic create orders --partitions 6 --config retention.ms=86400000
+      Example: apus topic create orders --partitions 6 --config retention.ms=7d --config segment.bytes=1GiB
 
       Exit codes: 0 all topics created (or already exist, with --if-not-exists); 1 a topic was rejected; 64 usage error.
       """)
@@ -33,6 +36,8 @@ struct TopicCreate: AsyncParsableCommand {
   var partitions: Int32?
   @Option(name: .long, help: ArgumentHelp("Replication factor. Default: the controller's default.replication.factor.", valueName: "n"))
   var replicationFactor: Int16?
+  @Option(name: .long, help: ArgumentHelp("The brokers of each partition, such as 1:2,2:3 for two partitions.", valueName: "list"))
+  var replicaAssignment: String?
   @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A topic config to set; may be repeated.", valueName: "key=value"))
   var config: [PairArgument] = []
   @Flag(name: .long, help: "Skip topics that already exist.") var ifNotExists = false
@@ -43,13 +48,29 @@ struct TopicCreate: AsyncParsableCommand {
     if self.names.isEmpty { throw ValidationError("Specify at least one topic.") }
     if let partitions, partitions < 1 { throw ValidationError("--partitions must be at least 1.") }
     if let replicationFactor, replicationFactor < 1 { throw ValidationError("--replication-factor must be at least 1.") }
+    if self.replicaAssignment != nil, self.partitions != nil || self.replicationFactor != nil {
+      throw ValidationError("--replica-assignment cannot be used with --partitions or --replication-factor.")
+    }
+    _ = (try self.assignments(), try ConfigUnits.convert(self.config))
+  }
+
+  private func assignments() throws -> [Int32: [Int32]] {
+    var assignments: [Int32: [Int32]] = [:]
+    for replicas in self.replicaAssignment?.split(separator: ",", omittingEmptySubsequences: false) ?? [] {
+      assignments[Int32(assignments.count)] = try replicas.split(separator: ":", omittingEmptySubsequences: false).map { field in
+        guard let id = Int32(field.drop { $0 == " " }) else { throw ValidationError("--replica-assignment: '\(field)' is not a broker ID.") }
+        return id
+      }
+    }
+    return assignments
   }
 
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
-      let configs = Dictionary(self.config.map { ($0.name, $0.value) }) { $1 }
+      let configs = try ConfigUnits.convert(self.config)
+      let assignments = try self.assignments()
       let topics = self.names.map {
-        NewTopic($0, partitions: self.partitions, replicationFactor: self.replicationFactor, configs: configs)
+        NewTopic($0, partitions: self.partitions, replicationFactor: self.replicationFactor, assignments: assignments, configs: configs)
       }
       var hasFailed = false
       for result in try await admin.createTopics(topics, validateOnly: self.validateOnly) {
@@ -92,7 +113,7 @@ struct TopicAlter: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "alter", abstract: "Change a topic's configuration or add partitions.",
     discussion: """
-      Example: apus topic alter orders --config retention.ms=3600000 --delete-config cleanup.policy --partitions 12
+      Example: apus topic alter orders --config retention.ms=1h --delete-config cleanup.policy --partitions 12
 
       --dry-run changes nothing and shows what retention would delete.
 
@@ -112,30 +133,45 @@ struct TopicAlter: AsyncParsableCommand {
   @Flag(name: .long, help: "Validate the request without applying it.") var validateOnly = false
   @Flag(name: .long, help: "Validate the request and show which records retention would delete.") var dryRun = false
   @Flag(name: .long, help: "With --dry-run: print a JSON object.") var json = false
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
     if self.config.isEmpty, self.deleteConfig.isEmpty, self.partitions == nil {
       throw ValidationError("Specify --config, --delete-config or --partitions.")
     }
+    _ = try self.changes()
     if self.json, !self.dryRun { throw ValidationError("--json requires --dry-run.") }
     for pair in self.config where self.deleteConfig.contains(pair.name) {
       throw ValidationError("'\(pair.name)' cannot be both set and deleted.")
     }
   }
 
-  private var changes: [String: ConfigChange] {
-    var changes = Dictionary(self.config.map { ($0.name, ConfigChange.set($0.value)) }) { $1 }
+  private func changes() throws -> [String: ConfigChange] {
+    var changes = try ConfigUnits.convert(self.config).mapValues { ConfigChange.set($0) }
     for name in self.deleteConfig { changes[name] = .delete }
     return changes
   }
 
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
-      let changes = self.changes
+      let changes = try self.changes()
+      try await self.confirmDeletion(by: changes, admin)
       try await self.alter(changes, admin)
       if self.dryRun { try await self.preview(changes, admin) }
     }
+  }
+
+  /// Asks if retention would delete records after the change, or if the change turns compaction on.
+  private func confirmDeletion(by changes: [String: ConfigChange], _ admin: KafkaAdmin) async throws {
+    guard self.confirmation.isNeeded, !self.validateOnly, !self.dryRun,
+      ["retention.ms", "retention.bytes", "cleanup.policy"].contains(where: { changes[$0] != nil })
+    else { return }
+    try await admin.alterConfigs(.topic(self.name), changes, validateOnly: true)
+    let report = try? await RetentionPreview.report(self.name, after: changes, now: WallClock.milliseconds(), admin)
+    let compacts = self.config.contains { $0.name == "cleanup.policy" && $0.value.contains("compact") }
+    guard compacts || report?.deletesRecords ?? true else { return }
+    try self.confirmation.ask("This change can delete records of \(self.name). Apply it?", details: compacts ? [] : report?.lines ?? [])
   }
 
   private func alter(_ changes: [String: ConfigChange], _ admin: KafkaAdmin) async throws {
@@ -162,9 +198,14 @@ struct TopicDelete: AsyncParsableCommand {
 
   @Argument(help: "Topic names.") var names: [String]
   @Flag(name: .long, help: "Skip topics that do not exist.") var ifExists = false
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
+    let internalTopics = ["__consumer_offsets": "the offsets of every consumer group", "__transaction_state": "every transaction's state"]
+    try self.confirmation.ask(
+      "Delete \(self.names.joined(separator: ", ")) with all records? This cannot be undone.",
+      details: self.names.compactMap { name in internalTopics[name].map { "\(name) is an internal topic. It holds \($0)." } })
     try await TopicCommand.withAdmin(self.client) { admin in
       var hasFailed = false
       for case let error? in try await admin.deleteTopics(self.names) {

@@ -9,7 +9,7 @@ struct TransactionCommand: AsyncParsableCommand {
     commandName: "txn",
     abstract: "List, describe and abort transactions, and find hanging ones.",
     discussion: "Exit codes: 0 success; 1 request rejected or cluster unreachable, with the reason on stderr; 64 usage error.",
-    subcommands: [TransactionList.self, TransactionDescribe.self, TransactionAbort.self])
+    subcommands: [TransactionList.self, TransactionDescribe.self, TransactionProducers.self, TransactionAbort.self])
 }
 
 /// Which open transactions are taken to hang.
@@ -155,6 +155,7 @@ struct TransactionAbort: AsyncParsableCommand {
 
   @Argument(help: "Transactional ids.") var ids: [String] = []
   @OptionGroup var options: HangingOptions
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
@@ -162,6 +163,8 @@ struct TransactionAbort: AsyncParsableCommand {
   }
 
   func run() async throws {
+    let subject = self.options.hanging ? "all hanging transactions" : "the transactions of \(self.ids.joined(separator: ", "))"
+    try self.confirmation.ask("Abort \(subject)? Their records are discarded.")
     try await TopicCommand.withAdmin(self.client) { admin in
       var hasFailed = false
       func attempt(_ what: String, _ body: () async throws -> Void) async {

@@ -125,9 +125,11 @@ struct UserDelete: AsyncParsableCommand {
       Exit codes: 0 success; 1 unknown user, or the request was rejected; 64 usage error.
       """)
 
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var user: UserOptions
 
   func run() async throws {
+    try self.confirmation.ask("Delete the credentials of user \(self.user.name)?")
     try await TopicCommand.withAdmin(self.user.client) { admin in
       var deleted: [ScramMechanism] = []
       for mechanism in self.user.mechanisms {

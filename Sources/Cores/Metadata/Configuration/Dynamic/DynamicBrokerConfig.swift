@@ -105,6 +105,10 @@ public enum DynamicBrokerConfig {
       try self.check(pair.name, pair.value, isPerBroker: isPerBroker)
       // A client must not choose where the broker sends requests and credentials.
       if pair.name.hasSuffix(".url") { throw ConfigError(pair.name, "\(pair.name) can be set only in server.properties.") }
+      // Logins and syntax errors would reveal what the reference resolves to.
+      if pair.value.contains("${"), self.listenerKind(of: pair.name) == .setup {
+        throw ConfigError(pair.name, "\(pair.name) can use a config provider only in server.properties.")
+      }
     }
   }
 

@@ -1,0 +1,33 @@
+import ArgumentParser
+import CommandSupport
+import JSON
+import KafkaClient
+
+/// `apus group delete-offsets`
+struct GroupDeleteOffsets: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "delete-offsets", abstract: "Delete a group's committed offsets for topics that it no longer subscribes to.",
+    discussion: "Exit codes: 0 success; 1 a deletion was rejected, or there is no such offset; 64 usage error.")
+
+  @Argument(help: "Group id.") var name: String
+  @Option(name: .long, parsing: .singleValue, help: PartitionSelection.help) var topic: [PartitionSelection]
+  @Flag(name: .long, help: "Print a JSON array.") var json: Bool = false
+  @OptionGroup var confirmation: Confirmation
+  @OptionGroup var client: ClientOptions
+
+  func run() async throws {
+    try await TopicCommand.withAdmin(self.client) { admin in
+      let committed = try await admin.groupOffsets(self.name)
+      let partitions = try await PartitionSelection.resolve(self.topic, admin).filter { committed[$0] != nil }
+      if partitions.isEmpty { throw CommandFailure("group \(TerminalText.escaped(self.name)) has no committed offsets there") }
+      func table(without errors: [TopicPartition: KafkaError]) -> ResultTable {
+        var table = ResultTable(["topic", "partition", "offset"])
+        for partition in partitions where errors[partition] == nil { table.add(partition, [.nonNegative(committed[partition]?.offset)]) }
+        table.errors = partitions.compactMap { errors[$0] }
+        return table
+      }
+      try self.confirmation.ask("Delete these offsets of group \(self.name)?", details: table(without: [:]).lines)
+      try table(without: await admin.deleteGroupOffsets(self.name, partitions)).finish(json: self.json)
+    }
+  }
+}

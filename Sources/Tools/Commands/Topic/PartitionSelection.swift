@@ -1,0 +1,41 @@
+import ArgumentParser
+import CommandSupport
+import KafkaClient
+
+/// `orders` for all partitions of a topic, or `orders:0,2` for some, as in Kafka's scripts.
+struct PartitionSelection: ExpressibleByArgument, Hashable {
+  static var help: ArgumentHelp { ArgumentHelp("A topic, or some of its partitions, such as orders:0,2.", valueName: "topic") }
+
+  var topic: String
+  /// Empty means all.
+  var partitions: [Int32] = []
+
+  init?(argument: String) {
+    let parts = argument.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
+    self.topic = String(parts[0])
+    for field in parts.dropFirst().flatMap({ $0.split(separator: ",", omittingEmptySubsequences: false) }) {
+      guard let number = Int32(field), number >= 0 else { return nil }
+      self.partitions.append(number)
+    }
+  }
+
+  /// The selected partitions in order. Throws if one does not exist.
+  static func resolve(_ selections: [PartitionSelection], _ admin: KafkaAdmin) async throws -> [TopicPartition] {
+    var found: Set<TopicPartition> = []
+    for (selection, result) in zip(selections, try await admin.describeTopics(selections.map { $0.topic })) {
+      let all = try result.get().partitions.map { $0.partition }
+      for number in selection.partitions where !all.contains(number) {
+        throw CommandFailure("topic \(selection.topic) has no partition \(number): it has \(all.count)")
+      }
+      found.formUnion((selection.partitions.isEmpty ? all : selection.partitions).map { .init(topic: selection.topic, partition: $0) })
+    }
+    return found.sorted()
+  }
+}
+
+extension KafkaAdmin {
+  /// The offset of each partition, or -1 where no record matches. Throws if any lookup fails.
+  func offsets(_ spec: OffsetSpec, of partitions: [TopicPartition]) async throws -> [TopicPartition: Int64] {
+    try await self.listOffsets(Dictionary(partitions.map { ($0, spec) }) { $1 }).mapValues { try $0.get().offset }
+  }
+}

@@ -164,7 +164,7 @@ def test_compose_runs_this_image_on_loopback_and_keeps_its_data(file):
         build = service["build"]
         assert (ROOT / "Docker" / build["context"] / build["dockerfile"]).samefile(ROOT / "Docker/Dockerfile") and build["target"] in STAGES
         (volume,) = service["volumes"]
-        assert volume == f"{name}:{image_environment()['APUS_LOG_DIRS']}" == f"{name}:{instruction('VOLUME')}"
+        assert volume == f"{name}:{image_environment()['APUS_IMAGE_LOG_DIRS']}" == f"{name}:{instruction('VOLUME')}"
     outside = [port.rsplit(":", 1)[0] for service in composed(file)["services"].values() for port in service.get("ports", [])]
     assert len(set(outside)) == len(outside)
 

@@ -14,8 +14,10 @@ struct BitnamiLogins {
 
   func apply(listeners: [String], hasJAASFile: Bool) {
     let context = self.context
-    let enabled = context.take("KAFKA_CFG_SASL_ENABLED_MECHANISMS")
-    context.set("sasl.enabled.mechanisms", enabled?.value ?? "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", from: enabled?.name)
+    if let given = context.take("KAFKA_CFG_SASL_ENABLED_MECHANISMS") {
+      context.set("sasl.enabled.mechanisms", given.value, from: given.name)
+    }
+    context.setDefault("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512")
     let mechanisms = configList(context["sasl.enabled.mechanisms"]?.uppercased() ?? "")
     let clients = self.clients()
     let (broker, controller) = (self.login("INTER_BROKER", user: "user"), self.login("CONTROLLER", user: "controller_user"))
@@ -48,7 +50,7 @@ struct BitnamiLogins {
     let own = self.accepted(own.map { [$0] } ?? [])
     var line = "org.apache.kafka.common.security.\(isPlain ? "plain.Plain" : "scram.Scram")LoginModule required"
     for login in own { line += " username=\"\(login.user)\" password=\"\(login.password)\"" }
-    for login in isPlain ? self.accepted(clients + own) : [] { line += " user_\(login.user)=\"\(login.password)\"" }
+    for login in isPlain ? self.accepted(clients + own) : [] { line += " \"user_\(login.user)\"=\"\(login.password)\"" }
     self.context.setDefault(key, line.replacing("\\", with: "\\\\") + ";", from: (own + clients).first?.source)
   }
 

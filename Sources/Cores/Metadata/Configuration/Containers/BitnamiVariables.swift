@@ -65,8 +65,11 @@ struct BitnamiVariables {
       if security.usesSASL, !sasl.contains(name) { sasl.append(name) }
     }
     if !tls.isEmpty { self.applyTLS(listeners: tls) }
-    // The image's default users must not appear on listeners that were configured for Apus.
-    if !sasl.isEmpty, context.explicit("sasl.enabled.mechanisms") == nil || context.variables["KAFKA_CLIENT_USERS"] != nil {
+    // The image's default passwords must not open listeners that were secured in another way.
+    let declared = ["LISTENERS", "LISTENER_SECURITY_PROTOCOL_MAP"].compactMap { context.variables["KAFKA_CFG_" + $0] }.joined()
+    let isOverridden = ["listeners", "listener.security.protocol.map", "sasl.enabled.mechanisms"].contains { context.explicit($0) != nil }
+    let hasPasswords = context.unread.contains { $0.hasPrefix("KAFKA_CLIENT_PASSWORDS") }
+    if !sasl.isEmpty, hasPasswords || declared.contains("SASL_") && !isOverridden {
       BitnamiLogins(context).apply(listeners: sasl, hasJAASFile: hasJAASFile)
     }
   }

@@ -53,9 +53,9 @@ final class ContainerContext {
   var wasFormattedByKafka: Bool { self.metadataDirectory.map { self.files.exists($0 + "/bootstrap.checkpoint") } ?? false }
 
   /// Marks a variable as interpreted and returns it, unless it is empty. `NAME_FILE` names a file with the value.
-  func take(_ name: String) -> Variable? {
-    self.unread.removeAll { $0 == name || $0 == name + "_FILE" }
-    if let path = self.variables[name + "_FILE"], !path.isEmpty {
+  func take(_ name: String, readsFile: Bool = true) -> Variable? {
+    self.unread.removeAll { $0 == name || readsFile && $0 == name + "_FILE" }
+    if readsFile, let path = self.variables[name + "_FILE"], !path.isEmpty {
       guard let text = self.read(trimmed(path), for: name + "_FILE") else { return nil }
       if trimmed(text).isEmpty { self.result.problems.append("\(name)_FILE: the file is empty") }
       return (name + "_FILE", trimmed(text))

@@ -103,7 +103,8 @@ struct ContainerTranslator {
   private func chooseClusterID(usesBitnami: Bool) {
     let context = self.context
     let names = ["KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"]
-    let given = (usesBitnami ? names + ["CLUSTER_ID"] : ["CLUSTER_ID"] + names).compactMap { context.take($0) }.first
+    let ordered = usesBitnami ? names + ["CLUSTER_ID"] : ["CLUSTER_ID"] + names
+    let given = ordered.compactMap { context.take($0, readsFile: usesBitnami) }.first
     let isFormatted = context.files.exists((context.metadataDirectory ?? "apus-data") + "/meta.properties")
     guard let given else {
       let voters = "controller.quorum.voters"

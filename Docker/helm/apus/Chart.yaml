@@ -1,0 +1,5 @@
+apiVersion: v2
+name: apus
+description: A cluster of Apus, a Kafka-compatible message broker
+type: application
+version: 0.1.0

@@ -1,0 +1,13 @@
+{{- include "apus.validate" . -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "apus.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "apus.labels" . | nindent 4 }}
+data:
+  controllers: {{ .Values.controllers | quote }}
+  {{- range until (int .Values.replicas) }}
+  {{ include "apus.name" $ }}-{{ . }}.properties: |
+    {{- include "apus.properties" (list $ .) | nindent 4 }}
+  {{- end }}

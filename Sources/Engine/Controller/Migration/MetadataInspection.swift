@@ -22,7 +22,12 @@ public struct MetadataInspection: Sendable {
     let files = MetadataFiles(logDirectory, on: disk)
     do {
       let (replay, damage) = try files.replay()
-      if let damage { self.warn("\(damage); the metadata after it was not checked") }
+      // Kafka removes its lock file at a clean shutdown. No write is torn then, and recovery would truncate committed metadata.
+      if let damage, try disk.kind(of: logDirectory + "/.lock") == nil, try disk.kind(of: logDirectory + "/.kafka_cleanshutdown") != nil {
+        self.block("\(damage) after a clean shutdown; restore the file, or let Kafka truncate it")
+      } else if let damage {
+        self.warn("\(damage); the metadata after it was not checked")
+      }
       if replay.image.metadataVersion > 0 {
         self.image = replay.image
       } else if try Self.mayBootstrap(files), case let formatted = try files.formattedRecords(), !formatted.isEmpty {

@@ -46,7 +46,7 @@ struct BatchCursor<Disk: DiskPort> {
     return header
   }
 
-  /// Whether the batch at `position` fits an index entry for `offset`. A follower of Kafka 3.9 indexes a whole fetch at once: the entry has
+  /// Whether the batch at `position` fits an index entry for `offset`. Older Kafka followers indexed a whole fetch at once: the entry has
   /// the position of its first batch and the offset of its last.
   mutating func isIndexed(as offset: Offset) throws(StorageError) -> Bool {
     guard var header = try self.peek() else { return false }

@@ -55,8 +55,8 @@ struct BrokerMoveReplicas: AsyncParsableCommand {
   static let configuration: CommandConfiguration = CommandConfiguration(
     commandName: "move-replicas", abstract: "Move a broker's replicas to another of its log directories.",
     discussion: """
-      The command waits for completion. If it is interrupted, the moves continue; to cancel one, move the replica to its current directory. \
-      The broker config replica.alter.log.dirs.io.max.bytes.per.second limits the rate.
+      The command waits for completion. If it is interrupted, the moves continue; to cancel one, move the replica to its current \
+      directory. The broker config replica.alter.log.dirs.io.max.bytes.per.second limits the rate.
 
       Example: apus broker move-replicas 1 orders:0,2 --to /disk2/apus
 

@@ -17,8 +17,8 @@ struct ClusterCommand: AsyncParsableCommand {
       """,
     subcommands: [
       ClusterStatus.self, ClusterLeaders.self, ClusterExplain.self, ClusterElect.self, ClusterReassign.self, ClusterDrain.self,
-      ClusterBalance.self, ClusterMaintenance.self, ClusterCanStop.self, ClusterVoters.self, ClusterControllers.self, ClusterUnregister.self,
-      ClusterFeatures.self,
+      ClusterBalance.self, ClusterMaintenance.self, ClusterCanStop.self, ClusterVoters.self, ClusterControllers.self,
+      ClusterFeatures.self, ClusterUnregister.self,
     ])
 
   /// A client's configuration for looking at a cluster that may be ill: whoever does not answer must not keep the others waiting.

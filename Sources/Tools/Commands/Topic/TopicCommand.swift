@@ -56,9 +56,9 @@ struct TopicCreate: AsyncParsableCommand {
 
   private func assignments() throws -> [Int32: [Int32]] {
     var assignments: [Int32: [Int32]] = [:]
-    for replicas in self.replicaAssignment?.split(separator: ",", omittingEmptySubsequences: false) ?? [] {
+    for replicas in self.replicaAssignment?.replacing(", ", with: ",").split(separator: ",", omittingEmptySubsequences: false) ?? [] {
       assignments[Int32(assignments.count)] = try replicas.split(separator: ":", omittingEmptySubsequences: false).map { field in
-        guard let id = Int32(field.drop { $0 == " " }) else { throw ValidationError("--replica-assignment: '\(field)' is not a broker ID.") }
+        guard let id = Int32(field) else { throw ValidationError("--replica-assignment: '\(field)' is not a broker ID.") }
         return id
       }
     }

@@ -112,6 +112,17 @@ struct TransactionTests {
     #expect(rest.abortedTransactions == [])
   }
 
+  @Test("Verification can be turned off while the broker runs")
+  func dynamicVerification() throws {
+    let node = try self.node()
+    var producer = try Producer(node)
+    #expect(try producer.produce("a", version: 10) == .invalidTxnState)
+    var resource = IncrementalAlterConfigsRequest.AlterConfigsResource(resourceType: 4, resourceName: "")
+    resource.configs = [.init(name: "transaction.partition.verification.enable", configOperation: 0, value: "false")]
+    #expect(try node.ask(IncrementalAlterConfigsRequest(resources: [resource])).responses[0].errorCode == .none)
+    #expect(try producer.produce("a", version: 10) == .none)
+  }
+
   @Test("A transaction begins only where its coordinator knows of it")
   func verification() throws {
     let node = try self.node()

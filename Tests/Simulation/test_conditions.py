@@ -86,6 +86,11 @@ def test_replicas_move_and_log_directories_fail():
     assert {"replica-moved", "directory-failed"} <= set(coverage)
 
 
+def test_slow_brokers_are_demoted_and_return():
+    coverage = passing("--seed 1 --seeds 3 --seconds 35 --load varied --conditions leader-policy")[-1]["coverage"]
+    assert {"demoted", "slow-broker-move", "preferred-election"} <= set(coverage)
+
+
 def test_retention_overtakes_consumers_and_followers():
     coverage = passing("--seed 1 --seeds 6 --seconds 40 --load varied --faults isolate,power --conditions retention")[-1]["coverage"]
     assert {"deleted-by-age", "deleted-by-size", "consumer-reset", "follower-reset"} <= set(coverage)

@@ -63,16 +63,18 @@ public struct Simulation {
 
     let injector = FaultInjector(cluster: self.cluster)
     injector.begin()
+    LeaderPolicyCheck(simulation: self).beginTrouble()
     self.advance(by: self.cluster.plan.trouble)
     ProgressCheck(simulation: self).checkStability(since: formed)
     injector.makeAllWell()
     self.heal()
+    LeaderPolicyCheck(simulation: self).run()
     self.finish()
   }
 
   /// Lets time pass. False once a promise is broken.
   @discardableResult
-  private func advance(by span: Duration) -> Bool {
+  func advance(by span: Duration) -> Bool {
     let end = self.world.now + span
     while self.world.now < end, !self.board.hasViolations {
       self.world.run(until: min(end, self.world.now + Self.step))
@@ -91,6 +93,7 @@ public struct Simulation {
     guard let image = self.cluster.metadataCheck.newest else { return }
     for node in self.cluster.nodes { node.recoveryCheck.look(at: image) }
     ReplicaCheck(cluster: self.cluster).checkInSync(image)
+    LeaderPolicyCheck(simulation: self).checkInvariants(image)
     // The operator waits until all replicas can be asked for their logs.
     let isTroubleOver = self.world.now - .origin > self.cluster.plan.calm + self.cluster.plan.trouble
     if isTroubleOver, self.board.coverage[.newDisk] > 0, self.idleNodes.isEmpty { self.cluster.admin.electForOrphans(in: image) }

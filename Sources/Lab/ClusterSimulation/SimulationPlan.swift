@@ -68,6 +68,8 @@ struct SimulationPlan: Sendable {
   /// Lines of `server.properties`, for `FaultKind.upkeep` and for retention.
   var upkeep: [String] = []
   var isSecured: Bool = false
+  var runsLeaderPolicy: Bool = false
+  var balancesLoad: Bool = false
   /// `broker.heartbeat.interval.ms`
   var heartbeat: Int64 = 100
   /// Milliseconds that a client waits at most before it tries again.

@@ -12,6 +12,8 @@ public struct Conditions: Sendable, Hashable {
     case retention
     /// An authorizer is on. ACLs, users and quotas change, and a user without rights sends requests.
     case security
+    /// Slow broker detection is on, and brokers turn slow. Some seeds also balance leaders by load.
+    case leaderPolicy = "leader-policy"
   }
 
   /// All of these apply. The seed chooses their parameters, except for those set below.

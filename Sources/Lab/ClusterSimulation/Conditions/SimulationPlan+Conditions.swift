@@ -11,6 +11,11 @@ extension SimulationPlan {
     if options.conditions.kinds.contains(.logDirectories) { self.directories = LogDirectoryPlan(span: self.trouble, using: &generator) }
     if self.delays.isSlow { self.scaleToDelays() }
     self.isSecured = options.conditions.kinds.contains(.security)
+    if options.conditions.kinds.contains(.leaderPolicy) {
+      (self.runsLeaderPolicy, self.balancesLoad) = (true, seed % 2 == 0)
+      // A broker that was demoted several times has to prove its recovery for longer.
+      self.healing += .seconds(100)
+    }
   }
 
   /// The producer with which checkers test that partitions accept `acks=all`.
@@ -28,6 +33,7 @@ extension SimulationPlan {
     for topic in self.topics where topic.hasRetention {
       parts.append("retention.ms=\(topic.retentionMilliseconds ?? -1), retention.bytes=\(topic.retentionBytes ?? -1)")
     }
+    if self.runsLeaderPolicy { parts.append("leader policy on, by \(self.balancesLoad ? "load" : "count")") }
     if self.isSecured { parts.append("authorizer on") }
     return parts.map { "; " + $0 }.joined()
   }

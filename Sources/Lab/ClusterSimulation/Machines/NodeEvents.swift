@@ -83,6 +83,8 @@ struct NodeEvents: BrokerEvents {
     case .brokerFenced(let id, let epoch, cause: .sessionEnded), .brokerFenced(let id, let epoch, cause: .processDead):
       self.node.board.count(.fenced)
       self.node.leaseCheck.fenced(id, epoch, by: self.node.id)
+    case .brokerDemoted: self.node.board.count(.demoted)
+    case .handingOver: self.node.board.count(.controllerHandover)
     case .snapshotLoaded: self.node.board.count(.snapshotLoaded)
     case .partitionChanged(let partition, let change):
       self.node.ledger.isInSync(partition, in: change.after.partitionEpoch, change.after.inSyncReplicas)
@@ -92,6 +94,13 @@ struct NodeEvents: BrokerEvents {
       if Self.relievesTheLiving(change.reason) {
         for node in before.inSyncReplicas where !change.after.inSyncReplicas.contains(node) {
           self.node.ledger.relieves(node, of: partition, now: self.node.world.now)
+        }
+      }
+      if change.reason == .loadBalance { self.node.board.count(.loadMove) }
+      if change.reason == .slowBroker {
+        self.node.board.count(.slowBrokerMove)
+        if change.inSyncReplicasChanged, change.after.inSyncReplicas.count * 2 <= change.after.assignedReplicas.count {
+          self.node.board.violate(.durability, "a demotion left \(partition) with ISR \(change.after.inSyncReplicas)")
         }
       }
       if change.reason == .preferredElection { self.node.board.count(.preferredElection) }
@@ -120,7 +129,7 @@ struct NodeEvents: BrokerEvents {
   /// of its successor before anything more is committed.
   private static func relievesTheLiving(_ reason: PartitionChangeReason) -> Bool {
     switch reason {
-    case .controlledShutdown, .reassignmentCompleted, .reassignmentCancelled, .diskFull: true
+    case .controlledShutdown, .reassignmentCompleted, .reassignmentCancelled, .diskFull, .slowBroker: true
     default: false
     }
   }

@@ -75,7 +75,8 @@ struct NodeSettings: Sendable {
       "metadata.log.max.record.bytes.between.snapshots=\(self.plan.snapshotBytes)",
     ]
     let security = self.plan.isSecured ? SimulatedLogin.settings : []
-    return (lines + self.quorum + self.plan.upkeep + security).joined(separator: "\n") + "\n"
+    let conditions: [String] = security + LeaderPolicyCheck.settings(self.plan)
+    return (lines + self.quorum + self.plan.upkeep + conditions).joined(separator: "\n") + "\n"
   }
 
   func parse() throws(StaticConfigError) -> StaticConfig { try StaticConfig(file: (name: "server.properties", text: self.text)) }

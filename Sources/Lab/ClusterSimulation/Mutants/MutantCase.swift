@@ -108,6 +108,10 @@
       MutantCase(
         "fencedStaysInSync", 200..<230, seconds: 60, faults: [.kill, .isolate, .pause, .elect, .newDisk],
         conditions: Conditions([.slowNetwork])),
+      // The leader policy's. `LeaderPolicyModelTests` finds all of them.
+      MutantCase("demotesOnSpike", 1..<4, seconds: 20, faults: [], load: .varied, conditions: Conditions([.leaderPolicy])),
+      MutantCase("demotesWithoutComparing", 1..<4, seconds: 20, faults: [], load: .varied, conditions: Conditions([.leaderPolicy])),
+      MutantCase("demotionNeverEnds", 1..<4, seconds: 20, faults: [], load: .varied, conditions: Conditions([.leaderPolicy])),
       // Raft's.
       MutantCase("timeoutsDoNotAdapt", 1..<3, seconds: 20, faults: [], conditions: Conditions(syncDelayMilliseconds: 400), quick: true),
       MutantCase("skipsLogMatching", 20..<24, faults: Self.most),

@@ -14,7 +14,9 @@
     /// All that this build can have, by their names.
     public static let all: [SimulationMutant] =
       (RaftMutant.named.keys.sorted() + Mutant.allCases.map(\.rawValue) + ControllerMutant.allCases.map(\.rawValue)).map { Self($0) }
-      + Self.onlyInClusters + [Self.revocation]
+      + Self.onlyInClusters + [Self.revocation] + Self.leaderPolicy
+
+    private static let leaderPolicy: [SimulationMutant] = LeaderPolicyMutant.allCases.map { Self($0.rawValue) }
 
     /// Found by `WriteAheadSimulation`. No cluster seed is known that shows it.
     private static let revocation = Self(EngineMutant.replaysRevokedEntries.rawValue)

@@ -16,6 +16,7 @@ public struct Coverage: Sendable, Hashable {
     // Lasting conditions.
     case timedFailover, replicaMoved, directoryFailed, deletedByAge, deletedBySize, consumerReset, followerReset
     case securityCreated, securityRemoved, accessGranted, accessRevoked, accessDenied
+    case demoted, slowBrokerMove, loadMove, controllerHandover
 
     /// As reports show it: `crash-at-write`.
     public var name: String {

@@ -32,6 +32,9 @@ struct ConditionOptions: ParsableArguments {
     if result.hasSlowSyncs || result.hasSlowNetwork, load != .busy, load != .varied {
       throw ValidationError("lasting delays require --load busy or varied: simulated groups and transactions have fixed timeouts.")
     }
+    if result.hasSlowSyncs || result.hasSlowNetwork, result.kinds.contains(.leaderPolicy) {
+      throw ValidationError("leader-policy cannot be combined with lasting delays: it slows brokers down itself.")
+    }
     return result
   }
 }

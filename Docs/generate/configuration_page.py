@@ -21,12 +21,15 @@ class Key(TypedDict):
 
 # The definitions do not record which keys Kafka lacks. Add new ones here.
 APUS_ONLY = [
+    "broker.load.report.enable",
     "connection.authentication.timeout.ms",
     "console.*",
     "disk.reserve.bytes",
     "fenced.broker.linger.ms",
     "flush.policy",
     "http.listener",
+    "leader.balance.*",
+    "slow.broker.*",
     "http.metrics.token",
     "http.ssl.enable",
     "java.security.auth.login.config",

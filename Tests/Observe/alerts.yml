@@ -34,6 +34,21 @@ tests:
       - {expr: 'count_over_time(ALERTS{alertstate="firing"}[20m])', eval_time: 20m}
       - {expr: 'count(count_over_time(ALERTS{alertstate="pending"}[20m])) > bool 0', eval_time: 20m, exp_samples: [{labels: '{}', value: 1}]}
 
+  - name: a slow broker loses its leaderships
+    interval: 1m
+    input_series:
+      - {series: 'apus_leader_elections_total{job="apus", instance="one", reason="slowBroker"}', values: '0x4 2x80'}
+    alert_rule_test:
+      - {alertname: ApusSlowBroker, eval_time: 4m}
+      - alertname: ApusSlowBroker
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: apus, severity: ticket}
+            exp_annotations:
+              summary: 'Leaders of apus were moved away from a slow broker in the last hour.'
+              runbook_url: Docs/runbooks.md#apusslowbroker
+      - {alertname: ApusSlowBroker, eval_time: 70m}
+
   - name: partitions without a leader, for longer than an election takes
     interval: 15s
     input_series:

@@ -49,6 +49,7 @@ def watched(tools, tmp_path_factory):
         # A reading taken during the failover can lack the age. All records are younger than `began`, so this one is taken later.
         recent_lag = f"apus_group_lag_seconds > {time.time() - began}"
         cluster.wait_until(lambda: prometheus.values(recent_lag), "the lag of a group after the failover")
-        prometheus.scrapes = {by: [scrape(node, by) for node in nodes] for by in ("cluster", "topic", "partition")}
+        cluster.wait_until(lambda: any("apus_broker_load_bytes{" in scrape(node, "broker") for node in nodes), "a load report")
+        prometheus.scrapes = {by: [scrape(node, by) for node in nodes] for by in ("cluster", "broker", "topic", "partition")}
         prometheus.wait_for_scrapes(2)
         yield prometheus

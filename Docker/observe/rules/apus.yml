@@ -100,6 +100,14 @@ groups:
           runbook_url: Docs/runbooks.md#apusbrokerskeepfailing
 
       # While a node is down this says nothing new. Long enough for a replica to fetch what it missed.
+      - alert: ApusSlowBroker
+        expr: sum by (job) (increase(apus_leader_elections_total{reason="slowBroker"}[1h])) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Leaders of {{ $labels.job }} were moved away from a slow broker in the last hour.'
+          runbook_url: Docs/runbooks.md#apusslowbroker
+
       - alert: ApusUnderReplicated
         expr: >-
           sum by (job) (apus_under_replicated_partitions) > 0

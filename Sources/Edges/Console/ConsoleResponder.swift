@@ -39,7 +39,7 @@ struct ConsoleResponder: Sendable {
     case (.GET, "/metrics"), (.HEAD, "/metrics"):
       try await self.authorizeMetrics(request)
       guard let detail = ConsoleSource.Detail(rawValue: parameter("by") ?? "cluster") else {
-        throw ConsoleRefusal(400, "parameter 'by' must be 'cluster', 'topic' or 'partition'")
+        throw ConsoleRefusal(400, "parameter 'by' must be 'cluster', 'broker', 'topic' or 'partition'")
       }
       let (contentType, text) = await self.source.metrics(detail)
       return Self.response(.ok, contentType, ByteBuffer(string: text))

@@ -8,7 +8,7 @@ import TLS
 
 /// What a node says over HTTP.
 public struct ConsoleSource: Sendable {
-  public enum Detail: String, Sendable { case cluster, topic, partition }
+  public enum Detail: String, Sendable { case cluster, broker, topic, partition }
   public typealias Answer = @Sendable (ConsoleQuestion) async throws(ConsoleRefusal) -> JSONValue
 
   /// Prometheus's text.

@@ -56,6 +56,9 @@ struct NodeMetrics: Sendable {
     families += self.events.registry.families + self.certificates.metrics + self.throttles()
     switch detail {
     case .cluster: break
+    case .broker:
+      let controller = self.broker.controller
+      if controller.isActive { families += BrokerLoadMetrics.families(image) { controller.latestReport(of: $0)?.report } }
     case .topic: families += Self.byTopic(measures)
     case .partition: families += Self.byPartition(measures)
     }

@@ -51,6 +51,9 @@ struct FollowerProgress: Sendable {
   var refusals = 0
   /// The controller took it out of the ISR; not proposed again before, unless it is heard of earlier.
   var heldBackUntil: Instant?
+  /// It is demoted and needed in the ISR. The high watermark waits for it until then, once.
+  var awaitedUntil: Instant?
+  var wasAwaited: Bool = false
 
   init(node: NodeID, isInSync: Bool, standing: BrokerStanding?, now: Instant) {
     self.node = node
@@ -62,7 +65,7 @@ struct FollowerProgress: Sendable {
   }
 
   /// The controller may count it as in sync, or soon will.
-  var countsForHighWatermark: Bool { self.isInSync || self.isProposed }
+  var countsForHighWatermark: Bool { self.isInSync || self.isProposed || self.awaitedUntil != nil }
 
   /// Whether the controller would take it (KIP-841, KIP-903).
   var isEligible: Bool {

@@ -12,6 +12,7 @@ extension LeaderMachine {
     let logStartMoved = fetch.logStartOffset != self.followers[index].logStartOffset
     self.followers[index].fetch(fetch, leaderEnd: self.log.logEndOffset, now: now)
     self.observeSteadiness(index, now)
+    if !self.followers[index].isInSync { self.awaitIfDemoted(index, now) }
     self.proposeExpansion(now, into: &effects)
     self.advanceHighWatermark(now, lease, into: &effects)
     if logStartMoved { self.completeDeletions(into: &effects) }
@@ -250,6 +251,7 @@ extension LeaderMachine {
     var deadline: Instant?
     func consider(_ instant: Instant) { deadline = min(deadline ?? instant, instant) }
     for follower in self.followers {
+      if let until = follower.awaitedUntil { consider(until) }
       if follower.isInSync {
         guard follower.durableEnd < self.log.logEndOffset else { continue }
         consider(self.end(of: follower) + .nanoseconds(1))
@@ -288,6 +290,7 @@ extension LeaderMachine {
     case .sent, .awaitingMetadata: return
     case nil: break
     }
+    if self.stopAwaitingDemoted(now) { self.advanceHighWatermark(now, lease, into: &effects) }
     self.forgiveSleep(now, deadline, into: &effects)
     self.proposeShrink(now, into: &effects)
     self.proposeExpansion(now, into: &effects)

@@ -34,7 +34,8 @@ extension ControllerDriver {
     // Bounds the uncommitted records that a fencing would have to wait for.
     if active.pending.count(where: { $0.published != nil }) >= 8 {
       active.policy.postpone(now: now)
-      return state.active = active
+      state.active = active
+      return
     }
     let records = active.policy.step(on: active.machine, now: now)
     let sample = SlowControllerDetector.Sample(delay: now - due, highWatermark: state.position, flushedOffset: self.quorum.flushedOffset)

@@ -106,7 +106,7 @@ struct LeaderPolicyTests {
 
   @Test func manyPartitionsMoveInSlices() throws {
     var world = try PolicyWorld()
-    let assignments: [CreateTopics.Assignment] = (0..<1_200).map { .init(partition: PartitionID($0), replicas: nodes(1, 2)) }
+    let assignments: [CreateTopics.Topic.Assignment] = (0..<1_200).map { .init(partition: PartitionID($0), replicas: nodes(1, 2)) }
     try world.run(CreateTopics([.init("wide", assignments: assignments)], validateOnly: false))
     try world.run(SetMaintenance(nodeID: NodeID(1), isEnabled: true))
     try world.pass(1)
@@ -133,7 +133,8 @@ struct LeaderPolicyTests {
     var handovers = 0
     for _ in 0..<150 {
       try world.pass(1)
-      let sample = SlowControllerDetector.Sample(delay: .milliseconds(delay), highWatermark: Offset(9), flushedOffset: Offset(Int64(9 - lag)))
+      let sample = SlowControllerDetector.Sample(
+        delay: .milliseconds(delay), highWatermark: Offset(9), flushedOffset: Offset(Int64(9 - lag)))
       _ = world.policy.step(on: world.harness.machine, now: world.harness.now)
       if detector.observe(sample, world.policy, on: world.harness.machine, now: world.harness.now) == nil { continue }
       detector.handedOver(now: world.harness.now)

@@ -30,6 +30,22 @@ struct DemotedFollowerTests {
     #expect(proposed(leader.agreed(12, inSync: [1]) + leader.passWithTimer(.zero)) == [1, 3])
   }
 
+  @Test(arguments: [true, false]) func theHighWatermarkWaitsBrieflyForANeededFollower(catchesUp: Bool) {
+    var leader = self.evicted()
+    _ = leader.does(.appended(endOffset: Offset(10)))
+    _ = leader.fetch(2, 10)
+    _ = leader.agreed(12, inSync: [1])
+    _ = leader.fetch(3, 5)
+    _ = leader.does(.appended(endOffset: Offset(20)))
+    #expect(leader.machine.highWatermark == Offset(10))
+    if catchesUp {
+      #expect(proposed(leader.fetch(3, 10)) == [1, 3])
+    } else {
+      _ = leader.passWithTimer(.seconds(5))
+      #expect(leader.machine.highWatermark == Offset(20))
+    }
+  }
+
   @Test func asksAtOnceWhenTheDemotionEnds() {
     var leader = self.evicted()
     #expect(proposed(leader.does(.standingChanged(LeaderHarness.standing(3)))) == [1, 2, 3])

@@ -34,7 +34,8 @@ struct LeaderPolicyCheck {
 
   func run() {
     let (cluster, simulation) = (self.cluster, self.simulation)
-    guard cluster.plan.runsLeaderPolicy, cluster.brokers.count >= 3, !cluster.board.hasViolations, self.settle(within: cluster.plan.healing),
+    guard cluster.plan.runsLeaderPolicy, cluster.brokers.count >= 3, !cluster.board.hasViolations,
+      self.settle(within: cluster.plan.healing),
       let victim = self.partitions.first.flatMap({ cluster.node($0.leader) })
     else { return }
     let fault = Fault.allCases[Int(cluster.seed % 3)]
@@ -124,6 +125,7 @@ struct LeaderPolicyCheck {
     if plan.runsLeaderPolicy {
       return ["leader.balance.mode=\(plan.balancesLoad ? "load" : "count")", "leader.balance.max.moves.per.minute=\(Self.movesPerMinute)"]
     }
-    return ["broker.load.report.enable=false"] + (plan.faults.kinds.contains(.upkeep) ? [] : ["leader.imbalance.check.interval.seconds=300"])
+    return ["broker.load.report.enable=false"]
+      + (plan.faults.kinds.contains(.upkeep) ? [] : ["leader.imbalance.check.interval.seconds=300"])
   }
 }

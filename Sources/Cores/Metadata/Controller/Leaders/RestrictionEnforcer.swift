@@ -18,7 +18,10 @@ struct RestrictionEnforcer: Sendable {
   func isDone(now: Instant) -> Bool { !self.isScanning && now < self.scanAt }
 
   mutating func changed(_ delta: MetadataDelta, _ restrictions: LeaderRestrictions) {
-    guard restrictions.all.contains(where: { $0.isInEffect }) else { return self = RestrictionEnforcer() }
+    guard restrictions.all.contains(where: { $0.isInEffect }) else {
+      self = RestrictionEnforcer()
+      return
+    }
     if !delta.changedBrokers.isEmpty || !delta.changedConfigs.isEmpty { self.scanAt = .origin }
     for transition in delta.transitions {
       let partition = transition.after

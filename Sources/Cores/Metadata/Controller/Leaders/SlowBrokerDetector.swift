@@ -92,7 +92,8 @@ struct SlowBrokerDetector: Sendable {
   private static func measuresCause(of restriction: LeaderRestriction, _ report: LoadReport, _ broker: BrokerRegistration) -> Bool {
     guard let cause = restriction.demotion else { return true }
     return report.latency(cause.signal) != nil
-      && restriction.slowDirectories.allSatisfy { id in !broker.logDirectories.contains(id) || report.syncs.contains { $0.directory == id } }
+      && restriction.slowDirectories.allSatisfy { id in !broker.logDirectories.contains(id) || report.syncs.contains { $0.directory == id }
+      }
   }
 
   /// The next restriction to record, if any.

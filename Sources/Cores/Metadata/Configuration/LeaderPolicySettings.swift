@@ -1,7 +1,7 @@
 let leaderPolicyConfigs: [ConfigDefinition] = [
   .broker(
     "broker.load.report.enable", .boolean, "true",
-    "Whether the controller asks brokers for their load and latencies. Slow broker detection and load balancing need it. Specific to Apus."),
+    "Whether the controller asks brokers for their load and latencies. Demotions and load balancing need it. Specific to Apus."),
   ConfigDefinition(
     "slow.broker.detection.enable", .boolean, "true", isDynamic: true,
     "Whether the controller demotes a broker or log directory that is much slower than its peers. Specific to Apus."),

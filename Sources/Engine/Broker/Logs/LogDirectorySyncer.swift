@@ -51,7 +51,7 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
     let now = self.environment.now()
     let (micros, probes) = self.state.withLock { state in
       let (passes, probe) = (state.latency.take(now: now), state.probeLatency.take(now: now))
-      let probes = probesIfIdle && passes == nil && !state.machine.isBusy && state.probeLatency.pendingSince == nil
+      let probes = probesIfIdle && !state.machine.isBusy && state.probeLatency.pendingSince == nil
       if probes { state.probeLatency.begin(at: now) }
       return (passes ?? probe, probes)
     }

@@ -87,7 +87,7 @@ struct RestrictionEnforcer: Sendable {
 extension ControllerMachine {
   /// Whether the unrestricted `members` satisfy `min.insync.replicas` and are a majority of the replicas.
   ///
-  /// Never during a reassignment, which may be waiting for the demoted replica. A broker in maintenance does not count: it is about to stop.
+  /// Never during a reassignment, which may be waiting for the demoted replica. A broker in maintenance does not count: it may stop.
   func canSpareDemoted(_ partition: PartitionImage, members: [NodeID], _ minInSyncReplicas: Int) -> Bool {
     let count = members.count {
       self.image.restrictions.penalty(of: $0, for: partition) == 0 && self.image.isActive($0) && self.hasRoom(partition, on: $0)

@@ -20,8 +20,8 @@ struct SlowBrokerDetector: Sendable {
     var receivedAt: Instant
     var evidence: [Evidence] = []
     var healthyFor: Duration = .zero
-    /// A latency is high, and the peers are fast or were not measured.
-    var isSuspect: Bool = false
+    /// Set when a latency is high, and the peers are fast or were not measured. It lasts until the probes have results.
+    var suspectUntil: Instant = .origin
   }
 
   /// How many times slower than its peers a broker must be.
@@ -37,7 +37,7 @@ struct SlowBrokerDetector: Sendable {
     return (observed.report, now - observed.receivedAt)
   }
 
-  func hasSuspect(now: Instant) -> Bool { self.brokers.values.contains { $0.isSuspect && now - $0.receivedAt <= LoadReport.ageMax } }
+  func hasSuspect(now: Instant) -> Bool { self.brokers.values.contains { now < $0.suspectUntil } }
 
   func isGatheringEvidence(against node: NodeID, _ settings: LeaderPolicy.Settings) -> Bool {
     self.brokers[node]?.evidence.contains { $0.isSlow && $0.slowFor < settings.detectionTime } ?? false
@@ -55,6 +55,7 @@ struct SlowBrokerDetector: Sendable {
     var observed = Observed(epoch: broker.epoch, report: report, receivedAt: now)
     var previous = observed
     if let known = self.brokers[node], known.epoch == broker.epoch, now - known.receivedAt <= LoadReport.ageMax { previous = known }
+    observed.suspectUntil = previous.suspectUntil
     let elapsed = min(now - previous.receivedAt, LoadReport.interval * 2)
     let others = image.brokers.filter { $0.nodeID != node && $0.isActive }
     let peers = others.compactMap {
@@ -75,7 +76,7 @@ struct SlowBrokerDetector: Sendable {
         let isSlow = hasMajority && sample.micros >= limit
         let slowFor = isSlow ? min(before + elapsed, settings.detectionTime) : max(.zero, before - elapsed)
         observed.evidence.append(Evidence(directory: sample.directory, cause: cause, slowFor: slowFor, isSlow: isSlow))
-        if sample.micros >= limit || slowFor > .zero { observed.isSuspect = true }
+        if sample.micros >= limit || slowFor > .zero { observed.suspectUntil = now + LoadReport.interval * 3 }
         // Recovery has a lower limit, so that a latency near the limit does not flap.
         if sample.micros >= limit / 5 * 3 { isHealthy = false }
       }

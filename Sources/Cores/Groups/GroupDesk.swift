@@ -25,6 +25,7 @@ struct GroupDesk<Token: Sendable>: Sendable {
   var now: Instant
   var time = Timestamp.none
   var effects: [GroupEffect<Token>] = []
+  var unusedRecords: UnusedGroupRecords = UnusedGroupRecords()
   #if APUS_MUTANTS
     var mutant: GroupMutant?
   #else
@@ -37,7 +38,10 @@ struct GroupDesk<Token: Sendable>: Sendable {
   }
 
   mutating func answer(_ token: Token, _ answer: GroupAnswer) { self.effects.append(.answer(token, answer)) }
-  mutating func write(_ record: GroupRecord) { self.effects.append(.write(record)) }
+  mutating func write(_ record: GroupRecord) {
+    for tombstone in self.unusedRecords.remove(obsoletedBy: record) { self.effects.append(.write(tombstone)) }
+    self.effects.append(.write(record))
+  }
   mutating func tell(_ event: GroupEvent) { self.effects.append(.tell(event)) }
 
   mutating func set(_ timer: GroupTimer, after delay: Duration) -> TimerWheel<GroupTimer>.Handle {

@@ -35,7 +35,9 @@ public struct GroupMachine<Token: Sendable>: Sendable {
 
   /// Takes a record of the log, written at `time`. `producer` is the one of its transaction, if it is a part of one.
   public mutating func replay(_ record: GroupRecord, writtenAt time: Timestamp, producer: ProducerID? = nil) {
+    self.desk.unusedRecords.remove(obsoletedBy: record)
     switch record {
+    case .unused(let group, let key, let value): self.desk.unusedRecords.replay(key, of: group, isDeleted: value == nil)
     case .offset(let group, let partition, let offset):
       if let producer, let offset, self.desk.mutant != .countsOpenOffsets {
         return self.offsets.add(group, partition, offset, of: producer)
@@ -277,8 +279,8 @@ public struct GroupMachine<Token: Sendable>: Sendable {
 
   /// Writes a record whose effect is that of its replay.
   mutating func write(_ record: GroupRecord) {
-    self.replay(record, writtenAt: self.desk.time)
     self.desk.write(record)
+    self.replay(record, writtenAt: self.desk.time)
   }
 
   /// All groups, in the order of their names.

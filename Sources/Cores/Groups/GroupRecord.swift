@@ -71,4 +71,6 @@ public enum GroupRecord: Hashable, Sendable {
   case consumerMember(group: String, String, ConsumerSubscriptionRecord?)
   case consumerTarget(group: String, String, Set<TopicIDPartition>?)
   case consumerAssignment(group: String, String, ConsumerAssignmentRecord?)
+  /// Written by Kafka. Apus only deletes these.
+  case unused(group: String, UnusedGroupKey, value: [UInt8]?)
 }

@@ -11,6 +11,8 @@ final class GroupStory {
   var answers: [Int: GroupAnswer] = [:]
   var records: [(record: GroupRecord, time: Timestamp)] = []
   var events: [GroupEvent] = []
+  var kafka = KafkaReplay()
+  var expectsKafkaToLoad = true
   private var count = 0
 
   init(_ configure: (inout GroupSettings) -> Void = { _ in }) {
@@ -26,7 +28,10 @@ final class GroupStory {
     body(&self.machine, self.now, self.time, &effects)
     for effect in effects {
       switch effect {
-      case .write(let record): self.records.append((record, self.time))
+      case .write(let record):
+        self.records.append((record, self.time))
+        self.kafka.replay(record)
+        if self.expectsKafkaToLoad { #expect(self.kafka.violations == []) }
       case .tell(let event): self.events.append(event)
       case .answer(let token, let answer):
         #expect(self.answers[token] == nil, "\(token) is answered twice")
@@ -63,6 +68,8 @@ final class GroupStory {
     configure(&settings)
     self.machine = GroupMachine(settings: settings, seed: 8, now: self.now)
     if let topics { self.machine.topicsChanged(topics) }
+    self.kafka = KafkaReplay()
+    for (record, _) in records { self.kafka.replay(record) }
     for (record, time) in records { self.machine.replay(record, writtenAt: time) }
     self.carryOut { machine, now, time, effects in machine.begin(now: now, time: time, into: &effects) }
   }

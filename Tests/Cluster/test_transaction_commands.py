@@ -2,6 +2,7 @@
 
 import json
 import signal
+import struct
 import subprocess
 import time
 
@@ -263,3 +264,16 @@ def test_what_is_refused(three):
     ]:
         done = apus(*arguments, check=False, input="")
         assert done.returncode == 64 and "Usage" in done.stderr, (arguments, done)
+
+
+def test_followers_describe_their_producers(three, created):
+    producer = Producer({"bootstrap.servers": three.bootstrap, "enable.idempotence": True})
+    producer.produce(created, b"value", partition=0)
+    assert producer.flush(60) == 0
+    three.wait_replicated(created)
+    topic = b"\2" + bytes([len(created) + 1]) + created.encode() + b"\2" + struct.pack(">i", 0)
+    for node in three.nodes.values():
+        with Connection(node) as connection:
+            connection.send(header(61, 0) + b"\0" + topic + b"\0\0")
+            # No error, no message, and one producer.
+            assert connection.receive()[1][5:].startswith(topic + b"\0\0\0\2")

@@ -150,6 +150,11 @@ struct TopicTests {
     #expect(try node.ask(ListConfigResourcesRequest(resourceTypes: [2])).configResources.map(\.resourceName) == ["t"])
     #expect(try node.ask(ListConfigResourcesRequest(resourceTypes: [99])).errorCode == .unsupportedVersion)
     #expect(try node.ask(ListConfigResourcesRequest(), version: 0).configResources.isEmpty)
+    _ = try node.ask(
+      AlterConfigsRequest(resources: [
+        .init(resourceType: 32, resourceName: "g", configs: [.init(name: "consumer.session.timeout.ms", value: "50000")])
+      ]))
+    #expect(try node.ask(ListConfigResourcesRequest(resourceTypes: [32])).configResources.map(\.resourceName) == ["g"])
   }
 
   @Test("DescribeLogDirs", arguments: DescribeLogDirsRequest.supportedVersions)

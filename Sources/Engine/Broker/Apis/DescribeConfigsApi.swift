@@ -99,6 +99,9 @@ final class DescribeConfigsApi<Env: Environment>: Sendable {
     for type in [4, 8] as [Int8] where wanted.contains(type) {
       response.configResources += image.brokers.map { .init(resourceName: String($0.nodeID.rawValue), resourceType: type) }
     }
+    for resource in image.configuredResources where resource.kind == .group && wanted.contains(resource.kind.rawValue) {
+      response.configResources.append(.init(resourceName: resource.name, resourceType: resource.kind.rawValue))
+    }
     context.respond(response)
   }
 }

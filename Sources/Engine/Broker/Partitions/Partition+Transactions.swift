@@ -122,7 +122,9 @@ extension Partition {
   /// The producers that are known here, in the order of their ids.
   func producers() -> Result<[ProducerEntry], ErrorCode.Refusal> {
     self.state.withLock { state in
-      if let resignation = state.leader.resignation { return .failure(.init(code: resignation)) }
+      // Followers respond too: `kafka-transactions.sh find-hanging` asks a broker about all its replicas.
+      let isReadableFollower = state.follower != nil && state.detachment == nil && !state.isClosing
+      if !isReadableFollower, let resignation = state.leader.resignation { return .failure(.init(code: resignation)) }
       do throws(StorageError) { return .success(try state.log.producerTable().sortedEntries) } catch {
         return .failure(.init(code: error.errorCode))
       }

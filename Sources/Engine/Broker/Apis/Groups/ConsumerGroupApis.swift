@@ -25,6 +25,10 @@ final class ConsumerGroupApis<Env: Environment>: Sendable {
     guard (request.subscribedTopicNames ?? []).allSatisfy({ context.allows(.describe, .topic, $0) }) else {
       return context.reject(request, .denied(.describe, .topic))
     }
+    guard self.cache.catalog.image.allowsConsumerGroupProtocol else {
+      let message = "group.version is 0 in this cluster. Use group.protocol=classic until `apus migrate finalize` has run."
+      return context.reject(request, ApiError(.unsupportedVersion, message))
+    }
     var heartbeat = ConsumerHeartbeat(
       id: GroupMemberID(group: request.groupId, member: request.memberId, instance: request.instanceId, generation: request.memberEpoch),
       rack: request.rackId, clientID: context.clientID ?? "", clientHost: "/\(context.client.host)",

@@ -136,9 +136,10 @@ bench-controller: build ## the controller core with up to 1,000,000 partitions; 
 bench-reference: build-apus ## compare the broker's CPU time with a plain C server's
 	Benchmarks/standard.sh
 
-image: $(if $(filter prebuilt,$(BINARY_FROM)),build) ## the images `apus` and, for the test bed, `apus-bed`; BINARY_FROM=prebuilt takes the release build of this machine
+image: $(if $(filter prebuilt,$(BINARY_FROM)),build) ## the images `apus`, `apus-kafka` and, for the test bed, `apus-bed`; BINARY_FROM=prebuilt takes the release build of this machine
 	@[ "$(BINARY_FROM)" != prebuilt ] || Docker/stage
 	DOCKER_BUILDKIT=1 $(DOCKER) build $(IMAGE_ARGUMENTS) --file Docker/Dockerfile --tag apus .
+	DOCKER_BUILDKIT=1 $(DOCKER) build $(IMAGE_ARGUMENTS) --file Docker/Dockerfile --target kafka --tag apus-kafka .
 	DOCKER_BUILDKIT=1 $(DOCKER) build $(IMAGE_ARGUMENTS) --file Docker/Dockerfile --target bed --tag apus-bed .
 	$(DOCKER) run --rm apus --version
 

@@ -25,6 +25,7 @@ struct CompactionSimulation {
     var losesPower = true
     var hasTransactions = true
     var truncates = true
+    var keepsKafkaFormat = false
     var operations = 60
     var lives = 4
     /// The power goes at this very change of the first life, which has no other trouble.
@@ -89,6 +90,7 @@ struct CompactionSimulation {
       let store = try LogDirectory.open(
         disk: self.disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", openFilesMax: OpenFileLimit(8),
         generator: &self.generator)
+      store.keepsKafkaFormat = self.options.keepsKafkaFormat
       var log: PartitionLog<FaultyDisk>
       if try self.disk.kind(of: store.directory(of: self.partition)) == nil {
         guard self.durableEnd == 0 else { throw Failure(description: "the directory is gone") }
@@ -118,6 +120,9 @@ struct CompactionSimulation {
     }
     self.trace.append("power")
     self.disk.losePower(modes: failure.map { [$0.mode] } ?? LossMode.allCases)
+    if self.options.keepsKafkaFormat, let name = KafkaLoadCheck.unreadableFile(in: "/data/t-0", on: self.disk) {
+      throw Failure(description: "Kafka cannot load \(name)")
+    }
   }
 
   private mutating func step(_ log: inout PartitionLog<FaultyDisk>, _ store: LogDirectory<FaultyDisk>) throws {

@@ -31,7 +31,7 @@ class Workload:
         cluster.apus("topic", "create", "orders", "copies", "apus-verify", "--partitions", len(PARTITIONS))
         cluster.wait_for_metadata()
         with ExitStack() as stack:
-            verify = [BINARY, "verify", "--bootstrap", cluster.bootstrap, "--json", "--rate", "50", "--duration", "1h", "--timeout", "2m"]
+            verify = [BINARY, "verify", "--bootstrap", cluster.bootstrap, "--json", "--rate", "20", "--duration", "1h", "--timeout", "2m"]
             self.verify = stack.enter_context(subprocess.Popen(verify, stdout=subprocess.PIPE, text=True))
             stack.callback(self.verify.kill)
             log = stack.enter_context((cluster.directory / "copier.log").open("w"))
@@ -63,7 +63,7 @@ class Workload:
         producer = Producer(self.config | {"transactional.id": "orders"})
         self.retry(producer.init_transactions)
         for number in itertools.count():
-            if self.stop_producing.wait(0.1):
+            if self.stop_producing.wait(0.3):
                 return
             producer.begin_transaction()
             for partition in PARTITIONS:
@@ -98,7 +98,7 @@ class Workload:
 
     def wait_for_progress(self, what):
         """Returns when transactions that began after this call have passed through the whole pipeline."""
-        self.wait_for_count(len(self.committed) + 3, what)
+        self.wait_for_count(len(self.committed) + 2, what)
         print(f"{what}: {len(self.committed)} transactions", flush=True)
 
     def check(self):

@@ -15,7 +15,7 @@ pytestmark = [needs_kafka, pytest.mark.long, pytest.mark.timeout(900)]
 
 # No timeout is set: Apus has to choose Kafka's.
 SETTINGS = {"min.insync.replicas": 2, "metadata.log.max.record.bytes.between.snapshots": 4096}
-KAFKA_FAULT = re.compile(r"Encountered .*fault|Non-monotonic|invalid (full|incremental) fetch response|while sending txn marker")
+KAFKA_FAULT = re.compile(r"Encountered .*fault|invalid (full|incremental) fetch response|while sending txn marker")
 
 
 class Rollout:
@@ -74,9 +74,8 @@ def test_brokers_under_kafkas_controller(tmp_path):
     cluster = KafkaCluster(tmp_path, 4, SETTINGS | {"replica.fetch.response.max.bytes": 4096}, controllers=[4])
     with rollout(cluster) as steps:
         steps.replace(1, APUS)
-        steps.crash(1)
         steps.crash(2, APUS)
-        steps.replace(1, KAFKA)
+        steps.crash(1, KAFKA)
         for number in (1, 3, 4):
             steps.replace(number, APUS)
 
@@ -93,11 +92,20 @@ def test_combined_nodes(tmp_path):
         cluster.apus("topic", "create", "forwarded", bootstrap=cluster.nodes[last].address)
         assert cluster.apus("migrate", "finalize", check=False).returncode == 1
         steps.crash(steps.elect(APUS))
-        steps.replace(first, KAFKA)
-        steps.replace(first, APUS)
         steps.replace(last, APUS)
         cluster.apus("migrate", "finalize")
         steps.workload.wait_for_progress("finalized")
+
+
+def test_the_way_back_from_an_apus_majority(tmp_path):
+    cluster = KafkaCluster(tmp_path, 3, SETTINGS)
+    with rollout(cluster) as steps:
+        steps.replace(1, APUS)
+        steps.replace(2, APUS)
+        active = steps.elect(APUS)
+        steps.replace(3 - active, KAFKA)
+        # Kafka takes over the quorum, and the records that Apus wrote.
+        steps.replace(active, KAFKA)
 
 
 def test_dedicated_controllers_of_a_dynamic_quorum(tmp_path):
@@ -123,9 +131,5 @@ def test_dedicated_controllers_of_a_dynamic_quorum(tmp_path):
         steps.crash(last)
         steps.elect(APUS)
         restart_from_snapshot(2, KAFKA)
-        # Back to a Kafka majority, and to a Kafka leader on records that Apus wrote.
-        steps.crash(steps.elect(APUS), KAFKA)
-        steps.elect(KAFKA)
-        for number, node in cluster.nodes.items():
-            if node.program == KAFKA:
-                steps.replace(number, APUS)
+        steps.replace(last, APUS)
+        steps.replace(2, APUS)

@@ -15,14 +15,14 @@ import Testing
       .partitionsLoaded, .heartbeatEnded(3, .answered(.init(isFenced: false))),
     ]
     for input in inputs { machine.handle(input, now: .origin, into: &effects) }
-    #expect(!machine.hasApusController && machine.heartbeatTimeout == .milliseconds(4500))
+    #expect(machine.heartbeatTimeout == .milliseconds(4500))
     #expect(machine.lease.expiry == .origin + LeaseRule(session: .seconds(9)).lease)
     #expect(machine.nextDeadline == .origin + .seconds(2))
 
     let later: Instant = .origin + .seconds(1)
     machine.handle(.controllerChanged, now: later, into: &effects)
     machine.handle(.heartbeatEnded(4, .answered(.init(isFenced: false, session: .milliseconds(700)))), now: later, into: &effects)
-    #expect(machine.hasApusController && machine.nextDeadline == later + .milliseconds(100))
+    #expect(machine.nextDeadline == later + .milliseconds(100))
     #expect(machine.lease.expiry == later + LeaseRule(session: .milliseconds(700)).lease)
   }
 

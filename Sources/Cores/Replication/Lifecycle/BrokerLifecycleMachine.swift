@@ -22,9 +22,7 @@ public struct BrokerLifecycleMachine: Sendable {
   /// By the last answer. A broker is registered fenced.
   public private(set) var isFenced = true
   public private(set) var lease = BrokerLease.none
-  /// Whether the last heartbeat response came from Apus.
-  public private(set) var hasApusController: Bool = false
-  /// The session timeout of the controller that sent it; zero before the first.
+  /// The session timeout of the controller that last responded; zero before that.
   private var controllerSession: Duration = .zero
   #if APUS_MUTANTS
     public var mutant: Mutant? {
@@ -300,7 +298,7 @@ public struct BrokerLifecycleMachine: Sendable {
   private mutating func note(
     _ answer: HeartbeatAnswer, of beat: Beat, _ now: Instant, into effects: inout [BrokerLifecycleEffect]
   ) {
-    (self.hasApusController, self.controllerSession) = (answer.session != nil, answer.session ?? self.settings.kafkaSession)
+    self.controllerSession = answer.session ?? self.settings.kafkaSession
     // Only a routine heartbeat is postponed, never one that is due early because it has something to report.
     if answer.session == nil, self.leaving == nil, self.beatAt == beat.sentAt + self.settings.heartbeatInterval {
       self.beatAt = beat.sentAt + self.settings.kafkaHeartbeatInterval

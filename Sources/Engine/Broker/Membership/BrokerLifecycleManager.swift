@@ -75,8 +75,6 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
   var phase: BrokerPhase { self.state.withLock { $0.machine.phase } }
   /// Of the present registration; `unknown` while there is none.
   var epoch: BrokerEpoch { self.state.withLock { $0.machine.epoch } }
-  /// False under Kafka's controller, and until the first heartbeat response.
-  var hasApusController: Bool { self.state.withLock { $0.machine.hasApusController } }
 
   func start(_ hooks: Hooks) {
     self.state.withLock { $0.hooks = hooks }

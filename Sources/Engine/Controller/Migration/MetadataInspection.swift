@@ -79,9 +79,10 @@ public struct MetadataInspection: Sendable {
       if resource.kind == .clientMetrics {
         self.warn("the client metrics subscription \(name) is kept, but Apus collects no client metrics")
       }
-      let tiered = image.configs(of: resource)["remote.storage.enable"]
-      if resource.kind == .topic, tiered?.lowercased().filter({ !$0.isWhitespace }) == "true" {
+      if resource.kind == .topic, TopicConfig.usesTieredStorage(image.configs(of: resource)) {
         self.block("topic \(name) uses tiered storage (remote.storage.enable=true), and Apus cannot read remote segments")
+      } else if resource.kind == .topic {
+        for reason in TopicConfig.ignoredOverrides(image.configs(of: resource)) { self.warn("topic \(name): \(reason)") }
       }
     }
   }

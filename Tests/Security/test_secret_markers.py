@@ -73,15 +73,24 @@ def test_describe_configs(cluster):
 
 
 @pytest.mark.parametrize(("key", "value"), [
-    ("listener.name.client.ssl.keystore.password", "MARKER-altered"), ("listener.name.client.ssl.truststore.location", "MARKER-path"),
-    ("sasl.oauthbearer.jwks.endpoint.url", "file:MARKER-url"), ("config.providers", "env"), ("log.retention.ms", "${env:DAVE}"),
+    ("listener.name.client.ssl.key.password", "MARKER-wrong"), ("listener.name.client.ssl.truststore.location", "${env:DAVE}"),
+    ("listener.name.client.ssl.keystore.key", "${env:DAVE}"), ("listener.name.new.plain.sasl.jaas.config", "${env:DAVE}"),
+    ("sasl.oauthbearer.jwks.endpoint.url", "file:MARKER-url"), ("log.retention.ms", "${env:DAVE}"),
 ])
-def test_a_request_cannot_set_a_secret_or_resolve_a_reference(cluster, key, value):
+def test_a_rejected_change_shows_no_secret(cluster, key, value):
     admin = AdminClient(cluster.librdkafka() | {"log_level": 0})
     broker = ConfigResource("broker", "1", incremental_configs=[ConfigEntry(key, value, incremental_operation=AlterConfigOpType.SET)])
     with pytest.raises(KafkaException) as raised:
         admin.incremental_alter_configs([broker])[broker].result(60)
     check(cluster, str(raised.value), key, "INVALID_REQUEST")
+
+
+def test_a_dynamic_password_is_hidden(cluster):
+    key = "listener.name.client.ssl.keystore.password"
+    done = cluster.apus("broker", "config", 1, "--set-file", "-", input=f"{key}=MARKER-altered\n")
+    cluster.wait_until(lambda: key in cluster.log_text(), "the change is applied")
+    check(cluster, done.stdout + done.stderr + cluster.log_text())
+    check(cluster, cluster.apus("broker", "config", 1).stdout, key)
 
 
 @pytest.mark.parametrize("flags", [[], ["--json"]])

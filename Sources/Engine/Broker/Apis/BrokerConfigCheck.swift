@@ -13,6 +13,7 @@ struct BrokerConfigCheck: Sendable {
   private var seen: Set<ConfigResource> = []
   /// The position in the request of the resource that changes this broker's listeners or stores.
   private(set) var listenerPlace: Int?
+  private var listenerKeys: [String] = []
 
   init(nodeID: NodeID, image: MetadataImage, publisher: DynamicConfigPublisher) {
     (self.nodeID, self.image, self.listeners, self.layers) = (nodeID, image, publisher.listeners, publisher.layers(image))
@@ -46,7 +47,7 @@ struct BrokerConfigCheck: Sendable {
       if isPerBroker { layers.dynamicBroker = usable } else { layers.dynamicDefault = usable }
       try DynamicBrokerConfig.checkTransition(from: self.layers, to: layers)
       self.layers = layers
-      if isPerBroker, !listenerKeys.isEmpty { self.listenerPlace = place }
+      if isPerBroker, !listenerKeys.isEmpty { (self.listenerPlace, self.listenerKeys) = (place, listenerKeys) }
     } catch {
       throw ApiError(.invalidRequest, error.description)
     }
@@ -55,7 +56,8 @@ struct BrokerConfigCheck: Sendable {
   /// Calls `done` once, from any thread, with the error of the resource at `listenerPlace`.
   func finish(_ done: @escaping @Sendable (ApiError?) -> Void) {
     guard self.listenerPlace != nil, let listeners = self.listeners else { return done(nil) }
-    listeners.validate(self.layers) { error in done(error.map { ApiError(.invalidRequest, $0.description) }) }
+    let keys = self.listenerKeys.prefix(8).joined(separator: ", ")
+    listeners.validate(self.layers) { error in done(error.map { ApiError(.invalidRequest, "Cannot change \(keys): \($0)") }) }
   }
 }
 

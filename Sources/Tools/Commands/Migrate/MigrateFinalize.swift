@@ -21,9 +21,11 @@ struct MigrateFinalize: AsyncParsableCommand {
 
   @Flag(name: .long, help: "Check whether the migration can be finalized, without changing anything.") var dryRun: Bool = false
   @Flag(name: .long, help: "Print a JSON object.") var json: Bool = false
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: QuorumOptions
 
   func run() async throws {
+    if !self.dryRun { try self.confirmation.ask("Finalize the migration? Going back to Kafka will then need downtime.") }
     try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { admin in
       do throws(KafkaError) {
         let update = FeatureUpdate(MigrationVersion.feature, level: MigrationVersion.finalized)

@@ -9,6 +9,7 @@ struct ConfigCommand: ParsableCommand {
 
   struct Check: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
+      commandName: "check",
       abstract: "Print each effective value with its source, and what is ignored, without starting.",
       discussion: """
         Takes the same options and environment as `apus start`, and loads the same key stores and credentials. It opens no port and \

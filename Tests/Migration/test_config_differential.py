@@ -94,7 +94,7 @@ def is_documented_exception(key, value):
         return not 1 <= int(value) <= 32767
     if key in ("remote.log.storage.system.enable", "zookeeper.metadata.migration.enable"):
         return value == "TRUE"
-    if key == "broker.session.timeout.ms":
+    if key in ("broker.session.timeout.ms", "group.consumer.session.timeout.ms"):
         return value == "1"
     # Kafka fails later, when it loads the class.
     return key == "authorizer.class.name" and value != ""

@@ -93,6 +93,7 @@ def test_check_hides_secrets_and_escapes_text(flags):
     ("text", "cause"),
     [
         ("\nnum.partitions=x", "-:2: Invalid value x"),
+        ("log.roll.ms=0", "-:1: Invalid value 0 for configuration log.roll.ms"),
         ("confluent.tier.enable=true", "object storage"),
         ("listeners=SSL://127.0.0.1:0\nssl.keystore.location=/no/such.jks", "/no/such.jks"),
     ],

@@ -56,7 +56,12 @@ public struct BrokerConfigLayers: Sendable, Hashable {
     var config = TopicConfig()
     for definition in ConfigRegistry.topicConfigs {
       let (value, source) = try self.topicDefault(definition)
-      if let value, source != .defaultConfig { try config.set(definition.name, value) }
+      guard let value, source != .defaultConfig else { continue }
+      do throws(ConfigError) { try config.set(definition.name, value) } catch {
+        // The operator has set the broker's key, so the error must name that one.
+        let synonym = ConfigRegistry.synonyms(ofTopicConfig: definition.name).first { !self.settings(of: $0.name).isEmpty }
+        throw .invalid(synonym?.name ?? definition.name, value, error.explanation ?? error.reason)
+      }
     }
     if checksRelations { try config.validateRelations() }
     return config

@@ -11,7 +11,8 @@ enum ForeignSettings {
     "broker.heartbeat.interval.ms", "broker.session.timeout.ms", "controller.quorum.election.backoff.max.ms",
     "controller.quorum.election.timeout.ms", "controller.quorum.fetch.timeout.ms", "controller.quorum.request.timeout.ms",
     "controller.quorum.retry.backoff.ms", "group.max.session.timeout.ms", "initial.broker.registration.timeout.ms",
-    "metadata.log.segment.ms", "sasl.server.max.receive.size", "socket.receive.buffer.bytes", "socket.send.buffer.bytes",
+    "metadata.log.segment.ms", "replica.lag.time.max.ms", "replica.socket.timeout.ms", "sasl.server.max.receive.size",
+    "socket.receive.buffer.bytes", "socket.send.buffer.bytes",
   ]
 
   /// Kafka takes any text for these in a file.

@@ -16,6 +16,11 @@ extension StaticConfig {
     let (shortest, longest) = ("group.min.session.timeout.ms", "group.max.session.timeout.ms")
     if self.number(shortest) > self.number(longest) { try self.fit(shortest, to: longest, self.number(longest)) }
 
+    let (memberHeartbeat, memberSession) = ("group.consumer.heartbeat.interval.ms", "group.consumer.session.timeout.ms")
+    if self.number(memberHeartbeat) >= self.number(memberSession), self[memberHeartbeat] == nil {
+      try self.fit(memberHeartbeat, to: memberSession, max(1, self.number(memberSession) / 4))
+    }
+
     let (join, voters) = ("controller.quorum.auto.join.enable", "controller.quorum.voters")
     if self[join]?.lowercased() == "true", self[voters]?.isEmpty == false { try self.replace(join, by: "false", because: voters) }
   }

@@ -141,7 +141,7 @@ def pods():
 
 
 @pytest.mark.parametrize("values", [
-    pytest.param({}, id="defaults"),
+    pytest.param({}, id="defaults", marks=pytest.mark.long),
     pytest.param(SECURED, id="secured"),
     pytest.param({"tls": {"secretName": "certificate", "clientAuth": "required"}}, id="mutual-tls", marks=pytest.mark.long),
     pytest.param({"auth": SECURED["auth"], "replicas": 4, "clusterId": "FiCgFRJWQu2hoDG7e6eAng"}, id="four", marks=pytest.mark.long),

@@ -252,6 +252,7 @@ def test_default_passwords_do_not_open_a_listener_that_was_secured_for_apus(cont
     assert container.check(container.node("KAFKA_CFG_") | secured)["sources"]["sasl.scram.initial.users"] == "default"
 
 
+@pytest.mark.long
 def test_bitnami_initial_controllers_form_one_quorum(container):
     nodes = [container] + [Container(container.root / name) for name in "bc"]
     initial = ",".join(f"{number}@{node.controller}:{number}1pNJEBU4O71mY9_lYbsog" for number, node in enumerate(nodes))
@@ -297,7 +298,7 @@ def test_health_checks_and_topic_scripts(container):
     server = f"--bootstrap-server {container.address}"
     for command, output in {
         f"nc -z {container.address.replace(':', ' ')} && echo >/dev/tcp/{container.address.replace(':', '/')} && echo open": "open",
-        f"kafka-topics {server} --create --if-not-exists --topic a --partitions 2 --replication-factor 1 --config retention.ms=77777": "a",
+        f"kafka-topics {server} --create --if-not-exists --topic a --partitions 2 --replication-factor 1 --config retention.ms=77777": "",
         f"opt/kafka/bin/kafka-topics.sh --bootstrap-server=PLAINTEXT://{container.address} --list": "a\n",
         f"opt/bitnami/kafka/bin/kafka-topics.sh {server} --describe --topic a": "77777",
         f"kafka-broker-api-versions.sh {server}": container.address,

@@ -2,7 +2,6 @@
 
 import argparse
 import json
-import os
 import subprocess
 import sys
 from pathlib import Path
@@ -25,15 +24,13 @@ PHASES = {
 
 def measure(partitions: int) -> dict[str, Any]:
     command = [BINARY.with_name("apus-lab"), "controller-bench", f"--partitions={partitions}"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
-        output = process.stdout.read() if process.stdout else b""
-        _, status, usage = os.wait4(process.pid, 0)
-    if status != 0:
+    done = subprocess.run(command, stdout=subprocess.PIPE)
+    if done.returncode != 0:
         sys.exit(f"apus-lab controller-bench failed with {partitions} partitions")
-    phases: dict[str, Any] = json.loads(output)
+    phases: dict[str, Any] = json.loads(done.stdout)
     if idle := [name for name in PHASES if name != "heartbeats" and not phases[name]["records"]]:
         sys.exit(f"these phases changed nothing, so their times mean nothing: {', '.join(idle)}")
-    return phases | {"memory": {"mib": usage.ru_maxrss / 1024}}
+    return phases
 
 
 def main() -> None:

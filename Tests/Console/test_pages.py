@@ -147,3 +147,15 @@ def test_a_lost_connection(cluster, open_page):
     expect(page.get_by_role("article")).to_have_count(3)
     page.context.set_offline(False)
     expect(page.get_by_role("alert").first).to_be_empty()
+
+
+def test_load_and_maintenance_of_a_broker(cluster, open_page):
+    card = open_page(cluster.console).get_by_role("article", name="node 2")
+    expect(card).to_contain_text("B/s in")
+    cluster.apus("cluster", "maintenance", "enable", 2, check=False)
+    try:
+        expect(card.locator(".state")).to_have_text("maintenance")
+        expect(card.get_by_role("progressbar")).to_have_attribute("value", "0")
+    finally:
+        cluster.apus("cluster", "maintenance", "disable", 2)
+    expect(card.locator(".state")).to_have_text("alive")

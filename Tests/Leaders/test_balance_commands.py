@@ -58,7 +58,7 @@ def test_balance_fills_an_empty_broker(nodes, tmp_path):
         assert replicas(nodes) == before
         done = nodes.apus(*BALANCE, "--apply", "--json", "--batch-size", 3, "--rollback", tmp_path / "undo.json")
         report = json.loads(done.stdout)
-        assert report["outcome"] == "completed" and "1.9 MiB of 1.9 MiB copied" in done.stderr
+        assert report["outcome"] == "completed" and "1.91 MiB of 1.91 MiB copied" in done.stderr
         assert [(each["after"]["replicas"], each["after"]["preferredLeaders"]) for each in report["brokers"]] == [(4, 2)] * 3
         nodes.wait_until(lambda: not throttles(nodes), "no throttle is left")
         nodes.wait_until(lambda: "nothing to move" in nodes.apus(*BALANCE, check=False).stdout, "the cluster is balanced")

@@ -96,7 +96,8 @@ function nodes({ brokers = [], quorum }) {
 
 function card({ id, broker, voter }, { quorum, brokers }, leaders) {
   const state = broker && standing(broker, quorum);
-  return h('article', { key: id, class: state && !['alive', 'maintenance'].includes(state) ? 'troubled' : null, 'aria-label': `node ${id}` },
+  const isTroubled = state && !['alive', 'maintenance'].includes(state);
+  return h('article', { key: id, class: isTroubled ? 'troubled' : null, 'aria-label': `node ${id}` },
     h('h3', null, `Node ${id}`, state && h('span', { class: 'state' }, state)),
     h('dl', null,
       h('dt', null, 'Controller'), h('dd', null, raft(voter, quorum)),
@@ -119,7 +120,7 @@ function loadRows(load, brokers) {
   const share = Math.round(100 * traffic(load) / Math.max(1, brokers.reduce((sum, each) => sum + traffic(each.load), 0)));
   return [
     ['Traffic', `${measured(load.bytesInPerSecond, size)}/s in, ${measured(load.bytesOutPerSecond, size)}/s out`],
-    ['Share', [h('progress', { max: 100, value: share, 'aria-label': 'Share of the cluster\'s traffic' }), ` ${share}%`]],
+    ['Share', [h('progress', { max: 100, value: String(share), 'aria-label': 'Share of the cluster\'s traffic' }), ` ${share}%`]],
     ['Requests', `${measured(load.requestsPerSecond, count)}/s, latency ${latency(load.requestMicros)}`],
     ['Disk sync', latency(load.syncMicros)],
     ['Replication', latency(load.replicationMicros)],

@@ -104,7 +104,8 @@ struct BalancePlanner {
   /// The level that a target must be below. Across a gap no wider than the partition, a move only reverses the imbalance.
   private func targetLevelMax(_ partition: Int, from source: Int) -> Double {
     let size = self.mutates(.overshoots) ? 0 : self.level(self.weights[partition], for: partition)
-    return self.level(self.loads[source], for: partition) - max(self.tolerance, size * 1.25)
+    // The last term keeps rounding errors from deciding about a gap that equals the tolerance.
+    return self.level(self.loads[source], for: partition) - max(self.tolerance, size * 1.25) - 1e-9
   }
 
   // MARK: Replicas

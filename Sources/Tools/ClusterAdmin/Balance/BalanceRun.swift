@@ -4,6 +4,7 @@ import Synchronization
 
 /// Executes a balance plan in throttled batches. However a batch ends, its unfinished moves are cancelled and its throttle is removed.
 package final class BalanceRun: Sendable {
+  /// The raw values appear in `--json` output.
   package enum Outcome: String { case completed, cancelled, failed }
 
   private let admin: KafkaAdmin

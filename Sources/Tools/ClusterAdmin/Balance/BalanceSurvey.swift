@@ -35,6 +35,7 @@ package struct BalanceSurvey {
             isPinned: partition.leader == nil || partition.inSyncReplicas.count < partition.replicas.count))
       }
     }
+    if sample == .zero { self.notes.append("write rates were not measured") }
     let pinned = self.partitions.count { $0.isPinned }
     if pinned > 0 { self.notes.append("offline or under-replicated partitions are not moved (\(pinned))") }
   }

@@ -43,7 +43,7 @@ struct ControllerBench {
     self.policy = LeaderPolicy(settings)
   }
 
-  mutating func run(partitions: Int) throws -> JSONValue {
+  mutating func run(partitions: Int) throws -> [(String, JSONValue)] {
     var timings = [("replay", try self.populate(partitions))]
     var effects: [BrokerSessions.Effect] = []
     self.machine.sessions.handle(.activated(self.machine.image.brokers), now: self.now, into: &effects)
@@ -63,7 +63,7 @@ struct ControllerBench {
     var fence = Timing()
     fence.add(since: .now, records: try self.decide(FenceBroker(nodeID: NodeID(70), epoch: BrokerEpoch(1))))
     timings += [("fence", fence), ("heartbeats", self.heartbeats)]
-    return .object(timings.map { ($0, $1.json) })
+    return timings.map { ($0, $1.json) }
   }
 
   private static func directory(_ node: NodeID) -> KafkaUUID { KafkaUUID(high: 1, low: UInt64(node.rawValue)) }

@@ -17,6 +17,14 @@ struct ControllerBenchCommand: ParsableCommand {
     var bench = try ControllerBench()
     let result = try bench.run(partitions: self.partitions)
     var output = StandardOutput()
-    output.line(result.text)
+    output.line(JSONValue.object(result + [("memory", .object([("mib", .number(try Self.peakMebibytes()))]))]).text)
+  }
+
+  /// Not from `getrusage`, whose peak includes the memory of the parent process before `exec`.
+  private static func peakMebibytes() throws -> Double {
+    let status = String(decoding: try Descriptor.readAll("/proc/self/status", byteCountMax: 1 << 20), as: UTF8.self)
+    guard let line = status.split(separator: "\n").first(where: { $0.hasPrefix("VmHWM:") }), let kibibytes = Double(line.filter(\.isNumber))
+    else { throw CommandFailure("/proc/self/status has no VmHWM") }
+    return kibibytes / 1024
   }
 }

@@ -11,7 +11,7 @@ final class ContainerContext {
   var result: ContainerConfig = ContainerConfig()
   private var configFile: [String: String] = [:]
   private var mountedFile: [String: String] = [:]
-  private var arguments: [String: String] = [:]
+  private var commandLine: [String: String] = [:]
 
   init(environment: [Variable], file: String?, arguments: [(key: String, value: String)], files: any ContainerFiles) {
     self.files = files
@@ -26,7 +26,7 @@ final class ContainerContext {
     }
     self.unread = self.variables.keys.filter { $0.hasPrefix(KafkaVariables.prefix) }.sorted()
     self.configFile = Self.values(of: file ?? "")
-    for (key, value) in arguments { self.arguments[key] = value }
+    for (key, value) in arguments { self.commandLine[key] = value }
   }
 
   /// Whether the process runs in one of the two Apus images.
@@ -43,7 +43,7 @@ final class ContainerContext {
 
   /// The value from `--set`, `APUS_*` or `--config`.
   func explicit(_ key: String) -> String? {
-    self.arguments[key] ?? self.variables[environmentVariable(forKey: key)] ?? self.configFile[key]
+    self.commandLine[key] ?? self.variables[environmentVariable(forKey: key)] ?? self.configFile[key]
   }
 
   /// The log directory with the metadata log, unless it is the built-in default.

@@ -37,8 +37,9 @@ def is_relieved(cluster, node):
 class Writer(threading.Thread):
     """Writes one record to each of six partitions, again and again. On exit, checks that each record is stored exactly once."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, padding=0):
         super().__init__(daemon=True)
+        self.key = bytes(padding)
         self.cluster, self.seconds, self.errors, self.stopping = cluster, [], [], threading.Event()
 
     def run(self):
@@ -47,7 +48,7 @@ class Writer(threading.Thread):
             start = time.monotonic()
             for partition in range(6):
                 value = f"{len(self.seconds)}-{partition}"
-                producer.produce(TOPIC, value, partition=partition, on_delivery=lambda error, _: self.errors.append(error))
+                producer.produce(TOPIC, value, self.key, partition=partition, on_delivery=lambda error, _: self.errors.append(error))
             producer.flush(120)
             self.seconds.append(time.monotonic() - start)
 

@@ -125,7 +125,7 @@ def test_a_restarted_broker_leads_again_unless_configured_otherwise(nodes, setti
 def test_six_hot_partitions_spread_out_and_stay(nodes):
     cluster = nodes({"leader.balance.mode": "load"})
     create_topic(cluster, [[1, 2, 3]] * 6)
-    with Writer(cluster):
+    with Writer(cluster, padding=20_000):
         start = time.monotonic()
         cluster.wait_until(lambda: led_counts(cluster) == [2, 2, 2], "even load", timeout=180, interval=1)
         print(f"even after {time.monotonic() - start:.1f} s")

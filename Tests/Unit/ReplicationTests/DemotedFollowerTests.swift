@@ -34,6 +34,7 @@ struct DemotedFollowerTests {
     var leader = self.evicted()
     _ = leader.does(.appended(endOffset: Offset(10)))
     _ = leader.fetch(2, 10)
+    _ = leader.does(.standingChanged(LeaderHarness.standing(2, isFenced: true)))
     _ = leader.agreed(12, inSync: [1])
     _ = leader.fetch(3, 5)
     _ = leader.does(.appended(endOffset: Offset(20)))

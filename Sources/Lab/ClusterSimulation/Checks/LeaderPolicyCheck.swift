@@ -38,7 +38,9 @@ struct LeaderPolicyCheck {
       self.settle(within: cluster.plan.healing),
       let victim = self.partitions.first.flatMap({ cluster.node($0.leader) })
     else { return }
-    let fault = Fault.allCases[Int(cluster.seed % 3)]
+    var fault = Fault.allCases[Int(cluster.seed % 3)]
+    // With `flush.policy=os`, no write waits for the disk.
+    if fault == .disk, cluster.plan.topics[0].flushPolicy == "os" { fault = .link }
     self.slow(victim, fault, for: .seconds(2))
     guard self.expectNoMoves(for: .seconds(8), "a spike of 2 s") else { return }
     for node in cluster.nodes { self.slow(node, .disk, for: .seconds(10)) }

@@ -9,7 +9,7 @@ struct LoadBalancer: Sendable {
   private struct Sums: Sendable {
     var count: Int64 = 0
     var total: Int64 = 0
-    var partitions: [TopicIDPartition: Int64] = [:]
+    var costs: [TopicIDPartition: Int64] = [:]
   }
 
   private static var windowMin: Duration { .seconds(10) }
@@ -18,7 +18,7 @@ struct LoadBalancer: Sendable {
   /// A partition moves at most once in this time.
   private static var cooldown: Duration { .seconds(300) }
   /// Smaller differences between brokers, and smaller partitions, are not worth a move.
-  private static var gapMin: Int64 { 128 << 10 }
+  private static var gapMin: Int64 { 64 << 10 }
   private static var costMin: Int64 { 8 << 10 }
 
   private var sums: [NodeID: Sums] = [:]
@@ -41,8 +41,8 @@ struct LoadBalancer: Sendable {
     var sums = self.sums.removeValue(forKey: node) ?? Sums()
     sums.count += 1
     sums.total &+= report.total.cost
-    for partition in report.partitions where sums.partitions.count < LoadReport.partitionsMax * 4 || sums.partitions[partition.id] != nil {
-      sums.partitions[partition.id, default: 0] &+= partition.rates.cost
+    for partition in report.partitions where sums.costs.count < LoadReport.partitionsMax * 4 || sums.costs[partition.id] != nil {
+      sums.costs[partition.id, default: 0] &+= partition.rates.cost
     }
     self.sums[node] = sums
   }
@@ -67,9 +67,9 @@ struct LoadBalancer: Sendable {
         self.loads[broker.nodeID] = sums.total / sums.count
       }
       self.sources = self.loads.keys.sorted { (self.loads[$0]!, $0) < (self.loads[$1]!, $1) }
-      self.overloadedWindows = self.overloadedWindows.filter { self.loads[$0.key] != nil }
+      self.overloadedWindows = self.overloadedWindows.filter { self.loads[$0.key] != nil }  // in any order
       self.settlesAt = self.settlesAt.filter { $0.value > now }
-      self.movedAt = self.movedAt.filter { now - $0.value < Self.cooldown }
+      self.movedAt = self.movedAt.filter { now - $0.value < Self.cooldown }  // in any order
     }
     guard let source = self.sources.popLast() else { return [] }
     return self.relieve(source, on: state, settings, now: now)
@@ -83,8 +83,8 @@ struct LoadBalancer: Sendable {
     let budget = settings.movesPerMinute - self.movedAt.values.count { now - $0 <= .seconds(60) }
     var planner = PartitionPlanner(state)
     var records: [MetadataChange] = []
-    for id in sums.partitions.keys.sorted(by: { (sums.partitions[$0]!, $1) > (sums.partitions[$1]!, $0) }) {
-      let cost = sums.partitions[id]! / sums.count
+    for id in sums.costs.keys.sorted(by: { (sums.costs[$0]!, $1) > (sums.costs[$1]!, $0) }) {
+      let cost = sums.costs[id]! / sums.count
       guard cost >= Self.costMin, self.movedAt[id] == nil, let load = self.loads[source], var plan = planner.plan(id, .loadBalance),
         plan.partition.leader == source, !plan.partition.isReassigning
       else { continue }

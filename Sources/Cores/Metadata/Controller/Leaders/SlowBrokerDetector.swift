@@ -30,20 +30,20 @@ struct SlowBrokerDetector: Sendable {
   /// A broker that stays healthy for this long starts again without a backoff.
   private static var backoffMemory: Duration { .seconds(1_800) }
 
-  private var brokers: [NodeID: Observed] = [:]
+  private var observations: [NodeID: Observed] = [:]
 
   func latest(of node: NodeID, now: Instant) -> (report: LoadReport, age: Duration)? {
-    guard let observed = self.brokers[node], now - observed.receivedAt <= LoadReport.ageMax else { return nil }
+    guard let observed = self.observations[node], now - observed.receivedAt <= LoadReport.ageMax else { return nil }
     return (observed.report, now - observed.receivedAt)
   }
 
-  func hasSuspect(now: Instant) -> Bool { self.brokers.values.contains { now < $0.suspectUntil } }
+  func hasSuspect(now: Instant) -> Bool { self.observations.values.contains { now < $0.suspectUntil } }
 
   func isGatheringEvidence(against node: NodeID, _ settings: LeaderPolicy.Settings) -> Bool {
-    self.brokers[node]?.evidence.contains { $0.isSlow && $0.slowFor < settings.detectionTime } ?? false
+    self.observations[node]?.evidence.contains { $0.isSlow && $0.slowFor < settings.detectionTime } ?? false
   }
 
-  mutating func forget(_ node: NodeID) { self.brokers[node] = nil }
+  mutating func forget(_ node: NodeID) { self.observations[node] = nil }
 
   /// The upper median: of two peers, the slower one counts.
   static func median(_ values: [Int64]) -> Int64 { values.isEmpty ? 0 : values.sorted()[values.count / 2] }
@@ -54,12 +54,12 @@ struct SlowBrokerDetector: Sendable {
     let node = broker.nodeID
     var observed = Observed(epoch: broker.epoch, report: report, receivedAt: now)
     var previous = observed
-    if let known = self.brokers[node], known.epoch == broker.epoch, now - known.receivedAt <= LoadReport.ageMax { previous = known }
+    if let known = self.observations[node], known.epoch == broker.epoch, now - known.receivedAt <= LoadReport.ageMax { previous = known }
     observed.suspectUntil = previous.suspectUntil
     let elapsed = min(now - previous.receivedAt, LoadReport.interval * 2)
     let others = image.brokers.filter { $0.nodeID != node && $0.isActive }
     let peers = others.compactMap {
-      settings.mutates(.trustsStaleReports) ? self.brokers[$0.nodeID]?.report : self.latest(of: $0.nodeID, now: now)?.report
+      settings.mutates(.trustsStaleReports) ? self.observations[$0.nodeID]?.report : self.latest(of: $0.nodeID, now: now)?.report
     }
     // Queueing on a broker that serves more traffic than its peers is no fault: it would follow the leaders to the next broker.
     let busyness = min(max(1, report.total.cost / (Self.median(peers.map { $0.total.cost }) + 1 << 20)), 1_000)
@@ -87,7 +87,7 @@ struct SlowBrokerDetector: Sendable {
     } else {
       observed.healthyFor = previous.healthyFor + (Self.measuresCause(of: restriction, report, broker) ? elapsed : .zero)
     }
-    self.brokers[node] = observed
+    self.observations[node] = observed
   }
 
   private static func measuresCause(of restriction: LeaderRestriction, _ report: LoadReport, _ broker: BrokerRegistration) -> Bool {
@@ -103,7 +103,8 @@ struct SlowBrokerDetector: Sendable {
     let demotedCount = settings.mutates(.demotesMajority) ? 0 : image.restrictions.all.count { $0.demotion != nil }
     for broker in image.brokers {
       let (node, old) = (broker.nodeID, image.restrictions[broker.nodeID])
-      let observed = self.latest(of: node, now: now) != nil && self.brokers[node]?.epoch == broker.epoch ? self.brokers[node] : nil
+      let observed =
+        self.latest(of: node, now: now) != nil && self.observations[node]?.epoch == broker.epoch ? self.observations[node] : nil
       let healthyFor = observed?.healthyFor ?? .zero
       let doublings = settings.mutates(.demotionNeverBacksOff) ? 0 : min(max(old.demotionCount, 1) - 1, Self.doublingsMax)
       let hasRecovered = healthyFor >= settings.detectionTime * (2 << Int(doublings)) && !settings.mutates(.demotionNeverEnds)
@@ -120,7 +121,7 @@ struct SlowBrokerDetector: Sendable {
         new.demotionCount = 0
       }
       if new == old { continue }
-      self.brokers[node]?.healthyFor = .zero
+      self.observations[node]?.healthyFor = .zero
       return new
     }
     return nil

@@ -4,7 +4,8 @@ import itertools
 import json
 import subprocess
 import threading
-from concurrent.futures import ThreadPoolExecutor
+import time
+from concurrent.futures import Future
 from contextlib import ExitStack, closing
 from pathlib import Path
 
@@ -14,6 +15,20 @@ from apus_process import BINARY
 from kafka_cluster import java_command
 
 PARTITIONS = range(6)
+
+
+def in_background(function):
+    """Uses a daemon thread: librdkafka can block forever when it closes a client of a stopped cluster."""
+    future = Future()
+
+    def run():
+        try:
+            future.set_result(function())
+        except (AssertionError, KafkaException) as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    return future
 
 
 class Workload:
@@ -37,10 +52,9 @@ class Workload:
             log = stack.enter_context((cluster.directory / "copier.log").open("w"))
             copier = java_command(Path(__file__).with_name("TransactionalCopier.java"), cluster.bootstrap)
             stack.callback(stack.enter_context(subprocess.Popen(copier, stdout=log, stderr=log)).kill)
-            threads = stack.enter_context(ThreadPoolExecutor())
             stack.callback(self.stop_producing.set)
             stack.callback(self.stop_consuming.set)
-            self.producing, self.consuming = threads.submit(self.produce), threads.submit(self.consume)
+            self.producing, self.consuming = in_background(self.produce), in_background(self.consume)
             self.wait_for_progress("started")
             self.stack = stack.pop_all()
         return self
@@ -99,12 +113,14 @@ class Workload:
     def wait_for_progress(self, what):
         """Returns when transactions that began after this call have passed through the whole pipeline."""
         self.wait_for_count(len(self.committed) + 2, what)
-        print(f"{what}: {len(self.committed)} transactions", flush=True)
+        print(f"{time.strftime('%X')} {what}: {len(self.committed)} transactions", flush=True)
 
     def check(self):
         self.stop_producing.set()
         self.producing.result(120)
         self.wait_for_count(len(self.committed), "the end")
+        self.stop_consuming.set()
+        self.consuming.result(120)
         for records in self.consumed:
             assert list(records.values()) == self.committed
         self.verify.terminate()

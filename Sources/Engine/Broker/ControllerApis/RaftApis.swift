@@ -84,7 +84,8 @@ final class RaftApis<Env: Environment>: Sendable {
 
   func handleUpdateRaftVoter(_ context: RequestContext<Env>, _ request: UpdateRaftVoterRequest) {
     self.quorum.serve(request) {
-      self.rejector.note($0.errorCode, request.voterId, context)
+      // Kafka voters also send this in a static quorum, and accept the rejection.
+      if $0.errorCode != .unsupportedVersion { self.rejector.note($0.errorCode, request.voterId, context) }
       context.respond($0)
     }
   }

@@ -63,10 +63,11 @@ def test_a_lossy_link(tmp_path):
 
 
 @pytest.mark.long
-def test_a_sync_that_never_returns(nodes):
+@pytest.mark.parametrize("on_controller", [False, True])
+def test_a_sync_that_never_returns(nodes, on_controller):
     cluster = nodes()
     create_topic(cluster, EVEN)
-    victim = cluster.controller() % 3 + 1
+    victim = cluster.controller() if on_controller else cluster.controller() % 3 + 1
     with Writer(cluster) as writer:
         writer.median_ms()
         cluster.disks[victim].set_delay(3_600_000)

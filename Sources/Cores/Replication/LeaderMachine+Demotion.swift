@@ -1,4 +1,5 @@
 import Base
+import Model
 
 // The controller decides whether a demoted follower may join the ISR. The leader only chooses how often it asks, so a demotion cannot
 // outlast a change to a controller that does not know of demotions.
@@ -23,6 +24,12 @@ extension LeaderMachine {
     else { return }
     (self.followers[index].awaitedUntil, self.followers[index].wasAwaited) = (now + Self.demotedWaitMax, true)
     self.followers[index].isOnProbation = false
+  }
+
+  /// For a broker that has given up its lease. As after a resignation, the records may still be committed.
+  public mutating func failPendingCommits(into effects: inout [Effect]) {
+    for waiting in self.commits { effects.append(.fail(waiting.token, .notLeaderOrFollower)) }
+    self.commits.removeAll()
   }
 
   /// Returns whether a hold has expired.

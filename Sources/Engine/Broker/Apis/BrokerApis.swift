@@ -86,6 +86,10 @@ final class BrokerApis<Env: Environment>: Sendable {
     self.common.router.route(frame, from: client, reply: reply) { route, context, body throws(WireError) in
       // Who asks for the versions learns that the process lives; anything else would be told of a cluster that is not known yet.
       if self.node.isLoading, route.key != .apiVersions { return context.close(reason: "the broker is starting") }
+      // Clients find the new leaders only if they ask another broker.
+      if self.node.isMetadataStalled, route.key == .metadata || route.key == .fetch {
+        return context.close(reason: "the broker's metadata updates are stalled")
+      }
       if self.node.quotas.isEnabled {
         return try QuotaDispatcher.dispatch(route, context, body: body, node: self.node) { charged throws(WireError) in
           try route.dispatch(to: self, charged, body: body, frame: frame)

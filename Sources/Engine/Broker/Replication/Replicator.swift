@@ -65,6 +65,15 @@ final class Replicator<Env: Environment>: Sendable {
     self.fetchers.wayIsBack()
   }
 
+  /// Makes waiting producers retry, instead of timing out on a leader that cannot learn that it was replaced.
+  func failPendingCommits() {
+    self.node.environment.submit(to: .prompt) {
+      for partition in self.cache.catalog.hostedPartitions {
+        partition.step { state, effects in state.leader.failPendingCommits(into: &effects.leader) }
+      }
+    }
+  }
+
   /// Tells the leaders here, from now on, of followers that are not heard any more, or are again.
   func watchFollowers() {
     _ = self.node.environment.schedule(after: self.node.config.replicaSilenceTimeMax / FollowerWatch.looksMax) { [weak self] in

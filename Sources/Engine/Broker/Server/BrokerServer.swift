@@ -115,7 +115,7 @@ final class BrokerServer<Env: Environment>: Sendable {
         load: { node.environment.submit(to: .loading(worker: 0)) { self.load(loaded, failed) } },
         serving: unfenced,
         leaseRenewed: { self.replicator.leaseRenewed() },
-        event: { node.events.record(.membership($0)) },
+        event: { self.membershipChanged($0) },
         left: { self.controlledShutdown.hasLeft($0) },
         failed: { failure in
           failed(.membership(failure))
@@ -162,6 +162,14 @@ final class BrokerServer<Env: Environment>: Sendable {
 
   func disconnected(_ client: ClientContext) { self.apis.followerFetch.endFollowerSession(connectionID: client.connectionID) }
 
+  private func membershipChanged(_ event: BrokerLifecycleEvent) {
+    self.node.events.record(.membership(event))
+    if event == .unfenced { self.node.isMetadataStalled = false }
+    guard case .metadataStuck = event else { return }
+    self.node.isMetadataStalled = true
+    self.replicator.failPendingCommits()
+  }
+
   func controllerChanged() {
     self.membership.loadReports.request(level: LoadReport.Level.off.rawValue)
     self.membership.tell(.controllerChanged)
@@ -169,6 +177,7 @@ final class BrokerServer<Env: Environment>: Sendable {
 
   /// The membership knows how far the partitions follow the metadata.
   func metadataApplied(_ image: MetadataImage) {
+    self.node.isMetadataStalled = false
     let voters = self.controller.quorum.machine.log.voters
     let isOnlyController = voters.voters.map { $0.key.node } == [self.node.config.nodeID]
     self.membership.applied(image, isOnlyController: isOnlyController)

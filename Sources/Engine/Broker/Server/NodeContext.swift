@@ -22,6 +22,7 @@ final class NodeContext<Env: Environment>: Sendable {
   private let phase = Atomic(Phase.opened)
   /// It was admitted to the cluster once, and could serve.
   private let hasStarted = Atomic(false)
+  private let stalled: Atomic<Bool> = Atomic(false)
   private let epoch = Atomic(BrokerEpoch.unknown.rawValue)
 
   init(
@@ -41,6 +42,12 @@ final class NodeContext<Env: Environment>: Sendable {
   var isLoading: Bool { self.phase.load(ordering: .acquiring) == .loading }
   var hasServed: Bool { self.hasStarted.load(ordering: .acquiring) }
   var isShuttingDown: Bool { self.phase.load(ordering: .acquiring) == .shuttingDown }
+
+  /// The broker has lost leaderships and cannot apply the metadata that says which, for example because its disk hangs.
+  var isMetadataStalled: Bool {
+    get { self.stalled.load(ordering: .relaxed) }
+    set { self.stalled.store(newValue, ordering: .relaxed) }
+  }
 
   func beginLoading() { self.phase.store(.loading, ordering: .releasing) }
   func noteRegistration(_ epoch: BrokerEpoch) { self.epoch.store(epoch.rawValue, ordering: .releasing) }

@@ -268,6 +268,8 @@ def test_a_key_without_effect_is_stored_and_reported(cluster):
         assert "num.io.threads has no effect" in done.stderr
         cluster.wait_until(lambda: described(cluster, "num.io.threads") == ("16", "dynamic-broker"), "the stored value")
         assert "dynamic config num.io.threads has no effect" in cluster.log_text()
+    for key, is_noted in (KEYSTORE, False), ("listener.name.typo.ssl.keystore.location", True):
+        assert ("matches none" in alter(cluster, 1, {key: cluster.identity.keystore}, "--validate-only").stderr) == is_noted
 
 
 def test_the_number_of_fetchers_changes_under_writes(tmp_path):

@@ -53,6 +53,15 @@ struct BrokerConfigCommand: AsyncParsableCommand {
     for name in self.changes.delete where ConfigRegistry.brokerConfig(name) == nil {
       StandardError.line("Note: \(TerminalText.escaped(ConfigRegistry.unknownBrokerConfig(name)))")
     }
+    // Brokers accept settings for a listener that does not exist yet, so a typo would pass for a rotated certificate.
+    let prefixed = names.filter { $0.hasPrefix("listener.name.") && DynamicBrokerConfig.needsBrokerID($0) }
+    guard !prefixed.isEmpty, !names.contains("listeners"),
+      let listeners = try? await admin.describeConfigs(in: self.scope(self.node), names: ["listeners"]).first?.value
+    else { return }
+    let prefixes = (configList(listeners.lowercased()) + ["http"]).map { "listener.name.\($0.prefix { $0 != ":" })." }
+    for name in prefixed where !prefixes.contains(where: { name.lowercased().hasPrefix($0) }) {
+      StandardError.line(TerminalText.escaped("Note: \(name) matches none of the broker's listeners: \(listeners)"))
+    }
   }
 }
 

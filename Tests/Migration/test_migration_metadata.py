@@ -154,3 +154,22 @@ def test_finalize_waits_for_the_last_kafka_broker(tmp_path):
         cluster.replace(1, APUS)
         cluster.apus("migrate", "finalize")
         cluster.wait_until(lambda: status(cluster)["state"] == "finalized", "the new state on the brokers")
+
+
+@needs_kafka
+@pytest.mark.long
+@pytest.mark.timeout(600)
+def test_log_that_kafka_trimmed_to_its_snapshot(tmp_path):
+    settings = SETTINGS | {"metadata.max.retention.ms": 1, "metadata.max.idle.interval.ms": 0, SNAPSHOT_BYTES: 3000}
+    cluster = add_sasl_listeners(KafkaCluster(tmp_path, 1, settings, format_arguments=["--standalone"]))
+    use_dynamic_quorum(cluster)
+    epochs = cluster.nodes[1].data / "__cluster_metadata-0/leader-epoch-checkpoint"
+    with cluster:
+        cluster.apus("topic", "create", "wide", "--partitions", "50")
+        cluster.wait_until(lambda: epochs.read_text().split()[3] != "0", "Kafka's metadata retention", timeout=150)
+        workload = Workload(cluster)
+        workload.write_metadata(0)
+        for program in (APUS, KAFKA):
+            switch(cluster, program)
+            assert workload.visible_topics("user0") == ["created-0"]
+            assert len(cluster.partitions("wide")) == 50

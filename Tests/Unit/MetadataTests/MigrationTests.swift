@@ -85,6 +85,7 @@ import Testing
       .init($0.0, configs: [.init(name: $0.0, value: $0.1)])
     }
     for topic in topics { #expect(try harness.create(topic) == .invalidConfig) }
+    #expect(throws: ApiError.self) { try harness.image.checkKafkaReads(.broker, name: "listener.name.a.ssl.key.location", value: "k") }
     for name in ["apus.security.version", "group.version", "share.version"] {
       #expect(throws: ApiError.self) { try harness.run(UpdateFeatures([.init(name, 1)])) }
     }

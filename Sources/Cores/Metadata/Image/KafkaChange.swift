@@ -13,6 +13,7 @@ public enum KafkaChange: Sendable, Hashable {
   case unused(UnusedRecordKey, value: [UInt8], isRemoval: Bool)
 }
 
+/// Identifies an unused record, so that a later one replaces or removes it.
 public struct UnusedRecordKey: Sendable, Hashable, Comparable {
   public enum Kind: Sendable, Hashable, Comparable { case delegationToken, clientQuota }
 

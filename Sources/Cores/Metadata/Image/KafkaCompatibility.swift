@@ -7,6 +7,8 @@ public enum KafkaCompatibility {
   private static let apusOnlyPrefixes: [String] = [
     "flush.policy", "leader.balance.", "records.validation", "segment.compression", "segment.zstd.", "slow.broker.",
   ]
+  /// These follow a listener's prefix.
+  private static let apusOnlySuffixes: [String] = ["ssl.ca.location", "ssl.certificate.location", "ssl.key.location"]
   private static let segmentBytesMin: Int64 = 1 << 20
 
   static func isApusFeature(_ name: String) -> Bool { name.hasPrefix("apus.") }
@@ -27,7 +29,8 @@ public enum KafkaCompatibility {
   }
 
   fileprivate static func isApusOnly(_ kind: ConfigResource.Kind, _ name: String) -> Bool {
-    (kind == .topic || kind == .broker) && Self.apusOnlyPrefixes.contains { name.hasPrefix($0) }
+    guard kind == .topic || kind == .broker else { return false }
+    return Self.apusOnlyPrefixes.contains { name.hasPrefix($0) } || Self.apusOnlySuffixes.contains { name.hasSuffix($0) }
   }
 
   /// The nearest value in Kafka's range; nil if `value` is in that range.

@@ -40,7 +40,7 @@ public struct LogLine {
   }
 
   private static func isWord(_ text: String) -> Bool {
-    !text.isEmpty && text.utf8.allSatisfy { $0 > 0x20 && $0 != UInt8(ascii: "\"") && $0 != UInt8(ascii: "=") && $0 != 0x7F }
+    !text.isEmpty && text.unicodeScalars.allSatisfy { $0 != " " && $0 != "\"" && $0 != "=" && !$0.isUnsafeToPrint }
   }
 
   private mutating func append(_ text: String) { self.bytes.append(contentsOf: text.utf8) }
@@ -52,7 +52,12 @@ public struct LogLine {
   }
 
   private mutating func appendEscaped(_ text: String, quote: Bool = false) {
-    for byte in text.utf8 {
+    for scalar in text.unicodeScalars {
+      guard scalar.isASCII else {
+        self.append(scalar.isUnsafeToPrint ? scalar.escaped(asASCII: true) : String(scalar))
+        continue
+      }
+      let byte = UInt8(scalar.value)
       switch byte {
       case UInt8(ascii: "\""), UInt8(ascii: "\\"):
         if quote { self.append("\\") }

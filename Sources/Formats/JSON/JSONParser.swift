@@ -11,11 +11,14 @@ public struct JSONParser {
   private static let depthMax = 64
   private let bytes: UnsafeRawBufferPointer
   private var position = 0
+  private var keepsNumberText: Bool = false
 
   private init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
 
-  public static func parse(_ bytes: UnsafeRawBufferPointer) throws(Failure) -> JSONValue {
+  /// - Parameter keepsNumberText: returns `.numberText` for every number that `.integer` would not write back unchanged.
+  public static func parse(_ bytes: UnsafeRawBufferPointer, keepsNumberText: Bool = false) throws(Failure) -> JSONValue {
     var parser = JSONParser(bytes)
+    parser.keepsNumberText = keepsNumberText
     let value = try parser.value(depth: 0)
     parser.skipSpace()
     guard parser.position == bytes.count else { throw parser.failure("unexpected data after the value") }
@@ -75,8 +78,8 @@ public struct JSONParser {
       throw self.failure("not a JSON value")
     }
     let text = String(decoding: self.bytes[start..<self.position], as: UTF8.self)
-    if let integer = Int64(text) { return .integer(integer) }
-    return .number(Double(text) ?? .nan)
+    if let integer = Int64(text), !self.keepsNumberText || text != "-0" { return .integer(integer) }
+    return self.keepsNumberText ? .numberText(text) : .number(Double(text) ?? .nan)
   }
 
   /// Whether all of the bytes are one number of RFC 8259, section 6. By hand: a regular expression is compiled anew at each use.

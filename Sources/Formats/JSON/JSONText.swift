@@ -2,12 +2,14 @@
 public enum JSONText {
   private static let hex = Array("0123456789abcdef".utf8)
 
-  /// A string. Bytes that are not UTF-8 become replacement characters.
-  public static func append(_ bytes: UnsafeRawBufferPointer, to output: inout [UInt8]) {
+  /// A string. Bytes that are not UTF-8 become replacement characters, and the result is then false.
+  @discardableResult
+  public static func append(_ bytes: UnsafeRawBufferPointer, to output: inout [UInt8]) -> Bool {
     output.append(UInt8(ascii: "\""))
     var runStart = 0
     var index = 0
     var isASCII = true
+    var isExact = true
     while index < bytes.count {
       let byte = bytes[index]
       if byte >= 0x80 {
@@ -26,20 +28,25 @@ public enum JSONText {
     } else {
       output.append(contentsOf: bytes[runStart..<index])
       // The library knows what is well-formed; text that is not ASCII is rare enough to take this way.
-      for byte in String(decoding: bytes[index...], as: UTF8.self).utf8 {
+      let text = String(decoding: bytes[index...], as: UTF8.self)
+      var mayHaveReplacement = false
+      for byte in text.utf8 {
+        if byte == 0xEF { mayHaveReplacement = true }
         if byte < 0x20 || byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") {
           Self.appendEscape(of: byte, to: &output)
         } else {
           output.append(byte)
         }
       }
+      isExact = !mayHaveReplacement || text.utf8.elementsEqual(bytes[index...])
     }
     output.append(UInt8(ascii: "\""))
+    return isExact
   }
 
   public static func append(_ text: String, to output: inout [UInt8]) {
     var text = text
-    text.withUTF8 { Self.append(UnsafeRawBufferPointer($0), to: &output) }
+    text.withUTF8 { _ = Self.append(UnsafeRawBufferPointer($0), to: &output) }
   }
 
   private static func appendEscape(of byte: UInt8, to output: inout [UInt8]) {
@@ -63,6 +70,8 @@ public indirect enum JSONValue: Hashable, Sendable {
   case bool(Bool)
   case integer(Int64)
   case number(Double)
+  /// A number exactly as it was written.
+  case numberText(String)
   case string(String)
   case array([JSONValue])
   /// In the order given.
@@ -83,6 +92,7 @@ public indirect enum JSONValue: Hashable, Sendable {
     case .integer(let value): output.append(contentsOf: "\(value)".utf8)
     // JSON has no infinities.
     case .number(let value): output.append(contentsOf: (value.isFinite ? "\(value)" : "null").utf8)
+    case .numberText(let text): output.append(contentsOf: text.utf8)
     case .string(let value): JSONText.append(value, to: &output)
     case .array(let values):
       output.append(UInt8(ascii: "["))

@@ -64,7 +64,7 @@ public struct RecordBatchBuilder: Sendable {
   public static func maximumByteCount(keyByteCount: Int, valueByteCount: Int, headers: [RecordHeader] = []) -> Int {
     // Length, attributes, timestamp delta, offset delta, key length, value length, header count, each at its longest.
     var byteCount = 5 + 1 + 10 + 5 + 5 + 5 + 5 + keyByteCount + valueByteCount
-    for header in headers { byteCount += 10 + header.key.utf8.count + (header.value?.readableBytes ?? 0) }
+    for header in headers { byteCount += 10 + header.keyByteCount + (header.value?.readableBytes ?? 0) }
     return byteCount
   }
 
@@ -102,8 +102,12 @@ public struct RecordBatchBuilder: Sendable {
       Self.write(value, to: room, at: &position)
       Varint.write(signed: Int64(headers.count), to: room, at: &position)
       for header in headers {
-        var name = header.key
-        name.withUTF8 { Self.write(UnsafeRawBufferPointer($0), to: room, at: &position) }
+        if let name = header.keyBytes {
+          name.withUnsafeBytes { Self.write($0, to: room, at: &position) }
+        } else {
+          var name = header.key
+          name.withUTF8 { Self.write(UnsafeRawBufferPointer($0), to: room, at: &position) }
+        }
         if let value = header.value {
           value.withUnsafeReadableBytes { Self.write($0, to: room, at: &position) }
         } else {
@@ -206,7 +210,7 @@ public struct RecordBatchBuilder: Sendable {
     func field(_ byteCount: Int?) -> Int { Varint.byteCount(signed: Int64(byteCount ?? -1)) + (byteCount ?? 0) }
     var byteCount = 1 + Varint.byteCount(signed: timestampDelta) + Varint.byteCount(signed: Int64(offsetDelta))
     byteCount += field(keyByteCount) + field(valueByteCount) + Varint.byteCount(signed: Int64(headers.count))
-    for header in headers { byteCount += field(header.key.utf8.count) + field(header.value?.readableBytes) }
+    for header in headers { byteCount += field(header.keyByteCount) + field(header.value?.readableBytes) }
     return byteCount
   }
 

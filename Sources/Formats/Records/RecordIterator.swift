@@ -30,7 +30,11 @@ public struct RecordView: Sendable {
 public struct RecordHeader: Hashable, Sendable {
   public var key: String
   public var value: ByteBuffer?
-  public init(key: String, value: ByteBuffer?) { (self.key, self.value) = (key, value) }
+  /// Written instead of `key`. The protocol asks for UTF-8, but brokers store any bytes.
+  let keyBytes: [UInt8]?
+  var keyByteCount: Int { self.keyBytes?.count ?? self.key.utf8.count }
+
+  public init(key: String, keyBytes: [UInt8]? = nil, value: ByteBuffer?) { (self.key, self.keyBytes, self.value) = (key, keyBytes, value) }
 }
 
 /// The headers of one record, parsed as they are walked.

@@ -43,7 +43,7 @@ package enum ConfigUnits {
   }
 
   /// Exact: nil for a fraction of a millisecond and on overflow.
-  private static func milliseconds(_ text: Substring) -> Int64? {
+  static func milliseconds(_ text: Substring) -> Int64? {
     var (rest, total) = (text, Int64(0))
     while !rest.isEmpty {
       let number = rest.prefix { $0.isNumber || $0 == "." }

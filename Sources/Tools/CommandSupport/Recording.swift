@@ -16,7 +16,7 @@ package struct Recording {
 
   /// Nil if the text is none.
   package init?(_ text: String) {
-    var rest = text.split(separator: "\n", omittingEmptySubsequences: true)[...]
+    var rest = text.split(whereSeparator: { $0 == "\n" || $0 == "\r\n" || $0 == "\r" })[...]
     guard let head = rest.popFirst(), head.hasPrefix(Self.header) else { return nil }
     let fields = head.dropFirst(Self.header.count)
     func field(_ name: String) -> Substring? { fields.firstRange(of: name + "=").map { fields[$0.upperBound...] } }

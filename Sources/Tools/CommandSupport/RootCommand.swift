@@ -1,11 +1,18 @@
 import ArgumentParser
+import KafkaClient
 import Metadata
 
 extension AsyncParsableCommand {
   /// Runs the subcommand that `arguments` name, or exits with a suggestion if there is no such subcommand.
   package static func runAsRoot(_ arguments: [String]) async {
     if let problem = self.unknownCommand(in: arguments) { self.exit(withError: ValidationError(problem)) }
-    await self.main(arguments)
+    do {
+      var command = try self.parseAsRoot(arguments)
+      if var command = command as? any AsyncParsableCommand { try await command.run() } else { try command.run() }
+    } catch {
+      // These errors quote names from the cluster. The parser's own include help texts of several lines.
+      self.exit(withError: error is KafkaError || error is CommandFailure ? CommandFailure(TerminalText.escaped("\(error)")) : error)
+    }
   }
 
   /// What is wrong if the first word is no command: the parser would only count the words as too many.

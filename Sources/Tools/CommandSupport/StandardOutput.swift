@@ -32,7 +32,11 @@ package struct StandardOutput: ~Copyable {
     if self.buffer.count >= Self.flushByteCount { self.flush() }
   }
 
-  package mutating func line(_ text: String) {
+  /// Writes exactly one line: line breaks and control characters in `text` are escaped.
+  package mutating func line(_ text: String) { self.unescaped(TerminalText.escapedLine(text)) }
+
+  /// Writes the command's own text, which may have colors or several lines, and a newline.
+  package mutating func unescaped(_ text: String) {
     self.append {
       $0.append(contentsOf: text.utf8)
       $0.append(UInt8(ascii: "\n"))
@@ -72,10 +76,11 @@ package enum StandardError {
     text.withUTF8 { try? Descriptor.writeAll(UnsafeRawBufferPointer($0), to: 2) }
   }
 
-  package static func line(_ text: String) { Self.text(text + "\n") }
+  /// Writes exactly one line: line breaks and control characters in `text` are escaped.
+  package static func line(_ text: String) { Self.text(TerminalText.escaped(text) + "\n") }
 
   /// A line amid the work, in the place of the progress line if there is one.
-  package static func notice(_ text: String) { Self.line(self.isTerminal ? "\r\u{1B}[K" + text : text) }
+  package static func notice(_ text: String) { Self.text((self.isTerminal ? "\r\u{1B}[K" : "") + TerminalText.escaped(text) + "\n") }
 }
 
 /// A line on the terminal that says how far it is. Shown only to people: nothing when stderr is a file or a pipe.
@@ -109,8 +114,9 @@ package struct ProgressLine {
   package func finish(records: Int, bytes: Int) {
     guard StandardError.isTerminal else { return }
     let elapsed = max((ContinuousClock.now - self.start) / .seconds(1), 1e-6)
+    if self.hasShown { StandardError.text("\r\u{1B}[K") }
     StandardError.line("""
-      \(self.hasShown ? "\r\u{1B}[K" : "")\(self.verb) \(Readable.count(records)) records, \(Readable.bytes(Int64(bytes))) \
+      \(self.verb) \(Readable.count(records)) records, \(Readable.bytes(Int64(bytes))) \
       in \(Readable.fixed(elapsed, 1)) s, \(Readable.count(Int(Double(records) / elapsed))) records/s
       """)
   }

@@ -6,7 +6,7 @@ package struct StatusLine {
 
   package mutating func show(_ text: String) {
     guard StandardError.isTerminal else { return }
-    StandardError.text("\r\u{1B}[K" + text)
+    StandardError.text("\r\u{1B}[K" + TerminalText.escaped(text))
     self.isShown = true
   }
 

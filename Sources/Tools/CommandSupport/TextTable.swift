@@ -1,4 +1,4 @@
-/// A table for people: columns as wide as they need, numbers to the right.
+/// A table for people: columns as wide as they need, numbers to the right. Cells are escaped.
 package struct TextTable {
   package enum Alignment { case left, right }
   private let alignments: [Alignment]
@@ -9,7 +9,7 @@ package struct TextTable {
     self.rows = [columns.map(\.title)]
   }
 
-  package mutating func add(_ row: [String]) { self.rows.append(row) }
+  package mutating func add(_ row: [String]) { self.rows.append(row.map(TerminalText.escaped)) }
 
   package var lines: [String] {
     let widths = self.alignments.indices.map { column in self.rows.map { $0[column].count }.max() ?? 0 }

@@ -1,47 +1,93 @@
 import ArgumentParser
 import KafkaClient
 
-/// A moment as people write it: `2026-11-23T17:46:00Z` (with a fraction, an offset such as +01:00, or only the date; without a zone UTC),
-/// milliseconds since 1970 as Kafka counts, or a duration before now such as `-10m`.
-package struct TimeArgument: ExpressibleByArgument, Hashable {
+/// A point in time: a date such as `2026-11-23 17:46:00 +0100` (UTC without a zone), an epoch timestamp, or a duration before now.
+/// Options declare `transform: TimeArgument.parse`, so that a rejection names its cause.
+package struct TimeArgument: Hashable, Sendable {
   /// Since 1970-01-01T00:00:00Z.
   package var milliseconds: Int64
 
-  package init?(argument: String) { self.init(argument, now: WallClock.milliseconds()) }
+  package static func parse(_ argument: String) throws -> TimeArgument {
+    let time = try TimeArgument(argument, now: WallClock.milliseconds())
+    // In ListOffsets, negative timestamps mean "latest", "earliest" and so on.
+    guard time.milliseconds >= 0 else { throw ValidationError("Kafka has no timestamps before 1970.") }
+    return time
+  }
 
-  package init?(_ text: String, now: Int64) {
-    if let milliseconds = Int64(text), milliseconds >= 0 {
+  package init(_ argument: String, now: Int64) throws(ValidationError) {
+    let text = argument.split { $0.isWhitespace }.joined(separator: " ")
+    let lowercased = text.lowercased()
+    if lowercased == "now" {
+      self.milliseconds = now
+    } else if text.first == "-" || lowercased.hasPrefix("now-") {
+      self.milliseconds = now - (try Self.age(text.dropFirst(text.first == "-" ? 1 : 4)))
+    } else if lowercased.hasSuffix(" ago") {
+      self.milliseconds = now - (try Self.age(text.dropLast(4)))
+    } else if let milliseconds = try Self.epoch(lowercased) {
       self.milliseconds = milliseconds
-    } else if text.first == "-", let back = DurationArgument(argument: String(text.dropFirst())) {
-      self.milliseconds = now - back.duration.components.seconds * 1000 - back.duration.components.attoseconds / 1_000_000_000_000_000
-    } else if let milliseconds = Self.parse(text) {
-      self.milliseconds = milliseconds
+    } else if DurationArgument(argument: text) != nil {
+      throw ValidationError("this is a duration; write -\(text) for that long ago.")
     } else {
-      return nil
+      self.milliseconds = try Self.date(lowercased)
     }
   }
 
-  /// RFC 3339, and its date alone.
-  private static func parse(_ text: String) -> Int64? {
-    guard let match = text.wholeMatch(
-      of: #/(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2})(?::(\d{2})(?:\.(\d{1,9}))?)?)?(Z|z|[+-]\d{2}:?\d{2})?/#)
-    else { return nil }
-    let (_, year, month, day, hour, minute, second, fraction, zone) = match.output
-    guard let year = Int(year), let month = Int(month), let day = Int(day), (1...12).contains(month),
-      (1...Self.dayCount(ofMonth: month, year: year)).contains(day)
-    else { return nil }
-    let (hours, minutes, seconds) = (hour.flatMap { Int($0) } ?? 0, minute.flatMap { Int($0) } ?? 0, second.flatMap { Int($0) } ?? 0)
-    guard hours < 24, minutes < 60, seconds < 61 else { return nil }
-    var milliseconds = 0
-    if let fraction { milliseconds = Int(fraction.prefix(3) + String(repeating: "0", count: max(0, 3 - fraction.count))) ?? 0 }
-    var offset = 0
-    if let zone, zone.count > 1 {
-      let digits = zone.filter(\.isNumber)
-      guard let zoneHours = Int(digits.prefix(2)), let zoneMinutes = Int(digits.suffix(2)) else { return nil }
-      offset = (zoneHours * 60 + zoneMinutes) * (zone.first == "-" ? -1 : 1)
+  private static func age(_ text: Substring) throws(ValidationError) -> Int64 {
+    if text.last == "M" { throw ValidationError("M may mean months or minutes; write m for minutes or d for days.") }
+    guard let duration = DurationArgument(argument: String(text))?.duration else {
+      throw ValidationError("expected a duration of up to 30 years in ms, s, m, h, d or w, such as -1h30m.")
     }
-    let days = Self.days(year: year, month: month, day: day)
-    return Int64(((days * 24 + hours) * 60 + minutes - offset) * 60 + seconds) * 1000 + Int64(milliseconds)
+    return Int64((duration / .milliseconds(1)).rounded())
+  }
+
+  /// `@N` is seconds and `@Nms` milliseconds. The number of digits decides for a bare number. Nil if the text is no number.
+  private static func epoch(_ text: String) throws(ValidationError) -> Int64? {
+    let isMarked = text.first == "@"
+    let hasUnit = isMarked && text.hasSuffix("ms")
+    let parts = text.dropFirst(isMarked ? 1 : 0).dropLast(hasUnit ? 2 : 0).split(separator: ".", omittingEmptySubsequences: false)
+    guard parts.count <= 2, parts.allSatisfy({ !$0.isEmpty && $0.utf8.allSatisfy { (0x30...0x39).contains($0) } }) else { return nil }
+    let digitCount = parts[0].count
+    guard digitCount <= 13, let number = Int64(parts[0]) else {
+      throw ValidationError("too many digits: epoch seconds have 10, and epoch milliseconds 13.")
+    }
+    if hasUnit || digitCount == 13 { return number }
+    if digitCount == 10 || isMarked && digitCount < 10 { return number * 1000 + Self.milliseconds(fraction: parts.dropFirst().first) }
+    // Test data often has small timestamps, so they count unless they look like 2026, 202603 or 202603011200.
+    let looksLikeDate = digitCount % 2 == 0 && (2001...2099).contains(Int(parts[0].prefix(4)) ?? 0)
+    if !isMarked, parts.count == 1, digitCount < 8 || digitCount == 12, !looksLikeDate { return number }
+    throw ValidationError("this number is ambiguous; write a date as 2026-03-01, epoch seconds as @N, or epoch milliseconds as @Nms.")
+  }
+
+  private static func milliseconds(fraction: Substring?) -> Int64 { Int64((String(fraction ?? "") + "000").prefix(3)) ?? 0 }
+
+  private static func date(_ text: String) throws(ValidationError) -> Int64 {
+    let pattern = #/(\d{4})[-/](\d\d?)[-/](\d\d?)(?:[t ](\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?)? ?([-+a-z].*)?/#
+    guard text.allSatisfy({ $0.isASCII }), let match = text.wholeMatch(of: pattern) else {
+      if text.prefixMatch(of: #/\d\d?[-/.]\d\d?[-/.]\d/#) != nil {
+        throw ValidationError("the order of day and month is ambiguous; write YYYY-MM-DD.")
+      }
+      throw ValidationError("expected a time such as 2026-03-01, '2026-03-01 12:00:00 +0100', epoch seconds or milliseconds, or -1h30m.")
+    }
+    func number(_ digits: Substring?, _ name: String, _ range: ClosedRange<Int>) throws(ValidationError) -> Int {
+      let value = digits.flatMap { Int($0) } ?? 0
+      guard range.contains(value) else { throw ValidationError("the \(name) must be \(range.lowerBound) to \(range.upperBound).") }
+      return value
+    }
+    let parts = match.output
+    let year = try number(parts.1, "year", 0...9999)
+    let month = try number(parts.2, "month", 1...12)
+    let day = try number(parts.3, "day of that month", 1...Self.dayCount(ofMonth: month, year: year))
+    let hours = Self.days(year: year, month: month, day: day) * 24 + (try number(parts.4, "hour", 0...23))
+    var minutes = hours * 60 + (try number(parts.5, "minute", 0...59))
+    if let zone = parts.8, !["z", "utc", "gmt"].contains(zone) {
+      // Without a time of day, the end of 2026-03-01-12 is more likely an hour than an offset.
+      guard let offset = zone.wholeMatch(of: #/[-+](\d\d)(?::?(\d\d))?(?: [a-z]{3,5})?/#)?.output, parts.4 != nil || offset.2 != nil else {
+        throw ValidationError("'\(zone.uppercased())' is unknown or ambiguous; write a 24-hour time with Z or an offset such as +01:00.")
+      }
+      let shift = try number(offset.1, "offset's hour", 0...14) * 60 + number(offset.2, "offset's minute", 0...59)
+      minutes += zone.first == "-" ? shift : -shift
+    }
+    return Int64(minutes * 60 + (try number(parts.6, "second", 0...60))) * 1000 + Self.milliseconds(fraction: parts.7)
   }
 
   private static func dayCount(ofMonth month: Int, year: Int) -> Int {

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// A duration as people write it: `250ms`, `10s`, `5m`, `2h`, `7d`; a bare number is seconds.
+/// A duration as people write it: `250ms`, `10s`, `5m`, `2h`, `7d`, `1h30m`; a bare number is seconds.
 package struct DurationArgument: ExpressibleByArgument, Hashable, CustomStringConvertible {
   package var duration: Duration
   package init(_ duration: Duration) { self.duration = duration }
@@ -10,8 +10,9 @@ package struct DurationArgument: ExpressibleByArgument, Hashable, CustomStringCo
     let (number, unit) = Self.split(argument)
     guard let number, number >= 0 else { return nil }
     let scale = unit.isEmpty ? 1 : units.first { $0.0 == unit }?.1
-    guard let scale, number * scale < 1e9 else { return nil }
-    self.duration = .nanoseconds(Int64((number * scale * 1e9).rounded()))
+    let seconds = scale.map { number * $0 } ?? ConfigUnits.milliseconds(argument[...]).map { Double($0) / 1e3 }
+    guard let seconds, seconds < 1e9 else { return nil }
+    self.duration = .nanoseconds(Int64((seconds * 1e9).rounded()))
   }
 
   /// The number at the front and what follows it.
@@ -45,7 +46,9 @@ package struct ByteCountArgument: ExpressibleByArgument, Hashable, CustomStringC
       "t": 1_099_511_627_776, "tib": 1_099_511_627_776, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,
     ]
     let (number, unit) = DurationArgument.split(argument)
-    guard let number, number >= 0, let scale = units[unit], number * scale < 1e18 else { return nil }
+    guard let number, number >= 0, let scale = units[unit.hasSuffix("i") ? unit + "b" : unit], number * scale < 1e18 else { return nil }
+    // Bytes have no fractions, and "16.384" may mean 16384.
+    if scale == 1, argument.contains("."), !argument.hasSuffix(".0") { return nil }
     self.byteCount = Int((number * scale).rounded())
   }
 

@@ -142,7 +142,7 @@ final class ListenerReconfigurer: ListenerReconfiguring {
     func text(at path: String) throws(ConfigError) -> String {
       // A pipe or a terminal would block the queue.
       guard Descriptor.isRegularFile(path), path != "-" else { throw ConfigError(path, "\(path) is not a regular file") }
-      do { return try SecretInput.text(ofFile: path) } catch { throw ConfigError(path, "\(error)") }
+      do { return try TextFile.read(path) } catch { throw ConfigError(path, "\(error)") }
     }
   }
 

@@ -6,7 +6,7 @@ import PosixDisk
 /// This machine's files, for the translation of container variables.
 struct LocalContainerFiles: ContainerFiles {
   func text(at path: String) throws(ConfigError) -> String {
-    do { return try SecretInput.text(ofFile: path) } catch { throw ConfigError(path, "\(error)") }
+    do { return try TextFile.read(path) } catch { throw ConfigError(path, "\(error)") }
   }
 
   func exists(_ path: String) -> Bool {

@@ -59,7 +59,7 @@ struct NodeConfig {
 
   private struct Files: ConfigFiles {
     func text(at path: String) throws(ConfigError) -> String {
-      do { return try SecretInput.text(ofFile: path) } catch { throw ConfigError(path, "\(error)") }
+      do { return try TextFile.read(path) } catch { throw ConfigError(path, "\(error)") }
     }
   }
 
@@ -72,7 +72,7 @@ struct NodeConfig {
 
   /// Reads to the end, so `path` may be a pipe.
   private static func read(_ path: String) throws(StartError) -> String {
-    do { return try SecretInput.text(ofFile: path) } catch {
+    do { return try TextFile.read(path) } catch {
       switch Result(catching: { try PosixDisk().kind(of: path) }) {
       case .success(nil) where path != "-": throw StartError(.configuration, "cannot read \(path): no such file or directory")
       case .success(.directory): throw StartError(.configuration, "\(path) is a directory, not a file")

@@ -24,6 +24,6 @@ struct Apus: AsyncParsableCommand {
   static func main() async {
     let arguments = Array(CommandLine.arguments.dropFirst())
     if LabLauncher.handles(arguments) { self.exit(withError: LabLauncher.exec(arguments)) }
-    await self.runAsRoot(arguments)
+    await self.runAsRoot(BootstrapFlag.resolvingAlias(in: arguments))
   }
 }

@@ -35,16 +35,16 @@ import Testing
     #expect(PairArgument(argument: "a") == nil)
   }
 
-  @Test func times() {
+  @Test func times() throws {
     let cases: [(String, Int64?)] = [
       ("1700000000000", 1_700_000_000_000), ("1970-01-01", 0), ("2024-02-29T12:00:00Z", 1_709_208_000_000),
       ("2024-02-29T12:00:00.25Z", 1_709_208_000_250), ("2024-02-29T12:00:00+01:30", 1_709_202_600_000),
       ("2024-02-29 12:00", 1_709_208_000_000), ("1969-12-31T23:59:59Z", -1000), ("-10s", 990_000), ("-1d", 1_000_000 - 86_400_000),
       ("2023-02-29", nil), ("2024-13-01", nil), ("2024-01-01T25:00:00Z", nil), ("yesterday", nil), ("", nil),
     ]
-    for (text, milliseconds) in cases { #expect(TimeArgument(text, now: 1_000_000)?.milliseconds == milliseconds, "\(text)") }
+    for (text, milliseconds) in cases { #expect((try? TimeArgument(text, now: 1_000_000))?.milliseconds == milliseconds, "\(text)") }
     for milliseconds: Int64 in [0, 1_709_208_000_250, -1, 951_782_399_999, 4_102_444_800_000] {
-      #expect(TimeArgument(TimeArgument.text(milliseconds: milliseconds), now: 0)?.milliseconds == milliseconds)
+      #expect(try TimeArgument(TimeArgument.text(milliseconds: milliseconds), now: 0).milliseconds == milliseconds)
     }
     #expect(TimeArgument.text(milliseconds: 1_709_208_000_250) == "2024-02-29T12:00:00.250Z")
   }

@@ -7,7 +7,7 @@ import Testing
 @Suite struct JSONTests {
   private func escaped(_ bytes: [UInt8]) -> String {
     var output: [UInt8] = []
-    bytes.withUnsafeBytes { JSONText.append($0, to: &output) }
+    bytes.withUnsafeBytes { _ = JSONText.append($0, to: &output) }
     return String(decoding: output, as: UTF8.self)
   }
 

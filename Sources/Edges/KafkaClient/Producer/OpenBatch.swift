@@ -27,7 +27,9 @@ public struct OpenBatch: Sendable {
   public mutating func append(
     key: UnsafeRawBufferPointer?, value: UnsafeRawBufferPointer?, headers: [RecordHeader], timestamp: Int64
   ) {
-    let headers = headers.isEmpty ? [] : headers.map { Records.RecordHeader(key: $0.name, value: $0.value.map { ByteBuffer(bytes: $0) }) }
+    let headers = headers.isEmpty ? [] : headers.map {
+      Records.RecordHeader(key: $0.name, keyBytes: $0.nameBytes, value: $0.value.map { ByteBuffer(bytes: $0) })
+    }
     do {
       try self.builder.append(timestamp: Timestamp(timestamp), key: key, value: value, headers: headers)
     } catch {

@@ -46,7 +46,7 @@ package struct Pseudonyms {
         }
         self.learn(from: member)
       }
-    case .null, .bool, .integer, .number, .string: break
+    case .null, .bool, .integer, .number, .numberText, .string: break
     }
   }
 
@@ -113,7 +113,7 @@ package struct Pseudonyms {
     case .string(let text): return .string(self.hide(in: text))
     case .array(let elements): return .array(elements.map { self.hide(in: $0) })
     case .object(let members): return .object(members.map { ($0.0, self.hide(in: $0.1)) })
-    case .null, .bool, .integer, .number: return value
+    case .null, .bool, .integer, .number, .numberText: return value
     }
   }
 }

@@ -17,8 +17,7 @@ package struct ReassignmentFile: Equatable {
   init(parsing bytes: [UInt8]) throws(Failure) {
     let value: JSONValue
     do throws(JSONParser.Failure) {
-      let result = bytes.withUnsafeBytes { bytes in Result { () throws(JSONParser.Failure) in try JSONParser.parse(bytes) } }
-      value = try result.get()
+      value = try JSONParser.parse(TextFile.decode(bytes))
     } catch { throw Failure("the plan is not JSON: \(error)") }
     guard case .object = value else { throw Failure("the plan is not a JSON object") }
     switch value["version"] {

@@ -45,7 +45,7 @@ struct ClusterBalance: AsyncParsableCommand {
       let survey = try await BalanceSurvey(admin, excluding: self.exclude?.ids ?? [], sample: self.sample.duration)
       let report = BalanceReport(survey, tolerance: Double(self.tolerance) / 100)
       let moves = report.moves.moves
-      if !self.json { ClusterText.print(report.lines.joined(separator: "\n")) }
+      if !self.json { for line in report.lines { ClusterText.print(line) } }
       if !moves.isEmpty {
         if let rollback { try ReassignmentFile(Dictionary(uniqueKeysWithValues: moves.map { ($0.id, $0.from) })).write(rollback) }
         if !self.apply, !self.json { ClusterText.print("nothing was changed; add --apply to execute the plan") }

@@ -25,7 +25,8 @@ struct ClusterExplain: AsyncParsableCommand {
   @Option(name: .long, help: ArgumentHelp("Read the log from a node's data directory.", valueName: "dir")) var logDir: String?
   @Option(
     name: .long, parsing: .unconditional,
-    help: ArgumentHelp("Show only events since this time, such as -1h or 2026-11-23T17:46:00Z.", valueName: "time"))
+    help: ArgumentHelp("Show only events since this time, such as -1h or 2026-11-23T17:46:00Z.", valueName: "time"),
+    transform: TimeArgument.parse)
   var since: TimeArgument?
   @Flag(name: .long, help: "Show only partition events; omit broker and controller events.") var only = false
   @Flag(name: .long, help: "Print a JSON object.") var json = false

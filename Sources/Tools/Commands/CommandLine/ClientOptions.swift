@@ -7,7 +7,7 @@ import Synchronization
 /// Where the cluster is: shared by every client command.
 struct ClientOptions: ParsableArguments {
   @Option(
-    name: .long,
+    name: BootstrapFlag.names,
     help: ArgumentHelp(
       "Comma-separated bootstrap servers. Default: $APUS_BOOTSTRAP, the current context, or 127.0.0.1:9092.",
       valueName: "host:port"))

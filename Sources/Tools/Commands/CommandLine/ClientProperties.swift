@@ -5,7 +5,7 @@ import Metadata
 struct ClientProperties {
   private struct Files: ConfigFiles {
     func text(at path: String) throws(ConfigError) -> String {
-      do { return try SecretInput.text(ofFile: path) } catch { throw ConfigError("config.providers", "\(error)") }
+      do { return try TextFile.read(path) } catch { throw ConfigError("config.providers", "\(error)") }
     }
   }
 
@@ -23,7 +23,7 @@ struct ClientProperties {
   init() {}
 
   init(file path: String, environment: [String: String]) throws(CommandFailure) {
-    let text = try SecretInput.text(ofFile: path)
+    let text = try TextFile.read(path)
     do { try self.init(text: text, environment: environment) } catch {
       throw CommandFailure("\(path): \(TerminalText.escaped("\(error)"))")
     }

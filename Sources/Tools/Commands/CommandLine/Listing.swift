@@ -6,7 +6,7 @@ enum Listing {
   /// An empty table prints nothing.
   static func print(_ titles: [String], _ rows: [[String]]) {
     var table = TextTable(titles.map { ($0, .left) })
-    for row in rows { table.add(row.map(TerminalText.escaped)) }
+    for row in rows { table.add(row) }
     var output = StandardOutput()
     if !rows.isEmpty { for line in table.lines { output.line(line) } }
   }

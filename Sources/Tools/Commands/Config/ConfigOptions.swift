@@ -82,7 +82,7 @@ struct ConfigChangeOptions: ParsableArguments {
 
   private func fileValues() throws -> [String: String] {
     guard let path = self.setFile else { return [:] }
-    let text = try SecretInput.text(ofFile: path)
+    let text = try TextFile.read(path)
     let properties: [Property]
     do { properties = try parseProperties(text) } catch { throw CommandFailure("\(path):\(error.line): \(error.reason)") }
     if properties.isEmpty { throw CommandFailure("\(path) contains no configs") }

@@ -39,14 +39,16 @@ struct ConsumeCommand: AsyncParsableCommand {
   @Option(
     name: .long, parsing: .unconditional,
     help: ArgumentHelp(
-      "Start at the first record at or after this time: 2026-11-23T17:46:00Z, epoch milliseconds, or -10m.", valueName: "time"))
+      "Start at the first record at or after this time: 2026-11-23T17:46:00Z, epoch seconds or milliseconds, or -1h30m.",
+      valueName: "time"),
+    transform: TimeArgument.parse)
   var fromTime: TimeArgument?
   @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("Partition to read; may be repeated. Default: all.", valueName: "n"))
   var partition: [Int32] = []
   @Option(name: .long, help: ArgumentHelp("Stop after this many records.", valueName: "n")) var count: Int?
   @Flag(name: .long, help: "Exit after reaching the end of every partition.") var exitAtEnd = false
   @Option(name: .long, help: ArgumentHelp("Output format of each record.", valueName: "format")) var format: String?
-  @Flag(name: .long, help: "Print one JSON object per line, like kcat -J. Invalid UTF-8 becomes replacement characters.")
+  @Flag(name: .long, help: "Print one JSON object per line, like kcat -J. Fields that are not UTF-8 are also given in base64.")
   var json = false
   @Flag(name: .long, help: "Skip records of open and aborted transactions (read_committed).") var readCommitted = false
   @Option(name: .long, help: ArgumentHelp("Read as a member of this consumer group.", valueName: "name")) var group: String?

@@ -1,3 +1,4 @@
+import FoundationEssentials
 import JSON
 import KafkaClient
 import Records
@@ -65,7 +66,7 @@ struct RecordFormat: Hashable, Sendable {
     }
   }
 
-  private static func escape(_ bytes: inout ArraySlice<UInt8>) throws(Failure) -> UInt8 {
+  static func escape(_ bytes: inout ArraySlice<UInt8>) throws(Failure) -> UInt8 {
     switch bytes.popFirst() {
     case nil: throw Failure(description: "the format ends with a lone '\\'")
     case UInt8(ascii: "n")?: return 0x0A
@@ -141,7 +142,7 @@ extension RecordFormat {
   }
 }
 
-/// Writes records as kcat -J does, an object a line.
+/// Writes records as kcat -J does, an object a line. A field that is not UTF-8 is repeated in base64.
 enum RecordEnvelope {
   static func append(_ record: StoredRecord, to output: inout [UInt8]) {
     output.append(contentsOf: #"{"topic":"#.utf8)
@@ -152,24 +153,46 @@ enum RecordEnvelope {
     DecimalText.append(record.offset, to: &output)
     output.append(contentsOf: (record.isLogAppendTime ? #","tstype":"logappend","ts":"# : #","tstype":"create","ts":"#).utf8)
     DecimalText.append(record.timestamp, to: &output)
-    output.append(contentsOf: #","headers":["#.utf8)
-    var isFirst = true
-    record.forEachHeader { name, value in
-      if !isFirst { output.append(UInt8(ascii: ",")) }
-      isFirst = false
-      JSONText.append(name, to: &output)
-      output.append(UInt8(ascii: ","))
-      Self.append(value, to: &output)
+    output.append(contentsOf: #","headers":"#.utf8)
+    if !Self.appendHeaders(of: record, to: &output) {
+      output.append(contentsOf: #","headersBase64":"#.utf8)
+      Self.appendHeaders(of: record, asBase64: true, to: &output)
     }
-    output.append(contentsOf: #"],"key":"#.utf8)
-    Self.append(record.key, to: &output)
+    output.append(contentsOf: #","key":"#.utf8)
+    if !Self.append(record.key, to: &output) {
+      output.append(contentsOf: #","keyBase64":"#.utf8)
+      Self.append(record.key, asBase64: true, to: &output)
+    }
     output.append(contentsOf: #","payload":"#.utf8)
-    Self.append(record.value, to: &output)
+    if !Self.append(record.value, to: &output) {
+      output.append(contentsOf: #","payloadBase64":"#.utf8)
+      Self.append(record.value, asBase64: true, to: &output)
+    }
     output.append(contentsOf: "}\n".utf8)
   }
 
-  private static func append(_ bytes: UnsafeRawBufferPointer?, to output: inout [UInt8]) {
-    if let bytes { JSONText.append(bytes, to: &output) } else { output.append(contentsOf: "null".utf8) }
+  /// Returns false if bytes were replaced.
+  @discardableResult
+  private static func appendHeaders(of record: StoredRecord, asBase64: Bool = false, to output: inout [UInt8]) -> Bool {
+    var (isFirst, isExact) = (true, true)
+    output.append(UInt8(ascii: "["))
+    record.forEachHeader { name, value in
+      if !isFirst { output.append(UInt8(ascii: ",")) }
+      isFirst = false
+      if !Self.append(name, asBase64: asBase64, to: &output) { isExact = false }
+      output.append(UInt8(ascii: ","))
+      if !Self.append(value, asBase64: asBase64, to: &output) { isExact = false }
+    }
+    output.append(UInt8(ascii: "]"))
+    return isExact
+  }
+
+  /// Returns false if bytes were replaced.
+  @discardableResult
+  private static func append(_ bytes: UnsafeRawBufferPointer?, asBase64: Bool = false, to output: inout [UInt8]) -> Bool {
+    if let bytes, !asBase64 { return JSONText.append(bytes, to: &output) }
+    if let bytes { JSONText.append(Data(bytes).base64EncodedString(), to: &output) } else { output.append(contentsOf: "null".utf8) }
+    return true
   }
 }
 

@@ -33,7 +33,7 @@ struct ClientContexts: Hashable {
       throw CommandFailure("cannot read contexts file \(path): \(error)")
     }
     let failure = CommandFailure("\(path) is not a valid contexts file: fix it, or delete it and add the contexts again")
-    guard let value = try? JSONParser.parse(String(decoding: bytes, as: UTF8.self)), case .object(let members)? = value["contexts"] else {
+    guard let value = try? JSONParser.parse(TextFile.decode(bytes)), case .object(let members)? = value["contexts"] else {
       throw failure
     }
     for (name, context) in members {

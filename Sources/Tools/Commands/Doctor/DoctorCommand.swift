@@ -28,7 +28,7 @@ struct DoctorCommand: AsyncParsableCommand {
     if self.json {
       output.line(JSONValue.array(findings.map(\.json)).text)
     } else {
-      for line in findings.flatMap(\.lines) { output.line(line) }
+      for line in findings.flatMap(\.lines) { output.unescaped(line) }
     }
     output.flush()
     if findings.contains(where: { $0.verdict == .bad }) { throw ExitCode.failure }

@@ -1,3 +1,4 @@
+import CommandSupport
 import JSON
 
 /// What the doctor says of one thing.
@@ -30,8 +31,9 @@ struct Finding: Hashable {
 
   var lines: [String] {
     func padded(_ text: String, _ width: Int) -> String { text + String(repeating: " ", count: max(0, width - text.count)) }
-    let first = "\(self.verdict.color(padded(self.verdict.rawValue, 8)))  \(padded(self.subject, 14))  \(self.text)"
-    return [first] + (self.fix.map { [String(repeating: " ", count: 26) + "→ " + $0] } ?? [])
+    let detail = TerminalText.escaped("\(padded(self.subject, 14))  \(self.text)")
+    let first = "\(self.verdict.color(padded(self.verdict.rawValue, 8)))  \(detail)"
+    return [first] + (self.fix.map { [String(repeating: " ", count: 26) + "→ " + TerminalText.escaped($0)] } ?? [])
   }
 
   var json: JSONValue {

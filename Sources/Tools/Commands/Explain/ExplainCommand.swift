@@ -23,7 +23,8 @@ struct ExplainCommand: ParsableCommand {
   @Argument(help: ArgumentHelp("Flight recordings, or data directories that contain them.", valueName: "path")) var paths: [String]
   @Option(
     name: .long, parsing: .unconditional,
-    help: ArgumentHelp("Show only events since this time, such as -1h or 2026-11-23T17:46:00Z.", valueName: "time"))
+    help: ArgumentHelp("Show only events since this time, such as -1h or 2026-11-23T17:46:00Z.", valueName: "time"),
+    transform: TimeArgument.parse)
   var since: TimeArgument?
   @Option(name: .long, help: ArgumentHelp("Show only lines with this text, such as a topic name.", valueName: "text")) var match: String?
   @Flag(name: .long, help: "Omit debug events, such as votes and per-partition changes.") var brief = false
@@ -34,7 +35,7 @@ struct ExplainCommand: ParsableCommand {
     for path in self.paths {
       for file in try Self.files(path) {
         let text: String
-        do { text = String(decoding: try Descriptor.readAll(file, byteCountMax: 1 << 30), as: UTF8.self) } catch {
+        do { text = TextFile.decode(try Descriptor.readAll(file, byteCountMax: 1 << 30)) } catch {
           throw CommandFailure("\(file) cannot be read: \(error)")
         }
         guard let recording = Recording(text) else { throw CommandFailure("\(file) is not a flight recording") }

@@ -27,7 +27,8 @@ struct GroupResetOffsets: AsyncParsableCommand {
   @Option(name: .long, parsing: .unconditional, help: ArgumentHelp("Shift offsets by n; may be negative.", valueName: "n")) var by: Int64?
   @Option(
     name: .long, parsing: .unconditional,
-    help: ArgumentHelp("Reset to a timestamp: 2026-11-23T17:46:00Z, epoch milliseconds, or -10m.", valueName: "time"))
+    help: ArgumentHelp("Reset to a timestamp: 2026-11-23T17:46:00Z, epoch seconds or milliseconds, or -1h30m.", valueName: "time"),
+    transform: TimeArgument.parse)
   var toTime: TimeArgument?
   @Flag(name: .long, help: "Show the new offsets without committing them.") var dryRun = false
   @Flag(name: .long, help: "Print a JSON array of partitions.") var json = false

@@ -82,6 +82,6 @@ struct MigrateStatus: AsyncParsableCommand {
         "", blockers.isEmpty ? "Ready for `apus migrate finalize`." : "Not ready to finalize: \(blockers.joined(separator: ", ")).",
       ]
     }
-    ClusterText.print(lines.joined(separator: "\n"))
+    for line in lines { ClusterText.print(line) }
   }
 }

@@ -1,3 +1,4 @@
+import FoundationEssentials
 import JSON
 import KafkaClient
 
@@ -9,7 +10,8 @@ enum JSONRecord {
   }
 
   /// What makes a record, by the names that are told to people.
-  private static let fields = ["payload", "value", "key", "headers", "partition", "ts"]
+  private static let fields = ["payload", "value", "key", "headers", "partition", "ts"] + Self.base64Fields
+  private static let base64Fields: [String] = ["payloadBase64", "keyBase64", "headersBase64"]
   /// What only describes a stored record, in the output of `consume --json` and of kcat; of no use here.
   private static let descriptions = ["topic", "offset", "tstype", "broker"]
 
@@ -18,7 +20,9 @@ enum JSONRecord {
   /// refused: a name that is misspelt would lose its value.
   static func parse(_ line: UnsafeRawBufferPointer, topic: String) throws(Failure) -> ProducerRecord {
     let value: JSONValue
-    do throws(JSONParser.Failure) { value = try JSONParser.parse(line) } catch { throw Failure("the line is not JSON: \(error)") }
+    do throws(JSONParser.Failure) { value = try JSONParser.parse(line, keepsNumberText: true) } catch {
+      throw Failure("the line is not JSON: \(error)")
+    }
     guard case .object(let members) = value else { throw Failure("the line is not a JSON object") }
     for (name, _) in members where !Self.fields.contains(name) && !Self.descriptions.contains(name) {
       let known = Self.fields.joined(separator: ", ")
@@ -38,7 +42,41 @@ enum JSONRecord {
     default: throw Failure("'ts' is not a timestamp in epoch milliseconds")
     }
     record.headers = try Self.headers(value["headers"])
+    for (name, encoded) in members where Self.base64Fields.contains(name) { try Self.apply(name, encoded, of: value, to: &record) }
     return record
+  }
+
+  /// Replaces a field with its exact bytes. If the line also has the field as text, the two must agree: otherwise an edit of the text
+  /// would be lost silently.
+  private static func apply(_ name: String, _ encoded: JSONValue, of line: JSONValue, to record: inout ProducerRecord) throws(Failure) {
+    // jq writes null for a field that it was asked for and did not find.
+    if case .null = encoded { return }
+    func decode(_ text: [UInt8]?) throws(Failure) -> [UInt8]? {
+      guard let text else { return nil }
+      guard let data = Data(base64Encoded: Data(text)) else { throw Failure("'\(name)' is not valid base64") }
+      return Array(data)
+    }
+    func asText(_ bytes: [UInt8]?) -> [UInt8]? { bytes.map { Array(String(decoding: $0, as: UTF8.self).utf8) } }
+    let agrees: Bool
+    switch (name, encoded) {
+    case ("payloadBase64", .string(let text)):
+      let bytes = try decode(Array(text.utf8))
+      agrees = (line["payload"] ?? line["value"]) == nil || record.value == asText(bytes)
+      record.value = bytes
+    case ("keyBase64", .string(let text)):
+      let bytes = try decode(Array(text.utf8))
+      agrees = line["key"] == nil || record.key == asText(bytes)
+      record.key = bytes
+    case ("headersBase64", .array):
+      var headers: [RecordHeader] = []
+      for header in try Self.headers(encoded) {
+        headers.append(RecordHeader(nameBytes: try decode(Array(header.name.utf8)) ?? [], try decode(header.value)))
+      }
+      agrees = line["headers"] == nil || record.headers == headers.map { RecordHeader($0.name, asText($0.value)) }
+      record.headers = headers
+    default: throw Failure("'\(name)' is not a \(name == "headersBase64" ? "list" : "string")")
+    }
+    guard agrees else { throw Failure("'\(name)' and '\(name.dropLast("Base64".count))' differ; remove one of them") }
   }
 
   private static func bytes(_ value: JSONValue?, _ name: String) throws(Failure) -> [UInt8]? {

@@ -9,6 +9,7 @@ import CommandSupport
 #endif
 
 /// Reads a descriptor in large pieces and finds the lines in them. A line ends with `\n`, which is not part of it; the last may do without.
+/// Unless `isRaw`, a byte order mark and a `\r` at the end of a line are removed.
 struct LineReader: ~Copyable {
   private let descriptor: CInt
   private let ownsDescriptor: Bool
@@ -18,14 +19,20 @@ struct LineReader: ~Copyable {
   private var start = 0
   private var end = 0
   private var isAtEnd = false
+  private let isRaw: Bool
+  private var decoder: InputDecoder = InputDecoder()
+  /// The number of the next line, from 1.
+  private(set) var lineNumber: Int = 1
 
-  struct LineTooLong: Error, CustomStringConvertible {
-    var byteCountMax: Int
-    var description: String { "a line is longer than \(Readable.bytes(Int64(self.byteCountMax)))" }
+  struct BadLine: Error, CustomStringConvertible {
+    var number: Int
+    var reason: String
+    var description: String { "line \(self.number): \(self.reason)" }
   }
 
   /// - Parameter byteCountMax: of one line.
-  init(descriptor: CInt, ownsDescriptor: Bool = false, byteCountMax: Int, chunk: Int = 1 << 18) {
+  init(descriptor: CInt, ownsDescriptor: Bool = false, byteCountMax: Int, isRaw: Bool = false, chunk: Int = 1 << 18) {
+    self.isRaw = isRaw
     self.descriptor = descriptor
     self.ownsDescriptor = ownsDescriptor
     self.byteCountMax = byteCountMax
@@ -40,6 +47,9 @@ struct LineReader: ~Copyable {
   /// Reads more unless there are lines left from before. Blocks.
   mutating func fill() throws {
     if self.isAtEnd || self.hasLine { return }
+    if self.decoder.hasFailed {
+      throw BadLine(number: self.lineNumber, reason: "invalid UTF-16 after a byte order mark; save the input as UTF-8, or use --raw")
+    }
     if self.start > 0 {
       let (start, end) = (self.start, self.end)
       self.buffer.withUnsafeMutableBytes { bytes in
@@ -49,15 +59,27 @@ struct LineReader: ~Copyable {
       self.start = 0
     }
     if self.end == self.buffer.count {
-      guard self.buffer.count < self.byteCountMax else { throw LineTooLong(byteCountMax: self.byteCountMax) }
+      guard self.buffer.count < self.byteCountMax else {
+        throw BadLine(number: self.lineNumber, reason: "the line is longer than \(Readable.bytes(Int64(self.byteCountMax)))")
+      }
       self.buffer.append(contentsOf: repeatElement(0, count: self.buffer.count))
     }
     let (descriptor, end) = (self.descriptor, self.end)
     let count = try self.buffer.withUnsafeMutableBytes {
       try Descriptor.read(descriptor, into: UnsafeMutableRawBufferPointer(rebasing: $0[end...]))
     }
-    self.end += count
-    if count == 0 { self.isAtEnd = true }
+    if !self.isRaw, self.decoder.isNeeded {
+      let text = self.decoder.decode(self.buffer[end..<end + count])
+      self.buffer.replaceSubrange(end..<min(end + text.count, self.buffer.count), with: text)
+      self.end += text.count
+    } else {
+      self.end += count
+    }
+    self.isAtEnd = count == 0 && !self.decoder.hasFailed
+    // Input that has no \n and ends with \r has the line ends of classic Mac OS, which some spreadsheets still write.
+    if self.isAtEnd, !self.isRaw, self.lineNumber == 1, self.buffer[..<self.end].last == 0x0D {
+      for index in 0..<self.end where self.buffer[index] == 0x0D { self.buffer[index] = 0x0A }
+    }
   }
 
   private var hasLine: Bool {
@@ -69,10 +91,11 @@ struct LineReader: ~Copyable {
   mutating func forEachLine(_ body: (UnsafeRawBufferPointer) -> Bool) {
     var position = self.start
     let end = self.end
-    let isAtEnd = self.isAtEnd
+    let (isAtEnd, isRaw) = (self.isAtEnd, self.isRaw)
+    var lineNumber = self.lineNumber
     self.buffer.withUnsafeBytes { bytes in
       while position < end {
-        let length: Int
+        var length: Int
         var next: Int
         if let newline = memchr(bytes.baseAddress! + position, 0x0A, end - position) {
           length = UnsafeRawPointer(newline) - (bytes.baseAddress! + position)
@@ -83,10 +106,12 @@ struct LineReader: ~Copyable {
         } else {
           return
         }
+        if !isRaw, length > 0, bytes[position + length - 1] == 0x0D { length -= 1 }
         guard body(UnsafeRawBufferPointer(rebasing: bytes[position..<position + length])) else { return }
         position = next
+        lineNumber += 1
       }
     }
-    self.start = position
+    (self.start, self.lineNumber) = (position, lineNumber)
   }
 }

@@ -18,8 +18,9 @@ struct ProduceCommand: AsyncParsableCommand {
     commandName: "produce",
     abstract: "Produce every line of the input as a record.",
     discussion: """
-      Reads lines from stdin or --file and strips the newline. An empty line produces an empty value. Without --partition, keyed records \
-      use Kafka's default partitioner, and records without a key switch partition after each batch.
+      Reads lines from stdin or --file and strips LF, CRLF and a byte order mark. An empty line produces an empty value, or is skipped \
+      with --json. Without --partition, keyed records use Kafka's default partitioner, and records without a key switch partition after \
+      each batch.
 
       Examples:
         cat access.log | apus produce logs --compression zstd
@@ -34,8 +35,11 @@ struct ProduceCommand: AsyncParsableCommand {
   @Argument(help: "The topic.") var topic: String
   @Option(name: .long, help: ArgumentHelp("Read this file instead of stdin.", valueName: "path")) var file: String?
   @Option(
-    name: .long, help: ArgumentHelp("Text before the first separator is the key. A line without one has a null key.", valueName: "text"))
+    name: .long,
+    help: ArgumentHelp(
+      #"Text before the first separator is the key. A line without one has a null key. Escapes: \t \0 \\ \xHH."#, valueName: "text"))
   var keySeparator: String?
+  @Flag(name: .long, help: "Split at LF only and keep every other byte, including CR and a byte order mark.") var raw: Bool = false
   @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A header for every record; may be repeated.", valueName: "key=value"))
   var header: [PairArgument] = []
   @Option(name: .long, help: ArgumentHelp("Produce all records to this partition.", valueName: "n")) var partition: Int32?
@@ -47,8 +51,8 @@ struct ProduceCommand: AsyncParsableCommand {
   @Flag(
     name: .long,
     help: """
-      Parse each line as a JSON object in the format of `consume --json`: payload, key, headers, partition and ts. All fields are \
-      optional. Unknown fields are rejected.
+      Parse each line as a JSON object in the format of `consume --json`: payload, key, headers, partition and ts, and for binary data \
+      payloadBase64, keyBase64 and headersBase64. All fields are optional. Unknown fields are rejected.
       """)
   var json = false
   @Option(name: .long, help: ArgumentHelp("Batch size per partition.", valueName: "size"))
@@ -71,6 +75,7 @@ struct ProduceCommand: AsyncParsableCommand {
     }
     if let keySeparator, keySeparator.isEmpty { throw ValidationError("The key separator cannot be empty.") }
     if self.json, self.keySeparator != nil { throw ValidationError("--key-separator cannot be used with --json: set the 'key' field.") }
+    if self.json, self.raw { throw ValidationError("Specify --json or --raw, not both.") }
     if let partition, partition < 0 { throw ValidationError("--partition cannot be negative.") }
     if self.batchSize.byteCount < 1 || self.batchSize.byteCount > 1 << 30 { throw ValidationError("--batch-size must be 1 byte to 1GiB.") }
   }
@@ -122,6 +127,10 @@ struct ProduceCommand: AsyncParsableCommand {
       throw KafkaError(
         failure.kind, "\(Readable.count(counts.failed)) of \(Readable.count(all)) records were not delivered: \(failure)")
     }
+    if let line = problem as? LineReader.BadLine {
+      let sent = counts.delivered == 1 ? "1 record was" : "\(Readable.count(counts.delivered)) records were"
+      throw CommandFailure("\(line); \(self.transactionalId == nil ? "\(sent) already sent" : "no record was committed")")
+    }
     if let problem { throw problem }
   }
 
@@ -155,9 +164,9 @@ struct ProduceCommand: AsyncParsableCommand {
   }
 
   private func openInput() throws(CommandFailure) -> LineReader {
-    guard let file else { return LineReader(descriptor: 0, byteCountMax: 1 << 30) }
+    guard let file else { return LineReader(descriptor: 0, byteCountMax: 1 << 30, isRaw: self.raw) }
     do throws(SystemFailure) {
-      return LineReader(descriptor: try Descriptor.open(file), ownsDescriptor: true, byteCountMax: 1 << 30)
+      return LineReader(descriptor: try Descriptor.open(file), ownsDescriptor: true, byteCountMax: 1 << 30, isRaw: self.raw)
     } catch {
       throw self.unreadable(error)
     }
@@ -173,14 +182,13 @@ struct ProduceCommand: AsyncParsableCommand {
   ) async throws -> Int {
     var reader = input
     let parser = LineParser(
-      topic: self.topic, partition: self.partition, keySeparator: self.keySeparator.map { Array($0.utf8) }, isJSON: self.json,
+      topic: self.topic, partition: self.partition, keySeparator: self.keySeparator.map(LineParser.separator), isJSON: self.json,
       headers: self.header.map { RecordHeader($0.name, text: $0.value) })
-    var lines = 0
     var bytes = 0
     while true {
       do { try reader.fill() } catch let failure as SystemFailure { throw self.unreadable(failure) }
       if reader.isDone { return bytes }
-      var refusal: (any Error)?
+      var refusal: KafkaError?
       var isBlocked = false
       let timestamp = WallClock.milliseconds()
       producer.withState { state in
@@ -188,18 +196,18 @@ struct ProduceCommand: AsyncParsableCommand {
           do throws(LineParser.Failure) {
             switch try parser.offer(line, to: &state, timestamp: timestamp) {
             case .accepted:
-              lines += 1
               bytes += line.count
               return true
             case .needsMetadata, .bufferFull: isBlocked = true
             case .refused(let error): refusal = error
             }
           } catch {
-            refusal = CommandFailure("line \(lines + 1): \(error.reason)")
+            refusal = KafkaError(.invalidArgument, error.reason)
           }
           return false
         }
       }
+      if let refusal, case .invalidArgument = refusal.kind { throw LineReader.BadLine(number: reader.lineNumber, reason: refusal.message) }
       if let refusal { throw refusal }
       if isBlocked { try await producer.ready(for: self.topic) }
       let (hasFailed, delivered) = tally.counts.withLock { ($0.failure != nil, $0.delivered) }
@@ -220,11 +228,30 @@ struct LineParser {
   let headers: [RecordHeader]
 
   func offer(_ line: UnsafeRawBufferPointer, to state: inout ProducerState, timestamp: Int64) throws(Failure) -> ProducerState.Offer {
-    if self.isJSON { return try self.offerJSON(line, to: &state, timestamp: timestamp) }
+    if self.isJSON {
+      // Concatenated files have byte order marks after the first line too.
+      let hasMark = line.count >= 3 && line[0] == 0xEF && line[1] == 0xBB && line[2] == 0xBF
+      let text = UnsafeRawBufferPointer(rebasing: line.dropFirst(hasMark ? 3 : 0))
+      if text.allSatisfy({ $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }) { return .accepted }
+      return try self.offerJSON(text, to: &state, timestamp: timestamp)
+    }
     let (key, value) = self.split(line)
     return state.offer(
       topic: self.topic, partition: self.partition, key: key, value: value, headers: self.headers, timestamp: timestamp, waiter: nil,
       now: MonotonicClock.now())
+  }
+
+  /// The bytes of `--key-separator`. A backslash that starts no escape stands for itself.
+  static func separator(_ text: String) -> [UInt8] {
+    var (rest, bytes) = (Array(text.utf8)[...], [UInt8]())
+    while var byte = rest.popFirst() {
+      var after = rest
+      if byte == UInt8(ascii: "\\"), let next = rest.first, #"t0x\"#.utf8.contains(next), let escaped = try? RecordFormat.escape(&after) {
+        (byte, rest) = (escaped, after)
+      }
+      bytes.append(byte)
+    }
+    return bytes
   }
 
   /// The key, if the line has one, and the value.

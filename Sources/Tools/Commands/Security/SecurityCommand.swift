@@ -69,7 +69,7 @@ struct SecurityInit: ParsableCommand {
       return output.line(JSONValue.object(fields).text)
     }
     let starts = cluster.nodes.map { "  apus start --config \(installed)/node-\($0.id)/server.properties --data data-\($0.id)" }
-    output.line(
+    output.unescaped(
       """
       Wrote \(directory). The node certificates expire in \(self.days) days.
 

@@ -20,7 +20,8 @@ struct TopicDeleteRecords: AsyncParsableCommand {
   @Argument(help: PartitionSelection.help) var topics: [PartitionSelection] = []
   @Option(name: .long, help: ArgumentHelp("Delete the records below this offset.", valueName: "n")) var beforeOffset: Int64?
   @Option(
-    name: .long, parsing: .unconditional, help: ArgumentHelp("Delete up to the first record at or after this time.", valueName: "time"))
+    name: .long, parsing: .unconditional, help: ArgumentHelp("Delete up to the first record at or after this time.", valueName: "time"),
+    transform: TimeArgument.parse)
   var beforeTime: TimeArgument?
   @Flag(name: .long, help: "Delete all records.") var all: Bool = false
   @Option(name: .long, help: ArgumentHelp("Read partitions and offsets from a file for kafka-delete-records.sh.", valueName: "file"))
@@ -98,7 +99,7 @@ struct TopicDeleteRecords: AsyncParsableCommand {
 
   /// Reads `{"version":1,"partitions":[{"topic":"orders","partition":0,"offset":10}]}`. The offset -1 is the end.
   private static func read(_ path: String) throws -> [TopicPartition: Int64] {
-    let text = try SecretInput.text(ofFile: path)
+    let text = try TextFile.read(path)
     let file: JSONValue
     do { file = try JSONParser.parse(text) } catch { throw CommandFailure("\(path) is not valid JSON: \(error)") }
     guard file["version"] ?? .integer(1) == .integer(1) else { throw CommandFailure("\(path): only version 1 is supported") }

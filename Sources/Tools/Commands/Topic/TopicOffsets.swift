@@ -10,7 +10,9 @@ struct TopicOffsets: AsyncParsableCommand {
     discussion: "Exit codes: 0 success; 1 unknown topic or unavailable partition; 64 usage error.")
 
   @Argument(help: PartitionSelection.help) var topics: [PartitionSelection]
-  @Option(name: .long, parsing: .unconditional, help: ArgumentHelp("Find the first record at or after this time.", valueName: "time"))
+  @Option(
+    name: .long, parsing: .unconditional, help: ArgumentHelp("Find the first record at or after this time.", valueName: "time"),
+    transform: TimeArgument.parse)
   var time: TimeArgument?
   @Flag(name: .long, help: "Find the record with the largest timestamp.") var maxTimestamp: Bool = false
   @Flag(name: .long, help: "Print a JSON array.") var json: Bool = false

@@ -58,10 +58,7 @@ struct Replay {
   }
 
   init(reading path: String) throws {
-    let text: String
-    do { text = try String(contentsOf: URL(filePath: path), encoding: .utf8) } catch {
-      throw CommandFailure("cannot read \(path): \(error.localizedDescription)")
-    }
+    let text = try TextFile.read(path)
     do {
       let json = try JSONParser.parse(text)
       guard case .string(let algorithm)? = json["algorithm"], case .string(let scenario)? = json["scenario"],

@@ -1,0 +1,10 @@
+extension Unicode.Scalar {
+  /// True for characters that can end a line, control a terminal, or hide or reorder text. Logs and commands escape them.
+  package var isUnsafeToPrint: Bool {
+    if self.isASCII { return self.value < 0x20 || self.value == 0x7F }
+    switch self.properties.generalCategory {
+    case .control, .format, .lineSeparator, .paragraphSeparator: return true
+    default: return false
+    }
+  }
+}

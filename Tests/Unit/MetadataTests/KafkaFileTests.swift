@@ -18,7 +18,7 @@ import Testing
   }
 
   @Test(arguments: [
-    ("num.partitions=TODO\nnum.partitions=3", "num.partitions", "3"),
+    ("num.partitions=many\nnum.partitions=3", "num.partitions", "3"),
     ("broker.heartbeat.interval.ms=2000", "broker.session.timeout.ms", "9000"),
     ("broker.session.timeout.ms=200", "broker.heartbeat.interval.ms", "50"),
     ("controller.quorum.retry.backoff.ms=1000", "controller.quorum.request.timeout.ms", "2000"),

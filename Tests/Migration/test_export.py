@@ -135,6 +135,7 @@ def test_either_program_follows_a_crash_of_the_other(tmp_path):
             cluster.start(program=program)
             assert workload.state() == state
             assert read(cluster, "big") == values
+            assert "Could not find offset index" not in cluster.nodes[1].log_text()
             assert cluster.nodes[1].log_text().count("adopted Kafka's") == (3 if program == APUS else 0)
 
         # After a clean shutdown Kafka trusts the time index, even for a record that Apus had checkpointed without an index entry.

@@ -130,11 +130,21 @@ def test_check_lists_live_share_and_streams_groups(cluster):
     assert "has no meta.properties" in apus("migrate", "check", node.data / "orders-0", check=False).stdout
 
 
+def test_epochs_that_kafka_stored_need_not_match_its_batches(cluster):
+    segment = cluster.nodes[1].data / "orders-0" / SEGMENT
+    segment.write_bytes(segment.read_bytes()[:12] + struct.pack(">i", -1) + segment.read_bytes()[16:])
+    assert read(cluster.start(), "orders") == ["1", "2", "3"]
+    cluster.apus("migrate", "finalize")
+    cluster.stop()
+    assert read(cluster.start(), "orders") == ["1", "2", "3"]
+
+
 def test_sealing_and_the_write_ahead_log_wait_for_finalize(cluster):
     node = cluster.start().nodes[1]
     values = ["1", "2", "3", *write(cluster, "orders", 250), *write(cluster, "orders", 1), *write(cluster, "orders", 1)]
     node.kill()
     assert not [*node.data.rglob("*.zst"), *node.data.glob("*.wal"), *node.data.glob(EXPORT_REQUIRED)]
+    assert all(each.with_suffix(".index").exists() for each in node.data.glob("*/*.log"))
     before = contents(node.data)
     for command in ("seal", "compact"):
         assert "migrate finalize" in apus("log", command, node.data / "orders-0", check=False).stderr

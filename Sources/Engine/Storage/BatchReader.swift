@@ -12,6 +12,13 @@ struct ExpectedHeaders: Hashable, Sendable {
   /// From here on each batch goes on where the one in front of it ends. Below, compaction may have left gaps.
   var wholeFrom: Offset
   var leaderEpochs: LeaderEpochCache
+  /// Kafka may have stored the epochs below `wholeFrom`, and it does not keep them equal to those of the batches.
+  var hasKafkaOrigin: Bool = false
+
+  /// The leader epoch that the batch at `offset` must have; nil if that is not certain.
+  func epoch(at offset: Offset) -> LeaderEpoch? {
+    self.hasKafkaOrigin && offset < self.wholeFrom ? nil : self.leaderEpochs.epoch(at: offset)
+  }
 }
 
 /// Reads the batches of a segment one after the other, whole, and holds each against its checksum and what else it has to be.
@@ -77,7 +84,7 @@ struct BatchReader<Disk: DiskPort>: Sendable {
     guard isInOrder, header.nextOffset <= self.expected.endOffset else {
       throw self.corrupt("a batch has offsets \(header.baseOffset) to \(header.lastOffset), expected \(self.nextOffset)")
     }
-    if let epoch = self.expected.leaderEpochs.epoch(at: header.baseOffset), epoch != header.partitionLeaderEpoch {
+    if let epoch = self.expected.epoch(at: header.baseOffset), epoch != header.partitionLeaderEpoch {
       throw self.corrupt("a batch has leader epoch \(header.partitionLeaderEpoch), expected \(epoch)")
     }
     self.heldOffset = nil

@@ -49,6 +49,11 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   }
   private let isKafkaFormat: Atomic<Bool> = Atomic(false)
 
+  /// Kafka may have written part of the logs. Unlike `keepsKafkaFormat`, this outlasts the migration.
+  public var hasKafkaOrigin: Bool { self.isFromKafka.load(ordering: .acquiring) }
+  public func noteKafkaOrigin() { self.isFromKafka.store(true, ordering: .releasing) }
+  private let isFromKafka: Atomic<Bool> = Atomic(false)
+
   /// Opens the directory for this process alone, creating it if it is missing.
   ///
   /// - Parameters:
@@ -90,6 +95,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
       path: path, disk: disk, metaProperties: metaProperties, marker: markerText, synced: synced, files: files, checkpoints: checkpoints,
       names: names, lock: lock, anchor: anchor, notices: notices, writeAhead: writeAhead, replay: replay, mutant: mutant)
     store.keepsKafkaFormat = isAdopted
+    if isAdopted { store.noteKafkaOrigin() }
     if markerText == nil {
       try replay.run(in: store) { () throws(StorageError) in if !store.makes(.trustsPageCache) { try store.makeDurable() } }
     }

@@ -148,6 +148,10 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
   mutating func addSegment(now: Timestamp) throws(StorageError) {
     let segment = Segment(baseOffset: self.logEndOffset, directory: self.directory, files: self.store.files, isNew: true, now: now)
     try onDisk { () throws(DiskError) in
+      if self.store.keepsKafkaFormat {
+        // Kafka recovers a segment without an index before the earlier ones, and would store too late a start for its leader epoch.
+        for slot in [segment.offsetIndex.slot, segment.timeIndex.slot] { try self.store.disk.open(slot.path, .create).truncate(to: 0) }
+      }
       let file = try segment.log.open(.create)
       // A file of this name can only be what a failed roll or a crash left behind.
       if try file.byteCount() > 0 { try file.truncate(to: 0) }

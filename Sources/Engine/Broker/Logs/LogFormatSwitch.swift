@@ -15,6 +15,7 @@ final class LogFormatSwitch<Env: Environment>: Sendable {
   /// Blocks if the state has changed. The next image retries after a failure.
   func apply(_ image: MetadataImage) {
     guard image.metadataVersion > 0 else { return }
+    if image.hasKafkaOrigin { for directory in self.directories.all { directory.store.noteKafkaOrigin() } }
     self.isAdopted.withLock { isAdopted in
       if isAdopted == image.isAdopted { return }
       isAdopted = image.isAdopted

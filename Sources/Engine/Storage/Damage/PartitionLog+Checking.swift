@@ -9,7 +9,8 @@ extension PartitionLog {
   func expectedHeaders(of index: Int) -> ExpectedHeaders {
     ExpectedHeaders(
       endOffset: index < self.activeIndex ? self.segments[index + 1].baseOffset : self.logEndOffset,
-      wholeFrom: self.store.checkpoints.wholeFrom(self.topicPartition), leaderEpochs: self.leaderEpochs)
+      wholeFrom: self.store.checkpoints.wholeFrom(self.topicPartition), leaderEpochs: self.leaderEpochs,
+      hasKafkaOrigin: self.store.hasKafkaOrigin)
   }
 
   /// What is to be checked before `maxBytes` from `offset` on can be read; nil if nothing.

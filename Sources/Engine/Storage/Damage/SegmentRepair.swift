@@ -105,7 +105,7 @@ public final class SegmentRepair<Disk: DiskPort>: Sendable {
         throw .invalidBatch(reason: "it has offsets \(header.baseOffset) to \(header.lastOffset), expected \(state.nextOffset)")
       }
       // The same offset of the same leader is the same record.
-      if let epoch = self.plan.expectedAtEnd.leaderEpochs.epoch(at: header.baseOffset), epoch != header.partitionLeaderEpoch {
+      if let epoch = self.plan.expectedAtEnd.epoch(at: header.baseOffset), epoch != header.partitionLeaderEpoch {
         throw .invalidBatch(reason: "offset \(header.baseOffset) has leader epoch \(header.partitionLeaderEpoch), expected \(epoch)")
       }
       // Replicas are compacted each for itself: records that are gone there may be what keeps others from coming back here.

@@ -124,6 +124,8 @@ struct OfflineOptions: ParsableArguments {
     let store = try Self.open(data)
     // Also where something fails: the next start checks what there is, then.
     defer { store.unlock() }
+    // Only the cluster metadata could rule that out, and it may be in another directory.
+    store.noteKafkaOrigin()
     for notice in store.notices { StandardError.line("\(notice)") }
     let now = Timestamp(WallClock.milliseconds())
     var (log, report) = try PartitionLog.open(in: store, topicPartition: partition, config: config, now: now)

@@ -8,7 +8,9 @@ import Synchronization
 final class LoadReporter<Env: Environment>: Sendable {
   private struct State: Sendable {
     var reportedAt: Instant = .origin
+    var period: Duration = LoadReport.interval
     var timerDelays: LatencyWindow = LatencyWindow()
+    /// Fixed periods could stay in phase with a CPU quota and miss every stall.
     var jitter: SeededGenerator = SeededGenerator(seed: 1)
     var clientByteCount: Int = 0
     var isBusy: Bool = false
@@ -38,9 +40,8 @@ final class LoadReporter<Env: Environment>: Sendable {
   private func scheduleSample() {
     let (now, level) = (self.node.environment.now(), self.slot.level)
     let delay = self.state.withLock { state in
-      var delay = max(state.reportedAt + LoadReport.interval - now, .milliseconds(10))
+      var delay = max(state.reportedAt + state.period - now, .milliseconds(10))
       if level == .probing || (level == .latency && state.isBusy) {
-        // A fixed period could stay in phase with a CPU quota and miss every stall.
         delay = min(delay, .milliseconds(50 + Int64(state.jitter.next() % 100)))
       }
       state.timerDelays.begin(at: now + delay)
@@ -54,7 +55,9 @@ final class LoadReporter<Env: Environment>: Sendable {
     let (now, level) = (self.node.environment.now(), self.slot.level)
     let elapsed = self.state.withLock { state -> Duration? in
       state.timerDelays.end(at: now)
-      return now - state.reportedAt < LoadReport.interval ? nil : now - exchange(&state.reportedAt, with: now)
+      if now - state.reportedAt < state.period { return nil }
+      state.period = LoadReport.interval + .milliseconds(Int64(state.jitter.next() % 200) - 100)
+      return now - exchange(&state.reportedAt, with: now)
     }
     if let elapsed { self.report(elapsed, level, now: now) }
     if level == .latency || level == .probing { self.links.probe(self.cache.catalog.image) }

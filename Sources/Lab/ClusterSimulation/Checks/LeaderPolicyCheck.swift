@@ -48,6 +48,9 @@ struct LeaderPolicyCheck {
 
     let end = cluster.world.now + .seconds(16)
     self.slow(victim, fault, for: .seconds(16))
+    // A slow disk shows with the first write, and some seeds write rarely.
+    if !cluster.plan.directories.hasSeveral { cluster.probe.connect() }
+    cluster.probe.writeToEveryPartition()
     guard simulation.wait(.seconds(10), "node \(victim.id) (slow \(fault)) was not relieved", until: { self.isRelieved(victim.id) }),
       simulation.wait(.seconds(5), "the slow controller did not hand over", until: { self.hasHandedOver(victim) }),
       simulation.advance(by: end - cluster.world.now)

@@ -57,6 +57,23 @@ import Testing
     #expect(throws: ApiError.self) { try harness.run(Self.kafkaBroker) }
   }
 
+  @Test func aNodeWithoutTheExportedSnapshotKeepsConsumerGroups() {
+    var (exported, other) = (Self.adopted(), MachineHarness())
+    #expect(exported.machine.activationRecords(hasOpenTransaction: false) == [.kafkaOrigin])
+    exported.commit([.featureLevel(name: "group.version", level: 1)])
+    other.commit(exported.machine.activationRecords(hasOpenTransaction: false))
+    #expect(other.image.isAdopted && other.image.allowsConsumerGroupProtocol)
+  }
+
+  @Test func aReplicaThatKafkaElectedIsNoLongerUnconfirmed() {
+    var partition = PartitionImage(assignedReplicas: nodes(1, 2), inSyncReplicas: [], leader: .none, directories: [.zero, .zero])
+    (partition.eligibleLeaderReplicas, partition.unconfirmedReplicas) = (nodes(1, 2), nodes(1, 2))
+    var election = PartitionChange()
+    (election.leader, election.inSyncReplicas, election.eligibleLeaderReplicas) = (NodeID(1), nodes(1), nodes(2))
+    partition.apply(election)
+    #expect(partition.unconfirmedReplicas == nodes(2))
+  }
+
   @Test func finalizeWaitsForBrokersAndVoters() throws {
     var harness = Self.adopted()
     harness.machine.voters = nodes(1, 3, 4)

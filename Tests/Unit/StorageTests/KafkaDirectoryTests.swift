@@ -122,6 +122,19 @@ import VirtualWorld
     #expect(disk.contents(of: "/data/.apus_synced") == nil)
   }
 
+  /// Two false signs of Kafka: a failed start has deleted the token, or an editor has stripped a checkpoint's checksum.
+  @Test(arguments: [true, false]) func theWriteAheadLogIsKeptWhileKafkaIsBlocked(hasToken: Bool) throws {
+    let disk = try self.disk([(0, ".log", self.batches(0))])
+    let markers = MigrationMarkers(metadataLogDirectory: "/data", on: disk)
+    _ = try self.start(disk)
+    if hasToken { try markers.blockKafka() } else { try markers.markFinalized("/data") }
+    try disk.removeFile(markers.metadataLog + "/" + MigrationFile.lastRun)
+    try SmallFile.replace("/data/recovery-point-offset-checkpoint", with: "0\n1\nt 0 0\n", on: disk)
+    #expect(try markers.needsAdoption("/data"))
+    try SmallFile.replace("/data/apus-0.wal", with: "", on: disk)
+    #expect(try !markers.needsAdoption("/data"))
+  }
+
   @Test func aTruncationStoresItsEpochsAtOnce() throws {
     let disk = try self.disk([(0, ".log", self.batches(0))])
     var log = try self.start(disk).log

@@ -5,7 +5,10 @@ extension ControllerMachine {
   /// The first batch of a newly active controller; usually empty.
   public func activationRecords(hasOpenTransaction: Bool) -> [MetadataChange] {
     var records: [MetadataChange] = hasOpenTransaction ? [.kafka(.abortTransaction)] : []
-    // An export marks only the snapshots, and `apus migrate status` may read the log alone.
+    // An export adds this feature and the origin only to snapshots. A new node and `apus migrate status` may read the log alone.
+    if self.image.isAdopted, let level = self.image.featureLevel(GroupFeatures.consumer.name) {
+      records.append(.featureLevel(name: GroupFeatures.consumer.name, level: level))
+    }
     if self.image.metadataVersion > 0 { return records + (self.image.isAdopted ? [.kafkaOrigin] : []) }
     let (formatted, minimum) = (self.settings.formattedRecords, self.settings.minInSyncReplicas)
     if formatted.isEmpty { return records + Self.bootstrapRecords(minInSyncReplicas: minimum) }

@@ -63,7 +63,11 @@ public struct PartitionImage: Sendable, Hashable {
     if let replicas = change.assignedReplicas { self.assignedReplicas = replicas }
     if let replicas = change.addingReplicas { self.addingReplicas = replicas }
     if let replicas = change.removingReplicas { self.removingReplicas = replicas }
-    if let replicas = change.eligibleLeaderReplicas { self.eligibleLeaderReplicas = replicas }
+    if let replicas = change.eligibleLeaderReplicas {
+      self.eligibleLeaderReplicas = replicas
+      // Kafka's controller changes the ELR without knowing this subset of it.
+      self.unconfirmedReplicas.removeAll { !replicas.contains($0) }
+    }
     if let replicas = change.lastKnownEligibleLeaderReplicas { self.lastKnownEligibleLeaderReplicas = replicas }
     if let replicas = change.unconfirmedReplicas { self.unconfirmedReplicas = replicas }
     if let directories = change.directories { self.directories = directories }

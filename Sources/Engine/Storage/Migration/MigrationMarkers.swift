@@ -14,6 +14,10 @@ public struct MigrationMarkers<Disk: DiskPort>: Sendable {
 
   /// Whether Kafka may have written to the log directory since Apus last did. Reads only a few small files.
   public func needsAdoption(_ path: String) throws(DiskError) -> Bool {
+    // Adoption discards the write-ahead log, which may hold the only copy of acknowledged records. A blocked Kafka cannot have run.
+    if try self.isKafkaBlocked() {
+      for name in LogDirectoryFile.writeAheadLogs + [LogDirectoryFile.pendingWriteAhead] where try self.has(name, path) { return false }
+    }
     if let token = try self.text(MigrationFile.adopted, in: path) {
       return try token != self.text(MigrationFile.lastRun, in: self.metadataLog)
     }

@@ -74,6 +74,14 @@ import Testing
     #expect(partition.unconfirmedReplicas == nodes(2))
   }
 
+  @Test(arguments: ["log.roll.ms", "log.roll.jitter.ms", "log.flush.interval.ms"])
+  func anInvalidDefaultThatKafkaStoredDoesNotResetRetention(name: String) throws {
+    let stored: ConfigValues = [name: "-1", "log.retention.ms": "-1"]
+    let layers = BrokerConfigLayers(staticConfig: StaticConfig(), dynamicDefault: DynamicBrokerConfig.usable(stored, isPerBroker: false))
+    #expect(try layers.topicDefaults().retention == nil)
+    #expect(DynamicBrokerConfig.warnings(stored, isPerBroker: false).map { $0.contains(name) } == [true])
+  }
+
   @Test func finalizeWaitsForBrokersAndVoters() throws {
     var harness = Self.adopted()
     harness.machine.voters = nodes(1, 3, 4)

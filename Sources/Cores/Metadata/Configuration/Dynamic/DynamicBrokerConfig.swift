@@ -82,6 +82,8 @@ public enum DynamicBrokerConfig {
     if self.threadKeys.contains(base) || self.listenerLimitKeys.contains(base), try definition.integer(value) < 1 {
       throw .invalid(name, value, "Value must be at least 1")
     }
+    // The topic config's range can be narrower. One value outside it would cost a broker all its dynamic topic defaults.
+    _ = try BrokerConfigLayers(staticConfig: StaticConfig(), dynamicBroker: [name: value]).topicDefaults(checksRelations: false)
     if name == "max.connections.per.ip.overrides" {
       _ = try BrokerConfigReader(layers: .init(staticConfig: StaticConfig(), dynamicBroker: [name: value])).connectionOverrides()
     }

@@ -20,6 +20,7 @@ from ports import free_ports
 from raw import header
 
 KEYSTORE = "listener.name.ssl.ssl.keystore.location"
+CLIENT_AUTH = "listener.name.ssl.ssl.client.auth"
 MOVE_RATE = "replica.alter.log.dirs.io.max.bytes.per.second"
 
 
@@ -214,7 +215,7 @@ def rejections(cluster, directory):
         (1, "listener.name.ssl.ssl.truststore.location", other.certificate, "connections between nodes would fail"),
         (1, "ssl.keystore.location", cluster.identity.keystore, "only for one listener"),
         ("--default", KEYSTORE, cluster.identity.keystore, "specify a broker id"),
-        (1, "listener.name.ssl.ssl.client.auth", "required", "while the listener is open"),
+        (1, CLIENT_AUTH, "required", "while the listener is open"),
         (1, "listeners", listeners.rpartition(",")[0], "EXTRA is advertised"),
         (1, "num.replica.fetchers", 3, "halve or double"),
         ("--default", "max.connections.per.ip", 0, "no client could connect"),
@@ -255,6 +256,7 @@ def test_a_listener_is_added_and_removed(cluster):
 
 
 def test_client_authentication_applies_from_the_next_start(cluster):
+    assert "not supported" in alter(cluster, 1, {"ssl.client.auth": "always"}, check=False).stderr
     with altered(cluster, 1, {"ssl.client.auth": "required"}):
         restart(cluster)
         assert not serves(cluster.tls_port, cluster.identity)
@@ -319,17 +321,23 @@ def test_apus_agrees_with_kafka_and_applies_what_kafka_stored(tmp_path):
         values = {each["key"]: each["value"] for each in entries if each["value"] is not None}
         expected = verdicts(cluster, values)
         assert len(expected) > 60
-        for scope, key, value, _ in rejections(cluster, tmp_path):
-            assert alter(cluster, scope, {key: value}, "--validate-only", check=False).returncode == 1, key
+        accepted = [
+            key for scope, key, value, _ in rejections(cluster, tmp_path)
+            if alter(cluster, scope, {key: value}, "--validate-only", check=False).returncode == 0
+        ]
+        alter(cluster, 1, {CLIENT_AUTH: "required"})
         new = cluster.authority.issue("rotated", "CN=node")
         alter(cluster, 1, {KEYSTORE: new.keystore, "vendor.token": "marker-secret"})
         alter(cluster, "--default", {"max.connections.per.ip.overrides": "127.0.0.2:3"})
+        cluster.wait_until(lambda: serves(cluster.tls_port, new), "Kafka has the new key and asks for no certificate")
 
         cluster.replace(1, APUS)
+        assert f"{CLIENT_AUTH} has no effect" in cluster.log_text()
         assert admitted(cluster.extra_port) == 3 and serves(cluster.tls_port, new)
         assert described(cluster, "vendor.token") == (None, "dynamic-broker")
         assert "vendor.token is ignored" in cluster.log_text() and "marker-secret" not in cluster.log_text()
-        assert {each["key"] for each in entries} <= {each["key"] for each in dynamic_entries(cluster)}
-        assert verdicts(cluster, values) == expected
+        read_only = {each["key"] for each in entries} - {each["key"] for each in dynamic_entries(cluster)}
+        different = {key: (code, expected[key]) for key, code in verdicts(cluster, values).items() if code != expected[key]}
         cluster.script("kafka-configs", "--alter", "--broker", 1, "--delete-config", f"vendor.token,{KEYSTORE}")
         cluster.wait_until(lambda: serves(cluster.tls_port, cluster.identity), "the static certificate")
+        assert (read_only, different, accepted) == (set(), {}, [CLIENT_AUTH])

@@ -102,6 +102,7 @@ final class ListenerReconfigurer: ListenerReconfiguring {
 
   private func applyListeners(_ config: DynamicListenerConfig, isStarting: Bool, _ applied: inout Applied) throws {
     try config.checkKeepsListeners(of: self.started.broker)
+    for key in config.ignoredKeys { self.log.warning("dynamic config \(key) has no effect: only the static value is used") }
     for (listener, _) in applied.listeners where !config.broker.listeners.contains(listener) {
       self.close(listener.name, &applied)
       self.log.info("listener closed", metadata: ["listener": "\(listener.name)"])

@@ -40,10 +40,17 @@ import Testing
   }
 
   @Test func anInvalidSecuritySettingFailsItsListener() throws {
-    let stored: ConfigValues = ["listeners": "PLAINTEXT://h:1,SSL://h:2", "listener.name.ssl.ssl.client.auth": "always"]
+    let stored: ConfigValues = ["listeners": "PLAINTEXT://h:1,SSL://h:2", "listener.name.ssl.connections.max.reauth.ms": "always"]
     let layers = try self.layers(own: DynamicBrokerConfig.usable(stored, isPerBroker: true))
     let error = #expect(throws: ConfigError.self) { try DynamicListenerConfig(layers, kinds: [.setup]) }
-    #expect(error?.reason.contains("ssl.client.auth") == true)
+    #expect(error?.reason.contains("connections.max.reauth.ms") == true)
+  }
+
+  @Test func aStoredValueDoesNotWeakenOneStaticListener() throws {
+    let key = "listener.name.ssl.ssl.client.auth"
+    let layers = try self.layers("listeners=SSL://h:2\nssl.client.auth=required", own: [key: "none"])
+    let config = try DynamicListenerConfig(layers, kinds: [.setup])
+    #expect(config.ignoredKeys == [key] && config.broker.security.listeners[0].authenticatesClients)
   }
 
   @Test func settingsFollowThePrecedence() throws {

@@ -4,6 +4,8 @@ public struct DynamicListenerConfig: Sendable {
   public let broker: BrokerConfig
   /// The keys whose dynamic value differs from the static one, with the listener name in lower case.
   private let overrides: ConfigValues
+  /// Security settings for one static listener. Kafka stores them without applying them, so they could admit users that it rejected.
+  public private(set) var ignoredKeys: [String] = []
 
   /// - Parameters:
   ///   - kinds: the kinds of dynamic keys to apply.
@@ -12,10 +14,17 @@ public struct DynamicListenerConfig: Sendable {
     _ layers: BrokerConfigLayers, kinds: [DynamicBrokerConfig.ListenerKind], providers: ConfigProviders? = nil
   ) throws(ConfigError) {
     var (settings, overrides, providers) = (layers.staticConfig, ConfigValues(), providers)
+    let staticListeners = try BrokerConfig(BrokerConfigLayers(staticConfig: settings)).security.listeners
     for pair in layers.dynamicDefault.pairs + layers.dynamicBroker.pairs {
       guard let kind = DynamicBrokerConfig.listenerKind(of: pair.name), kinds.contains(kind),
         DynamicBrokerConfig.noEffectReason(pair.name) == nil, let definition = ConfigRegistry.brokerConfig(pair.name)
       else { continue }
+      if kind == .setup, staticListeners.contains(where: { definition.name.hasPrefix($0.prefix) }) {
+        if pair.value == layers.staticConfig[definition.name] { continue }
+        overrides[definition.name] = pair.value
+        self.ignoredKeys.append(pair.name)
+        continue
+      }
       let (name, value) = (definition.name, definition.isSensitive ? try providers?.resolve(pair.value) ?? pair.value : pair.value)
       try definition.validate(value)
       do throws(StaticConfigError) { try settings.set(name, value) } catch { throw ConfigError(name, error.description) }
@@ -27,12 +36,12 @@ public struct DynamicListenerConfig: Sendable {
     (self.settings, self.overrides) = (settings, overrides)
   }
 
-  /// Whether a dynamic config changes how the listener authenticates, apart from its stores.
+  /// Whether a dynamic config for all listeners changes how the listener authenticates, apart from its stores.
   public func changesSetup(of listener: ListenerSecurity) -> Bool {
     listener.securityProtocol != .plaintext
       && self.overrides.pairs.contains { pair in
         DynamicBrokerConfig.listenerKind(of: pair.name) == .setup
-          && [listener.prefix, "ssl.", "sasl."].contains { pair.name.hasPrefix($0) }
+          && ["ssl.", "sasl."].contains { pair.name.hasPrefix($0) }
       }
   }
 
@@ -48,7 +57,7 @@ public struct DynamicListenerConfig: Sendable {
     else { throw ConfigError("listeners", "The inter-broker and controller listeners cannot be changed while the broker runs.") }
   }
 
-  /// As in Kafka, an open listener can change only its stores and limits.
+  /// An open listener can change only its stores and limits.
   public func checkTransition(from old: DynamicListenerConfig) throws(ConfigError) {
     for listener in self.broker.listeners where old.broker.listeners.contains(where: { $0.name == listener.name && $0 != listener }) {
       throw ConfigError("listeners", "Listener \(listener.name) is open, so it cannot change its address or protocol; remove it first.")

@@ -11,7 +11,7 @@ DEBUG_INFO ?= none
 SWIFT_FLAGS := -debug-info-format $(DEBUG_INFO) --disable-index-store
 SWIFT_BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=67108864 swift build $(SWIFT_FLAGS)
 SMALL_BINARY := -Xswiftc -Xfrontend -Xswiftc -function-sections -Xswiftc -Xfrontend -Xswiftc -internalize-at-link \
-  -Xcc -ffunction-sections -Xcc -fdata-sections -Xlinker --no-export-dynamic
+  -Xcc -ffunction-sections -Xcc -fdata-sections -Xlinker --no-export-dynamic -Xlinker --icf=safe
 RELEASE := $(SWIFT_BUILD) -c release --static-swift-stdlib -Xswiftc -cross-module-optimization $(if $(filter Linux,$(shell uname)),$(SMALL_BINARY))
 SWIFT_TEST := swift test $(SWIFT_FLAGS) --scratch-path .build/tests --skip-build --disable-xctest --enable-swift-testing
 # `swift test` also succeeds when it runs nothing.

@@ -16,11 +16,14 @@ let core: [SwiftSetting] = common + [.strictMemorySafety()]
 let mutants: [SwiftSetting] = [.define("APUS_MUTANTS", .when(configuration: .debug))]
 /// For build tools: optimizing them takes longer than running them.
 let unoptimized: [SwiftSetting] = [.unsafeFlags(["-Onone"])]
+/// For code that mostly waits for a cluster or a person.
+let small: [SwiftSetting] = [.unsafeFlags(["-Osize"], .when(configuration: .release))]
 
 let nioCore: Target.Dependency = .product(name: "NIOCore", package: "swift-nio")
 let nioPosix: Target.Dependency = .product(name: "NIOPosix", package: "swift-nio")
 let nioHTTP1: Target.Dependency = .product(name: "NIOHTTP1", package: "swift-nio")
 let nioSSL: Target.Dependency = .product(name: "NIOSSL", package: "swift-nio-ssl")
+let nioEmbedded: Target.Dependency = .product(name: "NIOEmbedded", package: "swift-nio")
 let nioTLS: Target.Dependency = .product(name: "NIOTLS", package: "swift-nio")
 let crypto: Target.Dependency = .product(name: "Crypto", package: "swift-crypto")
 let cryptoExtras: Target.Dependency = .product(name: "CryptoExtras", package: "swift-crypto")
@@ -112,7 +115,8 @@ let package = Package(
     // Edges: the only code that touches the operating system.
     .target(name: "CPosix", path: "Sources/Edges/System/CPosix"),
     .target(name: "PosixDisk", dependencies: ["Base", "Environment", "CPosix", nioCore], path: "Sources/Edges/PosixDisk", swiftSettings: common),
-    .target(name: "TLS", dependencies: ["Base", "Model", "AccessControl", nioCore, nioSSL, nioTLS, crypto, cryptoExtras, x509, asn1],
+    .target(name: "TLS",
+      dependencies: ["Base", "Model", "AccessControl", nioCore, nioEmbedded, nioSSL, nioTLS, crypto, cryptoExtras, x509, asn1],
       path: "Sources/Edges/TLS", swiftSettings: common),
     .target(name: "SASL",
       dependencies: ["Base", "Model", "JSON", "Wire", "AccessControl", "TLS", nioCore, crypto, cryptoExtras, nioPosix, nioHTTP1],
@@ -160,7 +164,7 @@ let package = Package(
     .target(name: "ClusterAdmin",
       dependencies: ["Base", "Model", "Compression", "JSON", "Records", "Wire", "Metadata", "LogCore", "Controller", "NIONetwork",
         "Observability", "KafkaClient", "Console", "CommandSupport", "AccessControl", "TLS", "SASL", nioCore, nioPosix, nioHTTP1],
-      path: "Sources/Tools/ClusterAdmin", swiftSettings: common),
+      path: "Sources/Tools/ClusterAdmin", swiftSettings: common + mutants + small),
     .target(name: "LoadGenerator",
       dependencies: ["Base", "Model", "Compression", "JSON", "Records", "Wire", "KafkaClient", "CommandSupport", "AccessControl", histogram,
         nioCore, nioPosix],
@@ -169,7 +173,7 @@ let package = Package(
       dependencies: ["Base", "Model", "Compression", "JSON", "Records", "Wire", "Metadata", "LogCore", "Environment", "Storage",
         "Controller", "NIONetwork", "PosixDisk", "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport",
         "ClusterAdmin", "LoadGenerator", "AccessControl", "TLS", "SASL", argumentParser, logging, nioCore],
-      path: "Sources/Tools/Commands", swiftSettings: common),
+      path: "Sources/Tools/Commands", swiftSettings: common + small),
     .executableTarget(name: "apus", dependencies: ["BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "Server", argumentParser],
       path: "Sources/Tools/apus", swiftSettings: common),
     .executableTarget(name: "apus-lab",

@@ -38,7 +38,7 @@ enum ImportTable {
     ],
     "Broker": Set(Self.ground + Self.formats + Self.cores + ["Environment", "Peers", "Storage", "Controller", "NIOCore", "Collections"]),
     "PosixDisk": ["Base", "Environment", "CPosix", "NIOCore"],
-    "TLS": ["Base", "Model", "NIOCore", "NIOSSL", "NIOTLS", "Crypto", "CryptoExtras", "X509", "SwiftASN1", "AccessControl"],
+    "TLS": ["Base", "Model", "NIOCore", "NIOSSL", "NIOTLS", "Crypto", "CryptoExtras", "X509", "SwiftASN1", "AccessControl", "NIOEmbedded"],
     "SASL": ["Base", "Model", "JSON", "Wire", "NIOCore", "Crypto", "CryptoExtras", "AccessControl", "TLS", "NIOPosix", "NIOHTTP1"],
     "NIOServer": [
       "Base", "Model", "Wire", "Environment", "Broker", "NIONetwork", "NIOCore", "NIOPosix", "AccessControl", "TLS", "SASL", "NIOTLS",

@@ -33,9 +33,9 @@ struct ClientContexts: Hashable {
       throw CommandFailure("cannot read contexts file \(path): \(error)")
     }
     let failure = CommandFailure("\(path) is not a valid contexts file: fix it, or delete it and add the contexts again")
-    guard let value = try? JSONParser.parse(TextFile.decode(bytes)), case .object(let members)? = value["contexts"] else {
-      throw failure
-    }
+    let value: JSONValue
+    do { value = try JSONParser.parse(TextFile.decode(bytes)) } catch { throw CommandFailure("\(failure) (\(error))") }
+    guard case .object(let members)? = value["contexts"] else { throw failure }
     for (name, context) in members {
       guard case .string(let bootstrap)? = context["bootstrap"] else { throw failure }
       self.bootstraps[name] = bootstrap

@@ -73,15 +73,19 @@ struct BrokerMoveReplicas: AsyncParsableCommand {
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
       _ = try await BrokerCommand.brokers([self.node], admin)
-      let directories = try await admin.logDirectories(of: self.node)
-      let paths = directories.map { $0.logDir }
+      let paths = try await admin.logDirectories(of: self.node).map { $0.logDir }
       guard let path = paths.first(where: { $0 == self.to || $0 + "/" == self.to }) else {
         throw CommandFailure("broker \(self.node) has no log directory \(self.to); it has \(paths.joined(separator: ", "))")
       }
-      let hosted = Set(directories.flatMap { $0.replicas }.map { $0.id })
-      let partitions = try await PartitionSelection.resolve(self.topics, admin).filter { hosted.contains($0) }
+      let partitions = try await PartitionSelection.resolve(self.topics, on: self.node, admin)
       if partitions.isEmpty { throw CommandFailure("broker \(self.node) has no replica of these partitions") }
-      let errors = try await admin.moveReplicas(partitions, of: self.node, to: path)
+      var errors = try await admin.moveReplicas(partitions, of: self.node, to: path)
+      // A replica is unavailable while an earlier move switches over.
+      let deadline = ContinuousClock.now + self.client.timeout.duration
+      while .now < deadline, errors.values.contains(where: { $0.isRetriable || $0.code == .replicaNotAvailable }) {
+        try await Task.sleep(for: .milliseconds(250))
+        errors = try await admin.moveReplicas(Array(errors.keys), of: self.node, to: path)
+      }
       let started = partitions.filter { errors[$0] == nil }
       var table = ResultTable(["topic", "partition", "outcome"])
       table.errors = partitions.compactMap { errors[$0] }

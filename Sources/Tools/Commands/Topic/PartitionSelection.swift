@@ -19,15 +19,17 @@ struct PartitionSelection: ExpressibleByArgument, Hashable {
     }
   }
 
-  /// The selected partitions in order. Throws if one does not exist.
-  static func resolve(_ selections: [PartitionSelection], _ admin: KafkaAdmin) async throws -> [TopicPartition] {
+  /// The selected partitions in order; with `broker`, those with a replica there. Throws if one does not exist.
+  static func resolve(_ selections: [PartitionSelection], on broker: Int32? = nil, _ admin: KafkaAdmin) async throws -> [TopicPartition] {
     var found: Set<TopicPartition> = []
     for (selection, result) in zip(selections, try await admin.describeTopics(selections.map { $0.topic })) {
-      let all = try result.get().partitions.map { $0.partition }
-      for number in selection.partitions where !all.contains(number) {
+      let all = try result.get().partitions
+      for number in selection.partitions where !all.contains(where: { $0.partition == number }) {
         throw CommandFailure("topic \(selection.topic) has no partition \(number): it has \(all.count)")
       }
-      found.formUnion((selection.partitions.isEmpty ? all : selection.partitions).map { .init(topic: selection.topic, partition: $0) })
+      for each in all where selection.partitions.isEmpty || selection.partitions.contains(each.partition) {
+        if broker.map(each.replicas.contains) ?? true { found.insert(TopicPartition(topic: selection.topic, partition: each.partition)) }
+      }
     }
     return found.sorted()
   }

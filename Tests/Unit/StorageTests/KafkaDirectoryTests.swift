@@ -127,6 +127,7 @@ import VirtualWorld
     let disk = try self.disk([(0, ".log", self.batches(0))])
     let markers = MigrationMarkers(metadataLogDirectory: "/data", on: disk)
     _ = try self.start(disk)
+    try SmallFile.replace("/data/" + MigrationFile.bootstrap, with: "", on: disk)
     if hasToken { try markers.blockKafka() } else { try markers.markFinalized("/data") }
     try disk.removeFile(markers.metadataLog + "/" + MigrationFile.lastRun)
     try SmallFile.replace("/data/recovery-point-offset-checkpoint", with: "0\n1\nt 0 0\n", on: disk)

@@ -1,4 +1,4 @@
-"""Saturates three brokers evenly. Fails if a broker is demoted, or if the controller received no load reports."""
+"""Saturates three brokers evenly. Fails if a broker is demoted, a write fails, or the controller received no load reports."""
 
 import math
 import sys
@@ -13,17 +13,18 @@ from harness import BINARY, Cluster, conditions, processes
 from leader_runs import TOPIC, create_topic, event_table, events_since, moves_leader, option_parser, positive, table, write_report
 
 SAMPLE_SECONDS = 5
+RESTART_SECONDS = 30
 # Ten minutes at full speed would fill the disk.
 RETENTION = {"log.retention.bytes": 32 << 20, "log.segment.bytes": 32 << 20, "log.retention.check.interval.ms": 1000,
              "log.segment.delete.delay.ms": 200}
 
 
 def saturate(bootstrap: str, seconds: float) -> tuple[int, list[str]]:
-    """The bytes written, and the errors. The load generator ends at a leader change, so it is restarted."""
+    """The bytes written, and the errors. The load generator drops a connection at its first error, so it is restarted regularly."""
     written, errors, deadline = 0, [], time.monotonic() + seconds
     while (left := deadline - time.monotonic()) > 0:
         command = [BINARY, "bench", "produce", "--json", "--bootstrap", bootstrap, "--topic", TOPIC, "--acks=all", "--connections=6",
-                   "--in-flight=5", "--record-size=1024", "--batch-size=65536", f"--duration={math.ceil(left)}s"]
+                   "--in-flight=5", "--record-size=1024", "--batch-size=65536", f"--duration={min(RESTART_SECONDS, math.ceil(left))}s"]
         try:
             written += processes.run(command, left + 2 * processes.PATIENCE)["bytes"]
         except processes.Failed as error:
@@ -48,6 +49,8 @@ def main() -> None:
     with tempfile.TemporaryDirectory(dir=root) as directory, Cluster(directory, 3, RETENTION, wrappers=[processes.BOUND] * 3) as cluster:
         create_topic(cluster.bootstrap)
         cluster.wait_replicated(TOPIC)
+        # Leaders are listed before they have opened their logs.
+        cluster.wait_until(lambda: not saturate(cluster.bootstrap, 1)[1], "every leader accepts records")
         start, samples = time.time(), []
         with ThreadPoolExecutor(1) as pool:
             load = pool.submit(saturate, cluster.bootstrap, options.seconds)
@@ -62,6 +65,7 @@ def main() -> None:
         *conditions.header("Saturating, even load", conditions.own_command(), root),
         "`apus bench produce` writes 64 KiB batches with `acks=all` and no rate limit to six partitions on three nodes.",
         "Slow broker detection has its default settings. Retention keeps the logs small.",
+        f"The producer reconnects every {RESTART_SECONDS} s and does not retry.",
         "",
         *table([["Seconds", "MB/s", "Demotions", "Leader changes", "Controller changes", "Producer errors"],
                 [f"{seconds:.0f}", "-" if errors else f"{written / seconds / 1e6:.1f}", *map(str, counts)]]),
@@ -71,6 +75,7 @@ def main() -> None:
         *event_table(events, start),
     ])
     if demotions or errors or not all(loads.values()):
+        print(cluster.logs(20), file=sys.stderr)
         sys.exit(f"{demotions} demotions" if demotions else errors[0] if errors else "a broker sent no load report")
 
 

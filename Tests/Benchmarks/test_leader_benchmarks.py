@@ -22,11 +22,13 @@ def test_controller(tmp_path):
 
 
 @pytest.mark.long
+@pytest.mark.serial
 def test_slow_disk(tmp_path):
     assert "because broker 3 was slow" in report("slow-disk", tmp_path, "--directory", tmp_path, "--warm-up=1", "--before=2", "--after=1")
     assert "<svg" in (tmp_path / "slow-disk.svg").read_text()
 
 
 @pytest.mark.long
+@pytest.mark.serial
 def test_even_load(tmp_path):
     assert "| Demotions |" in report("even-load", tmp_path, "--directory", tmp_path, "--seconds=12")

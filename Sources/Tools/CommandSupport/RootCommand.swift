@@ -4,6 +4,9 @@ import Metadata
 
 extension AsyncParsableCommand {
   /// Runs the subcommand that `arguments` name, or exits with a suggestion if there is no such subcommand.
+  ///
+  /// Commands block, so they must leave the main thread: only once it is idle does Dispatch unblock signals that the parent had blocked.
+  @concurrent
   package static func runAsRoot(_ arguments: [String]) async {
     if let problem = self.unknownCommand(in: arguments) { self.exit(withError: ValidationError(problem)) }
     do {

@@ -92,7 +92,10 @@ def test_every_connecting_command(node, tmp_path):
         "topic create spare", "topic list", "topic describe all", "topic alter all --config retention.ms=9999999",
         "produce all --transactional-id all", "txn list", "txn describe all", "txn abort all",
         "consume all --group all --from-beginning --count 1", "group list", "group describe all",
-        "group reset-offsets all --to-earliest", "group delete all", "topic delete spare",
+        "group reset-offsets all --to-earliest --topic all --topic spare", "group delete-offsets all --topic spare", "group config all",
+        "group delete all", "topic config all", "topic offsets all", "topic delete-records spare --all", "topic delete spare",
+        "txn producers all", "broker config", "broker log-dirs", "broker api-versions", "cluster features",
+        "migrate status", "migrate finalize --dry-run", "cluster balance",
         "cluster status", "cluster leaders", "cluster explain all 0", "cluster elect --preferred --all",
         "cluster reassign plan --topic all", f"cluster reassign apply {plan}", "cluster reassign status",
         "cluster reassign cancel --all", "cluster reassign unthrottle --topic all",
@@ -106,9 +109,12 @@ def test_every_connecting_command(node, tmp_path):
     rejected = {
         "cluster drain 9": "has no broker", "cluster unregister 9": "BROKER_ID_NOT_REGISTERED",
         "cluster voters add 9 --endpoint CONTROLLER://127.0.0.1:1": "observer", "cluster voters remove 9": "not a voter",
+        "broker move-replicas 1 all --to elsewhere": "no log directory", "cluster maintenance enable 9": "not registered",
     }
     for line, reason in rejected.items():
         assert reason in node.run(line, code=1, cwd=tmp_path).stderr
+    assert "all-0" in node.run("cluster can-stop 1", code=1).stdout
+    accepted.append("cluster can-stop")
     assert "reachable at advertised address" in node.run(f"doctor --data {tmp_path}", code=None).stdout
     with node.background("console --listen 127.0.0.1:0") as console:
         url = console.stdout.readline().partition("url=")[2].strip()

@@ -6,7 +6,8 @@ import Testing
 @Suite struct StopCheckTests {
   /// Brokers 1 to 3 and controllers 7 to 9.
   private func check(
-    _ node: Int32, down: [Int32] = [], hosted: [String] = ["orders"], _ change: (inout ClusterState) -> Void = { _ in }
+    _ node: Int32, down: [Int32] = [], hosted: [String] = ["orders"], observers: Set<Int32> = [],
+    _ change: (inout ClusterState) -> Void = { _ in }
   ) -> StopCheck {
     let brokers = (1...3).map { BrokerDescription(id: Int32($0), address: BrokerAddress(host: "host", port: $0), isFenced: false) }
     let quorum = QuorumDescription(leader: 7, leaderEpoch: 1, highWatermark: 5, voters: [7, 8, 9].map { .init(id: $0, logEndOffset: 5) })
@@ -16,7 +17,7 @@ import Testing
       topics: [TopicDescription(name: "orders", id: nil, isInternal: false, partitions: [partition])], minInSyncReplicas: ["orders": 2],
       now: 0, source: brokers[0].address)
     change(&state)
-    return StopCheck(node, state, current: Set([1, 2, 3, 7, 8, 9]).subtracting(down), hosted: hosted)
+    return StopCheck(node, state, current: Set([1, 2, 3, 7, 8, 9]).subtracting(down), hosted: hosted, observers: observers)
   }
 
   @Test(arguments: [1, 3, 7, 9] as [Int32]) func anyNodeOfAHealthyClusterCanStop(node: Int32) { #expect(self.check(node).canStop) }
@@ -25,6 +26,11 @@ import Testing
     #expect(self.check(8, down: [9]).blockers == ["the quorum needs 2 of 3 voters; up-to-date voters left: 7"])
     #expect(self.check(9, down: [9]).canStop)
     #expect(self.check(1, down: [9]).canStop)
+  }
+
+  @Test func aVoterWithAReplacedDiskDoesNotCount() {
+    #expect(self.check(8, observers: [9]).blockers == ["the quorum needs 2 of 3 voters; up-to-date voters left: 7"])
+    #expect(self.check(2, observers: [1, 2, 3, 9]).canStop)
   }
 
   @Test func onlyLiveInSyncReplicasCount() {

@@ -17,10 +17,13 @@ extension StopCheck {
       let quorum = try await admin.describeQuorum()
       guard quorum.leaderEpoch == baseline.leaderEpoch else { return StopCheck(node, unknown: "the active controller has just changed") }
       // A node that died a moment ago still looks caught up, so only a new fetch counts. The extra millisecond allows for rounding.
-      let current = (quorum.voters + quorum.observers).filter {
-        $0.id == quorum.leader || (($0.lastFetch ?? 0) - 1 > start && $0.logEndOffset ?? -1 >= baseline.highWatermark ?? .max)
-      }.map(\.id)
-      let check = StopCheck(node, state, current: Set(current), hosted: hosted)
+      func isCurrent(_ replica: QuorumReplica) -> Bool {
+        if replica.id == quorum.leader { return true }
+        return (replica.lastFetch ?? 0) - 1 > start && replica.logEndOffset ?? -1 >= baseline.highWatermark ?? .max
+      }
+      let voters = quorum.voters.filter(isCurrent).map(\.id)
+      let current = Set(voters + quorum.observers.filter(isCurrent).map(\.id))
+      let check = StopCheck(node, state, current: current, hosted: hosted, observers: current.subtracting(voters))
       if check.canStop || expected.allSatisfy(current.contains) || .now >= deadline { return check }
       try? await Task.sleep(for: .milliseconds(100))
     }

@@ -17,7 +17,8 @@ package struct StopCheck {
   /// - Parameters:
   ///   - current: the nodes that proved during the check that they are alive and have the committed metadata.
   ///   - hosted: the topics on the node's disks, including those that ACLs hide from `state`.
-  init(_ node: Int32, _ state: ClusterState, current: Set<Int32>, hosted: [String]) {
+  ///   - observers: those of `current` that fetched without a vote. A voter with a replaced disk does, under the voter's node ID.
+  init(_ node: Int32, _ state: ClusterState, current: Set<Int32>, hosted: [String], observers: Set<Int32> = []) {
     self.node = node
     guard let quorum = try? state.quorum.get(), quorum.leader != nil else {
       self.unknowns = ["no active controller with a live majority was found"]
@@ -35,7 +36,7 @@ package struct StopCheck {
     }
     let stopping = brokers.filter { $0.isInControlledShutdown == true }.map(\.id)
     let survivors = current.subtracting(stopping + state.unreachableBrokers + [node])
-    let voters = quorum.voters.map(\.id).filter(survivors.contains)
+    let voters = quorum.voters.map(\.id).filter(survivors.subtracting(observers).contains)
     if voters.count * 2 <= quorum.voters.count {
       self.blockers.append(
         "the quorum needs \(quorum.voters.count / 2 + 1) of \(quorum.voters.count) voters; "

@@ -67,6 +67,57 @@ struct LeaderPolicyTests {
     #expect(world.leaders == [1, 2] && world[first].inSyncReplicas == nodes(1, 2, 3) && world[second].inSyncReplicas == nodes(2, 3))
   }
 
+  @Test func idleBrokersDoNotMakeBusyOnesSlow() throws {
+    var world = try PolicyWorld(brokers: 6)
+    try world.add([1, 2, 3], traffic: 200_000_000)
+    world.latencies = [1: 50_000, 2: 50_000, 3: 50_000]
+    try world.pass(20)
+    #expect(world.demoted == [])
+    world.latencies[2] = 550_000
+    try world.pass(8)
+    #expect(world.demoted == [2])
+  }
+
+  @Test func anotherLatencyNearItsLimitDoesNotPreventRecovery() throws {
+    var (world, _) = try self.slowWorld()
+    (world.signal, world.latencies) = (.request, [1: 20_000])
+    try world.pass(20)
+    #expect(world.demoted == [])
+  }
+
+  @Test func aBrokerThatNeverReportsIsRestored() throws {
+    var (world, id) = try self.slowWorld()
+    world.silent = [1]
+    try world.replaceController()
+    try world.pass(30)
+    #expect(world.demoted == [1])
+    try world.pass(40)
+    #expect(world.demoted == [] && world[id].inSyncReplicas.count == 3)
+  }
+
+  @Test func aDemotedReplicaStaysInAnISRWithKafka() throws {
+    var world = try PolicyWorld(brokers: 5)
+    let (mixed, plain) = (try world.add([1, 2, 3]), try world.add([1, 3, 4]))
+    var kafka = try #require(world.harness.image.broker(NodeID(2)))
+    kafka.features = [.init(name: MetadataVersion.feature, versions: 7...29)]
+    world.harness.commit([.registerBroker(kafka)])
+    (world.silent, world.latencies) = ([2], [1: 500_000])
+    try world.pass(10, rejoins: false)
+    #expect(world.leaders == [2, 3])
+    #expect(world[mixed].inSyncReplicas.count == 3 && world[plain].inSyncReplicas.count == 2)
+  }
+
+  @Test func aManualElectionDoesNotOutlastTheDemotion() throws {
+    var (world, _) = try self.slowWorld([1, 2])
+    try world.run(SetMaintenance(nodeID: NodeID(3), isEnabled: true))
+    try world.run(ElectLeaders(electionType: 0, nil))
+    world.latencies = [:]
+    try world.pass(20)
+    world.latencies = [1: 500_000]
+    try world.pass(10)
+    #expect(world.leaders == [2])
+  }
+
   @Test func aBusyBrokerIsNotSlow() throws {
     var world = try PolicyWorld()
     try world.add([1, 2, 3], traffic: 200_000_000)

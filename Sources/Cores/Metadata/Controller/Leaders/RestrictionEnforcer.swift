@@ -11,8 +11,8 @@ struct RestrictionEnforcer: Sendable {
   /// What is left of one broker's partitions.
   private var partitions: ArraySlice<TopicIDPartition> = []
   private var scanAt: Instant = .origin
-  /// The partitions for which an operator has elected a demoted leader.
-  private var pinned: Set<TopicIDPartition> = []
+  /// The partitions for which an operator has elected a demoted leader, with that leader. An entry ends with the demotion.
+  private var pinned: [TopicIDPartition: NodeID] = [:]
 
   var isScanning: Bool { !self.brokers.isEmpty || !self.partitions.isEmpty }
   func isDone(now: Instant) -> Bool { !self.isScanning && now < self.scanAt }
@@ -23,14 +23,15 @@ struct RestrictionEnforcer: Sendable {
       return
     }
     if !delta.changedBrokers.isEmpty || !delta.changedConfigs.isEmpty { self.scanAt = .origin }
+    if !delta.changedBrokers.isEmpty { self.pinned = self.pinned.filter { restrictions[$0.value].demotion != nil } }  // in any order
     for transition in delta.transitions {
       let partition = transition.after
       if partition.inSyncReplicas.contains(where: { restrictions[$0].isInEffect }) { self.scanAt = .origin }
       guard transition.leaderChanged else { continue }
       if transition.reason == .preferredElection, restrictions[partition.leader].demotes(partition) {
-        self.pinned.insert(transition.partition)
+        self.pinned[transition.partition] = partition.leader
       } else {
-        self.pinned.remove(transition.partition)
+        self.pinned[transition.partition] = nil
       }
     }
   }
@@ -57,7 +58,7 @@ struct RestrictionEnforcer: Sendable {
     guard var plan = planner.plan(id, .slowBroker), plan.partition.hasLeader else { return nil }
     let (partition, restrictions) = (plan.partition, state.image.restrictions)
     let old = restrictions[partition.leader]
-    if !old.isInMaintenance, self.pinned.contains(id) { return nil }
+    if !old.isInMaintenance, self.pinned[id] != nil { return nil }
     if settings.mutates(.movesLeaderOutOfISR) { plan.inSyncReplicas = partition.assignedReplicas }
     // In the order of the assignment, where `apus cluster drain --leaders-only` puts a broker last.
     var leader = partition.leader
@@ -89,6 +90,8 @@ extension ControllerMachine {
   ///
   /// Never during a reassignment, which may be waiting for the demoted replica. A broker in maintenance does not count: it may stop.
   func canSpareDemoted(_ partition: PartitionImage, members: [NodeID], _ minInSyncReplicas: Int) -> Bool {
+    // As the leader, Kafka would repeat the rejected AlterPartition request after every fetch.
+    if members.contains(where: { self.image.broker($0)?.isKafka == true }) { return false }
     let count = members.count {
       self.image.restrictions.penalty(of: $0, for: partition) == 0 && self.image.isActive($0) && self.hasRoom(partition, on: $0)
     }

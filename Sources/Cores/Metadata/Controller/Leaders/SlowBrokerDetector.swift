@@ -4,7 +4,7 @@ import Model
 /// Decides from the brokers' reports which of them are demoted.
 ///
 /// Evidence is a duration. It grows with each report that shows an outlier and shrinks with each other one, so a spike fades and an
-/// intermittent fault adds up. Only reports change it: a silent broker is neither demoted nor restored.
+/// intermittent fault adds up. Only reports change it: a broker that falls silent is neither demoted nor restored.
 struct SlowBrokerDetector: Sendable {
   /// One latency of a broker. `directory` is zero unless the signal is `sync`.
   private struct Evidence: Sendable {
@@ -29,6 +29,8 @@ struct SlowBrokerDetector: Sendable {
   private static var doublingsMax: Int8 { 6 }
   /// A broker that stays healthy for this long starts again without a backoff.
   private static var backoffMemory: Duration { .seconds(1_800) }
+  /// A broker that sends heartbeats for this long without a first report runs Kafka or Apus 0.1.0, and could never show its recovery.
+  private static var firstReportTimeout: Duration { .seconds(60) }
 
   private var observations: [NodeID: Observed] = [:]
 
@@ -63,10 +65,17 @@ struct SlowBrokerDetector: Sendable {
     }
     // Queueing on a broker that serves more traffic than its peers is no fault: it would follow the leaders to the next broker.
     let busyness = min(max(1, report.total.cost / (Self.median(peers.map { $0.total.cost }) + 1 << 20)), 1_000)
+    let restriction = image.restrictions[node]
     var isHealthy = true
     for signal in [MoveCause.Signal.sync, .request, .replication] {
       let values = peers.compactMap { $0.latency(signal) }
-      let reference = settings.mutates(.demotesWithoutComparing) ? 0 : Self.median(values)
+      var reference = Self.median(values)
+      // Most peers may be idle, such as new brokers. Then only those that store the same writes show what is normal.
+      if report.latency(signal) ?? 0 >= max(settings.latencyMinMicros, reference &* Self.ratio) / 5 * 3 {
+        let partners = Self.busiestPartners(of: node, peers + [report], image)
+        reference = max(reference, partners.compactMap { self.latest(of: $0, now: now)?.report.latency(signal) }.min() ?? 0)
+      }
+      if settings.mutates(.demotesWithoutComparing) { reference = 0 }
       let limit = max(settings.latencyMinMicros, reference &* Self.ratio &* (signal == .sync ? 1 : busyness))
       let hasMajority = values.count * 2 > others.count + 1
       let samples = signal == .sync ? report.syncs : report.latency(signal).map { [LoadReport.Sync(directory: .zero, micros: $0)] } ?? []
@@ -77,17 +86,31 @@ struct SlowBrokerDetector: Sendable {
         let slowFor = isSlow ? min(before + elapsed, settings.detectionTime) : max(.zero, before - elapsed)
         observed.evidence.append(Evidence(directory: sample.directory, cause: cause, slowFor: slowFor, isSlow: isSlow))
         if sample.micros >= limit || slowFor > .zero { observed.suspectUntil = now + LoadReport.interval * 3 }
-        // Recovery has a lower limit, so that a latency near the limit does not flap.
-        if sample.micros >= limit / 5 * 3 { isHealthy = false }
+        // The cause must fall below a lower limit, so that it does not flap. Other latencies may always have been near theirs.
+        let isCause =
+          restriction.demotion?.signal == signal
+          && (restriction.slowDirectories.isEmpty || restriction.slowDirectories.contains(sample.directory))
+        if sample.micros >= (isCause ? limit / 5 * 3 : limit) { isHealthy = false }
       }
     }
-    let restriction = image.restrictions[node]
     if !isHealthy {
       observed.healthyFor = max(.zero, previous.healthyFor - elapsed * 4)
     } else {
       observed.healthyFor = previous.healthyFor + (Self.measuresCause(of: restriction, report, broker) ? elapsed : .zero)
     }
     self.observations[node] = observed
+  }
+
+  /// The other replicas of the partition that writes most to `node`. It looks only at the eight busiest partitions of each leader.
+  private static func busiestPartners(of node: NodeID, _ reports: [LoadReport], _ image: MetadataImage) -> [NodeID] {
+    var busiest: (bytes: Int64, replicas: [NodeID]) = (0, [])
+    for report in reports {
+      for partition in report.partitions.prefix(8) where partition.rates.bytesIn > busiest.bytes {
+        guard let replicas = image.partition(partition.id)?.assignedReplicas, replicas.contains(node) else { continue }
+        busiest = (partition.rates.bytesIn, replicas)
+      }
+    }
+    return busiest.replicas.filter { $0 != node }
   }
 
   private static func measuresCause(of restriction: LeaderRestriction, _ report: LoadReport, _ broker: BrokerRegistration) -> Bool {
@@ -108,9 +131,12 @@ struct SlowBrokerDetector: Sendable {
       let healthyFor = observed?.healthyFor ?? .zero
       let doublings = settings.mutates(.demotionNeverBacksOff) ? 0 : min(max(old.demotionCount, 1) - 1, Self.doublingsMax)
       let hasRecovered = healthyFor >= settings.detectionTime * (2 << Int(doublings)) && !settings.mutates(.demotionNeverEnds)
+      let cannotReport =
+        self.observations[node]?.epoch != broker.epoch && broker.isActive
+        && state.sessions.aliveFor(node, broker.epoch) ?? .zero >= Self.firstReportTimeout
       var new = old
       // Unregistering other brokers can turn a minority into half of the cluster.
-      if old.demotion != nil, hasRecovered || !settings.detectsSlowBrokers || demotedCount * 2 >= image.brokers.count {
+      if old.demotion != nil, hasRecovered || cannotReport || !settings.detectsSlowBrokers || demotedCount * 2 >= image.brokers.count {
         (new.demotion, new.slowDirectories) = (nil, [])
       } else if settings.detectsSlowBrokers, let demoted = Self.demoting(old, observed?.evidence ?? [], broker, settings) {
         let isMinority = (demotedCount + 1) * 2 < image.brokers.count { $0.isActive || $0.nodeID == node }

@@ -13,7 +13,10 @@ from ports import free_ports
 from raw import Connection
 
 # For tests that expect no election and no fencing but those they cause. With the defaults, a stall of a second causes both.
-STEADY = {"broker.session.timeout.ms": 9_000, "controller.quorum.fetch.timeout.ms": 4_000, "leader.imbalance.check.interval.seconds": 300}
+STEADY = {
+    "broker.session.timeout.ms": 9_000, "controller.quorum.fetch.timeout.ms": 4_000, "leader.imbalance.check.interval.seconds": 300,
+    "slow.broker.detection.ms": 600_000,
+}
 
 
 class Node(Apus):

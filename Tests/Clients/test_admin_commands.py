@@ -138,6 +138,7 @@ def test_every_destructive_command_asks(topic):
         "group delete-offsets T --topic T", "acl remove --allow-principal User:a --topic T", "user delete a", "quota delete --user a",
         "txn abort a", "cluster unregister 9", "cluster voters remove 9", "cluster elect --unclean --all", "context remove a",
         "cluster features --downgrade transaction.version=1", "log compact T-0", "migrate finalize",
+        "broker config --default --set log.retention.ms=1m", "broker config --default --delete log.cleanup.policy",
     ]:
         code, shown = at_terminal(command.replace("T", topic), b"n\n")
         assert code == 1 and "[y/N]" in shown and "nothing was changed" in shown, (command, shown)

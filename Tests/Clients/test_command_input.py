@@ -107,6 +107,17 @@ def test_saved_files_read_like_clean_ones(broker, run, topic, encoding, end):
     assert [record[:2] for record in stored(broker, topic)] == [(b"a", "€".encode()), (b"b", b"")] * 2
 
 
+@pytest.mark.parametrize("data", [b"\xff\xfeabc\ndef\n", b"\xfe\xff\x01\n", b"\xff\xfe\0\x01"])
+def test_binary_lines_are_not_read_as_utf16(broker, run, topic, data):
+    run("produce", topic, input=data)
+    assert [record[1] for record in stored(broker, topic)] == data.splitlines()
+
+
+def test_a_binary_value_is_not_split_at_cr(broker, run, topic):
+    run("produce", topic, input=b"\0\r\x01\r")
+    assert [record[1] for record in stored(broker, topic)] == [b"\0\r\x01"]
+
+
 def test_raw_keeps_every_byte(broker, run, topic):
     values = [b"\xef\xbb\xbfa\r", b"", b"\xff\0\r"]
     run("produce", topic, "--raw", input=b"\n".join(values))

@@ -317,3 +317,17 @@ def test_health_checks_and_topic_scripts(container):
     container.write("docker-entrypoint-initdb.d/secure.sh", "")
     done = container.shell("./entrypoint.sh ./run.sh")
     assert done.returncode == 78 and "secure.sh" in done.stderr
+
+
+def test_explicit_settings_win_under_another_name(container):
+    variables = {"KAFKA_LOG_RETENTION_MS": "5", "KAFKA_LOG_DIRS": "other", "KAFKA_BROKER_ID": "3"}
+    file = container.write("server.properties", "log.retention.hours=999\nlog.dir=mine\n")
+    report = container.check(variables | {"APUS_NODE_ID": "1"}, "--config", file, image=None)
+    assert [report[key] for key in ("log.retention.ms", "log.retention.hours", "log.dirs", "node.id")] == [None, "999", "mine", "1"]
+    assert "overridden by log.retention.hours" in report["text"]
+
+
+@pytest.mark.parametrize("image, host", [(None, "127.0.0.1"), ("kafka", "0.0.0.0")])
+def test_advertising_localhost_binds_all_interfaces_only_in_an_image(container, image, host):
+    report = container.check({"KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:19092"}, image=image)
+    assert report["listeners"] == f"PLAINTEXT://{host}:19092"

@@ -23,6 +23,7 @@ struct BrokerConfigCommand: AsyncParsableCommand {
   @Flag(name: .long, help: "Select log levels instead of configs. They reset when the broker restarts.") var loggers: Bool = false
   @OptionGroup var changes: ConfigChangeOptions
   @OptionGroup var list: ConfigListOptions
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
@@ -45,7 +46,7 @@ struct BrokerConfigCommand: AsyncParsableCommand {
   private func change(_ admin: KafkaAdmin) async throws {
     // Learns the broker's address: a change must reach the broker itself if it is up.
     _ = try await admin.liveBrokers()
-    let names = try await self.changes.apply(to: self.scope(self.node), json: self.list.json, admin)
+    let names = try await self.changes.apply(to: self.scope(self.node), json: self.list.json, confirmation: self.confirmation, admin)
     guard !self.loggers else { return }
     for name in names {
       if let reason = DynamicBrokerConfig.noEffectReason(name) { StandardError.line("Note: \(name) has no effect on Apus: \(reason)") }

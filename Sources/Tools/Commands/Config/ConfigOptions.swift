@@ -64,12 +64,18 @@ struct ConfigChangeOptions: ParsableArguments {
 
   /// Applies the changes in one request. Returns the keys that it set.
   @discardableResult
-  func apply(to scope: ConfigScope, json: Bool, _ admin: KafkaAdmin) async throws -> [String] {
+  func apply(to scope: ConfigScope, json: Bool, confirmation: Confirmation? = nil, _ admin: KafkaAdmin) async throws -> [String] {
     let values = try self.fileValues().merging(ConfigUnits.convert(self.set)) { $1 }
     var changes = values.mapValues { ConfigChange.set($0) }
     for name in self.delete {
       if values[name] != nil { throw ValidationError("'\(name)' cannot be both set and deleted.") }
       changes[name] = .delete
+    }
+    let retentionKeys = changes.keys.filter { $0.hasPrefix("log.retention.") || $0 == "log.cleanup.policy" }.sorted()
+    if let confirmation, confirmation.isNeeded, !self.validateOnly, !retentionKeys.isEmpty {
+      try await admin.alterConfigs(in: scope, changes, validateOnly: true)
+      let names = retentionKeys.joined(separator: ", ")
+      try confirmation.ask("Changing \(names) can delete records of every topic without an override. Apply it?")
     }
     try await admin.alterConfigs(in: scope, changes, validateOnly: self.validateOnly)
     var table = ResultTable(["key", "outcome"])

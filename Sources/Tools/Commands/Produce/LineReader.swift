@@ -76,8 +76,10 @@ struct LineReader: ~Copyable {
       self.end += count
     }
     self.isAtEnd = count == 0 && !self.decoder.hasFailed
-    // Input that has no \n and ends with \r has the line ends of classic Mac OS, which some spreadsheets still write.
-    if self.isAtEnd, !self.isRaw, self.lineNumber == 1, self.buffer[..<self.end].last == 0x0D {
+    // Text that has no \n and ends with \r has the line ends of classic Mac OS, which some spreadsheets still write.
+    if self.isAtEnd, !self.isRaw, self.lineNumber == 1, self.buffer[..<self.end].last == 0x0D,
+      self.buffer[..<self.end].allSatisfy({ $0 >= 0x20 || $0 == 0x09 || $0 == 0x0D })
+    {
       for index in 0..<self.end where self.buffer[index] == 0x0D { self.buffer[index] = 0x0A }
     }
   }

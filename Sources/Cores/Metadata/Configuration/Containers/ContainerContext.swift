@@ -46,6 +46,15 @@ final class ContainerContext {
     self.commandLine[key] ?? self.variables[environmentVariable(forKey: key)] ?? self.configFile[key]
   }
 
+  /// Another name of the same setting that has an explicit value, such as `log.retention.hours` for `log.retention.ms`.
+  func explicitSynonym(of key: String) -> String? {
+    // log.flush.scheduler.interval.ms is only the fallback of log.flush.interval.ms.
+    if key.hasPrefix("log.flush.") { return nil }
+    let topicDefaults = ConfigRegistry.topicConfigs.map { ConfigRegistry.synonyms(ofTopicConfig: $0.name).map { $0.name } }
+    let others = [["log.dirs", "log.dir"], ["node.id", "broker.id"], ["inter.broker.listener.name", "security.inter.broker.protocol"]]
+    return (topicDefaults + others).first { $0.contains(key) }?.first { $0 != key && !trimmed(self.explicit($0) ?? "").isEmpty }
+  }
+
   /// The log directory with the metadata log, unless it is the built-in default.
   var metadataDirectory: String? { self["metadata.log.dir"] ?? configList(self["log.dirs"] ?? self["log.dir"] ?? "").first }
 

@@ -72,6 +72,8 @@ struct ContainerTranslator {
         context.result.ignored.append((name, "it is not a broker configuration key"))
       } else if self.skips(key, isBitnami: isBitnami, isAlias: alias != nil) {
         skipped.append(name)
+      } else if let synonym = context.explicitSynonym(of: key) {
+        context.result.ignored.append((name, "overridden by \(synonym)"))
       } else if let value = KafkaVariables.unescaped(context.variables[name] ?? "") {
         context.set(key, value, from: name)
       } else {

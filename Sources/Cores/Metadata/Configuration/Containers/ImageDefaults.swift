@@ -16,7 +16,7 @@ struct ImageDefaults {
   func apply(isBitnami: Bool) {
     let context = self.context
     if context["listeners"] == nil, let advertised = context["advertised.listeners"], context.explicit("advertised.listeners") == nil {
-      let listeners = configList(advertised).map { "\($0.prefix { $0 != ":" })://0.0.0.0:\($0.split(separator: ":").last ?? "")" }
+      let listeners = configList(advertised).map { self.listener(forAdvertised: $0) }
       let source = context.result.settings.first { $0.key == "advertised.listeners" }?.variable
       // Bitnami's image and a mounted file leave the listeners at their default.
       if source != nil, !isBitnami { context.setDefault("listeners", listeners.joined(separator: ","), from: source) }
@@ -29,6 +29,16 @@ struct ImageDefaults {
       if isAlone, context.variables["APUS_IMAGE_KAFKA"] == "true" { self.applySingleNodeQuorum(listeners: listeners) }
     }
     self.chooseDataDirectory()
+  }
+
+  /// A container's published ports need all interfaces. Elsewhere, a loopback address must not open the node to the network.
+  private func listener(forAdvertised text: String) -> String {
+    let address = text.lowercased().replacing("://localhost:", with: "://127.0.0.1:")
+    let name = text.prefix { $0 != ":" }
+    if !self.context.isInImage, address.contains("://127.") || address.contains("://[::1]:") {
+      return "\(name)\(address.drop { $0 != ":" })"
+    }
+    return "\(name)://0.0.0.0:\(text.split(separator: ":").last ?? "")"
   }
 
   /// What apache/kafka runs without variables. The controller listener stays inside the container.

@@ -1,9 +1,10 @@
 /// Finds settings of a broker that do not take effect because the controller's value counts.
 public enum IgnoredSettings {
-  private static let controllerKeys = [
-    "auto.leader.rebalance.enable", "delete.topic.enable", "leader.imbalance.check.interval.seconds", "reassignment.target.timeout.ms",
-    "unclean.leader.election.enable", "unclean.leader.election.interval.ms",
-  ] + leaderPolicyConfigs.map { $0.name }
+  private static let controllerKeys =
+    [
+      "auto.leader.rebalance.enable", "delete.topic.enable", "leader.imbalance.check.interval.seconds", "reassignment.target.timeout.ms",
+      "unclean.leader.election.enable", "unclean.leader.election.interval.ms",
+    ] + leaderPolicyConfigs.map { $0.name }
 
   /// One warning for each such setting.
   public static func warnings(for config: StaticConfig, isController: Bool, in image: MetadataImage) -> [String] {

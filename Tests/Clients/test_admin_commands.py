@@ -46,10 +46,10 @@ def column(command, key):
     return [row[key] for row in json.loads(apus(*command.split(), "--json").stdout)]
 
 
-def at_terminal(command, typed):
+def at_terminal(command, typed, wrapper=()):
     """Returns the exit code and the screen."""
     master, terminal = pty.openpty()
-    with subprocess.Popen([BINARY, *command.split()], stdin=terminal, stdout=terminal, stderr=terminal) as process:
+    with subprocess.Popen([*wrapper, BINARY, *command.split()], stdin=terminal, stdout=terminal, stderr=terminal) as process:
         os.close(terminal)
         shown = b""
         with open(master, "r+b", buffering=0) as screen, contextlib.suppress(OSError):
@@ -58,6 +58,13 @@ def at_terminal(command, typed):
                 if shown.endswith(b"[y/N] "):
                     screen.write(typed)
     return process.returncode, shown.decode()
+
+
+@pytest.mark.parametrize(("mode", "asks"), [("-ic", True), ("-c", False)])
+def test_only_an_interactive_shell_gets_the_question(topic, mode, asks):
+    shell = ["setsid", "--wait", "--ctty", "bash", "--norc", mode, '"$@"; exit $?', "bash"]
+    code, screen = at_terminal(f"topic delete {topic}", b"n\n", shell)
+    assert ("[y/N]" in screen, code) == (asks, int(asks)), screen
 
 
 def test_units_and_sources(topic):

@@ -15,7 +15,10 @@ package struct Confirmation: ParsableArguments {
   package init() {}
 
   /// False in scripts: a question needs a terminal on both standard input and standard error.
-  package var isNeeded: Bool { !self.yes && isatty(0) == 1 && StandardError.isTerminal }
+  package var isNeeded: Bool { !self.yes && isatty(0) == 1 && StandardError.isTerminal && !Self.isInScript }
+
+  /// A script shares its terminal with its commands. An interactive shell, unlike a script, gives each command its own process group.
+  private static var isInScript: Bool { tcgetpgrp(0) != -1 && getpgrp() != getpid() }
 
   /// Prints `details`, one per line, and the question. Throws unless the answer is yes.
   package func ask(_ question: String, details: [String] = []) throws(CommandFailure) {

@@ -34,6 +34,8 @@ FIRST_WITH_CONDITIONS = 9_296_200
 CONDITIONS = ["", "slow-sync", "log-dirs", "", "slow-network,slow-sync", "log-dirs,retention", "", "slow-network", "retention"]
 # From this seed on, two of seven chunks also have the security condition.
 FIRST_WITH_SECURITY = 9_298_900
+# From this seed on, six of eleven chunks run the leader policy, unless they have lasting delays.
+FIRST_WITH_LEADER_POLICY = 9_300_850
 # Seeds of one process, and of one kind of cluster.
 CHUNK = 50
 COLUMNS = ["first_seed", "seeds", "commit", "least_virtual_seconds", "failed"]
@@ -48,6 +50,8 @@ def options_of(seed):
     names = CONDITIONS[(seed - FIRST_WITH_CONDITIONS) // CHUNK % len(CONDITIONS)] if seed >= FIRST_WITH_CONDITIONS else ""
     if seed >= FIRST_WITH_SECURITY and (seed - FIRST_WITH_SECURITY) // CHUNK % 7 < 2:
         names = f"{names},security".lstrip(",")
+    if seed >= FIRST_WITH_LEADER_POLICY and (seed - FIRST_WITH_LEADER_POLICY) // CHUNK % 11 < 6 and "slow" not in names:
+        names = f"{names},leader-policy".lstrip(",")
     conditions = ["--conditions", names] if names else []
     return ["--seed", str(seed), "--seconds", "75", "--load", "varied" if "slow" in names else "mixed", *cluster, *faults, *conditions]
 

@@ -42,18 +42,24 @@ struct ClusterBalance: AsyncParsableCommand {
   func run() async throws {
     try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { admin in
       if StandardError.isTerminal, self.sample.duration > .zero { StandardError.line("measuring write rates for \(self.sample)") }
-      let survey = try await BalanceSurvey(admin, excluding: self.exclude?.ids ?? [], sample: self.sample.duration)
-      let report = BalanceReport(survey, tolerance: Double(self.tolerance) / 100)
-      let moves = report.moves.moves
-      if !self.json { for line in report.lines { ClusterText.print(line) } }
-      if !moves.isEmpty {
-        if let rollback { try ReassignmentFile(Dictionary(uniqueKeysWithValues: moves.map { ($0.id, $0.from) })).write(rollback) }
-        if !self.apply, !self.json { ClusterText.print("nothing was changed; add --apply to execute the plan") }
-      }
-      let outcome = self.apply && !moves.isEmpty ? await self.execute(report.moves, admin) : .completed
+      let report = try self.plan(try await BalanceSurvey(admin, excluding: self.exclude?.ids ?? [], sample: self.sample.duration))
+      var outcome = BalanceRun.Outcome.completed
+      if self.apply, !report.moves.moves.isEmpty { outcome = await self.execute(report.moves, admin) }
       if self.json { ClusterText.print(report.json(outcome: self.apply ? outcome.rawValue : "planned")) }
       if outcome != .completed { throw ExitCode.failure }
     }
+  }
+
+  /// Prints the plan and saves the rollback file. Swift 6.3.1 crashes in release builds if this is part of the async closure.
+  @inline(never)
+  private func plan(_ survey: BalanceSurvey) throws -> BalanceReport {
+    let report = BalanceReport(survey, tolerance: Double(self.tolerance) / 100)
+    let moves = report.moves.moves
+    if !self.json { for line in report.lines { ClusterText.print(line) } }
+    if moves.isEmpty { return report }
+    if let rollback { try ReassignmentFile(Dictionary(uniqueKeysWithValues: moves.map { ($0.id, $0.from) })).write(rollback) }
+    if !self.apply, !self.json { ClusterText.print("nothing was changed; add --apply to execute the plan") }
+    return report
   }
 
   private func execute(_ plan: ReassignmentMoves, _ admin: KafkaAdmin) async -> BalanceRun.Outcome {

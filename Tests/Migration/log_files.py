@@ -1,7 +1,10 @@
 """Helpers for tests that look at one node's log directories."""
 
+import struct
 import subprocess
 from pathlib import Path
+
+from kafka.record.default_records import DefaultRecordBatchBuilder
 
 from kafka_cluster import APUS, KafkaCluster
 
@@ -16,6 +19,19 @@ def stopped_kafka(directory, settings=None):
     data.mkdir()
     subprocess.run(["tar", "-xf", Path(__file__).with_name("fixtures") / "kafka-4.2-log-dir.tar.gz", "-C", data], check=True)
     return cluster
+
+
+def store_broker_configs(node, configs):
+    """Appends unvalidated (broker, key, value) records to the metadata log of `stopped_kafka`. Each text has fewer than 127 bytes."""
+    builder = DefaultRecordBatchBuilder(2, 0, False, -1, -1, -1, 1 << 20)
+    for offset, config in enumerate(configs):
+        fields = b"".join(bytes([len(text) + 1]) + text.encode() for text in config)
+        builder.append(offset, 1000, None, b"\x01\x04\x00\x04" + fields + b"\x00", [])
+    batch = builder.build()
+    # The fixture's metadata log ends at offset 81, in epoch 1.
+    struct.pack_into(">qii", batch, 0, 81, len(batch) - 12, 1)
+    with (node.data / f"__cluster_metadata-0/{0:020}.log").open("ab") as log:
+        log.write(batch)
 
 
 def contents(*directories):

@@ -16,6 +16,7 @@ from apus_process import apus
 from certificates import Authority
 from cluster import STEADY, Cluster
 from kafka_cluster import APUS, KafkaCluster, needs_kafka
+from log_files import stopped_kafka, store_broker_configs
 from ports import free_ports
 from raw import header
 
@@ -265,6 +266,55 @@ def test_client_authentication_applies_from_the_next_start(cluster):
     assert serves(cluster.tls_port, cluster.identity)
 
 
+def is_open(port):
+    with socket.socket() as connection:
+        return connection.connect_ex(("127.0.0.1", port)) == 0
+
+
+@pytest.fixture
+def inherited(tmp_path):
+    cluster = add_listeners(stopped_kafka(tmp_path), tmp_path)
+    yield cluster
+    cluster.end()
+
+
+@pytest.mark.parametrize("key,value", [
+    ("listener.name.ssl.ssl.truststore.location", "/no/such/store"),
+    pytest.param("ssl.client.auth", "always", marks=pytest.mark.long),
+    pytest.param("listener.name.ssl.ssl.enabled.protocols", "TLSv1.3", marks=pytest.mark.long),
+    ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SASL_SSL,EXTRA:PLAINTEXT"),
+])
+def test_a_stored_setting_that_fails_closes_its_listener(inherited, key, value):
+    store_broker_configs(inherited.nodes[1], [("1", key, value)])
+    assert "listener SSL is closed" in inherited.start().log_text()
+    assert not is_open(inherited.tls_port) and admitted(inherited.extra_port, 1) == 1
+    delete(inherited, 1, key)
+    inherited.wait_until(lambda: serves(inherited.tls_port, inherited.identity), "the listener opens")
+
+
+def test_stored_client_authentication_survives_another_invalid_setting(inherited):
+    broken = inherited.nodes[1].settings["listeners"] + ",?"
+    store_broker_configs(inherited.nodes[1], [("1", CLIENT_AUTH, "required"), ("1", "listeners", broken)])
+    assert "cannot apply dynamic configs" in inherited.start().log_text()
+    assert not serves(inherited.tls_port, inherited.identity)
+    assert serves(inherited.tls_port, inherited.identity, inherited.authority.issue("client"))
+
+
+def test_failed_stores_close_the_controller_and_http_listeners(inherited):
+    node, (http,), controller = inherited.nodes[1], free_ports(1), int(inherited.voters.rpartition(":")[2])
+    node.settings |= {
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL,SSL:SSL,EXTRA:PLAINTEXT",
+        "http.listener": f"127.0.0.1:{http}", "http.ssl.enable": "true",
+    }
+    keys = [f"listener.name.{name}.ssl.truststore.location" for name in ("controller", "http")]
+    store_broker_configs(node, [("1", key, "/no/such/store") for key in keys])
+    assert "listener HTTP is closed" in inherited.start().log_text()
+    assert not is_open(controller) and not is_open(http)
+    delete(inherited, 1, *keys)
+    inherited.wait_until(lambda: serves(controller, inherited.identity), "the controller listener opens")
+    assert node.stop() == 0
+
+
 def test_a_key_without_effect_is_stored_and_reported(cluster):
     with altered(cluster, 1, {"num.io.threads": 16}) as done:
         assert "num.io.threads has no effect" in done.stderr
@@ -332,12 +382,13 @@ def test_apus_agrees_with_kafka_and_applies_what_kafka_stored(tmp_path):
         cluster.wait_until(lambda: serves(cluster.tls_port, new), "Kafka has the new key and asks for no certificate")
 
         cluster.replace(1, APUS)
-        assert f"{CLIENT_AUTH} has no effect" in cluster.log_text()
-        assert admitted(cluster.extra_port) == 3 and serves(cluster.tls_port, new)
+        client = cluster.authority.issue("client")
+        assert not serves(cluster.tls_port, new)
+        assert admitted(cluster.extra_port) == 3 and serves(cluster.tls_port, new, client)
         assert described(cluster, "vendor.token") == (None, "dynamic-broker")
         assert "vendor.token is ignored" in cluster.log_text() and "marker-secret" not in cluster.log_text()
         read_only = {each["key"] for each in entries} - {each["key"] for each in dynamic_entries(cluster)}
         different = {key: (code, expected[key]) for key, code in verdicts(cluster, values).items() if code != expected[key]}
         cluster.script("kafka-configs", "--alter", "--broker", 1, "--delete-config", f"vendor.token,{KEYSTORE}")
-        cluster.wait_until(lambda: serves(cluster.tls_port, cluster.identity), "the static certificate")
+        cluster.wait_until(lambda: serves(cluster.tls_port, cluster.identity, client), "the static certificate")
         assert (read_only, different, accepted) == (set(), {}, [CLIENT_AUTH])

@@ -11,13 +11,20 @@ import TLS
 final class ListenerReconfigurer: ListenerReconfiguring {
   private struct Applied {
     var layers: BrokerConfigLayers?
-    /// The open broker listeners, as configured and as bound.
-    var listeners: [(configured: Listener, bound: ListenerAddress)]
+    /// The open broker listeners.
+    var listeners: [Listener]
+    /// The stored values that were last applied, by listener name.
+    var values: [String: ConfigValues] = [:]
+    /// The listeners that are closed because their stored values failed.
+    var failed: Set<String> = []
   }
 
   private static let waitingValidationsMax: Int = 64
 
   private let started: NodeConfig
+  /// The addresses of the static listeners, those of the broker first.
+  private let bound: [ListenerAddress]
+  private let closeHTTP: @Sendable () -> Void
   private let server: KafkaServer
   private let security: NodeSecurity
   private let log: Logger
@@ -27,9 +34,13 @@ final class ListenerReconfigurer: ListenerReconfiguring {
   private let pending: Mutex<BrokerConfigLayers?> = Mutex(nil)
   private let applied: Mutex<Applied>
 
-  init(_ started: NodeConfig, bound: [ListenerAddress], server: KafkaServer, security: NodeSecurity, log: Logger) {
+  init(
+    _ started: NodeConfig, bound: [ListenerAddress], server: KafkaServer, security: NodeSecurity, log: Logger,
+    closeHTTP: @escaping @Sendable () -> Void
+  ) {
     (self.started, self.server, self.security, self.log) = (started, server, security, log)
-    self.applied = Mutex(Applied(listeners: zip(started.broker.listeners, bound).map { ($0, $1) }))
+    (self.bound, self.closeHTTP) = (bound, closeHTTP)
+    self.applied = Mutex(Applied(listeners: started.broker.listeners))
   }
 
   func validate(_ layers: BrokerConfigLayers, done: @escaping @Sendable (ConfigError?) -> Void) {
@@ -51,7 +62,12 @@ final class ListenerReconfigurer: ListenerReconfiguring {
     if waits { self.queue.sync {} }
   }
 
-  func reloadStores() { self.queue.async { self.security.certificates.reload() } }
+  func reloadStores() {
+    self.queue.async {
+      self.security.certificates.reload()
+      self.applied.withLock { if let layers = $0.layers, !$0.failed.isEmpty { self.applyListeners(layers, isStarting: false, &$0) } }
+    }
+  }
 
   // MARK: - Validation
 
@@ -64,14 +80,14 @@ final class ListenerReconfigurer: ListenerReconfiguring {
     var loader = self.loader(config)
     for listener in config.broker.listeners {
       guard let security = config.broker.security.listener(named: listener.name) else { continue }
-      let isNew = !applied.listeners.contains { $0.configured.name == listener.name }
+      let isNew = !applied.listeners.contains { $0.name == listener.name }
       if isNew || config.changesSetup(of: security) { _ = try loader.credentials(of: security) }
       guard isNew else { continue }
       // It accepts nothing before `accept(on:)`.
       _ = try self.server.bind(Self.address(listener))
       self.server.unbind(listener.name)
     }
-    let closing = applied.listeners.filter { !config.broker.listeners.contains($0.configured) }.map { $0.configured.name }
+    let closing = applied.listeners.filter { !config.broker.listeners.contains($0) }.map { $0.name }
     for (name, contexts) in self.security.certificates.listeners where !closing.contains(name) {
       try StoreReplacement(listener: name, contexts, config).check()
     }
@@ -79,7 +95,7 @@ final class ListenerReconfigurer: ListenerReconfiguring {
 
   // MARK: - Application
 
-  /// The three parts fail separately, and each keeps its previous state if it does.
+  /// The limits and each listener fail separately.
   private func apply(_ layers: BrokerConfigLayers, _ applied: inout Applied) {
     let isStarting = applied.layers == nil
     let changed = Self.changedKeys(from: applied.layers ?? BrokerConfigLayers(staticConfig: layers.staticConfig), to: layers)
@@ -90,45 +106,106 @@ final class ListenerReconfigurer: ListenerReconfiguring {
       let config = try (try? self.config(layers, [.limit, .setup])) ?? self.config(layers, [.limit])
       self.server.limitConnections(ServerLimits(config.broker, log: self.log))
     }
-    self.attempt("listeners") { try self.applyListeners(self.config(layers, [.store, .setup]), isStarting: isStarting, &applied) }
-    for (name, contexts) in self.security.certificates.listeners {
-      self.attempt("certificates") {
-        let config = try (try? self.config(layers, [.store, .setup])) ?? self.config(layers, [.store])
-        guard try StoreReplacement(listener: name, contexts, config).apply() else { return }
-        self.log.info("TLS certificates reloaded", metadata: ["listener": "\(name)"])
-      }
-    }
+    self.applyListeners(layers, isStarting: isStarting, &applied)
   }
 
-  private func applyListeners(_ config: DynamicListenerConfig, isStarting: Bool, _ applied: inout Applied) throws {
-    try config.checkKeepsListeners(of: self.started.broker)
-    for key in config.ignoredKeys { self.log.warning("dynamic config \(key) has no effect: only the static value is used") }
-    for (listener, _) in applied.listeners where !config.broker.listeners.contains(listener) {
+  private func applyListeners(_ layers: BrokerConfigLayers, isStarting: Bool, _ applied: inout Applied) {
+    let inFile = self.started.broker.listeners
+    let whole = Result {
+      let config = try self.config(layers, [.store, .setup])
+      try config.checkKeepsListeners(of: self.started.broker)
+      return config
+    }
+    var wanted = applied.listeners + inFile.filter { listener in !applied.listeners.contains { $0.name == listener.name } }
+    self.attempt("listeners that they do not secure") {
+      let config = try whole.get()
+      for key in config.ignoredKeys { self.log.warning("dynamic config \(key) has no effect: only the static value is used") }
+      wanted = config.broker.listeners
+    }
+    for listener in applied.listeners where !wanted.contains(listener) {
       self.close(listener.name, &applied)
       self.log.info("listener closed", metadata: ["listener": "\(listener.name)"])
     }
-    for listener in config.broker.listeners {
-      guard let security = config.broker.security.listener(named: listener.name) else { continue }
-      let bound = applied.listeners.first { $0.configured == listener }?.bound
-      // At startup the listeners open before the metadata is read, but serve nothing yet.
-      guard bound == nil || isStarting && config.changesSetup(of: security) else { continue }
-      self.attempt("state of listener \(listener.name)") {
-        var loader = self.loader(config)
-        let credentials = try loader.credentials(of: security)
-        self.close(listener.name, &applied)
-        let address = try self.server.bind(bound ?? Self.address(listener), credentials: credentials)
-        self.security.certificates.setServerContext(credentials.tls, of: listener.name)
-        self.server.accept(on: listener.name)
-        applied.listeners.append((listener, address))
-        self.log.info("listener opened", metadata: ["listener": "\(address)"])
+    for listener in wanted {
+      let (name, stored) = (listener.name, StoredListenerConfig(listener, layers, started: self.started.broker))
+      let isOpen = applied.listeners.contains(listener)
+      do {
+        if let conflict = stored.conflict { throw conflict }
+        let config = try inFile.contains(listener) ? (try? whole.get()) ?? self.config(stored.layers, [.store, .setup]) : whole.get()
+        // At startup the listeners open before the metadata is read. They serve nothing yet, but their logins must not survive.
+        if !isOpen || isStarting && !stored.values.isEmpty { try self.open(listener, config, &applied) }
+        try self.replaceStores(of: name, config)
+        applied.values[name] = stored.values
+        applied.failed.remove(name)
+      } catch {
+        if self.mustClose(name, stored, isOpen: isOpen, after: error, &applied) { self.close(name, &applied) }
       }
     }
+    let others = self.security.certificates.listeners.map { $0.name }.filter { name in !wanted.contains { $0.name == name } }
+    for name in others { self.applyStores(of: name, layers, &applied) }
+    applied.failed.formIntersection(wanted.map { $0.name } + others)
+  }
+
+  /// For controller listeners, the HTTP listener, and listeners that this node only connects to.
+  private func applyStores(of name: String, _ layers: BrokerConfigLayers, _ applied: inout Applied) {
+    let stored = StoredListenerConfig(storesOf: name, layers)
+    func replace() throws { try self.replaceStores(of: name, self.config(stored.layers, [.store])) }
+    let address = self.bound.first { $0.name == name && $0.role == .controller }
+    guard address != nil || name == self.started.broker.security.http?.name else { return self.attempt("certificates", replace) }
+    let isOpen = !applied.failed.contains(name)
+    do {
+      try replace()
+      if !isOpen, let address, let credentials = self.security.credentials(of: name) { try self.listen(address, credentials) }
+      applied.values[name] = stored.values
+      applied.failed.remove(name)
+    } catch {
+      guard self.mustClose(name, stored, isOpen: isOpen, after: error, &applied) else { return }
+      if address == nil { self.closeHTTP() } else { self.server.unbind(name) }
+    }
+  }
+
+  /// Logs and records the failure.
+  private func mustClose(
+    _ name: String, _ stored: StoredListenerConfig, isOpen: Bool, after error: any Error, _ applied: inout Applied
+  ) -> Bool {
+    let mustClose = !isOpen || !stored.isSatisfied(by: applied.values[name] ?? [:])
+    if mustClose { applied.failed.insert(name) }
+    let result = mustClose ? "listener \(name) is closed" : "keeping the previous state of listener \(name)"
+    self.log.error("cannot apply dynamic configs, \(result)", metadata: ["reason": "\(self.message(error))"])
+    return mustClose
+  }
+
+  private func replaceStores(of name: String, _ config: DynamicListenerConfig) throws {
+    guard let contexts = self.security.certificates.listeners.first(where: { $0.name == name })?.contexts,
+      try StoreReplacement(listener: name, contexts, config).apply()
+    else { return }
+    self.log.info("TLS certificates reloaded", metadata: ["listener": "\(name)"])
+  }
+
+  private func open(_ listener: Listener, _ config: DynamicListenerConfig, _ applied: inout Applied) throws {
+    guard let security = config.broker.security.listener(named: listener.name) else {
+      throw ConfigError("listeners", "listener \(listener.name) has no security protocol")
+    }
+    var loader = self.loader(config)
+    let credentials = try loader.credentials(of: security)
+    self.close(listener.name, &applied)
+    let bound = zip(self.started.broker.listeners, self.bound).first { $0.0 == listener }?.1
+    try self.listen(bound ?? Self.address(listener), credentials)
+    self.security.certificates.setServerContext(credentials.tls, of: listener.name)
+    applied.listeners.append(listener)
+  }
+
+  private func listen(_ address: ListenerAddress, _ credentials: ListenerCredentials) throws {
+    let bound = try self.server.bind(address, credentials: credentials)
+    self.server.accept(on: address.name)
+    self.log.info("listener opened", metadata: ["listener": "\(bound)"])
   }
 
   private func close(_ name: String, _ applied: inout Applied) {
     self.server.unbind(name)
     self.security.certificates.setServerContext(nil, of: name)
-    applied.listeners.removeAll { $0.configured.name == name }
+    applied.listeners.removeAll { $0.name == name }
+    applied.values[name] = nil
   }
 
   private func attempt(_ part: String, _ body: () throws -> Void) {

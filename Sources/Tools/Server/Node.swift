@@ -75,7 +75,8 @@ struct Node {
     self.lanes = lanes
     let broker = self.broker
     security.users.follow(broker)
-    broker.dynamicConfig.attach(ListenerReconfigurer(config, bound: self.bound, server: server, security: security, log: log))
+    broker.dynamicConfig.attach(
+      ListenerReconfigurer(config, bound: self.bound, server: server, security: security, log: log) { [console] in console?.stop() })
     server.followQuotas { broker.quotaTable }
     broker.start { result in
       switch result {

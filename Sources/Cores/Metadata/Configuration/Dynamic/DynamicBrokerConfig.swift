@@ -134,12 +134,17 @@ public enum DynamicBrokerConfig {
 
   // MARK: - Stored values
 
+  /// A listener must fail as a whole if such a key of its broker is invalid, not open without it.
+  static func securesListeners(_ name: String) -> Bool {
+    self.needsBrokerID(name) && !self.storeKeys.contains(name) && self.noEffectReason(name) == nil
+  }
+
   /// Drops the stored values that are invalid here. Unknown keys stay, so that they can be described.
-  public static func usable(_ values: ConfigValues, isPerBroker: Bool) -> ConfigValues {
+  public static func usable(_ values: ConfigValues, isPerBroker: Bool, mutant: DynamicConfigMutant? = nil) -> ConfigValues {
+    if mutates(mutant, .keepsInvalidValues) { return values }
     var usable = values
     for pair in values.pairs where ConfigRegistry.brokerConfig(pair.name) != nil {
-      // A listener with an invalid security setting must fail as a whole, not open without it.
-      if isPerBroker, self.listenerKind(of: pair.name) == .setup { continue }
+      if isPerBroker, self.securesListeners(pair.name), !mutates(mutant, .dropsInvalidSecurity) { continue }
       if (try? self.check(pair.name, pair.value, isPerBroker: isPerBroker)) == nil { usable[pair.name] = nil }
     }
     return usable
@@ -149,7 +154,8 @@ public enum DynamicBrokerConfig {
   public static func warnings(_ values: ConfigValues, isPerBroker: Bool) -> [String] {
     values.pairs.compactMap { pair in
       do throws(ConfigError) { try self.check(pair.name, pair.value, isPerBroker: isPerBroker) } catch {
-        return "dynamic config \(pair.name) is ignored: \(error)"
+        let result = isPerBroker && self.securesListeners(pair.name) ? "closes the listeners that it secures" : "is ignored"
+        return "dynamic config \(pair.name) \(result): \(error)"
       }
       return self.noEffectReason(pair.name).map { "dynamic config \(pair.name) has no effect: \($0)" }
     }

@@ -11,7 +11,8 @@ public struct DynamicListenerConfig: Sendable {
   ///   - kinds: the kinds of dynamic keys to apply.
   ///   - providers: the node's static providers. They resolve only passwords, which no message or response shows.
   public init(
-    _ layers: BrokerConfigLayers, kinds: [DynamicBrokerConfig.ListenerKind], providers: ConfigProviders? = nil
+    _ layers: BrokerConfigLayers, kinds: [DynamicBrokerConfig.ListenerKind], providers: ConfigProviders? = nil,
+    mutant: DynamicConfigMutant? = nil
   ) throws(ConfigError) {
     var (settings, overrides, providers) = (layers.staticConfig, ConfigValues(), providers)
     let staticListeners = try BrokerConfig(BrokerConfigLayers(staticConfig: settings)).security.listeners
@@ -19,10 +20,20 @@ public struct DynamicListenerConfig: Sendable {
       guard let kind = DynamicBrokerConfig.listenerKind(of: pair.name), kinds.contains(kind),
         DynamicBrokerConfig.noEffectReason(pair.name) == nil, let definition = ConfigRegistry.brokerConfig(pair.name)
       else { continue }
-      if kind == .setup, staticListeners.contains(where: { definition.name.hasPrefix($0.prefix) }) {
+      if kind == .setup, let listener = staticListeners.first(where: { definition.name.hasPrefix($0.prefix) }) {
         if pair.value == layers.staticConfig[definition.name] { continue }
         overrides[definition.name] = pair.value
-        self.ignoredKeys.append(pair.name)
+        let stored = trimmed(pair.value).lowercased()
+        guard definition.name == listener.prefix + "ssl.client.auth", !["", "none"].contains(stored),
+          !mutates(mutant, .ignoresStricterClientAuth)
+        else {
+          self.ignoredKeys.append(pair.name)
+          continue
+        }
+        let stricter = listener.clientAuth == "required" ? "required" : stored
+        do throws(StaticConfigError) { try settings.set(definition.name, stricter) } catch {
+          throw ConfigError(definition.name, error.description)
+        }
         continue
       }
       let (name, value) = (definition.name, definition.isSensitive ? try providers?.resolve(pair.value) ?? pair.value : pair.value)

@@ -56,7 +56,9 @@ extension SecurityChange {
 
   init(_ record: ClientQuotaRecord) throws(MetadataRecordError) {
     do throws(ApiError) {
-      let entity = try QuotaEntity(components: record.entity.map { ($0.entityType, $0.entityName) })
+      var entity = try QuotaEntity(components: record.entity.map { ($0.entityType, $0.entityName) })
+      // The image needs the stored spelling of an address.
+      if entity.ip != nil { entity.ip = QuotaEntity.Name(record.entity[0].entityName) }
       guard let key = QuotaKey(rawValue: record.key) else {
         throw ApiError(.invalidRequest, "Unknown quota \(record.key.debugDescription).")
       }

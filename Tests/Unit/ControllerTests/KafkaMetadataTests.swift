@@ -39,6 +39,16 @@ import Wire
     #expect(image.topic("t1")?.partitions.map(\.leader.rawValue) == [1, 1, 1])
   }
 
+  @Test func anyElectionBeforeKafkasSnapshotMayHaveBeenUnclean() throws {
+    let fromKafka = try PartitionImage(PartitionRecord(leaderEpoch: 4))
+    #expect(fromKafka.uncleanLeaderEpoch == LeaderEpoch(4) && fromKafka.reason == .unspecified)
+    #expect(try PartitionImage(PartitionRecord(TopicIDPartition(.zero, PartitionID(0)), fromKafka)) == fromKafka)
+    #expect(try PartitionImage(PartitionRecord(leaderEpoch: 0)).uncleanLeaderEpoch == .unknown)
+    for reason in PartitionChangeReason.allCases where reason != .created {
+      #expect(try PartitionImage(PartitionRecord(leaderEpoch: 4, reason: reason.rawValue)).uncleanLeaderEpoch == .unknown)
+    }
+  }
+
   @Test func aPartialBootstrapIsRepeated() throws {
     let image = try LoneController(try self.disk([.kafka(.beginTransaction), self.version(25)])).controller.image
     #expect(image.metadataVersion == MetadataVersion.latest && image.isAdopted)
@@ -48,6 +58,7 @@ import Wire
     let kept: [MetadataRecord] = [
       .zkMigrationState(.init(zkMigrationState: 3)), .delegationToken(.init(owner: "User:a", tokenId: "kept")),
       .clientQuota(.init(entity: [.init(entityType: "ip", entityName: "localhost")], key: "connection_creation_rate", value: 5)),
+      .clientQuota(.init(entity: [.init(entityType: "ip", entityName: "::0001")], key: "connection_creation_rate", value: 5)),
       .config(.init(resourceType: 16, resourceName: "all", name: "metrics", value: "*")),
     ]
     let removed: [MetadataRecord] = [.delegationToken(.init(tokenId: "gone")), .removeDelegationToken(.init(tokenId: "gone"))]

@@ -133,6 +133,21 @@ import Testing
     #expect(self.harness.image.clientQuotas.isEmpty)
   }
 
+  @Test mutating func aQuotaChangeReachesEverySpellingThatKafkaStored() throws {
+    let spellings = ["0::1", "::0001"].map { QuotaEntity(ip: .init($0)) }
+    self.harness.commit(zip(spellings, [5.0, 9.0]).map { .security(.quota($0, .connectionCreationRate, $1)) })
+    try self.failOver()
+    #expect(self.harness.image.clientQuotas[try QuotaEntity(components: [("ip", "::1")]), .connectionCreationRate] == 5)
+    for value in [7.0, nil] {
+      let request = AlterClientQuotas([.init(entity: [("ip", "::1")], operations: [("connection_creation_rate", value)])])
+      let records = try request.decide(on: self.harness.machine, nextOffset: self.harness.nextOffset).records
+      #expect(Array(records.suffix(2)) == spellings.map { .security(.quota($0, .connectionCreationRate, value)) })
+      self.harness.commit(records)
+      try self.failOver()
+    }
+    #expect(self.harness.image.clientQuotas.isEmpty)
+  }
+
   @Test mutating func aLoadedSnapshotReportsWhatChanged() throws {
     let before = self.harness.image
     try self.harness.run(Self.create(["a"]))

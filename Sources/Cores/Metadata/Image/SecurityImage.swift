@@ -19,6 +19,7 @@ struct SecurityImage: Sendable, Hashable {
   private(set) var acls: AclIndex = AclIndex()
   private(set) var credentials: ScramCredentials = ScramCredentials()
   private(set) var quotas: QuotaTable = QuotaTable()
+  private(set) var spellings: QuotaSpellings = QuotaSpellings()
   private(set) var initialUsers: Set<ExactName> = []
   /// Kafka's delegation tokens, and its quotas that Apus cannot apply.
   fileprivate(set) var unused: TreeDictionary<UnusedRecordKey, [UInt8]> = [:]
@@ -35,7 +36,7 @@ struct SecurityImage: Sendable, Hashable {
       self.credentials[user, mechanism] = credential
       delta.scramCredentialsChanged = true
     case .quota(let entity, let key, let value):
-      self.quotas[entity, key] = value
+      self.spellings.apply(entity, key, value, to: &self.quotas)
       delta.clientQuotasChanged = true
     case .initialUser(let name): self.initialUsers.insert(ExactName(name))
     }
@@ -46,7 +47,7 @@ struct SecurityImage: Sendable, Hashable {
     var records: [SecurityChange] = self.acls.matching(AclFilter()).map { .acl(id: $0.id, $0.binding) }
     for user in self.credentials.all { records.append(.scramCredential(user: user.name, user.mechanism, user.credential)) }
     for entry in self.quotas.entries() {
-      for (key, value) in entry.values { records.append(.quota(entry.entity, key, value)) }
+      for (key, value) in entry.values { records += self.spellings.records(entry.entity, key, enforced: value) }
     }
     return records + self.initialUsers.sorted().map { .initialUser($0.text) }
   }

@@ -37,7 +37,9 @@ public struct AlterClientQuotas: RetriableRequest {
       do throws(ApiError) {
         let entity = try entry.entity.get()
         guard counts[entity] == 1 else { throw ApiError(.invalidRequest, "The entity appears more than once in the request.") }
-        changes += try state.image.clientQuotas.changes(for: entity, operations: entry.operations).map { .quota(entity, $0.key, $0.value) }
+        for (key, value) in try state.image.clientQuotas.changes(for: entity, operations: entry.operations) {
+          changes += state.image.security.value.spellings.changes(entity, key, to: value)
+        }
         errors.append(nil)
       } catch { errors.append(error) }
     }

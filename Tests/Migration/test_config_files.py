@@ -50,13 +50,32 @@ def test_each_foreign_key_is_named_once(tmp_path):
             assert node.log_text().count(key) == 1
 
 
-def test_zookeeper_brokers_do_not_start_separate_clusters(tmp_path):
+def test_zookeeper_brokers_do_not_start_separate_clusters(tmp_path, monkeypatch):
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
     for number in (2, 3):
         done = apus("start", "--config", sample("zookeeper-broker", tmp_path, number), check=False)
         assert done.returncode == 78 and "controller.quorum.voters" in done.stderr
         assert not (tmp_path / "data").exists()
     with file_node(sample("zookeeper-broker", tmp_path), tmp_path / "data") as node:
         assert "a cluster of its own" in node.log_text()
+
+
+@pytest.mark.parametrize(("first", "second"), [(0, 1), (-1, -1)])
+def test_single_broker_files_of_one_ensemble_start_one_cluster(tmp_path, monkeypatch, first, second):
+    def node(name, number, ensemble):
+        path = tmp_path / f"{name}.properties"
+        path.write_text(f"broker.id={number}\nzookeeper.connect={ensemble}\noffsets.topic.replication.factor=1\n")
+        return file_node(path, tmp_path / name, "--listen", "127.0.0.1:0")
+
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    with node("a", first, "x:1,y:1"):
+        with pytest.raises(RuntimeError, match="another broker on this machine"), node("b", second, "y:1,x:1"):
+            pass
+        assert not (tmp_path / "b").exists()
+        # Another chroot is another cluster, and a node with data always starts.
+        for ensemble in ("x:1,y:1/other", "x:1,y:1"):
+            with node("b", second, ensemble) as other:
+                assert "a cluster of its own" in other.log_text()
 
 
 def test_check_names_sources_and_writes_nothing(tmp_path):
@@ -94,6 +113,7 @@ def test_check_hides_secrets_and_escapes_text(flags):
     [
         ("\nnum.partitions=x", "-:2: Invalid value x"),
         ("log.roll.ms=0", "-:1: Invalid value 0 for configuration log.roll.ms"),
+        ("min.in.sync.replicas=2", "did you mean min.insync.replicas?"),
         ("confluent.tier.enable=true", "object storage"),
         ("listeners=SSL://127.0.0.1:0\nssl.keystore.location=/no/such.jks", "/no/such.jks"),
     ],

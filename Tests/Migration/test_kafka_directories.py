@@ -11,7 +11,9 @@ from kafka.record.default_records import DefaultRecordBatchBuilder
 from kafka.record.legacy_records import LegacyRecordBatchBuilder
 
 from apus_process import apus
-from log_files import EXPORT_REQUIRED, contents, read, stopped_kafka, write
+from cluster import Cluster
+from kafka_cluster import APUS, KAFKA, needs_kafka
+from log_files import EXPORT_REQUIRED, contents, read, stopped_kafka, store_broker_configs, write
 
 SEGMENT = f"{0:020}.log"
 
@@ -84,6 +86,73 @@ def test_corrupt_metadata_changes_nothing(cluster, name):
     path = cluster.nodes[1].data / "__cluster_metadata-0" / name
     path.write_bytes(path.read_bytes()[:-1] + b"?")
     assert_rejected(cluster.nodes[1], name)
+
+
+def flip(path, position):
+    data = bytearray(path.read_bytes())
+    data[position] ^= 0xFF
+    path.write_bytes(data)
+
+
+def test_after_a_crash_only_the_end_of_the_metadata_may_be_torn(cluster):
+    node = cluster.nodes[1]
+    (node.data / ".kafka_cleanshutdown").unlink()
+    path = node.data / "__cluster_metadata-0" / SEGMENT
+    for position in (9, 200):
+        flip(path, position)
+        assert_rejected(node, "more metadata follows")
+        flip(path, position)
+    flip(path, -1)
+    assert read(cluster.start(), "orders") == ["1", "2", "3"]
+
+
+def as_broker_of(node, controller, voter):
+    address = controller.voters.partition("@")[2]
+    settings = ["process.roles=broker", f"listeners=PLAINTEXT://{node.address}", f"controller.quorum.voters={voter}@{address}"]
+    return [f"--set={each}" for each in settings]
+
+
+def test_controllers_of_another_cluster_change_nothing(cluster, tmp_path):
+    with Cluster(tmp_path / "strangers", 1) as other:
+        assert_rejected(cluster.nodes[1], f"belongs to cluster {other.nodes[1].cluster}", *as_broker_of(cluster.nodes[1], other, 2))
+
+
+@pytest.mark.parametrize("program", [APUS, pytest.param(KAFKA, marks=[needs_kafka, pytest.mark.long])])
+def test_late_rejections_leave_the_partitions_intact(cluster, program):
+    node = cluster.nodes[1]
+
+    def files():
+        return contents(*(node.data / "orders-0").iterdir(), node.data / "meta.properties")
+
+    def assert_fails(reason, *arguments):
+        before = files()
+        done = apus("start", "--config", node.write_config(), *arguments, check=False, timeout=60)
+        assert done.returncode != 0 and reason in done.stderr, done.stderr
+        assert files() == before
+        assert not list(node.data.glob(EXPORT_REQUIRED))
+
+    # The controller refuses a reserved directory ID.
+    identity = node.other / "meta.properties"
+    valid = identity.read_text()
+    identity.write_text(re.sub("directory.id=.*", "directory.id=AAAAAAAAAAAAAAAAAAAAYw", valid))
+    assert_fails("rejected this broker's registration")
+    identity.write_text(valid)
+    state = node.data / "__cluster_metadata-0/quorum-state"
+    flip(state, 0)
+    assert_fails("quorum-state")
+    flip(state, 0)
+    assert read(cluster.start(program=program), "orders") == ["1", "2", "3"]
+
+
+def test_check_lists_ignored_broker_configs(cluster):
+    jaas = "listener.name.a.plain.sasl.jaas.config"
+    defaults = [("", "log.roll.ms", "-1"), ("", "log.retention.ms", "5")]
+    own = [("1", "num.io.threads", "9"), ("1", "vendor.token", "MARKER"), ("1", jaas, "MARKER")]
+    store_broker_configs(cluster.nodes[1], defaults + own)
+    findings = check(cluster.nodes[1])
+    assert [each[:2] for each in findings] == [("brokerConfig", False)] * 4 and "MARKER" not in str(findings)
+    for text in ("all brokers: dynamic config log.roll.ms is ignored", "num.io.threads has no effect", "vendor.token is ignored", jaas):
+        assert text in str(findings)
 
 
 def test_tiered_storage_blocks_the_start(cluster):

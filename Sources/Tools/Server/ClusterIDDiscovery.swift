@@ -16,27 +16,21 @@ struct ClusterIDDiscovery: Sendable {
   }
 
   private let config: BrokerConfig
-  private let security: NodeSecurity
   private let directories: EmptyLogDirectories
-  private let controllers: [BrokerAddress]
+  private let controllers: ControllerSurvey
   private var derivedID: String? { self.config.cluster.derivedClusterID?.description }
 
   /// Nil if the node has data, or has no other controller to ask.
   init?(_ config: BrokerConfig, security: NodeSecurity) {
-    let cluster = config.cluster
-    let others = cluster.isStatic ? cluster.quorumVoters.filter { $0.node != config.nodeID }.map(\.address) : cluster.bootstrapServers
-    guard !others.isEmpty, let directories = EmptyLogDirectories(config) else { return nil }
-    self.config = config
-    self.security = security
-    self.directories = directories
-    self.controllers = others.map { BrokerAddress(host: $0.host, port: Int($0.port)) }
+    guard let controllers = ControllerSurvey(config, security: security), let directories = EmptyLogDirectories(config) else { return nil }
+    (self.config, self.directories, self.controllers) = (config, directories, controllers)
   }
 
   /// The ID to start with: `explicitID`, or else that of a majority of the voters. It replaces a stored ID that was only derived. Blocks.
   func resolve(explicitID: String?, _ log: Logger) throws(StartError) -> String? {
     guard let derivedID, (self.directories.clusterID ?? derivedID) == derivedID else { return explicitID }
     var clusterID = explicitID
-    if clusterID == nil, let reports = try? Blocking.wait({ await self.reports() }) {
+    if clusterID == nil, let reports = try? Blocking.wait({ await self.controllers.reports() }) {
       clusterID = Self.majorityID(of: reports, voterCount: self.config.cluster.quorumVoters.count)
       if let clusterID, clusterID != derivedID {
         log.notice("using the cluster ID of the running controllers: the data directory is empty", metadata: ["cluster": "\(clusterID)"])
@@ -50,7 +44,7 @@ struct ClusterIDDiscovery: Sendable {
   func watch(clusterID: String, _ status: NodeStatus) async {
     let isDerived = clusterID == self.derivedID
     while (try? await Task.sleep(for: .seconds(1))) != nil, !status.hasStarted {
-      let reports = await self.reports()
+      let reports = await self.controllers.reports()
       if reports.contains(where: { $0.clusterID == clusterID && $0.hasLeader }) { return }
       // A controller with a derived ID and no leader may be the misconfigured one, so it does not overrule an explicit ID.
       guard let other = reports.first(where: { $0.clusterID != clusterID && (isDerived || $0.hasLeader) }) else { continue }
@@ -68,25 +62,5 @@ struct ClusterIDDiscovery: Sendable {
   /// A majority is required so that one mistyped address cannot make the node join another cluster.
   static func majorityID(of reports: [Report], voterCount: Int) -> String? {
     Dictionary(grouping: reports, by: \.clusterID).first { $0.value.count > voterCount / 2 }?.key
-  }
-
-  private func reports() async -> [Report] {
-    await withTaskGroup(of: Report?.self) { group in
-      for address in self.controllers { group.addTask { await self.report(of: address) } }
-      var reports: [Report] = []
-      for await case let report? in group { reports.append(report) }
-      return reports
-    }
-  }
-
-  private func report(of address: BrokerAddress) async -> Report? {
-    var client = ClientConfiguration(bootstrap: [address], clientID: "apus-start")
-    client.asksControllers = true
-    self.security.secure(&client, listener: nil)
-    (client.connectTimeout, client.requestTimeout) = (.seconds(2), .seconds(2))
-    let admin = KafkaAdmin(client, pinnedTo: address)
-    let cluster = try? await admin.describeCluster()
-    await admin.close()
-    return cluster?.id.map { Report(address: address, clusterID: $0, hasLeader: cluster?.controllerID != nil) }
   }
 }

@@ -10,6 +10,7 @@ struct NodeConfig {
   let settings: StaticConfig
   let broker: BrokerConfig
   let container: ContainerConfig
+  let zooKeeper: ZooKeeperBroker?
 
   /// Variables that begin with `APUS_` and are not configuration keys.
   static let logLevelVariable = "APUS_LOG_LEVEL"
@@ -44,7 +45,7 @@ struct NodeConfig {
       if let data { try settings.set("log.dirs", data, origin: .derived("--data")) }
       if let listen { try settings.listen(on: listen) }
       let config = try StartupConfig(settings, directories: Directories(disk: disk))
-      (self.settings, self.broker) = (config.settings, config.broker)
+      (self.settings, self.broker, self.zooKeeper) = (config.settings, config.broker, config.zooKeeper)
     } catch {
       throw StartError(.configuration, error.problems.map(TerminalText.escaped).joined(separator: "\n"))
     }

@@ -30,6 +30,8 @@ package struct NodeRunner {
     let threshold = LogThreshold(try Self.logLevel(variables))
     let log = Logger(label: "apus") { _ in StderrLog(threshold: threshold) }
     let config = try self.readConfig(variables)
+    let claim = try ZooKeeperClaim(config.zooKeeper)
+    defer { withExtendedLifetime(claim) {} }
     let (givenID, standalone) = (self.clusterID ?? config.container.clusterID?.value, self.standalone || config.container.isStandalone)
     for note in config.settings.notes { log.warning("\(note)") }
     if let fallback = config.broker.interBrokerFallbackName, !config.broker.cluster.isAlone {
@@ -41,6 +43,7 @@ package struct NodeRunner {
       log.warning("the open file limit is low: raise the hard limit of ulimit -n", metadata: ["max": "\(descriptorsMax)"])
     }
     let security = try NodeSecurity(config, log: log)
+    try StartupCheck.checkClusterID(config.broker, security: security)
     let status = NodeStatus()
     let existing = standalone ? ExistingQuorum.clusterID(toJoinInsteadOf: givenID, config.broker, security, log) : nil
     let discovery = standalone && !config.broker.cluster.isStatic ? nil : ClusterIDDiscovery(config.broker, security: security)

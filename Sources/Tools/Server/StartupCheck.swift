@@ -1,6 +1,7 @@
 import Broker
 import Controller
 import Environment
+import KafkaClient
 import LogCore
 import Logging
 import Metadata
@@ -31,6 +32,22 @@ struct StartupCheck {
       if let error = error as? StorageError { throw StartError(.storage(error)) }
       throw error as? StartError ?? StartError(.storage, "\(error)")
     }
+  }
+
+  /// Rejects Kafka's directories before their adoption if the running controllers belong to another cluster. Blocks.
+  ///
+  /// Call it before the ports are bound, or nodes that start together wait for each other's answers.
+  static func checkClusterID(_ config: BrokerConfig, security: NodeSecurity) throws(StartError) {
+    let path = config.metadataLogDirectory
+    guard let controllers = ControllerSurvey(config, security: security),
+      (try? MigrationMarkers(metadataLogDirectory: path, on: PosixDisk()).needsAdoption(path)) == true,
+      let own = NodeConfig.storedProperties(in: path)?.clusterID, let reports = try? Blocking.wait({ await controllers.reports() }),
+      !reports.contains(where: { $0.clusterID == own }), let other = reports.first(where: { $0.hasLeader })
+    else { return }
+    throw StartError(
+      .configuration,
+      "\(path) belongs to cluster \(own), but the controller at \(other.address) belongs to cluster \(other.clusterID); "
+        + "no file was changed. Check the controller addresses and the log directories")
   }
 
   /// Keeps Kafka from starting on a node that writes sealed segments and a write-ahead log, which Kafka would ignore. Blocks.

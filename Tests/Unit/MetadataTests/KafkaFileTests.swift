@@ -57,10 +57,34 @@ import Testing
   @Test(arguments: [
     ("broker.id=1", true), ("broker.id=2", false), ("broker.id=0", false), ("broker.id=-1", false), ("", false),
     ("broker.id=0\noffsets.topic.replication.factor=1", true), ("broker.id=2\nlog.dirs=/old", true), (broker, true),
+    ("broker.id=1\ndefault.replication.factor=3", false), ("broker.id=1\nmin.insync.replicas=2\nlog.dirs=/old", true),
+    ("offsets.topic.replication.factor=1\ntransaction.state.log.replication.factor=3", false),
   ])
   func zooKeeperFiles(_ text: String, _ starts: Bool) {
     #expect(((try? self.start("zookeeper.connect=z:2181\n" + text, formatted: ["/old": 2])) != nil) == starts)
   }
+
+  private static let tls: String = "listeners=SSL://h:1\n"
+
+  @Test(arguments: [
+    ("authoriser.class.name=a.B", "authorizer.class.name"), ("min.in.sync.replicas=2", "min.insync.replicas"),
+    ("DEFAULT_REPLICATION_FACTOR=3", "default.replication.factor"), ("log.retention.hour=720", "log.retention.hours"),
+    ("log.retension.ms=-1", "log.retention.ms"), ("log.dris=/data", "log.dirs"), ("listners=SSL://h:1", "listeners"),
+    ("delete.topics.enable=False", "delete.topic.enable"), (tls + "ssl.client.auht=required", "ssl.client.auth"),
+    (tls + "listener.name.ssl.ssl.clientauth=required", "listener.name.ssl.ssl.client.auth"),
+    (tls + "listeners.name.ssl.ssl.client.auth=required", "listener.name.ssl.ssl.client.auth"),
+  ])
+  func aMisspellingThatWeakensTheNodeStopsIt(_ text: String, _ key: String) {
+    #expect(#expect(throws: StaticConfigError.self) { try self.start(text) }?.description.contains("(did you mean \(key)?)") == true)
+  }
+
+  @Test(arguments: [
+    "min.in.sync.replicas=1", "min.insync.replicas=2\nmin.insync.replica=2", "log.retention.hour=1", "authoriser.class.name=",
+    "unclean.leader.election.enabled=false", "ssl.client.auht=required", "listener.name.x.ssl.clientauth=required",
+    "confluent.authorizer.class.name=a.B", "replication.factor=3", "offset.storage.replication.factor=3", "log4j.dir=/logs",
+    tls + "ssl.client.auht=none", tls + "sasl.mechanism=PLAIN", tls + "ssl.crl.location=/c", tls + "producer.ssl.truststore.location=/t",
+  ])
+  func otherUnknownKeysOnlyWarn(_ text: String) throws { #expect(try self.start(text).settings.ignored.count == 1) }
 
   @Test func inheritedTopicConfigsDoNotBlockChanges() throws {
     let existing: ConfigValues = ["message.format.version": "2.8", "remote.storage.enable": "TRUE", "vendor.key": "1"]

@@ -16,7 +16,7 @@ public func nearestMatch(to name: String, among candidates: some Sequence<String
 }
 
 /// Levenshtein's distance, or nil if it is more than `limit`.
-private func editDistance(_ a: [UInt8], _ b: [UInt8], limit: Int) -> Int? {
+func editDistance(_ a: [UInt8], _ b: [UInt8], limit: Int) -> Int? {
   if abs(a.count - b.count) > limit { return nil }
   var row = Array(0...b.count)
   for i in 0..<a.count {

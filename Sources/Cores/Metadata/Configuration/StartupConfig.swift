@@ -7,12 +7,31 @@ public protocol ConfigDirectories {
   func hasMetadataLog(in directory: String) -> Bool
 }
 
+/// A broker whose file names a ZooKeeper ensemble instead of a quorum.
+public struct ZooKeeperBroker: Sendable {
+  public static let advice: String =
+    "To form one cluster, set process.roles, controller.quorum.voters and controller.listener.names on every node. "
+    + "For a single node, remove zookeeper.connect"
+
+  /// `zookeeper.connect`, with its servers in order.
+  public var ensemble: String
+  /// Nil if ZooKeeper would have assigned it.
+  public var id: NodeID?
+  public var hasData: Bool
+}
+
 /// Completes the given settings with the defaults that depend on the node's role and on its data directories.
 public struct StartupConfig: Sendable {
   private static let kafkaLogDirectory: String = "/tmp/kafka-logs"
+  static let replicaCountKeys: [String] = [
+    "default.replication.factor", "min.insync.replicas", "offsets.topic.replication.factor", "transaction.state.log.min.isr",
+    "transaction.state.log.replication.factor",
+  ]
 
   public private(set) var settings: StaticConfig
   public private(set) var broker: BrokerConfig
+  /// Set if a ZooKeeper broker's file starts a cluster of one node.
+  public private(set) var zooKeeper: ZooKeeperBroker?
 
   public init(_ settings: StaticConfig, directories: any ConfigDirectories) throws(StaticConfigError) {
     self.settings = settings
@@ -47,19 +66,22 @@ public struct StartupConfig: Sendable {
 
   /// Without ZooKeeper, each broker's file would start a cluster of its own. At most one of them may do so.
   private mutating func checkZooKeeper(_ directories: any ConfigDirectories) throws(StaticConfigError) {
-    guard let origin = self.settings.settings["zookeeper.connect"]?.origin, self.broker.cluster.isAlone else { return }
+    guard let connect = self.settings.settings["zookeeper.connect"], self.broker.cluster.isAlone else { return }
     if self.settings["process.roles"] != nil { return }
     let id = self.hasNodeID ? self.broker.nodeID.rawValue : 0
+    let replicated = Self.replicaCountKeys.first { Int(self.settings[$0] ?? "") ?? 1 > 1 }
     // Kafka 3's sample file has ID 0, and single-broker compose files often have none. Both keep one replica of the offsets.
-    let isSingle = id == 0 && self.settings["offsets.topic.replication.factor"] == "1" && self.broker.defaultReplicationFactor == 1
-    let advice =
-      "To form one cluster, set process.roles, controller.quorum.voters and controller.listener.names on every node. "
-      + "For a single node, remove zookeeper.connect"
-    guard id == 1 || isSingle || directories.hasMetadataLog(in: self.broker.metadataLogDirectory) else {
+    let isSingle = replicated == nil && (id == 1 || id == 0 && self.settings["offsets.topic.replication.factor"] == "1")
+    let hasData = directories.hasMetadataLog(in: self.broker.metadataLogDirectory)
+    guard isSingle || hasData else {
       let problem = "zookeeper.connect is set, but Apus does not use ZooKeeper: this broker would start a separate cluster"
-      throw StaticConfigError(problems: ["\(origin): \(problem). \(advice)"])
+      let evidence = replicated.map { ", although \($0) needs several brokers" } ?? ""
+      throw StaticConfigError(problems: ["\(connect.origin): \(problem)\(evidence). \(ZooKeeperBroker.advice)"])
     }
-    self.settings.notes.append("Apus does not use ZooKeeper: this node is a cluster of its own. \(advice)")
+    let servers = connect.value.prefix { $0 != "/" }
+    let ensemble = configList(servers.lowercased()).sorted().joined(separator: ",") + connect.value.dropFirst(servers.count)
+    self.zooKeeper = ZooKeeperBroker(ensemble: ensemble, id: self.hasNodeID ? self.broker.nodeID : nil, hasData: hasData)
+    self.settings.notes.append("Apus does not use ZooKeeper: this node is a cluster of its own. \(ZooKeeperBroker.advice)")
   }
 
   private mutating func useKafkaDefault(_ key: String, _ value: String) throws(StaticConfigError) {

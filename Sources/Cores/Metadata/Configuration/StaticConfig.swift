@@ -114,6 +114,7 @@ public struct StaticConfig: Sendable, Hashable {
       for entry in given.entries where !entry.setting.value.contains("${") { self.set(entry, &problems) }
     }
     if !problems.isEmpty { throw StaticConfigError(problems: problems) }
+    try self.checkSpelling(of: given.entries)
     self.ignored.sort { $0.key < $1.key }
     self.notes = self.ignored.map { $0.warning } + self.notes + (container?.notes ?? [])
     self.skipped = given.overridden + (container?.ignored ?? []).map { IgnoredKey($0.variable, .derived("environment"), $0.reason) }
@@ -153,6 +154,17 @@ public struct StaticConfig: Sendable, Hashable {
       setting.content = Secret(substitute)
     }
     self.set(name, setting, &problems)
+  }
+
+  private func checkSpelling(of entries: [GivenSettings.Entry]) throws(StaticConfigError) {
+    let misspelled = MisspelledKeys(self)
+    let problems = entries.compactMap { entry in
+      misspelled.intendedKey(for: entry.key, value: entry.setting.value).map {
+        "\(entry.setting.origin): unknown configuration key \(entry.key) (did you mean \($0)?); "
+          + "ignoring it would weaken security or durability, so correct or remove it"
+      }
+    }
+    if !problems.isEmpty { throw StaticConfigError(problems: problems) }
   }
 
   private mutating func ignore(_ entry: GivenSettings.Entry, _ reason: String) {

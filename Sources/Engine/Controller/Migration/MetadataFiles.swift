@@ -10,6 +10,13 @@ import Storage
 
 /// Reads the metadata files of a log directory without recovering or changing them.
 struct MetadataFiles<Disk: DiskPort> {
+  /// The place of an invalid batch.
+  struct Damage: CustomStringConvertible {
+    var path: String
+    var position: Int64
+    var description: String { "\(self.path) has an incomplete or corrupt batch at byte \(self.position)" }
+  }
+
   let logDirectory: String
   let snapshots: SnapshotFiles<Disk>
   var disk: Disk { self.snapshots.disk }
@@ -64,10 +71,24 @@ struct MetadataFiles<Disk: DiskPort> {
     return nil
   }
 
+  /// Whether a valid batch follows within 1 MiB, or a later segment has data. An interrupted write leaves neither.
+  func continues(after damage: Damage) throws -> Bool {
+    let bytes = try SmallFile.bytes(of: try self.disk.open(damage.path, .read), at: damage.position, count: 1 << 20)
+    var rest = ByteBuffer(bytes: bytes)
+    let magicPosition = 16
+    for start in bytes.indices.dropLast(BatchHeader.byteCount) where bytes[start + magicPosition] == 2 {
+      rest.moveReaderIndex(to: start)
+      var batches = BatchSequence(rest.slice())
+      // At the start, it is a batch that a running broker has completed since.
+      if (try? batches.next()) != nil { return start > 0 }
+    }
+    return try self.segments().map { self.path($0) }.contains { try $0 > damage.path && self.disk.byteCount(of: $0) > 0 }
+  }
+
   /// Replays the latest snapshot and the log after it, as far as recovery would keep that log.
   ///
   /// - Returns: also the place of the first invalid batch, if there is one.
-  func replay() throws -> (replay: MetadataReplay, damage: String?) {
+  func replay() throws -> (replay: MetadataReplay, damage: Damage?) {
     var replay = MetadataReplay()
     guard try self.disk.kind(of: self.directory) != nil else { return (replay, nil) }
     _ = try self.snapshots.initialQuorum()
@@ -92,7 +113,7 @@ struct MetadataFiles<Disk: DiskPort> {
         if header.baseOffset > replay.endOffset { isDiscarded = true }
         if !isDiscarded { try replay.append(batch) }
       }
-      if let damage { return (replay, "\(self.path(base)) has an incomplete or corrupt batch at byte \(damage)") }
+      if let damage { return (replay, Damage(path: self.path(base), position: damage)) }
     }
     return (replay, nil)
   }

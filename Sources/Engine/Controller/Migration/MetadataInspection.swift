@@ -2,6 +2,7 @@ import AccessControl
 import Environment
 import Metadata
 import Model
+import Storage
 
 /// The metadata in a log directory, and the parts of it that would not carry over from Kafka.
 public struct MetadataInspection: Sendable {
@@ -25,6 +26,10 @@ public struct MetadataInspection: Sendable {
       // Kafka removes its lock file at a clean shutdown. No write is torn then, and recovery would truncate committed metadata.
       if let damage, try disk.kind(of: logDirectory + "/.lock") == nil, try disk.kind(of: logDirectory + "/.kafka_cleanshutdown") != nil {
         self.block("\(damage) after a clean shutdown; restore the file, or let Kafka truncate it")
+      } else if let damage, try MigrationMarkers(metadataLogDirectory: logDirectory, on: disk).needsAdoption(logDirectory),
+        try files.continues(after: damage)
+      {
+        self.block("\(damage), and more metadata follows; restore the file, or let Kafka truncate it")
       } else if let damage {
         self.warn("\(damage); the metadata after it was not checked")
       }

@@ -12,7 +12,7 @@ import Synchronization
 
 /// What would not carry over from Kafka's log directories. Making it only reads.
 struct MigrationReport {
-  enum Kind: String { case directory, metadata, messageFormat, tieredSegments, shareGroup, streamsGroup, replicaMove }
+  enum Kind: String { case directory, metadata, brokerConfig, messageFormat, tieredSegments, shareGroup, streamsGroup, replicaMove }
 
   struct Finding {
     var kind: Kind
@@ -50,13 +50,26 @@ struct MigrationReport {
 
   private mutating func checkMetadata(_ directory: FormattedDirectory) {
     let inspection = MetadataInspection(logDirectory: directory.path, on: PosixDisk())
-    if let image = inspection.image { self.images.append(image) }
+    if let image = inspection.image {
+      self.images.append(image)
+      self.checkBrokerConfigs(image, directory.path)
+    }
     for finding in inspection.findings { self.add(.metadata, directory.path, finding.message, isBlocking: finding.isBlocking) }
     if inspection.image == nil, !self.directories.contains(where: { $0.hasMetadataLog }) {
       self.add(.metadata, directory.path, "the cluster metadata was not checked: also specify the directory with __cluster_metadata-0")
     }
     if let first = self.directories.first, first.identity.clusterID != directory.identity.clusterID {
       self.add(.directory, directory.path, "\(directory.path) and \(first.path) belong to different clusters", isBlocking: true)
+    }
+  }
+
+  private mutating func checkBrokerConfigs(_ image: MetadataImage, _ path: String) {
+    for resource in image.configuredResources where resource.kind == .broker {
+      let (values, isPerBroker) = (image.configs(of: resource), resource != .defaultBroker)
+      let warnings = DynamicBrokerConfig.warnings(values, isPerBroker: isPerBroker)
+      for warning in warnings + (isPerBroker ? StoredListenerConfig.cautions(values) : []) {
+        self.add(.brokerConfig, path, "\(isPerBroker ? "broker \(resource.name)" : "all brokers"): \(warning)")
+      }
     }
   }
 

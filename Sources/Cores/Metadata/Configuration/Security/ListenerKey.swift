@@ -3,7 +3,7 @@ import AccessControl
 /// A key of the form `listener.name.<listener>.[<mechanism>.]<key>`.
 struct ListenerKey {
   static let prefix: String = "listener.name."
-  private static let mechanisms: [String] = SASLMechanism.allCases.map { $0.rawValue.lowercased() } + ["gssapi"]
+  static let mechanisms: [String] = SASLMechanism.allCases.map { $0.rawValue.lowercased() } + ["gssapi"]
 
   /// The listener and the mechanism are in lower case.
   var listener: String

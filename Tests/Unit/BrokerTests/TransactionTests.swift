@@ -231,6 +231,16 @@ struct TransactionTests {
     #expect(try others.allSatisfy { try code($0) == .invalidProducerIdMapping })
   }
 
+  @Test func producersAreDescribedOnADiskThread() throws {
+    let node = try self.node()
+    for worker in 0..<4 { node.environment.hold(.reading(worker: worker)) }
+    let pending = node.send(DescribeProducersRequest(topics: [.init(name: "t", partitionIndexes: [0])]))
+    #expect(!pending.isAnswered)
+    for worker in 0..<4 { node.environment.release(.reading(worker: worker)) }
+    node.environment.settle()
+    #expect(try pending.response()?.topics[0].partitions[0].errorCode == ErrorCode.none)
+  }
+
   @Test("Operators see transactions and their producers, and end one that nobody knows of")
   func administration() throws {
     let node = try self.node()

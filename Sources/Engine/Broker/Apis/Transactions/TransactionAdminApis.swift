@@ -96,6 +96,11 @@ final class TransactionAdminApis<Env: Environment>: Sendable {
   }
 
   func handleDescribeProducers(_ context: RequestContext<Env>, _ request: DescribeProducersRequest) {
+    // A partition may have to read its producer snapshot.
+    self.node.environment.warm([], near: context.client.connectionID) { self.describeProducers(context, request) }
+  }
+
+  private func describeProducers(_ context: RequestContext<Env>, _ request: DescribeProducersRequest) {
     let catalog = self.cache.catalog
     // One that is named again and again would be answered at length each time.
     var named: Set<TopicPartition> = []

@@ -36,21 +36,7 @@ final class LocalConfigApis<Env: Environment>: Sendable {
         settled[place] = error
       }
     }
-    self.finish(check, settled, validateOnly: request.validateOnly) { settled in
-      var rest = request
-      rest.resources = request.resources.indices.filter { settled[$0] == nil }.map { request.resources[$0] }
-      let respond: @Sendable (Result<IncrementalAlterConfigsResponse, ApiError>) -> Void = { result in
-        var response = (try? result.get()) ?? IncrementalAlterConfigsResponse()
-        var decided = response.responses.makeIterator()
-        response.responses = request.resources.enumerated().compactMap { place, asked in
-          guard let error = settled[place] ?? result.apiError else { return decided.next() }
-          return .init(
-            errorCode: error.code, errorMessage: error.message, resourceType: asked.resourceType, resourceName: asked.resourceName)
-        }
-        context.respond(response)
-      }
-      if rest.resources.isEmpty { respond(.success(.init())) } else { self.forwarding.forward(part: rest, of: context, answer: respond) }
-    }
+    self.finish(context, request, check, settled)
     return true
   }
 
@@ -67,21 +53,7 @@ final class LocalConfigApis<Env: Environment>: Sendable {
         settled[place] = error
       }
     }
-    self.finish(check, settled, validateOnly: request.validateOnly) { settled in
-      var rest = request
-      rest.resources = request.resources.indices.filter { settled[$0] == nil }.map { request.resources[$0] }
-      let respond: @Sendable (Result<AlterConfigsResponse, ApiError>) -> Void = { result in
-        var response = (try? result.get()) ?? AlterConfigsResponse()
-        var decided = response.responses.makeIterator()
-        response.responses = request.resources.enumerated().compactMap { place, asked in
-          guard let error = settled[place] ?? result.apiError else { return decided.next() }
-          return .init(
-            errorCode: error.code, errorMessage: error.message, resourceType: asked.resourceType, resourceName: asked.resourceName)
-        }
-        context.respond(response)
-      }
-      if rest.resources.isEmpty { respond(.success(.init())) } else { self.forwarding.forward(part: rest, of: context, answer: respond) }
-    }
+    self.finish(context, request, check, settled)
     return true
   }
 
@@ -89,17 +61,28 @@ final class LocalConfigApis<Env: Environment>: Sendable {
     BrokerConfigCheck(nodeID: self.node.config.nodeID, image: self.cache.catalog.image, publisher: self.node.dynamicConfig)
   }
 
-  private func finish(
-    _ check: BrokerConfigCheck, _ settled: Outcomes, validateOnly: Bool, then next: @escaping @Sendable (Outcomes) -> Void
+  /// Forwards the resources without an outcome, and responds in the order of the request.
+  private func finish<Request: ConfigChangeRequest>(
+    _ context: RequestContext<Env>, _ request: Request, _ check: BrokerConfigCheck, _ settled: Outcomes
   ) {
     check.finish { error in
       var settled = settled
       if let place = check.listenerPlace {
         settled[place] = error
         // Setting a store's location again is Kafka's way to reload the file, and writes no record.
-        if error == nil, !validateOnly { self.node.dynamicConfig.listeners?.reloadStores() }
+        if error == nil, !request.validateOnly { self.node.dynamicConfig.listeners?.reloadStores() }
       }
-      next(settled)
+      var rest = request
+      rest.resources = request.resources.indices.filter { settled[$0] == nil }.map { request.resources[$0] }
+      let respond: @Sendable (Result<Request.Response, ApiError>) -> Void = { [settled] result in
+        var response = (try? result.get()) ?? Request.Response()
+        var decided = response.responses.makeIterator()
+        response.responses = request.resources.enumerated().compactMap { place, asked in
+          (settled[place] ?? result.apiError).map { Request.outcome($0, of: asked) } ?? decided.next()
+        }
+        context.respond(response)
+      }
+      if rest.resources.isEmpty { respond(.success(.init())) } else { self.forwarding.forward(part: rest, of: context, answer: respond) }
     }
   }
 }

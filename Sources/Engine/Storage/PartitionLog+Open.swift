@@ -92,7 +92,7 @@ extension PartitionLog {
     }
     try log.openProducers(wasClean: wasClean)
     if log.leaderEpochs.truncate(toEnd: log.logEndOffset) { log.leaderEpochsChanged = true }
-    if !wasClean { try log.checkpointAdoptedSegments() }
+    if !wasClean { try AdoptedLog.checkpointClosedSegments(of: &log) }
     // If what was synced is missing: were the point left beyond the end, it would vouch for what is appended there next. Asked of the
     // file and not of the table in memory, which an attempt before this one may have changed without coming to write it.
     try store.checkpoints.lower(topicPartition, recoveryPoint: log.logEndOffset, logStartOffset: log.logStartOffset)

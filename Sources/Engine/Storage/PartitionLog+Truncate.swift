@@ -140,7 +140,7 @@ extension PartitionLog {
         try self.removeSnapshots { $0 > end }
         try onDisk { () throws(DiskError) in try self.store.disk.syncDirectory(self.directory) }
       }
-      try self.storeTruncatedEpochs()
+      try AdoptedLog.storeTruncatedEpochs(of: self)
       self.producers = .loaded(try self.rebuildProducers())
     } catch {
       // In service, it would pass for a log that was not cut.

@@ -16,8 +16,6 @@ let core: [SwiftSetting] = common + [.strictMemorySafety()]
 let mutants: [SwiftSetting] = [.define("APUS_MUTANTS", .when(configuration: .debug))]
 /// For build tools: optimizing them takes longer than running them.
 let unoptimized: [SwiftSetting] = [.unsafeFlags(["-Onone"])]
-/// For code that mostly waits for a cluster or a person.
-let small: [SwiftSetting] = [.unsafeFlags(["-Osize"], .when(configuration: .release))]
 
 let nioCore: Target.Dependency = .product(name: "NIOCore", package: "swift-nio")
 let nioPosix: Target.Dependency = .product(name: "NIOPosix", package: "swift-nio")
@@ -164,7 +162,7 @@ let package = Package(
     .target(name: "ClusterAdmin",
       dependencies: ["Base", "Model", "Compression", "JSON", "Records", "Wire", "Metadata", "LogCore", "Controller", "NIONetwork",
         "Observability", "KafkaClient", "Console", "CommandSupport", "AccessControl", "TLS", "SASL", nioCore, nioPosix, nioHTTP1],
-      path: "Sources/Tools/ClusterAdmin", swiftSettings: common + mutants + small),
+      path: "Sources/Tools/ClusterAdmin", swiftSettings: common + mutants),
     .target(name: "LoadGenerator",
       dependencies: ["Base", "Model", "Compression", "JSON", "Records", "Wire", "KafkaClient", "CommandSupport", "AccessControl", histogram,
         nioCore, nioPosix],
@@ -173,7 +171,7 @@ let package = Package(
       dependencies: ["Base", "Model", "Compression", "JSON", "Records", "Wire", "Metadata", "LogCore", "Environment", "Storage",
         "Controller", "NIONetwork", "PosixDisk", "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport",
         "ClusterAdmin", "LoadGenerator", "AccessControl", "TLS", "SASL", argumentParser, logging, nioCore],
-      path: "Sources/Tools/Commands", swiftSettings: common + small),
+      path: "Sources/Tools/Commands", swiftSettings: common),
     .executableTarget(name: "apus", dependencies: ["BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "Server", argumentParser],
       path: "Sources/Tools/apus", swiftSettings: common),
     .executableTarget(name: "apus-lab",

@@ -28,7 +28,7 @@ extension RaftMachine {
     self.calls.removeAll(keepingCapacity: true)
     self.campaign = Campaign()
     // An isolated Kafka voter names its last leader forever, so each search starts at another voter.
-    let nextVoter: Int = self.kafkaContact == nil ? 0 : self.search.next + (role == .unattached ? 1 : 0)
+    let nextVoter: Int = self.timeoutChooser.hasKafkaPeer ? self.search.next + (role == .unattached ? 1 : 0) : 0
     self.search = LeaderSearch(askAt: self.now)
     self.search.next = nextVoter
     self.following = Following()

@@ -34,7 +34,10 @@ extension RaftMachine {
   }
 
   mutating func receive(_ answer: IncomingAnswer, to id: CallID) {
-    self.chooseTimeouts(afterResponseFromKafka: answer.isFromKafka)
+    if let timeouts = self.timeoutChooser.receive(isFromKafka: answer.isFromKafka, now: self.now) {
+      self.config.timeouts = timeouts
+      if self.role == .follower { self.following.silence.timeout = self.drawLeaderTimeout() }
+    }
     self.measureRoundTrip(id, answer)
     guard let call = self.endCall(id) else { return }
     switch call.purpose {

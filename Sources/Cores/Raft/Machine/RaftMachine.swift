@@ -54,7 +54,7 @@ public struct RaftMachine: Sendable, Equatable {
   var stateIsDirty = false
   var termOrVoteIsDirty = false
   var latency = ObservedLatency()
-  var kafkaContact: KafkaContact?
+  var timeoutChooser: QuorumTimeoutChooser
   var lastToken = PersistToken.none
   var lastCall = CallID(0)
 
@@ -97,6 +97,7 @@ public struct RaftMachine: Sendable, Equatable {
   ) {
     invariant(log.durableEnd == log.endIndex, "the log is durable up to \(log.durableEnd) of \(log.endIndex)")
     self.config = config
+    self.timeoutChooser = QuorumTimeoutChooser(config)
     self.log = log
     self.highWatermark = log.startIndex
     self.generator = SeededGenerator(seed: seed)

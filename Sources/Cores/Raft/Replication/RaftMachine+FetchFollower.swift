@@ -104,7 +104,7 @@ extension RaftMachine {
     case .refused:
       if self.following.leaderIsGone || self.following.leaderResigned { return }
       self.following.leaderIsGone = true
-      if self.kafkaContact != nil {
+      if self.timeoutChooser.hasKafkaPeer {
         // Kafka voters name a dead leader until their fetch timeout. Without a pause this replica would spin between them and it.
         self.following.standAt = self.now + (self.config.electionTimeout / 4).spread(using: &self.generator)
         return

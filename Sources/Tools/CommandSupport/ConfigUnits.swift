@@ -36,7 +36,7 @@ package enum ConfigUnits {
     }
     guard self.sizeSuffixes.contains(where: { key.hasSuffix($0) }) else { return value }
     let isRate = (key.hasSuffix(".second") || key.hasSuffix(".rate")) && text.hasSuffix("/s")
-    guard let size = ByteCountArgument(argument: isRate ? String(text.dropLast(2)) : text) else {
+    guard let size = ByteCountArgument(exactly: isRate ? String(text.dropLast(2)) : text) else {
       throw invalid("expected a number of bytes, or a size such as 64KiB, 100MB or 1GiB")
     }
     return String(size.byteCount)

@@ -6,12 +6,22 @@ import KafkaClient
 package struct TimeArgument: Hashable, Sendable {
   /// Since 1970-01-01T00:00:00Z.
   package var milliseconds: Int64
+  /// How an ambiguous argument was read, and how to write it clearly.
+  package private(set) var warning: String?
 
+  /// Warns on standard error if the argument is ambiguous.
   package static func parse(_ argument: String) throws -> TimeArgument {
-    let time = try TimeArgument(argument, now: WallClock.milliseconds())
-    // In ListOffsets, negative timestamps mean "latest", "earliest" and so on.
-    guard time.milliseconds >= 0 else { throw ValidationError("Kafka has no timestamps before 1970.") }
+    var time = try TimeArgument(argument, now: WallClock.milliseconds())
+    if let warning = time.warning { StandardError.line("Warning: \(warning)") }
+    // No record is older, and in ListOffsets negative timestamps mean "latest", "earliest" and so on.
+    time.milliseconds = max(0, time.milliseconds)
     return time
+  }
+
+  /// Rejects an ambiguous argument. For options that delete records, where a warning would come too late.
+  package static func parseStrictly(_ argument: String) throws -> TimeArgument {
+    if let warning = try TimeArgument(argument, now: WallClock.milliseconds()).warning { throw ValidationError(warning) }
+    return try self.parse(argument)
   }
 
   package init(_ argument: String, now: Int64) throws(ValidationError) {
@@ -19,6 +29,16 @@ package struct TimeArgument: Hashable, Sendable {
     let lowercased = text.lowercased()
     if lowercased == "now" {
       self.milliseconds = now
+    } else if let number = Int64(text), number >= 0 {
+      let isSeconds = (1_000_000_000..<10_000_000_000).contains(number)
+      self.milliseconds = isSeconds ? number * 1000 : number
+      if isSeconds ? self.milliseconds > now + 365 * 86_400_000 : !Self.isClearlyMilliseconds(text) {
+        let reading = "as epoch \(isSeconds ? "seconds" : "milliseconds") it is \(Self.text(milliseconds: self.milliseconds))"
+        self.warning = "\(text) is ambiguous: \(reading); \(Self.numberAdvice)"
+      }
+    } else if text.first == "-", DurationArgument.split(text).unit == "m", text.last == "M" {
+      self.milliseconds = now - (try Self.age(lowercased.dropFirst()))
+      self.warning = "\(text) is ambiguous: M stands for minutes, not months; write m for minutes or d for days."
     } else if text.first == "-" || lowercased.hasPrefix("now-") {
       self.milliseconds = now - (try Self.age(text.dropFirst(text.first == "-" ? 1 : 4)))
     } else if lowercased.hasSuffix(" ago") {
@@ -32,15 +52,23 @@ package struct TimeArgument: Hashable, Sendable {
     }
   }
 
+  private static let numberAdvice: String = "write a date as 2026-03-01, epoch seconds as @N, or epoch milliseconds as @Nms."
+
+  /// Test data often has small timestamps, so they count unless they look like 2026, 202603 or 202603011200.
+  private static func isClearlyMilliseconds(_ digits: String) -> Bool {
+    let looksLikeDate = digits.count % 2 == 0 && (2001...2099).contains(Int(digits.prefix(4)) ?? 0)
+    return digits.first?.isNumber == true && !looksLikeDate && (digits.count < 8 || (12...13).contains(digits.count))
+  }
+
   private static func age(_ text: Substring) throws(ValidationError) -> Int64 {
     if text.last == "M" { throw ValidationError("M may mean months or minutes; write m for minutes or d for days.") }
     guard let duration = DurationArgument(argument: String(text))?.duration else {
       throw ValidationError("expected a duration of up to 30 years in ms, s, m, h, d or w, such as -1h30m.")
     }
-    return Int64((duration / .milliseconds(1)).rounded())
+    return duration.components.seconds * 1000 + duration.components.attoseconds / 1_000_000_000_000_000
   }
 
-  /// `@N` is seconds and `@Nms` milliseconds. The number of digits decides for a bare number. Nil if the text is no number.
+  /// `@N` is seconds and `@Nms` milliseconds. The number of digits decides for a bare decimal. Nil if the text is no number.
   private static func epoch(_ text: String) throws(ValidationError) -> Int64? {
     let isMarked = text.first == "@"
     let hasUnit = isMarked && text.hasSuffix("ms")
@@ -52,10 +80,7 @@ package struct TimeArgument: Hashable, Sendable {
     }
     if hasUnit || digitCount == 13 { return number }
     if digitCount == 10 || isMarked && digitCount < 10 { return number * 1000 + Self.milliseconds(fraction: parts.dropFirst().first) }
-    // Test data often has small timestamps, so they count unless they look like 2026, 202603 or 202603011200.
-    let looksLikeDate = digitCount % 2 == 0 && (2001...2099).contains(Int(parts[0].prefix(4)) ?? 0)
-    if !isMarked, parts.count == 1, digitCount < 8 || digitCount == 12, !looksLikeDate { return number }
-    throw ValidationError("this number is ambiguous; write a date as 2026-03-01, epoch seconds as @N, or epoch milliseconds as @Nms.")
+    throw ValidationError("this number is ambiguous; \(Self.numberAdvice)")
   }
 
   private static func milliseconds(fraction: Substring?) -> Int64 { Int64((String(fraction ?? "") + "000").prefix(3)) ?? 0 }
@@ -84,7 +109,7 @@ package struct TimeArgument: Hashable, Sendable {
       guard let offset = zone.wholeMatch(of: #/[-+](\d\d)(?::?(\d\d))?(?: [a-z]{3,5})?/#)?.output, parts.4 != nil || offset.2 != nil else {
         throw ValidationError("'\(zone.uppercased())' is unknown or ambiguous; write a 24-hour time with Z or an offset such as +01:00.")
       }
-      let shift = try number(offset.1, "offset's hour", 0...14) * 60 + number(offset.2, "offset's minute", 0...59)
+      let shift = try number(offset.1, "offset's hour", 0...23) * 60 + number(offset.2, "offset's minute", 0...59)
       minutes += zone.first == "-" ? shift : -shift
     }
     return Int64(minutes * 60 + (try number(parts.6, "second", 0...60))) * 1000 + Self.milliseconds(fraction: parts.7)

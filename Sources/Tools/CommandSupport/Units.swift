@@ -40,16 +40,27 @@ package struct ByteCountArgument: ExpressibleByArgument, Hashable, CustomStringC
   package var byteCount: Int
   package init(_ byteCount: Int) { self.byteCount = byteCount }
 
+  /// Rounds a fraction of a byte, with a warning: "16.384" may mean 16384.
   package init?(argument: String) {
+    guard let (byteCount, isFraction) = Self.parse(argument) else { return nil }
+    if isFraction { StandardError.line("Warning: the size \(argument) has a decimal point and is read as \(byteCount) bytes.") }
+    self.byteCount = byteCount
+  }
+
+  /// Rejects a fraction of a byte.
+  package init?(exactly argument: String) {
+    guard let (byteCount, isFraction) = Self.parse(argument), !isFraction else { return nil }
+    self.byteCount = byteCount
+  }
+
+  private static func parse(_ argument: String) -> (byteCount: Int, isFraction: Bool)? {
     let units: [String: Double] = [
       "": 1, "b": 1, "k": 1024, "kib": 1024, "m": 1_048_576, "mib": 1_048_576, "g": 1_073_741_824, "gib": 1_073_741_824,
       "t": 1_099_511_627_776, "tib": 1_099_511_627_776, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,
     ]
     let (number, unit) = DurationArgument.split(argument)
     guard let number, number >= 0, let scale = units[unit.hasSuffix("i") ? unit + "b" : unit], number * scale < 1e18 else { return nil }
-    // Bytes have no fractions, and "16.384" may mean 16384.
-    if scale == 1, argument.contains("."), !argument.hasSuffix(".0") { return nil }
-    self.byteCount = Int((number * scale).rounded())
+    return (Int((number * scale).rounded()), scale == 1 && argument.contains(".") && !argument.hasSuffix(".0"))
   }
 
   package var description: String {

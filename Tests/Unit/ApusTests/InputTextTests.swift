@@ -11,23 +11,37 @@ import Testing
   @Test(arguments: [
     "1772366400", "1772366400000", "1772366400.000", "@1772366400", "@1772366400000ms", "2026-03-01 12:00:00 +0000", " 2026/3/1 12:00\r\n",
     "2026-03-01t12:00:00z", "2026-03-01 12:00:00,000", "2026-03-01 12:00 UTC", "2026-03-01 13:00:00+01", "2026-03-01 13:00:00 +0100 CET",
-    "2026-03-01T06:30:00-05:30", "-1h30m", "-1.5h", "-5400", "now-90m", "1 hour 30 minutes ago",
+    "2026-03-01T06:30:00-05:30", "-1h30m", "-1.5h", "-5400", "now-90m", "1 hour 30 minutes ago", "2026-03-02T06:00+18:00",
   ])
   func usualTimesAreAccepted(text: String) throws {
     #expect(try TimeArgument(text, now: Self.noon + 5_400_000).milliseconds == Self.noon)
+    #expect(try TimeArgument(text, now: Self.noon).warning == nil)
   }
 
   @Test func smallNumbersAreMilliseconds() throws {
     for number: Int64 in [0, 5, 1000, 2000, 946_684_800_000] { #expect(try TimeArgument.parse("\(number)").milliseconds == number) }
   }
 
+  @Test func ambiguousTimesKeepTheirMeaningWithAWarning() throws {
+    var cases: [String: Int64] = ["-1M": Self.noon - 60_000, "+5": 5, "-0": 0, "0000000005": 5, "4102444800": 4_102_444_800_000]
+    for number: Int64 in [2026, 86_400_000, 20_260_301, 202_603_011_200, 177_236_640, 17_723_664_000, 1_772_366_400_000_000, .max] {
+      cases["\(number)"] = number
+    }
+    for (text, milliseconds) in cases {
+      let time = try TimeArgument(text, now: Self.noon)
+      #expect(time.milliseconds == milliseconds && time.warning != nil, "\(text)")
+      #expect(throws: ValidationError.self, "\(text)") { try TimeArgument.parseStrictly(text) }
+    }
+    #expect(try TimeArgument.parse("1969-12-31T23:59:59.999Z").milliseconds == 0)
+  }
+
   @Test func aRejectedTimeNamesTheCause() {
     let causes: [String: [String]] = [
-      "number is ambiguous": ["2026", "20260301", "202603011200", "177236640", "17723664000", "1.5"],
-      "too many digits": ["1772366400000000", "99999999999999999999999"], "day and month": ["01/03/2026", "1.3.2026 12:00"],
-      "1 to 28": ["2026-02-29"], "0 to 23": ["2026-03-01 24:00"], "0 to 14": ["2026-03-01 12:00 +9900"], "write -1h": ["1h"],
-      "unknown or ambiguous": ["2026-03-01 12:00 CST", "2026-03-01 1:00 PM", "2026-03-01-12"], "months": ["-1M"],
-      "expected a duration": ["-", "--1h", "-1h30", "-99999999999999d"], "before 1970": ["1969-12-31T23:59:59.999Z"],
+      "number is ambiguous": ["@17723664000", "1.5"],
+      "too many digits": ["@1772366400000000", "99999999999999999999999"], "day and month": ["01/03/2026", "1.3.2026 12:00"],
+      "1 to 28": ["2026-02-29"], "0 to 23": ["2026-03-01 24:00"], "offset's hour": ["2026-03-01 12:00 +9900"], "write -1h": ["1h"],
+      "unknown or ambiguous": ["2026-03-01 12:00 CST", "2026-03-01 1:00 PM", "2026-03-01-12"], "months": ["1M ago"],
+      "expected a duration": ["-", "--1h", "-1h30", "-99999999999999d"],
       "expected a time": ["", "@", "12:00", "2026-03-01 ١٢:00"],
     ]
     for (cause, texts) in causes {
@@ -41,7 +55,8 @@ import Testing
   @Test func units() {
     #expect(DurationArgument(argument: "1m30s")?.duration == .seconds(90))
     #expect(ByteCountArgument(argument: "2Mi")?.byteCount == 2_097_152)
-    #expect(ByteCountArgument(argument: "16.384") == nil)
+    #expect(ByteCountArgument(argument: "16.384")?.byteCount == 16)
+    #expect(ByteCountArgument(exactly: "16.384") == nil)
   }
 
   @Test func decodingDoesNotDependOnChunkBoundaries() {

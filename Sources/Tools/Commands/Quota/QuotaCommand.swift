@@ -84,7 +84,7 @@ struct QuotaSet: AsyncParsableCommand {
     var values: [QuotaKey: Double] = [:]
     for pair in self.quotas {
       let key = try QuotaCommand.key(pair.name)
-      let size = key == .producerByteRate || key == .consumerByteRate ? ByteCountArgument(argument: pair.value) : nil
+      let size = key == .producerByteRate || key == .consumerByteRate ? ByteCountArgument(exactly: pair.value) : nil
       guard let value = Double(pair.value) ?? size.map({ Double($0.byteCount) }) else {
         throw ValidationError("\(key.rawValue) must be a number, not '\(pair.value)'.")
       }

@@ -21,7 +21,7 @@ struct TopicDeleteRecords: AsyncParsableCommand {
   @Option(name: .long, help: ArgumentHelp("Delete the records below this offset.", valueName: "n")) var beforeOffset: Int64?
   @Option(
     name: .long, parsing: .unconditional, help: ArgumentHelp("Delete up to the first record at or after this time.", valueName: "time"),
-    transform: TimeArgument.parse)
+    transform: TimeArgument.parseStrictly)
   var beforeTime: TimeArgument?
   @Flag(name: .long, help: "Delete all records.") var all: Bool = false
   @Option(name: .long, help: ArgumentHelp("Read partitions and offsets from a file for kafka-delete-records.sh.", valueName: "file"))

@@ -9,7 +9,10 @@ struct ClientOptions: ParsableArguments {
   @Option(
     name: BootstrapFlag.names,
     help: ArgumentHelp(
-      "Comma-separated bootstrap servers. Default: $APUS_BOOTSTRAP, the current context, or 127.0.0.1:9092.",
+      """
+      Comma-separated bootstrap servers. Alias: --brokers, except in `cluster reassign plan`. Default: $APUS_BOOTSTRAP, the current \
+      context, or 127.0.0.1:9092.
+      """,
       valueName: "host:port"))
   var bootstrap: String?
 

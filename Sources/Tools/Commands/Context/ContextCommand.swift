@@ -62,7 +62,8 @@ struct ContextAdd: ParsableCommand {
     discussion: "Exit codes: 0 success; 1 the contexts file cannot be read or written; 64 usage error.")
 
   @Argument(help: "Context name.") var name: String
-  @Option(name: BootstrapFlag.names, help: ArgumentHelp("Comma-separated bootstrap servers.", valueName: "host:port")) var bootstrap: String
+  @Option(name: BootstrapFlag.names, help: ArgumentHelp("Comma-separated bootstrap servers. Alias: --brokers.", valueName: "host:port"))
+  var bootstrap: String
   @Flag(name: .long, help: "Make it the current context. Implied if there is no current context.") var use = false
   @Flag(name: .long, help: "Store the password of --username in the contexts file, unencrypted.") var savePassword: Bool = false
   @OptionGroup(title: "Security") var security: SecurityOptions

@@ -136,6 +136,41 @@ def test_a_bad_line_is_reported_with_what_was_sent(broker, run, topic, line, cau
     assert [record[1] for record in stored(broker, topic)] == [b"1", b"2"]
 
 
+@pytest.mark.parametrize("config, bad, place, cause", [
+    ("cleanup.policy=compact", {"key": None}, "line 4, in a batch from lines 1 to 5", "INVALID_RECORD"),
+    ("message.timestamp.before.max.ms=1h", {"ts": 5}, "line 4, in a batch from lines 1 to 5", "INVALID_TIMESTAMP"),
+    ("max.message.bytes=500", {"value": "x" * 600}, "lines 1 to 5", "MESSAGE_TOO_LARGE"),
+])
+def test_a_rejected_record_is_reported_with_its_line(broker, run, topic, config, bad, place, cause):
+    run("topic", "create", topic, "--partitions", 2, "--config", config)
+    good = {"key": "k", "value": "v", "partition": 1}
+    text = "".join((json.dumps(each) if each else "") + "\n" for each in [good, None, good | {"partition": 0}, good | bad, good]).encode()
+    for flags, where, outcome in [
+        ([], place, "3 of 4 records were not delivered; 1 record was already sent, the last from line 3"),
+        (["--batch-size", 1], "line 4", "1 of 4 records were not delivered; 3 records were already sent, the last from line 5"),
+        (["--transactional-id", topic], place, "no record was committed"),
+    ]:
+        done = run("produce", topic, "--json", *flags, input=text, check=False)
+        assert done.returncode == 1 and re.fullmatch(f"Error: {where}: {cause}.*; {outcome}\n", done.stderr.decode()), done.stderr
+    assert run("consume", topic, "--from-beginning", "--exit-at-end", "--read-committed").stdout == b"v\n" * 4
+
+
+def test_line_numbers_hold_across_reads_and_partitions(run, topic):
+    run("topic", "create", topic, "--partitions", 3, "--config", "cleanup.policy=compact")
+    text = b"".join(b"no key\n" if line == 7777 else b"%d:%0100d\n" % (line, line) for line in range(1, 9000))
+    assert re.match(b"Error: line 7777[,:]", run("produce", topic, "--key-separator", ":", input=text, check=False).stderr)
+
+
+def test_ambiguous_arguments_work_with_a_warning(run, topic):
+    run("topic", "create", topic, "--config", "retention.ms=-1")
+    text = b'{"value":1,"ts":5}\n{"value":2,"ts":86400000}\n{"value":3}'
+    assert b"read as 1001 bytes" in run("produce", topic, "--json", "--batch-size", "1000.6", input=text).stderr
+    for moment, values, warnings in [(86400000, b"2\n3\n", 1), ("-30M", b"3\n", 1), ("1969-12-31T23:59:59.999Z", b"1\n2\n3\n", 0)]:
+        done = run("consume", topic, "--from-time", moment, "--exit-at-end")
+        assert (done.stdout, done.stderr.count(b"Warning")) == (values, warnings)
+    assert run("topic", "delete-records", topic, "--before-time", "-1M", check=False).returncode == 64
+
+
 def test_times(run, topic):
     run("topic", "create", topic, "--config", "retention.ms=-1")
     run("produce", topic, "--json", input=b'{"value":1,"ts":%d}\n{"value":2,"ts":%d}\n{"value":3}' % (NOON - 1, NOON))
@@ -161,9 +196,11 @@ def test_names_from_clients_are_escaped(broker, run, topic):
 
 def test_bootstrap_aliases(broker, run, topic, tmp_path):
     run("topic", "create", topic)
+    assert all("--brokers" in apus(*command, "--help").stdout for command in [["produce"], ["context", "add"]])
     contexts = {"APUS_CONTEXTS": str(tmp_path / "contexts.json")}
     for flags in [["--bootstrap-server", broker.address], ["--brokers", broker.address], [f"--brokers={broker.address}"]]:
-        assert topic in apus("topic", "list", *flags).stdout.split()
+        for command in ["topic", "list", *flags], ["topic", *flags, "list"], [*flags, "topic", "list", "--exclude-internal"]:
+            assert topic in apus(*command).stdout.split()
         apus("context", "add", "test", *flags, environment=contexts)
     assert topic in apus("topic", "list", "--context", "test", environment=contexts).stdout.split()
 

@@ -22,6 +22,9 @@ public struct ProducerBatch<Waiter: Sendable>: Sendable {
   public var records: OpenBatch
   /// Who waits for which record, by its index in the batch.
   public var waiters: [(index: Int32, waiter: Waiter)] = []
+  /// See `RecordAccumulator.nextTag`.
+  var tags: [Int] = []
+  var rejectedTag: Int?
   public var isClosed = false
   /// How often it was handed out for sending.
   public var attempts = 0
@@ -47,6 +50,8 @@ public struct DeliveryReport<Waiter: Sendable>: Sendable {
   public var waiters: [(index: Int32, waiter: Waiter)]
   /// The base offset (-1 if the broker does not say) and the broker's timestamp (-1 unless the topic has LogAppendTime).
   public var result: Result<(baseOffset: Int64, logAppendTime: Int64), KafkaError>
+  var tags: [Int] = []
+  var rejectedTag: Int?
 }
 
 /// The answer to a batch that was sent.

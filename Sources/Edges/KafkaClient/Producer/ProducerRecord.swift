@@ -46,4 +46,8 @@ public struct DeliveredBatch: Sendable {
   public var byteCount: Int
   /// The offset of the first record (-1 as in `RecordMetadata`), or why all of them failed.
   public var result: Result<Int64, KafkaError>
+  /// The tag of each record, if the caller set `RecordAccumulator.nextTag`.
+  package var tags: [Int] = []
+  /// The tag of the first record that the broker named as invalid.
+  package var rejectedTag: Int?
 }

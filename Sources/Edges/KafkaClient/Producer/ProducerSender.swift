@@ -177,6 +177,10 @@ final class ProducerSender: @unchecked Sendable {
       self.links.lastFailure = error
       let promptly = self.follow(answer, of: batch.partition, by: broker)
       if error.isRetriable, !promptly { needsMetadata = true }
+      var batch = batch
+      if let record = answer.recordErrors.first, batch.tags.indices.contains(Int(record.batchIndex)) {
+        batch.rejectedTag = batch.tags[Int(record.batchIndex)]
+      }
       outcomes.append((batch, .refused(error, promptly: promptly)))
     }
     self.complete(outcomes)
@@ -228,7 +232,7 @@ final class ProducerSender: @unchecked Sendable {
       }
       self.onDelivery?(DeliveredBatch(
         partition: report.partition, firstRecord: report.firstRecord, recordCount: Int(report.recordCount), byteCount: report.byteCount,
-        result: report.result.map(\.baseOffset)))
+        result: report.result.map(\.baseOffset), tags: report.tags, rejectedTag: report.rejectedTag))
     }
     var flushed: [UnsafeContinuation<Void, Never>] = []
     var room: [UnsafeContinuation<Bool, Never>] = []

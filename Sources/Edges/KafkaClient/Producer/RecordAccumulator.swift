@@ -52,6 +52,8 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
   public var identity: ProducerIdentity?
   /// Incomplete batches leave at once.
   public var isFlushing = false
+  /// The caller's number for the next record, such as its line in a file. It comes back in the report. Tag all records or none.
+  package var nextTag: Int?
   /// Bytes held, those under way included.
   public private(set) var byteCount = 0
   /// Batches not yet reported, those under way included.
@@ -118,6 +120,7 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
       self.slots[index].queue[position].waiters.append((recordIndex, waiter))
     }
     self.slots[index].queue[position].records.append(key: key, value: value, headers: headers, timestamp: timestamp)
+    if let tag = self.nextTag { self.slots[index].queue[position].tags.append(tag) }
     self.slots[index].recordCount += 1
     let after = self.slots[index].queue[position].byteCount
     let grown = after - (opened ? 0 : before)
@@ -325,7 +328,7 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
     if self.byteCount < self.limits.bufferByteCountMax { self.isStarved = false }
     return DeliveryReport(
       batchID: batch.id, partition: batch.partition, firstRecord: batch.firstRecord, recordCount: batch.recordCount,
-      byteCount: batch.byteCount, waiters: batch.waiters, result: result)
+      byteCount: batch.byteCount, waiters: batch.waiters, result: result, tags: batch.tags, rejectedTag: batch.rejectedTag)
   }
 
   /// Gives up what has waited for longer than the delivery timeout. `reason` says what was in the way.

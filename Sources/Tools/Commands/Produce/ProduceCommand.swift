@@ -82,23 +82,9 @@ struct ProduceCommand: AsyncParsableCommand {
 
   /// What became of the records so far. Told by the client's thread, read by ours.
   private final class Tally: Sendable {
-    struct Counts {
-      var delivered = 0
-      var failed = 0
-      var failure: KafkaError?
-    }
-    let counts = Mutex(Counts())
+    let counts: Mutex<DeliveryTally> = Mutex(DeliveryTally())
 
-    func note(_ batch: DeliveredBatch) {
-      self.counts.withLock { counts in
-        switch batch.result {
-        case .success: counts.delivered += batch.recordCount
-        case .failure(let error):
-          counts.failed += batch.recordCount
-          if counts.failure == nil { counts.failure = error }
-        }
-      }
-    }
+    func note(_ batch: DeliveredBatch) { self.counts.withLock { $0.note(batch) } }
   }
 
   func run() async throws {
@@ -122,15 +108,9 @@ struct ProduceCommand: AsyncParsableCommand {
     await producer.close()
     let counts = tally.counts.withLock { $0 }
     progress.finish(records: counts.delivered, bytes: bytes)
-    if let failure = counts.failure {
-      let all = counts.failed + counts.delivered
-      throw KafkaError(
-        failure.kind, "\(Readable.count(counts.failed)) of \(Readable.count(all)) records were not delivered: \(failure)")
-    }
-    if let line = problem as? LineReader.BadLine {
-      let sent = counts.delivered == 1 ? "1 record was" : "\(Readable.count(counts.delivered)) records were"
-      throw CommandFailure("\(line); \(self.transactionalId == nil ? "\(sent) already sent" : "no record was committed")")
-    }
+    let isTransactional = self.transactionalId != nil
+    if let failure = counts.report(isTransactional: isTransactional) { throw failure }
+    if let line = problem as? LineReader.BadLine { throw CommandFailure("\(line); \(counts.summary(isTransactional: isTransactional))") }
     if let problem { throw problem }
   }
 
@@ -192,7 +172,10 @@ struct ProduceCommand: AsyncParsableCommand {
       var isBlocked = false
       let timestamp = WallClock.milliseconds()
       producer.withState { state in
+        var number = reader.lineNumber
         reader.forEachLine { line in
+          state.accumulator.nextTag = number
+          number += 1
           do throws(LineParser.Failure) {
             switch try parser.offer(line, to: &state, timestamp: timestamp) {
             case .accepted:
@@ -210,7 +193,7 @@ struct ProduceCommand: AsyncParsableCommand {
       if let refusal, case .invalidArgument = refusal.kind { throw LineReader.BadLine(number: reader.lineNumber, reason: refusal.message) }
       if let refusal { throw refusal }
       if isBlocked { try await producer.ready(for: self.topic) }
-      let (hasFailed, delivered) = tally.counts.withLock { ($0.failure != nil, $0.delivered) }
+      let (hasFailed, delivered) = tally.counts.withLock { ($0.failed > 0, $0.delivered) }
       if hasFailed { return bytes }
       progress.update(records: delivered, bytes: bytes)
     }

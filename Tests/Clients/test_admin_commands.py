@@ -4,6 +4,8 @@ import contextlib
 import json
 import os
 import pty
+import re
+import select
 import subprocess
 import uuid
 
@@ -67,6 +69,70 @@ def test_only_an_interactive_shell_gets_the_question(topic, mode, asks):
     assert ("[y/N]" in screen, code) == (asks, int(asks)), screen
 
 
+@pytest.mark.parametrize("line", ['sh script "$@"', '"$@" </dev/null', '"$@" 2>log', 'timeout 600 "$@"', 'echo | xargs "$@"'])
+def test_scripts_started_from_an_interactive_shell_are_not_asked(topic, tmp_path, line):
+    (tmp_path / "script").write_text('"$@"\n')
+    shell = ["setsid", "--wait", "--ctty", "bash", "--norc", "-ic", f"{line}; exit $?", "bash"]
+    code, screen = at_terminal(f"topic delete {topic}", b"n\n", shell)
+    assert code == 0 and topic not in apus("topic", "list").stdout, screen
+
+
+def test_a_progress_bar_shows_only_at_a_terminal_and_is_erased(topic):
+    command = f"topic delete-records {topic} --all --yes"
+    code, screen = at_terminal(command, b"")
+    assert code == 0 and screen.startswith(f"\r\x1b[K[{'.' * 24}] 0 of 2 partitions\r\x1b[KTOPIC"), screen
+    assert apus(*command.split()).stderr == ""
+
+
+def test_produce_shows_its_progress_while_it_runs(topic):
+    master, terminal = pty.openpty()
+    shown, count = b"", 0
+    with open(master, "rb", buffering=0) as screen:
+        with subprocess.Popen([BINARY, "produce", topic], stdin=subprocess.PIPE, stderr=terminal, bufsize=0) as process:
+            os.close(terminal)
+            while not re.search(rb"\r\x1b\[Kproduced [1-9]\d* records, .* records/s", shown):
+                assert count < 999, shown
+                count += process.stdin.write(b"\n")
+                if select.select([screen], [], [], 0.1)[0]:
+                    shown += screen.read(4096)
+        with contextlib.suppress(OSError):
+            while data := screen.read(4096):
+                shown += data
+    assert process.returncode == 0 and shown.split(b"\r\x1b[K")[-1].startswith(b"produced %d records" % count), shown
+
+
+def test_offsets_as_csv(topic, tmp_path):
+    reset = ["group", "reset-offsets", f'{topic},"a"']
+    apus(*reset, "--topic", topic, "--to-offset", 3, "--execute")
+    assert apus(*reset, "--to-latest", "--export").stdout == f"{topic},0,5\n{topic},1,0\n"
+    saved = apus(*reset, "--to-current", "--export").stdout
+    assert saved == f"{topic},0,3\n{topic},1,0\n"
+    for text, offset in [
+        ('\ufeff\r\n"@", 0, 1\r\n\r\n,,\r\n', 1), ('"@,""a""",@,0,2\nother,@,0,4', 2), ("Topic;Offset;Partition\n@;4;0\n", 4),
+        ("@\t0\t99\n", 5), (saved, 3),
+    ]:
+        (tmp_path / "plan").write_bytes(text.replace("@", topic).encode())
+        assert ("has no offset 99" in apus(*reset, "--from-file", "plan").stderr) == (offset == 5)
+        assert apus(*reset, "--to-current", "--export").stdout == f"{topic},0,{offset}\n{topic},1,0\n"
+    for row, reason in [
+        ("@,1,1,234", "line 3: expected topic,"), ("@,1,1.2E+7", "line 3: '1.2E+7'"), ("@,1,-1", "line 3: '-1'"), ('"@', "line 3: a quote"),
+        ("@,0,2", "already has the offset 1"), ("@,7,0", "has no partition 7"),
+    ]:
+        done = apus(*reset, "--from-file", "-", input=f"@,0,1\n\n{row}".replace("@", topic), check=False)
+        assert done.returncode == 1 and reason in done.stderr, done.stderr
+    apus(*reset, "--from-file", "-", "--topic", f"{topic}:1", input=f"{topic},0,1\n{topic},1,0")
+    assert apus(*reset, "--to-current", "--export").stdout == saved
+
+
+def test_topic_patterns():
+    apus("topic", "create", "p-1", "p-2", "p-10")
+    apus("group", "reset-offsets", "p", "--topic", "p-10", "--to-latest")
+    assert column("topic describe --pattern p-.", "topic") == column("topic offsets --pattern p-.", "topic") == ["p-1", "p-2"]
+    assert "Delete p-1, p-2 with" in at_terminal("topic delete --pattern p-.|__.*", b"y\n")[1]
+    apus("topic", "delete", "--pattern", "p-.", "--if-exists")
+    assert apus("topic", "list", "--pattern", "p-.*|__c.*").stdout.split() == ["__consumer_offsets", "p-10"]
+
+
 def test_units_and_sources(topic):
     apus("topic", "create", "units", "--config", "retention.ms=7d", "--config", "segment.bytes=1GiB")
     assert column("topic config units --key retention.ms --key segment.bytes", "value") == [str(7 * DAY), str(1 << 30)]
@@ -118,6 +184,11 @@ def test_offsets_of_single_partitions(topic):
 @pytest.mark.parametrize("command,code,reason", [
     ("topic create t --config retention.ms=1GiB", 64, "a duration such as"),
     ("topic create t --replica-assignment 1:,2", 64, "not a broker ID"),
+    ("group reset-offsets g --to-latest --execute --dry-run", 64, "--execute cannot"),
+    ("topic delete", 64, "at least one topic"),
+    ("topic delete t --pattern t", 64, "not both"),
+    ("topic list --pattern *", 64, "not a regular expression"),
+    ("topic describe --pattern missing.*", 1, "no topic's whole name matches"),
     ("topic delete-records t", 64, "exactly one"),
     ("topic delete-records missing --all", 1, "UNKNOWN_TOPIC"),
     ("broker config --set max.connections=5", 64, "--default"),

@@ -13,6 +13,8 @@ struct GroupResetOffsets: AsyncParsableCommand {
       Examples:
         apus group reset-offsets billing --to-earliest --dry-run
         apus group reset-offsets billing --topic orders --to-time 2026-11-23T00:00:00Z
+        apus group reset-offsets billing --to-current --export >offsets.csv
+        apus group reset-offsets billing --from-file offsets.csv
 
       Exit codes: 0 success; 1 request rejected, for example because the group has active members; 64 usage error.
       """)
@@ -30,30 +32,52 @@ struct GroupResetOffsets: AsyncParsableCommand {
     help: ArgumentHelp("Reset to a timestamp: 2026-11-23T17:46:00Z, epoch seconds or milliseconds, or -1h30m.", valueName: "time"),
     transform: TimeArgument.parse)
   var toTime: TimeArgument?
+  @Flag(name: .long, help: "Keep the committed offset, or use the latest where there is none.") var toCurrent: Bool = false
+  @Option(
+    name: .long, help: ArgumentHelp("Reset the partitions in this CSV file of [group,]topic,partition,offset.", valueName: "file"))
+  var fromFile: String?
+  @Flag(name: .long, help: "Print the new offsets as CSV for --from-file, without committing them.") var export: Bool = false
   @Flag(name: .long, help: "Show the new offsets without committing them.") var dryRun = false
+  @Flag(name: .long, help: "Commit the new offsets. This is the default, unlike in Kafka's script.") var execute: Bool = false
   @Flag(name: .long, help: "Print a JSON array of partitions.") var json = false
   @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
-    let ways = [self.toEarliest, self.toLatest, self.toOffset != nil, self.by != nil, self.toTime != nil].count { $0 }
-    if ways != 1 { throw ValidationError("Specify exactly one of --to-earliest, --to-latest, --to-offset, --by or --to-time.") }
+    let ways: [Bool] = [
+      self.toEarliest, self.toLatest, self.toOffset != nil, self.by != nil, self.toTime != nil, self.toCurrent, self.fromFile != nil,
+    ]
+    guard ways.count(where: { $0 }) == 1 else {
+      throw ValidationError("Specify exactly one of --to-earliest, --to-latest, --to-offset, --by, --to-time, --to-current or --from-file.")
+    }
+    if self.execute, self.dryRun || self.export { throw ValidationError("--execute cannot be used with --dry-run or --export.") }
+    if self.export, self.json { throw ValidationError("Specify --export or --json, not both.") }
     if let toOffset, toOffset < 0 { throw ValidationError("An offset cannot be negative.") }
   }
 
   func run() async throws {
+    let listed = try self.fromFile.map { try OffsetCSV.read($0, group: self.name) }
     try await TopicCommand.withAdmin(self.client) { admin in
       let committed = try await admin.groupOffsets(self.name)
       var partitions = committed.keys.sorted()
       if !self.topic.isEmpty { partitions = try await PartitionSelection.resolve(self.topic, admin) }
+      if let listed {
+        partitions = self.topic.isEmpty ? listed.keys.sorted() : partitions.filter { listed[$0] != nil }
+        if partitions.isEmpty { throw CommandFailure("the file has no offsets for the partitions of --topic") }
+      }
       if partitions.isEmpty {
         throw CommandFailure("group \(self.name) has no committed offsets: specify its topics with --topic")
       }
       // A group that has never had one is none to describe.
       let memberCount = (try? await admin.describeGroup(self.name))?.members.count ?? 0
       let isUsed = "group \(self.name) has \(memberCount) member\(memberCount == 1 ? "" : "s"): stop all consumers to reset its offsets"
-      if memberCount > 0, !self.dryRun { throw CommandFailure(isUsed) }
-      let targets = try await self.targets(partitions, committed, admin)
+      if memberCount > 0, !self.dryRun, !self.export { throw CommandFailure(isUsed) }
+      let targets = try await self.targets(partitions, committed, listed ?? [:], admin)
+      if self.export {
+        var output = StandardOutput()
+        for partition in partitions { output.line(OffsetCSV.line(partition, targets[partition]!)) }
+        return
+      }
       var table = TextTable([("TOPIC", .left), ("PARTITION", .right), ("FROM", .right), ("TO", .right)])
       for partition in partitions {
         table.add([
@@ -92,9 +116,10 @@ struct GroupResetOffsets: AsyncParsableCommand {
     return .array(entries)
   }
 
-  /// Where each partition goes, never beyond what there is.
+  /// Where each partition goes. Only --to-current can give an offset outside the log.
   private func targets(
-    _ partitions: [TopicPartition], _ committed: [TopicPartition: CommittedGroupOffset], _ admin: KafkaAdmin
+    _ partitions: [TopicPartition], _ committed: [TopicPartition: CommittedGroupOffset], _ listed: [TopicPartition: Int64],
+    _ admin: KafkaAdmin
   ) async throws -> [TopicPartition: Int64] {
     func offsets(_ spec: OffsetSpec) async throws -> [TopicPartition: Int64] { try await admin.offsets(spec, of: partitions) }
     let (first, end) = (try await offsets(.earliest), try await offsets(.latest))
@@ -104,8 +129,11 @@ struct GroupResetOffsets: AsyncParsableCommand {
     if let toTime { return try await offsets(.timestamp(toTime.milliseconds)).merging(end) { $0 < 0 ? $1 : $0 } }
     return Dictionary(uniqueKeysWithValues: partitions.map { partition in
       let (sum, hasOverflown) = (committed[partition]?.offset ?? end[partition]!).addingReportingOverflow(self.by ?? 0)
-      let wanted = self.toOffset ?? (hasOverflown ? end[partition]! : sum)
-      return (partition, min(max(wanted, first[partition]!), end[partition]!))
+      let wanted = listed[partition] ?? self.toOffset ?? (hasOverflown ? end[partition]! : sum)
+      if self.toCurrent { return (partition, wanted) }
+      let target = min(max(wanted, first[partition]!), end[partition]!)
+      if target != wanted, !listed.isEmpty { StandardError.line("Warning: \(partition) has no offset \(wanted); using \(target).") }
+      return (partition, target)
     })
   }
 }

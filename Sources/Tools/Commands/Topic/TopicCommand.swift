@@ -92,12 +92,13 @@ struct TopicList: AsyncParsableCommand {
 
   @Flag(name: .long, help: "Print a JSON array of names.") var json = false
   @Flag(name: .long, help: "Exclude internal topics.") var excludeInternal = false
+  @OptionGroup var pattern: TopicPattern
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
       let topics = try await admin.describeTopics().compactMap { try? $0.get() }
-      let names = topics.filter { !self.excludeInternal || !$0.isInternal }.map(\.name)
+      let names = try self.pattern.filter(topics.filter { !self.excludeInternal || !$0.isInternal }.map(\.name))
       var output = StandardOutput()
       if self.json {
         output.line(JSONValue.array(names.map(JSONValue.string)).text)
@@ -193,22 +194,29 @@ struct TopicDelete: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "delete", abstract: "Delete topics and their records.",
     discussion: """
+      --pattern skips internal topics. Preview it with `apus topic list --exclude-internal --pattern`.
+
       Exit codes: 0 all topics deleted (or missing, with --if-exists); 1 a deletion was rejected; 64 usage error.
       """)
 
-  @Argument(help: "Topic names.") var names: [String]
+  @Argument(help: "Topic names.") var names: [String] = []
+  @OptionGroup var pattern: TopicPattern
   @Flag(name: .long, help: "Skip topics that do not exist.") var ifExists = false
   @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
 
+  func validate() throws { try self.pattern.validate(hasNames: !self.names.isEmpty, needsOne: true) }
+
   func run() async throws {
     let internalTopics = ["__consumer_offsets": "the offsets of every consumer group", "__transaction_state": "every transaction's state"]
-    try self.confirmation.ask(
-      "Delete \(self.names.joined(separator: ", ")) with all records? This cannot be undone.",
-      details: self.names.compactMap { name in internalTopics[name].map { "\(name) is an internal topic. It holds \($0)." } })
     try await TopicCommand.withAdmin(self.client) { admin in
+      let names = try await self.pattern.resolve(admin, includesInternal: false, allowsNone: self.ifExists) ?? self.names
+      if names.isEmpty { return }
+      try self.confirmation.ask(
+        "Delete \(names.joined(separator: ", ")) with all records? This cannot be undone.",
+        details: names.compactMap { name in internalTopics[name].map { "\(name) is an internal topic. It holds \($0)." } })
       var hasFailed = false
-      for case let error? in try await admin.deleteTopics(self.names) {
+      for case let error? in try await admin.deleteTopics(names) {
         if self.ifExists, error.kind == .broker(code: 3, name: "UNKNOWN_TOPIC_OR_PARTITION") { continue }
         StandardError.line("Error: \(error)")
         hasFailed = true

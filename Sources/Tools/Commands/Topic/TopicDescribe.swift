@@ -11,14 +11,18 @@ struct TopicDescribe: AsyncParsableCommand {
     discussion: "Exit codes: 0 success; 1 unknown topic or cluster unreachable; 64 usage error.")
 
   @Argument(help: "Topic names. Default: all.") var names: [String] = []
+  @OptionGroup var pattern: TopicPattern
   @Flag(name: .long, help: "Print a JSON array of topics.") var json = false
   @OptionGroup var client: ClientOptions
+
+  func validate() throws { try self.pattern.validate(hasNames: !self.names.isEmpty, needsOne: false) }
 
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
       var topics: [TopicDescription] = []
       var hasFailed = false
-      for result in try await admin.describeTopics(self.names.isEmpty ? nil : self.names) {
+      let names = try await self.pattern.resolve(admin) ?? self.names
+      for result in try await admin.describeTopics(names.isEmpty ? nil : names) {
         switch result {
         case .success(let topic): topics.append(topic)
         case .failure(let error):

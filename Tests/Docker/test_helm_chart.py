@@ -1,6 +1,7 @@
 """The Helm chart without Kubernetes: its manifests, and nodes that run as processes on what it renders."""
 
 import json
+import os
 import re
 import shutil
 import ssl
@@ -90,6 +91,12 @@ def test_each_external_service_leads_to_the_broker_that_advertises_it():
     assert [name for name, item in objects.items() if wanted <= item["metadata"]["labels"].items()] == [("Service", "apus-headless")]
 
 
+@pytest.mark.parametrize("values, wait", [({}, 180), ({"safeStopWaitSeconds": 0}, 0), ({"controllers": 1}, 0)])
+def test_the_wait_before_a_stop_extends_the_grace_period(values, wait):
+    spec = pod_template(render(values))["spec"]
+    assert (spec["terminationGracePeriodSeconds"], "lifecycle" in spec["containers"][0]) == (120 + wait, wait > 0)
+
+
 def test_the_longest_release_name_gives_valid_names():
     assert max(len(name) for _, name in render(EVERYTHING, "a" * 53)) <= 63
 
@@ -118,6 +125,14 @@ class Pod:
 
     def start(self):
         self.process = subprocess.Popen([BINARY, *self.arguments], env=self.environment)
+
+    def pre_stop(self):
+        number = self.address[-1]
+        (self.root / "apus").unlink(missing_ok=True)
+        (self.root / "apus").symlink_to(Path(BINARY).resolve())
+        words = self.container["lifecycle"]["preStop"]["exec"]["command"]
+        command = [self.localize(word.replace("${POD_NAME}", "$(POD_NAME)"), number) for word in words]
+        return subprocess.Popen(command, env=self.environment | {"POD_NAME": f"apus-{number}", "PATH": f"{self.root}:{os.defpath}"})
 
     def passes(self, probe):
         assert self.process.poll() is None, "the node exited"
@@ -180,11 +195,16 @@ def test_the_rendered_nodes_form_a_cluster_and_restart_in_turn(values, pods, tmp
 
     wait_until(is_healthy, "the cluster is healthy")
     apus("topic", "create", "orders", environment=client)
-    for pod in reversed(pods):
+    for pod, following in zip(pods[::-1], [*pods[-2::-1], pods[-1]], strict=True):
         apus("produce", "orders", input=pod.address, environment=client)
         pod.process.terminate()
         assert pod.process.wait(120) == 0
-        pod.start()
+        with following.pre_stop() as hook:
+            if pod is pods[1]:
+                with pytest.raises(subprocess.TimeoutExpired):
+                    hook.wait(3)
+            pod.start()
+        assert hook.returncode == 0
         wait_until(lambda pod=pod: pod.passes("readinessProbe") and is_healthy(), "the pod is back")
     outside = ["--bootstrap", f"{hosts[1]}:{ports['external']}"]
     assert apus("consume", "orders", "--from-beginning", "--exit-at-end", *outside, environment=client).stdout.split() == hosts[::-1]

@@ -66,6 +66,9 @@ podDisruptionBudget:
 
 # The pause between the pods of a rolling update, in which replicas rejoin the ISR.
 minReadySeconds: 30
+# How long a pod delays its shutdown until the quorum and min.insync.replicas hold without it. 0 turns the check off.
+safeStopWaitSeconds: 180
+# The time for the shutdown itself, after that wait.
 terminationGracePeriodSeconds: 120
 # The time that log recovery may take.
 startupTimeoutSeconds: 1800

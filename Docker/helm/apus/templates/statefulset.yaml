@@ -1,6 +1,8 @@
 {{- include "apus.validate" . }}
 {{- $name := include "apus.name" . }}
 {{- $scheme := empty .Values.tls.secretName | ternary "HTTP" "HTTPS" }}
+{{- /* A single voter can never stop safely, and its topics default to one replica. */}}
+{{- $stopWait := gt (int .Values.controllers) 1 | ternary (int .Values.safeStopWaitSeconds) 0 }}
 {{- $secrets := dict "tls" .Values.tls.secretName "auth" .Values.auth.secretName -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -26,7 +28,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      terminationGracePeriodSeconds: {{ add .Values.terminationGracePeriodSeconds $stopWait }}
       securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
       nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
       tolerations: {{- toYaml .Values.tolerations | nindent 8 }}
@@ -91,6 +93,24 @@ spec:
             httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 5
             timeoutSeconds: 5
+          {{- if $stopWait }}
+          # Delays SIGTERM until the other nodes can do without this one. If the wait runs out, the pod stops anyway.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - sh
+                  - -c
+                  - >-
+                    exec apus cluster can-stop "${POD_NAME##*-}" --wait {{ $stopWait }}s --timeout 5s
+                    --bootstrap "${POD_NAME}.{{ include "apus.domain" . }}:{{ .Values.ports.internal }}"
+                    {{- if .Values.tls.secretName }}
+                    --tls-ca /etc/apus/tls/ca.crt --tls-cert /etc/apus/tls/tls.crt --tls-key /etc/apus/tls/tls.key
+                    {{- end }}
+                    {{- if .Values.auth.secretName }}
+                    --sasl-mechanism SCRAM-SHA-512 --username apus-node --password-file /etc/apus/auth/node-password
+                    {{- end }}
+          {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
             allowPrivilegeEscalation: false

@@ -30,6 +30,7 @@ package struct TimeArgument: Hashable, Sendable {
     if lowercased == "now" {
       self.milliseconds = now
     } else if let number = Int64(text), number >= 0 {
+      try Self.rejectOtherNotations(text)
       let isSeconds = (1_000_000_000..<10_000_000_000).contains(number)
       self.milliseconds = isSeconds ? number * 1000 : number
       if isSeconds ? self.milliseconds > now + 365 * 86_400_000 : !Self.isClearlyMilliseconds(text) {
@@ -53,6 +54,16 @@ package struct TimeArgument: Hashable, Sendable {
   }
 
   private static let numberAdvice: String = "write a date as 2026-03-01, epoch seconds as @N, or epoch milliseconds as @Nms."
+
+  /// As milliseconds, a compact date would select every record, and epoch microseconds or nanoseconds none.
+  private static func rejectOtherNotations(_ digits: String) throws(ValidationError) {
+    if digits.wholeMatch(of: #/20\d\d(?:0[1-9]|1[0-2])(?:0[1-9]|[12]\d|3[01])(?:\d\d){0,3}/#) != nil {
+      throw ValidationError("this number is ambiguous; \(Self.numberAdvice)")
+    }
+    if digits.wholeMatch(of: #/1[3-9]\d{14}(?:\d{3})?/#) != nil {
+      throw ValidationError("too many digits: this looks like microseconds or nanoseconds; epoch milliseconds have 13.")
+    }
+  }
 
   /// Test data often has small timestamps, so they count unless they look like 2026, 202603 or 202603011200.
   private static func isClearlyMilliseconds(_ digits: String) -> Bool {

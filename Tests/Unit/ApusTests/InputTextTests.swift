@@ -24,7 +24,7 @@ import Testing
 
   @Test func ambiguousTimesKeepTheirMeaningWithAWarning() throws {
     var cases: [String: Int64] = ["-1M": Self.noon - 60_000, "+5": 5, "-0": 0, "0000000005": 5, "4102444800": 4_102_444_800_000]
-    for number: Int64 in [2026, 86_400_000, 20_260_301, 202_603_011_200, 177_236_640, 17_723_664_000, 1_772_366_400_000_000, .max] {
+    for number: Int64 in [2026, 86_400_000, 20_000_000, 177_236_640, 17_723_664_000, .max] {
       cases["\(number)"] = number
     }
     for (text, milliseconds) in cases {
@@ -37,7 +37,8 @@ import Testing
 
   @Test func aRejectedTimeNamesTheCause() {
     let causes: [String: [String]] = [
-      "number is ambiguous": ["@17723664000", "1.5"],
+      "number is ambiguous": ["@17723664000", "1.5", "20260301", "2026030112", "202603011200", "20260301120000"],
+      "microseconds or nanoseconds": ["1772366400000000", "1772366400000000000"],
       "too many digits": ["@1772366400000000", "99999999999999999999999"], "day and month": ["01/03/2026", "1.3.2026 12:00"],
       "1 to 28": ["2026-02-29"], "0 to 23": ["2026-03-01 24:00"], "offset's hour": ["2026-03-01 12:00 +9900"], "write -1h": ["1h"],
       "unknown or ambiguous": ["2026-03-01 12:00 CST", "2026-03-01 1:00 PM", "2026-03-01-12"], "months": ["1M ago"],

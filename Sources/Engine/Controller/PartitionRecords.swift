@@ -47,6 +47,10 @@ extension PartitionImage {
     self.lastKnownEligibleLeaderReplicas = nodes(record.lastKnownElr ?? [])
     self.reason = changeReason(record.reason)
     self.uncleanLeaderEpoch = LeaderEpoch(record.uncleanLeaderEpoch)
+    // Kafka's snapshots have neither of these two fields. Any election before such a snapshot may have been unclean.
+    if self.reason == .created, self.uncleanLeaderEpoch == .unknown, record.leaderEpoch > 0 {
+      (self.reason, self.uncleanLeaderEpoch) = (.unspecified, self.leaderEpoch)
+    }
     self.unconfirmedReplicas = nodes(record.unconfirmedReplicas ?? [])
     self.targetReplicationFactor = record.targetReplicationFactor
   }

@@ -150,5 +150,11 @@ class KafkaCluster(Cluster):
         if running:
             self.wait_until(is_healthy, "a healthy cluster", timeout, interval=0.5)
 
+    def librdkafka(self):
+        return {"bootstrap.servers": self.bootstrap}
+
+    def command_config(self):
+        return write_properties(self.directory / "client.properties", {"security.protocol": "PLAINTEXT"})
+
     def script(self, name, *arguments, **more):
         return kafka_script(name, "--bootstrap-server", self.bootstrap, *arguments, **more)

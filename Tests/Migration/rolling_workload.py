@@ -36,7 +36,8 @@ class Workload:
 
     def __init__(self, cluster):
         self.cluster = cluster
-        self.config = {"bootstrap.servers": cluster.bootstrap, "reconnect.backoff.max.ms": 500, "log_level": 0}
+        # By default, a request to a paused broker times out only when the transaction does.
+        self.config = cluster.librdkafka() | {"socket.timeout.ms": 10_000, "reconnect.backoff.max.ms": 500, "log_level": 0}
         self.committed = []
         self.consumed = [{} for _ in PARTITIONS]
         self.stop_producing, self.stop_consuming = threading.Event(), threading.Event()
@@ -47,10 +48,11 @@ class Workload:
         cluster.wait_for_metadata()
         with ExitStack() as stack:
             verify = [BINARY, "verify", "--bootstrap", cluster.bootstrap, "--json", "--rate", "20", "--duration", "1h", "--timeout", "2m"]
+            verify += ["--command-config", cluster.command_config()]
             self.verify = stack.enter_context(subprocess.Popen(verify, stdout=subprocess.PIPE, text=True))
             stack.callback(self.verify.kill)
             log = stack.enter_context((cluster.directory / "copier.log").open("w"))
-            copier = java_command(Path(__file__).with_name("TransactionalCopier.java"), cluster.bootstrap)
+            copier = java_command(Path(__file__).with_name("TransactionalCopier.java"), cluster.bootstrap, cluster.command_config())
             stack.callback(stack.enter_context(subprocess.Popen(copier, stdout=log, stderr=log)).kill)
             stack.callback(self.stop_producing.set)
             stack.callback(self.stop_consuming.set)

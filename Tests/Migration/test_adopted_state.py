@@ -24,6 +24,10 @@ def test_everything_carries_over(tmp_path, version):
         committed = [f"committed {phase}" for phase in range(3)]
         cluster.wait_until(lambda: workload.committed_payments() == committed, "the abort of the expired transaction")
 
+        for number in range(4):
+            cluster.apus("produce", "prices", "--key-separator", ":", input=f"overwritten:{number}\n")
+        workload.wait_for_compaction()
+
         for protocol in workload.protocols:
             workload.consume(protocol, 5)
         before = workload.state()

@@ -1,6 +1,7 @@
 """Apus replaces the nodes of a running Kafka cluster one at a time, under load."""
 
 import base64
+import json
 import os
 import re
 import shutil
@@ -10,12 +11,17 @@ import pytest
 
 from kafka_cluster import APUS, KAFKA, KafkaCluster, needs_kafka
 from rolling_workload import Workload
+from secure_cluster import SecureCluster
 
 pytestmark = [needs_kafka, pytest.mark.long, pytest.mark.timeout(900)]
 
 # No timeout is set: Apus has to choose Kafka's.
 SETTINGS = {"min.insync.replicas": 2, "metadata.log.max.record.bytes.between.snapshots": 4096}
 KAFKA_FAULT = re.compile(r"Encountered .*fault|invalid (full|incremental) fetch response|while sending txn marker")
+
+
+class SecureKafkaCluster(SecureCluster, KafkaCluster):
+    pass
 
 
 class Rollout:
@@ -48,6 +54,13 @@ class Rollout:
         self.cluster.nodes[number].kill()
         self.workload.wait_for_progress(f"killed {self.cluster.nodes[number].program} {number}")
         self.start(number, program)
+
+    def pause(self, number):
+        """To the others, this looks like a network partition: the connections stay open, and nothing arrives."""
+        self.cluster.nodes[number].pause()
+        self.workload.wait_for_progress(f"paused {self.cluster.nodes[number].program} {number}")
+        self.cluster.nodes[number].resume()
+        self.cluster.wait_healthy()
 
     def controller(self):
         seen = []
@@ -133,3 +146,86 @@ def test_dedicated_controllers_of_a_dynamic_quorum(tmp_path):
         restart_from_snapshot(2, KAFKA)
         steps.replace(last, APUS)
         steps.replace(2, APUS)
+
+
+@pytest.mark.parametrize("protocol", ["SASL_SSL", "SSL"])
+def test_a_secured_cluster(tmp_path, protocol):
+    # Brokers log in to each other with SCRAM. Controllers cannot, because the credentials are in the metadata log.
+    scram = {"sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512"} if protocol == "SASL_SSL" else {}
+    credential = ["--add-scram", "SCRAM-SHA-512=[name=node,password=node-secret]"]
+    cluster = SecureKafkaCluster(tmp_path, 3, SETTINGS | scram, protocol=protocol, format_arguments=credential)
+
+    def check_access(name):
+        """Each broker forwards the requests, so the principal passes between the two programs."""
+        alice = {"user": "alice", "mechanism": "SCRAM-SHA-512", "password": name, "check": False}
+        cluster.apus("user", "create", "alice", environment={**os.environ, "APUS_NEW_PASSWORD": name})
+        cluster.apus("acl", "add", "--allow-principal", "User:alice", "--producer", "--topic", name, "--resource-pattern-type", "prefixed")
+        steps.workload.wait_for_progress(f"access to {name}")
+        for number, node in cluster.nodes.items():
+            done = cluster.apus("topic", "create", f"{name}-{number}", bootstrap=node.address, **alice)
+            assert done.returncode == 0, done.stderr
+            assert "TOPIC_AUTHORIZATION_FAILED" in cluster.apus("topic", "create", "denied", bootstrap=node.address, **alice).stderr
+        cluster.apus("user", "delete", "alice")
+        steps.workload.wait_for_progress("deleted the user")
+
+    with rollout(cluster) as steps:
+        last = steps.controller()
+        first, second = sorted(set(cluster.nodes) - {last})
+        steps.replace(first, APUS)
+        check_access("under-kafka")
+        steps.replace(second, APUS)
+        steps.elect(APUS)
+        check_access("under-apus")
+        steps.replace(last, APUS)
+
+
+def test_log_directories_reassignments_and_pauses(tmp_path):
+    directories = {number: {"log.dirs": f"{tmp_path}/node-{number},{tmp_path}/second-{number}"} for number in (1, 2, 3)}
+    cluster = KafkaCluster(tmp_path, 4, SETTINGS, directories, controllers=[4])
+
+    def reassign(*replicas):
+        plan = tmp_path / "plan.json"
+        partitions = [{"topic": topic, "partition": 0, "replicas": replicas} for topic in ("orders", "apus-verify")]
+        plan.write_text(json.dumps({"version": 1, "partitions": partitions}))
+        cluster.apus("cluster", "reassign", "apply", plan, "--wait")
+        steps.workload.wait_for_progress(f"replicas {replicas}")
+        assert cluster.partitions("orders")[0]["replicas"] == list(replicas)
+
+    def move_between_programs():
+        for replicas in ((2, 3), (1, 2), (3, 1, 2)):
+            reassign(*replicas)
+
+    with rollout(cluster) as steps:
+        steps.replace(1, APUS)
+        move_between_programs()
+        steps.pause(1)
+        steps.replace(4, APUS)
+        move_between_programs()
+        steps.pause(2)
+        steps.replace(1, KAFKA)
+
+
+@pytest.mark.parametrize("elected", [KAFKA, APUS])
+def test_a_follower_that_missed_an_unclean_election(tmp_path, elected):
+    """It learns of the new leader from Kafka's snapshot, which does not say how that was elected."""
+    settings = {"min.insync.replicas": 1, "metadata.log.max.record.bytes.between.snapshots": 1024}
+    with KafkaCluster(tmp_path, 3, settings, controllers=[3]) as cluster:
+        cluster.script("kafka-topics", "--create", "--topic", "events", "--replica-assignment", "1:2")
+        cluster.apus("produce", "events", input="kept\n")
+        cluster.nodes[2].stop()
+        cluster.apus("produce", "events", input="lost\nlost\n")
+        cluster.nodes[1].stop()
+        cluster.start(2, program=elected)
+        cluster.script("kafka-leader-election", "--election-type", "unclean", "--topic", "events", "--partition", 0)
+        cluster.apus("produce", "events", input="new\n")
+
+        def snapshots():
+            return set((cluster.nodes[3].data / "__cluster_metadata-0").glob("*.checkpoint"))
+
+        before = snapshots()
+        cluster.apus("topic", "create", "filler", "--partitions", 20, "--replication-factor", 1)
+        cluster.wait_until(lambda: snapshots() - before, "a snapshot after the election")
+        shutil.rmtree(cluster.nodes[1].data / "__cluster_metadata-0")
+        cluster.start(1, program=APUS)
+        cluster.nodes[2].stop()
+        assert cluster.apus("consume", "events", "--from-beginning", "--count", 2).stdout == "kept\nnew\n"

@@ -73,7 +73,10 @@ class Workload:
         assert self.send_sequence(phase) == (0, phase)
         for protocol in self.protocols:
             self.consume(protocol, 10)
-        # The cleaner has finished when only the last closed segment and the active segment have this key.
+        self.wait_for_compaction()
+
+    def wait_for_compaction(self):
+        """The cleaner has finished when only the last closed segment and the active segment have this key."""
         self.cluster.wait_until(lambda: sum(each[2] == "overwritten" for each in self.read("prices")) <= 2, "compaction", interval=0.5)
 
     def write_metadata(self, phase):

@@ -11,8 +11,11 @@ struct LatencyWindow: Sendable {
   mutating func cancel() { self.pendingSince = nil }
 
   mutating func end(at now: Instant) {
-    guard let start = self.pendingSince.take() else { return }
-    self.sum += max(.zero, now - start)
+    if let start = self.pendingSince.take() { self.add(now - start) }
+  }
+
+  mutating func add(_ duration: Duration) {
+    self.sum += max(.zero, duration)
     self.count += 1
   }
 

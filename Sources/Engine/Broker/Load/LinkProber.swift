@@ -18,6 +18,10 @@ final class LinkProber<Env: Environment>: Sendable {
   }
 
   private static var linksMax: Int { 3 }
+  /// A replicated write needs several packets, and one loss delays it. Single requests mostly get through a link that stalls most writes.
+  private static var burstLength: Int { 5 }
+  /// A slower response ends a burst, so that every window has a sample.
+  private static var burstRoundTripMax: Duration { .milliseconds(50) }
   private let node: NodeContext<Env>
   private let peers: BrokerPeers<Env>
   private let links: Mutex<[NodeID: Link]> = Mutex([:])
@@ -35,7 +39,7 @@ final class LinkProber<Env: Environment>: Sendable {
   }
 
   /// Sends a request on each link that has none in flight.
-  func probe(_ image: MetadataImage) {
+  func probe(_ image: MetadataImage, inBursts: Bool) {
     for broker in self.targets(image) {
       let (id, start) = (broker.nodeID, self.node.environment.now())
       guard let peer = self.peers.peer(to: id, image) else { continue }
@@ -44,20 +48,29 @@ final class LinkProber<Env: Environment>: Sendable {
         defer { links[id]?.window.begin(at: start) }
         return links[id]?.window.pendingSince == nil
       }
-      guard isFree else { continue }
-      peer.call(ApiVersionsRequest(clientSoftwareName: "apus", clientSoftwareVersion: "0"), timeout: .seconds(3)) { result in
-        let now = self.node.environment.now()
-        self.links.withLock { links in
-          guard var link = links[id], link.window.pendingSince == start else { return }
-          switch result {
-          case .success: link.baselineMicros = min(link.baselineMicros ?? .max, (now - start).wholeNanoseconds / 1_000)
-          case .failure(.timedOut): break
-          case .failure: link.window.cancel()
-          }
-          link.window.end(at: now)
-          links[id] = link
+      if isFree { self.send(to: id, peer, start: start, count: inBursts ? Self.burstLength : 1, slowest: .zero) }
+    }
+  }
+
+  /// Sends up to `count` requests, one after the other. The slowest one is the sample.
+  private func send(to id: NodeID, _ peer: Peer<Env>, start: Instant, count: Int, slowest: Duration) {
+    peer.call(ApiVersionsRequest(clientSoftwareName: "apus", clientSoftwareVersion: "0"), timeout: .seconds(3)) { result in
+      let now = self.node.environment.now()
+      let slowest = max(slowest, now - start)
+      let continues = self.links.withLock { links in
+        guard var link = links[id], link.window.pendingSince == start else { return false }
+        defer { links[id] = link }
+        link.window.cancel()
+        switch result {
+        case .success: link.baselineMicros = min(link.baselineMicros ?? .max, (now - start).wholeNanoseconds / 1_000)
+        case .failure(.timedOut): break
+        case .failure: return false
         }
+        let continues = count > 1 && slowest < Self.burstRoundTripMax
+        if continues { link.window.begin(at: now) } else { link.window.add(slowest) }
+        return continues
       }
+      if continues { self.send(to: id, peer, start: now, count: count - 1, slowest: slowest) }
     }
   }
 

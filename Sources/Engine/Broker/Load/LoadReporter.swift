@@ -60,7 +60,7 @@ final class LoadReporter<Env: Environment>: Sendable {
       return now - exchange(&state.reportedAt, with: now)
     }
     if let elapsed { self.report(elapsed, level, now: now) }
-    if level == .latency || level == .probing { self.links.probe(self.cache.catalog.image) }
+    if level == .latency || level == .probing { self.links.probe(self.cache.catalog.image, inBursts: level == .probing) }
     self.scheduleSample()
   }
 

@@ -85,7 +85,9 @@ struct SlowBrokerDetector: Sendable {
         let isSlow = hasMajority && sample.micros >= limit
         let slowFor = isSlow ? min(before + elapsed, settings.detectionTime) : max(.zero, before - elapsed)
         observed.evidence.append(Evidence(directory: sample.directory, cause: cause, slowFor: slowFor, isSlow: isSlow))
-        if sample.micros >= limit || slowFor > .zero { observed.suspectUntil = now + LoadReport.interval * 3 }
+        // Until it is probed in bursts, a lossy link shows only a part of its delay.
+        let suspicious = signal == .replication ? max(limit / 4, reference &* Self.ratio &* busyness) : limit
+        if sample.micros >= suspicious || slowFor > .zero { observed.suspectUntil = now + LoadReport.interval * 3 }
         // The cause must fall below a lower limit, so that it does not flap. Other latencies may always have been near theirs.
         let isCause =
           restriction.demotion?.signal == signal

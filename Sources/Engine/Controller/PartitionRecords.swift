@@ -30,7 +30,7 @@ extension PartitionRecord {
       lastKnownElr: image.lastKnownEligibleLeaderReplicas.isEmpty ? nil : numbers(image.lastKnownEligibleLeaderReplicas),
       reason: image.reason.rawValue, uncleanLeaderEpoch: image.uncleanLeaderEpoch.rawValue,
       unconfirmedReplicas: image.unconfirmedReplicas.isEmpty ? nil : numbers(image.unconfirmedReplicas),
-      targetReplicationFactor: image.targetReplicationFactor)
+      targetReplicationFactor: image.targetReplicationFactor, adoptedLeaderEpoch: image.adoptedLeaderEpoch.rawValue)
   }
 }
 
@@ -47,10 +47,9 @@ extension PartitionImage {
     self.lastKnownEligibleLeaderReplicas = nodes(record.lastKnownElr ?? [])
     self.reason = changeReason(record.reason)
     self.uncleanLeaderEpoch = LeaderEpoch(record.uncleanLeaderEpoch)
-    // Kafka's snapshots have neither of these two fields. Any election before such a snapshot may have been unclean.
-    if self.reason == .created, self.uncleanLeaderEpoch == .unknown, record.leaderEpoch > 0 {
-      (self.reason, self.uncleanLeaderEpoch) = (.unspecified, self.leaderEpoch)
-    }
+    self.adoptedLeaderEpoch = LeaderEpoch(record.adoptedLeaderEpoch)
+    // Only Kafka's snapshots have the default reason after an election.
+    if self.reason == .created, record.leaderEpoch > 0 { (self.reason, self.adoptedLeaderEpoch) = (.unspecified, self.leaderEpoch) }
     self.unconfirmedReplicas = nodes(record.unconfirmedReplicas ?? [])
     self.targetReplicationFactor = record.targetReplicationFactor
   }

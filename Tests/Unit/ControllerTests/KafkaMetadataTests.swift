@@ -41,11 +41,12 @@ import Wire
 
   @Test func anyElectionBeforeKafkasSnapshotMayHaveBeenUnclean() throws {
     let fromKafka = try PartitionImage(PartitionRecord(leaderEpoch: 4))
-    #expect(fromKafka.uncleanLeaderEpoch == LeaderEpoch(4) && fromKafka.reason == .unspecified)
+    #expect(fromKafka.adoptedLeaderEpoch == LeaderEpoch(4) && fromKafka.reason == .unspecified)
+    #expect(fromKafka.uncleanLeaderEpoch == .unknown, "elections after a crash must still compare the older records")
     #expect(try PartitionImage(PartitionRecord(TopicIDPartition(.zero, PartitionID(0)), fromKafka)) == fromKafka)
-    #expect(try PartitionImage(PartitionRecord(leaderEpoch: 0)).uncleanLeaderEpoch == .unknown)
+    #expect(try PartitionImage(PartitionRecord(leaderEpoch: 0)).adoptedLeaderEpoch == .unknown)
     for reason in PartitionChangeReason.allCases where reason != .created {
-      #expect(try PartitionImage(PartitionRecord(leaderEpoch: 4, reason: reason.rawValue)).uncleanLeaderEpoch == .unknown)
+      #expect(try PartitionImage(PartitionRecord(leaderEpoch: 4, reason: reason.rawValue)).adoptedLeaderEpoch == .unknown)
     }
   }
 

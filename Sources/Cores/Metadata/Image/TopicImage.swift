@@ -16,6 +16,8 @@ public struct PartitionImage: Sendable, Hashable {
   /// The last one that began with a leader of whom it was not known that it had all that was committed; `.unknown` if none did. Replicas
   /// that come back from before it may have to give up committed records.
   public var uncleanLeaderEpoch = LeaderEpoch.unknown
+  /// The leader epoch in the Kafka snapshot that this was loaded from. Kafka does not record whether the elections up to it were clean.
+  public var adoptedLeaderEpoch: LeaderEpoch = .unknown
   public var addingReplicas: [NodeID] = []
   public var removingReplicas: [NodeID] = []
   /// Out of the ISR, yet known to hold every record up to the high watermark (KIP-966).

@@ -6,7 +6,7 @@ extension PartitionRegistration {
   init(_ image: PartitionImage) {
     self.init(
       leader: image.leader, leaderEpoch: image.leaderEpoch, partitionEpoch: image.partitionEpoch, assignedReplicas: image.assignedReplicas,
-      inSyncReplicas: image.inSyncReplicas, uncleanLeaderEpoch: image.uncleanLeaderEpoch)
+      inSyncReplicas: image.inSyncReplicas, uncleanLeaderEpoch: max(image.uncleanLeaderEpoch, image.adoptedLeaderEpoch))
     self.eligibleLeaderReplicas = image.eligibleLeaderReplicas
   }
 }

@@ -57,7 +57,7 @@ import Testing
   @Test(arguments: [
     ("broker.id=1", true), ("broker.id=2", false), ("broker.id=0", false), ("broker.id=-1", false), ("", false),
     ("broker.id=0\noffsets.topic.replication.factor=1", true), ("broker.id=2\nlog.dirs=/old", true), (broker, true),
-    ("broker.id=1\ndefault.replication.factor=3", false), ("broker.id=1\nmin.insync.replicas=2\nlog.dirs=/old", true),
+    ("broker.id=1\ndefault.replication.factor=3", true), ("broker.id=1\nmin.insync.replicas=2\nlog.dirs=/old", true),
     ("offsets.topic.replication.factor=1\ntransaction.state.log.replication.factor=3", false),
   ])
   func zooKeeperFiles(_ text: String, _ starts: Bool) {
@@ -80,6 +80,7 @@ import Testing
 
   @Test(arguments: [
     "min.in.sync.replicas=1", "min.insync.replicas=2\nmin.insync.replica=2", "log.retention.hour=1", "authoriser.class.name=",
+    "log.retention.hour=720\nlog.retention.ms=1000",
     "unclean.leader.election.enabled=false", "ssl.client.auht=required", "listener.name.x.ssl.clientauth=required",
     "confluent.authorizer.class.name=a.B", "replication.factor=3", "offset.storage.replication.factor=3", "log4j.dir=/logs",
     tls + "ssl.client.auht=none", tls + "sasl.mechanism=PLAIN", tls + "ssl.crl.location=/c", tls + "producer.ssl.truststore.location=/t",

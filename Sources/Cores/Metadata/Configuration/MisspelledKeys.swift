@@ -44,7 +44,9 @@ struct MisspelledKeys {
     if StartupConfig.replicaCountKeys.contains(name) || name == "offsets.retention.minutes" {
       return Int64(value) ?? 0 > self.layers.value(name).flatMap { Int64($0) } ?? 0
     }
-    if let synonym = ConfigRegistry.synonyms(ofTopicConfig: "retention.ms").first(where: { $0.name == name }) {
+    let synonyms = ConfigRegistry.synonyms(ofTopicConfig: "retention.ms")
+    if let synonym = synonyms.first(where: { $0.name == name }) {
+      if synonyms.prefix(while: { $0.name != name }).contains(where: { self.settings[$0.name] != nil }) { return false }
       guard let current = try? self.layers.topicDefaults().retention, let wanted = try? Int64(scaled(value, synonym)) else { return false }
       return wanted < 0 || Duration.milliseconds(wanted) > current
     }

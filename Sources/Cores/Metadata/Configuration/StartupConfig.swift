@@ -71,7 +71,7 @@ public struct StartupConfig: Sendable {
     let id = self.hasNodeID ? self.broker.nodeID.rawValue : 0
     let replicated = Self.replicaCountKeys.first { Int(self.settings[$0] ?? "") ?? 1 > 1 }
     // Kafka 3's sample file has ID 0, and single-broker compose files often have none. Both keep one replica of the offsets.
-    let isSingle = replicated == nil && (id == 1 || id == 0 && self.settings["offsets.topic.replication.factor"] == "1")
+    let isSingle = id == 1 || id == 0 && replicated == nil && self.settings["offsets.topic.replication.factor"] == "1"
     let hasData = directories.hasMetadataLog(in: self.broker.metadataLogDirectory)
     guard isSingle || hasData else {
       let problem = "zookeeper.connect is set, but Apus does not use ZooKeeper: this broker would start a separate cluster"

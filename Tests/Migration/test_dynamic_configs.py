@@ -5,6 +5,7 @@ import json
 import socket
 import ssl
 import time
+from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
@@ -290,6 +291,29 @@ def test_a_stored_setting_that_fails_closes_its_listener(inherited, key, value):
     assert not is_open(inherited.tls_port) and admitted(inherited.extra_port, 1) == 1
     delete(inherited, 1, key)
     inherited.wait_until(lambda: serves(inherited.tls_port, inherited.identity), "the listener opens")
+
+
+def test_a_closed_listener_fails_readiness_and_blocks_no_other(inherited):
+    node, (http,), key = inherited.nodes[1], free_ports(1), "listener.name.ssl.ssl.truststore.location"
+    node.settings |= {
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL,EXTRA:SSL",
+        "http.listener": f"127.0.0.1:{http}",
+    }
+
+    def readiness():
+        with contextlib.closing(HTTPConnection("127.0.0.1", http)) as connection:
+            connection.request("GET", "/readyz")
+            response = connection.getresponse()
+            return response.status, json.load(response)["state"]
+
+    store_broker_configs(node, [("1", key, "/no/such/store")])
+    inherited.start()
+    assert readiness() == (503, "listener closed")
+    renewed = inherited.authority.issue("renewed", subject="CN=node")
+    alter(inherited, 1, {"listener.name.extra.ssl.keystore.location": renewed.keystore})
+    inherited.wait_until(lambda: serves(inherited.extra_port, renewed), "the new certificate")
+    delete(inherited, 1, key)
+    inherited.wait_until(lambda: readiness()[0] == 200, "readiness")
 
 
 def test_stored_client_authentication_survives_another_invalid_setting(inherited):

@@ -256,6 +256,7 @@ public final class Broker<Env: Environment>: RequestHandler {
 
   public var condition: BrokerCondition {
     if self.node.isShuttingDown { return .shuttingDown }
+    if let name = self.dynamicConfig.listeners?.failedListener { return .listenerClosed(name) }
     if self.controller.quorumLeader.node == nil, self.node.isLoading { return .waitingForQuorum }
     // A controller alone has nothing to load, and no lease.
     return self.brokerServer?.condition ?? (self.node.isLoading ? .registering : .serving)

@@ -33,6 +33,8 @@ final class ListenerReconfigurer: ListenerReconfiguring {
   /// Only the latest change waits for the queue.
   private let pending: Mutex<BrokerConfigLayers?> = Mutex(nil)
   private let applied: Mutex<Applied>
+  /// Apart from `applied`, which is locked while files are read.
+  private let firstFailed: Mutex<String?> = Mutex(nil)
 
   init(
     _ started: NodeConfig, bound: [ListenerAddress], server: KafkaServer, security: NodeSecurity, log: Logger,
@@ -42,6 +44,8 @@ final class ListenerReconfigurer: ListenerReconfiguring {
     (self.bound, self.closeHTTP) = (bound, closeHTTP)
     self.applied = Mutex(Applied(listeners: started.broker.listeners))
   }
+
+  var failedListener: String? { self.firstFailed.withLock { $0 } }
 
   func validate(_ layers: BrokerConfigLayers, done: @escaping @Sendable (ConfigError?) -> Void) {
     guard self.waitingValidations.add(1, ordering: .relaxed).newValue <= Self.waitingValidationsMax else {
@@ -78,7 +82,12 @@ final class ListenerReconfigurer: ListenerReconfiguring {
     let old = try? self.config(applied.layers ?? layers, [.setup])
     try config.checkTransition(from: old ?? self.config(layers, []))
     var loader = self.loader(config)
-    for listener in config.broker.listeners {
+    // A listener that has failed must not block changes that are only for other listeners.
+    let changed = Self.changedKeys(from: applied.layers ?? layers, to: layers)
+    let untouched = applied.failed.filter { name in
+      changed.allSatisfy { $0.hasPrefix("listener.name.") && !$0.hasPrefix("listener.name.\(name.lowercased()).") }
+    }
+    for listener in config.broker.listeners where !untouched.contains(listener.name) {
       guard let security = config.broker.security.listener(named: listener.name) else { continue }
       let isNew = !applied.listeners.contains { $0.name == listener.name }
       if isNew || config.changesSetup(of: security) { _ = try loader.credentials(of: security) }
@@ -88,7 +97,7 @@ final class ListenerReconfigurer: ListenerReconfiguring {
       self.server.unbind(listener.name)
     }
     let closing = applied.listeners.filter { !config.broker.listeners.contains($0) }.map { $0.name }
-    for (name, contexts) in self.security.certificates.listeners where !closing.contains(name) {
+    for (name, contexts) in self.security.certificates.listeners where !closing.contains(name) && !untouched.contains(name) {
       try StoreReplacement(listener: name, contexts, config).check()
     }
   }
@@ -144,6 +153,8 @@ final class ListenerReconfigurer: ListenerReconfiguring {
     let others = self.security.certificates.listeners.map { $0.name }.filter { name in !wanted.contains { $0.name == name } }
     for name in others { self.applyStores(of: name, layers, &applied) }
     applied.failed.formIntersection(wanted.map { $0.name } + others)
+    let failed = self.bound.first { applied.failed.contains($0.name) }?.name
+    self.firstFailed.withLock { $0 = failed }
   }
 
   /// For controller listeners, the HTTP listener, and listeners that this node only connects to.

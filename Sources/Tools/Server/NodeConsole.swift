@@ -108,6 +108,7 @@ struct NodeConsole {
     case .catchingUp: "waits to be unfenced"
     case .serving: "serves"
     case .fenced: "has lost the controller, and others may lead: waits for its next heartbeat to be answered"
+    case .listenerClosed: "listener closed"
     case .shuttingDown: "shuts down"
     }
   }

@@ -64,6 +64,14 @@ import Testing
 
   @Test func noListenerIsWeakerThanStored() throws { #expect(try self.firstViolation(nil) == nil) }
 
+  @Test(arguments: [("10.0.0.2", true), ("0.0.0.0", false), ("", false), ("[::]", false)])
+  func aNewAddressClosesAListenerOnlyIfItIsWider(_ host: String, _ isServed: Bool) throws {
+    let settings = try StaticConfig(file: ("f", "listeners=PLAINTEXT://\(host):1\nadvertised.listeners=PLAINTEXT://h:1"))
+    let started = try BrokerConfig(BrokerConfigLayers(staticConfig: settings))
+    let layers = BrokerConfigLayers(staticConfig: settings, dynamicBroker: ["listeners": "PLAINTEXT://10.0.0.1:1"])
+    #expect((StoredListenerConfig(started.listeners[0], layers, started: started).conflict == nil) == isServed)
+  }
+
   #if DEBUG
     @Test(arguments: DynamicConfigMutant.allCases)
     func theCheckerFinds(_ mutant: DynamicConfigMutant) throws { #expect(try self.firstViolation(mutant) != nil) }

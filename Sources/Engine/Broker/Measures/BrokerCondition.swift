@@ -13,6 +13,8 @@ public enum BrokerCondition: Sendable, Hashable, CustomStringConvertible {
   case serving
   /// It has no word from the controller, which lets others lead: nothing is acknowledged meanwhile.
   case fenced
+  /// The stored configs of this listener cannot be applied.
+  case listenerClosed(String)
   case shuttingDown
 
   public var isReady: Bool { self == .serving }
@@ -25,6 +27,7 @@ public enum BrokerCondition: Sendable, Hashable, CustomStringConvertible {
     case .catchingUp: "waiting to be unfenced"
     case .serving: "ready"
     case .fenced: "waiting for a heartbeat response from the controller; leadership may have moved to other brokers"
+    case .listenerClosed(let name): "listener \(name) is closed because its dynamic configs cannot be applied; see the log"
     case .shuttingDown: "shutting down"
     }
   }

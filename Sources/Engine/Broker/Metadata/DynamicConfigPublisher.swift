@@ -10,6 +10,8 @@ public protocol ListenerReconfiguring: Sendable {
   func apply(_ layers: BrokerConfigLayers, waits: Bool)
   /// Reads the key stores and trust stores again.
   func reloadStores()
+  /// A listener of the node's file that is closed because its dynamic configs failed. Does not block.
+  var failedListener: String? { get }
 }
 
 /// Keeps the dynamic broker configs that are in effect on this node.

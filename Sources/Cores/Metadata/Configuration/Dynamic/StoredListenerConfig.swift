@@ -76,6 +76,9 @@ public struct StoredListenerConfig: Sendable {
       configList(layers.value(key) ?? "").filter { trimmed($0.prefix { $0 != ":" }).uppercased() == listener.name }.joined(separator: ",")
     }
     guard let protocols = try? parseProtocolMap(entries("listener.security.protocol.map")) else { return false }
-    return (try? parseListeners(entries("listeners"), config: "listeners", protocols: protocols)) == [listener]
+    guard let stored = try? parseListeners(entries("listeners"), config: "listeners", protocols: protocols).first else { return false }
+    // The file's address may have changed since, as a pod's does. Only a change to all interfaces exposes more.
+    func bindsAll(_ listener: Listener) -> Bool { ["", "0.0.0.0", "::"].contains(listener.host) }
+    return stored.securityProtocol == listener.securityProtocol && (bindsAll(stored) || !bindsAll(listener))
   }
 }

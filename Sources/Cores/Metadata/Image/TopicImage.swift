@@ -90,7 +90,7 @@ public struct TopicImage: Sendable, Hashable {
   public var name: String
   public var id: KafkaUUID
   /// By partition id, which run from 0 without gaps.
-  public internal(set) var partitions: [PartitionImage] = []
+  public internal(set) var partitions: PartitionList = PartitionList()
 
   public init(name: String, id: KafkaUUID) { (self.name, self.id) = (name, id) }
 

@@ -17,7 +17,9 @@ pytestmark = pytest.mark.skipif(not KAFKA_HOME, reason="KAFKA_HOME is not set")
 
 def java(cluster, action, *login):
     source = Path(__file__).with_name("SecureClient.java")
-    command = ["java", "-cp", f"{KAFKA_HOME}/libs/*", source, cluster.bootstrap, cluster.command_config(*login), action]
+    # Without a configuration, Log4j mixes its errors into the program's output.
+    logging = f"-Dlog4j2.configurationFile={Path(__file__).parents[1] / 'Migration/log4j2.properties'}"
+    command = ["java", logging, "-cp", f"{KAFKA_HOME}/libs/*", source, cluster.bootstrap, cluster.command_config(*login), action]
     done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout.splitlines()

@@ -19,6 +19,13 @@ def blocks(page: str, marker: str) -> list[str]:
     return [body for found, body in FENCE.findall(read(page)) if found == marker]
 
 
+def section_blocks(page: str, heading: str, marker: str) -> list[str]:
+    """The fenced blocks with exactly this marker under one second-level heading."""
+    _, found, rest = read(page).partition(f"\n## {heading}\n")
+    assert found, f"{page} has no section {heading!r}"
+    return [body for kind, body in FENCE.findall(rest.partition("\n## ")[0]) if kind == marker]
+
+
 def code(page: str) -> str:
     """All fenced and inline code, each piece starting on a new line."""
     text = read(page)

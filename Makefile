@@ -58,7 +58,8 @@ test: ## install what the tests need, and run the quick suite
 
 test-long: ## run every test, with all seeds and the long campaigns
 	@.ci/setup long
-	old=$$(Tests/Cluster/build-first-release.sh); OLD_BROKER_BINARY=$$old LONG_TESTS=1 $(MAKE) --no-print-directory test
+	old=$$(Tests/Cluster/build-first-release.sh); second=$$(Tests/Cluster/build-first-release.sh 4534aab); \
+	  OLD_BROKER_BINARY=$$old SECOND_RELEASE_BINARY=$$second LONG_TESTS=1 $(MAKE) --no-print-directory test
 
 test-swift: build-tests ## run the Swift tests that match FILTER
 	$(SWIFT_TEST) --filter '$(FILTER)' $(REQUIRE_TESTS)

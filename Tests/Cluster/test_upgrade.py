@@ -114,10 +114,14 @@ def wait_for_progress(nodes, load):
 @pytest.mark.long
 @pytest.mark.serial
 @pytest.mark.parametrize("controller", ["first", "last"])
-def test_a_rolling_upgrade_under_load_loses_nothing(tmp_path, old_binary, controller):
+@pytest.mark.parametrize("release", ["OLD_BROKER_BINARY", "SECOND_RELEASE_BINARY"], ids=["309f17b", "4534aab"])
+def test_a_rolling_upgrade_under_load_loses_nothing(tmp_path, release, controller):
+    assert release in os.environ, f"set {release} to the path that Tests/Cluster/build-first-release.sh prints"
+    # Only the first release accepts these batches.
+    lz4 = old.LZ4 if release == "OLD_BROKER_BINARY" else []
     nodes = Cluster(tmp_path, settings={**SOON, "min.insync.replicas": 2, "log.retention.ms": -1, "offsets.topic.num.partitions": 3})
     for node in nodes.nodes.values():
-        node.binary = old_binary
+        node.binary = os.environ[release]
     with nodes:
         nodes.apus("topic", "create", "sealed", "--partitions", 3, *(f"--config={k}={v}" for k, v in old.TOPICS["sealed"].items()))
         nodes.apus("topic", "create", "lz4", "--partitions", 1)
@@ -132,7 +136,7 @@ def test_a_rolling_upgrade_under_load_loses_nothing(tmp_path, old_binary, contro
                 wait_for_progress(nodes, load)
                 node = nodes.nodes[number]
                 assert node.stop() == 0, node.log_text()
-                if number == order[0]:
+                if number == order[0] and lz4:
                     # The upgraded node has to replicate these from an old one.
                     wait_for_progress(nodes, load)
                     old.write_lz4(nodes.nodes[nodes.leader("lz4", 0)])
@@ -150,6 +154,6 @@ def test_a_rolling_upgrade_under_load_loses_nothing(tmp_path, old_binary, contro
         totals = check(load, nodes.bootstrap, "sealed", once=True)
         assert not load.errors() and totals["acknowledged"] == totals["sent"] == totals["stored"]
         assert committed_offset(nodes.nodes[1], "group") == 5
-        assert values(nodes.nodes[1], "lz4") == [value for _, value in old.LZ4]
+        assert values(nodes.nodes[1], "lz4") == [value for _, value in lz4]
         assert len({(node.data / f"lz4-0/{0:020}.log").read_bytes() for node in nodes.nodes.values()}) == 1
         assert all(list(node.data.glob("sealed-*/*.log.zst")) for node in nodes.nodes.values())

@@ -114,6 +114,18 @@ public enum LogDirectoryFile {
   public static let writeAheadLogs = ["apus-0.wal", "apus-1.wal"]
   /// Not Kafka's: entries of the write-ahead log that a start could not write to their segments.
   public static let pendingWriteAhead = "apus-pending.wal"
+  /// Not Kafka's: the partitions whose directories were symbolic links or mount points when they were last opened, one per line.
+  public static let externalPartitions = "apus-external-partitions"
+  /// Not Kafka's: the partitions whose logs `apus storage restore` is replacing, one per line.
+  public static let restoring = "apus-restoring"
+
+  /// The text of a file that lists partitions.
+  public static func text(partitions: [TopicPartition]) -> String { partitions.sorted().map { "\($0)\n" }.joined() }
+
+  /// The partitions in such a text.
+  public static func partitions(in text: String) -> [TopicPartition] {
+    text.split { $0.isWhitespace || $0 == "\u{FEFF}" }.compactMap { LogFileName.partition(ofDirectory: String($0)) }
+  }
 
   /// The text of `.apus_synced` where records may be durable only in the write-ahead log. A release that cannot replay that log finds no
   /// epoch in it, and so does not claim after a crash that its replicas are complete.

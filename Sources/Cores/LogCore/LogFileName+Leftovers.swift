@@ -1,3 +1,5 @@
+import Model
+
 // Which names the broker may delete. A suffix alone proves nothing: operators keep their own files in log directories too.
 extension LogFileName {
   /// The stem of a temporary file that is created and removed to make its directory dirty.
@@ -12,6 +14,12 @@ extension LogFileName {
   public static func isStrayDirectory(_ name: String) -> Bool {
     guard let id = self.uniqueID(in: name, suffix: self.strayDirectorySuffix) else { return false }
     return id.count == 16 || id.count == 32
+  }
+
+  /// The partition in a stray directory's name, or nil for any other name. A long topic name has lost its end.
+  public static func partition(ofStray name: String) -> TopicPartition? {
+    guard self.isStrayDirectory(name), let dot = name.lastIndex(of: ".") else { return nil }
+    return self.partition(ofDirectory: String(name[..<dot]))
   }
 
   /// Whether the broker creates files of this name in a partition directory, temporary ones included.

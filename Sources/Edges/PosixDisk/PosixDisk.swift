@@ -55,12 +55,17 @@ public struct PosixDisk: DiskPort {
         switch CInt(entry.pointee.d_type) {
         case CInt(DT_REG): .file
         case CInt(DT_DIR): .directory
-        case CInt(DT_UNKNOWN), CInt(DT_LNK): try self.kind(of: directory + "/" + name)
+        case CInt(DT_UNKNOWN), CInt(DT_LNK): try self.kind(ofEntry: directory + "/" + name)
         default: .other
         }
       // An entry that vanished between the two calls is not there.
       if let kind { entries.append(DirectoryEntry(name: name, kind: kind)) }
     }
+  }
+
+  private func kind(ofEntry path: String) throws(DiskError) -> EntryKind? {
+    if let kind = try self.kind(of: path) { return kind }
+    return try self.placement(of: path) == .plain ? nil : .brokenLink
   }
 
   public func kind(of path: String) throws(DiskError) -> EntryKind? {
@@ -73,6 +78,21 @@ public struct PosixDisk: DiskPort {
     case S_IFREG: .file
     case S_IFDIR: .directory
     default: .other
+    }
+  }
+
+  public func placement(of path: String) throws(DiskError) -> Placement {
+    switch apus_placement(path) {
+    case 0: return .plain
+    case 1:
+      var target = [CChar](repeating: 0, count: Int(PATH_MAX))
+      let count = readlink(path, &target, Int(PATH_MAX))
+      guard count >= 0 else { throw lastError("read the symbolic link", path) }
+      return .link(target: String(decoding: target[..<count].map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self))
+    case 2: return .mountPoint
+    default:
+      if errno == ENOENT { return .plain }
+      throw lastError("stat", path)
     }
   }
 
@@ -100,7 +120,9 @@ public struct PosixDisk: DiskPort {
     #else
       let time = status.st_mtimespec
     #endif
-    return FileStatus(byteCount: Int64(status.st_size), modificationTime: Int64(time.tv_sec) &* 1000 &+ Int64(time.tv_nsec) / 1_000_000)
+    return FileStatus(
+      byteCount: Int64(status.st_size), modificationTime: Int64(time.tv_sec) &* 1000 &+ Int64(time.tv_nsec) / 1_000_000,
+      fileSystem: UInt64(truncatingIfNeeded: status.st_dev))
   }
 
   public func createDirectory(_ path: String) throws(DiskError) {

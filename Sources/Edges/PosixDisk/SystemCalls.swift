@@ -20,6 +20,7 @@ func lastError(_ operation: String, _ path: String) -> DiskError {
     case EACCES, EPERM: .permissionDenied
     case EMFILE, ENFILE: .tooManyOpenFiles
     case ENOTDIR: .notADirectory
+    case EBUSY where operation.hasPrefix("rename") || operation.hasPrefix("remove"): .mountPoint
     case EWOULDBLOCK: .locked
     default: .io
     }

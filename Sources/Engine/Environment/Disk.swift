@@ -20,6 +20,8 @@ public protocol DiskPort: Sendable {
   func byteCount(of path: String) throws(DiskError) -> Int64
   /// The size and modification time of the file at `path`, without opening it.
   func status(of path: String) throws(DiskError) -> FileStatus
+  /// Whether `path` is a symbolic link or a mount point. A missing path is `.plain`.
+  func placement(of path: String) throws(DiskError) -> Placement
   /// Creates the directory and those above it; no error if it is there.
   func createDirectory(_ path: String) throws(DiskError)
   /// Leaves access to the owner and the group only, as `chmod o=` does.
@@ -47,6 +49,8 @@ public protocol DiskPort: Sendable {
 extension DiskPort {
   public func forEach(below count: Int, _ body: @Sendable (Int) -> Void) { for number in 0..<count { body(number) } }
   public func syncsFileSystemSafely(at path: String) -> Bool { self.syncsFileSystemsSafely }
+  /// For a disk that has no links and no mounts.
+  public func placement(of path: String) throws(DiskError) -> Placement { .plain }
   /// For a disk that has no users.
   public func removeAccessForOthers(_ path: String) throws(DiskError) {}
   /// For a disk that keeps no file times.
@@ -60,8 +64,20 @@ public struct FileStatus: Sendable, Hashable {
   public var byteCount: Int64
   /// In milliseconds since 1970; nil on a disk that keeps no file times.
   public var modificationTime: Int64?
+  /// Identifies the file system that holds the file.
+  public var fileSystem: UInt64
 
-  public init(byteCount: Int64, modificationTime: Int64?) { (self.byteCount, self.modificationTime) = (byteCount, modificationTime) }
+  public init(byteCount: Int64, modificationTime: Int64?, fileSystem: UInt64 = 0) {
+    (self.byteCount, self.modificationTime, self.fileSystem) = (byteCount, modificationTime, fileSystem)
+  }
+}
+
+/// How a name in a directory leads to its contents.
+public enum Placement: Sendable, Hashable {
+  case plain
+  /// A symbolic link, whose target need not exist.
+  case link(target: String)
+  case mountPoint
 }
 
 /// The room of a file system, in bytes.
@@ -126,7 +142,11 @@ public enum OpenMode: Sendable, Hashable {
 }
 
 /// What a name in a directory stands for.
-public enum EntryKind: Sendable, Hashable { case file, directory, other }
+public enum EntryKind: Sendable, Hashable {
+  case file, directory, other
+  /// A symbolic link whose target does not exist. Only `list` reports it.
+  case brokenLink
+}
 
 /// One name in a directory.
 public struct DirectoryEntry: Sendable, Hashable {
@@ -139,6 +159,8 @@ public struct DirectoryEntry: Sendable, Hashable {
 public struct DiskError: Error, Hashable, Sendable, CustomStringConvertible {
   public enum Kind: Hashable, Sendable {
     case notFound, alreadyExists, noSpace, readOnly, permissionDenied, locked, tooManyOpenFiles, notADirectory
+    /// A mount point cannot be renamed or removed.
+    case mountPoint
     /// The device or the file system failed (EIO and anything not listed). After a failed `sync` nothing
     /// written since the last good one may be trusted.
     case io
@@ -167,6 +189,7 @@ public struct DiskError: Error, Hashable, Sendable, CustomStringConvertible {
       case .locked: "locked by another process"
       case .tooManyOpenFiles: "too many open files (raise the limit with ulimit -n)"
       case .notADirectory: "not a directory"
+      case .mountPoint: "it is a mount point; unmount it first"
       case .io: self.errno == 0 ? "input/output error" : "error \(self.errno)"
       }
     return "cannot \(self.operation) \(self.path): \(reason)"

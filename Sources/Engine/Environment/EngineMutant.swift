@@ -41,6 +41,8 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case replaysRevokedEntries
   /// Recovery ignores the write-ahead log.
   case skipsWriteAheadReplay
+  /// A sync of the log directory's file system counts for partitions on other file systems.
+  case assumesOneFileSystem
   /// Readers of committed records get those of open transactions.
   case showsOpenTransactions
   /// Readers of committed records are not told whose were aborted.

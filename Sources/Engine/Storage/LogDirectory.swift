@@ -26,11 +26,12 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   let names: DirectoryNames<Disk>
   let replay: WriteAheadReplay<Disk>
   private let lock: Mutex<Disk.Lock?>
-  /// Open for as long as the directory is, to sync all of it by.
-  private let anchor: Disk.File
-  private let anchorErrors = SyncErrorLatch()
+  /// Of the syncs of closed logs' files.
+  private let closedLogErrors = SyncErrorLatch()
+  let fileSystem: FileSystemSync<Disk>
+  let external: ExternalPartitions<Disk>
   /// Whether one sync of the file system reports every write error. If not, only the sync of each file counts.
-  public let trustsFileSystemSync: Bool
+  public var trustsFileSystemSync: Bool { self.fileSystem.isTrusted }
   #if APUS_MUTANTS
     private let mutant: EngineMutant?
   #endif
@@ -71,7 +72,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
     do throws(DiskError) { lock = try disk.lock(path + "/" + LogDirectoryFile.lock) } catch {
       throw error.kind == .locked ? .directoryInUse(path: path) : .disk(error)
     }
-    let anchor = try onDisk { () throws(DiskError) in try disk.open(path + "/" + LogDirectoryFile.lock, .create) }
+    let fileSystem = try onDisk { () throws(DiskError) in try FileSystemSync(of: path, on: disk) }
     var notices: [StorageNotice] = []
     let metaProperties = try self.identify(
       disk: disk, path: path, nodeID: nodeID, clusterID: clusterID, newClusterID: newClusterID, generator: &generator)
@@ -90,29 +91,38 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
       }
     }
     let checkpoints = try CheckpointStore(disk: disk, names: names, isInDoubt: markerText == nil, notices: &notices)
+    let external = try onDisk { () throws(DiskError) in try ExternalPartitions(names, on: disk) }
     let files = OpenFileCache(disk: disk, limit: openFilesMax, frames: frames)
     let store = LogDirectory(
       path: path, disk: disk, metaProperties: metaProperties, marker: markerText, synced: synced, files: files, checkpoints: checkpoints,
-      names: names, lock: lock, anchor: anchor, notices: notices, writeAhead: writeAhead, replay: replay, mutant: mutant)
+      names: names, lock: lock, fileSystem: fileSystem, external: external, notices: notices, writeAhead: writeAhead, replay: replay,
+      mutant: mutant)
     store.keepsKafkaFormat = isAdopted
     if isAdopted { store.noteKafkaOrigin() }
     if markerText == nil {
-      try replay.run(in: store) { () throws(StorageError) in if !store.makes(.trustsPageCache) { try store.makeDurable() } }
+      try replay.run(in: store) { (syncsEachFile: Bool) throws(StorageError) -> Bool in
+        if store.makes(.trustsPageCache) { return true }
+        return try store.makeDurable(syncsEachFile: syncsEachFile)
+      }
     }
     return store
   }
 
   /// Makes durable what a process left that did not close the directory. It is in the page cache only, and part of it may be so without
   /// being dirty: see `TailRewrite`. Synced once for all of it, for a sync of each log takes minutes for many.
-  private func makeDurable() throws(StorageError) {
+  ///
+  /// Returns false if the sync of the file system failed, and the call has to be repeated with `syncsEachFile`.
+  private func makeDurable(syncsEachFile: Bool) throws(StorageError) -> Bool {
     let partitions = try self.list().partitions
     let shareCount = 32
     self.disk.forEach(below: (partitions.count + shareCount - 1) / shareCount) { share in
       var rewrite = TailRewrite(disk: self.disk, files: self.files)
       for partition in partitions[(share * shareCount)..<min((share + 1) * shareCount, partitions.count)] {
         do throws(StorageError) {
+          let isExternal = try self.locate(partition) != .plain
           try rewrite.run(
-            self.directory(of: partition), recoveryPoint: self.checkpoints.recoveryPoint(of: partition), synced: !self.trustsFileSystemSync)
+            self.directory(of: partition), recoveryPoint: self.checkpoints.recoveryPoint(of: partition),
+            synced: syncsEachFile || isExternal, covers: { self.covers($0) })
         } catch {
           // It is tried again when the log is opened, and one log is no reason to keep the others out of service.
           self.unfinished.withLock { _ = $0.insert(partition) }
@@ -120,16 +130,15 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
       }
     }
     self.names.doubt()
-    try onDisk { () throws(DiskError) in
-      try self.names.sync()
-      try self.anchor.syncFileSystem()
-    }
+    try onDisk { () throws(DiskError) in try self.names.sync() }
+    return self.fileSystem.sync() || syncsEachFile
   }
 
   private init(
     path: String, disk: Disk, metaProperties: MetaProperties, marker: String?, synced: String?, files: OpenFileCache<Disk>,
-    checkpoints: CheckpointStore<Disk>, names: DirectoryNames<Disk>, lock: sending Disk.Lock, anchor: Disk.File, notices: [StorageNotice],
-    writeAhead: WriteAheadConfig, replay: WriteAheadReplay<Disk>, mutant: EngineMutant?
+    checkpoints: CheckpointStore<Disk>, names: DirectoryNames<Disk>, lock: sending Disk.Lock, fileSystem: FileSystemSync<Disk>,
+    external: ExternalPartitions<Disk>, notices: [StorageNotice], writeAhead: WriteAheadConfig, replay: WriteAheadReplay<Disk>,
+    mutant: EngineMutant?
   ) {
     self.path = path
     self.disk = disk
@@ -144,8 +153,8 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
     self.replay = replay
     self.notices = notices
     self.lock = Mutex(lock)
-    self.anchor = anchor
-    self.trustsFileSystemSync = disk.syncsFileSystemSafely(at: path)
+    self.fileSystem = fileSystem
+    self.external = external
     #if APUS_MUTANTS
       self.mutant = mutant
     #endif
@@ -296,27 +305,37 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
     self.lock.withLock { $0 = nil }
   }
 
-  /// Makes durable whatever was written to the disk of this directory, by anybody. Blocks: as long as that takes.
+  /// Makes the closed logs and the names in this directory durable. Blocks: as long as that takes.
   ///
-  /// Once the file system has reported an error, every call fails. Without `trustsFileSystemSync`, success is certain only for closed logs
-  /// and for the names in this directory.
+  /// Once the sync of a log has failed, every call fails.
   public func syncEverything() throws(StorageError) {
     try onDisk { () throws(DiskError) in
-      try self.syncFileSystem()
-      if self.trustsFileSystemSync { return }
+      let isSynced = self.syncFileSystem()
+      if let failure = self.writeAhead.failure { throw failure }
+      try self.closedLogErrors.run {}
+      if isSynced { return }
       for partition in self.checkpoints.closedPartitions { try self.syncFiles(of: partition) }
       try self.names.sync()
     }
   }
 
-  func syncFileSystem() throws(DiskError) {
-    try self.writeAhead.syncing { () throws(DiskError) in
-      try self.anchorErrors.run { () throws(DiskError) in try self.anchor.syncFileSystem() }
-    }
+  /// Returns true if everything on this directory's file system is durable. Otherwise each file needs a sync of its own. Blocks.
+  public func syncFileSystem() -> Bool { self.fileSystem.sync() && self.writeAhead.failure == nil }
+
+  /// Says once that a sync of the file system has failed.
+  public func takeNotice() -> StorageNotice? { self.fileSystem.takeFailure().map { .fileSystemSyncFailed(path: self.path, cause: $0) } }
+
+  /// Whether `syncFileSystem` reaches the file.
+  func covers(_ file: FileStatus) -> Bool { file.fileSystem == self.fileSystem.id || self.makes(.assumesOneFileSystem) }
+
+  /// How a partition's directory is attached. Throws if its contents are on a volume that is absent.
+  func locate(_ partition: TopicPartition) throws(StorageError) -> Placement {
+    if self.makes(.assumesOneFileSystem) { return .plain }
+    return try self.external.locate(partition, hadRecords: self.checkpoints.recoveryPoint(of: partition) > .zero)
   }
 
   /// Syncs what a closed log may have written since its recovery point.
-  private func syncFiles(of partition: TopicPartition) throws(DiskError) {
+  func syncFiles(of partition: TopicPartition) throws(DiskError) {
     let (directory, point) = (self.directory(of: partition), self.checkpoints.recoveryPoint(of: partition))
     // It was set aside.
     guard try self.disk.kind(of: directory) != nil else { return }
@@ -333,9 +352,9 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
         if error.kind == .notFound { continue }
         throw error
       }
-      try self.anchorErrors.run { () throws(DiskError) in try file.sync() }
+      try self.closedLogErrors.run { () throws(DiskError) in try self.writeAhead.syncing { () throws(DiskError) in try file.sync() } }
     }
-    try self.anchorErrors.run { () throws(DiskError) in
+    try self.closedLogErrors.run { () throws(DiskError) in
       do throws(DiskError) { try self.disk.syncDirectory(directory) } catch { if error.kind != .notFound { throw error } }
     }
   }
@@ -364,7 +383,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
       case .file: continue
       case .other:
         listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "it is neither a file nor a directory"))
-      case .directory:
+      case .directory, .brokenLink:
         if LogFileName.isLeftoverDirectory(entry.name) {
           listing.deleted.append("\(self.path)/\(entry.name)")
         } else if let partition = LogFileName.partition(ofDirectory: entry.name) {
@@ -374,7 +393,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
             listing.partitions.append(partition)
           }
         } else if LogFileName.isStrayDirectory(entry.name) {
-          listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "stray partition; delete it to free disk space"))
+          listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: StorageNotice.strayAdvice))
         } else if entry.name != "lost+found", entry.name != MigrationFile.remoteIndexCache {
           listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "its name is not <topic>-<partition>"))
         }
@@ -411,8 +430,11 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   public func owner(of partition: TopicPartition) throws(StorageError) -> Owner {
     let directory = self.directory(of: partition)
     let path = directory + "/" + LogFileName.partitionMetadata
+    guard let bytes = try onDisk({ () throws(DiskError) in try SmallFile.read(path, on: self.disk) }) else {
+      _ = try self.locate(partition)
+      return .unknown
+    }
     return try onDisk { () throws(DiskError) -> Result<Owner, StorageError> in
-      guard let bytes = try SmallFile.read(path, on: self.disk) else { return .success(.unknown) }
       if let id = PartitionMetadataFile.topicID(of: String(decoding: bytes, as: UTF8.self)) { return .success(.topic(id)) }
       guard PartitionMetadataFile.isUnfinished(bytes) else {
         return .failure(StorageError.invalidFile(path: path, reason: "expected `version: 0` and a topic ID"))

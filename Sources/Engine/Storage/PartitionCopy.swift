@@ -28,8 +28,12 @@ public struct PartitionCopy<Disk: DiskPort>: Sendable {
   }
 
   private func copyNext(below activeOffset: Offset) throws(DiskError) -> Int64? {
-    if try self.target.disk.kind(of: self.path) == nil { try self.target.disk.createDirectory(self.path) }
     let from = self.source.directory(of: self.partition)
+    if try self.target.disk.kind(of: self.path) == nil {
+      // The move would fail at its end, when the old directory cannot be renamed.
+      if try self.source.disk.placement(of: from) == .mountPoint { throw DiskError(.mountPoint, operation: "move", path: from) }
+      try self.target.disk.createDirectory(self.path)
+    }
     let copied = Set(try self.target.disk.list(self.path).map { $0.name })
     let names = try self.source.disk.list(from).map { $0.name }.ordered()
     for name in names where !copied.contains(name) {
@@ -71,7 +75,8 @@ public struct PartitionCopy<Disk: DiskPort>: Sendable {
     try onDisk { () throws(DiskError) in
       if try self.target.disk.kind(of: self.path) == nil { try self.target.disk.createDirectory(self.path) }
       let from = self.source.directory(of: self.partition)
-      let names = Set(try self.source.disk.list(from).map { $0.name }.filter { !$0.hasSuffix(LogFileName.deletedSuffix) })
+      let all = try self.source.disk.list(from).map { $0.name }
+      let names = Set(all.filter { !$0.hasSuffix(LogFileName.deletedSuffix) && $0 != "lost+found" })
       for name in try self.target.disk.list(self.path).map({ $0.name }) where !names.contains(name) {
         try self.target.disk.removeFile(self.path + "/" + name)
       }

@@ -177,6 +177,7 @@ extension PartitionLog {
         try SmallFile.replace(path, with: Array(self.leaderEpochs.checkpointText.utf8), on: self.store.disk, synced: mustSync)
       }
     }
+    if self.isExternal { try onDisk { () throws(DiskError) in try self.store.syncFiles(of: self.topicPartition) } }
     self.store.checkpoints.setClosed(self.topicPartition, at: self.logEndOffset)
   }
 

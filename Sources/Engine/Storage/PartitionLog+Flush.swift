@@ -15,6 +15,8 @@ public struct FlushTicket<Disk: DiskPort>: Sendable {
   let store: LogDirectory<Disk>
   /// The log uses the write-ahead log, which has to learn of a failed sync.
   let mayHaveEntries: Bool
+  /// `LogDirectory.syncFileSystem` does not reach the log's files.
+  let isExternal: Bool
   /// Set if a commit to the write-ahead log can replace the sync.
   public let writeAheadCandidate: WriteAheadCandidate<Disk>?
 
@@ -22,9 +24,9 @@ public struct FlushTicket<Disk: DiskPort>: Sendable {
   /// the system has dropped the error, and perhaps the data. Only one for want of a descriptor (`isTransient`) synced nothing: the
   /// ticket is dropped and another begun later.
   ///
-  /// - Parameter isSynced: the files were synced together with others since the ticket was made (`LogDirectory.syncEverything`).
+  /// - Parameter isSynced: the files were synced together with others since the ticket was made (`LogDirectory.syncFileSystem`).
   public func run(isSynced: Bool = false) throws(DiskError) {
-    for file in self.files where !isSynced {
+    for file in self.files where !isSynced || self.isExternal {
       if self.mayHaveEntries { try self.store.writeAhead.syncing { () throws(DiskError) in try file.sync() } } else { try file.sync() }
     }
     if self.store.makes(.leavesDirectoriesUnsynced) { return }
@@ -53,7 +55,7 @@ extension PartitionLog {
     let boundary = Boundary(offset: end, segmentBaseOffset: active.baseOffset, position: sealedOnly ? 0 : active.byteCount)
     var candidate: WriteAheadCandidate<Disk>?
     if !sealedOnly, let topicID, self.unsyncedDirectories.isEmpty, files.count == 1, marks.first?.segment == active.baseOffset,
-      active.syncedByteCount >= 0
+      active.syncedByteCount >= 0, !self.isExternal
     {
       candidate = WriteAheadCandidate(
         partition: self.topicPartition, topicID: topicID, segmentBaseOffset: active.baseOffset, position: active.syncedByteCount,
@@ -63,12 +65,12 @@ extension PartitionLog {
     return FlushTicket(
       endOffset: end, generation: self.gate.generation, directoryVersion: self.directoryVersion, boundary: boundary, marks: marks,
       files: files, directories: self.unsyncedDirectories, store: self.store,
-      mayHaveEntries: self.topicPartition.topic != TopicName.clusterMetadata, writeAheadCandidate: candidate)
+      mayHaveEntries: self.topicPartition.topic != TopicName.clusterMetadata, isExternal: self.isExternal, writeAheadCandidate: candidate)
   }
 
   /// The bytes that the next flush would copy to the write-ahead log; nil if it has to sync files.
   public var writeAheadByteCount: Int? {
-    guard self.topicID != nil, self.unsyncedDirectories.isEmpty else { return nil }
+    guard self.topicID != nil, self.unsyncedDirectories.isEmpty, !self.isExternal else { return nil }
     return Int(self.segments[self.activeIndex].byteCount - self.segments[self.activeIndex].syncedByteCount)
   }
 

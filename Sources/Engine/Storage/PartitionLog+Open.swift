@@ -21,10 +21,12 @@ extension PartitionLog {
   /// Opens a partition's log as above. `report` tells what was found and cut even if this throws: it is cut for good.
   ///
   /// - Parameter topicID: of the topic it belongs to, written where the log's making did not come to it, or was never made durable.
+  /// - Parameter forcesRecovery: checks the log even if its directory was closed cleanly.
   public static func open(
     in store: LogDirectory<Disk>, topicPartition: TopicPartition, topicID: KafkaUUID? = nil, config: LogConfig, now: Timestamp,
-    report: inout RecoveryReport
+    forcesRecovery: Bool = false, report: inout RecoveryReport
   ) throws(StorageError) -> PartitionLog {
+    let placement = try store.locate(topicPartition)
     try store.replay.finish(topicPartition, topicID: topicID, in: store)
     try store.settleWriteAhead(of: topicPartition)
     let isRetry = store.beginOpening(topicPartition)
@@ -37,10 +39,12 @@ extension PartitionLog {
       try rewrite.run(directory, recoveryPoint: recoveryPoint, synced: true)
     }
     var segments: [Segment<Disk>] = []
+    var hasExternalSegment = false
     for base in files.logs {
       var segment = Segment(
         baseOffset: base, directory: directory, files: store.files, isNew: false, isSealed: files.sealed.contains(base), now: now)
       let status = try onDisk { () throws(DiskError) in try store.disk.status(of: segment.log.path) }
+      if !store.covers(status) { hasExternalSegment = true }
       if let modified = status.modificationTime, modified < now.rawValue {
         segment.lastTouched = Timestamp(max(modified, 0))
         segment.createdAt = segment.lastTouched
@@ -59,6 +63,7 @@ extension PartitionLog {
       topicPartition: topicPartition, store: store, config: config, segments: segments, logStartOffset: checkpointedStart,
       logEndOffset: segments.last?.baseOffset ?? checkpointedStart, leaderEpochs: epochs ?? LeaderEpochCache(),
       producers: .loaded(ProducerTable()), snapshots: files.snapshots)
+    log.isExternal = hasExternalSegment
     if segments.last?.sealed != nil {
       // The one behind it is lost: the log goes on in a new one.
       log.logEndOffset = try log.segments[log.activeIndex].readTail()
@@ -71,7 +76,7 @@ extension PartitionLog {
     }
     // Kafka's clean shutdown file does not cover the metadata log, so adoption resets that log's recovery point.
     let isUncovered = store.keepsKafkaFormat && topicPartition.topic == TopicName.clusterMetadata && recoveryPoint == .zero
-    var wasClean = store.wasClosedCleanly && !isRetry && epochs != nil && !isUncovered
+    var wasClean = store.wasClosedCleanly && !isRetry && !forcesRecovery && epochs != nil && !isUncovered
     if wasClean {
       do { try log.readCleanTail() } catch {
         guard let (path, reason) = error.damage else { throw error }
@@ -99,6 +104,7 @@ extension PartitionLog {
     log.finishOpening()
     log.topicID = topicID
     if let topicID { try log.completeMetadata(topicID) }
+    try log.settle(placement)
     report.notices += log.takeNotices()
     report.logEndOffset = log.logEndOffset
     store.endOpening(topicPartition)
@@ -181,6 +187,9 @@ struct DirectoryContents {
       entries = try SwapFiles(directory: directory, disk: disk).recoveredEntries()
     } catch {
       throw error.kind == .notFound ? .notFound(path: directory) : .disk(error)
+    }
+    for entry in entries where entry.kind == .brokenLink && LogFileName.isBrokerFile(entry.name) {
+      if !entry.name.hasSuffix(LogFileName.deletedSuffix) { throw .brokenLink(directory + "/" + entry.name, on: disk) }
     }
     for entry in entries where entry.kind == .file {
       if let (offset, kind) = LogFileName.parse(entry.name) {

@@ -48,6 +48,9 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
   let store: LogDirectory<Disk>
   /// Nil: the log does not use the write-ahead log.
   var topicID: KafkaUUID?
+  /// Its directory or one of its segments may be on another file system than the log directory. It then syncs its own files: neither the
+  /// write-ahead log nor a sync of the log directory's file system stands in for that.
+  var isExternal: Bool = false
   /// Ascending by base offset, never empty. The last one is active.
   var segments: [Segment<Disk>]
   var producers: ProducerState
@@ -112,6 +115,8 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
   ) throws(StorageError) -> PartitionLog {
     let directory = store.directory(of: topicPartition)
     let disk = store.disk
+    let placement = try store.locate(topicPartition)
+    try StrayRestoration<Disk>.requireFinished(topicPartition, in: store)
     if try onDisk({ () throws(DiskError) in try disk.kind(of: directory) }) != nil {
       let names = try onDisk { () throws(DiskError) in try disk.list(directory) }.map { $0.name }
       guard names.allSatisfy({ LogFileName.parse($0) == nil }), !store.isUnrelatedDirectory(topicPartition) else {
@@ -123,6 +128,7 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
     _ = store.beginOpening(topicPartition)
     // An earlier partition of this name must not lend its recovery point to this one.
     try store.checkpoints.forget(topicPartition)
+    try store.external.forget(topicPartition)
     var log = PartitionLog(
       topicPartition: topicPartition, store: store, config: config, segments: [], logStartOffset: startOffset, logEndOffset: startOffset,
       leaderEpochs: LeaderEpochCache(), producers: .loaded(ProducerTable(endOffset: startOffset)), snapshots: [])
@@ -140,8 +146,20 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
     log.topicID = topicID
     try log.addSegment(now: now)
     log.unsyncedDirectories = [directory, store.path]
+    try log.settle(placement)
     store.endOpening(topicPartition)
     return log
+  }
+
+  /// Records whether the log's directory is a symbolic link or a mount point. Blocks.
+  mutating func settle(_ placement: Placement) throws(StorageError) {
+    guard placement != .plain else { return try self.store.external.forget(self.topicPartition) }
+    self.isExternal = true
+    if self.store.external.contains(self.topicPartition) { return }
+    // Whoever copied the log there may not have synced it. An error can be another program's; the syncs below report the log's own.
+    try? self.segments[self.activeIndex].log.open().syncFileSystem()
+    try self.syncRetried()
+    try self.store.external.insert(self.topicPartition)
   }
 
   /// Makes the file of a new active segment at the end of the log. If that fails the log is as before.

@@ -1,3 +1,4 @@
+import Environment
 import LogCore
 import Model
 
@@ -15,6 +16,12 @@ public enum StorageNotice: Hashable, Sendable, CustomStringConvertible {
   case strangeEntry(path: String, reason: String)
   case writeAheadDiscarded(path: String)
   case writeAheadDamaged(path: String)
+  case fileSystemSyncFailed(path: String, cause: DiskError)
+  /// A deleted partition directory was a symbolic link.
+  case linkTargetKept(path: String, target: String)
+
+  public static let strayAdvice: String =
+    "this stray partition may be the only copy of its records; `apus storage strays` checks it, and `apus storage restore` restores it"
 
   public var description: String {
     switch self {
@@ -32,6 +39,10 @@ public enum StorageNotice: Hashable, Sendable, CustomStringConvertible {
       "\(path): the write-ahead log has a corrupt block; replicas here may lack recent records until they catch up with their leaders"
     case .writeAheadDiscarded(let path):
       "\(path): outdated write-ahead log removed, because a broker without one has used the directory since"
+    case .fileSystemSyncFailed(let path, let cause):
+      "\(path): \(cause). The error can be another program's, so each log is synced separately until the next restart; check the disk"
+    case .linkTargetKept(let path, let target):
+      "\(path): removed the symbolic link of a deleted replica; its files remain in \(target)"
     case .strangeEntry(let path, let reason): "\(path): ignored, \(reason)"
     }
   }

@@ -20,7 +20,11 @@ struct TailRewrite<Disk: DiskPort> {
 
   /// Rewrites a partition's files. Blocks.
   /// - Parameter synced: syncs each file, and the directory. Otherwise the caller syncs all of the file system.
-  mutating func run(_ directory: String, recoveryPoint: Offset, synced: Bool) throws(StorageError) {
+  /// - Parameter covers: whether the caller's sync reaches a file. The others are synced here.
+  mutating func run(
+    _ directory: String, recoveryPoint: Offset, synced: Bool, covers: (FileStatus) -> Bool = { _ in false }
+  ) throws(StorageError) {
+    func needsSync(_ file: FileStatus) -> Bool { synced || !covers(file) }
     let entries = try onDisk { () throws(DiskError) in try self.disk.list(directory) }
     var named = entries.compactMap { entry in LogFileName.parse(entry.name).map { (offset: $0.offset, kind: $0.kind, name: entry.name) } }
     let bases = named.lazy.filter { $0.kind == .log || $0.kind == .sealedLog }.map { $0.offset }
@@ -32,18 +36,18 @@ struct TailRewrite<Disk: DiskPort> {
       switch kind {
       case .log:
         let start = offset < recoveryPoint ? try self.position(of: recoveryPoint, in: offset, directory) : 0
-        try self.rewrite(path, from: start, synced: synced)
+        try self.rewrite(path, from: start, needsSync)
       case .producerSnapshot where offset >= recoveryPoint:
-        try self.rewrite(path, from: 0, synced: synced)
+        try self.rewrite(path, from: 0, needsSync)
       case .offsetIndex, .timeIndex:
         // Entries above the point are made anew from the log, but a cut must not be undone.
-        try self.rewrite(path, from: .max, synced: synced)
+        try self.rewrite(path, from: .max, needsSync)
       default: continue
       }
     }
     // Synced by the flush before the first checkpoint, and never written to afterwards.
     if recoveryPoint == .zero, entries.contains(where: { $0.name == LogFileName.partitionMetadata }) {
-      try self.rewrite(directory + "/" + LogFileName.partitionMetadata, from: 0, synced: synced)
+      try self.rewrite(directory + "/" + LogFileName.partitionMetadata, from: 0, needsSync)
     }
     // Names are as much in doubt as bytes. Also where nothing is above the point: a truncation's removals leave no trace to go by.
     try onDisk { () throws(DiskError) in
@@ -61,7 +65,7 @@ struct TailRewrite<Disk: DiskPort> {
   }
 
   /// The size is set once more too: the cut that made it may be lost.
-  private mutating func rewrite(_ path: String, from start: Int64, synced: Bool) throws(StorageError) {
+  private mutating func rewrite(_ path: String, from start: Int64, _ needsSync: (FileStatus) -> Bool) throws(StorageError) {
     do throws(DiskError) {
       let file = try self.disk.open(path, .readWrite)
       let status = try self.disk.status(of: path)
@@ -78,7 +82,7 @@ struct TailRewrite<Disk: DiskPort> {
       }
       try file.truncate(to: end)
       if let time = status.modificationTime { file.setModificationTime(time) }
-      if synced { try file.sync() }
+      if needsSync(status) { try file.sync() }
     } catch { throw .disk(error) }
   }
 

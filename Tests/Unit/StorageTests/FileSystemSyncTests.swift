@@ -15,9 +15,10 @@ struct FileSystemSyncTests {
   func consumedError() throws {
     var faulty = try FaultyLog()
     try faulty.log.append(makeBatch(values: [[1]]))
-    faulty.disk.inject(DiskFault(.sync, .io, pathSuffix: ".lock"))
+    try faulty.log.closeCleanly()
+    faulty.disk.failWriteback(of: faulty.path(FaultyLog.segment))
     for _ in 0..<2 { #expect(throws: StorageError.self) { try faulty.store.syncEverything() } }
-    #expect(throws: StorageError.self) { try faulty.closeCleanly() }
+    #expect(throws: StorageError.self) { try faulty.store.closeCleanly() }
     #expect(faulty.disk.contents(of: "/data/.kafka_cleanshutdown") == nil)
   }
 

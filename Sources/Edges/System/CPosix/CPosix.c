@@ -6,7 +6,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #ifdef __linux__
@@ -56,6 +59,22 @@ uint32_t apus_file_system_type(const char *path) {
   (void)path;
   return 0;
 #endif
+}
+
+int apus_placement(const char *path) {
+#ifdef STATX_ATTR_MOUNT_ROOT
+  struct statx extended;
+  if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &extended) == 0 && (extended.stx_attributes_mask & STATX_ATTR_MOUNT_ROOT)) {
+    return S_ISLNK(extended.stx_mode) ? 1 : extended.stx_attributes & STATX_ATTR_MOUNT_ROOT ? 2 : 0;
+  }
+#endif
+  struct stat own, parent;
+  if (lstat(path, &own) != 0) return -1;
+  if (!S_ISDIR(own.st_mode)) return S_ISLNK(own.st_mode) ? 1 : 0;
+  char above[PATH_MAX + 4];
+  snprintf(above, sizeof above, "%s/..", path);
+  if (stat(above, &parent) != 0) return -1;
+  return own.st_dev == parent.st_dev ? 0 : 2;
 }
 
 int apus_lock_records(int fd) {

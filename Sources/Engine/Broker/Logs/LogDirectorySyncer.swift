@@ -186,7 +186,8 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
       partition.beginFlush(sealedOnly: sealedOnly).map { (partition: partition, ticket: $0, sealedOnly: sealedOnly) }
     }
     if begun.isEmpty { return }
-    let synced = Result { () throws(StorageError) in try self.store.syncEverything() }
+    // After a failure, each log syncs its own files: only their errors count.
+    let synced: Result<Void, StorageError>? = self.store.syncFileSystem() ? .success(()) : nil
     for (partition, ticket, sealedOnly) in begun { partition.endFlush(ticket, sealedOnly: sealedOnly, synced: synced) }
   }
 }

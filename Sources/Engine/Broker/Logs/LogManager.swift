@@ -97,6 +97,7 @@ final class LogManager<Env: Environment>: Sendable {
   func writeCheckpoints() {
     for partition in self.cache.catalog.hostedPartitions { partition.noteHighWatermark() }
     for directory in self.directories.all where !directory.health.hasFailed {
+      if let notice = directory.store.takeNotice() { self.node.events.record(.storageNotice(notice)) }
       do throws(StorageError) { try directory.store.writeCheckpoints() } catch {
         self.node.events.record(.checkpointFailed(logDirectory: directory.path, cause: error))
       }

@@ -74,16 +74,24 @@ final class LogRemover<Env: Environment>: Sendable {
   /// Removes directories of deleted partitions after their delay.
   func remove(_ removal: DirectoryRemoval<Env.Disk>) {
     self.background.after(removal.delay) {
+      self.reportLink(removal.path)
       do throws(DiskError) { try removal.run() } catch {
         self.node.events.record(.backgroundWorkFailed(what: "removing \(removal.path)", cause: .disk(error)))
       }
     }
   }
 
+  /// A removal does not follow symbolic links, so it frees no space behind one.
+  private func reportLink(_ path: String) {
+    guard case .link(let target)? = try? self.node.environment.disk.placement(of: path) else { return }
+    self.node.events.record(.storageNotice(.linkTargetKept(path: path, target: target)))
+  }
+
   /// Directories of deleted partitions that an earlier process did not get to remove.
   func removeLeftovers(_ paths: [String]) {
     for path in paths {
       self.background.soon {
+        self.reportLink(path)
         do throws(DiskError) { try self.node.environment.disk.removeTree(path) } catch {
           self.node.events.record(.backgroundWorkFailed(what: "removing \(path)", cause: .disk(error)))
         }

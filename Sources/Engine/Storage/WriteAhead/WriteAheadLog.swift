@@ -186,8 +186,8 @@ public final class WriteAheadLog<Disk: DiskPort>: Sendable {
 
   /// Separate syncs delay the commits beside them less than one large sync does.
   private func syncAll(_ segments: LoggedSegments<Disk>, in store: LogDirectory<Disk>, separatelyUpTo count: Int = 32) throws(DiskError) {
-    guard segments.count > count, store.trustsFileSystemSync else { return try self.sync(segments.all) }
-    try store.syncFileSystem()
+    if segments.count > count, store.trustsFileSystemSync, store.syncFileSystem() { return }
+    try self.sync(segments.all)
   }
 
   private func sync(_ segments: [LoggedSegments<Disk>.Item]) throws(DiskError) {

@@ -53,12 +53,27 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
   }
 
   /// Replays what it can, and removes the write-ahead log once `makeDurable` has synced the file system.
-  func run(in store: LogDirectory<Disk>, makeDurable: () throws(StorageError) -> Void) throws(StorageError) {
+  ///
+  /// If `makeDurable` returns false, everything is repeated with a sync of each file.
+  func run(in store: LogDirectory<Disk>, makeDurable: (_ syncsEachFile: Bool) throws(StorageError) -> Bool) throws(StorageError) {
+    let syncsEachFile = !store.trustsFileSystemSync
+    var pending = self.restoreAll(in: store, synced: syncsEachFile)
+    if try !makeDurable(syncsEachFile) {
+      pending = self.restoreAll(in: store, synced: true)
+      _ = try makeDurable(true)
+    }
+    try self.save(pending)
+    self.pending.withLock { [pending] in $0 = pending }
+    try onDisk { () throws(DiskError) in _ = try Self.removeFiles(self.names, on: self.disk) }
+  }
+
+  /// Returns the entries that have to wait.
+  private func restoreAll(in store: LogDirectory<Disk>, synced: Bool) -> Entries {
     var pending = self.pending.withLock { $0 }
     for partition in Array(pending.keys).ordered() {
       do {
         if let topicID = try store.topicID(of: partition) {
-          try Self.restore(pending[partition, default: []], of: topicID, in: store, synced: !store.trustsFileSystemSync)
+          try Self.restore(pending[partition, default: []], of: topicID, in: store, synced: synced)
         } else if try self.disk.kind(of: store.directory(of: partition)) != nil {
           // Only the cluster metadata can tell which topic the directory belongs to.
           continue
@@ -68,10 +83,7 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
         // Opening the log tries again and reports the error.
       }
     }
-    try makeDurable()
-    try self.save(pending)
-    self.pending.withLock { [pending] in $0 = pending }
-    try onDisk { () throws(DiskError) in _ = try Self.removeFiles(self.names, on: self.disk) }
+    return pending
   }
 
   /// Replays the entries that still wait for a partition. Call it before the partition's files are used or replaced.
@@ -121,14 +133,17 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
     let bySegment = Dictionary(grouping: entries.filter { $0.topicID == topicID && $0.endOffset > recoveryPoint }) { $0.segmentBaseOffset }
     for base in Array(bySegment.keys).ordered() {
       let path = store.directory(of: partition) + "/" + LogFileName.name(base, .log)
-      try onDisk { () throws(DiskError) in
+      guard try onDisk({ () throws(DiskError) in try store.disk.kind(of: path) }) != nil else {
+        try ExternalPartitions.rejectBrokenLink(path, on: store.disk)
         // A segment's name is durable before its first entry, so a missing one was deleted by retention.
-        guard try store.disk.kind(of: path) != nil else { return }
-        let modificationTime = try store.disk.status(of: path).modificationTime
+        continue
+      }
+      try onDisk { () throws(DiskError) in
+        let status = try store.disk.status(of: path)
         let file = try store.disk.open(path, .readWrite)
         for entry in bySegment[base, default: []] { try file.write(entry.bytes, at: entry.position) }
-        if let modificationTime { file.setModificationTime(modificationTime) }
-        if synced { try file.sync() }
+        if let modificationTime = status.modificationTime { file.setModificationTime(modificationTime) }
+        if synced || !store.covers(status) { try file.sync() }
       }
     }
   }

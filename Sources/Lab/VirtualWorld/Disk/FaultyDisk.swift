@@ -26,6 +26,11 @@ public final class FaultyDisk: DiskPort {
     /// Top-level directories that are file systems of their own.
     var mounts: [String] = []
     var failedMount: String?
+    /// Files and directories at any depth that are file systems of their own.
+    var mountPoints: [Int] = []
+    /// Nodes whose writeback failed outside their own sync, which has yet to report that.
+    var unreportedErrors: Set<Int> = []
+    var hasFileSystemError = false
     /// Pages of files that cannot be read, by node.
     var lostPages: [Int: Set<Int64>] = [:]
   }
@@ -87,6 +92,21 @@ public final class FaultyDisk: DiskPort {
   /// Makes each of these top-level directories a file system of its own: a sync of one does not cover the others.
   public func setMounts(_ directories: [String]) { self.state.withLock { $0.mounts = directories } }
 
+  /// Makes an existing file or directory a mount point of another file system.
+  public func mount(at path: String) {
+    self.state.withLock { state in if let node = state.system.find(path) { state.mountPoints.append(node) } }
+  }
+
+  /// Loses the unsynced writes of a file, as a failed background writeback does. The next sync of the file fails, and so does the next sync
+  /// of the file system.
+  public func failWriteback(of path: String) {
+    self.state.withLock { state in
+      guard let node = state.system.find(path) else { return }
+      state.failWriteback(of: node)
+      state.hasFileSystemError = true
+    }
+  }
+
   /// Every call on a path in this top-level directory fails with an I/O error. Nil ends the failure.
   public func setFailedMount(_ directory: String?) { self.state.withLock { $0.failedMount = directory } }
 
@@ -94,7 +114,9 @@ public final class FaultyDisk: DiskPort {
 
   /// Whether calls of now may fail, or such that come.
   public var isInTrouble: Bool {
-    self.state.withLock { state in !state.faults.isEmpty || state.capacity != .max || state.isReadOnly || state.failedMount != nil }
+    self.state.withLock { state in
+      !state.faults.isEmpty || state.capacity != .max || state.isReadOnly || state.failedMount != nil || !state.unreportedErrors.isEmpty
+    }
   }
 
   /// What was injected and has not happened yet does not happen.
@@ -203,6 +225,17 @@ public final class FaultyDisk: DiskPort {
     }
   }
 
+  public func status(of path: String) throws(DiskError) -> FileStatus {
+    let isElsewhere = self.state.withLock { state in
+      !state.mountPoints.isEmpty && state.system.reachable(from: state.mountPoints).contains(state.system.find(path) ?? -1)
+    }
+    return FileStatus(byteCount: try self.byteCount(of: path), modificationTime: nil, fileSystem: isElsewhere ? 1 : 0)
+  }
+
+  public func placement(of path: String) throws(DiskError) -> Placement {
+    self.state.withLock { state in state.isMountPoint(path) ? .mountPoint : .plain }
+  }
+
   public func createDirectory(_ path: String) throws(DiskError) {
     self.probe.note(.createDirectory, path)
     try self.locked { state throws(DiskError) in
@@ -227,6 +260,7 @@ public final class FaultyDisk: DiskPort {
     self.probe.note(.rename, from)
     try self.locked { state throws(DiskError) in
       try state.check(.rename, from, changes: true)
+      if state.isMountPoint(from) { throw DiskError(.mountPoint, operation: "rename to \(to) the file", path: from) }
       guard let node = state.system.find(from), let old = state.system.parent(of: from), let new = state.system.parent(of: to) else {
         throw DiskError(.notFound, operation: "rename to \(to) the file", path: from)
       }
@@ -269,6 +303,7 @@ public final class FaultyDisk: DiskPort {
         throw DiskError(.notFound, operation: "sync the directory", path: path)
       }
       state.syncCount += 1
+      if state.unreportedErrors.remove(node) != nil { throw DiskError(.io, operation: "sync the directory", path: path) }
       do throws(DiskError) { try state.check(.syncDirectory, path, changes: true) } catch {
         // For want of a descriptor nothing was begun; any other failure may have lost what was to be synced.
         if !state.isOff, !error.isTransient { state.system.sync(node, failing: true) }
@@ -286,12 +321,13 @@ public final class FaultyDisk: DiskPort {
       state.syncCount += 1
       try state.checkMount("sync", path)
       let otherMounts = state.mounts.filter { $0 != state.system.parts(path).first }
-      let elsewhere = state.system.reachable(from: otherMounts.compactMap { state.system.find($0) })
+      let elsewhere = state.system.reachable(from: otherMounts.compactMap { state.system.find($0) } + state.mountPoints)
+      if exchange(&state.hasFileSystemError, with: false) { throw DiskError(.io, operation: "sync the file system of", path: path) }
       // A sync of much is no single moment: the power may go after any part of it.
       for node in state.system.nodes.indices {
         guard state.system.isUnsynced(node), !elsewhere.contains(node) else { continue }
         do throws(DiskError) { try state.check(.sync, path, changes: true) } catch {
-          if !state.isOff { state.system.sync(node, failing: true) }
+          if !state.isOff { state.failWriteback(of: node) }
           throw error
         }
         state.system.sync(node)
@@ -382,6 +418,7 @@ public final class FaultyDisk: DiskPort {
     try self.locked { state throws(DiskError) in
       _ = try state.contents(of: file, "sync")
       state.syncCount += 1
+      if state.unreportedErrors.remove(file.node) != nil { throw DiskError(.io, operation: "sync", path: file.path) }
       do throws(DiskError) { try state.check(.sync, file.path, changes: true) } catch {
         if !state.isOff, !error.isTransient { state.system.sync(file.node, failing: true) }
         throw error
@@ -403,8 +440,16 @@ extension FaultyDisk.State {
     self.life += 1
     self.locks = [:]
     self.isOff = false
+    self.unreportedErrors = []
     (self.changesUntilPowerFailure, self.onPowerFailure) = (nil, nil)
   }
+
+  fileprivate mutating func failWriteback(of node: Int) {
+    self.system.sync(node, failing: true)
+    self.unreportedErrors.insert(node)
+  }
+
+  fileprivate func isMountPoint(_ path: String) -> Bool { self.mountPoints.contains { $0 == self.system.find(path) } }
 
   fileprivate func checkPower(_ operation: String, _ path: String) throws(DiskError) {
     if self.isOff { throw DiskError(.io, operation: operation, path: path) }

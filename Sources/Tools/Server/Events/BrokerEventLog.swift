@@ -38,7 +38,9 @@ struct BrokerEventLog: BrokerEvents {
     case .partitionDeleted(let partition, let topicID):
       self.log.info("partition deleted", metadata: ["partition": "\(partition)", "topicId": "\(topicID)"])
     case .strayPartition(let path, let reason):
-      self.log.warning("stray partition directory ignored", metadata: ["path": "\(path)", "reason": "\(reason)"])
+      self.log.warning(
+        "stray partition directory ignored; it may be the only copy of its records: run `apus storage strays`",
+        metadata: ["path": "\(path)", "reason": "\(reason)"])
     case .becameLeader(let partition, let epoch, let logEndOffset, let highWatermark):
       self.log.debug(
         "became partition leader",

@@ -15,6 +15,10 @@ int apus_sync_file_system(int fd);
 /// The magic number of the file system that holds `path`, as in statfs(2); 0 if it is unknown.
 uint32_t apus_file_system_type(const char *path);
 
+/// 1 if `path` is a symbolic link, 2 if it is a mount point, otherwise 0. -1 with errno on failure.
+/// Without statx(2) and Linux 5.8, only the mount point of another file system is found, and only if it is a directory.
+int apus_placement(const char *path);
+
 /// Locks the whole file against fcntl locks until `fd` is closed. 0, or -1 with errno, which is EWOULDBLOCK if the lock is taken.
 int apus_lock_records(int fd);
 

@@ -149,8 +149,9 @@ def test_a_bind_mount_is_synced_and_waited_for(start, tmp_path, trace, volume):
         write(broker, "t", [value])
         assert trace.is_synced(target / SEGMENT, seen_as=home.resolve() / SEGMENT)
     other = tmp_path / ("b" if home.parent.name == "a" else "a")
-    assert apus("broker", "move-replicas", broker.node, "t", "--to", other, "--bootstrap", broker.address, check=False).returncode == 1
+    apus("broker", "move-replicas", broker.node, "t", "--to", other, "--no-wait", "--bootstrap", broker.address)
     wait_until("the move is explained", lambda: "it is a mount point" in broker.log_text())
+    assert not list(other.glob("t-0*"))
     broker.kill()
 
     broker.wrapper = []

@@ -46,6 +46,8 @@ def at_offsets(values):
 
 def set_aside(directory, digit="1", count=16):
     """Renames a partition directory as a broker does. Kafka's names have 32 digits."""
+    # Without its high watermark, the next start knows of no records and creates an empty log, as the releases did.
+    (directory.parent / "replication-offset-checkpoint").unlink(missing_ok=True)
     topic, _, partition = directory.name.rpartition("-")
     suffix = f"-{partition}.{digit * count}-stray"
     return directory.rename(directory.with_name(topic[: 255 - len(suffix)] + suffix))

@@ -61,9 +61,10 @@ public final class Broker<Env: Environment>: RequestHandler {
     let cluster = config.cluster
     var generator = SeededGenerator(seed: environment.entropy())
     let isFirst = isFirst || cluster.isItsOwnBootstrap
-    let directory = try LogDirectoryOpener.openDirectory(
-      environment, config, clusterID: clusterID, isFirst: isFirst, openFilesMax, &generator)
-    let directories = try LogDirectoryOpener.openOthers(beside: directory, environment, config, events, openFilesMax, &generator)
+    let opener = try LogDirectoryOpener(environment, config, isFirst: isFirst, openFilesMax)
+    let directories = try opener.open(clusterID: clusterID, events, &generator)
+    let directory = directories.metadata.store
+    for former in directories.replaced { events.record(.logDirectoryReplaced(path: former.path, isOldCopy: false)) }
     for served in directories.all { for notice in served.store.notices { events.record(.storageNotice(notice)) } }
     let metadata = MetadataSubscription(events: events, isBackwards: environment.makes(.actsOnMetadataBackwards)) {
       environment.submit(to: .partitions, $0)
@@ -73,6 +74,8 @@ public final class Broker<Env: Environment>: RequestHandler {
       config, staticConfig: staticConfig, directoryID: properties.directoryID, clusterID: properties.clusterID,
       endpoints: controllerEndpoints ?? cluster.advertisedControllerListeners, isFirst: isFirst,
       leadership: leadership)
+    setup.raft.mayBootstrap = opener.plan.mayBootstrap
+    if !opener.plan.mayBootstrap, cluster.isController { events.record(.awaitingExistingCluster(path: directory.path)) }
     setup.settings.initialUsers = securityAdmin.initialUsers
     setup.settings.scramDecoyKey = securityAdmin.decoyKey
     let controller: ControllerDriver<Env>
@@ -209,6 +212,7 @@ public final class Broker<Env: Environment>: RequestHandler {
     if let broker = self.brokerServer {
       broker.startBackgroundWork()
     } else {
+      self.shared.logs.background.soon { _ = self.shared.logs.rosters.advance() }
       self.shared.logs.startCleanup(onFull: { _ in })
       self.shared.logs.startCheckpoints()
     }

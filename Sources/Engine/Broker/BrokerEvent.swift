@@ -41,6 +41,14 @@ public enum BrokerEvent: Sendable {
   /// A log directory could not be opened, or its disk failed, and with it all its partitions. The controller is told. If it was the last
   /// one, or has the metadata log, the process ends.
   case logDirectoryFailed(path: String, cause: StorageError)
+  /// A log directory that the node last ran with is gone, empty or an old copy.
+  case logDirectoryReplaced(path: String, isOldCopy: Bool)
+  /// A replica stays offline: its log is missing or outdated, and may have been the only complete copy.
+  case replicaHeld(TopicPartition, node: NodeID, reason: String)
+  /// An operator gave up the missing log of such a replica.
+  case replicaGivenUp(TopicPartition, clientID: String?)
+  /// The metadata log is empty, and this controller may only join an existing cluster.
+  case awaitingExistingCluster(path: String)
   /// A disk has less room than `disk.reserve.bytes`, so that records are refused; or has enough again.
   case diskReserve(path: String, isShort: Bool, usableByteCount: Int64, reserve: Int64)
   /// A replica lies in another log directory now.

@@ -15,7 +15,8 @@ extension RegisterBrokerRecord {
         BrokerFeature(name: $0.name, minSupportedVersion: $0.versions.lowerBound, maxSupportedVersion: $0.versions.upperBound)
       },
       rack: registration.rack, fenced: registration.isFenced, inControlledShutdown: registration.isInControlledShutdown,
-      logDirs: registration.logDirectories)
+      logDirs: registration.logDirectories,
+      logDirGenerations: registration.directoryGenerations.map { .init(id: $0.directory, generation: $0.generation) })
   }
 }
 
@@ -37,6 +38,7 @@ extension BrokerRegistration {
       nodeID: NodeID(record.brokerId), incarnationID: record.incarnationId, epoch: BrokerEpoch(record.brokerEpoch), endpoints: endpoints,
       features: features, rack: record.rack, isFenced: record.fenced, isInControlledShutdown: record.inControlledShutdown,
       logDirectories: record.logDirs)
+    self.directoryGenerations = record.logDirGenerations.map { DirectoryGeneration($0.id, $0.generation) }
   }
 }
 
@@ -53,7 +55,8 @@ extension BrokerRegistrationChangeRecord {
       brokerId: change.nodeID.rawValue, brokerEpoch: change.epoch.rawValue,
       fenced: change.isFenced.map { $0 ? Fencing.fence : Fencing.unfence } ?? Fencing.same,
       inControlledShutdown: change.beginsControlledShutdown ? 1 : 0, logDirs: change.logDirectories ?? [],
-      cause: change.cause?.rawValue ?? 0)
+      cause: change.cause?.rawValue ?? 0,
+      logDirGenerations: change.directoryGenerations?.map { .init(id: $0.directory, generation: $0.generation) } ?? [])
   }
 }
 
@@ -74,5 +77,8 @@ extension BrokerRegistrationChange {
     // A number of a later version is read as none.
     self.cause = FencingCause(rawValue: record.cause)
     if !record.logDirs.isEmpty { self.logDirectories = record.logDirs }
+    if !record.logDirGenerations.isEmpty {
+      self.directoryGenerations = record.logDirGenerations.map { DirectoryGeneration($0.id, $0.generation) }
+    }
   }
 }

@@ -42,6 +42,8 @@ public protocol DiskPort: Sendable {
   func lock(_ path: String) throws(DiskError) -> Lock
   /// The room of the file system that holds `path`.
   func space(at path: String) throws(DiskError) -> DiskSpace
+  /// Where the file system is mounted that holds `path`, or would hold it. Nil if the disk cannot tell.
+  func mountPoint(of path: String) -> String?
   /// Runs `body` with each number below `count`, several at one time where the disk can do with that. Blocks until all are done.
   func forEach(below count: Int, _ body: @Sendable (Int) -> Void)
 }
@@ -51,6 +53,7 @@ extension DiskPort {
   public func syncsFileSystemSafely(at path: String) -> Bool { self.syncsFileSystemsSafely }
   /// For a disk that has no links and no mounts.
   public func placement(of path: String) throws(DiskError) -> Placement { .plain }
+  public func mountPoint(of path: String) -> String? { nil }
   /// For a disk that has no users.
   public func removeAccessForOthers(_ path: String) throws(DiskError) {}
   /// For a disk that keeps no file times.

@@ -57,6 +57,12 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case expiresRecordsEarly
   /// A broker does not report the log directories of its replicas to the controller.
   case hidesReplicaDirectories
+  /// A node starts without comparing its log directories with those that it had.
+  case skipsDirectoryCheck
+  /// A replica whose log is missing starts empty, even if it was the only copy.
+  case recreatesMissingReplicas
+  /// A broker does not report the generations of its log directories, so an old copy passes for the original.
+  case hidesDirectoryGenerations
   /// Coordinators answer when they have decided, not when that is committed.
   case answersCoordinatedEarly
   /// A new coordinator does not read what those before it have written.

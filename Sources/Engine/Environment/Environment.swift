@@ -73,7 +73,7 @@ public enum WorkLane: Hashable, Sendable {
   case metadata
   /// Writes of `quorum-state`, so that a vote and a commit never wait for each other.
   case quorumState
-  /// Opening of partition logs at start, several workers at once. Unused afterwards.
+  /// Opening of partition logs at start, several workers at once. Afterwards only for the last write of the directory rosters.
   case loading(worker: Int)
   /// Applying metadata changes: creating and removing partitions, and changing their leaders.
   case partitions

@@ -26,6 +26,8 @@ public enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
   case directoryInUse(path: String)
   case wrongCluster(path: String, found: String, expected: String)
   case wrongNode(path: String, found: NodeID, expected: NodeID)
+  /// The log directory is not the one that belongs at its path. `reason` continues the sentence "log directory PATH".
+  case unusableDirectory(path: String, reason: String)
   /// A small file (meta.properties and its like) that cannot be understood.
   case invalidFile(path: String, reason: String)
 
@@ -51,7 +53,8 @@ public enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
 
   public var errorCode: ErrorCode {
     switch self {
-    case .disk, .offline, .alreadyExists, .notFound, .directoryInUse, .wrongCluster, .wrongNode, .invalidFile: .kafkaStorageError
+    case .disk, .offline, .alreadyExists, .notFound, .directoryInUse, .wrongCluster, .wrongNode, .unusableDirectory, .invalidFile:
+      .kafkaStorageError
     case .offsetOutOfRange: .offsetOutOfRange
     case .producer(.invalidProducerEpoch): .invalidProducerEpoch
     case .producer(.outOfOrderSequence), .producer(.unknownProducer): .outOfOrderSequenceNumber
@@ -90,6 +93,7 @@ public enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
       "log directory \(path) belongs to cluster \(found), not to \(expected): check cluster.id, or use another data directory"
     case .wrongNode(let path, let found, let expected):
       "log directory \(path) belongs to node \(found), but node.id is \(expected): check node.id, or use another data directory"
+    case .unusableDirectory(let path, let reason): "log directory \(path) \(reason)"
     case .invalidFile(let path, let reason): "cannot parse \(path): \(reason)"
     }
   }

@@ -172,7 +172,7 @@ extension StartError {
     let cause: Cause =
       switch error {
       case .config, .identity, .storage(.wrongNode(path: _, found: _, expected: _)),
-        .storage(.wrongCluster(path: _, found: _, expected: _)):
+        .storage(.wrongCluster(path: _, found: _, expected: _)), .storage(.unusableDirectory):
         .configuration
       case .storage, .controller, .membership(.directoriesFailed): .storage
       case .membership(.registrationRefused(.inconsistentClusterId)): .configuration

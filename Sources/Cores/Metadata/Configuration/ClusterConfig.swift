@@ -15,6 +15,8 @@ public struct ClusterConfig: Sendable, Hashable {
   public var quorumVoters: [QuorumVoter]
   public var bootstrapServers: [HostAndPort]
   public var joinsAutomatically: Bool
+  public var allowsBootstrap: Bool
+  public var directoryGenerationInterval: Duration
   public var electionTimeout: Duration
   public var electionBackoffMax: Duration
   public var fetchTimeout: Duration
@@ -79,6 +81,8 @@ public struct ClusterConfig: Sendable, Hashable {
     }
     self.bootstrapServers = try reader.bootstrapServers()
     self.joinsAutomatically = try reader.boolean("controller.quorum.auto.join.enable")
+    self.allowsBootstrap = try reader.boolean("cluster.bootstrap.enable")
+    self.directoryGenerationInterval = try reader.duration("log.dir.generation.interval.ms")
     self.electionTimeout = try reader.duration("controller.quorum.election.timeout.ms")
     self.electionBackoffMax = try reader.duration("controller.quorum.election.backoff.max.ms")
     self.fetchTimeout = try reader.duration("controller.quorum.fetch.timeout.ms")

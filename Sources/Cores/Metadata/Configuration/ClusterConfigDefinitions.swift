@@ -11,6 +11,16 @@ let clusterConfigs: [ConfigDefinition] = leaderPolicyConfigs + [
     "The addresses used to discover the controllers of a dynamic quorum, each as host:port."),
   .broker("controller.quorum.auto.join.enable", .boolean, "false",
     "Whether a controller automatically adds itself as a voter of a dynamic quorum."),
+  .broker("cluster.bootstrap.enable", .boolean, "true",
+    """
+    Whether this node may form a new cluster when its metadata log is empty. Set it to false after the first start, so that a volume that \
+    is not mounted cannot start an empty cluster. The node can still join a running one. Specific to Apus.
+    """),
+  .broker("log.dir.generation.interval.ms", .long, "300000", .atLeast(100),
+    """
+    How often a broker raises the generation of its log directories, in milliseconds. It also does so at startup and at shutdown. A copy \
+    of a directory is recognized as old once the generation has risen. Specific to Apus.
+    """),
   .broker("controller.quorum.election.timeout.ms", .int, "200", .atLeast(1),
     "How long a candidate waits for votes, in milliseconds, randomized up to twice this value. Default in Apus: 200; Kafka's is 1000."),
   .broker("controller.quorum.election.backoff.max.ms", .int, "200", .atLeast(0),

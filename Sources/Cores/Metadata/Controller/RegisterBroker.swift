@@ -21,6 +21,8 @@ public struct RegisterBroker: ControllerRequest {
   /// The epoch of the registration since which nothing counted as written, by the broker's own default `flush.policy`, before it was
   /// synced; `.unknown` if there is none.
   public var syncedEpoch: BrokerEpoch
+  /// Empty if the broker keeps none, as Kafka and earlier releases do.
+  public var directoryGenerations: [DirectoryGeneration] = []
 
   public init(
     clusterID: String, nodeID: NodeID, incarnationID: KafkaUUID, endpoints: [Listener],
@@ -48,6 +50,10 @@ public struct RegisterBroker: ControllerRequest {
     var registration = BrokerRegistration(
       nodeID: self.nodeID, incarnationID: self.incarnationID, epoch: BrokerEpoch(nextOffset.rawValue), endpoints: self.endpoints,
       features: self.features, rack: self.rack, logDirectories: self.logDirectories)
+    if let existing, !self.directoryGenerations.isEmpty {
+      registration.logDirectories = self.logDirectories.map { self.registeredID(of: $0, after: existing) }
+      registration.directoryGenerations = existing.directoryGenerations
+    }
     if registration.isKafka { try state.image.checkKafkaMayRegister() }
     if let existing, isSameIncarnation {
       registration.epoch = existing.epoch
@@ -59,9 +65,18 @@ public struct RegisterBroker: ControllerRequest {
     // first record, which is greater than any before.
     var records: [MetadataChange] = []
     if let existing, !mutates(state.mutant, .registrationKeepsSync) {
-      records = self.leave(existing, isClean: self.previousEpoch == existing.epoch, on: state)
+      records = self.leave(existing, for: registration, isClean: self.previousEpoch == existing.epoch, on: state)
     }
     return Decision(records + [.registerBroker(registration)], registration.epoch, isDivisible: true)
+  }
+
+  /// An old copy is registered as another directory. It then leads nothing until it has caught up, or the operator accepts it.
+  private func registeredID(of directory: KafkaUUID, after existing: BrokerRegistration) -> KafkaUUID {
+    let newID = DirectoryGeneration.idOfOldCopy(of: directory, incarnation: self.incarnationID)
+    // A repeated request can be older than the generations that its broker has reported since.
+    if existing.incarnationID == self.incarnationID { return existing.logDirectories.contains(newID) ? newID : directory }
+    let isOldCopy = self.directoryGenerations.generation(of: directory) < existing.directoryGenerations.generation(of: directory)
+    return isOldCopy ? newID : directory
   }
 
   private func validate(on state: ControllerMachine) throws(ApiError) {
@@ -78,8 +93,7 @@ public struct RegisterBroker: ControllerRequest {
     if self.endpoints.isEmpty { throw ApiError(.invalidRegistration, "A broker needs at least one listener.") }
     if self.logDirectories.isEmpty { throw ApiError(.invalidRegistration, "A broker needs at least one log directory.") }
     for (index, directory) in self.logDirectories.enumerated() {
-      // Kafka keeps the first hundred ids for itself; of them 0, 1 and 2 mean "migrating", "unassigned" and "lost".
-      if directory.high == 0 && directory.low < 100 { throw ApiError(.invalidRegistration, "Log directory id \(directory) is reserved.") }
+      if directory.isReservedDirectory { throw ApiError(.invalidRegistration, "Log directory id \(directory) is reserved.") }
       if self.logDirectories[..<index].contains(directory) {
         throw ApiError(.invalidRegistration, "Duplicate log directory id \(directory).")
       }
@@ -104,13 +118,16 @@ public struct RegisterBroker: ControllerRequest {
   /// What becomes of the partitions of the previous incarnation.
   ///
   /// Where it is the only replica nobody else can have anything: it goes on leading, after an orderly stop in the same leader epoch, else
-  /// in a new one, by which clients learn that records after the last sync may be gone.
-  private func leave(_ existing: BrokerRegistration, isClean: Bool, on state: ControllerMachine) -> [MetadataChange] {
+  /// in a new one, by which clients learn that records after the last sync may be gone. Without its log directory it leads nothing.
+  private func leave(
+    _ existing: BrokerRegistration, for new: BrokerRegistration, isClean: Bool, on state: ControllerMachine
+  ) -> [MetadataChange] {
     var records: [MetadataChange] = []
     var others: [TopicIDPartition] = []
     for id in state.index.inSyncOrLed(self.nodeID) {
       guard let partition = state.image.partition(id) else { continue }
-      if partition.assignedReplicas != [self.nodeID] || partition.leader != self.nodeID {
+      let hasDirectory = partition.directory(of: self.nodeID).isAmong(new.logDirectories)
+      if partition.assignedReplicas != [self.nodeID] || partition.leader != self.nodeID || !hasDirectory {
         others.append(id)
       } else if !isClean {
         var change = PartitionChange()

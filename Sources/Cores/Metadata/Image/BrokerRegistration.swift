@@ -20,6 +20,8 @@ public struct BrokerRegistration: Sendable, Hashable {
   public var isFenced: Bool
   public var isInControlledShutdown: Bool
   public var logDirectories: [KafkaUUID]
+  /// Also of directories that the broker had before.
+  public var directoryGenerations: [DirectoryGeneration] = []
 
   public init(
     nodeID: NodeID, incarnationID: KafkaUUID, epoch: BrokerEpoch, endpoints: [Listener], features: [FeatureRange] = [],

@@ -65,6 +65,7 @@ public struct BrokerRegistrationChange: Sendable, Hashable {
   /// The record can only say that a shutdown begins: it ends with a new registration.
   public var beginsControlledShutdown = false
   public var logDirectories: [KafkaUUID]?
+  public var directoryGenerations: [DirectoryGeneration]?
   /// Why it is fenced: explains the change and is no part of what is.
   public var cause: FencingCause?
   public init(_ nodeID: NodeID, epoch: BrokerEpoch) { (self.nodeID, self.epoch) = (nodeID, epoch) }

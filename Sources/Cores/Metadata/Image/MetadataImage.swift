@@ -102,7 +102,11 @@ public struct MetadataImage: Sendable, Hashable {
       self.restrictions.set(restriction)
       delta.changedBrokers.insert(restriction.nodeID)
     case .brokerRegistrationChange(let change):
-      let place = try self.place(of: change.nodeID, change.epoch, &delta)
+      // Generations change regularly, and no broker has to act on them.
+      let isRoutine = change.isFenced == nil && !change.beginsControlledShutdown && change.logDirectories == nil
+      let place = try self.place(of: change.nodeID, change.epoch)
+      if !isRoutine || change.directoryGenerations == nil { delta.changedBrokers.insert(change.nodeID) }
+      if let generations = change.directoryGenerations { self.brokers[place].directoryGenerations = generations }
       if let isFenced = change.isFenced { self.brokers[place].isFenced = isFenced }
       if change.beginsControlledShutdown { self.brokers[place].isInControlledShutdown = true }
       if let directories = change.logDirectories { self.brokers[place].logDirectories = directories }
@@ -214,8 +218,13 @@ public struct MetadataImage: Sendable, Hashable {
 
   private func place(of id: NodeID) -> Int? { self.brokers.firstIndex { $0.nodeID == id } }
 
-  private func place(of id: NodeID, _ epoch: BrokerEpoch, _ delta: inout MetadataDelta) throws(ReplayError) -> Int {
+  private func place(of id: NodeID, _ epoch: BrokerEpoch) throws(ReplayError) -> Int {
     guard let place = self.place(of: id), self.brokers[place].epoch == epoch else { throw .unknownBroker(id, epoch) }
+    return place
+  }
+
+  private func place(of id: NodeID, _ epoch: BrokerEpoch, _ delta: inout MetadataDelta) throws(ReplayError) -> Int {
+    let place = try self.place(of: id, epoch)
     delta.changedBrokers.insert(id)
     return place
   }

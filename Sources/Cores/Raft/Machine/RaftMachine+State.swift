@@ -10,6 +10,7 @@ extension RaftMachine {
   var mayStand: Bool {
     self.config.isController && self.config.leadership == .votes && self.isEligible && self.installing == nil && !self.isShuttingDown
       && self.term.next < .max
+      && (self.config.mayBootstrap || self.log.endIndex > .zero || self.heardVoters.values.contains { $0.logEnd.index > .zero })
   }
   /// A replica that its own log does not name a voter may be the only one that can be elected: one whose removal is not committed
   /// (Raft dissertation, section 4.2.2), or whose addition is only in another's log. It shows by a request for its vote which it has

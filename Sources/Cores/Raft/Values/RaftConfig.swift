@@ -29,6 +29,8 @@ public struct RaftConfig: Hashable, Sendable {
   public var bootstrapServers: [Address] = []
   /// `controller.quorum.auto.join.enable`: a controller that is no voter asks to become one.
   public var joinsAutomatically = false
+  /// Whether this voter may start a log with other empty voters. If not, it stands only once it has heard of a log with entries.
+  public var mayBootstrap: Bool = true
 
   /// Whether a candidate first asks if it would be elected (KIP-996). False only where its worth is to be measured.
   public var usesPreVote = true

@@ -1,4 +1,5 @@
 import Environment
+import LogCore
 import Model
 import Storage
 import Wire
@@ -32,7 +33,20 @@ final class LogDirApis<Env: Environment>: Sendable {
     }
     var results = self.directories.forPartitions.map { self.describe($0, wanted) }
     results += self.directories.missing.map { .init(errorCode: .kafkaStorageError, logDir: $0) }
-    context.respond(DescribeLogDirsResponse(results: results))
+    var response = DescribeLogDirsResponse()
+    for topic in self.cache.catalog.topicsWithOfflinePartitions {
+      for (id, replica) in topic.heldReplicas where wanted?.contains(TopicPartition(topic.name, id)) ?? true {
+        let held = DescribeLogDirsResponse.HeldReplica(
+          topic: topic.name, partitionIndex: id.rawValue, reason: replica.reason, foundIn: replica.foundIn ?? "")
+        response.heldReplicas.append(held)
+      }
+    }
+    // A directory that replicas wait for counts as offline, unless another has taken its path.
+    for former in self.directories.replaced where !response.heldReplicas.isEmpty && !results.contains(where: { $0.logDir == former.path }) {
+      results.append(.init(errorCode: .kafkaStorageError, logDir: former.path))
+    }
+    response.results = results
+    context.respond(response)
   }
 
   private func describe(
@@ -73,6 +87,7 @@ final class LogDirApis<Env: Environment>: Sendable {
   /// AlterReplicaLogDirs (KIP-113): moves replicas of this broker from one of its log directories to another. Answered when the move has
   /// begun; DescribeLogDirs tells of the copy until it is over.
   func handleAlterReplicaLogDirs(_ context: RequestContext<Env>, _ request: AlterReplicaLogDirsRequest) {
+    if request.giveUp { return self.giveUp(context, request.dirs.flatMap { $0.topics }) }
     var response = AlterReplicaLogDirsResponse()
     for wanted in request.dirs {
       let target = self.directories.forPartitions.first { $0.path == wanted.path }
@@ -86,6 +101,20 @@ final class LogDirApis<Env: Environment>: Sendable {
       }
     }
     context.respond(response)
+  }
+
+  /// A replica that is not held is left alone, and that is no error: the request may be a retry.
+  private func giveUp(_ context: RequestContext<Env>, _ topics: [AlterReplicaLogDirsRequest.AlterReplicaLogDirTopic]) {
+    let names = Set(topics.flatMap { topic in topic.partitions.map { TopicPartition(topic.name, PartitionID($0)) } })
+    let clientID = context.clientID
+    self.replicas.giveUp(names) { released in
+      for name in released { self.node.events.record(.replicaGivenUp(name, clientID: clientID)) }
+      var response = AlterReplicaLogDirsResponse()
+      response.results = topics.map { topic in
+        .init(topicName: topic.name, partitions: topic.partitions.map { .init(partitionIndex: $0, errorCode: .none) })
+      }
+      context.respond(response)
+    }
   }
 
   private func move(_ name: TopicPartition, to target: ServedDirectory<Env>?, path: String) -> ErrorCode {

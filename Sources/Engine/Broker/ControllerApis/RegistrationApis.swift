@@ -41,7 +41,7 @@ final class RegistrationApis<Env: Environment>: Sendable {
 
   private static func registration(_ request: BrokerRegistrationRequest) throws(ApiError) -> RegisterBroker {
     if request.isMigratingZkBroker { throw ApiError(.invalidRegistration, "ZooKeeper migration is not supported.") }
-    return RegisterBroker(
+    var registration = RegisterBroker(
       clusterID: request.clusterId, nodeID: NodeID(request.brokerId), incarnationID: request.incarnationId,
       endpoints: try self.endpoints(
         request.listeners.map { (name: $0.name, host: $0.host, port: $0.port, securityProtocol: $0.securityProtocol) }),
@@ -49,6 +49,8 @@ final class RegistrationApis<Env: Environment>: Sendable {
         request.features.map { (name: $0.name, lowest: $0.minSupportedVersion, highest: $0.maxSupportedVersion) }),
       rack: request.rack, logDirectories: request.logDirs, previousEpoch: BrokerEpoch(request.previousBrokerEpoch),
       syncedEpoch: BrokerEpoch(request.syncedBrokerEpoch))
+    registration.directoryGenerations = request.logDirGenerations.map { DirectoryGeneration($0.id, $0.generation) }
+    return registration
   }
 
   /// ControllerRegistration (KIP-919): a controller says where it is reached and what it can work with.

@@ -79,8 +79,9 @@ final class ReplicaStateApis<Env: Environment>: Sendable {
         }
       }
     }
-    let decision = AssignReplicasToDirectories(
+    var decision = AssignReplicasToDirectories(
       nodeID: NodeID(request.brokerId), epoch: BrokerEpoch(request.brokerEpoch), assignments)
+    decision.directoryGenerations = request.logDirGenerations.map { DirectoryGeneration($0.id, $0.generation) }
     self.decisions.decide(decision, for: context, timeoutMs: self.decisions.controlTimeoutMs) { result in
       switch result {
       case .failure(let error):

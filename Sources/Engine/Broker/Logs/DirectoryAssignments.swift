@@ -1,5 +1,6 @@
 import Base
 import Environment
+import Metadata
 import Model
 import Peers
 import Synchronization
@@ -11,6 +12,9 @@ final class DirectoryAssignments<Env: Environment>: Sendable {
   private struct State: Sendable {
     /// What is to be told.
     var wanted: [TopicIDPartition: KafkaUUID] = [:]
+    var generations: [DirectoryGeneration] = []
+    /// Called when nothing is left to send.
+    var waiters: [@Sendable () -> Void] = []
     var isUnderWay = false
     var isClosed = false
   }
@@ -41,18 +45,34 @@ final class DirectoryAssignments<Env: Environment>: Sendable {
     if mustBegin { _ = self.environment.schedule(after: .milliseconds(10)) { self.send() } }
   }
 
+  /// Calls `done` once the controller has these generations and all earlier assignments.
+  func report(_ generations: [DirectoryGeneration], done: (@Sendable () -> Void)? = nil) {
+    let mustBegin = self.state.withLock { state in
+      if !self.environment.makes(.hidesDirectoryGenerations) { state.generations = generations }
+      if let done { state.waiters.append(done) }
+      defer { state.isUnderWay = true }
+      return !state.isUnderWay && !state.isClosed
+    }
+    if mustBegin { self.send() }
+  }
+
   func close() { self.state.withLock { $0.isClosed = true } }
 
   private func send() {
-    let chosen = self.state.withLock { state -> [(key: TopicIDPartition, value: KafkaUUID)] in
+    var waiters: [@Sendable () -> Void] = []
+    let (chosen, generations) = self.state.withLock { state -> ([(key: TopicIDPartition, value: KafkaUUID)], [DirectoryGeneration]) in
       let all = state.wanted.ordered { $0.key < $1.key }
       let chosen = state.isClosed ? [] : Array(all.prefix(Self.partitionCountMax))
       for (partition, _) in chosen { state.wanted[partition] = nil }
-      state.isUnderWay = !chosen.isEmpty
-      return chosen
+      let generations = state.isClosed ? [] : exchange(&state.generations, with: [])
+      state.isUnderWay = !chosen.isEmpty || !generations.isEmpty
+      if !state.isUnderWay, !state.isClosed { waiters = exchange(&state.waiters, with: []) }
+      return (chosen, generations)
     }
-    if chosen.isEmpty { return }
+    for waiter in waiters { waiter() }
+    if chosen.isEmpty, generations.isEmpty { return }
     var request = AssignReplicasToDirsRequest(brokerId: self.node.rawValue, brokerEpoch: self.epoch().rawValue)
+    request.logDirGenerations = generations.map { .init(id: $0.directory, generation: $0.generation) }
     for (partition, directory) in chosen {
       let index = request.directories.firstIndex { $0.id == directory } ?? request.directories.count
       if index == request.directories.count { request.directories.append(.init(id: directory)) }
@@ -66,10 +86,16 @@ final class DirectoryAssignments<Env: Environment>: Sendable {
       request, timeout: Self.timeout, channel: self.channel, environment: self.environment,
       isUndecided: { $0.errorCode == .notController }
     ) { result in
-      if case .success(let response) = result, response.errorCode == .none { return self.send() }
+      switch result {
+      // A Kafka controller at an old metadata version tracks no directories.
+      case .success(let response) where response.errorCode == .none || response.errorCode == .unsupportedVersion: return self.send()
+      case .failure(let error) where error.code == .unsupportedVersion: return self.send()
+      case .success, .failure: break
+      }
       // The registration may be about to be another: what was to be told is so still.
       self.state.withLock { state in
         for (partition, directory) in chosen where state.wanted[partition] == nil { state.wanted[partition] = directory }
+        if state.generations.isEmpty { state.generations = generations }
       }
       _ = self.environment.schedule(after: Self.retryInterval) { self.send() }
     }.start()

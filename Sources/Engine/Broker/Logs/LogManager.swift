@@ -16,6 +16,7 @@ final class LogManager<Env: Environment>: Sendable {
   let remover: LogRemover<Env>
   let strays: StrayLogs<Env>
   let format: LogFormatSwitch<Env>
+  let rosters: DirectoryRosters<Env>
 
   init(node: NodeContext<Env>, cache: MetadataCache<Env>, quorum: RaftDriver<Env>, directories: ServedDirectories<Env>) {
     self.node = node
@@ -28,6 +29,7 @@ final class LogManager<Env: Environment>: Sendable {
       environment: node.environment, config: node.config, background: background, rewriter: self.rewriter, events: node.events)
     self.remover = LogRemover(node: node, directories: directories, background: background)
     self.format = LogFormatSwitch(node: node, directories: directories)
+    self.rosters = DirectoryRosters(node: node, directories: directories, quorum: quorum)
     self.strays = StrayLogs(node: node, directories: directories)
   }
 

@@ -1,5 +1,6 @@
 import Environment
 import LogCore
+import Metadata
 import Model
 import Storage
 import Synchronization
@@ -17,14 +18,21 @@ final class ServedDirectory<Env: Environment>: Sendable {
   let commitLatencies = CommitLatencies()
   /// Held while the names are synced, so that nobody goes on before they are.
   private let hasUnsyncedRename = Mutex(false)
+  private let registered: Mutex<DirectoryGeneration>
 
-  init(_ store: LogDirectory<Env.Disk>, index: Int, holdsPartitions: Bool, environment: Env) {
+  init(_ store: LogDirectory<Env.Disk>, index: Int, holdsPartitions: Bool, roster: DirectoryRoster?, environment: Env) {
+    self.registered = Mutex(DirectoryGeneration(roster?.registeredID ?? store.metaProperties.directoryID, roster?.generation ?? 0))
     (self.store, self.index, self.holdsPartitions) = (store, index, holdsPartitions)
     self.syncer = LogDirectorySyncer(environment: environment, store, directory: index, health: self.health)
   }
 
   var path: String { self.store.path }
-  var id: KafkaUUID { self.store.metaProperties.directoryID }
+  /// The ID that replicas are assigned to. It is that of `meta.properties`, unless the directory was once an old copy.
+  var id: KafkaUUID { self.generation.directory }
+  var generation: DirectoryGeneration {
+    get { self.registered.withLock { $0 } }
+    set { self.registered.withLock { $0 = newValue } }
+  }
 
   /// A partition's directory has lost its name, which a loss of power may yet undo.
   func noteRename() { self.hasUnsyncedRename.withLock { $0 = true } }
@@ -47,13 +55,29 @@ final class ServedDirectories<Env: Environment>: Sendable {
   /// The paths of the others. What lies in them is out of service.
   let missing: [String]
   private let homes = Mutex<[TopicPartition: Int]>([:])
+  private let formerDirectories: Mutex<[DirectoryRoster.Entry]>
 
-  init(_ all: [ServedDirectory<Env>], missing: [String]) {
+  init(_ all: [ServedDirectory<Env>], missing: [String], former: [DirectoryRoster.Entry]) {
+    self.formerDirectories = Mutex(former)
     (self.all, self.forPartitions, self.missing) = (all, all.filter { $0.holdsPartitions }, missing)
   }
 
   var metadata: ServedDirectory<Env> { self.all[0] }
   var ids: [KafkaUUID] { self.forPartitions.map { $0.id } }
+  var generations: [DirectoryGeneration] { self.forPartitions.map { $0.generation } }
+
+  /// Directories that the node had before, and that are not among `all`.
+  var former: [DirectoryRoster.Entry] { self.formerDirectories.withLock { $0 } }
+  /// Those of `former` that did not merely fail to open.
+  var replaced: [DirectoryRoster.Entry] { self.former.filter { !self.missing.contains($0.path) } }
+
+  func noteOldCopy(_ directory: ServedDirectory<Env>, newID: KafkaUUID) {
+    self.formerDirectories.withLock { $0.append(DirectoryRoster.Entry(id: directory.id, path: directory.path)) }
+    directory.generation.directory = newID
+  }
+
+  /// No replica waits for a replaced directory any more.
+  func forgetReplaced() { self.formerDirectories.withLock { $0.removeAll { !self.missing.contains($0.path) } } }
 
   /// The broker epoch with which all of them were closed in good order; `unknown` if they were not (KIP-966).
   /// Kafka writes no clean shutdown file to a separate metadata directory.
@@ -72,22 +96,24 @@ final class ServedDirectories<Env: Environment>: Sendable {
 
   /// Where the partition lies. One that lies nowhere yet gets its place: that which the controller has noted for it, or the directory with
   /// the fewest partitions of those that work.
-  func home(of partition: TopicPartition, assigned: KafkaUUID = .zero) -> ServedDirectory<Env> {
+  ///
+  /// An only copy avoids the path of a directory that replicas still wait for: mounting that volume would hide it.
+  func home(of partition: TopicPartition, assigned: KafkaUUID = .zero, isOnlyCopy: Bool = false) -> ServedDirectory<Env> {
     if self.forPartitions.count == 1 { return self.forPartitions[0] }
     return self.homes.withLock { homes in
       if let place = homes[partition] { return self.all[place] }
-      let place = self[assigned]?.index ?? self.emptiest(homes)
+      let place = self[assigned]?.index ?? self.emptiest(homes, avoiding: isOnlyCopy ? self.former.map { $0.path } : [])
       homes[partition] = place
       return self.all[place]
     }
   }
 
-  private func emptiest(_ homes: [TopicPartition: Int]) -> Int {
+  private func emptiest(_ homes: [TopicPartition: Int], avoiding paths: [String]) -> Int {
     var counts = [Int](repeating: 0, count: self.all.count)
     // Only counted, in whatever order.
     for place in homes.values { counts[place] += 1 }
     let healthy = self.forPartitions.filter { !$0.health.hasFailed }
-    let candidates = healthy.isEmpty ? self.forPartitions : healthy
+    let candidates = [healthy.filter { !paths.contains($0.path) }, healthy].first { !$0.isEmpty } ?? self.forPartitions
     return candidates.map { $0.index }.min { counts[$0] < counts[$1] } ?? candidates[0].index
   }
 
@@ -109,8 +135,9 @@ final class ServedDirectories<Env: Environment>: Sendable {
   /// What the partition's records were lost with, as it seems: the controller has noted a directory for it that is not there, and one of
   /// `log.dirs` could not be opened. To begin anew elsewhere would hide that.
   func loss(of partition: TopicPartition, assigned: KafkaUUID) -> StorageError? {
-    let isNoted = assigned.high != 0 || assigned.low >= 100
-    guard let path = self.missing.first, isNoted, self[assigned] == nil else { return nil }
+    guard let first = self.missing.first, !assigned.isReservedDirectory, self[assigned] == nil else { return nil }
+    let path = self.former.first { $0.id == assigned }?.path ?? first
+    guard self.missing.contains(path) else { return nil }
     return .offline(path: "\(path)/\(partition)", reason: "its log directory could not be opened when the broker started")
   }
 }

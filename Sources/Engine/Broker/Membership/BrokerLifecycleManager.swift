@@ -31,7 +31,8 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
     var incarnationID: KafkaUUID
     var endpoints: [Listener]
     var rack: String?
-    var logDirectories: [KafkaUUID]
+    /// As they are at the time of a registration.
+    var logDirectories: @Sendable () -> [DirectoryGeneration]
     /// With which it last stopped in good order; `unknown` if it did not.
     var previousEpoch: BrokerEpoch
     /// The epoch since which nothing that counted can be missing, however it stopped; `unknown` if that is not sure.
@@ -168,7 +169,8 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
       .init(name: $0.name, minSupportedVersion: $0.versions.lowerBound, maxSupportedVersion: $0.versions.upperBound)
     }
     request.rack = identity.rack
-    request.logDirs = identity.logDirectories
+    request.logDirGenerations = identity.logDirectories().map { .init(id: $0.directory, generation: $0.generation) }
+    request.logDirs = request.logDirGenerations.map { $0.id }
     request.previousBrokerEpoch = identity.previousEpoch.rawValue
     request.syncedBrokerEpoch = identity.syncedEpoch.rawValue
     self.channel.call(request, timeout: Self.registrationTimeout) { result in

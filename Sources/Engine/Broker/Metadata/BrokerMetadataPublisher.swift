@@ -37,6 +37,7 @@ final class BrokerMetadataPublisher<Env: Environment>: Sendable {
     self.unlockedPublishers = [
       { coordinators.applyBrokerChanges($0) },
       { _ in relay.handoverChanged() },
+      { _ in replicas.refillHeldReplicas() },
       { _ in replicas.retryOfflinePartitions() },
     ]
   }

@@ -81,6 +81,9 @@ final class Catalog<Env: Environment>: Sendable {
     return self.offlineTopics.ordered { $0.key < $1.key }.flatMap { _, topic in topic.retriablePartitions.map { (topic.id, $0) } }
   }
 
+  /// The topics with a partition that is offline here, in the order of their names.
+  var topicsWithOfflinePartitions: [HostedTopic<Env>] { self.offlineTopics.ordered { $0.key < $1.key }.map { $0.value } }
+
   /// A partition that belongs here could not be opened, so that nobody knows what its files hold.
   var hasOfflinePartitions: Bool { !self.offlineTopics.isEmpty }
   var offlinePartitionCount: Int { self.offlineTopics.reduce(0) { $0 + $1.value.offlineCount } }

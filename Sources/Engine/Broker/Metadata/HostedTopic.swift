@@ -17,6 +17,8 @@ final class HostedTopic<Env: Environment>: Sendable {
     /// It belongs here and could not be opened.
     /// - canPass: opening it is tried again.
     case offline(canPass: Bool)
+    /// It stays offline until another replica can refill it, or the operator gives up its log.
+    indirect case held(HeldReplica)
   }
 
   let name: String
@@ -34,7 +36,12 @@ final class HostedTopic<Env: Environment>: Sendable {
     self.name = name
     self.id = id
     self.slots = slots
-    self.offlineCount = slots.count { if case .offline = $0 { true } else { false } }
+    self.offlineCount = slots.count { slot in
+      switch slot {
+      case .offline, .held: true
+      case .hosted, .elsewhere: false
+      }
+    }
     self.config = config
     self.validator = RecordBatchValidator(rules: config.batchRules)
     self.compression = config.storedCompression
@@ -45,7 +52,7 @@ final class HostedTopic<Env: Environment>: Sendable {
     switch self.slots[Int(id.rawValue)] {
     case .hosted(let partition): return .success(partition)
     case .elsewhere: return .failure(.init(code: .notLeaderOrFollower))
-    case .offline: return .failure(.init(code: .kafkaStorageError))
+    case .offline, .held: return .failure(.init(code: .kafkaStorageError))
     }
   }
 
@@ -61,6 +68,10 @@ final class HostedTopic<Env: Environment>: Sendable {
   /// Those that could not be opened for a reason that can pass.
   var retriablePartitions: [PartitionID] {
     self.slots.indices.compactMap { if case .offline(canPass: true) = self.slots[$0] { PartitionID(Int32($0)) } else { nil } }
+  }
+
+  var heldReplicas: [(partition: PartitionID, replica: HeldReplica)] {
+    self.slots.indices.compactMap { if case .held(let replica) = self.slots[$0] { (PartitionID(Int32($0)), replica) } else { nil } }
   }
 
   var hostedPartitions: [Partition<Env>] {

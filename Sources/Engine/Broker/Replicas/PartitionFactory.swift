@@ -40,7 +40,7 @@ final class PartitionFactory<Env: Environment>: Sendable {
     let settings = self.topicSettings.settings(config)
     let assigned = image.directory(of: self.node.config.nodeID)
     if let loss = self.directories.loss(of: partition, assigned: assigned) { throw loss }
-    let directory = self.directories.home(of: partition, assigned: assigned)
+    let directory = self.directories.home(of: partition, assigned: assigned, isOnlyCopy: image.assignedReplicas.count == 1)
     if let cause = directory.health.failure {
       throw .offline(path: directory.store.directory(of: partition), reason: "its log directory failed: \(cause)")
     }
@@ -105,8 +105,8 @@ final class PartitionFactory<Env: Environment>: Sendable {
   /// Sees to it that the controller knows where the partition lies.
   func tellDirectory(of partition: Partition<Env>, _ image: PartitionImage) {
     let (known, own) = (image.directory(of: self.node.config.nodeID), partition.surroundings.directory.id)
-    // Of a broker with one directory there is nothing to know.
-    guard known != own, known != .zero || self.directories.forPartitions.count > 1 else { return }
+    // Also with one directory: after a start on another disk, only the controller knows that the replica was not there.
+    guard known != own else { return }
     self.directoryAssignments.tell(partition.key, isIn: own)
   }
 

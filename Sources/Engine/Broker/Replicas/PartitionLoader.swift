@@ -20,12 +20,13 @@ final class PartitionLoader<Env: Environment>: Sendable {
   private let remover: LogRemover<Env>
   private let topicSettings: TopicSettings<Env>
   private let factory: PartitionFactory<Env>
+  private let missing: MissingReplicas<Env>
   private let loading = Mutex(LoadingState.notBegun)
   private let progress = LoadingProgress()
 
   init(
     node: NodeContext<Env>, directories: ServedDirectories<Env>, strays: StrayLogs<Env>, remover: LogRemover<Env>,
-    topicSettings: TopicSettings<Env>, factory: PartitionFactory<Env>
+    topicSettings: TopicSettings<Env>, factory: PartitionFactory<Env>, missing: MissingReplicas<Env>
   ) {
     self.node = node
     self.directories = directories
@@ -33,6 +34,7 @@ final class PartitionLoader<Env: Environment>: Sendable {
     self.remover = remover
     self.topicSettings = topicSettings
     self.factory = factory
+    self.missing = missing
   }
 
   /// Nil once the partitions are loaded.
@@ -67,6 +69,7 @@ final class PartitionLoader<Env: Environment>: Sendable {
     }
     guard mayBegin else { return }
     var (present, unreadable): (Set<TopicPartition>, [TopicPartition: StorageError]) = ([], [:])
+    var deleted: [String] = []
     for directory in self.directories.forPartitions {
       let found: LogDirectory<Env.Disk>.Listing
       do throws(StorageError) { found = try directory.store.list() } catch {
@@ -74,7 +77,7 @@ final class PartitionLoader<Env: Environment>: Sendable {
         return done(.storage(error))
       }
       for notice in found.notices { self.node.events.record(.storageNotice(notice)) }
-      self.remover.removeLeftovers(found.deleted)
+      deleted += found.deleted
       let (own, others) = self.strays.setStraysAside(found.partitions, in: directory, present, image)
       present.formUnion(own)
       // Only what is wrong in a partition's home keeps it out of service.
@@ -84,10 +87,13 @@ final class PartitionLoader<Env: Environment>: Sendable {
       self.node.events.record(
         .logDirectoryOpened(path: directory.path, partitionCount: own.count, wasClosedCleanly: directory.store.wasClosedCleanly))
     }
+    let held = self.missing.survey(image, found: present.union(unreadable.keys), deleted: deleted)
+    if held.isEmpty { self.directories.forgetReplaced() }
+    self.remover.removeLeftovers(deleted)
     prepare()
     PartitionLoading(
       node: self.node, topicSettings: self.topicSettings, progress: self.progress, image: image,
-      load: { [present, unreadable] in self.load($0, $1, $2, image, present: present, unreadable: unreadable) }
+      load: { [present, unreadable] in self.load($0, $1, $2, image, present: present, unreadable: unreadable, held: held) }
     ).start { topics in
       attach(topics)
       self.finishLoading(.done)
@@ -106,11 +112,12 @@ final class PartitionLoader<Env: Environment>: Sendable {
 
   private func load(
     _ topic: TopicImage, _ index: Int, _ config: TopicConfig, _ image: MetadataImage, present: Set<TopicPartition>,
-    unreadable: [TopicPartition: StorageError]
+    unreadable: [TopicPartition: StorageError], held: [TopicPartition: HeldReplica]
   ) -> HostedTopic<Env>.Slot {
     let partition = topic.partitions[index]
     guard partition.isReplica(self.node.config.nodeID) else { return .elsewhere }
     let name = TopicPartition(topic.name, PartitionID(Int32(index)))
+    if let replica = held[name] { return .held(replica) }
     if let error = unreadable[name] { return .offline(canPass: error.canPass) }
     return self.factory.slot(of: name) { () throws(StorageError) in
       guard present.contains(name) else { return try self.factory.createLog(name, topic.id, partition, image, config) }

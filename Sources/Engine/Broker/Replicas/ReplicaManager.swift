@@ -19,6 +19,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
   private let remover: LogRemover<Env>
   private let topicSettings: TopicSettings<Env>
   private let factory: PartitionFactory<Env>
+  private let missing: MissingReplicas<Env>
   private let followerSessions: FollowerSessions<Env>
   private let partitionReplaced: @Sendable (String) -> Void
   /// Held while the catalog is made anew: partitions come and go one change at a time.
@@ -30,7 +31,8 @@ final class ReplicaManager<Env: Environment>: Sendable {
   init(
     node: NodeContext<Env>, cache: MetadataCache<Env>, directories: ServedDirectories<Env>, background: BackgroundWork<Env>,
     fetchers: ReplicaFetchers<Env>, strays: StrayLogs<Env>, remover: LogRemover<Env>, topicSettings: TopicSettings<Env>,
-    factory: PartitionFactory<Env>, followerSessions: FollowerSessions<Env>, partitionReplaced: @escaping @Sendable (String) -> Void
+    factory: PartitionFactory<Env>, missing: MissingReplicas<Env>, followerSessions: FollowerSessions<Env>,
+    partitionReplaced: @escaping @Sendable (String) -> Void
   ) {
     self.node = node
     self.cache = cache
@@ -41,6 +43,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
     self.remover = remover
     self.topicSettings = topicSettings
     self.factory = factory
+    self.missing = missing
     self.followerSessions = followerSessions
     self.partitionReplaced = partitionReplaced
   }
@@ -142,7 +145,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
       // Reassigned to others, who have all of it: nobody needs what is here. The partition goes on, and so do its clients.
       self.remover.delete(hosted, telling: .notLeaderOrFollower)
       return .elsewhere
-    case .offline:
+    case .offline, .held:
       if isHere { return nil }
       if self.reopening.withLock({ $0 != name }) { self.remover.deleteUnopened(name, topicID, config) }
       return .elsewhere
@@ -180,7 +183,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
       case .elsewhere: continue
       case .hosted(let partition): self.remover.delete(partition)
       // What is being opened is deleted by whoever opens it.
-      case .offline: if self.reopening.withLock({ $0 != name }) { self.remover.deleteUnopened(name, topic.id, hosted.config) }
+      case .offline, .held: if self.reopening.withLock({ $0 != name }) { self.remover.deleteUnopened(name, topic.id, hosted.config) }
       }
     }
   }
@@ -285,6 +288,47 @@ final class ReplicaManager<Env: Environment>: Sendable {
     self.publish(catalog.updated(image: catalog.image, removing: [], adding: [hosted.replacing(id, with: slot)]))
     self.partitionReplaced(hosted.name)
     if case .hosted = slot { self.node.events.record(.partitionBackOnline(name)) }
+  }
+
+  /// Opens the held replicas that another replica can refill now.
+  func refillHeldReplicas() {
+    guard self.cache.catalog.hasOfflinePartitions else { return }
+    _ = self.release { _, replica, partition, image in self.missing.mayOpen(replica, partition, in: image) }
+  }
+
+  /// Opens these held replicas with the log that was found, or an empty one. `done` receives those that were held.
+  func giveUp(_ partitions: Set<TopicPartition>, done: @escaping @Sendable ([TopicPartition]) -> Void) {
+    self.node.environment.submit(to: .partitions) { done(self.release { name, _, _, _ in partitions.contains(name) }) }
+  }
+
+  private func release(where isChosen: (TopicPartition, HeldReplica, PartitionImage, MetadataImage) -> Bool) -> [TopicPartition] {
+    let released = self.changing.withLock { _ -> [(topicID: KafkaUUID, name: TopicPartition)] in
+      let catalog = self.cache.catalog
+      var (released, topics, isAnyLeft): ([(topicID: KafkaUUID, name: TopicPartition)], [HostedTopic<Env>], Bool) = ([], [], false)
+      for topic in catalog.topicsWithOfflinePartitions {
+        var slots = topic.slots
+        let countBefore = released.count
+        for (id, replica) in topic.heldReplicas {
+          let name = TopicPartition(topic.name, id)
+          guard let partition = catalog.image.topic(topic.id)?[id], isChosen(name, replica, partition, catalog.image) else {
+            isAnyLeft = true
+            continue
+          }
+          slots[Int(id.rawValue)] = .offline(canPass: true)
+          released.append((topic.id, name))
+        }
+        if released.count > countBefore { topics.append(HostedTopic(name: topic.name, id: topic.id, slots: slots, config: topic.config)) }
+      }
+      if !isAnyLeft { self.directories.forgetReplaced() }
+      if !topics.isEmpty { self.publish(catalog.updated(image: catalog.image, removing: [], adding: topics)) }
+      return released
+    }
+    if released.isEmpty { return [] }
+    self.background.soon {
+      for (topicID, name) in released where !self.node.isShuttingDown { self.reopen(topicID, name.partition) }
+      if !self.node.isShuttingDown { self.retryOfflinePartitions() }
+    }
+    return released.map { $0.name }
   }
 
   // MARK: - Log directories

@@ -5,6 +5,7 @@ import Model
 import Raft
 import Replication
 import Storage
+import Synchronization
 
 /// The broker role: assembles its parts, joins the cluster and leaves it.
 final class BrokerServer<Env: Environment>: Sendable {
@@ -36,16 +37,18 @@ final class BrokerServer<Env: Environment>: Sendable {
     let factory = PartitionFactory(
       node: node, directories: logs.directories, directoryAssignments: directoryAssignments, strays: logs.strays,
       topicSettings: topicSettings, replicator: replicator)
+    let missing = MissingReplicas(node: node, directories: logs.directories, assignments: directoryAssignments)
     let replicas = ReplicaManager(
       node: node, cache: cache, directories: logs.directories, background: logs.background, fetchers: replicator.fetchers,
-      strays: logs.strays, remover: logs.remover, topicSettings: topicSettings, factory: factory,
+      strays: logs.strays, remover: logs.remover, topicSettings: topicSettings, factory: factory, missing: missing,
       followerSessions: replicator.followerSessions, partitionReplaced: { coordinators.partitionsChanged(of: [$0]) })
 
     (self.node, self.controller, self.logs, self.lease) = (node, shared.controller, logs, lease)
     (self.membership, self.directoryAssignments) = (membership, directoryAssignments)
     (self.replicas, self.replicator, self.coordinators) = (replicas, replicator, coordinators)
     self.loader = PartitionLoader(
-      node: node, directories: logs.directories, strays: logs.strays, remover: logs.remover, topicSettings: topicSettings, factory: factory)
+      node: node, directories: logs.directories, strays: logs.strays, remover: logs.remover, topicSettings: topicSettings, factory: factory,
+      missing: missing)
     self.apis = BrokerApis(
       shared: shared, channel: channel, replicas: replicas, replicator: replicator, coordinators: coordinators, doubts: doubts, seed: seed)
     self.publisher = BrokerMetadataPublisher(
@@ -78,7 +81,7 @@ final class BrokerServer<Env: Environment>: Sendable {
       identity: .init(
         clusterID: node.clusterID, nodeID: config.nodeID, incarnationID: node.incarnationID,
         endpoints: Self.interBrokerFirst(endpoints, config),
-        rack: config.rack, logDirectories: directories.ids,
+        rack: config.rack, logDirectories: { directories.generations },
         previousEpoch: directories.previousEpoch, syncedEpoch: directories.syncedEpoch),
       environment: node.environment, channel: channel, lease: lease)
   }
@@ -134,6 +137,7 @@ final class BrokerServer<Env: Environment>: Sendable {
   private func load(_ loaded: @escaping @Sendable (MetadataImage) -> Void, _ failed: @escaping @Sendable (BrokerStartError) -> Void) {
     let image = self.controller.image
     self.node.dynamicConfig.publish(image, waits: true)
+    self.logs.rosters.recognizeOldCopies(in: image)
     self.loader.load(
       image,
       prepare: {
@@ -147,12 +151,22 @@ final class BrokerServer<Env: Environment>: Sendable {
         self.coordinators.start(image)
         loaded(image)
       },
-      done: { error in if let error { failed(error) } else { self.membership.tell(.partitionsLoaded) } })
+      done: { error in
+        if let error { return failed(error) }
+        // Before the broker serves: every earlier copy of a directory is then known to be old, and no lost replica can be elected.
+        self.advanceGenerations { self.membership.tell(.partitionsLoaded) }
+      })
+  }
+
+  /// Blocks.
+  private func advanceGenerations(done: (@Sendable () -> Void)? = nil) {
+    self.directoryAssignments.report(self.logs.rosters.advance(), done: done)
   }
 
   func startBackgroundWork() {
     self.replicas.retryOfflinePartitions()
     self.logs.startCleanup { self.membership.tell(.directoriesFull($0)) }
+    self.logs.background.every(self.node.config.cluster.directoryGenerationInterval) { self.advanceGenerations() }
     self.replicator.watchFollowers()
     self.loadReporter.start()
     self.logs.startCheckpoints()
@@ -192,7 +206,16 @@ final class BrokerServer<Env: Environment>: Sendable {
 
   // MARK: - Shutdown
 
-  func leaveCluster(_ done: @escaping @Sendable () -> Void) { self.controlledShutdown.run(done) }
+  /// Also raises the generations, so that a copy taken during this run is known to be old. That is not worth a long wait.
+  func leaveCluster(_ done: @escaping @Sendable () -> Void) {
+    guard self.node.hasServed else { return self.controlledShutdown.run(done) }
+    let remaining = Atomic(2)
+    let finish: @Sendable () -> Void = { if remaining.subtract(1, ordering: .acquiringAndReleasing).newValue == 0 { done() } }
+    let report = DelayedOperation<Env, Void>(timeoutResult: (), finish)
+    report.expire(after: self.node.config.cluster.session, timerOf: self.node.environment)
+    self.node.environment.submit(to: .loading(worker: 0)) { self.advanceGenerations { report.complete(()) } }
+    self.controlledShutdown.run(finish)
+  }
 
   /// Runs `body` once no partition is being loaded.
   func afterLoading(_ body: @escaping @Sendable () -> Void) { self.loader.whenIdle(body) }

@@ -59,6 +59,24 @@ struct BrokerEventLog: BrokerEvents {
       self.log.error("partition offline", metadata: ["partition": "\(partition)", "reason": "\(cause)"])
     case .logDirectoryFailed(let path, let cause):
       self.log.critical("log directory failed", metadata: ["path": "\(path)", "reason": "\(cause)"])
+    case .logDirectoryReplaced(let path, let isOldCopy):
+      self.log.warning(
+        "log directory \(isOldCopy ? "is an old copy" : "is missing or replaced"): its replicas catch up if others have their records",
+        metadata: ["path": "\(path)"])
+    case .replicaHeld(let partition, let node, let reason):
+      self.log.error(
+        """
+        replica stays offline because it may be the only copy: bring its directory back and restart, or run \
+        `apus storage give-up \(node) \(partition.topic):\(partition.partition)`
+        """, metadata: ["partition": "\(partition)", "reason": "\(reason)"])
+    case .replicaGivenUp(let partition, let clientID):
+      self.log.warning("missing log given up on request", metadata: ["partition": "\(partition)", "client": "\(clientID ?? "")"])
+    case .awaitingExistingCluster(let path):
+      self.log.warning(
+        """
+        the metadata log is empty, and this controller will only join an existing cluster: its other log directories have data, or \
+        cluster.bootstrap.enable is false. If no quorum forms, check that the controllers' volumes are mounted
+        """, metadata: ["path": "\(path)"])
     case .partitionBackOnline(let partition): self.log.info("partition back online", metadata: ["partition": "\(partition)"])
     case .flushDeferred(let partition, let cause):
       self.log.error("flush delayed, retrying", metadata: ["partition": "\(partition)", "reason": "\(cause)"])

@@ -17,6 +17,7 @@ public struct AssignReplicasToDirectories: ControllerRequest {
   public var nodeID: NodeID
   public var epoch: BrokerEpoch
   public var assignments: [Assignment]
+  public var directoryGenerations: [DirectoryGeneration] = []
   public init(nodeID: NodeID, epoch: BrokerEpoch, _ assignments: [Assignment]) {
     (self.nodeID, self.epoch, self.assignments) = (nodeID, epoch, assignments)
   }
@@ -47,7 +48,16 @@ public struct AssignReplicasToDirectories: ControllerRequest {
       }
       results.append(PartitionResult(partition: assignment.partition, directory: assignment.directory, error: error))
     }
-    return Decision(records, results, isDivisible: true)
+    return Decision(records + self.generationRecords(broker), results, isDivisible: true)
+  }
+
+  private func generationRecords(_ broker: BrokerRegistration) -> [MetadataChange] {
+    let reported = self.directoryGenerations.filter { broker.logDirectories.contains($0.directory) }
+    let merged = DirectoryGeneration.merging(reported, into: broker.directoryGenerations, keeping: broker.logDirectories.count)
+    if merged == broker.directoryGenerations { return [] }
+    var change = BrokerRegistrationChange(self.nodeID, epoch: self.epoch)
+    change.directoryGenerations = merged
+    return [.brokerRegistrationChange(change)]
   }
 
   private func change(_ assignment: Assignment, _ broker: BrokerRegistration, _ planner: inout PartitionPlanner) -> PartitionChange? {

@@ -98,13 +98,9 @@ extension ControllerMachine {
 }
 
 extension MetadataImage {
-  /// Kafka's reserved directory ids (KIP-858): 0 "migrating", 1 "unassigned", 2 "lost".
-  private static let lostDirectory = KafkaUUID(high: 0, low: 2)
-
   /// Whether the broker can reach what it keeps in the directory. Where it is not known which one that is, it is taken to be fine.
   func hasOnline(_ directory: KafkaUUID, _ broker: NodeID) -> Bool {
-    if directory.high == 0 && directory.low < 100 { return directory != Self.lostDirectory }
-    return self.broker(broker)?.logDirectories.contains(directory) ?? false
+    directory.isAmong(self.broker(broker)?.logDirectories ?? [])
   }
 
   /// The directory of a new replica. A broker with several chooses one itself and reports it.

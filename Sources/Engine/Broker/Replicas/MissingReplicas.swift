@@ -1,0 +1,113 @@
+import Environment
+import LogCore
+import Metadata
+import Model
+import Storage
+
+/// A replica that stays offline because its log is missing or outdated, and may have been the only complete copy.
+struct HeldReplica: Sendable {
+  var log: MissingReplicaRule.Log
+  /// The cause, with the directory.
+  var reason: String
+  /// The log directory with a log that `apus storage give-up` would use. Without one, the replica would start empty.
+  var foundIn: String?
+}
+
+/// Applies `MissingReplicaRule` to the replicas of a starting broker.
+final class MissingReplicas<Env: Environment>: Sendable {
+  private let node: NodeContext<Env>
+  private let directories: ServedDirectories<Env>
+  private let assignments: DirectoryAssignments<Env>
+
+  init(node: NodeContext<Env>, directories: ServedDirectories<Env>, assignments: DirectoryAssignments<Env>) {
+    (self.node, self.directories, self.assignments) = (node, directories, assignments)
+  }
+
+  /// The replicas to keep offline. Blocks.
+  ///
+  /// - Parameters:
+  ///   - found: the replicas that have a log.
+  ///   - deleted: the paths of partition directories that await removal.
+  func survey(_ image: MetadataImage, found: Set<TopicPartition>, deleted: [String]) -> [TopicPartition: HeldReplica] {
+    if self.node.environment.makes(.recreatesMissingReplicas) { return [:] }
+    var held: [TopicPartition: HeldReplica] = [:]
+    let (nodeID, ids, absent) = (self.node.config.nodeID, self.directories.ids, self.directories.replaced.first)
+    let removed = Set(deleted.map { Self.partitionName(inLeftover: $0) })
+    var strays: [String: [String]]?
+    for topic in image.topicsByName {
+      for (index, partition) in topic.partitions.enumerated() where partition.isReplica(nodeID) {
+        let name = TopicPartition(topic.name, PartitionID(Int32(index)))
+        let assigned = partition.directory(of: nodeID)
+        // It is offline with its directory anyway.
+        if self.directories.loss(of: name, assigned: assigned) != nil { continue }
+        var (log, former): (MissingReplicaRule.Log, ServedDirectory<Env>?) = (.found, nil)
+        if !found.contains(name) {
+          former = removed.contains("\(name)") ? nil : self.formerHome(of: name, topic.id, &strays)
+          // It may have moved to a directory that is missing now, before the controller learned of it.
+          log = former != nil || absent != nil ? .lost : .new
+        }
+        let verdict = MissingReplicaRule.verdict(on: partition, of: nodeID, directories: ids, log: log, in: image)
+        if verdict == .open { continue }
+        if verdict == .reportLost { self.assignments.tell(TopicIDPartition(topic.id, name.partition), isIn: .lostDirectory) }
+        let home = log == .found ? self.directories.home(of: name).path : nil
+        held[name] = HeldReplica(log: log, reason: self.reason(name, assigned, former: former, absent: absent), foundIn: home)
+        self.node.events.record(.replicaHeld(name, node: nodeID, reason: held[name]?.reason ?? ""))
+      }
+    }
+    return held
+  }
+
+  /// Whether a replica that was held may be opened now.
+  func mayOpen(_ replica: HeldReplica, _ partition: PartitionImage, in image: MetadataImage) -> Bool {
+    let ids = self.directories.ids
+    return MissingReplicaRule.verdict(on: partition, of: self.node.config.nodeID, directories: ids, log: replica.log, in: image) == .open
+  }
+
+  private func reason(
+    _ name: TopicPartition, _ assigned: KafkaUUID, former: ServedDirectory<Env>?, absent: DirectoryRoster.Entry?
+  ) -> String {
+    if assigned.isReservedDirectory || self.directories[assigned] != nil {
+      if let former { return "its directory \(former.store.directory(of: name)) is missing" }
+      return absent.map { "its log may be in \($0.path), which is missing or replaced" } ?? "its log is missing"
+    }
+    guard let path = self.directories.former.first(where: { $0.id == assigned })?.path else {
+      let paths = self.directories.forPartitions.map { $0.path }.joined(separator: ", ")
+      return "it was in the log directory with ID \(assigned), which is not among this broker's (\(paths))"
+    }
+    guard let successor = self.directories.forPartitions.first(where: { $0.path == path }) else {
+      return "its log directory \(path) is no longer in log.dirs"
+    }
+    let isOldCopy = successor.id != successor.store.metaProperties.directoryID
+    return "its log directory \(path) \(isOldCopy ? "is an old copy" : "was found empty or replaced")"
+  }
+
+  /// The directory whose checkpoints show records of the partition. They have no topic IDs, so a stray of another topic explains them.
+  private func formerHome(of name: TopicPartition, _ topicID: KafkaUUID, _ strays: inout [String: [String]]?) -> ServedDirectory<Env>? {
+    guard let home = self.directories.forPartitions.first(where: { $0.store.checkpointedHighWatermark(of: name) ?? .zero > .zero }) else {
+      return nil
+    }
+    if strays == nil { strays = self.strayPaths() }
+    for path in strays?["\(name)"] ?? [] {
+      let text = try? SmallFile.readText("\(path)/\(LogFileName.partitionMetadata)", on: self.node.environment.disk)
+      if text.flatMap({ PartitionMetadataFile.topicID(of: $0) }) != topicID { return nil }
+    }
+    return home
+  }
+
+  /// By partition name.
+  private func strayPaths() -> [String: [String]] {
+    var paths: [String: [String]] = [:]
+    for directory in self.directories.forPartitions {
+      for entry in (try? self.node.environment.disk.list(directory.path)) ?? [] where LogFileName.isStrayDirectory(entry.name) {
+        paths[Self.partitionName(inLeftover: entry.name), default: []].append("\(directory.path)/\(entry.name)")
+      }
+    }
+    return paths
+  }
+
+  /// `orders-0` for `/data/orders-0.<id>-delete`.
+  private static func partitionName(inLeftover path: String) -> String {
+    let name = path.split(separator: "/").last ?? ""
+    return String(name[..<(name.lastIndex(of: ".") ?? name.endIndex)])
+  }
+}

@@ -22,21 +22,28 @@ extension KafkaAdmin {
 
   /// Unlike `describeLogDirectories`, includes failed directories and the copies of replicas that are moving.
   package func logDirectories(of broker: Int32) async throws(KafkaError) -> [DescribeLogDirsResponse.DescribeLogDirsResult] {
+    try await self.storage(of: broker).results.sorted { $0.logDir < $1.logDir }
+  }
+
+  /// The broker's log directories, and the replicas that it keeps offline because their log is missing.
+  package func storage(of broker: Int32) async throws(KafkaError) -> DescribeLogDirsResponse {
     let response = try await self.cluster.retrying("describe log directories") { () throws(KafkaError) in
       try await self.cluster.send(DescribeLogDirsRequest(topics: nil), to: .node(broker))
     }
     if response.errorCode != .none { throw KafkaError(response.errorCode, about: "log directories of broker \(broker)", needs: .describe) }
-    return response.results.sorted { $0.logDir < $1.logDir }
+    return response
   }
 
   /// Starts to move replicas to another log directory of their broker. Returns the rejections.
+  ///
+  /// - Parameter givingUp: instead, bring them online without their missing logs.
   package func moveReplicas(
-    _ partitions: [TopicPartition], of broker: Int32, to path: String
+    _ partitions: [TopicPartition], of broker: Int32, to path: String, givingUp: Bool = false
   ) async throws(KafkaError) -> [TopicPartition: KafkaError] {
     var directory = AlterReplicaLogDirsRequest.AlterReplicaLogDir(path: path)
     directory.topics = Self.grouped(partitions).map { .init(name: $0.topic, partitions: $0.partitions.map { $0.partition }) }
     let response = try await self.cluster.retrying("move replicas") { () throws(KafkaError) in
-      try await self.cluster.send(AlterReplicaLogDirsRequest(dirs: [directory]), to: .node(broker))
+      try await self.cluster.send(AlterReplicaLogDirsRequest(dirs: [directory], giveUp: givingUp), to: .node(broker))
     }
     var errors: [TopicPartition: KafkaError] = [:]
     for topic in response.results {
@@ -47,4 +54,8 @@ extension KafkaAdmin {
     }
     return errors
   }
+}
+
+extension DescribeLogDirsResponse.HeldReplica {
+  package var id: TopicPartition { TopicPartition(topic: self.topic, partition: self.partitionIndex) }
 }

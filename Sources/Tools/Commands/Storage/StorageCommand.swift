@@ -4,5 +4,5 @@ import ArgumentParser
 struct StorageCommand: AsyncParsableCommand {
   static let configuration: CommandConfiguration = CommandConfiguration(
     commandName: "storage", abstract: "Inspect and repair a node's log directories.",
-    subcommands: [StorageStrays.self, StorageRestore.self])
+    subcommands: [StorageStatus.self, StorageGiveUp.self, StorageStrays.self, StorageRestore.self, StorageDetach.self])
 }

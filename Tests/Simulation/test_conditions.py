@@ -86,6 +86,14 @@ def test_replicas_move_and_log_directories_fail():
     assert {"replica-moved", "directory-failed"} <= set(coverage)
 
 
+@pytest.mark.parametrize("cluster", ["--nodes 1", "--nodes 3", "--roles separate"])
+def test_operators_mistakes_lose_nothing(cluster):
+    coverage = passing(f"--seed 1 --seeds 8 --seconds 20 --load varied --faults kill,power {cluster} --conditions mistakes")[-1]["coverage"]
+    made = {"absent-volume", "swapped-directories", "old-copy", "cloned-disk", "moved-partition"}
+    assert made | {"refused-start", "held-replica"} <= set(coverage)
+    assert cluster == "--nodes 1" or {"reused-id", "old-copy-found"} <= set(coverage)
+
+
 def test_slow_brokers_are_demoted_and_return():
     coverage = passing("--seed 1 --seeds 3 --seconds 35 --load varied --conditions leader-policy")[-1]["coverage"]
     assert {"demoted", "slow-broker-move", "preferred-election"} <= set(coverage)

@@ -69,6 +69,8 @@ public struct Simulation {
     injector.makeAllWell()
     self.heal()
     LeaderPolicyCheck(simulation: self).run()
+    var person = MistakenOperator(simulation: self)
+    person.run()
     self.finish()
   }
 
@@ -96,7 +98,9 @@ public struct Simulation {
     LeaderPolicyCheck(simulation: self).checkInvariants(image)
     // The operator waits until all replicas can be asked for their logs.
     let isTroubleOver = self.world.now - .origin > self.cluster.plan.calm + self.cluster.plan.trouble
-    if isTroubleOver, self.board.coverage[.newDisk] > 0, self.idleNodes.isEmpty { self.cluster.admin.electForOrphans(in: image) }
+    if isTroubleOver, self.board.coverage[.newDisk] > 0, self.idleNodes.isEmpty {
+      self.cluster.admin.electForOrphans(in: image) { self.cluster.node($0)?.path(ofDirectory: $1) == nil }
+    }
   }
 
   private static var diskInterval: Duration { .milliseconds(500) }

@@ -85,6 +85,7 @@ struct SimulationPlan: Sendable {
   var faults: FaultPlan
   var delays = Delays()
   var directories = LogDirectoryPlan()
+  var mistakes: [Mistake] = []
   /// Of ten thousand answers with parts of files, how many find the socket full.
   var stallShare: UInt64
   /// Before the trouble begins.

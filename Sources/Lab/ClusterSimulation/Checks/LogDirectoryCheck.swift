@@ -57,17 +57,9 @@ struct LogDirectoryCheck {
     return self.cluster.plan.clientTopics.flatMap(\.partitions).flatMap { name -> [String] in
       guard let partition = image?.topic(name.topic)?[name.partition] else { return ["\(name)"] }
       return partition.assignedReplicas.compactMap(self.cluster.node).compactMap { node -> String? in
-        let path = self.path(of: partition.directory(of: node.id), on: node)
+        let path = node.path(ofDirectory: partition.directory(of: node.id))
         return path.flatMap { node.disk.edition(of: "\($0)/\(name)") } == nil ? "\(name) on node \(node.id)" : nil
       }
-    }
-  }
-
-  private func path(of directory: KafkaUUID, on node: SimNode) -> String? {
-    let line = Array("directory.id=\(directory)".utf8)
-    return self.paths.first { path in
-      let properties = node.disk.contents(of: "\(path)/meta.properties") ?? []
-      return properties.split(separator: UInt8(ascii: "\n")).contains { $0.starts(with: line) }
     }
   }
 }

@@ -16,11 +16,14 @@ enum PartitionCheck {
   }
 
   /// Partitions that nobody may lead any more, as the last replica that was in sync has lost its disk.
-  static func orphans(in image: MetadataImage) -> [TopicPartition] {
+  ///
+  /// - Parameter isGone: whether a node no longer has the log directory with this ID.
+  static func orphans(in image: MetadataImage, isGone: (NodeID, KafkaUUID) -> Bool = { _, _ in false }) -> [TopicPartition] {
     image.topicsByName.flatMap { topic in
       topic.partitions.enumerated().compactMap { index, partition -> TopicPartition? in
         let heirs = partition.inSyncReplicas + partition.eligibleLeaderReplicas + partition.lastKnownEligibleLeaderReplicas
-        return heirs.isEmpty ? TopicPartition(topic.name, PartitionID(Int32(index))) : nil
+        let isOrphan = heirs.allSatisfy { !partition.directory(of: $0).isReservedDirectory && isGone($0, partition.directory(of: $0)) }
+        return isOrphan ? TopicPartition(topic.name, PartitionID(Int32(index))) : nil
       }
     }
   }

@@ -103,8 +103,8 @@ extension SimAdmin {
   /// What the runbook says to do where a replaced disk had the only replica in sync: `apus cluster elect --unclean`. The audit still
   /// wants every acknowledged record. With `flush.policy=os` it also comes to that if the others stopped uncleanly meanwhile. With `fsync`
   /// and `min.insync.replicas` above 1 it must not, and nobody helps.
-  func electForOrphans(in image: MetadataImage) {
-    let orphans = PartitionCheck.orphans(in: image).filter { orphan in
+  func electForOrphans(in image: MetadataImage, isGone: (NodeID, KafkaUUID) -> Bool) {
+    let orphans = PartitionCheck.orphans(in: image, isGone: isGone).filter { orphan in
       let configs = [ConfigResource.topic(orphan.topic), .defaultBroker].map { image.configs(of: $0) }
       let isExpected = configs.compactMap { $0["min.insync.replicas"] }.first == "1" || configs[0]["flush.policy"] == "os"
       return isExpected && configs[0]["unclean.leader.election.enable"] != "true"

@@ -14,6 +14,8 @@ public struct Conditions: Sendable, Hashable {
     case security
     /// Slow broker detection is on, and brokers turn slow. Some seeds also balance leaders by load.
     case leaderPolicy = "leader-policy"
+    /// After the faults, an operator starts nodes with absent, swapped, old or cloned disks, and reuses node IDs.
+    case mistakes
   }
 
   /// All of these apply. The seed chooses their parameters, except for those set below.

@@ -15,11 +15,12 @@ struct LogDirectoryPlan: Sendable {
   private(set) var paths = [NodeSettings.dataDirectory]
   private var events: [Event] = []
 
-  init() {}
+  /// Without moves or failures.
+  init(count: Int = 1) { self.paths += (1..<count).map { "\(NodeSettings.dataDirectory)-\($0 + 1)" } }
 
   /// - Parameter span: all events begin and end within it.
   init(span: Duration, using generator: inout SeededGenerator) {
-    self.paths += (2...Int.random(in: 2...3, using: &generator)).map { "\(NodeSettings.dataDirectory)-\($0)" }
+    self.init(count: Int.random(in: 2...3, using: &generator))
     let failurePercent = Int.random(in: 0...2, using: &generator) * 10
     var time = Duration.zero
     while time < span {

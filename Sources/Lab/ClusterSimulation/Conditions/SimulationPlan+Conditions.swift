@@ -9,6 +9,7 @@ extension SimulationPlan {
     if self.delays.isSlow { self.reduceTopics() }
     if options.conditions.kinds.contains(.retention) { self.addExpiringTopic(nodeCount: options.nodeCount, using: &generator) }
     if options.conditions.kinds.contains(.logDirectories) { self.directories = LogDirectoryPlan(span: self.trouble, using: &generator) }
+    if options.conditions.kinds.contains(.mistakes) { self.addMistakes(using: &generator) }
     if self.delays.isSlow { self.scaleToDelays() }
     self.isSecured = options.conditions.kinds.contains(.security)
     if options.conditions.kinds.contains(.leaderPolicy) {

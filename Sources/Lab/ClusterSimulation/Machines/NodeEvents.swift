@@ -56,6 +56,8 @@ struct NodeEvents: BrokerEvents {
     case .replica(let partition, .inSyncReplicasChanged(let replicas, let epoch)):
       self.node.ledger.isInSync(partition, in: epoch, replicas)
     case .logDirectoryFailed: self.node.board.count(.directoryFailed)
+    case .replicaHeld: self.node.board.count(.heldReplica)
+    case .logDirectoryReplaced(_, isOldCopy: true): self.node.board.count(.oldCopyFound)
     case .replicaMoved: self.node.board.count(.replicaMoved)
     case .recordsDeleted(let partition, let start, _): self.node.retentionCheck.look(at: self.node, deleted: partition, below: start)
     case .replica(_, .restarted): self.node.board.count(.followerReset)
@@ -150,6 +152,10 @@ struct NodeEvents: BrokerEvents {
     case .strayPartition(_, let reason) where reason.hasSuffix("none of its records was flushed") && self.node.settings.plan.losesPower:
       return nil
     case .topicConfigIgnored, .connectionRefused, .strayPartition: return (.process, "\(event)")
+    case .replicaHeld, .logDirectoryReplaced:
+      let isExpected = !self.node.settings.plan.mistakes.isEmpty || self.node.board.coverage[.newDisk] > 0
+      return isExpected ? nil : (.process, "no directory was changed: \(event)")
+    case .partitionOffline where self.node.isMistaken, .logDirectoryFailed where self.node.isMistaken: return nil
     case .readFailed(_, _, cause: .corrupt), .damageFound, .damageRemains:
       return self.node.hasRotted || self.node.hadDiskTrouble(self.life) ? nil : (.process, "no disk fault was injected: \(event)")
     case .partitionOffline, .logDirectoryFailed, .checkpointFailed, .backgroundWorkFailed, .flushDeferred, .appendRefused, .readFailed,

@@ -15,12 +15,18 @@ struct NodeSettings: Sendable {
   let mutant: String?
   /// Who elects the controller in the place of its own votes.
   var elector: Contender?
+  /// Of a second machine with the node's ID.
+  var otherHost: String?
+  /// Lines at the end of the file, which take precedence.
+  var overrides: [String] = []
 
   static let clientPort: UInt16 = 9092
   static let controllerPort: UInt16 = 9093
   static let dataDirectory = "data"
 
   static func host(_ id: NodeID) -> String { "node-\(id)" }
+
+  var host: String { self.otherHost ?? Self.host(self.id) }
 
   /// What a node of a dynamic quorum is told at its first start.
   var clusterID: String? { self.plan.isQuorumDynamic ? KafkaUUID(high: 0xA9, low: 0x05).description : nil }
@@ -30,8 +36,8 @@ struct NodeSettings: Sendable {
   /// What the node is, and where it listens as that.
   private var parts: [(role: String, listener: String)] {
     var parts: [(role: String, listener: String)] = []
-    if self.isBroker { parts.append(("broker", "PLAINTEXT://\(Self.host(self.id)):\(Self.clientPort)")) }
-    if self.controllers.contains(self.id) { parts.append(("controller", "CONTROLLER://\(Self.host(self.id)):\(Self.controllerPort)")) }
+    if self.isBroker { parts.append(("broker", "PLAINTEXT://\(self.host):\(Self.clientPort)")) }
+    if self.controllers.contains(self.id) { parts.append(("controller", "CONTROLLER://\(self.host):\(Self.controllerPort)")) }
     return parts
   }
 
@@ -76,7 +82,7 @@ struct NodeSettings: Sendable {
     ]
     let security = self.plan.isSecured ? SimulatedLogin.settings : []
     let conditions: [String] = security + LeaderPolicyCheck.settings(self.plan)
-    return (lines + self.quorum + self.plan.upkeep + conditions).joined(separator: "\n") + "\n"
+    return (lines + self.quorum + self.plan.upkeep + conditions + self.overrides).joined(separator: "\n") + "\n"
   }
 
   func parse() throws(StaticConfigError) -> StaticConfig { try StaticConfig(file: (name: "server.properties", text: self.text)) }

@@ -35,6 +35,10 @@ final class SimNode: Sendable {
     /// Another disk has taken the place of the one that it served with last.
     var isDiskNew = false
     var isUnattended = false
+    var staticConfig: StaticConfig
+    /// An operator's mistake is in effect, so the node may refuse to start or run without a log directory.
+    var isMistaken: Bool = false
+    var isRetired: Bool = false
     /// Of a shutdown under way: what to do when the process has ended.
     var onStopped: (@Sendable () -> Void)?
     var nextConnection: UInt64 = 1
@@ -54,7 +58,6 @@ final class SimNode: Sendable {
   let leaseCheck: LeaseCheck
   let recoveryCheck: RecoveryCheck
   let retentionCheck: RetentionCheck
-  private let staticConfig: StaticConfig
   private let clock: ClockError
   private let usualLatency: WorkLatency
   private let state: Mutex<State>
@@ -77,11 +80,14 @@ final class SimNode: Sendable {
     self.logs = DiskLogReader(self.disk, logDirectories: settings.plan.directories.paths)
     self.clock = settings.plan.clocks[Int(settings.id.rawValue) - 1]
     self.usualLatency = settings.plan.diskLatency
-    do { self.staticConfig = try settings.parse() } catch { fatalError("the configuration of node \(settings.id): \(error)") }
-    self.state = Mutex(State(latency: settings.plan.diskLatency))
+    self.state = Mutex(State(latency: settings.plan.diskLatency, staticConfig: Self.config(settings)))
   }
 
-  var host: String { NodeSettings.host(self.id) }
+  private static func config(_ settings: NodeSettings) -> StaticConfig {
+    do { return try settings.parse() } catch { fatalError("the configuration of node \(settings.id): \(error)") }
+  }
+
+  var host: String { self.settings.host }
   var life: Life? { self.state.withLock { $0.life } }
   /// The broker that serves now.
   var servingBroker: NodeBroker? { self.state.withLock { $0.life?.phase == .serving ? $0.life?.broker : nil } }
@@ -122,7 +128,7 @@ final class SimNode: Sendable {
 
   /// Starts a process, unless there is one.
   func begin() {
-    if self.state.withLock({ $0.life != nil }) { return }
+    if self.state.withLock({ $0.life != nil || $0.isRetired }) { return }
     let latency = self.state.withLock { $0.latency }
     let environment = WorldNode(
       self.machine, host: self.host, disk: self.disk, clock: self.clock, latency: latency,
@@ -144,12 +150,17 @@ final class SimNode: Sendable {
 
   private func boot(_ number: Int, _ environment: WorldNode) {
     let broker: NodeBroker
+    let (staticConfig, changeCount) = (self.state.withLock { $0.staticConfig }, self.disk.changeCount)
     do throws(BrokerStartError) {
       broker = try NodeBroker.open(
-        environment: environment, staticConfig: self.staticConfig, clusterID: self.settings.clusterID, isFirst: self.settings.isFirst,
+        environment: environment, staticConfig: staticConfig, clusterID: self.settings.clusterID, isFirst: self.settings.isFirst,
         leadership: self.settings.elector.map { .appointment(commitsAlone: $0.decidesAlone) } ?? .votes,
         events: NodeEvents(node: self, life: number), securityAdmin: SecurityAdminSetup(keyDeriver: SimulatedLogin()))
     } catch {
+      if case .identity = error {
+        self.board.count(.refusedStart)
+        if self.disk.changeCount != changeCount { self.board.violate(.process, "node \(self.id) changed its disk and refused to start") }
+      }
       return self.startFailed(error, number)
     }
     // The power may have gone in the middle of it.
@@ -200,7 +211,9 @@ final class SimNode: Sendable {
     guard self.isAlive(number) else { return }
     self.board.count(.failedStart)
     self.board.record(.ended("cannot start: \(error)"), self.subject)
-    if !self.hadDiskTrouble(number), !Self.isUnfounded(error) { self.board.violate(.process, "node \(self.id) startup failed: \(error)") }
+    if !self.hadDiskTrouble(number), !self.isMistaken, !Self.isUnfounded(error) {
+      self.board.violate(.process, "node \(self.id) startup failed: \(error)")
+    }
     self.end(losingPower: false)
     // As whoever watches over processes does.
     self.world.after(.milliseconds(500)) { self.begin() }
@@ -311,6 +324,48 @@ final class SimNode: Sendable {
         self.board.count(.cleanStop)
         self.end(losingPower: false)
       }
+    }
+  }
+
+  // MARK: - Operators' mistakes
+
+  var isMistaken: Bool { self.state.withLock { $0.isMistaken } }
+
+  /// Takes effect at the next start.
+  func reconfigure(_ overrides: [String], isMistaken: Bool) {
+    var settings = self.settings
+    settings.overrides = overrides
+    let config = Self.config(settings)
+    self.state.withLock { ($0.staticConfig, $0.isMistaken, $0.isUnattended) = (config, isMistaken, isMistaken) }
+  }
+
+  /// The disk no longer holds what the node last served with.
+  func noteDiskChange() {
+    self.state.withLock { $0.isDiskNew = true }
+    self.recoveryCheck.forgetAll()
+  }
+
+  /// Another machine with this node's ID and an empty disk.
+  func makeTwin() -> SimNode {
+    var settings = self.settings
+    settings.otherHost = "twin-\(self.board.coverage[.start])"
+    let twin = SimNode(settings, seed: 0, world: self.world, board: self.board, ledger: self.ledger, self.quorumCheck, self.leaseCheck)
+    twin.reconfigure([], isMistaken: true)
+    return twin
+  }
+
+  /// Ends the process for good.
+  func retire() {
+    self.state.withLock { $0.isRetired = true }
+    self.kill()
+  }
+
+  /// The log directory whose `meta.properties` has this ID.
+  func path(ofDirectory id: KafkaUUID) -> String? {
+    let line = Array("directory.id=\(id)".utf8)
+    return self.settings.plan.directories.paths.first { path in
+      let properties = self.disk.contents(of: "\(path)/meta.properties") ?? []
+      return properties.split(separator: UInt8(ascii: "\n")).contains { $0.starts(with: line) }
     }
   }
 

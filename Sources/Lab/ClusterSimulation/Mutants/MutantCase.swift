@@ -67,6 +67,11 @@
       MutantCase("expiresRecordsEarly", 1..<7, seconds: 25, faults: [], load: .varied, conditions: Conditions([.retention]), quick: true),
       MutantCase(
         "hidesReplicaDirectories", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.logDirectories]), quick: true),
+      // Operators' mistakes.
+      MutantCase(
+        "skipsDirectoryCheck", 1..<7, nodes: 1, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mistakes]), quick: true),
+      MutantCase("recreatesMissingReplicas", 1..<7, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mistakes])),
+      MutantCase("hidesDirectoryGenerations", 1..<7, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mistakes])),
       // Authorization.
       MutantCase(
         "authorizesEnvelopeAsBroker", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.security]), quick: true),

@@ -35,6 +35,9 @@ struct ConditionOptions: ParsableArguments {
     if result.hasSlowSyncs || result.hasSlowNetwork, result.kinds.contains(.leaderPolicy) {
       throw ValidationError("leader-policy cannot be combined with lasting delays: it slows brokers down itself.")
     }
+    if result.hasSlowSyncs || result.hasSlowNetwork, result.kinds.contains(.mistakes) {
+      throw ValidationError("mistakes cannot be combined with lasting delays: the simulated operator's steps have fixed times.")
+    }
     return result
   }
 }

@@ -22,6 +22,7 @@ class Key(TypedDict):
 # The definitions do not record which keys Kafka lacks. Add new ones here.
 APUS_ONLY = [
     "broker.load.report.enable",
+    "cluster.bootstrap.enable",
     "connection.authentication.timeout.ms",
     "console.*",
     "disk.reserve.bytes",
@@ -29,6 +30,7 @@ APUS_ONLY = [
     "flush.policy",
     "http.listener",
     "leader.balance.*",
+    "log.dir.generation.interval.ms",
     "slow.broker.*",
     "http.metrics.token",
     "http.ssl.enable",

@@ -39,14 +39,14 @@ def expect_loss(cluster, topic, empty):
 
     def has_all_ends():
         previews[:] = json.loads(cluster.apus("cluster", "elect", "--unclean", "--topic", topic, "--preview", "--json").stdout)
-        return all(each["endOffset"] is not None for preview in previews for each in preview["candidates"])
+        return all(each["endOffset"] is not None for preview in previews for each in preview["candidates"] if each["node"] != empty)
 
-    cluster.wait_until(has_all_ends, "every replica reports its log end offset")
+    cluster.wait_until(has_all_ends, "the other replicas report their log end offsets")
     told = [{each["node"]: each for each in preview["candidates"]} for preview in previews if preview["leader"] is None]
     assert told
     for candidates in told:
         ends = {node: each["endOffset"] for node, each in candidates.items()}
-        assert ends[empty] == 0 and candidates[empty]["losesCommitted"] == ends[2] == ends[3]
+        assert ends[empty] is None and "KAFKA_STORAGE_ERROR" in candidates[empty]["problem"] and ends[2] == ends[3]
         assert all(candidates[node]["losesCommitted"] == 0 for node in (2, 3))
 
 
@@ -75,7 +75,9 @@ def test_the_last_leader_does_not_come_back_empty(stopped, topic, is_found):
         shutil.rmtree(data)
         kept.rename(data)
         start(stopped, 1)
-    elect_the_longest(stopped, topic)
+        stopped.wait_replicated(topic)
+    else:
+        elect_the_longest(stopped, topic)
     assert read(stopped, topic) == RECORDS
     stopped.wait_healthy()
 

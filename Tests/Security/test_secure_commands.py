@@ -107,6 +107,7 @@ def test_every_connecting_command(node, tmp_path):
         node.run(line, stdin="record\n", cwd=tmp_path)
     # One node cannot do these. The reasons come from the cluster.
     rejected = {
+        "cluster decommission 1": "no other broker is available",
         "cluster drain 9": "has no broker", "cluster unregister 9": "BROKER_ID_NOT_REGISTERED",
         "cluster voters add 9 --endpoint CONTROLLER://127.0.0.1:1": "observer", "cluster voters remove 9": "not a voter",
         "broker move-replicas 1 all --to elsewhere": "no log directory", "cluster maintenance enable 9": "not registered",

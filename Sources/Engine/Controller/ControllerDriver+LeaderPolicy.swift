@@ -57,6 +57,10 @@ extension ControllerEvent {
   static func changes(from old: LeaderRestriction, to new: LeaderRestriction) -> [ControllerEvent] {
     var events: [ControllerEvent] = []
     if old.isInMaintenance != new.isInMaintenance { events.append(.maintenanceChanged(new.nodeID, isEnabled: new.isInMaintenance)) }
+    if old.isDecommissioning != new.isDecommissioning { events.append(.decommissionChanged(new.nodeID, isEnabled: new.isDecommissioning)) }
+    if old.cordonedDirectories != new.cordonedDirectories {
+      events.append(.cordonChanged(new.nodeID, count: new.cordonedDirectories.count))
+    }
     if old.demotion != new.demotion {
       events.append(new.demotion.map { .brokerDemoted($0, directories: new.slowDirectories) } ?? .demotionEnded(new.nodeID))
     }

@@ -65,6 +65,7 @@ extension ControllerDriver {
           self.quorum.perform { self.step { state, _ in state.active?.upkeep.balanced(answer, now: self.environment.now()) } }
         }
       case .giveUpTargets(let request): self.decide(request, &state, &aftermath) { _ in }
+      case .complete(let request): self.decide(request, &state, &aftermath) { _ in }
       case .grow(let request): self.decide(request, &state, &aftermath) { _ in }
       case .ask(let questions):
         var effects: [UncleanElections.Effect] = []

@@ -9,7 +9,8 @@ extension NoOpRecord {
       .init(
         brokerId: restriction.nodeID.rawValue, inMaintenance: restriction.isInMaintenance, signal: cause?.signal.rawValue ?? 0,
         measured: cause?.measured ?? 0, reference: cause?.reference ?? 0, slowDirectories: restriction.slowDirectories,
-        demotionCount: restriction.demotionCount)
+        demotionCount: restriction.demotionCount, decommissioning: restriction.isDecommissioning,
+        cordonedDirectories: restriction.cordonedDirectories)
     ])
   }
 }
@@ -19,5 +20,6 @@ extension LeaderRestriction {
     self.init(nodeID: NodeID(record.brokerId))
     self.demotion = MoveCause(broker: record.brokerId, signal: record.signal, measured: record.measured, reference: record.reference)
     (self.isInMaintenance, self.slowDirectories, self.demotionCount) = (record.inMaintenance, record.slowDirectories, record.demotionCount)
+    (self.isDecommissioning, self.cordonedDirectories) = (record.decommissioning, record.cordonedDirectories)
   }
 }

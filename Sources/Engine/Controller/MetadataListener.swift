@@ -59,6 +59,8 @@ public enum ControllerEvent: Sendable {
   case brokerDemoted(MoveCause, directories: [KafkaUUID])
   case demotionEnded(NodeID)
   case maintenanceChanged(NodeID, isEnabled: Bool)
+  case decommissionChanged(NodeID, isEnabled: Bool)
+  case cordonChanged(NodeID, count: Int)
   /// This node is slow and resigns as the quorum's leader.
   case handingOver(reason: String)
   /// The leader or the ISR of a partition changed, it is new, or its move was sent to another broker.
@@ -112,6 +114,8 @@ extension ControllerEvent: CustomStringConvertible {
       "broker \(cause.nodeID) demoted\(directories.isEmpty ? "" : " for log directories \(directories)"): \(cause)"
     case .demotionEnded(let id): "broker \(id) is no longer demoted"
     case .maintenanceChanged(let id, let isEnabled): "broker \(id) \(isEnabled ? "entered" : "left") maintenance"
+    case .decommissionChanged(let id, let isEnabled): "the decommission of broker \(id) \(isEnabled ? "began" : "was cancelled")"
+    case .cordonChanged(let id, let count): "broker \(id) has \(count) cordoned log \(count == 1 ? "directory" : "directories")"
     case .handingOver(let reason): "the active controller is slow and hands over: \(reason)"
     case .partitionChanged(let partition, let change):
       "\(partition): leader \(change.after.leader) in epoch \(change.after.leaderEpoch), ISR \(change.after.inSyncReplicas)"

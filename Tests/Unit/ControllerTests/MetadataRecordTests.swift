@@ -39,6 +39,8 @@ import Wire
     fence.isFenced = true
     fence.beginsControlledShutdown = true
     fence.logDirectories = [topicID]
+    var restriction = LeaderRestriction(nodeID: NodeID(1))
+    (restriction.isDecommissioning, restriction.cordonedDirectories) = (true, [topicID])
     var unfence = BrokerRegistrationChange(NodeID(1), epoch: BrokerEpoch(5))
     unfence.isFenced = false
     return [
@@ -69,6 +71,7 @@ import Wire
       .config(ConfigResource(.group, "g"), name: "a", value: ""), .featureLevel(name: "metadata.version", level: 29),
       .producerIDs(broker: NodeID(1), epoch: BrokerEpoch(2), next: ProducerID(1000)), .noOp,
       .receipt(RequestReceipt(requestID: topicID, items: [.init(name: "t", number: 3, topicID: topicID)])),
+      .leaderRestriction(restriction),
       .clearEligibleLeaderReplicas(topicName: nil), .clearEligibleLeaderReplicas(topicName: "t"),
     ]
   }()

@@ -12,6 +12,7 @@ extension ClusterWorld {
     }
     self.upkeep.changed(self.harness.delta, on: self.harness.machine, now: self.now)
     self.checkGrowth()
+    self.checkPlacement()
     self.count("records", records.count)
     for (id, partition) in self.partitions { self.check(id, partition) }
     if self.harness.machine.index != ReplicaIndex(self.image) { self.fail("the index is not that of the image") }
@@ -30,6 +31,9 @@ extension ClusterWorld {
       isWrong(!eligible.isEmpty && inSync.count >= self.minInSync(id, self.image), "it has an ELR and its ISR is large enough"),
       isWrong(partition.directories.count != partition.assignedReplicas.count, "directories are missing"),
       isWrong(!assigned.isSuperset(of: partition.addingReplicas + partition.removingReplicas), "it moves replicas it does not have"),
+      isWrong(
+        partition.hasLeader && partition.isReassigning && assigned.subtracting(partition.removingReplicas).isSubset(of: inSync),
+        "its reassignment waits for nothing, and has not ended"),
       // The only replica keeps its place while its broker restarts.
       isWrong(assigned.count > 1 && inSync.contains { !self.image.isActive($0) }, "somebody in the ISR is not active"),
       isWrong(

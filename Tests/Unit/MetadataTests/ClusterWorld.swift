@@ -59,6 +59,9 @@ struct ClusterWorld {
   var nextRecord = 0
   /// Partitions whose replicas the operator has chosen, by a replication factor or a reassignment.
   var pinned: Set<TopicIDPartition> = []
+  /// The brokers that the operator has closed to new replicas.
+  var decommissioned: Set<NodeID> = []
+  var cordoned: Set<NodeID> = []
   /// What the controller did wrong.
   var violations: [String] = []
   /// What happened how often.

@@ -45,6 +45,7 @@ import Testing
     /// Each mistake is noticed within eight times as many lives as the other test lives.
     @Test(arguments: Campaign.cases(ControllerMutant.allCases)) func mutantsAreFound(_ mutant: ControllerMutant) {
       if mutant == .snapshotForgetsKafkaOrigin { return #expect(!MigrationTests.staysAdoptedThroughSnapshot(mutant: mutant)) }
+      if PlacementTests.mutants.contains(mutant) { return #expect(PlacementTests.finds(mutant)) }
       let live = GrowthModelTests.mutants.contains(mutant) ? GrowthModelTests.live : Self.live
       let finder = (0..<8 * Self.seeds).first { !live($0, mutant).violations.isEmpty }
       #expect(finder != nil)
@@ -102,6 +103,7 @@ extension ClusterWorld {
       switch work {
       case .balance(let request): self.run(request)
       case .giveUpTargets(let request): self.run(request)
+      case .complete(let request): self.run(request)
       case .grow(let request): self.grow(request)
       case .ask(let questions): for question in questions { self.ask(question, isForced: false) }
       }

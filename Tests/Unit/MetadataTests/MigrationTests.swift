@@ -111,6 +111,7 @@ import Testing
     }
     for topic in topics { #expect(try harness.create(topic) == .invalidConfig) }
     #expect(throws: ApiError.self) { try harness.image.checkKafkaReads(.broker, name: "listener.name.a.ssl.key.location", value: "k") }
+    #expect(throws: ApiError.self) { try harness.image.checkKafkaReads(.broker, name: "cordoned.log.dirs", value: "*") }
     for name in ["apus.security.version", "group.version", "share.version"] {
       #expect(throws: ApiError.self) { try harness.run(UpdateFeatures([.init(name, 1)])) }
     }

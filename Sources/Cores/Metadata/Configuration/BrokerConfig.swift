@@ -90,6 +90,7 @@ public struct BrokerConfig: Sendable, Hashable {
     self.nodeID = try reader.nodeID()
     self.rack = reader.text("broker.rack")
     self.logDirectories = try reader.logDirectories()
+    try CordonedLogDirectories.check(layers.staticConfig[CordonedLogDirectories.key], among: self.logDirectories)
     self.metadataLogDirectory = reader.metadataLogDirectory(self.logDirectories)
     self.metadataSegmentBytes = try reader.int("metadata.log.segment.bytes")
     self.metadataSegmentAge = try reader.duration("metadata.log.segment.ms")

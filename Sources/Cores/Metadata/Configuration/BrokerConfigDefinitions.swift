@@ -30,6 +30,11 @@ private let identityConfigs: [ConfigDefinition] = [
     Comma-separated directories for partition data, one per disk. If a disk fails, only its replicas go offline, and their leadership \
     moves to other brokers.
     """),
+  .dynamic("cordoned.log.dirs", .list, "", .any,
+    """
+    The entries of log.dirs that get no new replicas, or * for all. A broker whose directories are all cordoned is left out when replicas \
+    are placed. Existing replicas keep working. It cannot be a cluster default.
+    """),
   .broker("metadata.log.dir", .string, nil,
     "The directory of the metadata log; by default the first of log.dirs."),
   .broker("metadata.log.segment.bytes", .int, "1073741824", .atLeast(12),

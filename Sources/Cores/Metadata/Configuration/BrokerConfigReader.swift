@@ -58,7 +58,7 @@ struct BrokerConfigReader {
     return directories.first { Self.normalized($0) == Self.normalized(path) } ?? path
   }
 
-  private static func normalized(_ path: String) -> String {
+  static func normalized(_ path: String) -> String {
     (path.hasPrefix("/") ? "/" : "") + path.split(separator: "/").filter { $0 != "." }.joined(separator: "/")
   }
 

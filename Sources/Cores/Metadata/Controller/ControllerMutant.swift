@@ -27,6 +27,9 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case internalTopicNeverGrows
   case growthOverridesOperator
   case growthRaisesMinimumEarly
+  case placesOnBannedBroker
+  case assignsToBannedBroker
+  case electionLeavesReassignmentOpen
 }
 
 /// Whether this build makes the mistake.

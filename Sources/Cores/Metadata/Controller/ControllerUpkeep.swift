@@ -2,11 +2,12 @@ import Base
 import Model
 
 /// What the active controller does of its own accord, and when: preferred leaders, unclean elections where they are allowed,
-/// reassignments whose targets are gone, and the growth of internal topics. Volatile, like `BrokerSessions`.
+/// reassignments whose targets are gone or have arrived, and the growth of internal topics. Volatile, like `BrokerSessions`.
 public struct ControllerUpkeep: Sendable {
   public enum Work: Sendable {
     case balance(BalanceLeaders)
     case giveUpTargets(GiveUpReassignmentTargets)
+    case complete(CompleteReassignments)
     case grow(GrowInternalTopics)
     /// Begin an unclean election of each.
     case ask([UncleanElections.Question])
@@ -107,6 +108,7 @@ public struct ControllerUpkeep: Sendable {
       self.targetsAt = now + self.targetCheckInterval
       let gone = self.goneTargets(state, now)
       if !gone.isEmpty { tasks.append(.giveUpTargets(GiveUpReassignmentTargets(gone))) }
+      if !CompleteReassignments.records(on: state).isEmpty { tasks.append(.complete(CompleteReassignments())) }
       // A disk can fill up or regain space without any record.
       self.growthAt = now
     }

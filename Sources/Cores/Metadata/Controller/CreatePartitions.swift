@@ -62,10 +62,9 @@ public struct CreatePartitions: RetriableRequest {
         let factor = first.assignedReplicas.count { !first.removingReplicas.contains($0) }
         let added: [PartitionImage]
         if let assignments = topic.assignments {
-          added = try self.assigned(assignments, from: existing, factor, state.image)
+          added = try self.assigned(assignments, from: existing, factor, state)
         } else {
-          let placer = ReplicaPlacer(state.image.brokers, using: &generator)
-          added = try newPartitions(try placer.place(count: additional, replicationFactor: factor), in: state.image)
+          added = try newPartitions(try state.place(count: additional, replicationFactor: factor, using: &generator), in: state.image)
         }
         for (index, partition) in added.enumerated() {
           try records.append(.partition(TopicIDPartition(image.id, PartitionID(Int32(existing + index))), partition))
@@ -98,12 +97,13 @@ public struct CreatePartitions: RetriableRequest {
   }
 
   private func assigned(
-    _ assignments: [[NodeID]], from first: Int, _ factor: Int, _ image: MetadataImage
+    _ assignments: [[NodeID]], from first: Int, _ factor: Int, _ state: ControllerMachine
   ) throws(ApiError) -> [PartitionImage] {
     var partitions: [PartitionImage] = []
     for replicas in assignments {
-      try validateAssignment(replicas, replicationFactor: factor, in: image)
-      guard let partition = newPartition(replicas, in: image) else {
+      try validateAssignment(replicas, replicationFactor: factor, in: state.image)
+      try state.checkAcceptsReplicas(replicas)
+      guard let partition = newPartition(replicas, in: state.image) else {
         throw allInactive(PartitionID(Int32(first + partitions.count)))
       }
       partitions.append(partition)

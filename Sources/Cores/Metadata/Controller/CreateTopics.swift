@@ -138,7 +138,7 @@ public struct CreateTopics: RetriableRequest {
     let (topic, target) = try InternalTopic(rawValue: topic.name)?.resolve(topic, on: state) ?? (topic, 0)
     let configs = try self.configs(of: topic, state)
     var partitions = topic.assignments.isEmpty
-      ? try self.placed(topic, state, &generator) : try self.assigned(topic, state.image)
+      ? try self.placed(topic, state, &generator) : try self.assigned(topic, state)
     for index in partitions.indices { partitions[index].targetReplicationFactor = target }
     var id = KafkaUUID.random(using: &generator)
     while state.image.topic(id) != nil { id = KafkaUUID.random(using: &generator) }
@@ -180,11 +180,10 @@ public struct CreateTopics: RetriableRequest {
     }
     let count = topic.numPartitions == -1 ? state.settings.numPartitions : topic.numPartitions
     let factor = Int(topic.replicationFactor == -1 ? state.settings.defaultReplicationFactor : topic.replicationFactor)
-    let placer = ReplicaPlacer(state.image.brokers, using: &generator)
-    return try newPartitions(try placer.place(count: Int(count), replicationFactor: factor), in: state.image)
+    return try newPartitions(try state.place(count: Int(count), replicationFactor: factor, using: &generator), in: state.image)
   }
 
-  private func assigned(_ topic: Topic, _ image: MetadataImage) throws(ApiError) -> [PartitionImage] {
+  private func assigned(_ topic: Topic, _ state: ControllerMachine) throws(ApiError) -> [PartitionImage] {
     if topic.replicationFactor != -1 {
       throw ApiError(.invalidRequest, "With a replica assignment the replication factor must be -1.")
     }
@@ -198,9 +197,10 @@ public struct CreateTopics: RetriableRequest {
       if byPartition[partition] != nil {
         throw ApiError(.invalidReplicaAssignment, "Partition \(partition) is assigned more than once.")
       }
-      try validateAssignment(assignment.replicas, replicationFactor: factor, in: image)
+      try validateAssignment(assignment.replicas, replicationFactor: factor, in: state.image)
+      try state.checkAcceptsReplicas(assignment.replicas)
       factor = assignment.replicas.count
-      guard let registered = newPartition(assignment.replicas, in: image) else { throw allInactive(partition) }
+      guard let registered = newPartition(assignment.replicas, in: state.image) else { throw allInactive(partition) }
       byPartition[partition] = registered
     }
     return try (0..<topic.assignments.count).map { index throws(ApiError) in

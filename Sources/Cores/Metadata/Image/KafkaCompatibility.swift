@@ -6,6 +6,7 @@ public enum KafkaCompatibility {
   /// The topic configs and dynamic broker configs that Kafka does not have.
   private static let apusOnlyPrefixes: [String] = [
     "flush.policy", "leader.balance.", "records.validation", "segment.compression", "segment.zstd.", "slow.broker.",
+    "cordoned.log.dirs",  // Kafka 4.3 has it, and earlier versions do not.
   ]
   /// These follow a listener's prefix.
   private static let apusOnlySuffixes: [String] = ["ssl.ca.location", "ssl.certificate.location", "ssl.key.location"]

@@ -1,8 +1,8 @@
 import Model
 
-/// Why a broker should not lead. It outlasts restarts and ends when the broker is unregistered.
+/// Why a broker should not lead, or gets no new replicas. It outlasts restarts and ends when the broker is unregistered.
 ///
-/// A restriction is a preference: the broker still leads a partition that has no other eligible replica.
+/// For leadership, a restriction is a preference: the broker still leads a partition that has no other eligible replica.
 public struct LeaderRestriction: Sendable, Hashable {
   public var nodeID: NodeID
   public var isInMaintenance: Bool = false
@@ -12,6 +12,10 @@ public struct LeaderRestriction: Sendable, Hashable {
   public var slowDirectories: [KafkaUUID] = []
   /// The number of recent demotions, which determines the backoff.
   public var demotionCount: Int8 = 0
+  /// See `PlacementBan`. Neither this nor `cordonedDirectories` affects leadership.
+  public var isDecommissioning: Bool = false
+  /// As the broker last reported them.
+  public var cordonedDirectories: [KafkaUUID] = []
 
   public init(nodeID: NodeID) { self.nodeID = nodeID }
 

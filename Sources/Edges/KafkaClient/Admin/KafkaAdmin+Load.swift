@@ -26,4 +26,17 @@ extension KafkaAdmin {
       }
     }
   }
+
+  package func setDecommissioning(_ isEnabled: Bool, of broker: Int32) async throws(KafkaError) {
+    let request = AlterPartitionReassignmentsRequest(timeoutMs: self.timeoutMs, decommissionBrokerId: broker, decommissioning: isEnabled)
+    try await self.cluster.retrying("decommission broker \(broker)") { () throws(KafkaError) in
+      let response = try await self.cluster.send(request, to: .controller)
+      if response.errorCode != .none {
+        throw KafkaError(response.errorCode, response.errorMessage, about: "broker \(broker)", needs: .alter)
+      }
+      guard response.decommissionApplied else {
+        throw KafkaError(.unsupportedVersion, "the active controller cannot decommission brokers; use `apus cluster drain`")
+      }
+    }
+  }
 }

@@ -243,20 +243,27 @@ extension KafkaAdmin {
   /// Gives partitions to other brokers: the replicas each is to have, the preferred leader first. Nil cancels what is under way.
   /// An error, or nil, for each partition.
   public func alterReassignments(_ targets: [TopicPartition: [Int32]?]) async throws(KafkaError) -> [TopicPartition: KafkaError?] {
+    try await self.alterReassignments(targets, allowsFactorChange: true)
+  }
+
+  /// A controller without KIP-860 ignores `allowsFactorChange`.
+  package func alterReassignments(
+    _ targets: [TopicPartition: [Int32]?], allowsFactorChange: Bool
+  ) async throws(KafkaError) -> [TopicPartition: KafkaError?] {
     var results: [TopicPartition: KafkaError?] = [:]
     let all = targets.keys.sorted()
     // A controller refuses a request that makes more than 10,000 records.
     let countMax = 5_000
     for first in stride(from: 0, to: all.count, by: countMax) {
-      results.merge(try await self.reassign(Array(all[first...].prefix(countMax)), targets)) { $1 }
+      results.merge(try await self.reassign(Array(all[first...].prefix(countMax)), targets, allowsFactorChange)) { $1 }
     }
     return results
   }
 
   private func reassign(
-    _ partitions: [TopicPartition], _ targets: [TopicPartition: [Int32]?]
+    _ partitions: [TopicPartition], _ targets: [TopicPartition: [Int32]?], _ allowsFactorChange: Bool
   ) async throws(KafkaError) -> [TopicPartition: KafkaError?] {
-    var request = AlterPartitionReassignmentsRequest(timeoutMs: self.timeoutMs)
+    var request = AlterPartitionReassignmentsRequest(timeoutMs: self.timeoutMs, allowReplicationFactorChange: allowsFactorChange)
     request.topics = Self.grouped(partitions).map { topic, partitions in
       .init(name: topic, partitions: partitions.map { .init(partitionIndex: $0.partition, replicas: targets[$0] ?? nil) })
     }

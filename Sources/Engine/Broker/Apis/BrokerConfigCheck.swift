@@ -7,6 +7,7 @@ import Wire
 struct BrokerConfigCheck: Sendable {
   private let nodeID: NodeID
   private let image: MetadataImage
+  private let logDirectories: [String]
   private let listeners: (any ListenerReconfiguring)?
   /// This broker's configuration after the resources accepted so far.
   private var layers: BrokerConfigLayers
@@ -17,6 +18,7 @@ struct BrokerConfigCheck: Sendable {
 
   init(nodeID: NodeID, image: MetadataImage, publisher: DynamicConfigPublisher) {
     (self.nodeID, self.image, self.listeners, self.layers) = (nodeID, image, publisher.listeners, publisher.layers(image))
+    self.logDirectories = publisher.config.logDirectories
   }
 
   mutating func add(_ asked: IncrementalAlterConfigsRequest.AlterConfigsResource, at place: Int) throws(ApiError) {
@@ -36,6 +38,10 @@ struct BrokerConfigCheck: Sendable {
     let (isPerBroker, current) = (resource != .defaultBroker, self.image.configs(of: resource))
     do throws(ConfigError) {
       try DynamicBrokerConfig.check(proposed, replacing: current, isPerBroker: isPerBroker)
+      let (cordon, ownDirectories) = (CordonedLogDirectories.key, resource == .broker(self.nodeID) ? self.logDirectories : nil)
+      if proposed[cordon] != current[cordon] {
+        try CordonedLogDirectories.check(proposed[cordon], replacing: current[cordon], among: ownDirectories)
+      }
       let listenerKeys = named.filter { DynamicBrokerConfig.needsBrokerID($0) }
       if isPerBroker, resource != .broker(self.nodeID) {
         // A deletion may go through any broker, because a bad value can make its own broker unreachable.

@@ -2,6 +2,7 @@ import Environment
 import LogCore
 import Model
 import Storage
+import Synchronization
 import Wire
 
 /// Describes this broker's log directories and moves replicas between them.
@@ -53,6 +54,7 @@ final class LogDirApis<Env: Environment>: Sendable {
     _ directory: ServedDirectory<Env>, _ wanted: Set<TopicPartition>?
   ) -> DescribeLogDirsResponse.DescribeLogDirsResult {
     var result = DescribeLogDirsResponse.DescribeLogDirsResult(logDir: directory.path)
+    result.isCordoned = directory.isCordoned.load(ordering: .relaxed)
     if directory.health.hasFailed {
       result.errorCode = .kafkaStorageError
       return result
@@ -125,6 +127,8 @@ final class LogDirApis<Env: Environment>: Sendable {
     case .success(let partition):
       if partition.surroundings.directory === target {
         self.moves.end(partition.key)
+      } else if target.isCordoned.load(ordering: .relaxed) {
+        return .invalidReplicaAssignment
       } else if let number = self.moves.begin(partition.key, to: target) {
         ReplicaMove(
           .init(node: self.node, moves: self.moves, replicas: self.replicas, rewriter: self.rewriter, background: self.background),

@@ -55,7 +55,7 @@ final class PartitionAdminApis<Env: Environment>: Sendable {
 
   /// AlterPartitionReassignments and ListPartitionReassignments (KIP-455).
   func handleAlterPartitionReassignments(_ context: RequestContext<Env>, _ request: AlterPartitionReassignmentsRequest) {
-    if request.maintenanceBrokerId != -1 { return self.setMaintenance(context, request) }
+    if request.maintenanceBrokerId != -1 || request.decommissionBrokerId != -1 { return self.restrictBroker(context, request) }
     let partitions = request.topics.flatMap { topic in
       topic.partitions.map { partition in
         AlterPartitionReassignments.Partition(
@@ -84,16 +84,26 @@ final class PartitionAdminApis<Env: Environment>: Sendable {
     }
   }
 
-  private func setMaintenance(_ context: RequestContext<Env>, _ request: AlterPartitionReassignmentsRequest) {
-    guard request.topics.isEmpty else {
-      return context.reject(request, ApiError(.invalidRequest, "One request cannot both set maintenance and reassign partitions."))
+  /// Sets a broker's maintenance mode, or begins or cancels its decommission.
+  private func restrictBroker(_ context: RequestContext<Env>, _ request: AlterPartitionReassignmentsRequest) {
+    let isMaintenance = request.maintenanceBrokerId != -1
+    guard request.topics.isEmpty, !isMaintenance || request.decommissionBrokerId == -1 else {
+      return context.reject(request, ApiError(.invalidRequest, "One request cannot combine maintenance, decommission and reassignments."))
     }
-    let change = SetMaintenance(nodeID: NodeID(request.maintenanceBrokerId), isEnabled: request.inMaintenance)
-    self.decisions.decideOnCurrentState(change, for: context) { result in
+    let answer: @Sendable (Result<Void, ApiError>) -> Void = { result in
       switch result {
       case .failure(let error): context.respond(request.refusal(error.code, message: error.message, version: context.version))
-      case .success: context.respond(AlterPartitionReassignmentsResponse(errorMessage: nil, maintenanceApplied: true))
+      case .success:
+        context.respond(
+          AlterPartitionReassignmentsResponse(errorMessage: nil, maintenanceApplied: isMaintenance, decommissionApplied: !isMaintenance))
       }
+    }
+    if isMaintenance {
+      let change = SetMaintenance(nodeID: NodeID(request.maintenanceBrokerId), isEnabled: request.inMaintenance)
+      self.decisions.decideOnCurrentState(change, for: context, answer: answer)
+    } else {
+      let change = SetDecommissioning(nodeID: NodeID(request.decommissionBrokerId), isEnabled: request.decommissioning)
+      self.decisions.decideOnCurrentState(change, for: context, answer: answer)
     }
   }
 
@@ -101,21 +111,25 @@ final class PartitionAdminApis<Env: Environment>: Sendable {
     let query = ListPartitionReassignments(
       request.topics?.map { topic in .init(topic.name, topic.partitionIndexes.map { PartitionID($0) }) })
     let call = self.decisions.operation(for: context, timeoutMs: request.timeoutMs) {
-      (result: Result<[ListPartitionReassignments.Ongoing], ApiError>) in
+      (result: Result<([ListPartitionReassignments.Ongoing], [NodeID: Int]), ApiError>) in
       switch result {
       case .failure(let error):
         context.respond(request.refusal(error.code, message: error.message, version: context.version))
-      case .success(let ongoing):
+      case .success(let (ongoing, replicaCounts)):
         var response = Self.reassignments(ongoing)
         let image = self.controller.image
         for broker in image.brokers where request.includeLoad > 0 {
           let latest = self.controller.latestReport(of: broker.nodeID)
-          response.brokerLoads.append(.init(image.restrictions[broker.nodeID], latest, includesPartitions: request.includeLoad > 1))
+          let restriction = image.restrictions[broker.nodeID]
+          var load = ListPartitionReassignmentsResponse.BrokerLoad(restriction, latest, includesPartitions: request.includeLoad > 1)
+          (load.decommissioning, load.cordoned) = (restriction.isDecommissioning, image.isCordoned(broker.nodeID))
+          load.replicaCount = Int32(clamping: replicaCounts[broker.nodeID] ?? -1)
+          response.brokerLoads.append(load)
         }
         context.respond(response)
       }
     }
-    self.controller.read({ query.answer(from: $0) }, completion: { call.complete($0) })
+    self.controller.read({ (query.answer(from: $0), $0.replicaCounts) }, completion: { call.complete($0) })
   }
 
   private static func reassignments(_ ongoing: [ListPartitionReassignments.Ongoing]) -> ListPartitionReassignmentsResponse {

@@ -3,6 +3,7 @@ import Environment
 import Metadata
 import Model
 import Storage
+import Synchronization
 
 /// Owns a node's log directories and their upkeep: retention, checkpoints, free space, compaction, scrubbing and the clean close.
 final class LogManager<Env: Environment>: Sendable {
@@ -60,7 +61,12 @@ final class LogManager<Env: Environment>: Sendable {
   }
 
   /// Applies the dynamic broker configuration.
-  func configure(_ image: MetadataImage) { self.rewriter.configure(self.node.configLayers(image)) }
+  func configure(_ image: MetadataImage) {
+    let layers = self.node.configLayers(image)
+    self.rewriter.configure(layers)
+    let cordoned = CordonedLogDirectories.paths(layers, among: self.node.config.logDirectories)
+    for directory in self.directories.forPartitions { directory.isCordoned.store(cordoned.contains(directory.path), ordering: .relaxed) }
+  }
 
   private func applyRetention() {
     for partition in self.cache.catalog.hostedPartitions {

@@ -16,6 +16,8 @@ final class ServedDirectory<Env: Environment>: Sendable {
   let health = LogDirectoryHealth()
   let reserve = DiskReserve()
   let commitLatencies = CommitLatencies()
+  /// It is in `cordoned.log.dirs`, and gets no new replicas.
+  let isCordoned: Atomic<Bool> = Atomic(false)
   /// Held while the names are synced, so that nobody goes on before they are.
   private let hasUnsyncedRename = Mutex(false)
   private let registered: Mutex<DirectoryGeneration>
@@ -113,7 +115,10 @@ final class ServedDirectories<Env: Environment>: Sendable {
     // Only counted, in whatever order.
     for place in homes.values { counts[place] += 1 }
     let healthy = self.forPartitions.filter { !$0.health.hasFailed }
-    let candidates = [healthy.filter { !paths.contains($0.path) }, healthy].first { !$0.isEmpty } ?? self.forPartitions
+    let allowed = healthy.filter { !paths.contains($0.path) }
+    // The controller may have assigned the replica just before the last directory was cordoned.
+    let uncordoned = allowed.filter { !$0.isCordoned.load(ordering: .relaxed) }
+    let candidates = [uncordoned, allowed, healthy].first { !$0.isEmpty } ?? self.forPartitions
     return candidates.map { $0.index }.min { counts[$0] < counts[$1] } ?? candidates[0].index
   }
 

@@ -23,6 +23,7 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
     var event: @Sendable (BrokerLifecycleEvent) -> Void
     var left: @Sendable (BrokerLeaving) -> Void
     var failed: @Sendable (BrokerLifecycleFailure) -> Void
+    var cordonedDirectories: @Sendable () -> [KafkaUUID]
   }
   /// How this broker registers.
   struct Identity: Sendable {
@@ -205,6 +206,7 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
     request.loadReports = self.loadReports.take(now: self.environment.now())
     request.offlineLogDirs = heartbeat.offlineDirectories
     request.fullLogDirs = heartbeat.fullDirectories
+    request.cordonedLogDirs = self.state.withLock { $0.hooks }?.cordonedDirectories() ?? []
     self.channel.call(request, timeout: self.state.withLock { $0.machine.heartbeatTimeout }) { result in
       let isAlone = self.state.withLock { $0.isAlone }
       let outcome: BeatOutcome =

@@ -24,7 +24,7 @@ public final class DynamicConfigPublisher: Sendable {
     var listeners: (any ListenerReconfiguring)?
   }
 
-  private let config: BrokerConfig
+  let config: BrokerConfig
   private let staticConfig: StaticConfig
   private let events: any BrokerEvents
   private let state: Mutex<State>

@@ -125,7 +125,8 @@ final class BrokerServer<Env: Environment>: Sendable {
           node.events.record(.failed(.membership(failure)))
           // There is nobody left to let this broker go.
           self.controlledShutdown.goOnLeaving()
-        }))
+        },
+        cordonedDirectories: { self.logs.directories.forPartitions.filter { $0.isCordoned.load(ordering: .relaxed) }.map { $0.id } }))
   }
 
   /// Every incarnation of this broker's has an epoch of its own, which leaders and the controller tell it by.

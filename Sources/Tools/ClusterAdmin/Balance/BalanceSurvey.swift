@@ -47,7 +47,8 @@ package struct BalanceSurvey {
     for broker in brokers {
       var planned = BalancePlanner.Broker(id: broker.id, rack: broker.rack)
       let absence = broker.isFenced == true ? "fenced" : broker.isInControlledShutdown == true ? "stopping" : nil
-      if let reason = excluded.contains(broker.id) ? "--exclude" : absence ?? loads[broker.id]?.restriction {
+      let restriction = loads[broker.id].flatMap { $0.placement.ban ?? $0.restriction }
+      if let reason = excluded.contains(broker.id) ? "--exclude" : absence ?? restriction {
         planned.isEligible = false
         self.notes.append("broker \(broker.id) neither gains nor loses replicas (\(reason))")
       } else {

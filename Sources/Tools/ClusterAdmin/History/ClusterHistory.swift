@@ -36,6 +36,7 @@ package struct ClusterHistory {
     case shutdownBegun
     case unregistered
     case maintenance(isEnabled: Bool)
+    case decommission(isEnabled: Bool)
     /// No directories: the whole broker.
     case demoted(MoveCause, directories: [KafkaUUID])
     case restored
@@ -169,6 +170,7 @@ package struct ClusterHistory {
   private mutating func replay(_ new: LeaderRestriction) -> Event? {
     let old = self.restrictions.updateValue(new, forKey: new.nodeID) ?? LeaderRestriction(nodeID: new.nodeID)
     if new.isInMaintenance != old.isInMaintenance { return .broker(new.nodeID, .maintenance(isEnabled: new.isInMaintenance)) }
+    if new.isDecommissioning != old.isDecommissioning { return .broker(new.nodeID, .decommission(isEnabled: new.isDecommissioning)) }
     if new.demotion == old.demotion, new.slowDirectories == old.slowDirectories { return nil }
     return .broker(new.nodeID, new.demotion.map { .demoted($0, directories: new.slowDirectories) } ?? .restored)
   }

@@ -59,6 +59,7 @@ package enum HistoryJSON {
         case .shutdownBegun: "shutdownBegun"
         case .unregistered: "unregistered"
         case .maintenance(let isEnabled): isEnabled ? "maintenanceEnabled" : "maintenanceDisabled"
+        case .decommission(let isEnabled): isEnabled ? "decommissionBegun" : "decommissionCancelled"
         case .demoted: "demoted"
         case .restored: "restored"
         }

@@ -109,6 +109,7 @@ package enum HistoryWords {
     case .shutdownBegun: "broker \(node) began a controlled shutdown"
     case .unregistered: "broker \(node) was unregistered"
     case .maintenance(let isEnabled): "broker \(node) \(isEnabled ? "entered" : "left") maintenance"
+    case .decommission(let isEnabled): "the decommission of broker \(node) \(isEnabled ? "began" : "was cancelled")"
     case .demoted(let cause, []): "broker \(node) was demoted: \(cause)"
     case .demoted(let cause, let directories):
       "broker \(node) was demoted for log directory \(directories.map { "\($0)" }.joined(separator: ", ")): \(cause)"

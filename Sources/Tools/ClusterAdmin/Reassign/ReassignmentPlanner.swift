@@ -12,7 +12,11 @@ package struct ReassignmentPlanner {
   package struct Broker: Hashable {
     var id: Int32
     var rack: String?
-    package init(_ id: Int32, rack: String? = nil) { (self.id, self.rack) = (id, rack) }
+    /// A cordoned target keeps its replicas and gets no others.
+    var isCordoned: Bool
+    package init(_ id: Int32, rack: String? = nil, isCordoned: Bool = false) {
+      (self.id, self.rack, self.isCordoned) = (id, rack, isCordoned)
+    }
   }
   package struct Failure: Error, CustomStringConvertible {
     package var description: String
@@ -20,13 +24,16 @@ package struct ReassignmentPlanner {
 
   private var racks: [Int32: String]
   private let targets: [Int32]
-  private var assignments: [TopicPartition: [Int32]]
+  private let cordoned: Set<Int32>
+  private(set) var assignments: [TopicPartition: [Int32]]
   /// In the order in which they are looked at.
   private let partitions: [TopicPartition]
   /// The smallest first.
   private let bySize: [TopicPartition]
   /// Replicas by target.
   private var loads: [Int32: Int]
+  /// Preferred leaders by broker, for `replace`.
+  private var preferredCounts: [Int32: Int] = [:]
 
   /// - Parameters:
   ///   - targets: the brokers that are to hold the replicas.
@@ -42,7 +49,7 @@ package struct ReassignmentPlanner {
         """)
     }
     var planner = ReassignmentPlanner(current, targets, byteCounts)
-    for id in planner.partitions { planner.replaceLost(id) }
+    for id in planner.partitions { try planner.replaceLost(id) }
     for id in planner.partitions { planner.spread(id) }
     while planner.balanceOnce() {}
     planner.balanceLeaders(current)
@@ -53,8 +60,7 @@ package struct ReassignmentPlanner {
   package static func growing(
     _ current: [TopicPartition: [Int32]], to factor: Int, targets: [Broker], among all: [Broker] = []
   ) throws(Failure) -> [TopicPartition: [Int32]] {
-    var planner = ReassignmentPlanner(current, targets, [:])
-    for other in all { planner.racks[other.id] = other.rack }
+    var planner = ReassignmentPlanner(current, targets: targets, among: all)
     for id in planner.partitions {
       while let replicas = planner.assignments[id], replicas.count < factor {
         guard let best = planner.best(beside: replicas) else {
@@ -71,31 +77,46 @@ package struct ReassignmentPlanner {
   package static func replacing(
     _ broker: Int32, in current: [TopicPartition: [Int32]], targets: [Broker], among all: [Broker] = []
   ) throws(Failure) -> [TopicPartition: [Int32]] {
-    var planner = ReassignmentPlanner(current, targets, [:])
-    // A broker that is down is no target, but keeps its replicas in its rack.
-    for other in all { planner.racks[other.id] = other.rack }
-    var led: [Int32: Int] = [:]
-    for replicas in current.values { if let first = replicas.first { led[first, default: 0] += 1 } }
-    for id in planner.partitions {
-      guard let place = current[id]!.firstIndex(of: broker) else { continue }
-      var others = current[id]!
-      others.remove(at: place)
-      guard let best = planner.best(beside: others) else {
-        let reason = "replicas: \(others.count + 1), other live brokers: \(targets.count)"
-        throw Failure(description: "no broker is available to host \(id) (\(reason)); add a broker first")
-      }
-      planner.move(id, at: place, to: best)
-      guard place == 0, let least = others.min(by: { (led[$0] ?? 0, $0) < (led[$1] ?? 0, $1) }) else { continue }
-      // A replica that has the records leads at once; the new one has to copy them first.
-      led[least, default: 0] += 1
-      planner.assignments[id]!.swapAt(0, planner.assignments[id]!.firstIndex(of: least)!)
+    var planner = ReassignmentPlanner(current, targets: targets, among: all)
+    for id in planner.partitions where current[id]!.contains(broker) {
+      if planner.replace(broker, in: id) == nil { throw planner.noTarget(for: id) }
     }
     return planner.assignments
+  }
+
+  /// Gives one replica to the best of the allowed targets, and returns that. Nil if there is none.
+  mutating func replace(_ broker: Int32, in id: TopicPartition, where allowed: (Int32) -> Bool = { _ in true }) -> Int32? {
+    var others = self.assignments[id]!
+    guard let place = others.firstIndex(of: broker) else { return nil }
+    others.remove(at: place)
+    guard let best = self.best(beside: others, where: allowed) else { return nil }
+    self.move(id, at: place, to: best)
+    let led = self.preferredCounts
+    guard place == 0, let least = others.min(by: { (led[$0] ?? 0, $0) < (led[$1] ?? 0, $1) }) else { return best }
+    // A replica that has the records leads at once; the new one has to copy them first.
+    self.preferredCounts[least, default: 0] += 1
+    let index = self.assignments[id]!.firstIndex(of: least)!
+    self.assignments[id]!.swapAt(0, index)
+    return best
+  }
+
+  private func noTarget(for id: TopicPartition) -> Failure {
+    let note = self.cordoned.isEmpty ? "" : ", cordoned: \(ClusterText.list(self.cordoned.sorted()))"
+    let reason = "replicas: \(self.assignments[id]!.count), other live brokers: \(self.targets.count)\(note)"
+    return Failure(description: "no broker is available to host \(id) (\(reason)); add a broker first")
+  }
+
+  /// - Parameter all: a broker that is down is no target, but keeps its replicas in its rack.
+  init(_ current: [TopicPartition: [Int32]], targets: [Broker], among all: [Broker]) {
+    self.init(current, targets, [:])
+    for other in all { self.racks[other.id] = other.rack }
+    for replicas in current.values { if let first = replicas.first { self.preferredCounts[first, default: 0] += 1 } }
   }
 
   private init(_ current: [TopicPartition: [Int32]], _ targets: [Broker], _ byteCounts: [TopicPartition: Int64]) {
     self.assignments = current
     self.targets = targets.map(\.id).sorted()
+    self.cordoned = Set(targets.filter(\.isCordoned).map(\.id))
     self.racks = Dictionary(targets.compactMap { broker in broker.rack.map { (broker.id, $0) } }, uniquingKeysWith: { $1 })
     self.partitions = current.keys.sorted()
     self.bySize = self.partitions.sorted { (byteCounts[$0] ?? 0, $0) < (byteCounts[$1] ?? 0, $1) }
@@ -112,7 +133,7 @@ package struct ReassignmentPlanner {
   /// The target that is to hold one more replica beside `others`; nil if all do.
   private func best(beside others: [Int32], where allowed: (Int32) -> Bool = { _ in true }) -> Int32? {
     let used = Set(others.map(self.rack))
-    return self.targets.filter { !others.contains($0) && allowed($0) }.min { a, b in
+    return self.targets.filter { !others.contains($0) && !self.cordoned.contains($0) && allowed($0) }.min { a, b in
       (used.contains(self.rack(a)) ? 1 : 0, self.loads[a]!, a) < (used.contains(self.rack(b)) ? 1 : 0, self.loads[b]!, b)
     }
   }
@@ -126,12 +147,12 @@ package struct ReassignmentPlanner {
     self.loads[broker]! += 1
   }
 
-  private mutating func replaceLost(_ id: TopicPartition) {
+  private mutating func replaceLost(_ id: TopicPartition) throws(Failure) {
     for place in self.assignments[id]!.indices where self.loads[self.assignments[id]![place]] == nil {
       var others = self.assignments[id]!
       others.remove(at: place)
-      // There are as many targets as replicas, so one is left.
-      if let broker = self.best(beside: others) { self.move(id, at: place, to: broker) }
+      guard let broker = self.best(beside: others) else { throw self.noTarget(for: id) }
+      self.move(id, at: place, to: broker)
     }
   }
 
@@ -150,7 +171,7 @@ package struct ReassignmentPlanner {
   private mutating func balanceOnce() -> Bool {
     let byLoad = self.targets.sorted { (self.loads[$0]!, $0) < (self.loads[$1]!, $1) }
     for full in byLoad.reversed() {
-      for empty in byLoad {
+      for empty in byLoad where !self.cordoned.contains(empty) {
         if self.loads[full]! - self.loads[empty]! < 2 { break }
         let smallest = self.bySize.first { id in
           let replicas = self.assignments[id]!

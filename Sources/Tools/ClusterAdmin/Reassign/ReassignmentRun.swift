@@ -1,7 +1,7 @@
 import CommandSupport
 import KafkaClient
 
-/// Starts reassignments, waits for them, cancels them. Shared by `reassign` and `drain`.
+/// Starts reassignments, waits for them, cancels them. Shared by `reassign`, `drain` and `decommission`.
 package struct ReassignmentRun {
   private let admin: KafkaAdmin
   private let log: (String) -> Void
@@ -16,21 +16,26 @@ package struct ReassignmentRun {
 
   /// Brokers that may be given replicas: alive, and not on the way out.
   package static func targets(
-    _ cluster: ClusterDescription, only: [Int32]? = nil, without: [Int32] = []
+    _ cluster: ClusterDescription, only: [Int32]? = nil, without: [Int32] = [], placements: [Int32: BrokerPlacement] = [:]
   ) throws -> [ReassignmentPlanner.Broker] {
     let alive = cluster.brokers.filter { $0.isFenced != true && $0.isInControlledShutdown != true }
     if let only {
       for id in only where !alive.contains(where: { $0.id == id }) { throw CommandFailure("broker \(id) is unknown, fenced or stopping") }
+      for id in only where placements[id]?.isDecommissioning == true { throw CommandFailure("broker \(id) is being decommissioned") }
     }
     let chosen = alive.filter { (only?.contains($0.id) ?? true) && !without.contains($0.id) }
-    return chosen.map { ReassignmentPlanner.Broker($0.id, rack: $0.rack) }
+    return chosen.filter { placements[$0.id]?.isDecommissioning != true }.map {
+      ReassignmentPlanner.Broker($0.id, rack: $0.rack, isCordoned: placements[$0.id]?.isCordoned == true)
+    }
   }
 
   /// Submits what changes. Says what was refused, and returns it.
-  package func start(_ moves: ReassignmentMoves, throttle: Int?) async throws -> [TopicPartition: KafkaError] {
+  package func start(
+    _ moves: ReassignmentMoves, throttle: Int?, allowsFactorChange: Bool = true
+  ) async throws -> [TopicPartition: KafkaError] {
     if let throttle { try await ReplicationThrottle.set(throttle, on: moves, self.admin) }
     let targets = Dictionary(uniqueKeysWithValues: moves.moves.map { ($0.id, Optional($0.to)) })
-    return self.report(try await self.admin.alterReassignments(targets))
+    return self.report(try await self.admin.alterReassignments(targets, allowsFactorChange: allowsFactorChange))
   }
 
   package func report(_ results: [TopicPartition: KafkaError?]) -> [TopicPartition: KafkaError] {

@@ -142,7 +142,13 @@ package struct ReplicaSurvey {
     let partitions = topics == nil ? nil : survey.assignments.keys.sorted()
     // Those that are to go may be the only ones that know the whole size.
     let leaving = survey.moving.values.flatMap(\.removing)
+    let alive = try await admin.describeCluster(includingFenced: true).brokers.filter { $0.isFenced != true }.map(\.id)
     for broker in Set(survey.assignments.values.flatMap { $0 }).union(leaving).sorted() {
+      // A request to it would be retried until the timeout.
+      guard alive.contains(broker) else {
+        survey.silent.append((broker, "it is fenced or not registered"))
+        continue
+      }
       do throws(KafkaError) {
         for directory in try await admin.describeLogDirectories(brokers: [broker], topics: partitions) {
           for replica in directory.replicas { survey.byteCounts[broker, default: [:]][replica.partition] = replica.byteCount }

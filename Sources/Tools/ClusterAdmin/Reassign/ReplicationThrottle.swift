@@ -23,10 +23,7 @@ package enum ReplicationThrottle {
 
   static func set(_ bytesPerSecond: Int, on moves: ReassignmentMoves, _ admin: KafkaAdmin) async throws {
     let brokers = Set(moves.moves.filter { !$0.adding.isEmpty }.flatMap { $0.from + $0.to }).sorted()
-    for broker in brokers {
-      try await admin.alterConfigs(
-        .broker(broker), Dictionary(uniqueKeysWithValues: Self.rates.map { ($0, .set("\(bytesPerSecond)")) }))
-    }
+    for broker in brokers { try await Self.changeRates(of: broker, .set("\(bytesPerSecond)"), admin) }
     // A topic has one list, in which what is under way has to stay.
     let topics = Set(moves.moves.map(\.id.topic))
     let under = try await admin.listReassignments().filter { topics.contains($0.key.topic) }
@@ -36,6 +33,28 @@ package enum ReplicationThrottle {
     for (topic, configs) in Self.topicConfigs(all).sorted(by: { $0.key < $1.key }) {
       try await admin.alterConfigs(.topic(topic), configs)
     }
+  }
+
+  /// A reassignment may leave a broker that is unregistered, and has no configs to change.
+  private static func changeRates(of broker: Int32, _ change: ConfigChange, _ admin: KafkaAdmin) async throws(KafkaError) {
+    do throws(KafkaError) {
+      try await admin.alterConfigs(.broker(broker), Dictionary(uniqueKeysWithValues: Self.rates.map { ($0, change) }))
+    } catch {
+      if error.code != .brokerIdNotRegistered { throw error }
+    }
+  }
+
+  /// The topics whose throttle names `node` as a source, and all brokers that their throttles name.
+  static func throttled(
+    leaving node: Int32, among topics: [String], _ admin: KafkaAdmin
+  ) async throws(KafkaError) -> (topics: [String], brokers: [Int32]) {
+    func brokers(_ pairs: String?) -> [Int32] {
+      (pairs ?? "").split(separator: ",").compactMap { $0.split(separator: ":").last.flatMap { Int32($0) } }
+    }
+    let configs = try await admin.topicConfigs(topics, names: [Self.leaders, Self.followers])
+    let found = configs.filter { brokers($0.value[Self.leaders]).contains(node) }
+    let named: [Int32] = found.values.flatMap { brokers($0[Self.leaders]) + brokers($0[Self.followers]) }
+    return (found.keys.sorted(), Set(named).sorted())
   }
 
   /// As `clear`, but for the topics and brokers of moves that go on: those would copy at full speed.
@@ -58,7 +77,7 @@ package enum ReplicationThrottle {
     }
     for broker in brokers {
       await attempt("broker \(broker)") { () throws(KafkaError) in
-        try await admin.alterConfigs(.broker(broker), Dictionary(uniqueKeysWithValues: Self.rates.map { ($0, .delete) }))
+        try await Self.changeRates(of: broker, .delete, admin)
       }
     }
     for topic in topics {

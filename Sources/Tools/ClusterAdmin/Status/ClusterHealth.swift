@@ -72,6 +72,7 @@ package struct ClusterHealth {
     }
     self.judgePartitions()
     self.repairs = state.internalTopics.repairs(for: state.topics, brokerCount: state.cluster.brokers.count, bootstrap: state.source)
+    self.repairs = state.decommissionRepairs + self.repairs
     for repair in self.repairs { self.note(.degraded, repair.problem, fix: repair.command) }
   }
 

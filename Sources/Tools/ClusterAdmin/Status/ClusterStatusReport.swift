@@ -63,6 +63,7 @@ package struct ClusterStatusReport {
     ])
     for broker in self.state.cluster.brokers {
       let standing = self.standing(broker) + (self.state.loads[broker.id]?.restriction.map { ", \($0)" } ?? "")
+        + (self.state.loads[broker.id]?.placement.ban.map { ", \($0)" } ?? "")
       table.add([
         "\(broker.id)", standing, broker.rack ?? "-", "\(broker.address)", "\(self.health.leaders[broker.id] ?? 0)",
         "\(self.health.replicas[broker.id] ?? 0)",
@@ -150,6 +151,7 @@ package struct ClusterStatusReport {
       ("state", .string(self.standing(broker))), ("reachable", .bool(self.state.probeFailures[broker.id] == nil)),
       ("maintenance", ClusterText.json(load?.isInMaintenance)), ("demotion", load?.demotion.map(HistoryJSON.measurement) ?? .null),
       ("load", load?.json ?? .null),
+      ("decommissioning", ClusterText.json(load?.placement.isDecommissioning)), ("cordoned", ClusterText.json(load?.placement.isCordoned)),
     ])
   }
 }

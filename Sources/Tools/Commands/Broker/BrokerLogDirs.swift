@@ -25,7 +25,7 @@ struct BrokerLogDirs: AsyncParsableCommand {
       let keys =
         listsReplicas
         ? ["topic", "partition", "broker", "path", "sizeBytes", "offsetLag", "future"]
-        : ["broker", "path", "state", "replicas", "sizeBytes", "usableBytes", "totalBytes"]
+        : ["broker", "path", "state", "replicas", "sizeBytes", "usableBytes", "totalBytes", "cordoned"]
       var table = ResultTable(keys)
       for broker in try await BrokerCommand.brokers(self.nodes, admin) {
         var directories: [DescribeLogDirsResponse.DescribeLogDirsResult] = []
@@ -42,7 +42,7 @@ struct BrokerLogDirs: AsyncParsableCommand {
           if listsReplicas { continue }
           let size = replicas.reduce(Int64(0)) { $0 &+ $1.replica.partitionSize }
           let numbers: [JSONValue] = [Int64(replicas.count), size, directory.usableBytes, directory.totalBytes].map { .nonNegative($0) }
-          table.add(place + [.string(isOnline ? "online" : "failed")] + numbers)
+          table.add(place + [.string(isOnline ? "online" : "failed")] + numbers + [.bool(directory.isCordoned)])
         }
       }
       try table.finish(json: self.json)
@@ -73,7 +73,8 @@ struct BrokerMoveReplicas: AsyncParsableCommand {
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
       _ = try await BrokerCommand.brokers([self.node], admin)
-      let paths = try await admin.logDirectories(of: self.node).map { $0.logDir }
+      let directories = try await admin.logDirectories(of: self.node)
+      let paths = directories.map { $0.logDir }
       guard let path = paths.first(where: { $0 == self.to || $0 + "/" == self.to }) else {
         throw CommandFailure("broker \(self.node) has no log directory \(self.to); it has \(paths.joined(separator: ", "))")
       }
@@ -85,6 +86,9 @@ struct BrokerMoveReplicas: AsyncParsableCommand {
       while .now < deadline, errors.values.contains(where: { $0.isRetriable || $0.code == .replicaNotAvailable }) {
         try await Task.sleep(for: .milliseconds(250))
         errors = try await admin.moveReplicas(Array(errors.keys), of: self.node, to: path)
+      }
+      if !errors.isEmpty, directories.contains(where: { $0.logDir == path && $0.isCordoned }) {
+        StandardError.line("Note: \(path) is in cordoned.log.dirs of broker \(self.node), and accepts no replicas")
       }
       let started = partitions.filter { errors[$0] == nil }
       var table = ResultTable(["topic", "partition", "outcome"])

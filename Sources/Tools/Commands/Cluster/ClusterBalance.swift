@@ -10,7 +10,8 @@ struct ClusterBalance: AsyncParsableCommand {
     commandName: "balance", abstract: "Even out disk use and write load by moving replicas.",
     discussion: """
       Shows each broker before and after, and the bytes to copy. Nothing changes without --apply. The plan fills new brokers and spreads \
-      replicas across racks. It skips brokers that are fenced, slow or in maintenance, and under-replicated partitions.
+      replicas across racks. It skips brokers that are fenced, slow, in maintenance, cordoned or being decommissioned, and \
+      under-replicated partitions.
 
       Ctrl-C cancels the unfinished moves and removes the throttle. Completed moves stay; run the command again to continue. The --json \
       output is also a plan for `apus cluster reassign apply`.

@@ -11,14 +11,14 @@ struct ClusterCommand: AsyncParsableCommand {
     abstract: "Inspect a cluster, explain its elections, and manage leaders, replicas and voters.",
     discussion: """
       Works with any Kafka cluster. `explain` and the reasons in `leaders` read the metadata log, which only Apus brokers serve to \
-      clients. `explain` can also read it from a node's data directory. `maintenance` needs an Apus controller.
+      clients. `explain` can also read it from a node's data directory. `maintenance` and `decommission` need an Apus controller.
 
       Exit codes: 0 success; 1 rejected or failed, with the reason on stderr; 64 usage error. Some subcommands add their own.
       """,
     subcommands: [
       ClusterStatus.self, ClusterLeaders.self, ClusterExplain.self, ClusterElect.self, ClusterReassign.self, ClusterDrain.self,
       ClusterBalance.self, ClusterMaintenance.self, ClusterCanStop.self, ClusterVoters.self, ClusterControllers.self,
-      ClusterFeatures.self, ClusterUnregister.self,
+      ClusterFeatures.self, ClusterDecommission.self, ClusterUnregister.self,
     ])
 
   /// A client's configuration for looking at a cluster that may be ill: whoever does not answer must not keep the others waiting.
@@ -48,20 +48,33 @@ struct ClusterUnregister: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "unregister", abstract: "Unregister a broker that is permanently removed.",
     discussion: """
-      First move the broker's replicas with `apus cluster drain`, then stop the broker.
+      First move the broker's replicas with `apus cluster decommission`, then stop the broker.
 
-      Exit codes: 0 success; 1 rejected; 64 usage error.
+      Exit codes: 0 success; 1 rejected, for example because replicas are still assigned to the broker; 64 usage error.
       """)
 
   @Argument(help: ArgumentHelp("The broker ID.", valueName: "node")) var node: Int32
+  @Flag(name: .long, help: "Unregister the broker even if replicas are assigned to it. They stay offline.") var force: Bool = false
   @Flag(name: .long, help: "Print a JSON object.") var json = false
   @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: QuorumOptions
 
   func run() async throws {
+    let configuration = try ClusterCommand.configuration(self.client)
+    try await ClusterCommand.withAdmin(configuration) { try await self.unregister($0, listsPartitions: !configuration.asksControllers) }
+  }
+
+  private func unregister(_ admin: KafkaAdmin, listsPartitions: Bool) async throws {
+    let left = try await AssignedReplicas(on: self.node, admin, listsPartitions: listsPartitions)
+    if left.count > 0 {
+      let problem = "broker \(self.node) is still assigned \(left.text); move them with `\(left.repair)`"
+      guard self.force else { throw CommandFailure("\(problem), or pass --force; nothing was changed") }
+      StandardError.line("Warning: \(problem)")
+    }
     try self.confirmation.ask("Unregister broker \(self.node)?")
-    try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { try await $0.unregisterBroker(self.node) }
-    if self.json { ClusterText.print(.object([("node", .integer(Int64(self.node))), ("outcome", .string("unregistered"))])) }
+    try await admin.unregisterBroker(self.node)
+    guard self.json else { return }
+    ClusterText.print(.object([("node", .integer(Int64(self.node))), ("outcome", .string("unregistered")), ("replicasLeft", left.json)]))
   }
 }
 

@@ -14,6 +14,8 @@ struct ClusterDrain: AsyncParsableCommand {
       its replicas and moves to the end of each replica list, so no data is copied. To undo that, pass the --rollback file to `apus \
       cluster reassign apply`, then run `apus cluster elect --preferred --all`.
 
+      A drained broker can get new replicas at any time. To remove a broker from the cluster, use `apus cluster decommission`.
+
       The command waits for completion. If it is interrupted, the reassignments continue; see `apus cluster reassign status`.
 
       Exit codes: 0 success; 1 a partition could not be moved, with the reason on stderr; 64 usage error.
@@ -36,7 +38,12 @@ struct ClusterDrain: AsyncParsableCommand {
   func run() async throws {
     let isDone = try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { admin in
       let cluster = try await admin.describeCluster(includingFenced: true)
-      guard cluster.brokers.contains(where: { $0.id == self.node }) else { throw CommandFailure("this cluster has no broker \(self.node)") }
+      // An unregistered broker can still have replicas.
+      if !cluster.brokers.contains(where: { $0.id == self.node }),
+        try await AssignedReplicas(on: self.node, admin, listsPartitions: true).count == 0
+      {
+        throw CommandFailure("this cluster has no broker \(self.node)")
+      }
       return self.leadersOnly ? try await self.moveLeaders(admin) : try await self.moveReplicas(cluster, admin)
     }
     if !isDone { throw ExitCode.failure }
@@ -52,7 +59,7 @@ struct ClusterDrain: AsyncParsableCommand {
   }
 
   private func moveReplicas(_ cluster: ClusterDescription, _ admin: KafkaAdmin) async throws -> Bool {
-    let targets = try ReassignmentRun.targets(cluster, without: [self.node])
+    let targets = try ReassignmentRun.targets(cluster, without: [self.node], placements: try await BrokerPlacement.byBroker(admin))
     let survey = try await ReplicaSurvey.take(admin)
     let concerned = survey.assignments.filter { $0.value.contains(self.node) }
     let all = cluster.brokers.map { ReassignmentPlanner.Broker($0.id, rack: $0.rack) }

@@ -35,7 +35,8 @@ struct ReassignPlan: AsyncParsableCommand {
     abstract: "Generate a balanced plan with minimal data movement, without executing it.",
     discussion: """
       The plan spreads each partition's replicas across racks where possible, and balances replicas and leaders across brokers. New \
-      brokers are included by default. To empty brokers, list them in --drain.
+      brokers are included by default. To empty brokers, list them in --drain. Brokers that are being decommissioned are emptied too, \
+      and cordoned brokers get no new replicas.
 
       The plan is written to --out, or to stdout with a summary on stderr. With --json, stdout has the plan and the summary in one object, \
       which `apply` also accepts. --rollback saves the current assignment so that the reassignment can be reverted.
@@ -64,7 +65,8 @@ struct ReassignPlan: AsyncParsableCommand {
   func run() async throws {
     try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { admin in
       let cluster = try await admin.describeCluster(includingFenced: true)
-      let targets = try ReassignmentRun.targets(cluster, only: self.brokers?.ids, without: self.drain?.ids ?? [])
+      let placements = try await BrokerPlacement.byBroker(admin)
+      let targets = try ReassignmentRun.targets(cluster, only: self.brokers?.ids, without: self.drain?.ids ?? [], placements: placements)
       let survey = try await ReplicaSurvey.take(admin, topics: self.topic.isEmpty ? nil : self.topic)
       let plan: [TopicPartition: [Int32]]
       do throws(ReassignmentPlanner.Failure) {

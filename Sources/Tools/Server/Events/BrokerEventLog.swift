@@ -245,7 +245,7 @@ struct BrokerEventLog: BrokerEvents {
     case .quorum(let trace): self.log.debug("quorum: \(QuorumLogText.message(trace))")
     case .steppedDown, .brokerFenced, .cleanUpFailed, .uncleanElectionGaveUp, .initialUsersDelayed: self.log.warning("\(event)")
     case .aclsNotEnforced: self.log.warning("\(event)")
-    case .demotionEnded, .maintenanceChanged: self.log.info("\(event)")
+    case .demotionEnded, .maintenanceChanged, .decommissionChanged, .cordonChanged: self.log.info("\(event)")
     case .brokerDemoted, .handingOver: self.log.warning("\(event)")
     case .snapshotFailed, .snapshotRefused, .commitDelayed, .failed: self.log.error("\(event)")
     }

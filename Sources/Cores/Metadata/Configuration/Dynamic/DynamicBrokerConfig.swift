@@ -75,6 +75,7 @@ public enum DynamicBrokerConfig {
   public static func check(_ name: String, _ value: String, isPerBroker: Bool) throws(ConfigError) {
     let definition = try self.definition(name, isPerBroker: isPerBroker)
     try definition.validate(value)
+    if name == CordonedLogDirectories.key { try CordonedLogDirectories.checkSyntax(value, isPerBroker: isPerBroker) }
     if case .unsupported(let reason) = definition.status, value != definition.defaultValue {
       throw ConfigError(name, "\(name) is not supported: \(reason)")
     }

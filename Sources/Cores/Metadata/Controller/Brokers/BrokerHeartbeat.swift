@@ -19,6 +19,8 @@ public struct BrokerHeartbeat: ControllerRequest {
   public var offlineDirectories: [KafkaUUID]
   /// Log directories that have no room for more records now.
   public var fullDirectories: [KafkaUUID]
+  /// The log directories in the broker's `cordoned.log.dirs`.
+  public var cordonedDirectories: [KafkaUUID] = []
   /// For `LeaderPolicy`.
   public var report: LoadReport?
 
@@ -81,7 +83,16 @@ public struct BrokerHeartbeat: ControllerRequest {
     }
     if !answer.isFenced { records += self.offline(broker, failed, on: state, without: records) }
     if !answer.isFenced, records.isEmpty { records = self.relieve(broker, on: state) }
-    return Decision(records, answer, isDivisible: true)
+    return Decision(self.cordonChange(broker, on: state) + records, answer, isDivisible: true)
+  }
+
+  /// A broker that asks to be fenced or to stop may not have read its dynamic configs yet, so its last report stays.
+  func cordonChange(_ broker: BrokerRegistration, on state: ControllerMachine) -> [MetadataChange] {
+    var restriction = state.image.restrictions[self.nodeID]
+    let reported = broker.logDirectories.filter { self.cordonedDirectories.contains($0) }
+    if self.wantsFence || self.wantsShutdown || reported == restriction.cordonedDirectories { return [] }
+    restriction.cordonedDirectories = reported
+    return [.leaderRestriction(restriction)]
   }
 
   /// The leaders go first. Only once nothing is led, and everybody has read of it, may the broker go: until then clients and followers

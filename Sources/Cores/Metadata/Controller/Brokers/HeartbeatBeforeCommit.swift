@@ -8,7 +8,8 @@ extension BrokerHeartbeat {
   public func responseBeforeCommit(on state: ControllerMachine, committed: MetadataImage) -> Answer? {
     guard !self.wantsFence, !self.wantsShutdown, !state.sessions.isReliefDue(self.nodeID),
       let broker = committed.broker(self.nodeID), broker.epoch == self.epoch, broker.isActive,
-      !broker.logDirectories.contains(where: self.offlineDirectories.contains), state.image.broker(self.nodeID) == broker
+      !broker.logDirectories.contains(where: self.offlineDirectories.contains), state.image.broker(self.nodeID) == broker,
+      self.cordonChange(broker, on: state).isEmpty
     else { return nil }
     let required: Offset = min(state.catchUpOffset(of: self.nodeID), committed.offset)
     return Answer(catchUpOffset: self.metadataOffset >= required ? nil : required, isFenced: false, shouldShutDown: false)

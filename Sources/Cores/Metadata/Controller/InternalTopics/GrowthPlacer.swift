@@ -9,7 +9,7 @@ struct GrowthPlacer {
 
   init(_ topic: TopicImage, on state: ControllerMachine) {
     self.image = state.image
-    self.candidates = state.image.brokers.filter { broker in
+    self.candidates = state.placementCandidates.filter { broker in
       broker.isActive && !broker.logDirectories.contains { state.sessions.isFull($0, of: broker.nodeID) }
     }
     for partition in topic.partitions {

@@ -49,12 +49,12 @@ public enum InternalTopic: String, Sendable, CaseIterable {
     for (index, config) in topic.configs.enumerated() where state.image.isAdopted {
       topic.configs[index].value = KafkaCompatibility.nearestValue(config.name, config.value) ?? config.value
     }
-    let brokerCount = ReplicaPlacer.usable(state.image.brokers).count
+    let brokerCount = ReplicaPlacer.usable(state.placementCandidates).count
     if topic.assignments.isEmpty, topic.replicationFactor > brokerCount {
       throw ApiError(
         .invalidReplicationFactor,
         "\(topic.name) needs \(topic.replicationFactor) replicas, but only \(brokerCount) broker(s) are available. "
-          + "Start more brokers, or lower \(self.factorKey).")
+          + "Start more brokers, or lower \(self.factorKey).\(state.placementBanNotes)")
     }
     let grows = topic.assignments.isEmpty && topic.replicationFactor == -1 && brokerCount < self.defaultFactor
     return (self.withDefaults(topic, brokerCount: brokerCount), grows ? Int16(self.defaultFactor) : 0)

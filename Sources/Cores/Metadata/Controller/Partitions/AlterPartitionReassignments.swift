@@ -58,6 +58,7 @@ public struct AlterPartitionReassignments: RetriableRequest {
         }
         if !changed.insert(id).inserted { throw ApiError(.invalidRequest, "Duplicate partition in the request.") }
         if let replicas = request.replicas {
+          try state.checkAcceptsReplicas(replicas.filter { !plan.partition.isReplica($0) })
           try self.begin(replicas, state.image, &plan)
         } else {
           if !plan.partition.isReassigning { throw ApiError(.noReassignmentInProgress) }

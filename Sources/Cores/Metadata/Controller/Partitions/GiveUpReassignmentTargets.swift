@@ -53,7 +53,7 @@ struct Substitutes {
   init(_ state: ControllerMachine) {
     self.image = state.image
     let giving = Set(state.index.reassigning.flatMap { state.image.partition($0)?.removingReplicas ?? [] })
-    for broker in state.image.brokers where broker.isActive && !giving.contains(broker.nodeID) {
+    for broker in state.placementCandidates where broker.isActive && !giving.contains(broker.nodeID) {
       let count = state.index.assignedCount(broker.nodeID)
       let hasRoom = broker.logDirectories.contains { !state.sessions.isFull($0, of: broker.nodeID) }
       if count > 0, hasRoom { self.replicaCounts[broker.nodeID] = count }

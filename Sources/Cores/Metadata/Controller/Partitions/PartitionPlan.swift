@@ -84,10 +84,17 @@ struct PartitionPlan {
     // One that only puts the replicas in another order has nothing to wait for.
     let onlyReorders =
       self.reason == .reassignmentStarted && !self.partition.isReassigning && self.addingReplicas.isEmpty && self.removingReplicas.isEmpty
-    if self.completesReassignment() || onlyReorders { change.reason = .reassignmentCompleted }
+    let before = self.partition.inSyncReplicas + self.partition.eligibleLeaderReplicas
+    if self.completesReassignment(alsoCurrent: before) || onlyReorders { change.reason = .reassignmentCompleted }
     self.inSyncReplicas.removeAll { !self.assignedReplicas.contains($0) }
     self.planEligible()
+    let planned = self.inSyncReplicas
     let leader = self.elect(&change)
+    // A leader from outside the ISR may be the last replica that a reassignment waits for. No ISR change would follow to complete it.
+    let isFromOutside = leader != .none && !planned.contains(leader) && !self.isMutated(.electionLeavesReassignmentOpen)
+    if isFromOutside, self.completesReassignment(alsoCurrent: self.eligible) {
+      self.eligible = self.eligible.filter { self.assignedReplicas.contains($0) }
+    }
     if leader != self.partition.leader || self.replicasLeave { change.leader = leader }
     if self.isMutated(.leaderEpochIsKept), change.leader == self.partition.leader { change.leader = nil }
     self.settleEligible(leader)
@@ -106,12 +113,14 @@ struct PartitionPlan {
   /// A reassignment is complete once every replica that was added is in sync, or every one that stays where more go than come. One that was
   /// there before and is down does not hold it up, unless without those that go there would be too few in sync. Until then the old replicas
   /// serve on.
-  private mutating func completesReassignment() -> Bool {
+  ///
+  /// - Parameter alsoCurrent: replicas besides the planned ISR that are known to have every committed record.
+  private mutating func completesReassignment(alsoCurrent: [NodeID]) -> Bool {
     if self.addingReplicas.isEmpty && self.removingReplicas.isEmpty { return false }
     let target = self.assignedReplicas.filter { !self.removingReplicas.contains($0) }
     let inSync = self.inSyncReplicas.filter { !self.removingReplicas.contains($0) }
     let awaited = self.removingReplicas.count > self.addingReplicas.count ? target : self.addingReplicas
-    let known = Set(self.inSyncReplicas + self.partition.inSyncReplicas + self.partition.eligibleLeaderReplicas)
+    let known = Set(self.inSyncReplicas + alsoCurrent)
     let isEnough = inSync.count >= min(self.minInSyncReplicas, target.count, known.count)
     let isDone = self.isMutated(.reassignmentEndsEarly) || (isEnough && awaited.allSatisfy { inSync.contains($0) })
     guard !target.isEmpty, !inSync.isEmpty, isDone else { return false }

@@ -19,6 +19,9 @@ package struct StopSignals {
     /// When the first signal came, in seconds of the monotonic clock and never 0; 0 before.
     static let firstSecond = Atomic<Int>(0)
 
+    /// One bit for each ignored signal that waits in the pipe, so that a flood of them cannot fill it.
+    static let pendingIgnored: Atomic<Int> = Atomic(0)
+
     static func now() -> Int {
       var time = timespec()
       clock_gettime(CLOCK_MONOTONIC, &time)
@@ -56,10 +59,35 @@ package struct StopSignals {
     if let previous = signal(SIGHUP, { _ in raise(SIGTERM) }) { signal(SIGHUP, previous) }
   }
 
+  /// Signals that end a process by default, although their senders rarely mean that: a closed terminal, a reload or log rotation
+  /// script, or a request for a Java thread dump.
+  private static let ignoredNames: [CInt: String] = [SIGHUP: "SIGHUP", SIGQUIT: "SIGQUIT", SIGUSR1: "SIGUSR1", SIGUSR2: "SIGUSR2"]
+
+  /// For a server: only SIGTERM and SIGINT stop the process. `wait` reports the other signals that people send.
+  package func ignoreOthers() {
+    for number in Self.ignoredNames.keys {
+      signal(number) { number in
+        let bit = 1 << Int(number)
+        guard Handler.pendingIgnored.bitwiseOr(bit, ordering: .sequentiallyConsistent).oldValue & bit == 0 else { return }
+        var byte = UInt8(truncatingIfNeeded: number)
+        _ = write(Handler.writeEnd.load(ordering: .sequentiallyConsistent), &byte, 1)
+      }
+    }
+    // A background job that logs to its terminal must not be suspended. A write beyond `ulimit -f` fails as any disk error does.
+    for number in [SIGTTOU, SIGXFSZ] { signal(number, SIG_IGN) }
+  }
+
   /// Waits for the first signal and returns its name, or for `wake` and returns nil. Blocks.
-  package func wait() -> String? {
+  ///
+  /// - Parameter onIgnored: receives the names of the signals that `ignoreOthers` covers.
+  package func wait(onIgnored: (String) -> Void = { _ in }) -> String? {
     var byte: UInt8 = 0
-    while read(self.readEnd, &byte, 1) != 1 {}
+    while true {
+      while read(self.readEnd, &byte, 1) != 1 {}
+      guard let name = Self.ignoredNames[CInt(byte)] else { break }
+      Handler.pendingIgnored.bitwiseAnd(~(1 << Int(byte)), ordering: .sequentiallyConsistent)
+      onIgnored(name)
+    }
     if byte == 0 { return nil }
     return CInt(byte) == SIGTERM ? "SIGTERM" : "SIGINT"
   }

@@ -55,7 +55,7 @@ package struct NodeRunner {
     let watch = Task { [clusterID = node.clusterID] in await discovery?.watch(clusterID: clusterID, status) }
     defer { watch.cancel() }
     while true {
-      let name = signals.wait()
+      let name = signals.wait { log.notice("ignoring \($0): SIGTERM stops the node, and only a restart reads its configuration again") }
       if let failure = status.failure {
         // What the disk has is what the next start goes on from; there is nothing to close in good order.
         if !status.hasStarted { node.abandon() }

@@ -28,7 +28,7 @@ struct StartCommand: ParsableCommand {
       --standalone and the others with its --cluster-id.
 
       SIGTERM or SIGINT starts a controlled shutdown, which moves leadership to other brokers. A further SIGINT more than a second \
-      later exits immediately, and the next start runs log recovery.
+      later exits immediately, and the next start runs log recovery. SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 are logged and ignored.
 
       Exit codes: 0 clean shutdown; 64 usage error; 69 cannot bind a listener; 70 other startup failure; \
       74 unusable data directory; 78 invalid configuration; 130 interrupted by a second signal.
@@ -38,6 +38,7 @@ struct StartCommand: ParsableCommand {
 
   func run() throws {
     let signals = StopSignals.install()
+    signals.ignoreOthers()
     do throws(StartError) {
       try self.node.runner.serve(until: signals, console: LazyConsoleAnswers.self)
     } catch {

@@ -62,11 +62,19 @@ final class ConsumerFetcher: @unchecked Sendable {
         self.cluster.follow(topic)
         state.observe(topicID: self.cluster.metadata.topics[topic]?.id ?? .zero, of: topic)
       }
+      var stalled: [(TopicPartition, KafkaError)] = []
+      defer { for (partition, reason) in stalled { state.stalled(partition, reason, now: now) } }
       func accepts(_ partition: TopicPartition) -> Bool {
         switch self.readiness(of: partition) {
         case .ready, .failed: return true
         case .notYet:
-          if let leader = self.leader(of: partition) { missing.insert(leader) } else { wantsMetadata = true }
+          if let leader = self.leader(of: partition) {
+            missing.insert(leader)
+            stalled.append((partition, KafkaError(.connection, "its leader is unreachable")))
+          } else {
+            wantsMetadata = true
+            stalled.append((partition, KafkaError(.leaderNotAvailable, "it has no leader")))
+          }
           return false
         }
       }

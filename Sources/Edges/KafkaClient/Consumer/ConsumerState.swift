@@ -31,6 +31,8 @@ public struct ConsumerState: Sendable {
     /// The end that was told last.
     var toldEnd: Int64 = -1
     var unknownSince: Instant?
+    /// Nil while requests for the partition succeed.
+    var stall: PartitionStall?
   }
 
   private struct Queued: Sendable {
@@ -229,6 +231,7 @@ public struct ConsumerState: Sendable {
     self.readings[order.partition]!.fetchOffset = offset
     self.readings[order.partition]!.position = offset
     self.readings[order.partition]!.unknownSince = nil
+    self.readings[order.partition]!.stall = nil
     self.readings[order.partition]!.backoff.reset()
     self.setStartEpoch(-1, of: order.partition)
   }
@@ -270,8 +273,17 @@ public struct ConsumerState: Sendable {
     } else {
       reading.unknownSince = nil
     }
+    reading.stall = PartitionStall(since: reading.stall?.since ?? now, reason: error)
     if !promptly { reading.notBefore = now + reading.backoff.next(using: &generator) }
   }
+
+  /// No request could be sent for the partition.
+  mutating func stalled(_ partition: TopicPartition, _ reason: KafkaError, now: Instant) {
+    let since = self.readings[partition]?.stall?.since ?? now
+    self.readings[partition]?.stall = PartitionStall(since: since, reason: reason)
+  }
+
+  var stalls: [TopicPartition: PartitionStall] { self.readings.compactMapValues { $0.stall } }
 
   private mutating func giveUp(_ reading: inout Reading, _ partition: TopicPartition, _ error: KafkaError) {
     reading.isFailed = true
@@ -307,6 +319,7 @@ public struct ConsumerState: Sendable {
     reading.isBusy = false
     reading.backoff.reset()
     reading.unknownSince = nil
+    reading.stall = nil
     reading.highWatermark = answer.highWatermark
     var filter = AbortedTransactionFilter(answer.aborted)
     var batches = BatchSequence(answer.records, checksChecksums: self.configuration.checksChecksums)

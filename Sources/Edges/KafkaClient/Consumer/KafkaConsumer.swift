@@ -102,6 +102,9 @@ public final class KafkaConsumer: Sendable {
   /// The partition's end as last heard; nil before the first answer.
   public func highWatermark(of partition: TopicPartition) -> Int64? { self.state.withLock { $0.consumer.highWatermark(of: partition) } }
 
+  /// The assigned partitions that cannot be read at the moment. The consumer keeps retrying them.
+  package var stalls: [TopicPartition: PartitionStall] { self.state.withLock { $0.consumer.stalls } }
+
   // MARK: Reading
 
   /// The next batch or end of a partition; waits for one. Nil once the consumer is closed or the task cancelled.

@@ -23,11 +23,11 @@ struct ConsumeCommand: AsyncParsableCommand {
         apus consume orders --group billing --from-beginning --json
         apus consume logs --from-time -10m --format '%T %p:%o %k=%s\\n'
 
-      Lost and restored broker connections are reported on stderr. With --count or --exit-at-end, the command fails when no broker has \
-      been reachable for --timeout. Otherwise it retries indefinitely.
+      Lost and restored broker connections, and partitions that cannot be read, are reported on stderr. With --count or --exit-at-end, \
+      the command fails when none of the remaining partitions has been readable for --timeout. Otherwise it retries indefinitely.
 
-      Exit codes: 0 success or output pipe closed; 1 unknown topic, offset out of range, corrupt data or cluster unreachable; 64 usage \
-      error.
+      Exit codes: 0 success or output pipe closed; 1 unknown topic, offset out of range, corrupt data, unavailable partition or cluster \
+      unreachable; 64 usage error.
       """)
 
   @Argument(help: "The topic.") var topic: String
@@ -89,8 +89,12 @@ struct ConsumeCommand: AsyncParsableCommand {
     let consumer = KafkaConsumer(configuration) { ConnectivityReport.show($0) }
     var output = StandardOutput()
     var problem: (any Error)?
+    let watch = StallWatch(consumer, timeout: configuration.outageTimeout)
+    let watching = Task { if await watch.run() { await consumer.close() } }
+    defer { watching.cancel() }
     do {
-      try await self.consume(from: consumer, into: &output)
+      try await self.consume(from: consumer, into: &output, watch)
+      try watch.check()
     } catch {
       problem = error
     }
@@ -112,12 +116,17 @@ struct ConsumeCommand: AsyncParsableCommand {
     let reading = Task { try await self.read(consumer) }
     // Whoever stops it has seen what is printed: it is committed, and the group need not wait for this member's session to end.
     let signals = StopSignals.install()
+    StopSignals.includeHangup()
+    let watch = StallWatch(consumer.consumer, timeout: configuration.outageTimeout)
+    let watching = Task { if await watch.run() { reading.cancel() } }
+    defer { watching.cancel() }
     DispatchQueue(label: "signals").async {
       if signals.wait() != nil { reading.cancel() }
     }
     let result = await reading.result
     await consumer.close()
     try result.get()
+    try watch.check()
   }
 
   private func read(_ consumer: KafkaGroupConsumer) async throws {
@@ -135,7 +144,7 @@ struct ConsumeCommand: AsyncParsableCommand {
     }
   }
 
-  private func consume(from consumer: KafkaConsumer, into output: inout StandardOutput) async throws {
+  private func consume(from consumer: KafkaConsumer, into output: inout StandardOutput, _ watch: StallWatch) async throws {
     let partitions = try await self.partitions(of: consumer)
     if partitions.isEmpty { throw KafkaError(.invalidArgument, "topic \(self.topic) has no partitions") }
     consumer.assign(Dictionary(uniqueKeysWithValues: partitions.map { (TopicPartition(topic: self.topic, partition: $0), self.start) }))
@@ -161,6 +170,7 @@ struct ConsumeCommand: AsyncParsableCommand {
         }
       case .endOfPartition(let partition, _)?:
         unfinished.remove(partition.partition)
+        if self.exitAtEnd { watch.finish(partition) }
         if self.exitAtEnd, unfinished.isEmpty {
           output.flush()
           progress.finish(records: printer.count, bytes: printer.byteCount)

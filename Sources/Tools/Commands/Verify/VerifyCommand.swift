@@ -216,6 +216,8 @@ final class VerifyRun: Sendable {
       await consumer.close()
     }
     defer { watch.cancel() }
+    let warnings = Task { await StallWatch(consumer, timeout: nil).run() }
+    defer { warnings.cancel() }
     var unfinished = Set(starts.indices)
     while let event = try await consumer.next() {
       switch event {

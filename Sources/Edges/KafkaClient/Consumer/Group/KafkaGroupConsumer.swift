@@ -41,7 +41,7 @@ public final class KafkaGroupConsumer: Sendable {
 
   public let group: GroupConfiguration
   public let topics: [String]
-  let consumer: KafkaConsumer
+  package let consumer: KafkaConsumer
   /// Connections of its own for what the coordinator is asked: on the others answers stand behind fetches that wait for records.
   let cluster: ClusterClient
   private let onAssignment: (@Sendable (AssignmentChange) -> Void)?

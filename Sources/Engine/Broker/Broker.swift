@@ -131,8 +131,16 @@ public final class Broker<Env: Environment>: RequestHandler {
   }
 
   private static func address(of node: NodeID, in machine: RaftMachine, listener: String) -> NodeAddress? {
-    let known = machine.log.voters[node]?.address(at: listener)
+    let known = machine.log.voters[node]?.address(at: listener) ?? machine.address(ofFollowed: node)
     return known.map { NodeAddress(host: $0.host, port: $0.port) }
+  }
+
+  /// A controller that has metadata of a static quorum, and no longer a list of its voters, can never elect a leader by itself.
+  private var missingVotersHint: String? {
+    let log = self.controller.quorum.machine.log
+    guard self.config.cluster.isController, log.voters.isEmpty, log.endIndex > .zero else { return nil }
+    return "neither the metadata log nor controller.quorum.voters names a voter. If this node was the only controller so far, "
+      + "start it once with --standalone; otherwise restore controller.quorum.voters"
   }
 
   // MARK: - Startup
@@ -160,6 +168,7 @@ public final class Broker<Env: Environment>: RequestHandler {
     }
     // The start waits for as long as it takes; whoever looks should know for what.
     let patience = self.environment.schedule(after: .seconds(5)) {
+      if let hint = self.missingVotersHint { self.node.events.record(.configWarning(hint)) }
       let isNewcomer = self.controller.quorum.machine.hardState.isNewcomer
       self.node.events.record(.waitingForQuorum(node: self.config.nodeID, isNewcomer: isNewcomer))
     }

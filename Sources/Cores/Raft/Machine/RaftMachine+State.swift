@@ -39,6 +39,11 @@ extension RaftMachine {
     }
   }
 
+  /// Where this replica fetches from `node`. It is all that an observer knows of a static quorum that its configuration does not list.
+  public func address(ofFollowed node: NodeID) -> Address? {
+    self.role == .follower && self.following.leader == node ? self.following.address : nil
+  }
+
   var status: QuorumStatus { self.status(.none) }
   func status(_ error: ErrorCode) -> QuorumStatus {
     // Told is only a leader that is heard: else replicas that lost it would keep sending one another back to it.

@@ -23,5 +23,8 @@ def test_repairs_and_stale_data_are_shown(tmp_path, open_page, fault):
         expect(page.locator(".findings li").first).to_contain_text("Controller quorum lost")
         for node in (2, 3):
             expect(page.get_by_role("article", name=f"node {node}").locator(".state")).to_have_text("unreachable")
-        for shown in (page, open_page(f"http://{address}", "#/partitions")):
+        if fault == "kill":
+            expect(page.get_by_role("list", name="Causes")).to_contain_text("Broker 2 is not running")
+        others = ("partitions", "topics", "groups", "messages", "events")
+        for shown in (page, *(open_page(f"http://{address}", f"#/{name}") for name in others)):
             expect(shown.locator("main .trouble")).to_contain_text("stale")

@@ -1,4 +1,5 @@
 import JSON
+import KafkaClient
 
 /// JSON and lists as the cluster commands write them.
 package enum ClusterText {
@@ -9,4 +10,11 @@ package enum ClusterText {
   package static func json(_ value: Int32?) -> JSONValue { value.map { .integer(Int64($0)) } ?? .null }
   package static func json(_ value: String?) -> JSONValue { value.map(JSONValue.string) ?? .null }
   package static func json(_ value: Bool?) -> JSONValue { value.map(JSONValue.bool) ?? .null }
+
+  /// The end of a printed command that makes it reach the same cluster.
+  static func bootstrapOption(_ address: BrokerAddress?) -> String {
+    guard let text = address.map({ "\($0)" }) else { return "" }
+    if text.allSatisfy({ $0.isLetter || $0.isNumber || ".:-_".contains($0) }) { return " --bootstrap " + text }
+    return " --bootstrap '" + text.replacing("'", with: #"'\''"#) + "'"
+  }
 }

@@ -6,6 +6,11 @@ public enum IgnoredSettings {
       "unclean.leader.election.enable", "unclean.leader.election.interval.ms",
     ] + leaderPolicyConfigs.map { $0.name }
 
+  /// The durability settings that the active controller takes from its own configuration.
+  public static let controllerDurabilityKeys: [String] = [
+    "default.replication.factor", "min.insync.replicas", "unclean.leader.election.enable",
+  ]
+
   /// One warning for each such setting.
   public static func warnings(for config: StaticConfig, isController: Bool, in image: MetadataImage) -> [String] {
     var warnings: [String] = []
@@ -18,8 +23,8 @@ public enum IgnoredSettings {
       let cluster = image.configs(of: .defaultBroker)[key].flatMap({ Int(trimmed($0)) }), cluster < own
     {
       warnings.append(
-        "\(key)=\(own) has no effect: the cluster-wide value \(cluster) overrides it. Raise that with kafka-configs.sh "
-          + "--bootstrap-server HOST:PORT --alter --entity-type brokers --entity-default --add-config \(key)=\(own)")
+        "\(key)=\(own) has no effect: the cluster-wide value \(cluster) overrides it. "
+          + "Run `apus cluster durability` to see how to raise it safely")
     }
     return warnings
   }

@@ -69,9 +69,8 @@ function draw() {
   const { parts: [section = '', ...parts], choices } = here();
   const page = pages[section]?.[parts.length] ?? nowhere;
   const sources = page.sources(parts, choices, live.documents);
-  // Pages that show leaders must say when these are stale.
-  const showsLeaders = page === topic || ['leaders', 'partitions'].includes(section);
-  const status = showsLeaders && { status: { path: '/api/status', every: 2000, ifDenied: null } };
+  // Every page shows metadata, and must say when that is stale.
+  const status = page !== nowhere && { status: { path: '/api/status', every: 2000, ifDenied: null } };
   live.follow({ about: aboutSource, ...status, ...sources });
 
   const title = page.title(parts, live.documents, live.lostSince || live.errors.status);
@@ -102,7 +101,7 @@ const connection = () => h('div', { role: 'alert' }, live.lostSince && h('p', { 
 function troubles() {
   const messages = Object.entries(live.errors).map(([name, message]) => (name in live.documents ? `Not up to date: ${message}` : message));
   if (live.documents.status?.stale) {
-    messages.unshift('The controller quorum is lost. The leaders and ISRs shown are stale: they are the last known ones.');
+    messages.unshift('The controller quorum is lost. The topics, leaders and ISRs shown are stale: they are the last known ones.');
   }
   return messages.length > 0 && h('div', { class: 'trouble', role: 'alert', key: 'trouble' },
     [...new Set(messages)].map((message) => h('p', null, message)));

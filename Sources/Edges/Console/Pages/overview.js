@@ -41,6 +41,8 @@ export default {
           status.reasons.length > 0
             ? h('ul', { class: 'findings' }, findings(status, leaders, events))
             : h('p', null, 'Every partition has a leader, and all its replicas are in sync.'),
+          diagnoses('Causes', status.causes),
+          diagnoses('Warnings', status.warnings),
           status.partitions && counts(status.partitions)),
         h('section', { 'aria-labelledby': 'last' },
           h('h2', { id: 'last' }, 'Last elections'),
@@ -71,6 +73,15 @@ function findings({ reasons, repairs = [], stale }, leaders, events) {
       show && h('p', null, isMeant ? some(leaders.filter(isMeant), link) : link('Partitions with the smallest ISR')));
   });
 }
+
+/** Causes or warnings, each with what to do about it. */
+const diagnoses = (title, list = []) => list.length > 0 && [
+  h('h2', null, title),
+  h('ul', { class: 'diagnoses', 'aria-label': title }, list.map(({ problem, advice, command }) => h('li', null,
+    h('p', null, h('strong', null, sentence(problem))),
+    advice && h('p', null, sentence(advice).split('`').map((part, index) => (index % 2 ? h('code', null, part) : part))),
+    command && h('p', null, 'Fix: ', h('code', null, command))))),
+];
 
 const fencing = (broker, events) => events.find(({ event, node, change }) => event === 'broker' && node === broker && change === 'fenced');
 

@@ -6,11 +6,16 @@ import Wire
 extension KafkaAdmin {
   /// What the active controller knows of each broker's load. Empty if the controller is Kafka or Apus 0.1.0.
   package func brokerLoads() async throws(KafkaError) -> [ListPartitionReassignmentsResponse.BrokerLoad] {
+    try await self.controllerReport().brokerLoads
+  }
+
+  /// The broker loads, the registered controllers and the active controller's durability settings.
+  package func controllerReport() async throws(KafkaError) -> ListPartitionReassignmentsResponse {
     let request = ListPartitionReassignmentsRequest(timeoutMs: self.timeoutMs, topics: [], includeLoad: 1)
     return try await self.cluster.retrying("describe broker load") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .controller)
       if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "the cluster", needs: .describe) }
-      return response.brokerLoads
+      return response
     }
   }
 

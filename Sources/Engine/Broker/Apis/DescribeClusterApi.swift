@@ -39,6 +39,7 @@ final class DescribeClusterApi<Env: Environment>: Sendable {
     }
     var response = DescribeClusterResponse(endpointType: served.rawValue)
     if request.includeClusterAuthorizedOperations { response.clusterAuthorizedOperations = context.authorizedClusterOperations }
+    if request.includeClock { response.clockMs = self.node.environment.wallClock().rawValue }
     switch served {
     case .broker: self.describeBrokers(request, context, &response)
     case .controller: self.describeControllers(context, &response)

@@ -80,6 +80,7 @@ final class LogDirApis<Env: Environment>: Sendable {
       let space = try directory.store.space()
       result.totalBytes = space.totalByteCount
       result.usableBytes = space.usableByteCount
+      result.isFull = directory.reserve.isShort
     } catch {
       result.errorCode = error.errorCode
     }

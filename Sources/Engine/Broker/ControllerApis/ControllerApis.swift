@@ -33,7 +33,7 @@ final class ControllerApis<Env: Environment>: Sendable {
     self.heartbeats = BrokerHeartbeatApi(controller: controller, rejector: rejector)
     self.registrations = RegistrationApis(controller: controller, rejector: rejector, decisions: decisions)
     self.replicaState = ReplicaStateApis(rejector: rejector, decisions: decisions)
-    self.partitionAdmin = PartitionAdminApis(controller: controller, decisions: decisions)
+    self.partitionAdmin = PartitionAdminApis(controller: controller, decisions: decisions, staticConfig: node.staticConfig)
     self.topics = TopicApis(controller: controller, decisions: decisions, mutations: MutationQuotas(node: node, controller: controller))
     self.alterConfigs = AlterConfigsApis(loggers: common.loggers, decisions: decisions)
     self.features = UpdateFeaturesApi(quorum: quorum, decisions: decisions)

@@ -1,3 +1,4 @@
+import AccessControl
 import Controller
 import Environment
 import Metadata
@@ -8,8 +9,10 @@ import Wire
 final class PartitionAdminApis<Env: Environment>: Sendable {
   private let controller: ControllerDriver<Env>
   private let decisions: ControllerDecisions<Env>
+  private let staticConfig: StaticConfig
 
-  init(controller: ControllerDriver<Env>, decisions: ControllerDecisions<Env>) {
+  init(controller: ControllerDriver<Env>, decisions: ControllerDecisions<Env>, staticConfig: StaticConfig) {
+    self.staticConfig = staticConfig
     self.controller = controller
     self.decisions = decisions
   }
@@ -126,10 +129,24 @@ final class PartitionAdminApis<Env: Environment>: Sendable {
           load.replicaCount = Int32(clamping: replicaCounts[broker.nodeID] ?? -1)
           response.brokerLoads.append(load)
         }
+        if request.includeLoad > 0 { self.describeControllers(image, context, &response) }
         context.respond(response)
       }
     }
     self.controller.read({ (query.answer(from: $0), $0.replicaCounts) }, completion: { call.complete($0) })
+  }
+
+  private func describeControllers(
+    _ image: MetadataImage, _ context: RequestContext<Env>, _ response: inout ListPartitionReassignmentsResponse
+  ) {
+    for controller in image.controllers {
+      for listener in controller.endpoints {
+        response.controllerListeners.append(
+          .init(nodeId: controller.nodeID.rawValue, name: listener.name, host: listener.host, port: Int32(listener.port)))
+      }
+    }
+    guard context.access?.allowsCluster(.describeConfigs, logsDenial: false) != false else { return }
+    response.controllerConfigs = IgnoredSettings.controllerDurabilityKeys.map { .init(name: $0, value: self.staticConfig[$0]) }
   }
 
   private static func reassignments(_ ongoing: [ListPartitionReassignments.Ongoing]) -> ListPartitionReassignmentsResponse {

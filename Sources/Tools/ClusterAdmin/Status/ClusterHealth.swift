@@ -23,6 +23,15 @@ package struct ClusterState {
   var replicationFailures: [ReplicationFailure] = []
   var internalTopics = InternalTopicCheck()
   var loads: [Int32: BrokerLoadStatus] = [:]
+  /// The nodes that responded, or fetched from the active controller during the check.
+  var liveNodes: Set<Int32> = []
+  package var inspections: [Int32: BrokerInspection] = [:]
+  /// By topic: the values of `DurabilitySettings.dynamicKeys`.
+  var topicConfigs: [String: [String: String]] = [:]
+  /// Of the registered controllers, voters or not.
+  var controllerEndpoints: [QuorumEndpoint] = []
+  /// The active controller's static durability settings; nil where one is not set.
+  var controllerConfigs: [String: String?] = [:]
 
   /// Without an active controller, leaders and ISRs are only the last known ones.
   package var isStale: Bool {
@@ -57,6 +66,12 @@ package struct ClusterHealth {
   /// `fix` is set for the problems that do not go away without an operator.
   package private(set) var found: [(verdict: Verdict, text: String, fix: String?)] = []
   private(set) var repairs: [ClusterRepair] = []
+  /// Full and offline log directories. They are among `found` too.
+  private(set) var storage: [Diagnosis] = []
+  /// What is behind the other problems in `found`.
+  package private(set) var causes: [Diagnosis] = []
+  /// Risks that do not change the verdict: they may be deliberate, or have no effect on clients yet.
+  package private(set) var warnings: [Diagnosis] = []
   private(set) var counts = Counts()
   /// By broker: partitions that it leads, and that it holds.
   private(set) var leaders: [Int32: Int] = [:]
@@ -64,6 +79,9 @@ package struct ClusterHealth {
 
   /// - Parameter lagMax: how long a voter may be behind, in milliseconds, before it is called lagging.
   package init(_ state: ClusterState, lagMax: Int64) {
+    let faults = FaultCheck(state)
+    (self.storage, self.causes, self.warnings) = (faults.storage, faults.causes, faults.warnings + DurabilityCheck(state).findings)
+    for fault in faults.storage { self.note(.degraded, fault.problem, fix: fault.remedy) }
     self.judgeQuorum(state, lagMax)
     self.judgeBrokers(state)
     self.judgeConnectivity(state)
@@ -71,8 +89,7 @@ package struct ClusterHealth {
       for partition in topic.partitions { self.count(partition, of: topic.name, state) }
     }
     self.judgePartitions()
-    self.repairs = state.internalTopics.repairs(for: state.topics, brokerCount: state.cluster.brokers.count, bootstrap: state.source)
-    self.repairs = state.decommissionRepairs + self.repairs
+    self.repairs = state.decommissionRepairs + state.internalRepairs
     for repair in self.repairs { self.note(.degraded, repair.problem, fix: repair.command) }
   }
 

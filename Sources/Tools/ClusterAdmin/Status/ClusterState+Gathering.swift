@@ -1,10 +1,13 @@
 import KafkaClient
+import Wire
 
 extension ClusterState {
   /// Probes the cluster, then reads the metadata of one broker that responded. Throws if none does, or if the quorum may not be
   /// described: there is no verdict without it.
+  ///
+  /// - Parameter inspectsBrokers: also asks each broker for its clock, log directories and configuration.
   package static func gather(
-    _ configuration: ClientConfiguration, probeTimeout: Duration = LivenessProber.defaultTimeout
+    _ configuration: ClientConfiguration, probeTimeout: Duration = LivenessProber.defaultTimeout, inspectsBrokers: Bool = true
   ) async throws(KafkaError) -> ClusterState {
     let timeout = min(probeTimeout, configuration.operationTimeout)
     let liveness = await LivenessProber.run(configuration, timeout: timeout)
@@ -12,14 +15,17 @@ extension ClusterState {
     let failures = liveness.probes.compactMap(\.failure)
     var failure = failures.first { $0.isAuthenticationFailure } ?? failures.first
     for source in liveness.sources {
-      do throws(KafkaError) { return try await Self.read(from: source.address, liveness, configuration, timeout) } catch { failure = error }
+      do throws(KafkaError) {
+        return try await Self.read(from: source.address, liveness, configuration, timeout, inspectsBrokers)
+      } catch { failure = error }
     }
     let addresses = configuration.bootstrap.map { "\($0)" }.joined(separator: ", ")
     throw failure ?? KafkaError(.timeout, "no broker at \(addresses) responded within \(timeout)")
   }
 
   private static func read(
-    from address: BrokerAddress, _ liveness: ClusterLiveness, _ configuration: ClientConfiguration, _ probeTimeout: Duration
+    from address: BrokerAddress, _ liveness: ClusterLiveness, _ configuration: ClientConfiguration, _ probeTimeout: Duration,
+    _ inspectsBrokers: Bool
   ) async throws(KafkaError) -> ClusterState {
     var configuration = configuration
     (configuration.connectTimeout, configuration.requestTimeout) = (probeTimeout, probeTimeout)
@@ -30,7 +36,9 @@ extension ClusterState {
     state.source = address
     state.add(liveness)
     // The rest is optional: a broker may deny these requests.
-    if let configs = try? await admin.topicConfigs(topics.map(\.name), names: ["min.insync.replicas"]) {
+    if inspectsBrokers { state.inspections = await BrokerInspection.take(cluster.brokers, liveness, configuration) }
+    if let configs = try? await admin.topicConfigs(topics.map(\.name), names: DurabilitySettings.dynamicKeys) {
+      state.topicConfigs = configs
       state.minInSyncReplicas = configs.compactMapValues { $0["min.insync.replicas"].flatMap { Int($0) } }
     }
     let broker = cluster.brokers.first { $0.address == address } ?? cluster.brokers.first { state.latencies[$0.id] != nil }
@@ -41,13 +49,22 @@ extension ClusterState {
     // A timeout here does not mean that the quorum is lost: the controller responds only after its pending commits.
     if case .success = state.quorum, let reassignments = try? await admin.listReassignments() {
       state.reassignments = reassignments
-      state.loads = (try? await BrokerLoadStatus.byBroker(admin)) ?? [:]
+      if let report = try? await admin.controllerReport() { state.add(report) }
     }
     return state
   }
 
+  private mutating func add(_ report: ListPartitionReassignmentsResponse) {
+    for load in report.brokerLoads { self.loads[load.brokerId] = BrokerLoadStatus(report: load) }
+    for config in report.controllerConfigs { self.controllerConfigs.updateValue(config.value, forKey: config.name) }
+    self.controllerEndpoints = report.controllerListeners.map {
+      QuorumEndpoint(node: $0.nodeId, listener: $0.name, address: BrokerAddress(host: $0.host, port: Int($0.port)))
+    }
+  }
+
   mutating func add(_ liveness: ClusterLiveness) {
     let live = liveness.liveNodes
+    self.liveNodes = live
     for broker in self.cluster.brokers {
       let probe = liveness.probe(of: broker)
       if let description = probe?.description {

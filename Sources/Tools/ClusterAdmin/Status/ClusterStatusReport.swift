@@ -20,6 +20,9 @@ package struct ClusterStatusReport {
     for (_, text, fix) in self.health.found.sorted(by: { $0.verdict > $1.verdict }) {
       lines += ["  " + text] + (fix.map { ["    fix: " + $0] } ?? [])
     }
+    for (title, diagnoses) in [("causes:", self.health.causes), ("warnings:", self.health.warnings)] where !diagnoses.isEmpty {
+      lines += ["", title] + diagnoses.flatMap(\.lines)
+    }
     if self.state.isStale {
       let source = self.state.source.map { " to \($0)" } ?? ""
       lines += ["", "stale data: the leaders and partition counts below are the last ones known\(source)"]
@@ -120,6 +123,7 @@ package struct ClusterStatusReport {
         ])
       ),
       ("stale", .bool(self.state.isStale)), ("repairs", .array(self.health.repairs.map(\.json))),
+      ("causes", .array((self.health.storage + self.health.causes).map(\.json))), ("warnings", .array(self.health.warnings.map(\.json))),
     ])
   }
 

@@ -5,6 +5,18 @@ import KafkaClient
 struct ClusterRepair: Equatable {
   var problem: String
   var command: String
+  /// What the command does: it adds replicas, or sets topic configs.
+  var growth: Growth?
+  var change: Change?
+
+  struct Growth: Equatable {
+    var topic: String
+    var factor: Int
+  }
+  struct Change: Equatable {
+    var topic: String
+    var configs: [String: String]
+  }
 
   var json: JSONValue { .object([("problem", .string(self.problem)), ("command", .string(self.command))]) }
 }
@@ -22,7 +34,7 @@ struct InternalTopicCheck {
 
   /// The repairs, in the order in which to run them: raising `min.insync.replicas` before the replicas exist would block writes.
   func repairs(for topics: [TopicDescription], brokerCount: Int, bootstrap: BrokerAddress?) -> [ClusterRepair] {
-    let target = bootstrap.map { " --bootstrap \(Self.shellWord("\($0)"))" } ?? ""
+    let target = ClusterText.bootstrapOption(bootstrap)
     return topics.flatMap { self.repairs(for: $0, brokerCount: brokerCount, target) }
   }
 
@@ -31,15 +43,19 @@ struct InternalTopicCheck {
     let configs = self.topicConfigs[topic.name] ?? [:]
     let contents = topic.name == Self.transactions ? "transaction state" : "committed offsets"
     var repairs: [ClusterRepair] = []
-    func alter(_ settings: String, because problem: String) {
+    func alter(_ settings: [String: String], because problem: String) {
+      let options = settings.sorted { $0.key < $1.key }.map { " --config \($0.key)=\($0.value)" }.joined()
       repairs.append(
-        .init(problem: "\(topic.name) has \(problem)", command: "apus topic alter \(topic.name) --config \(settings)\(target)"))
+        ClusterRepair(
+          problem: "\(topic.name) has \(problem)", command: "apus topic alter \(topic.name)\(options)\(target)",
+          change: .init(topic: topic.name, configs: settings)))
     }
 
     if let policy = configs["cleanup.policy"], policy != "compact" {
-      let segment = self.setting("\(prefix).segment.bytes").map { " --config segment.bytes=\($0.value)" } ?? ""
+      var settings = ["cleanup.policy": "compact"]
+      settings["segment.bytes"] = self.setting("\(prefix).segment.bytes").map { "\($0.value)" }
       let effect = policy.contains("delete") ? "retention deletes \(contents)" : "it grows without limit"
-      alter("cleanup.policy=compact" + segment, because: "cleanup.policy=\(policy): \(effect)")
+      alter(settings, because: "cleanup.policy=\(policy): \(effect)")
     }
     guard let configured = self.setting("\(prefix).replication.factor"), let actual = topic.partitions.map(\.replicas.count).min() else {
       return repairs
@@ -51,18 +67,19 @@ struct InternalTopicCheck {
         ClusterRepair(
           problem: "\(topic.name) has replication factor \(actual) instead of \(factor) (\(prefix).replication.factor): \(advice)",
           command: "apus cluster reassign plan --topic \(topic.name) --replication-factor \(factor)\(target)"
-            + " | apus cluster reassign apply - --wait\(target)"))
+            + " | apus cluster reassign apply - --wait\(target)",
+          growth: .init(topic: topic.name, factor: factor)))
     }
     guard topic.name == Self.transactions else { return repairs }
     if let minISR = self.setting(Self.minISRKey), let current = configs["min.insync.replicas"].flatMap({ Int($0) }) {
       // By default, the topic stays writable with one replica down.
       let wanted = min(minISR.value, max(actual, factor) - (minISR.isExplicit ? 0 : 1))
       if current < wanted {
-        alter("min.insync.replicas=\(wanted)", because: "min.insync.replicas=\(current) instead of \(wanted) (\(Self.minISRKey))")
+        alter(["min.insync.replicas": "\(wanted)"], because: "min.insync.replicas=\(current) instead of \(wanted) (\(Self.minISRKey))")
       }
     }
     if configs["unclean.leader.election.enable"] == "true" {
-      alter("unclean.leader.election.enable=false", because: "unclean.leader.election.enable=true: an election can lose \(contents)")
+      alter(["unclean.leader.election.enable": "false"], because: "unclean.leader.election.enable=true: an election can lose \(contents)")
     }
     return repairs
   }
@@ -70,11 +87,6 @@ struct InternalTopicCheck {
   private func setting(_ name: String) -> (value: Int, isExplicit: Bool)? {
     guard let entry = self.brokerConfigs.first(where: { $0.name == name }), let value = entry.value.flatMap({ Int($0) }) else { return nil }
     return (value, entry.source != .defaultValue)
-  }
-
-  private static func shellWord(_ text: String) -> String {
-    if text.allSatisfy({ $0.isLetter || $0.isNumber || ".:-_".contains($0) }) { return text }
-    return "'" + text.replacing("'", with: #"'\''"#) + "'"
   }
 }
 

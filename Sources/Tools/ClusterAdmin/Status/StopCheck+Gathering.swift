@@ -2,7 +2,7 @@ import KafkaClient
 
 extension StopCheck {
   package static func gather(_ node: Int32, _ configuration: ClientConfiguration, probeTimeout: Duration) async throws(KafkaError) -> Self {
-    let state = try await ClusterState.gather(configuration, probeTimeout: probeTimeout)
+    let state = try await ClusterState.gather(configuration, probeTimeout: probeTimeout, inspectsBrokers: false)
     guard let baseline = try? state.quorum.get(), let source = state.source else { return StopCheck(node, state, current: [], hosted: []) }
     var hosted: [String] = []
     // A fenced broker is in no ISR, so stopping it takes nothing from a hidden topic.

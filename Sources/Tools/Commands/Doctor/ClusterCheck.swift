@@ -16,7 +16,7 @@ enum ClusterCheck {
     let asked = configuration.bootstrap.map { "\($0)" }.joined(separator: ", ")
     do throws(KafkaError) {
       let state = try await ClusterState.gather(configuration, probeTimeout: probeTimeout)
-      var findings = [Finding.good("cluster", "\(state.cluster.id ?? "(no cluster id)") is reachable at \(asked)")]
+      var findings = Self.disks(state) + [Finding.good("cluster", "\(state.cluster.id ?? "(no cluster id)") is reachable at \(asked)")]
       for broker in state.cluster.brokers where broker.isFenced != true {
         let milliseconds = (state.latencies[broker.id] ?? .zero) / .milliseconds(1)
         let attempt = Attempt(broker: broker, failure: state.probeFailures[broker.id], milliseconds: milliseconds)
@@ -31,12 +31,25 @@ enum ClusterCheck {
     }
   }
 
+  /// The brokers' log directories that have enough space. `health` reports the others.
+  private static func disks(_ state: ClusterState) -> [Finding] {
+    state.inspections.sorted { $0.key < $1.key }.flatMap { id, inspection in
+      inspection.directories.filter { !$0.isOffline && !$0.isFull && !$0.isAlmostFull && $0.usableByteCount >= 0 }.map {
+        let space = "\(Readable.bytes($0.usableByteCount)) of \(Readable.bytes($0.totalByteCount))"
+        return Finding.good("disk space", "broker \(id): \(space) available at \($0.path)")
+      }
+    }
+  }
+
   private static func health(_ state: ClusterState) -> [Finding] {
-    let problems = ClusterHealth(state, lagMax: 2_000).found.map { verdict, text, fix in
+    let health = ClusterHealth(state, lagMax: 2_000)
+    var problems = health.found.map { verdict, text, fix in
       Finding(
         verdict: verdict == .unavailable || fix != nil ? .bad : .doubtful, subject: "health", text: text,
         fix: fix ?? "see `apus cluster status`")
     }
+    problems += health.causes.map { .doubtful("cause", $0.problem, fix: $0.remedy) }
+    problems += health.warnings.map { .doubtful("warning", $0.problem, fix: $0.remedy) }
     guard state.isStale else { return problems }
     return problems + [.doubtful("metadata", "stale: leaders and ISRs are the last known ones", fix: "restore the controller quorum")]
   }

@@ -11,12 +11,14 @@ struct DoctorCommand: AsyncParsableCommand {
       Checks this machine's open file limit, memory, clock, disk space and fsync latency, then connects to each broker at its advertised \
       address. Run it on a broker machine and on a client machine.
 
-      It also reports the problems that `apus cluster status` finds, such as a lost quorum or a damaged internal topic.
+      It also reports the brokers' disk space, and the problems, causes and warnings of `apus cluster status`. While a cluster responds, \
+      this machine's disk is checked only if --data is given or ./apus-data exists.
 
       Exit codes: 0 every check is rated good or doubtful; 1 a check is rated bad; 64 usage error.
       """)
 
-  @Option(name: .long, help: ArgumentHelp("The broker's data directory; it need not exist yet.", valueName: "dir")) var data = "./apus-data"
+  @Option(name: .long, help: ArgumentHelp("The broker's data directory; it need not exist yet. Default: ./apus-data.", valueName: "dir"))
+  var data: String?
   @Flag(name: .long, help: "Check only this machine and skip the cluster.") var machineOnly = false
   @Flag(name: .long, help: "Print a JSON array.") var json = false
   @OptionGroup var probe: ProbeOptions
@@ -35,8 +37,11 @@ struct DoctorCommand: AsyncParsableCommand {
   }
 
   func findings() async throws -> [Finding] {
-    if self.machineOnly { return MachineCheck.all(data: self.data) }
+    let data = self.data ?? "./apus-data"
+    if self.machineOnly { return MachineCheck.all(data: data) }
     let (configuration, timeout) = (try self.client.configuration(), self.probe.probeTimeout.duration)
-    return MachineCheck.all(data: self.data) + (await ClusterCheck.all(configuration, probeTimeout: timeout))
+    let cluster = await ClusterCheck.all(configuration, probeTimeout: timeout)
+    let isClient = self.data == nil && !Descriptor.isDirectory(data) && cluster.contains { $0.subject == "cluster" && $0.verdict == .good }
+    return MachineCheck.all(data: isClient ? nil : data) + cluster
   }
 }

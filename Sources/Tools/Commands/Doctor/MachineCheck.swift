@@ -14,13 +14,17 @@ import PosixDisk
 
 /// What a machine offers a broker: how it was measured, and what follows from that, apart.
 enum MachineCheck {
-  static func all(data: String) -> [Finding] {
-    let directory = Self.existing(data)
+  /// - Parameter data: nil skips the disk.
+  static func all(data: String?) -> [Finding] {
     let (total, available) = Self.memory
-    return [
+    var findings = [
       Self.openFiles(max: Process.raiseDescriptorLimit()), Self.memory(available: available, total: total),
-      Self.clock(errorMicroseconds: apus_clock_error()), Self.space(at: directory), Self.sync(in: directory),
+      Self.clock(errorMicroseconds: apus_clock_error()),
     ]
+    if let directory = data.map(Self.existing) { findings += [Self.space(at: directory), Self.sync(in: directory)] }
+    // They stand beside the findings about the brokers.
+    for index in findings.indices { findings[index].text = "this machine: " + findings[index].text }
+    return findings
   }
 
   /// The directory itself, or the nearest above it: a node that has not run yet has made none.

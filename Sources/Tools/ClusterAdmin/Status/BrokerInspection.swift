@@ -1,0 +1,72 @@
+import KafkaClient
+import Wire
+
+/// What only a broker itself can report: its clock, its log directories and its configuration.
+package struct BrokerInspection: Sendable {
+  /// A log directory and its free space.
+  package struct Directory: Sendable {
+    package var path: String
+    package var isOffline: Bool = false
+    package var isFull: Bool = false
+    /// Both are -1 if the broker does not report them.
+    package var usableByteCount: Int64 = -1
+    package var totalByteCount: Int64 = -1
+
+    package var isAlmostFull: Bool { self.usableByteCount >= 0 && self.usableByteCount < self.totalByteCount / 10 }
+  }
+
+  private static let reserveKey: String = "disk.reserve.bytes"
+
+  /// Why the broker did not respond.
+  var failure: KafkaError?
+  /// Milliseconds ahead of this machine.
+  var clockOffset: Int64?
+  package var directories: [Directory] = []
+  /// Nil if the broker did not describe them.
+  var configs: [String: LayeredConfig]?
+
+  /// Asks all brokers concurrently. A broker whose probe failed is not asked again.
+  static func take(
+    _ brokers: [BrokerDescription], _ liveness: ClusterLiveness, _ configuration: ClientConfiguration
+  ) async -> [Int32: BrokerInspection] {
+    let hasQuorum = (try? liveness.confirmedQuorum.get()) != nil
+    return await withTaskGroup(of: (Int32, BrokerInspection).self) { group in
+      var inspections: [Int32: BrokerInspection] = [:]
+      for broker in brokers {
+        var own = configuration
+        let probe = liveness.probe(of: broker)
+        if probe?.description == nil {
+          guard probe?.failure == nil, broker.isFenced == true, hasQuorum else {
+            inspections[broker.id] = BrokerInspection(failure: probe?.failure ?? KafkaError(.timeout, "no response"))
+            continue
+          }
+          // The probes do not wait for fenced brokers. One that is frozen should not delay the report for long.
+          (own.connectTimeout, own.requestTimeout) = (own.connectTimeout / 6, own.requestTimeout / 6)
+        }
+        group.addTask { [own] in (broker.id, await Self.take(broker, own)) }
+      }
+      for await (id, inspection) in group { inspections[id] = inspection }
+      return inspections
+    }
+  }
+
+  private static func take(_ broker: BrokerDescription, _ configuration: ClientConfiguration) async -> BrokerInspection {
+    let admin = KafkaAdmin(configuration, pinnedTo: broker.address)
+    var inspection = BrokerInspection()
+    do throws(KafkaError) { inspection.clockOffset = try await admin.clockOffset() } catch {
+      if error.kind == .connection || error.kind == .timeout { return BrokerInspection(failure: error) }
+    }
+    // A broker may deny these requests.
+    inspection.configs = try? await admin.layeredConfigs(of: broker.id, names: DurabilitySettings.brokerKeys + [Self.reserveKey])
+    // Kafka and earlier releases do not flag a full directory.
+    let reserve = inspection.configs?[Self.reserveKey].flatMap { Int64($0.value) } ?? 1 << 20
+    for result in (try? await admin.logDirectorySpace()) ?? [] {
+      inspection.directories.append(
+        Directory(
+          path: result.logDir, isOffline: result.errorCode != .none,
+          isFull: result.isFull || (result.usableBytes >= 0 && result.usableBytes < reserve), usableByteCount: result.usableBytes,
+          totalByteCount: result.totalBytes))
+    }
+    return inspection
+  }
+}

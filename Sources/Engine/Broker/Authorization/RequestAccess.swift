@@ -1,4 +1,5 @@
 import AccessControl
+import Model
 import Wire
 
 /// Authorizes one request. It holds the ACLs from when the request arrived, so repeated checks agree.
@@ -26,6 +27,14 @@ final class RequestAccess: Sendable {
 
   func allowsCluster(_ operation: AclOperation, logsDenial: Bool = true) -> Bool {
     self.allows(operation, .cluster, AclResourceType.clusterName, logsDenial: logsDenial)
+  }
+
+  /// The error for a request that `allows` has denied. A controller without ACLs has not decided yet, so the sender has to retry: a
+  /// Kafka node exits if a Raft request fails with `CLUSTER_AUTHORIZATION_FAILED`.
+  func error(denying operation: AclOperation, _ type: AclResourceType) -> ApiError {
+    guard self.acls == nil, self.client.role == .controller else { return .denied(operation, type) }
+    let raftApis: [ApiKey] = [.fetch, .fetchSnapshot, .vote, .beginQuorumEpoch, .endQuorumEpoch, .updateRaftVoter]
+    return ApiError(raftApis.contains(self.api) ? .brokerNotAvailable : .notController, "This controller has not loaded the ACLs yet.")
   }
 
   /// Whether the client has `CLUSTER_ACTION`.

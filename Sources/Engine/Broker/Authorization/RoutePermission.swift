@@ -51,7 +51,7 @@ struct RoutePermission<Request>: Sendable {
     for check in self.checks {
       let name = check.name(request)
       if let alternative = check.alternative, access.allows(alternative, check.type, name, logsDenial: false) { continue }
-      if !access.allows(check.operation, check.type, name) { return .denied(check.operation, check.type) }
+      if !access.allows(check.operation, check.type, name) { return access.error(denying: check.operation, check.type) }
     }
     return nil
   }

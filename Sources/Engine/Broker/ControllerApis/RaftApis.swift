@@ -24,8 +24,8 @@ final class RaftApis<Env: Environment>: Sendable {
     if replica < 0, request.clusterId == nil, let fetch = MetadataFetch(request, bytesMax: self.node.config.fetchBytesMax) {
       return self.metadataLog.handleMetadataFetch(context, request, fetch)
     }
-    guard self.node.authorization.allowsMetadataReplication(context.client, api: .fetch) else {
-      return context.reject(request, ApiError(.clusterAuthorizationFailed))
+    if let error = self.node.authorization.metadataReplicationError(context.client, api: .fetch) {
+      return context.reject(request, error)
     }
     guard request.concernsMetadataLog else {
       // The only one there is here.
@@ -71,8 +71,8 @@ final class RaftApis<Env: Environment>: Sendable {
 
   func handleFetchSnapshot(_ context: RequestContext<Env>, _ request: FetchSnapshotRequest) {
     if request.replicaId < 0, request.clusterId == nil { return self.metadataLog.handleSnapshotFetch(context, request) }
-    guard self.node.authorization.allowsMetadataReplication(context.client, api: .fetchSnapshot) else {
-      return context.reject(request, ApiError(.clusterAuthorizationFailed))
+    if let error = self.node.authorization.metadataReplicationError(context.client, api: .fetchSnapshot) {
+      return context.reject(request, error)
     }
     self.quorum.serve(request) { response in
       self.rejector.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, request.replicaId, context)

@@ -59,7 +59,9 @@ final class TransactionMarkerWriter<Env: Environment>: Sendable {
         continue
       }
       if TopicName.isInternal(name.topic) {
-        collector.note(.invalidTopicException, at: place)
+        // No producer writes here, so there is nothing to end. Kafka's coordinator lets a producer add such a partition, and would never
+        // complete the transaction after an error.
+        collector.note(catalog.image.isAdopted ? .none : .invalidTopicException, at: place)
         continue
       }
       switch catalog.partition(.name(name.topic), name.partition) {

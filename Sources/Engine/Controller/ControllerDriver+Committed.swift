@@ -91,6 +91,7 @@ extension ControllerDriver {
     (state.standby, state.image, state.position) = (machine, image, end)
     state.transaction = MetadataTransaction()
     (state.snapshot.bytes, state.snapshot.end, state.snapshot.loading) = (0, end, nil)
+    state.snapshot.threadCounts = KafkaNodeRules.threadCounts(of: self.setup.settings.nodeID, in: image)
     if let delta {
       aftermath.append {
         self.listener.controllerEvent(.snapshotLoaded(endOffset: end))

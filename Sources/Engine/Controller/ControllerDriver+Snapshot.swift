@@ -13,6 +13,8 @@ struct SnapshotState: Sendable {
   /// When there is one by time, if there is anything new; nil: never.
   var dueAt: Instant?
   var isUnderWay = false
+  /// The dynamic thread counts in the last one, or in the last attempt.
+  var threadCounts: [ConfigValues.Pair] = []
   /// The end of the snapshot that is being decoded. Committed records wait for it.
   var loading: Offset?
   /// What the quorum reported during that time.
@@ -40,7 +42,9 @@ extension ControllerDriver {
     // A transaction can begin in the middle of a batch, where no snapshot can end.
     guard state.snapshot.loading == nil, !state.transaction.isOpen else { return }
     let began = self.environment.now()
-    guard state.snapshot.bytes >= self.setup.snapshots.bytes || state.snapshot.dueAt.map({ $0 <= began }) ?? false else { return }
+    let isDue = state.snapshot.bytes >= self.setup.snapshots.bytes || state.snapshot.dueAt.map({ $0 <= began }) ?? false
+    guard isDue || self.hasOutdatedThreadCounts(state) else { return }
+    state.snapshot.threadCounts = KafkaNodeRules.threadCounts(of: self.setup.settings.nodeID, in: state.image)
     let (image, end, bytes) = (state.image, state.snapshotEnd, state.snapshot.bytes)
     state.snapshot.isUnderWay = true
     // Behind the present step, which may hold the state.
@@ -49,6 +53,12 @@ extension ControllerDriver {
         self.quorum.perform { self.snapshotEnded(at: end, of: bytes, began, error) }
       }
     }
+  }
+
+  /// Kafka 4.2 starts with the thread counts of its latest snapshot, and rejects all later dynamic configs if the log has since more than
+  /// halved or doubled one, even by deleting it.
+  private func hasOutdatedThreadCounts(_ state: State) -> Bool {
+    state.image.isAdopted && state.snapshot.threadCounts != KafkaNodeRules.threadCounts(of: self.setup.settings.nodeID, in: state.image)
   }
 
   private func snapshotRecords(of image: MetadataImage) -> [ByteBuffer] {
@@ -75,6 +85,7 @@ extension ControllerDriver {
       state.snapshot.end = end
       state.snapshot.dueAt = self.setup.snapshots.interval.map { now + $0 }
       aftermath.append { self.listener.controllerEvent(.snapshotTaken(endOffset: end, took: now - began)) }
+      if self.hasOutdatedThreadCounts(state) { self.takeSnapshotIfDue(&state) }
     }
   }
 }

@@ -44,6 +44,7 @@ import Testing
   #if DEBUG
     /// Each mistake is noticed within eight times as many lives as the other test lives.
     @Test(arguments: Campaign.cases(ControllerMutant.allCases)) func mutantsAreFound(_ mutant: ControllerMutant) {
+      if mutant == .skipsKafkaValidation { return #expect(KafkaValidationTests.storesWhatKafkaRejects(mutant: mutant)) }
       if mutant == .snapshotForgetsKafkaOrigin { return #expect(!MigrationTests.staysAdoptedThroughSnapshot(mutant: mutant)) }
       if PlacementTests.mutants.contains(mutant) { return #expect(PlacementTests.finds(mutant)) }
       let live = GrowthModelTests.mutants.contains(mutant) ? GrowthModelTests.live : Self.live

@@ -110,8 +110,8 @@ import Testing
       .init($0.0, configs: [.init(name: $0.0, value: $0.1)])
     }
     for topic in topics { #expect(try harness.create(topic) == .invalidConfig) }
-    #expect(throws: ApiError.self) { try harness.image.checkKafkaReads(.broker, name: "listener.name.a.ssl.key.location", value: "k") }
-    #expect(throws: ApiError.self) { try harness.image.checkKafkaReads(.broker, name: "cordoned.log.dirs", value: "*") }
+    #expect(throws: ApiError.self) { try harness.image.checkKafkaReads(["cordoned.log.dirs": "*"], of: .broker(NodeID(1))) }
+    #expect(throws: ApiError.self) { try harness.image.checkKafkaReads(["listener.name.a.ssl.key.location": "k"], of: .defaultBroker) }
     for name in ["apus.security.version", "group.version", "share.version"] {
       #expect(throws: ApiError.self) { try harness.run(UpdateFeatures([.init(name, 1)])) }
     }

@@ -148,6 +148,7 @@ private func decideResources<Changes>(
       let current = state.image.configs(of: resource)
       let proposed = try propose(resource, changes, current)
       try validate(proposed, current, of: resource, state)
+      try state.checkKafkaAccepts(proposed, of: resource)
       minChanges.note(resource, current, proposed)
       for pair in current.pairs where proposed[pair.name] == nil {
         try records.append(.config(resource, name: pair.name, value: nil))
@@ -227,9 +228,6 @@ private func validateExists(_ resource: ConfigResource, _ image: MetadataImage) 
 private func validate(
   _ proposed: ConfigValues, _ current: ConfigValues, of resource: ConfigResource, _ state: ControllerMachine
 ) throws(ApiError) {
-  for pair in proposed.pairs where current[pair.name] != pair.value {
-    try state.image.checkKafkaReads(resource.kind, name: pair.name, value: pair.value)
-  }
   switch resource.kind {
   case .topic:
     do throws(ConfigError) { return try TopicConfig.validate(proposed, over: state.topicDefaults(), existing: current) } catch {

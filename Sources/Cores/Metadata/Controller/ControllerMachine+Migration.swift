@@ -19,6 +19,28 @@ extension ControllerMachine {
     return records + [.kafkaOrigin]
   }
 
+  /// Rejects configs that Kafka would not accept in the place of this controller, while the cluster is adopted. The broker that
+  /// received the request has checked broker configs against the files of the brokers.
+  func checkKafkaAccepts(_ proposed: ConfigValues, of resource: ConfigResource) throws(ApiError) {
+    guard self.image.isAdopted, !mutates(self.mutant, .skipsKafkaValidation) else { return }
+    try self.image.checkKafkaReads(proposed, of: resource)
+    guard resource.kind == .broker || resource.kind == .group else { return }
+    let rules = KafkaNodeRules(nodeID: self.settings.nodeID, staticConfig: self.settings.staticConfig)
+    if resource.kind == .group {
+      let known = rules.rejections(ofGroup: resource, self.image.configs(of: resource))
+      if let added = rules.rejections(ofGroup: resource, proposed).first(where: { !known.contains($0) }) { throw added.error }
+      return
+    }
+    // No broker can read the file of a dedicated controller, which is assumed to be like this one's.
+    let dedicated = self.image.controllers.map { $0.nodeID }.filter { id in
+      id != rules.nodeID && self.image.broker(id) == nil && self.voters?.contains(id) != false
+    }
+    for node in [rules] + dedicated.map({ rules.assumed(forController: $0) })
+    where resource == .defaultBroker || resource == .broker(node.nodeID) {
+      _ = try node.applying(proposed, to: resource, in: KafkaNodeRules.Stored(self.image, node: node.nodeID))
+    }
+  }
+
   /// Ends the adopted state, and adds what the controller held back during it. Empty if the cluster is not adopted.
   func finalizeRecords() throws(ApiError) -> [MetadataChange] {
     guard self.image.isAdopted else { return [] }

@@ -24,6 +24,7 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case registrationKeepsSync
   case retryIsDecidedAgain
   case snapshotForgetsKafkaOrigin
+  case skipsKafkaValidation
   case internalTopicNeverGrows
   case growthOverridesOperator
   case growthRaisesMinimumEarly

@@ -165,7 +165,7 @@ public struct CreateTopics: RetriableRequest {
     do throws(ConfigError) { try TopicConfig.validate(configs, over: state.topicDefaults()) } catch {
       throw ApiError(.invalidConfig, error.description)
     }
-    for pair in configs.pairs { try state.image.checkKafkaReads(.topic, name: pair.name, value: pair.value) }
+    try state.checkKafkaAccepts(configs, of: .topic(topic.name))
     return configs
   }
 

@@ -29,7 +29,7 @@ public enum KafkaCompatibility {
     return (.config(resource, name: name, value: nearest), "changed \(name) of \(owner) to \(nearest)")
   }
 
-  fileprivate static func isApusOnly(_ kind: ConfigResource.Kind, _ name: String) -> Bool {
+  static func isApusOnly(_ kind: ConfigResource.Kind, _ name: String) -> Bool {
     guard kind == .topic || kind == .broker else { return false }
     return Self.apusOnlyPrefixes.contains { name.hasPrefix($0) } || Self.apusOnlySuffixes.contains { name.hasSuffix($0) }
   }
@@ -43,13 +43,45 @@ public enum KafkaCompatibility {
 }
 
 extension MetadataImage {
-  /// Rejects a config that Kafka does not accept, while the cluster is adopted. A nil value deletes the config, which is always allowed.
-  public func checkKafkaReads(_ kind: ConfigResource.Kind, name: String, value: String?) throws(ApiError) {
-    guard self.isAdopted, value != nil else { return }
-    let advice = "This cluster stays compatible with Kafka until `apus migrate finalize`."
-    if KafkaCompatibility.isApusOnly(kind, name) { throw ApiError(.invalidConfig, "Kafka does not have the config \(name). \(advice)") }
-    if let nearest = KafkaCompatibility.nearestValue(name, value) {
-      throw ApiError(.invalidConfig, "\(name) is outside Kafka's range; the nearest valid value is \(nearest). \(advice)")
+  /// Rejects new values that Kafka does not accept on any node, while the cluster is adopted. A deletion is always allowed.
+  public func checkKafkaReads(_ proposed: ConfigValues, of resource: ConfigResource) throws(ApiError) {
+    guard self.isAdopted else { return }
+    let current = self.configs(of: resource)
+    for pair in proposed.pairs where current[pair.name] != pair.value {
+      guard
+        let reason = KafkaValueRules.reasonToReject(resource.kind, name: pair.name, value: pair.value)
+          ?? KafkaValueRules.reasonToDoubt(resource.kind, name: pair.name)
+      else { continue }
+      throw RejectedSetting(resource: resource, name: pair.name, reason: reason).error
     }
   }
+
+  /// The stored settings that Kafka would reject, each once. Unless the cluster is adopted, those that an export replaces are left out.
+  ///
+  /// - Parameters:
+  ///   - nodes: the rules of the nodes to consider. Those of the first also apply to groups, as if it were the active controller.
+  ///   - resources: the resources to look at; nil for all.
+  public func settingsKafkaRejects(on nodes: [KafkaNodeRules], among resources: [ConfigResource]? = nil) -> [RejectedSetting] {
+    var found: [RejectedSetting] = []
+    for resource in resources ?? self.configuredResources {
+      let values = self.configs(of: resource)
+      for pair in values.pairs {
+        guard let reason = KafkaValueRules.reasonToReject(resource.kind, name: pair.name, value: pair.value),
+          self.isAdopted || KafkaCompatibility.replacement(for: .config(resource, name: pair.name, value: pair.value)) == nil
+        else { continue }
+        found.append(RejectedSetting(resource: resource, name: pair.name, reason: reason))
+      }
+      if resource.kind == .group, let controller = nodes.first { found += controller.rejections(ofGroup: resource, values) }
+    }
+    for node in nodes {
+      for setting in node.rejections(KafkaNodeRules.Stored(self, node: node.nodeID))
+      where !found.contains(where: { $0.resource == setting.resource && $0.name == setting.name }) {
+        found.append(setting)
+      }
+    }
+    return found
+  }
+
+  /// The rules of each registered broker if its file has Kafka's defaults, for callers that do not know the files.
+  public var assumedKafkaRules: [KafkaNodeRules] { self.brokers.map { KafkaNodeRules(nodeID: $0.nodeID) } }
 }

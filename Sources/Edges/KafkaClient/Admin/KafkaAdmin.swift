@@ -189,7 +189,7 @@ public final class KafkaAdmin: Sendable {
   }
 
   /// A broker answers for itself; for topics any broker does.
-  private func target(for resource: ConfigScope) -> ClusterClient.Target {
+  func target(for resource: ConfigScope) -> ClusterClient.Target {
     if let id = resource.broker { .node(id) } else { .any }
   }
 

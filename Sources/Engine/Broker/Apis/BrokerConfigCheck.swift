@@ -5,9 +5,18 @@ import Wire
 /// Validates the broker configs of one request before it is forwarded. The controller does not know this broker's files and static
 /// configuration, and Kafka's controller validates no broker config.
 struct BrokerConfigCheck: Sendable {
+  /// The configs of a resource after the request.
+  struct Change: Sendable {
+    var place: Int
+    var resource: ConfigResource
+    var proposed: ConfigValues
+  }
+
   private let nodeID: NodeID
-  private let image: MetadataImage
   private let logDirectories: [String]
+  let image: MetadataImage
+  /// The changes in an adopted cluster that Kafka's brokers would compare with their files.
+  private(set) var changesForKafka: [Change] = []
   private let listeners: (any ListenerReconfiguring)?
   /// This broker's configuration after the resources accepted so far.
   private var layers: BrokerConfigLayers
@@ -35,6 +44,14 @@ struct BrokerConfigCheck: Sendable {
 
   private mutating func add(_ resource: ConfigResource, _ proposed: ConfigValues, named: [String], at place: Int) throws(ApiError) {
     guard self.seen.insert(resource).inserted else { throw ApiError(.invalidRequest, "A resource may appear only once in a request.") }
+    try self.validate(resource, proposed, named: named, at: place)
+    try self.image.checkKafkaReads(proposed, of: resource)
+    if self.image.isAdopted, named.contains(where: { KafkaNodeRules.concerns($0) }) {
+      self.changesForKafka.append(Change(place: place, resource: resource, proposed: proposed))
+    }
+  }
+
+  private mutating func validate(_ resource: ConfigResource, _ proposed: ConfigValues, named: [String], at place: Int) throws(ApiError) {
     let (isPerBroker, current) = (resource != .defaultBroker, self.image.configs(of: resource))
     do throws(ConfigError) {
       try DynamicBrokerConfig.check(proposed, replacing: current, isPerBroker: isPerBroker)

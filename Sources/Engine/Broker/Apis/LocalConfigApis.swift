@@ -61,13 +61,21 @@ final class LocalConfigApis<Env: Environment>: Sendable {
     BrokerConfigCheck(nodeID: self.node.config.nodeID, image: self.cache.catalog.image, publisher: self.node.dynamicConfig)
   }
 
-  /// Forwards the resources without an outcome, and responds in the order of the request.
   private func finish<Request: ConfigChangeRequest>(
+    _ context: RequestContext<Env>, _ request: Request, _ check: BrokerConfigCheck, _ settled: Outcomes
+  ) {
+    KafkaConfigCheck(node: self.node, image: check.image).run(check.changesForKafka) { errors in
+      self.forward(context, request, check, settled.merging(errors) { first, _ in first })
+    }
+  }
+
+  /// Forwards the resources without an outcome, and responds in the order of the request.
+  private func forward<Request: ConfigChangeRequest>(
     _ context: RequestContext<Env>, _ request: Request, _ check: BrokerConfigCheck, _ settled: Outcomes
   ) {
     check.finish { error in
       var settled = settled
-      if let place = check.listenerPlace {
+      if let place = check.listenerPlace, settled[place] == nil {
         settled[place] = error
         // Setting a store's location again is Kafka's way to reload the file, and writes no record.
         if error == nil, !request.validateOnly { self.node.dynamicConfig.listeners?.reloadStores() }

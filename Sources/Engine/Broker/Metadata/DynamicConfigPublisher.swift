@@ -54,9 +54,20 @@ public final class DynamicConfigPublisher: Sendable {
     guard stored != old.stored else { return }
     let layers = self.layers(image)
     let settings = DynamicBrokerSettings(layers, over: self.config)
-    let warnings = DynamicBrokerConfig.warnings(stored[0], isPerBroker: false) + DynamicBrokerConfig.warnings(stored[1], isPerBroker: true)
+    let warnings =
+      DynamicBrokerConfig.warnings(stored[0], isPerBroker: false) + DynamicBrokerConfig.warnings(stored[1], isPerBroker: true)
+      + self.kafkaWarnings(image)
     self.state.withLock { ($0.settings, $0.stored, $0.warnings) = (settings, stored, warnings) }
     for warning in warnings where !old.warnings.contains(warning) { self.events.record(.configWarning(warning)) }
     old.listeners?.apply(layers, waits: waits)
+  }
+
+  /// Only this node knows its file for certain, and the file may have changed since the configs were stored.
+  private func kafkaWarnings(_ image: MetadataImage) -> [String] {
+    guard image.isAdopted else { return [] }
+    let rules = KafkaNodeRules(nodeID: self.config.nodeID, staticConfig: self.staticConfig)
+    return image.settingsKafkaRejects(on: [rules], among: [.defaultBroker, .broker(rules.nodeID)]).map {
+      "\($0.summary). Before you go back to Kafka, run: \($0.removalCommand())"
+    }
   }
 }

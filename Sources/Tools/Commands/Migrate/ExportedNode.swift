@@ -42,6 +42,16 @@ struct ExportedNode {
     }
   }
 
+  /// Advice on the stored settings that an export cannot replace, because the node's file or class path decides about them.
+  var rejectedSettings: [String] {
+    guard let image = MetadataInspection(logDirectory: self.metadataLogDirectory, on: PosixDisk()).image else { return [] }
+    let settings = image.settingsKafkaRejects(on: image.assumedKafkaRules)
+    if settings.isEmpty { return [] }
+    return settings.map { "warning: \($0.summary). To remove it: \($0.removalCommand())" } + [
+      "These warnings assume Kafka's defaults. Do not start Kafka yet: start Apus, follow `apus migrate status`, and export again."
+    ]
+  }
+
   /// Whether Apus has not run since Kafka did, or since an export completed.
   func isReadableByKafka() throws -> Bool {
     try !self.markers.isKafkaBlocked() && self.directories.allSatisfy { try self.markers.needsAdoption($0.path) }

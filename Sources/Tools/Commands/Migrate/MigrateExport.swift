@@ -49,6 +49,7 @@ struct MigrateExport: AsyncParsableCommand {
       lines += try MetadataExport.run(logDirectory: node.metadataLogDirectory, on: PosixDisk())
     }
     bar.clear()
+    lines += node.rejectedSettings
     lines += node.unknownDirectories.map { "Move \($0) away: Kafka does not start beside a directory that is not a partition." }
     for line in lines + ["Node \(node.identity.nodeID) is exported."] { output.line(TerminalText.escaped(line)) }
   }

@@ -82,6 +82,13 @@ def test_later_chunks_have_lasting_conditions(sweep, tmp_path):
     assert "--seed 9296300 --seconds 75 --load mixed --faults all --conditions log-dirs\n" in output
 
 
+def test_some_chunks_run_an_adopted_cluster(sweep, tmp_path):
+    (tmp_path / "worker").write_text(WORKER.replace("9_000_007", "9_301_349, 9_301_350"))
+    (tmp_path / "tally.tsv").write_text("first_seed\tseeds\tcommit\tleast_virtual_seconds\tfailed\n9301300\t0\tabc\t63\t\n")
+    commands = [line for line in sweep("run", "--seeds", "100").stdout.splitlines() if "--seed 93013" in line]
+    assert {("--seed 9301350" in line, "adopted" in line) for line in commands} == {(False, False), (True, True)}
+
+
 def test_a_worker_that_never_works_counts_for_nothing(sweep, tmp_path):
     (tmp_path / "worker").write_text("#!/bin/sh\nexit 3\n")
     done = sweep("run")

@@ -36,6 +36,8 @@ CONDITIONS = ["", "slow-sync", "log-dirs", "", "slow-network,slow-sync", "log-di
 FIRST_WITH_SECURITY = 9_298_900
 # From this seed on, six of eleven chunks run the leader policy, unless they have lasting delays.
 FIRST_WITH_LEADER_POLICY = 9_300_850
+# From this seed on, three of thirteen chunks run an adopted cluster.
+FIRST_WITH_ADOPTED = 9_300_850
 # Seeds of one process, and of one kind of cluster.
 CHUNK = 50
 COLUMNS = ["first_seed", "seeds", "commit", "least_virtual_seconds", "failed"]
@@ -52,6 +54,8 @@ def options_of(seed):
         names = f"{names},security".lstrip(",")
     if seed >= FIRST_WITH_LEADER_POLICY and (seed - FIRST_WITH_LEADER_POLICY) // CHUNK % 11 < 6 and "slow" not in names:
         names = f"{names},leader-policy".lstrip(",")
+    if seed >= FIRST_WITH_ADOPTED and (seed - FIRST_WITH_ADOPTED) // CHUNK % 13 >= 10 and "mistakes" not in names:
+        names = f"{names},adopted".lstrip(",")
     conditions = ["--conditions", names] if names else []
     return ["--seed", str(seed), "--seconds", "75", "--load", "varied" if "slow" in names else "mixed", *cluster, *faults, *conditions]
 

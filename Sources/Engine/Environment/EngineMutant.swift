@@ -63,6 +63,8 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case recreatesMissingReplicas
   /// A broker does not report the generations of its log directories, so an old copy passes for the original.
   case hidesDirectoryGenerations
+  /// An adopted cluster seals segments and uses the write-ahead log.
+  case leavesKafkaFormat
   /// Coordinators answer when they have decided, not when that is committed.
   case answersCoordinatedEarly
   /// A new coordinator does not read what those before it have written.

@@ -30,6 +30,8 @@ final class SimCluster: Sendable {
   let ledgerReader: SimCommittedReader?
   /// Nil without the `security` condition.
   let security: SecurityWorkload?
+  /// Nil without the `adopted` condition.
+  let adoption: AdoptionWorkload?
   let quorumCheck: QuorumCheck
   let metadataCheck: MetadataCheck
   let retentionCheck: RetentionCheck
@@ -101,6 +103,7 @@ final class SimCluster: Sendable {
     let intruder = SimulatedLogin.clientID(of: SimIntruder.user)
     self.security =
       plan.isSecured ? SecurityWorkload(client("security", 100), intruder: client(intruder, 101), brokers: brokers, topic: topics[0]) : nil
+    self.adoption = plan.adoption.map { AdoptionWorkload($0, client("migration", 110), topic: topics[0]) }
     (self.plan, self.world, self.board, self.ledger) = (plan, world, board, ledger)
   }
 

@@ -42,6 +42,7 @@ public struct Simulation {
   }
 
   private func run() {
+    self.cluster.plan.adoption?.format(self.cluster.nodes)
     for node in self.cluster.nodes { node.begin() }
     self.cluster.admin.start()
     guard self.wait(self.cluster.plan.healing, "the topics were not created", until: { self.cluster.admin.isReady }) else { return }
@@ -57,6 +58,7 @@ public struct Simulation {
     for writer in self.cluster.writers { writer.start() }
     self.cluster.ledgerReader?.start()
     self.cluster.security?.start()
+    self.cluster.adoption?.start()
     if self.cluster.plan.clocks.contains(where: { $0.driftPartsPerMillion != 0 }) { self.board.count(.clockError) }
     if self.cluster.plan.topics.contains(where: \.isUnclean) { self.board.count(.uncleanTopic) }
     self.advance(by: max(.zero, self.cluster.plan.calm - (self.world.now - .origin)))
@@ -88,6 +90,7 @@ public struct Simulation {
   /// Looks into the nodes and at their disks, from outside.
   private func look() {
     self.cluster.metadataCheck.look()
+    AdoptionCheck(cluster: self.cluster)?.look()
     // Reads whole logs.
     guard (self.world.now - .origin).wholeMilliseconds % Self.diskInterval.wholeMilliseconds < Self.step.wholeMilliseconds else { return }
     self.cluster.quorumCheck.look(at: self.cluster.nodes)
@@ -192,6 +195,7 @@ public struct Simulation {
     for member in self.cluster.members { member.stop() }
     for writer in self.cluster.writers { writer.stop() }
     self.cluster.security?.stop()
+    self.cluster.adoption?.stop()
     let patience = self.cluster.plan.healing
     guard
       self.wait(patience, "\(self.openCount) batches were not acknowledged", until: { self.openCount == 0 }), self.auditSecurity(),

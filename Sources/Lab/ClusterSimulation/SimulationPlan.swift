@@ -16,6 +16,8 @@ struct SimulationPlan: Sendable {
     var isUnclean = false
     var retentionMilliseconds: Int64?
     var retentionBytes: Int?
+    /// It is created with the configs that Kafka accepts.
+    var isAdopted: Bool = false
 
     var hasRetention: Bool { self.retentionMilliseconds != nil || self.retentionBytes != nil }
     var partitions: [TopicPartition] { (0..<self.partitionCount).map { TopicPartition(self.name, PartitionID($0)) } }
@@ -68,6 +70,7 @@ struct SimulationPlan: Sendable {
   /// Lines of `server.properties`, for `FaultKind.upkeep` and for retention.
   var upkeep: [String] = []
   var isSecured: Bool = false
+  var adoption: AdoptionPlan?
   var runsLeaderPolicy: Bool = false
   var balancesLoad: Bool = false
   /// `broker.heartbeat.interval.ms`

@@ -23,7 +23,7 @@ final class LogFormatSwitch<Env: Environment>: Sendable {
       for directory in self.directories.all where !directory.health.hasFailed {
         do throws(DiskError) {
           if image.isAdopted {
-            directory.store.keepsKafkaFormat = true
+            directory.store.keepsKafkaFormat = !self.node.environment.makes(.leavesKafkaFormat)
             try markers.markAdopted(directory.path, newToken: self.node.randomID())
           } else if directory.store.keepsKafkaFormat {
             try markers.markFinalized(directory.path)

@@ -17,6 +17,8 @@ struct DiskWriteAhead {
     }
   }
 
+  var isEmpty: Bool { self.entries.isEmpty }
+
   /// How far the entries continue, without a gap, a log whose segments end at `offset`.
   func endOffset(of partition: TopicPartition, from offset: Offset) -> Offset {
     self.entries.reduce(offset) { end, entry in

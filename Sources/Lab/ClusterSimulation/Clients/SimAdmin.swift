@@ -48,6 +48,7 @@ final class SimAdmin: Sendable {
             .init(name: "unclean.leader.election.enable", value: "\(topic.isUnclean)"),
           ])
         if let limit = topic.retentionBytes { created.configs.append(.init(name: "retention.bytes", value: "\(limit)")) }
+        if topic.isAdopted { created.configs = AdoptionPlan.topicConfigs(created.configs) }
         return created
       }, timeoutMs: 1_000 + Int32(self.client.extraTimeout.wholeMilliseconds))
     self.client.anyPeer().call(request, timeout: .seconds(2) + self.client.extraTimeout) { result in

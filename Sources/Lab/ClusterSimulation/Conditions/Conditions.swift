@@ -16,6 +16,8 @@ public struct Conditions: Sendable, Hashable {
     case leaderPolicy = "leader-policy"
     /// After the faults, an operator starts nodes with absent, swapped, old or cloned disks, and reuses node IDs.
     case mistakes
+    /// Kafka formatted the cluster, and must be able to start on every node. Some seeds finalize the migration.
+    case adopted
   }
 
   /// All of these apply. The seed chooses their parameters, except for those set below.

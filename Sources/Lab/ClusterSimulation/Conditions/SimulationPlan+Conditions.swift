@@ -11,6 +11,7 @@ extension SimulationPlan {
     if options.conditions.kinds.contains(.logDirectories) { self.directories = LogDirectoryPlan(span: self.trouble, using: &generator) }
     if options.conditions.kinds.contains(.mistakes) { self.addMistakes(using: &generator) }
     if self.delays.isSlow { self.scaleToDelays() }
+    if options.conditions.kinds.contains(.adopted) { self.adopt(seed: seed) }
     self.isSecured = options.conditions.kinds.contains(.security)
     if options.conditions.kinds.contains(.leaderPolicy) {
       (self.runsLeaderPolicy, self.balancesLoad) = (true, seed % 2 == 0)
@@ -35,6 +36,7 @@ extension SimulationPlan {
       parts.append("retention.ms=\(topic.retentionMilliseconds ?? -1), retention.bytes=\(topic.retentionBytes ?? -1)")
     }
     if self.runsLeaderPolicy { parts.append("leader policy on, by \(self.balancesLoad ? "load" : "count")") }
+    if let adoption = self.adoption { parts.append(adoption.finalizesAfter == nil ? "adopted" : "adopted, then finalized") }
     if self.isSecured { parts.append("authorizer on") }
     return parts.map { "; " + $0 }.joined()
   }

@@ -77,6 +77,9 @@
         "authorizesEnvelopeAsBroker", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.security]), quick: true),
       MutantCase("trustsFetchSession", 1..<5, seconds: 25, faults: [], load: .varied, conditions: Conditions([.security]), quick: true),
       MutantCase("dropsSecurityFromSnapshots", 1..<11, faults: [.kill, .restart], load: .varied, conditions: Conditions([.security])),
+      // The adopted state.
+      MutantCase("leavesKafkaFormat", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.adopted]), quick: true),
+      MutantCase("skipsKafkaValidation", 1..<12, faults: [.restart, .isolate], load: .varied, conditions: Conditions([.adopted])),
       // The write-ahead log.
       MutantCase("leavesWriteAheadUnsynced", 1..<5, faults: [.power], quick: true),
       MutantCase("reusesWriteAheadEarly", 1..<5, faults: [.power], quick: true),

@@ -43,6 +43,8 @@ public struct Violation: Sendable, Hashable, CustomStringConvertible {
     case progress
     /// New replicas are spread evenly over a broker's log directories.
     case placement
+    /// Until the migration is finalized, Kafka can start on every node and accepts every stored setting.
+    case kafkaCompatibility = "compatibility with Kafka"
     /// Only records beyond `retention.ms` or `retention.bytes` are deleted.
     case retention
     /// No request succeeds without the right to it.

@@ -38,6 +38,9 @@ struct ConditionOptions: ParsableArguments {
     if result.hasSlowSyncs || result.hasSlowNetwork, result.kinds.contains(.mistakes) {
       throw ValidationError("mistakes cannot be combined with lasting delays: the simulated operator's steps have fixed times.")
     }
+    if result.kinds.isSuperset(of: [.adopted, .mistakes]) {
+      throw ValidationError("adopted cannot be combined with mistakes: its checker expects each log directory in its place.")
+    }
     return result
   }
 }

@@ -171,6 +171,7 @@ public final class Broker<Env: Environment>: RequestHandler {
       if let hint = self.missingVotersHint { self.node.events.record(.configWarning(hint)) }
       let isNewcomer = self.controller.quorum.machine.hardState.isNewcomer
       self.node.events.record(.waitingForQuorum(node: self.config.nodeID, isNewcomer: isNewcomer))
+      if let cause = self.controller.quorum.movedVotersExplanation { self.node.events.record(.configWarning(cause)) }
     }
     self.controller.start { loaded in
       patience.cancel()

@@ -135,6 +135,7 @@ struct Node {
     } catch {
       throw StartError(error)
     }
+    broker.controller.quorum.protectCommittedLog(logDirectory: config.broker.metadataLogDirectory)
     return (bound, endpoints.listeners, broker)
   }
 

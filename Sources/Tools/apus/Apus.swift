@@ -18,7 +18,7 @@ struct Apus: AsyncParsableCommand {
       codes in their help.
       """,
     version: BuildInfo.versionAndCommit,
-    subcommands: [StartCommand.self, ConfigCommand.self] + CommandList.all + [SimEntry.self, ElectionsEntry.self]
+    subcommands: [StartCommand.self, ConfigCommand.self, QuorumCommand.self] + CommandList.all + [SimEntry.self, ElectionsEntry.self]
   )
 
   static func main() async {

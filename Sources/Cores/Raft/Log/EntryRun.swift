@@ -21,6 +21,8 @@ public struct EntryRun: Hashable, Sendable {
   /// The terms of the entries, the first at `start`.
   public var terms: [TermStart]
   public var controls: [PlacedControl]
+  /// Of the terms whose first entry is in the run.
+  public var stamps: [TermStamp] = []
   public var payload: PayloadID
   public init(start: LogIndex, end: LogIndex, terms: [TermStart], controls: [PlacedControl] = [], payload: PayloadID) {
     (self.start, self.end, self.terms, self.controls, self.payload) = (start, end, terms, controls, payload)

@@ -19,6 +19,8 @@ public struct LogSummary: Hashable, Sendable {
   public private(set) var snapshots: [SnapshotInfo]
   public private(set) var voterHistory: History<VoterSet>
   public private(set) var versionHistory: History<KRaftVersion>
+  /// Of the latest terms whose first entry this process has seen.
+  private var stamps: [TermStamp] = []
 
   /// An empty log, as formatted: `voters` and `version` come from the configuration or from the bootstrap snapshot.
   public init(voters: VoterSet, version: KRaftVersion) {
@@ -43,6 +45,8 @@ public struct LogSummary: Hashable, Sendable {
     if index >= self.endIndex || index < self.base.index - 1 { return nil }
     return self.terms.last { $0.index <= index }?.term ?? self.base.term
   }
+
+  func stamp(of term: Term) -> Int64? { self.stamps.last { $0.term == term }?.value }
 
   /// The largest term in the log that is not above `term`, and where it ends.
   public func end(of term: Term) -> LogEnd {
@@ -91,6 +95,12 @@ public struct LogSummary: Hashable, Sendable {
   public mutating func append(_ run: EntryRun) {
     invariant(run.start == self.endIndex && run.isWellFormed, "\(run) does not go on at \(self.endIndex)")
     self.append(terms: run.terms, end: run.end, controls: run.controls)
+    for stamp in run.stamps { self.add(stamp) }
+  }
+
+  mutating func add(_ stamp: TermStamp) {
+    if self.stamps.count == 64 { self.stamps.removeFirst() }
+    self.stamps.append(stamp)
   }
 
   private mutating func append(terms: [TermStart], end: LogIndex, controls: [PlacedControl]) {
@@ -151,7 +161,7 @@ public struct LogSummary: Hashable, Sendable {
     self.base = summary.info.id
     self.endIndex = self.base.index
     self.durableEnd = self.base.index
-    self.terms = []
+    (self.terms, self.stamps) = ([], [])
     self.snapshots = [summary.info]
     self.voterHistory = History(voters, at: self.base.index - 1)
     self.versionHistory = History(summary.version, at: self.base.index - 1)

@@ -7,7 +7,7 @@ extension RaftMachine {
   mutating func call(_ destination: Destination, _ purpose: PendingCall.Purpose, _ request: RaftRequest) -> CallID {
     self.lastCall = CallID(self.lastCall.rawValue + 1)
     let deadline = self.now + self.requestTimeout
-    self.calls.append(PendingCall(id: self.lastCall, kind: request.kind, purpose: purpose, deadline: deadline))
+    self.calls.append(PendingCall(id: self.lastCall, node: destination.node, kind: request.kind, purpose: purpose, deadline: deadline))
     self.outbox.append(.call(self.lastCall, destination, request))
     return self.lastCall
   }
@@ -45,7 +45,7 @@ extension RaftMachine {
     case .survey(let node): return self.handleSurveyed(answer, node, call)
     // These answers carry neither term nor leader in Kafka's protocol.
     case .join: return self.handleJoin(answer, call)
-    case .vote, .announce, .confirm, .resign, .search, .fetch, .keepAlive, .fetchSnapshot: break
+    case .vote, .announce, .confirm, .resign, .search, .fetch, .keepAlive, .fetchSnapshot, .identify: break
     }
     var status: QuorumStatus = answer.status
     // Kafka names the leader it has lost even when it grants a pre-vote. Following that leader again would discard the vote.
@@ -60,6 +60,7 @@ extension RaftMachine {
     case .fetch: self.handleFetchAnswer(answer, call)
     case .keepAlive: self.handleKeepAliveResponse(answer, call)
     case .fetchSnapshot: self.handleFetchSnapshotAnswer(answer, call)
+    case .identify(let replica): self.handleIdentified(answer, replica)
     case .versions, .survey, .join: break
     }
   }
@@ -69,6 +70,7 @@ extension RaftMachine {
     let leader = status.leader.flatMap { $0.rawValue < 0 ? nil : $0 }
     func ignore(_ why: AnswerRefusal) -> Bool {
       self.trace(.answerIgnored(call.kind, why))
+      if status.term < self.term || why == .conflictingLeader { self.noteImpossibleLeader(status, call) }
       self.fail(call)
       return false
     }
@@ -78,6 +80,7 @@ extension RaftMachine {
     // An observer may have missed that the quorum became a dynamic one, and learns that only from its leader.
     if self.isStatic, self.isVoter, let leader, !self.log.voters.contains(node: leader) { return ignore(.malformed) }
     if status.term == self.term, let leader, let known = self.hardState.leader, known != leader { return ignore(.conflictingLeader) }
+    self.noteRecovery(before: status.term)
     guard let leader, leader != self.config.local.node, !self.hasEnded(status.term) else {
       if status.term == self.term { return true }
       self.becomeUnattached(status.term, .higherTerm)
@@ -129,6 +132,8 @@ extension RaftMachine {
       self.noteFailedFetch(failure)
     case .versions: self.abandonChange(.requestTimedOut, .notReachable)
     case .survey: self.failSurvey(call)
+    // The replica's next fetch asks again.
+    case .identify: break
     case .join:
       self.following.joinCall = nil
       self.following.joinAt = self.now + self.config.fetchTimeout

@@ -9,7 +9,7 @@ extension RaftMachine {
   /// Whether this replica may begin an election. A snapshot that is about to take the log's place must not do so under a leader.
   var mayStand: Bool {
     self.config.isController && self.config.leadership == .votes && self.isEligible && self.installing == nil && !self.isShuttingDown
-      && self.term.next < .max
+      && self.term.next < .max && !self.awaitsRecoveredLog
       && (self.config.mayBootstrap || self.log.endIndex > .zero || self.heardVoters.values.contains { $0.logEnd.index > .zero })
   }
   /// A replica that its own log does not name a voter may be the only one that can be elected: one whose removal is not committed
@@ -57,6 +57,8 @@ extension RaftMachine {
   mutating func change(_ state: HardState) {
     var state = state
     state.isNewcomer = self.isNewcomer
+    if !RecoveryGap.separates(self.log.lastTerm, state.term) { self.watch.hasSeenRecovery = false }
+    state.awaitsRecoveredLog = self.watch.hasSeenRecovery
     guard state != self.hardState else { return }
     invariant(state.term >= self.term, "\(state) after \(self.hardState)")
     if state.term == self.term {

@@ -40,6 +40,7 @@ public struct RaftMachine: Sendable, Equatable {
   var isNewcomer: Bool
   /// What a newcomer has heard of the others, by their requests for votes.
   var heardVoters: [NodeID: HeardVoter] = [:]
+  var watch: ConflictWatch = ConflictWatch()
   var isShuttingDown = false
   var shutDownIsReported = false
 
@@ -104,6 +105,7 @@ public struct RaftMachine: Sendable, Equatable {
     self.now = now
     self.hardState = hardState
     self.isNewcomer = hardState.isNewcomer
+    self.watch.hasSeenRecovery = hardState.awaitsRecoveredLog
     #if APUS_MUTANTS
     self.mutants = mutants
     if mutants.contains(.forgetsVote) { self.hardState.votedFor = nil }
@@ -162,6 +164,7 @@ public struct RaftMachine: Sendable, Equatable {
     case .handOver: if self.canHandOver { self.becomeResigned(.handedOver, successors: self.successors) }
     }
     self.advance()
+    if !self.watch.hasServed { self.watch.hasServed = self.hasCaughtUp }
     self.flush()
     self.checkInvariants()
   }

@@ -41,6 +41,17 @@ public struct RaftMutant: OptionSet, Hashable, Sendable {
   /// Timeouts stay as configured, however slow the disk or the network is.
   public static let timeoutsDoNotAdapt = RaftMutant(rawValue: 1 << 17)
 
+  // These need an operator's mistake to show. `ConflictTests` finds them.
+
+  /// A restarted replica lets a leader truncate what it knew to be committed.
+  public static let forgetsCommitAtRestart: RaftMutant = RaftMutant(rawValue: 1 << 18)
+  /// A leader takes a log with the same term numbers for a prefix of its own.
+  public static let ignoresTermStamps: RaftMutant = RaftMutant(rawValue: 1 << 19)
+  /// A second process with a voter's node ID counts as that voter.
+  public static let countsDuplicateVoter: RaftMutant = RaftMutant(rawValue: 1 << 20)
+  /// A voter from before a recovery stands in a term after it.
+  public static let supersededVoterStands: RaftMutant = RaftMutant(rawValue: 1 << 21)
+
   /// By their names.
   public static let named: [String: RaftMutant] = [
     "skipsLogMatching": .skipsLogMatching,

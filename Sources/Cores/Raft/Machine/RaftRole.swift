@@ -116,7 +116,11 @@ public struct ReplicaProgress: Hashable, Sendable {
   var confirmCall: CallID?
   var confirmAt = Instant.origin
 
-  init(replica: ReplicaKey, heard: Instant) { (self.replica, self.lastHeard) = (replica, heard) }
+  let firstHeard: Instant
+  /// A second directory that fetched under this voter's node ID, and is not the one at the voter's address.
+  var rejectedDirectory: KafkaUUID?
+
+  init(replica: ReplicaKey, heard: Instant) { (self.replica, self.lastHeard, self.firstHeard) = (replica, heard, heard) }
 }
 
 /// A fetch that waits at the leader for something to tell.
@@ -176,6 +180,8 @@ struct Leading: Hashable, Sendable {
   /// The round of read confirmation under way or, if `roundIsOpen` is false, the last one.
   var round: UInt64 = 0
   var roundIsOpen = false
+  /// The nodes that were reported for having entries of another log.
+  var conflicting: [NodeID] = []
 }
 
 /// What a resigned leader has left to do. Empty in other roles.
@@ -200,8 +206,11 @@ struct PendingCall: Hashable, Sendable {
     case versions
     case survey(NodeID)
     case join
+    case identify(ReplicaKey)
   }
   var id: CallID
+  /// Nil for a bootstrap server.
+  var node: NodeID?
   var kind: RequestKind
   var purpose: Purpose
   var deadline: Instant

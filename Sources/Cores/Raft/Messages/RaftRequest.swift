@@ -84,6 +84,8 @@ public struct FetchRequest: Hashable, Sendable {
   public var position: LogEnd
   /// The high watermark the replica knows; it is answered at once if there is a newer one (KIP-1166). Nil from old versions.
   public var highWatermark: LogIndex?
+  /// The `TermStamp` of `position.term`; nil if the replica does not know it, or is Kafka or an older Apus.
+  public var lastTermStamp: Int64?
   public var waitMax: Duration
   public var bytesMax: Int32
   public init(

@@ -21,6 +21,10 @@ public enum RaftTrace: Hashable, Sendable {
   case snapshotDownloadBegan(LogEnd)
   case snapshotDownloadAbandoned(LogEnd, AnswerRefusal)
   case snapshotRefused(LogEnd, SnapshotRefusal)
+  /// The operator should know. The replica keeps running.
+  case conflict(QuorumConflict)
+  /// The log is intact, but the application must not go on. The driver stores `hardStateAfterConflict` and ends the process.
+  case mustStop(QuorumConflict)
 }
 
 /// Why a replica stands for election.
@@ -100,6 +104,8 @@ public enum RequestRefusal: Hashable, Sendable {
   case versionIsLower
   /// A voter has not fetched yet, so that nobody knows where it keeps the log.
   case voterIsUnknown
+  /// Two running processes have one node ID.
+  case duplicateNodeID
   case shuttingDown
 }
 

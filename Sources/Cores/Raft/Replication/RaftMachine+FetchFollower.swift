@@ -47,9 +47,11 @@ extension RaftMachine {
   var leaderDestination: Destination { Destination(node: self.following.leader, address: self.following.address) }
 
   func fetchRequest(by replica: ReplicaKey, waitMax: Duration) -> FetchRequest {
-    FetchRequest(
+    var fetch = FetchRequest(
       clusterID: self.config.clusterID, replica: replica, term: self.term, position: self.log.end,
       highWatermark: self.highWatermark, waitMax: waitMax, bytesMax: self.config.fetchBytesMax)
+    fetch.lastTermStamp = self.log.stamp(of: fetch.position.term)
+    return fetch
   }
 
   private mutating func sendFetch() {
@@ -69,6 +71,7 @@ extension RaftMachine {
     let end = self.log.durableEnd
     var fetch = self.fetchRequest(by: self.config.local, waitMax: .zero)
     fetch.position = LogEnd(term: self.log.term(at: end - 1) ?? self.log.base.term, index: end)
+    fetch.lastTermStamp = self.log.stamp(of: fetch.position.term)
     fetch.bytesMax = 1
     self.following.keepAliveCall = self.call(self.leaderDestination, .keepAlive, .fetch(fetch))
     self.following.keepAliveAt = self.now + self.keepAliveInterval
@@ -82,6 +85,7 @@ extension RaftMachine {
   }
 
   mutating func hearLeader() {
+    self.watch.sighting = nil
     self.following.givesWayUntil = nil
     self.following.hasHeard = true
     self.following.hasRetriedAtOnce = false
@@ -129,6 +133,7 @@ extension RaftMachine {
     self.following.keepAliveAt = self.now + self.keepAliveInterval
     if !accepted {
       self.trace(.answerIgnored(call.kind, .contradictsCommitted))
+      self.stop(for: .leaderLacksEntries(leader: self.following.leader))
       self.fail(call)
     }
   }
@@ -136,6 +141,10 @@ extension RaftMachine {
   mutating func handleFetchError(_ status: QuorumStatus, _ call: PendingCall) {
     self.trace(.answerIgnored(call.kind, .error(status.error)))
     self.fail(call)
+    if call.kind == .fetch, status.leader == self.following.leader {
+      if status.error == .invalidRequest { self.stop(for: .leaderLacksEntries(leader: self.following.leader)) }
+      if status.error == .duplicateVoter { self.stop(for: .duplicateNodeID) }
+    }
     // The one that led this term says that it leads no more, and a term is led once.
     if status.error == .notLeaderOrFollower, status.term == self.term, status.leader == nil { self.loseLeader(successors: []) }
   }
@@ -159,14 +168,18 @@ extension RaftMachine {
       guard end.index >= .zero, end.term >= .zero, end.term <= self.term else { return nil }
       let target = self.log.truncationPoint(for: end)
       guard target < self.log.endIndex else { return nil }
-      guard target >= (self.isMutated(.truncatesCommitted) ? self.log.startIndex : self.highWatermark) else { return false }
+      guard target >= (self.isMutated(.truncatesCommitted) ? self.log.startIndex : self.committedEnd) else { return false }
       // Whatever the leader has committed, it is not known to be here until the logs agree again.
       self.following.leaderHighWatermark = .zero
       self.trace(.truncated(to: target, toldBy: end))
       self.truncateLog(to: target)
     case .snapshot(let id):
       guard id.term > .zero, id.term <= self.term, id.index > .zero, id.index < .max else { return nil }
-      guard id.index > self.highWatermark else { return false }
+      guard id.index > self.committedEnd else { return false }
+      if self.needsRestart(for: id) {
+        self.stop(for: .recoveredWhileRunning)
+        return nil
+      }
       self.following.leaderHighWatermark = .zero
       self.trace(.snapshotDownloadBegan(id))
       self.following.download = SnapshotDownload(id: id)

@@ -69,6 +69,11 @@ extension RaftMachine {
 
   mutating func handleFetch(_ fetch: FetchRequest, _ request: RequestID) {
     if let (error, why) = self.refusal(of: fetch) { return self.refuse(request, .fetch, error, why) }
+    if self.hasOtherEntries(fetch) {
+      self.reportOtherEntries(of: fetch.replica.node)
+      return self.refuse(request, .fetch, .invalidRequest, .forged)
+    }
+    if let error = self.challenge(fetch.replica) { return self.refuse(request, .fetch, error, .duplicateNodeID) }
     if fetch.replica.node == .none {
       // Whoever does not say who it is reads and is not kept track of.
       return self.answerFetch(fetch, request, mayWait: true)
@@ -91,8 +96,6 @@ extension RaftMachine {
     }
     if let refusal = self.leaderRefusal(fetch.term) { return refusal }
     if fetch.replica.node == self.config.local.node { return (.invalidRequest, .forged) }
-    // Entries of this term come from here, so nobody can have one that is not here.
-    if fetch.position.term == self.term, fetch.position.index > self.log.endIndex { return (.invalidRequest, .forged) }
     return nil
   }
 

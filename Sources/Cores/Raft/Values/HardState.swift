@@ -12,6 +12,8 @@ public struct HardState: Hashable, Sendable, CustomStringConvertible {
   /// A voter of a static quorum that began with an empty disk, and has not caught up with a leader since. It may have had entries before,
   /// and have been counted on for them.
   public var isNewcomer: Bool
+  /// The term comes from a recovered quorum. The replica does not stand while its log is from before that recovery.
+  public var awaitsRecoveredLog: Bool = false
   public init(term: Term = .zero, votedFor: ReplicaKey? = nil, leader: NodeID? = nil, isNewcomer: Bool = false) {
     (self.term, self.votedFor, self.leader, self.isNewcomer) = (term, votedFor, leader, isNewcomer)
   }

@@ -49,6 +49,7 @@ extension RaftMachine {
     guard let voters = self.log.voters.removing(remove.voter) else {
       return self.refuse(request, .removeVoter, .voterNotFound, .unknownOrLastVoter)
     }
+    if self.hasRunningRival(remove.voter) { return self.refuse(request, .removeVoter, .duplicateVoter, .duplicateNodeID) }
     self.begin(.removeVoter, voters, request)
   }
 

@@ -14,6 +14,7 @@ enum EntryScan {
   static func run(in bytes: ByteBuffer, keep: (ByteBuffer) -> PayloadID) throws(QuorumMessageError) -> EntryRun {
     var terms: [TermStart] = []
     var controls: [PlacedControl] = []
+    var stamps: [TermStamp] = []
     var start: LogIndex?
     var end = LogIndex.zero
     var batches = BatchSequence(bytes)
@@ -25,7 +26,10 @@ enum EntryScan {
         let term = Term(batch.header.partitionLeaderEpoch.rawValue)
         if let last = terms.last, term < last.term { throw QuorumMessageError("epoch \(term) follows epoch \(last.term)") }
         if terms.last?.term != term { terms.append(TermStart(term: term, index: index)) }
-        if batch.header.attributes.isControl { controls += try self.contents(of: batch).controls }
+        for control in batch.header.attributes.isControl ? try self.contents(of: batch).controls : [] {
+          controls.append(control)
+          if case .leaderChange = control.entry { stamps.append(TermStamp(term: term, value: batch.header.maxTimestamp.rawValue)) }
+        }
         start = start ?? index
         end = LogIndex(batch.header.nextOffset.rawValue)
       }
@@ -37,7 +41,9 @@ enum EntryScan {
     guard let start else { throw QuorumMessageError("no complete record batch") }
     var whole = bytes
     whole.moveWriterIndex(to: bytes.writerIndex - batches.remainingByteCount)
-    return EntryRun(start: start, end: end, terms: terms, controls: controls, payload: keep(whole))
+    var run = EntryRun(start: start, end: end, terms: terms, controls: controls, payload: keep(whole))
+    run.stamps = stamps
+    return run
   }
 
   /// What a control batch holds.

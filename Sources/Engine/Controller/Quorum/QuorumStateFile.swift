@@ -17,6 +17,7 @@ struct QuorumStateFile<Disk: DiskPort>: Sendable {
   var isSynced = true
   /// Of Apus, and only there while it is true.
   private static var newcomer: String { "isNewcomer" }
+  private static var awaitsRecoveredLog: String { "awaitsRecoveredLog" }
   private var path: String { self.directory + "/" + Self.name }
 
   /// Nil if there is none: a node that never took part.
@@ -51,9 +52,11 @@ struct QuorumStateFile<Disk: DiskPort>: Sendable {
       }
       directory = id
     }
-    return HardState(
+    var state = HardState(
       term: Term(term), votedFor: voted < 0 ? nil : ReplicaKey(NodeID(voted), directory), leader: leader < 0 ? nil : NodeID(leader),
       isNewcomer: json[Self.newcomer] == .bool(true))
+    state.awaitsRecoveredLog = json[Self.awaitsRecoveredLog] == .bool(true)
+    return state
   }
 
   /// Replaces the file. Durable when it returns: blocks.
@@ -70,6 +73,7 @@ struct QuorumStateFile<Disk: DiskPort>: Sendable {
       members += [("votedDirectoryId", .string((state.votedFor?.directory ?? .zero).description)), ("data_version", 1)]
     }
     if state.isNewcomer { members.append((Self.newcomer, .bool(true))) }
+    if state.awaitsRecoveredLog { members.append((Self.awaitsRecoveredLog, .bool(true))) }
     let text = BlankChecksum.appended(to: JSONValue.object(members).text)
     try SmallFile.replace(self.path, with: Array(text.utf8), on: self.disk, synced: self.isSynced)
     if self.isSynced { try self.disk.syncDirectory(self.directory) }

@@ -42,6 +42,7 @@ extension RaftDriver {
     case .loadSnapshot(let id):
       self.tell(.loadSnapshot(endOffset: Offset(id.index.rawValue), epoch: LeaderEpoch(id.term.rawValue)), &aftermath)
     case .advanceHighWatermark(let index):
+      self.saveCommitSoon(&state, &aftermath)
       self.tell(.committed(upTo: Offset(index.rawValue)), &aftermath)
       self.wakeReaders(below: Offset(index.rawValue), &state, &aftermath)
     case .refuseProposal(let payload, let code):
@@ -55,6 +56,7 @@ extension RaftDriver {
     case .stepDown(let term): self.tell(.steppedDown(LeaderEpoch(term.rawValue)), &aftermath)
     case .leaderChanged(let term, let leader): self.tell(.leaderChanged(LeaderEpoch(term.rawValue), leader: leader), &aftermath)
     case .shutDownCompleted: self.tell(.shutDownCompleted, &aftermath)
+    case .trace(.mustStop(let conflict)): self.stop(for: conflict, &state, &aftermath)
     case .trace(let trace): self.tell(.trace(trace), &aftermath)
     }
   }
@@ -139,6 +141,7 @@ extension RaftDriver {
     case .controls(let entries, let term):
       let records = entries.map { ($0.record.key as ByteBuffer?, $0.record.encodedValue) }
       try self.append(records, isControl: true, term, now, &state)
+      if case .leaderChange? = entries.first { state.machine.stampOwnTerm(TermStamp(term: term, value: now.rawValue)) }
     case .fetched(let payload):
       guard case .batches(let bytes)? = state.payloads.removeValue(forKey: payload) else { return }
       state.bytesSinceCheckpoint += bytes.readableBytes
@@ -204,6 +207,7 @@ extension RaftDriver {
           let token = state.unsynced[count - 1].token
           state.unsynced.removeFirst(count)
           self.take(.logPersisted(token), &state, &aftermath)
+          self.saveCommitSoon(&state, &aftermath)
         }
         state.isFlushing = false
         if !state.unsynced.isEmpty, !state.hasFailed { self.flushSoon(&state, &aftermath) }

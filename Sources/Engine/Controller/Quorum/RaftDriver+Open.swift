@@ -36,7 +36,8 @@ extension RaftDriver {
           in: store, topicPartition: Self.topicPartition, topicID: .metadataTopic, config: logConfig, now: now)
         try log.beginFlush()?.run()
       }
-      var (voters, version) = (voters, version)
+      let configured: [Address] = voters.voters.compactMap { $0.key.node == config.local.node ? nil : $0.address(at: config.listener) }
+      var (config, voters, version) = (config, voters, version)
       if let initial = try snapshots.initialQuorum(), let formatted = initial.voters { (voters, version) = (formatted, initial.version) }
       var summary = LogSummary(voters: voters, version: version)
       try snapshots.removeDownloads()
@@ -56,6 +57,11 @@ extension RaftDriver {
         }
       } else {
         try Self.scan(&log, from: .zero, into: &summary)
+      }
+      if summary.version >= .dynamicVoters {
+        // The log's voters replace `controller.quorum.voters`, but after a move only the configuration says where the leader is.
+        let known: [Address] = config.bootstrapServers + summary.voters.voters.compactMap { $0.address(at: config.listener) }
+        config.bootstrapServers += configured.filter { !known.contains($0) }
       }
       // Without a hard state it never took part, or has lost all that it knew.
       let isNewcomer =

@@ -64,6 +64,10 @@ public final class RaftDriver<Env: Environment>: Sendable {
     var bytesSinceCheckpoint = 0
     var isCheckpointQueued = false
     var hasCaughtUp = false
+    /// Nil until `protectCommittedLog` is called.
+    var commitFile: CommittedOffsetFile<Env.Disk>?
+    var savedCommit: LogEnd?
+    var isCommitSaveQueued: Bool = false
     /// The leader's snapshot that was last found unusable.
     var refusedSnapshot: LogEnd?
 
@@ -143,7 +147,7 @@ public final class RaftDriver<Env: Environment>: Sendable {
     state.effects = []
     state.machine.handle(input, now: self.environment.now(), into: &effects)
     do throws(MetadataLogError) {
-      for effect in effects { try self.perform(effect, &state, &aftermath) }
+      for effect in effects where !state.hasFailed { try self.perform(effect, &state, &aftermath) }
     } catch {
       self.fail(error, &state, &aftermath)
     }

@@ -115,7 +115,9 @@ package struct ClusterHealth {
         let since = quorum.behind(voter, now: state.now).map { " for \(HistoryWords.duration(milliseconds: $0))" } ?? ""
         let text =
           voter.lastCaughtUp == nil
-          ? "voter \(voter.id) has never caught up with the active controller" : "voter \(voter.id) has been lagging\(since)"
+          ? "voter \(voter.id) \(voter.lastFetch == nil ? "is down or unreachable: it has not fetched from" : "is catching up with") "
+            + "the active controller"
+          : "voter \(voter.id) has been lagging\(since)"
         self.note(.degraded, text)
       }
     }

@@ -32,7 +32,7 @@ struct ClusterControllers: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "controllers", abstract: "List the registered controllers and show which is active.",
     discussion: """
-      Requires --bootstrap-controller, because only controllers serve this list (KIP-919). `apus cluster status` shows the voters.
+      A broker lists only the voters. With --bootstrap-controller, the list includes the controllers that are observers (KIP-919).
 
       Exit codes: 0 success; 1 rejected or failed; 64 usage error.
       """)
@@ -40,16 +40,30 @@ struct ClusterControllers: AsyncParsableCommand {
   @Flag(name: .long, help: "Print a JSON object.") var json = false
   @OptionGroup var options: QuorumOptions
 
-  func validate() throws {
-    if self.options.bootstrapController == nil { throw ValidationError("--bootstrap-controller host:port is required.") }
+  private struct Listing: Sendable {
+    var id: String?
+    var controllerID: Int32?
+    /// A single node has no controller address.
+    var controllers: [(id: Int32, address: BrokerAddress?)]
+  }
+
+  private func list(_ admin: KafkaAdmin) async throws -> Listing {
+    let cluster = try await admin.describeCluster()
+    if self.options.bootstrapController != nil {
+      return Listing(id: cluster.id, controllerID: cluster.controllerID, controllers: cluster.brokers.map { ($0.id, $0.address) })
+    }
+    let quorum: QuorumDescription = try await admin.describeQuorum()
+    return Listing(
+      id: cluster.id, controllerID: quorum.leader,
+      controllers: quorum.voters.map { voter in (voter.id, quorum.endpoints.first { $0.node == voter.id }?.address) })
   }
 
   func run() async throws {
-    let cluster = try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.options)) { try await $0.describeCluster() }
+    let cluster = try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.options)) { try await self.list($0) }
     var output = StandardOutput()
     if self.json {
-      let controllers = cluster.brokers.map {
-        JSONValue.object([("id", .integer(Int64($0.id))), ("address", .string("\($0.address)"))])
+      let controllers = cluster.controllers.map { controller in
+        JSONValue.object([("id", .integer(Int64(controller.id))), ("address", controller.address.map { .string("\($0)") } ?? .null)])
       }
       let members: [(String, JSONValue)] = [
         ("cluster", ClusterText.json(cluster.id)), ("active", ClusterText.json(cluster.controllerID)), ("controllers", .array(controllers)),
@@ -57,8 +71,9 @@ struct ClusterControllers: AsyncParsableCommand {
       output.line(JSONValue.object(members).text)
     } else {
       var table = TextTable([("CONTROLLER", .right), ("ADDRESS", .left), ("", .left)])
-      for controller in cluster.brokers {
-        table.add(["\(controller.id)", "\(controller.address)", controller.id == cluster.controllerID ? "active" : ""])
+      for controller in cluster.controllers {
+        let address: String = controller.address.map { "\($0)" } ?? "-"
+        table.add(["\(controller.id)", address, controller.id == cluster.controllerID ? "active" : ""])
       }
       for line in table.lines { output.line(line) }
     }

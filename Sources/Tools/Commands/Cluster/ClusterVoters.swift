@@ -81,20 +81,44 @@ struct VotersAdd: AsyncParsableCommand {
       if let directoryID {
         directory = directoryID
       } else {
-        let quorum = try await admin.describeQuorum()
-        if quorum.voters.contains(where: { $0.id == self.node }) { throw CommandFailure("node \(self.node) is already a voter") }
-        guard let found = quorum.observers.first(where: { $0.id == self.node })?.directoryID else {
-          throw CommandFailure(
-            "node \(self.node) is not an observer of the quorum: start it with this cluster's controllers in its configuration, "
-              + "or specify --directory-id")
-        }
-        directory = found
+        directory = try await self.runningDirectory(admin)
       }
       let endpoints = self.endpoint.map { QuorumEndpoint(node: self.node, listener: $0.listener, address: $0.address) }
       try await FixedVoters.explained { () async throws(KafkaError) in
         try await admin.addVoter(self.node, directoryID: directory, endpoints: endpoints)
       }
       if self.json { ClusterText.print(voterJSON(self.node, directory, "added")) }
+    }
+  }
+
+  /// The leader lists a replaced disk as an observer for minutes. The directory that is in use is the one whose fetches go on.
+  private func runningDirectory(_ admin: KafkaAdmin) async throws -> String {
+    let deadline: ContinuousClock.Instant = .now + .seconds(10)
+    var earlier: [QuorumReplica]?
+    while true {
+      let quorum: QuorumDescription = try await admin.describeQuorum()
+      let observers: [QuorumReplica] = quorum.observers.filter { $0.id == self.node }
+      if let voter = quorum.voters.first(where: { $0.id == self.node }) {
+        let isReplaced: Bool = observers.contains { $0.lastFetch ?? 0 > voter.lastFetch ?? 0 }
+        let advice: String = isReplaced ? " with its previous disk: run `apus cluster voters remove \(self.node)` first" : ""
+        throw CommandFailure("node \(self.node) is already a voter\(advice)")
+      }
+      // The leader derives the times from two clocks, so an unchanged one can differ by a few milliseconds.
+      let running: [String] = observers.filter { observer in
+        earlier?.contains { $0.directoryID == observer.directoryID && ($0.lastFetch ?? 0) + 20 < observer.lastFetch ?? 0 } == true
+      }.compactMap(\.directoryID)
+      if running.count == 1 { return running[0] }
+      if running.count > 1 {
+        let ids: String = running.joined(separator: ", ")
+        throw CommandFailure("several running nodes have ID \(self.node) (directory IDs \(ids)): stop one, or specify --directory-id")
+      }
+      guard ContinuousClock.now < deadline else {
+        throw CommandFailure(
+          "node \(self.node) is not an observer of the quorum: start it with this cluster's controllers in its configuration, "
+            + "or specify --directory-id")
+      }
+      earlier = observers
+      try await Task.sleep(for: .milliseconds(250))
     }
   }
 }
@@ -129,7 +153,13 @@ struct VotersRemove: AsyncParsableCommand {
         guard let known = first.directoryID else { throw FixedVoters.failure }
         directory = known
       }
-      try await FixedVoters.explained { () async throws(KafkaError) in try await admin.removeVoter(self.node, directoryID: directory) }
+      do {
+        try await FixedVoters.explained { () async throws(KafkaError) in try await admin.removeVoter(self.node, directoryID: directory) }
+      } catch let error as KafkaError {
+        // DUPLICATE_VOTER
+        guard case .broker(126, _) = error.kind else { throw error }
+        throw CommandFailure("two running nodes have ID \(self.node): stop one of them first")
+      }
       if self.json { ClusterText.print(voterJSON(self.node, directory, "removed")) }
     }
   }

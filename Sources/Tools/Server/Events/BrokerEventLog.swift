@@ -7,6 +7,7 @@ import Logging
 import Metadata
 import Model
 import NIOServer
+import Raft
 import Replication
 import Storage
 import Wire
@@ -182,7 +183,10 @@ struct BrokerEventLog: BrokerEvents {
         """)
     case .waitingForQuorum:
       self.log.warning(
-        "no quorum yet: a majority of the controllers must run, reach each other, and belong to the same cluster (meta.properties)")
+        """
+        no quorum yet: a majority of the controllers must run, reach each other, and belong to the same cluster (meta.properties); if a \
+        majority is lost for good, see `apus quorum recover`
+        """)
     case .registered(let epoch): self.log.info("registered with the cluster", metadata: ["epoch": "\(epoch)"])
     case .membership(let event): self.record(event)
     case .leftCluster(let leaving): self.log.info("left the cluster", metadata: ["how": "\(ReplicationLogText.describe(leaving))"])
@@ -242,6 +246,7 @@ struct BrokerEventLog: BrokerEvents {
       .controllerRegistered, .brokerShutsDown, .brokerUnregistered, .brokerFenced(_, _, cause: .controlledShutdown), .initialUsersCreated:
       self.log.info("\(event)")
     case .partitionChanged(let partition, let change): self.log.debug("\(partition): \(PartitionLogText.message(change))")
+    case .quorum(.conflict(let conflict)): self.log.warning("\(conflict.explanation)")
     case .quorum(let trace): self.log.debug("quorum: \(QuorumLogText.message(trace))")
     case .steppedDown, .brokerFenced, .cleanUpFailed, .uncleanElectionGaveUp, .initialUsersDelayed: self.log.warning("\(event)")
     case .aclsNotEnforced: self.log.warning("\(event)")

@@ -1,3 +1,4 @@
+import Controller
 import Model
 import Raft
 
@@ -20,6 +21,7 @@ enum QuorumLogText {
     case .requestRefused(let kind, let error, let cause): "\(Self.describe(kind)) request rejected with \(error): \(Self.describe(cause))"
     case .answerIgnored(.some(let kind), let cause): "\(Self.describe(kind)) response ignored: \(Self.describe(cause))"
     case .answerIgnored(.none, let cause): "response ignored: \(Self.describe(cause))"
+    case .conflict(let conflict), .mustStop(let conflict): conflict.explanation
     case .stalePersistToken: "ignored the completion of an outdated disk write"
     case .truncated(let offset, let end):
       "truncating the metadata log to offset \(offset): the leader's epoch \(end.term) ends at offset \(end.index)"
@@ -125,6 +127,7 @@ enum QuorumLogText {
     case .notReachable: "the node is unreachable"
     case .notCommittedInTime: "the change was not committed before the timeout"
     case .versionIsLower: "kraft.version cannot be downgraded"
+    case .duplicateNodeID: "another running process has the same node.id"
     case .voterIsUnknown: "a voter has not fetched yet, so its directory ID is unknown"
     case .shuttingDown: "this node is shutting down"
     }

@@ -104,7 +104,7 @@ import Testing
     #expect(behind.health.verdict == .degraded && behind.health.reasons == ["voter 3 has been lagging for 10.0 s"])
     #expect(behind.json["quorum"]?.text.contains("\"lag\":40") == true)
     let unheard = try self.quorum { $0.voters[1] = QuorumReplica(id: 2, logEndOffset: nil) }
-    #expect(unheard.health.verdict == .degraded && unheard.health.reasons.first?.contains("never caught up") == true)
+    #expect(unheard.health.verdict == .degraded && unheard.health.reasons.first?.contains("voter 2 is down or unreachable") == true)
     // Before KIP-836 nobody told times.
     let old = try self.quorum { quorum in
       for index in 0..<3 { (quorum.voters[index].lastFetch, quorum.voters[index].lastCaughtUp) = (nil, nil) }

@@ -185,7 +185,8 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
     }
     guard var plan = planner.plan(self.partition, .election) else { throw ApiError(.unknownTopicOrPartition) }
     if let chosen = self.confirmed(plan) {
-      plan.election = .compared(chosen)
+      // After a recovery, the longest log can be on a replica that left the ELR when it restarted.
+      plan.election = partition.eligibleLeaderReplicas.contains(chosen) ? .compared(chosen) : .unclean(chosen)
     } else if self.isForced || planner.rules(self.partition.topicID)?.allowsUnclean == true {
       if let chosen = self.longest(plan, state) { plan.election = .unclean(chosen) }
     }
@@ -201,13 +202,15 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
   /// That a witness's log ends later proves nothing: records of an earlier epoch can be committed over it (figure 8 of the Raft paper).
   private func confirmed(_ plan: PartitionPlan) -> NodeID? {
     let ends = plan.assignedReplicas.filter(plan.mayLead).compactMap { replica in self.logEnds.first { $0.replica == replica } }
-    guard plan.partition.isMajority(ends.map(\.replica)) else { return nil }
+    let awaited: [NodeID] = plan.partition.awaitedReplicas
+    guard awaited.allSatisfy({ node in ends.contains { $0.replica == node && $0.endOffset != .unknown } }) else { return nil }
+    guard !awaited.isEmpty || plan.partition.isMajority(ends.map(\.replica)) else { return nil }
     let isComplete = plan.partition.unconfirmedReplicas.allSatisfy { node in
       !plan.mayLead(node) || self.withoutLog.contains(node) || ends.contains { $0.replica == node }
     }
     guard isComplete else { return nil }
     var best: UncleanElections.LogEnd?
-    for end in ends where plan.partition.unconfirmedReplicas.contains(end.replica) {
+    for end in ends where plan.partition.unconfirmedReplicas.contains(end.replica) || awaited.contains(end.replica) {
       if let known = best, (known.leaderEpoch, known.endOffset) >= (end.leaderEpoch, end.endOffset) { continue }
       best = end
     }
@@ -256,6 +259,7 @@ extension ControllerMachine {
   /// Whether a leader may be found by comparing logs: see `ElectUncleanLeader`.
   func canCompareLogs(_ partition: PartitionImage) -> Bool {
     let there = partition.assignedReplicas.filter { self.image.isActive($0) && self.image.hasOnline(partition.directory(of: $0), $0) }
+    if !partition.awaitedReplicas.isEmpty { return partition.awaitedReplicas.allSatisfy { there.contains($0) } }
     return partition.isMajority(there) && there.contains { partition.unconfirmedReplicas.contains($0) }
   }
 }

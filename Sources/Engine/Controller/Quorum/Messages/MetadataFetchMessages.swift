@@ -21,7 +21,8 @@ extension Wire.FetchRequest {
           .init(
             partition: QuorumTopic.partition, currentLeaderEpoch: request.term.rawValue, fetchOffset: request.position.index.rawValue,
             lastFetchedEpoch: request.position.term.rawValue, logStartOffset: 0, partitionMaxBytes: request.bytesMax,
-            replicaDirectoryId: request.replica.directory, highWatermark: request.highWatermark?.rawValue ?? .max)
+            replicaDirectoryId: request.replica.directory, highWatermark: request.highWatermark?.rawValue ?? .max,
+            lastFetchedEpochStamp: request.lastTermStamp ?? -1)
         ])
     ]
   }
@@ -39,13 +40,15 @@ extension Wire.FetchRequest {
     let node = version >= 15 ? self.replicaState.replicaId : self.replicaId
     // Kafka leaves the partition's limit at zero.
     let bytesMax: Int32 = partition.partitionMaxBytes == 0 ? self.maxBytes : min(self.maxBytes, partition.partitionMaxBytes)
-    return Raft.FetchRequest(
+    var request = Raft.FetchRequest(
       clusterID: self.clusterId, replica: ReplicaKey(NodeID(node), partition.replicaDirectoryId),
       term: Term(partition.currentLeaderEpoch),
       position: LogEnd(epoch: max(0, partition.lastFetchedEpoch), offset: partition.fetchOffset),
       // Kafka's default stands for "does not say".
       highWatermark: partition.highWatermark == .max ? nil : LogIndex(max(0, partition.highWatermark)),
       waitMax: .milliseconds(Int64(self.maxWaitMs)), bytesMax: bytesMax)
+    request.lastTermStamp = partition.lastFetchedEpochStamp < 0 ? nil : partition.lastFetchedEpochStamp
+    return request
   }
 }
 

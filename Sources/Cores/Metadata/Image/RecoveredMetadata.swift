@@ -1,0 +1,54 @@
+import Model
+
+/// The metadata that a recovered quorum starts with. It stays safe whatever the lost end of the log had decided.
+public enum RecoveredMetadata {
+  /// Beyond the leader epochs and partition epochs that the lost records can have used.
+  public static let epochGap: Int32 = 1_000_000
+  /// Beyond the producer IDs that they can have allocated: a million blocks.
+  public static let producerIDGap: Int64 = 1_000_000_000
+
+  /// The records of a snapshot. Every broker is fenced, and no partition has a leader. Nil if epochs or producer IDs are used up.
+  public static func records(of image: MetadataImage) -> [MetadataChange]? {
+    let (nextProducerID, overflows) = image.nextProducerID.rawValue.addingReportingOverflow(Self.producerIDGap)
+    if overflows { return nil }
+    let keepsEligible: Bool = Self.electsAutomatically(image)
+    var records: [MetadataChange] = []
+    for record in MetadataSnapshot(image) {
+      switch record {
+      case .registerBroker(var broker):
+        (broker.isFenced, broker.isInControlledShutdown) = (true, false)
+        records.append(.registerBroker(broker))
+      case .partition(let id, let partition):
+        guard let recovered = Self.recovered(partition, keepsEligible: keepsEligible) else { return nil }
+        records.append(.partition(id, recovered))
+      default: records.append(record)
+      }
+    }
+    return records + [.producerIDs(broker: .none, epoch: .unknown, next: ProducerID(nextProducerID))]
+  }
+
+  /// Whether partitions get leaders without an operator once all their replicas are back. It takes eligible leader replicas (KIP-966).
+  public static func electsAutomatically(_ image: MetadataImage) -> Bool {
+    (image.featureLevel(EligibleLeaderReplicasVersion.feature) ?? 0) >= 1
+  }
+
+  /// The ISR may have changed since, so any replica may be the only one with the latest records. See `PartitionImage.awaitedReplicas`.
+  private static func recovered(_ old: PartitionImage, keepsEligible: Bool) -> PartitionImage? {
+    guard max(old.leaderEpoch.rawValue, old.partitionEpoch.rawValue) < Int32.max - 2 * Self.epochGap else { return nil }
+    var partition: PartitionImage = old
+    let isSole: Bool = old.assignedReplicas.count == 1
+    (partition.leader, partition.reason) = (.none, .brokerFenced)
+    partition.leaderEpoch = LeaderEpoch(old.leaderEpoch.rawValue + Self.epochGap)
+    partition.partitionEpoch = PartitionEpoch(old.partitionEpoch.rawValue + Self.epochGap)
+    partition.inSyncReplicas = isSole && !keepsEligible ? old.assignedReplicas : []
+    partition.eligibleLeaderReplicas = keepsEligible ? old.assignedReplicas : []
+    partition.lastKnownEligibleLeaderReplicas = partition.eligibleLeaderReplicas
+    partition.unconfirmedReplicas = isSole ? [] : partition.eligibleLeaderReplicas
+    return partition
+  }
+}
+
+extension PartitionImage {
+  /// The replicas that must all report their logs before one is elected. Only a recovery stores more than one last known leader.
+  var awaitedReplicas: [NodeID] { self.lastKnownEligibleLeaderReplicas.count > 1 ? self.lastKnownEligibleLeaderReplicas : [] }
+}

@@ -303,6 +303,23 @@ def test_an_old_majority_is_fenced(make, dynamic):
 
 
 @pytest.mark.long
+def test_the_survivor_may_be_configured_as_the_only_voter(make):
+    three = make().start()
+    create(three, "orders", 3)
+    write(three, "orders", range(20))
+    kill(three, 1, 2, 3)
+    survivor = three.nodes[1]
+    survivor.settings["controller.quorum.voters"] = three.voters.split(",")[0]
+    expect_exit(survivor.spawn(), "apus quorum recover")
+    recover(survivor, "--confirm")
+    survivor.start()
+    assert three.leader("orders", 0) is None
+    three.apus("cluster", "elect", "--unclean", "--all")
+    three.wait_until(lambda: three.leader("orders", 0) == 1, "node 1 leads")
+    assert three.apus("consume", "orders", "--from-beginning", "--exit-at-end").stdout.split() == [str(number) for number in range(20)]
+
+
+@pytest.mark.long
 def test_a_dynamic_quorum_moves(make):
     three = make(dynamic=True, settings={"controller.quorum.auto.join.enable": "true"}).start()
     three.wait_until(lambda: quorum(three, "voters") == [1, 2, 3], "three voters")

@@ -17,7 +17,7 @@ package struct QuorumRecoveryRunner {
   private let node: NodeConfig?
   private let directories: [String]
   private let chosen: String?
-  private var locks: [PosixLock] = []
+  private var locks: [String: PosixLock] = [:]
 
   /// - Parameters:
   ///   - config, overrides, data: as for `apus start`.
@@ -56,14 +56,34 @@ package struct QuorumRecoveryRunner {
       try self.disk.syncDirectory(path + "/..")
       try self.lock(path)
     }
+    // The node may be running with another metadata log directory.
+    for other in self.node?.broker.logDirectories ?? [] {
+      if (try? self.disk.kind(of: other + "/" + LogDirectoryFile.lock)) != nil { try self.lock(other) }
+    }
     var generator = SystemRandomNumberGenerator()
     report.backup = try recovery.write(on: self.disk, newDirectoryID: .random(using: &generator), now: Timestamp(WallClock.milliseconds()))
     report.isDone = true
+    try self.detachDirectories(from: report.source.identity.clusterID)
     return report
   }
 
+  /// Lets the controller's directories start with other metadata and voters than they last ran with, as `apus storage detach` does.
+  private func detachDirectories(from clusterID: String) throws {
+    guard let config = self.node?.broker else { return }
+    for path in [config.metadataLogDirectory] + config.logDirectories {
+      guard var roster = try? DirectoryLayout.Directory(path, on: self.disk).roster, roster.owner.nodeID == config.nodeID,
+        roster.owner.clusterID == clusterID, !roster.isDetached
+      else { continue }
+      (roster.voters, roster.entries) = ([], [])
+      try roster.write(in: path, on: self.disk)
+      try self.disk.syncDirectory(path)
+    }
+  }
+
   private mutating func lock(_ path: String) throws {
-    do throws(DiskError) { self.locks.append(try self.disk.lock(path + "/" + LogDirectoryFile.lock)) } catch {
+    let path: String = Self.logDirectory(path)
+    guard self.locks[path] == nil else { return }
+    do throws(DiskError) { self.locks[path] = try self.disk.lock(path + "/" + LogDirectoryFile.lock) } catch {
       throw CommandFailure(error.kind == .locked ? "\(path) is in use, or is specified twice: stop the node first" : "\(error)")
     }
   }

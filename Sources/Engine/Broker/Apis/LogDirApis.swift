@@ -43,7 +43,7 @@ final class LogDirApis<Env: Environment>: Sendable {
       }
     }
     // A directory that replicas wait for counts as offline, unless another has taken its path.
-    for former in self.directories.replaced where !response.heldReplicas.isEmpty && !results.contains(where: { $0.logDir == former.path }) {
+    for former in self.directories.replaced where !results.contains(where: { $0.logDir == former.path }) {
       results.append(.init(errorCode: .kafkaStorageError, logDir: former.path))
     }
     response.results = results

@@ -25,7 +25,9 @@ struct PartitionDescription: Sendable {
     self.leaderEpoch = partition.leaderEpoch
     self.replicas = partition.assignedReplicas.map { $0.rawValue }
     self.inSyncReplicas = partition.inSyncReplicas.map { $0.rawValue }
-    self.offlineReplicas = partition.assignedReplicas.filter { !isAlive($0) }.map { $0.rawValue }
+    self.offlineReplicas = partition.assignedReplicas.compactMap { node in
+      isAlive(node) && catalog.image.hasOnline(partition.directory(of: node), node) ? nil : node.rawValue
+    }
     self.eligibleLeaderReplicas = partition.eligibleLeaderReplicas.map { $0.rawValue }
     self.lastKnownEligibleLeaderReplicas = partition.lastKnownEligibleLeaderReplicas.map { $0.rawValue }
     if partition.leader == .none || !isAlive(partition.leader) || doubted.contains(partition.leader) {

@@ -99,7 +99,7 @@ extension ControllerMachine {
 
 extension MetadataImage {
   /// Whether the broker can reach what it keeps in the directory. Where it is not known which one that is, it is taken to be fine.
-  func hasOnline(_ directory: KafkaUUID, _ broker: NodeID) -> Bool {
+  public func hasOnline(_ directory: KafkaUUID, _ broker: NodeID) -> Bool {
     directory.isAmong(self.broker(broker)?.logDirectories ?? [])
   }
 

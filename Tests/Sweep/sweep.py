@@ -36,6 +36,8 @@ CONDITIONS = ["", "slow-sync", "log-dirs", "", "slow-network,slow-sync", "log-di
 FIRST_WITH_SECURITY = 9_298_900
 # From this seed on, six of eleven chunks run the leader policy, unless they have lasting delays.
 FIRST_WITH_LEADER_POLICY = 9_300_850
+# From this seed on, six of seventeen chunks end with operators' mistakes, unless they have lasting delays. Some have one node.
+FIRST_WITH_MISTAKES = 9_300_850
 # From this seed on, three of thirteen chunks run an adopted cluster.
 FIRST_WITH_ADOPTED = 9_300_850
 # Seeds of one process, and of one kind of cluster.
@@ -54,6 +56,10 @@ def options_of(seed):
         names = f"{names},security".lstrip(",")
     if seed >= FIRST_WITH_LEADER_POLICY and (seed - FIRST_WITH_LEADER_POLICY) // CHUNK % 11 < 6 and "slow" not in names:
         names = f"{names},leader-policy".lstrip(",")
+    if seed >= FIRST_WITH_MISTAKES and (turn := (seed - FIRST_WITH_MISTAKES) // CHUNK % 17) % 3 == 0 and "slow" not in names:
+        names = f"{names},mistakes".lstrip(",")
+        if turn % 9 == 3 and "leader-policy" not in names:
+            cluster = ["--nodes", "1"]
     if seed >= FIRST_WITH_ADOPTED and (seed - FIRST_WITH_ADOPTED) // CHUNK % 13 >= 10 and "mistakes" not in names:
         names = f"{names},adopted".lstrip(",")
     conditions = ["--conditions", names] if names else []

@@ -132,8 +132,11 @@ def test_the_command_can_be_cancelled_and_resumed(brokers):
 
 @pytest.mark.long
 def test_nothing_changes_when_no_target_fits(brokers):
-    cluster = brokers(4, {node: {"broker.rack": rack} for node, rack in enumerate("aabc", 1)} | {
-        3: {"broker.rack": "b", "disk.reserve.bytes": 1 << 49}})
+    cluster = brokers(4, {node: {"broker.rack": rack} for node, rack in enumerate("aabc", 1)})
+    cluster.nodes[3].stop()
+    cluster.nodes[3].settings["disk.reserve.bytes"] = 1 << 49
+    cluster.nodes[3].start()
+    cluster.wait_for_metadata()
     cluster.apus("topic", "create", "everywhere", "--replica-assignment", "1:2:3:4")
     cluster.apus("topic", "create", "racks", "--replica-assignment", "1:3:4")
     cluster.apus("topic", "create", "space", "--replica-assignment", "1:2:4")

@@ -107,7 +107,7 @@ function nodes({ brokers = [], quorum }) {
 
 function card({ id, broker, voter }, { quorum, brokers }, leaders) {
   const state = broker && standing(broker, quorum);
-  const isTroubled = state && !['alive', 'maintenance'].includes(state);
+  const isTroubled = state && state.split(', ').some((word) => !['alive', 'maintenance', 'decommissioning', 'cordoned'].includes(word));
   return h('article', { key: id, class: isTroubled ? 'troubled' : null, 'aria-label': `node ${id}` },
     h('h3', null, `Node ${id}`, state && h('span', { class: 'state' }, state)),
     h('dl', null,
@@ -143,7 +143,7 @@ function standing(broker, quorum) {
   // Without a controller nobody notices who fails.
   if ((quorum?.leader ?? null) === null) return 'unknown';
   const fault = broker.fenced ? 'fenced' : broker.inControlledShutdown ? 'shutting down' : broker.demotion && 'demoted';
-  return [fault, broker.maintenance && 'maintenance'].filter(Boolean).join(', ') || 'alive';
+  return [fault, ...['maintenance', 'decommissioning', 'cordoned'].filter((mode) => broker[mode])].filter(Boolean).join(', ') || 'alive';
 }
 
 /** What a node is in the quorum, and whether it keeps up. */

@@ -71,15 +71,16 @@ extension ClusterState {
     // An old Kafka does not list fenced brokers, so they look unregistered.
     guard self.cluster.brokers.contains(where: { $0.isFenced != nil }) else { return [] }
     let registered = Set(self.cluster.brokers.map(\.id)).union(self.loads.keys)
+    let target = ClusterText.bootstrapOption(self.source)
     var repairs = AssignedReplicas.onMissingBrokers(in: self.topics, registered: registered).map {
-      ClusterRepair(problem: "broker \($0.node) is not registered, but is still assigned \($0.text)", command: $0.repair)
+      ClusterRepair(problem: "broker \($0.node) is not registered, but is still assigned \($0.text)", command: $0.repair + target)
     }
     for broker in self.cluster.brokers where broker.isFenced == true {
       guard let placement = self.loads[broker.id]?.placement, placement.isDecommissioning, placement.replicaCount == 0 else { continue }
       repairs.append(
         ClusterRepair(
           problem: "broker \(broker.id) is decommissioned and has stopped, but is still registered",
-          command: "apus cluster unregister \(broker.id)"))
+          command: "apus cluster unregister \(broker.id)\(target)"))
     }
     return repairs
   }

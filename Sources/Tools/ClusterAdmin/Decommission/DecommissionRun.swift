@@ -1,5 +1,6 @@
 import CommandSupport
 import KafkaClient
+import Wire
 
 /// Empties a broker. All state is in the cluster, so a new run resumes or cancels an interrupted one.
 package struct DecommissionRun {
@@ -140,6 +141,9 @@ package struct DecommissionRun {
   }
 
   private func voter() async throws(KafkaError) -> DecommissionReport.Voter? {
-    try await self.admin.describeQuorum().voters.first { $0.id == self.node }.map { $0.directoryID == nil ? .static : .dynamic }
+    guard try await self.admin.describeQuorum().voters.contains(where: { $0.id == self.node }) else { return nil }
+    // Directory IDs do not tell: the leader of a static quorum reports its own.
+    let features = try await self.admin.apiVersions(of: nil).finalizedFeatures
+    return features.contains { $0.name == "kraft.version" && $0.maxVersionLevel > 0 } ? .dynamic : .static
   }
 }

@@ -79,7 +79,7 @@ public struct DirectoryLayout: Sendable {
     if let problem = Self.missingMount(of: self.metadata, newest) { throw Refusal("log directory \(self.metadata.path) \(problem)") }
     for directory in own { plan.offline[directory.path] = Self.missingMount(of: directory, newest) }
     if self.metadata.metadataByteCount == 0 {
-      plan.mayBootstrap = self.allowsBootstrap && !self.others.contains { $0.isUsed }
+      plan.mayBootstrap = self.allowsBootstrap && self.usedPaths.isEmpty
       if !plan.mayBootstrap, self.role != .member { throw self.newClusterRefusal }
     } else if self.role == .soleVoter || newest?.voters == [self.nodeID] {
       try self.checkOnlyMetadata(own)
@@ -142,10 +142,12 @@ public struct DirectoryLayout: Sendable {
     }
   }
 
+  private var usedPaths: [String] { ([self.metadata] + self.others).filter(\.isUsed).map(\.path) }
+
   private var newClusterRefusal: Refusal {
     let start = "\(self.metadata.path) has no metadata log"
     let advice = "Mount its volume, or correct log.dirs and metadata.log.dir"
-    let used = self.others.filter(\.isUsed).map(\.path)
+    let used = self.usedPaths
     guard let first = used.first else {
       return Refusal("\(start), and cluster.bootstrap.enable=false forbids forming a new cluster. \(advice)")
     }

@@ -84,6 +84,9 @@ import Testing
       #expect(try !self.plan(Self.blank("a"), data, role: .member).mayBootstrap)
     }
     #expect(try self.plan(Self.blank("a"), Self.disk("b"), role: .member).clusterID == "one")
+    for data in [Self.disk("b"), Self.released("b")] {
+      #expect(self.refusal { try self.plan(data) }.hasPrefix("/b/data has no metadata log"))
+    }
     var detached = Self.disk("b")
     detached.roster?.entries = []
     #expect(try self.plan(Self.blank("a"), detached).mayBootstrap)

@@ -156,6 +156,8 @@ struct NodeEvents: BrokerEvents {
       let isExpected = !self.node.settings.plan.mistakes.isEmpty || self.node.board.coverage[.newDisk] > 0
       return isExpected ? nil : (.process, "no directory was changed: \(event)")
     case .partitionOffline where self.node.isMistaken, .logDirectoryFailed where self.node.isMistaken: return nil
+    // The second process with a voter's ID stops.
+    case .controller(.failed) where self.node.settings.otherHost != nil, .failed where self.node.settings.otherHost != nil: return nil
     case .readFailed(_, _, cause: .corrupt), .damageFound, .damageRemains:
       return self.node.hasRotted || self.node.hadDiskTrouble(self.life) ? nil : (.process, "no disk fault was injected: \(event)")
     case .partitionOffline, .logDirectoryFailed, .checkpointFailed, .backgroundWorkFailed, .flushDeferred, .appendRefused, .readFailed,

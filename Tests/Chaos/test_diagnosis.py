@@ -17,7 +17,7 @@ CAUSES = {
     "kill": (["{victim}"], ["notRunning"], r"broker {id} is not running"),
     "pause": (["{victim}"], ["unresponsive"], r"broker {id} does not respond .* frozen"),
     "isolate": (["{victim}"], ["unresponsive"], r"broker {id} does not respond .* cut off from the network"),
-    "partition": (["{victim}", "{other}"], ["outOfSync"], r"broker ({id} .* leader {other_id}|{other_id} .* leader {id}):.* network"),
+    "partition": (["{victim}", "{other}"], ["noPeerContact"], r"brokers {id} and {other_id} are running, but a connection between them"),
     "partition from the controller": (["{victim}", "{controller}"], ["noControllerContact"], r"is running, but has no contact with"),
     "partition of all": (["apus-1", "apus-2", "apus-3"], ["noControllerContact"], r"controllers 1,2,3 are running, but elect no leader"),
     "delay": (["{victim}"], ["slowNetwork"], r"broker {id} has a slow or lossy network"),
@@ -91,6 +91,9 @@ def test_the_cause_is_named(bed, fault):
         print(eventually(status, lambda text: re.search(pattern, text)))
         eventually(lambda: bed.run(BINARY, "doctor").stdout, lambda text: re.search(pattern, text))
         observer = names["other" if fault == "partition from the controller" else "controller"]
+        if fault == "partition of all":
+            # A node's console has that node's view, in which the others are gone.
+            kinds, pattern = ["unresponsive"], rf"broker {victim} does not respond .* cut off from the network"
         eventually(lambda: bed.run(sys.executable, "-c", CONSOLE, observer).stdout, names_it)
     finally:
         bed.chaos("heal")

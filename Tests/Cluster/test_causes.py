@@ -93,7 +93,7 @@ def test_no_command_waits_forever_for_a_leader(leaderless):
         ["consume", "single", "--partition", lost, "--count", 1],
         ["produce", "single", "--partition", lost],
         ["topic", "offsets", "single"],
-        ["verify", "--topic", "single", "--duration", "1s"],
+        ["verify", "single", "--duration", "1s"],
         ["bench", "consume", "--topic", "single"],
     ]:
         done = three.apus(*command, "--timeout", "3s", input="x\n", check=False, timeout=60)

@@ -84,7 +84,9 @@ def test_grow_from_one_node_to_three(tmp_path, start):
             assert "min.insync.replicas is 1 for the cluster" in shown and f"--apply --topic {TOPIC} --topic orders" in shown, shown
             assert "every configured durability setting is in effect" in procedure.run()
             procedure.run()
-            assert {each["replicas"][0] for each in cluster.partitions(TOPIC).values()} == {1, 2, 3}
+            cluster.wait_for_metadata()
+            preferred = [each["replicas"][0] for topic in (*INTERNAL, "orders", TOPIC) for each in cluster.partitions(topic).values()]
+            assert sorted(preferred) == [1, 1, 1, 2, 2, 2, 3, 3, 3]
         assert ".sh" not in cluster.log_text()
         cluster.nodes[1].stop()
         cluster.nodes[1].arguments = []

@@ -36,7 +36,7 @@ package struct DurabilityPlan: Sendable {
   package var lines: [String] { self.steps.map(\.text) }
 
   /// Throws unless every broker is running and has described its configuration: a missing file could ask for something else.
-  package init(_ state: ClusterState, topics: Topics) throws(CommandFailure) {
+  package init(_ state: ClusterState, topics: Topics, isQuorumStatic: Bool = false) throws(CommandFailure) {
     guard !state.isStale else { throw CommandFailure("there is no active controller; see `apus cluster status`") }
     let check = DurabilityCheck(state)
     for broker in state.cluster.brokers {
@@ -47,8 +47,7 @@ package struct DurabilityPlan: Sendable {
         throw CommandFailure("cannot read the configuration of broker \(broker.id); this needs DESCRIBE_CONFIGS on the cluster")
       }
     }
-    let isStatic = (try? state.quorum.get())?.voters.contains { $0.directoryID == nil } == true
-    if isStatic, !check.observers.isEmpty { self.steps.append(.makeQuorumDynamic) }
+    if isQuorumStatic, !check.observers.isEmpty { self.steps.append(.makeQuorumDynamic) }
     self.steps += check.observers.map { .addVoter($0) }
 
     var factors = check.factors

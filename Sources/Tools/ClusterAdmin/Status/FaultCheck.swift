@@ -27,6 +27,7 @@ struct FaultCheck {
         self.checkLatencies(of: broker.id)
       }
     }
+    self.checkLinks()
     if state.isStale { self.checkElection() } else { self.checkReplicas() }
     self.checkClocks()
   }
@@ -103,6 +104,18 @@ struct FaultCheck {
     guard signal == .replication else { return true }
     let peers = self.state.loads.values.filter { $0.report.brokerId != load.report.brokerId }.map { $0.micros(signal) }
     return micros > 3 * (peers + [load.micros(.request)]).reduce(0, max)
+  }
+
+  /// An idle partition keeps its ISR although its follower cannot connect.
+  private mutating func checkLinks() {
+    let serving = self.state.cluster.brokers.filter { $0.isFenced != true && self.state.liveNodes.contains($0.id) }.map(\.id)
+    let pairs = Set(self.state.replicationFailures.map { [$0.follower, $0.leader].sorted() }).filter { $0.allSatisfy(serving.contains) }
+    for pair in pairs.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
+      self.causes.append(
+        Diagnosis(
+          kind: .noPeerContact, problem: "brokers \(pair[0]) and \(pair[1]) are running, but a connection between them fails",
+          advice: "check the network and firewalls between them, and the addresses of their inter-broker listeners"))
+    }
   }
 
   /// Explains the missing replicas of brokers that have no other known fault.

@@ -3,6 +3,7 @@ import ClusterAdmin
 import CommandSupport
 import Dispatch
 import KafkaClient
+import Wire
 
 /// `apus cluster durability`
 struct ClusterDurability: AsyncParsableCommand {
@@ -45,7 +46,9 @@ struct ClusterDurability: AsyncParsableCommand {
     var state = try await self.gather(configuration)
     var applied: [String] = []
     if self.apply {
-      let plan = try DurabilityPlan(state, topics: self.topics)
+      let features = try await ClusterCommand.withAdmin(configuration) { try await $0.apiVersions(of: nil).finalizedFeatures }
+      let isStatic = !features.contains { $0.name == "kraft.version" && $0.maxVersionLevel > 0 }
+      let plan = try DurabilityPlan(state, topics: self.topics, isQuorumStatic: isStatic)
       applied = plan.lines
       if !applied.isEmpty {
         try self.confirmation.ask("Make these changes?", details: applied)

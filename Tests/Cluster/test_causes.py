@@ -39,6 +39,27 @@ def test_an_offline_directory_is_named(tmp_path):
         assert code == 1 and [each["verdict"] for each in findings if str(broken) in each["text"]] == ["bad"]
 
 
+def test_a_partition_on_an_unmounted_volume_is_explained(tmp_path):
+    first, second = tmp_path / "first", tmp_path / "second"
+    with Apus(first, {"log.dirs": f"{first},{second}"}) as node:
+        apus("topic", "create", "orders", "--partitions", 2, "--bootstrap", node.address)
+        for partition in range(2):
+            apus("produce", "orders", "--partition", partition, "--bootstrap", node.address, input="kept\n")
+        assert node.stop() == 0
+        [lost] = [each.name for each in second.glob("orders-*")]
+        second.rename(tmp_path / "away")
+        second.mkdir()
+        node.start()
+        report = {}
+
+        def is_explained():
+            report.update(json.loads(apus("cluster", "status", "--json", "--bootstrap", node.address, check=False).stdout))
+            return any(f"keeps {lost} offline" in each["problem"] for each in report.get("causes", []))
+
+        Cluster(tmp_path, 0).wait_until(is_explained, "the leaderless partition is explained")
+        assert report["health"] == "unavailable" and any(str(second) in reason for reason in report["reasons"]), report
+
+
 def test_only_sigterm_and_sigint_stop_a_node(tmp_path):
     waiting = Cluster(tmp_path, 0)
     with Apus(tmp_path / "data") as node:

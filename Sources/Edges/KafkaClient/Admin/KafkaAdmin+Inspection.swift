@@ -25,11 +25,13 @@ extension KafkaAdmin {
     return clock < 0 ? nil : clock - min(max(clock, sent), WallClock.milliseconds())
   }
 
-  /// The log directories without their partitions, including those that are offline.
-  package func logDirectorySpace() async throws(KafkaError) -> [DescribeLogDirsResponse.DescribeLogDirsResult] {
-    let response = try await self.cluster.send(DescribeLogDirsRequest(topics: []), to: .any)
+  /// All log directories, including those that are offline, and only these partitions.
+  package func storage(of partitions: [TopicPartition]) async throws(KafkaError) -> DescribeLogDirsResponse {
+    var request = DescribeLogDirsRequest()
+    request.topics = Self.grouped(partitions).map { .init(topic: $0.topic, partitions: $0.partitions.map(\.partition)) }
+    let response = try await self.cluster.send(request, to: .any)
     if response.errorCode != .none { throw KafkaError(response.errorCode, about: "log directories", needs: .describe) }
-    return response.results.sorted { $0.logDir < $1.logDir }
+    return response
   }
 
   /// Configs without a value are omitted.

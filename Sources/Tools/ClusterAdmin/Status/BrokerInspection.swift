@@ -22,14 +22,19 @@ package struct BrokerInspection: Sendable {
   /// Milliseconds ahead of this machine.
   var clockOffset: Int64?
   package var directories: [Directory] = []
+  /// Replicas of leaderless partitions that the broker keeps offline, because their logs are missing or outdated.
+  var heldReplicas: [(partition: String, reason: String)] = []
   /// Nil if the broker did not describe them.
   var configs: [String: LayeredConfig]?
 
   /// Asks all brokers concurrently. A broker whose probe failed is not asked again.
   static func take(
-    _ brokers: [BrokerDescription], _ liveness: ClusterLiveness, _ configuration: ClientConfiguration
+    _ brokers: [BrokerDescription], topics: [TopicDescription], _ liveness: ClusterLiveness, _ configuration: ClientConfiguration
   ) async -> [Int32: BrokerInspection] {
     let hasQuorum = (try? liveness.confirmedQuorum.get()) != nil
+    let leaderless = topics.flatMap { topic in
+      topic.partitions.filter { $0.leader == nil }.map { TopicPartition(topic: topic.name, partition: $0.partition) }
+    }
     return await withTaskGroup(of: (Int32, BrokerInspection).self) { group in
       var inspections: [Int32: BrokerInspection] = [:]
       for broker in brokers {
@@ -43,14 +48,16 @@ package struct BrokerInspection: Sendable {
           // The probes do not wait for fenced brokers. One that is frozen should not delay the report for long.
           (own.connectTimeout, own.requestTimeout) = (own.connectTimeout / 6, own.requestTimeout / 6)
         }
-        group.addTask { [own] in (broker.id, await Self.take(broker, own)) }
+        group.addTask { [own] in (broker.id, await Self.take(broker, leaderless, own)) }
       }
       for await (id, inspection) in group { inspections[id] = inspection }
       return inspections
     }
   }
 
-  private static func take(_ broker: BrokerDescription, _ configuration: ClientConfiguration) async -> BrokerInspection {
+  private static func take(_ broker: BrokerDescription, _ leaderless: [TopicPartition], _ configuration: ClientConfiguration) async
+    -> BrokerInspection
+  {
     let admin = KafkaAdmin(configuration, pinnedTo: broker.address)
     var inspection = BrokerInspection()
     do throws(KafkaError) { inspection.clockOffset = try await admin.clockOffset() } catch {
@@ -60,7 +67,9 @@ package struct BrokerInspection: Sendable {
     inspection.configs = try? await admin.layeredConfigs(of: broker.id, names: DurabilitySettings.brokerKeys + [Self.reserveKey])
     // Kafka and earlier releases do not flag a full directory.
     let reserve = inspection.configs?[Self.reserveKey].flatMap { Int64($0.value) } ?? 1 << 20
-    for result in (try? await admin.logDirectorySpace()) ?? [] {
+    guard let storage = try? await admin.storage(of: leaderless) else { return inspection }
+    inspection.heldReplicas = storage.heldReplicas.map { ("\($0.topic)-\($0.partitionIndex)", $0.reason) }
+    for result in storage.results.sorted(by: { $0.logDir < $1.logDir }) {
       inspection.directories.append(
         Directory(
           path: result.logDir, isOffline: result.errorCode != .none,

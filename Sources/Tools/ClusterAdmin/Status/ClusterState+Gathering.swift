@@ -36,7 +36,7 @@ extension ClusterState {
     state.source = address
     state.add(liveness)
     // The rest is optional: a broker may deny these requests.
-    if inspectsBrokers { state.inspections = await BrokerInspection.take(cluster.brokers, liveness, configuration) }
+    if inspectsBrokers { state.inspections = await BrokerInspection.take(cluster.brokers, topics: topics, liveness, configuration) }
     if let configs = try? await admin.topicConfigs(topics.map(\.name), names: DurabilitySettings.dynamicKeys) {
       state.topicConfigs = configs
       state.minInSyncReplicas = configs.compactMapValues { $0["min.insync.replicas"].flatMap { Int($0) } }

@@ -33,6 +33,13 @@ struct FaultCheck {
   }
 
   private mutating func checkDirectories(of id: Int32) {
+    if let held = self.state.inspections[id]?.heldReplicas, let first = held.first {
+      let more = held.count > 1 ? " and \(held.count - 1) more replicas" : ""
+      self.causes.append(
+        Diagnosis(
+          kind: .replicasOffline, node: id, problem: "broker \(id) keeps \(first.partition)\(more) offline: \(first.reason)",
+          advice: "run `apus storage status \(id)`"))
+    }
     for directory in self.state.inspections[id]?.directories ?? [] {
       let subject = "log directory \(directory.path) of broker \(id)"
       let free = "\(Readable.bytes(max(0, directory.usableByteCount))) of \(Readable.bytes(max(0, directory.totalByteCount))) free"

@@ -44,6 +44,9 @@ REGRESSIONS = [
     (9430226, RETENTION),
     # A replaced controller woke from a pause and reported that a new credential did not exist.
     (9300744, "--seconds 75 --load mixed --nodes 5 --faults all --conditions security"),
+    # A partition's directory was moved away after a power loss, and its records in the write-ahead log were discarded.
+    (18, "--nodes 1 --seconds 20 --faults kill,power --load varied --conditions mistakes"),
+    (22, "--seconds 20 --faults kill,power --load varied --conditions mistakes"),
 ]
 
 

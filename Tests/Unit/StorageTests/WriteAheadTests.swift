@@ -176,6 +176,20 @@ import VirtualWorld
     #expect(node.logs[0].logEndOffset == Offset(1))
   }
 
+  @Test func entriesWaitForADirectoryThatWasMovedAway() throws {
+    var node = try WriteAheadFixture()
+    try node.commit()
+    node.store.noteHighWatermark(Offset(1), of: WriteAheadFixture.partition(0))
+    try node.store.writeCheckpoints()
+    node.disk.losePower(modes: [.all])
+    try node.disk.rename("/data/t-0", to: "/data/moved")
+    node.store = try WriteAheadFixture.open(node.disk)
+    try node.disk.rename("/data/moved", to: "/data/t-0")
+    try node.disk.syncDirectory("/data")
+    try node.losePower()
+    #expect(node.logs[0].logEndOffset == Offset(1))
+  }
+
   @Test func aCorruptPendingFileEndsTheClaimToBeComplete() throws {
     var node = try self.withoutTopicID()
     node.disk.corrupt("/data/" + LogDirectoryFile.pendingWriteAhead, at: 100)

@@ -77,6 +77,9 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
         } else if try self.disk.kind(of: store.directory(of: partition)) != nil {
           // Only the cluster metadata can tell which topic the directory belongs to.
           continue
+        } else if store.checkpoints.highWatermark(of: partition) ?? .zero > .zero {
+          // A deletion removes the checkpoints, so this directory was moved away. It needs the entries when it returns.
+          continue
         }
         pending[partition] = nil
       } catch {

@@ -7,6 +7,7 @@ import sys
 import time
 
 import pytest
+
 from apus_process import BINARY
 from bed.faults import FAULTS
 from beds import Bed

@@ -5,6 +5,7 @@ import signal
 import subprocess
 
 import pytest
+
 from apus_process import BINARY, Apus, apus
 from cluster import STEADY, Cluster
 

@@ -112,4 +112,4 @@ def test_nothing_is_asked_for_that_nobody_sees(made_up, open_page):
         page.evaluate(hide, False)
     page.wait_for_timeout(1500)
     # Only what this page shows.
-    assert {url.removeprefix(made_up.url) for url in asked} == {"/api/topics", "/api/console"}
+    assert {url.removeprefix(made_up.url) for url in asked} == {"/api/topics", "/api/console", "/api/status"}

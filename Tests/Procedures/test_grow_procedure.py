@@ -7,6 +7,7 @@ import subprocess
 from contextlib import contextmanager
 
 import pytest
+
 from apus_process import BINARY, Apus, apus
 from cluster import STEADY, Cluster
 from procedure import TOPIC, Procedure

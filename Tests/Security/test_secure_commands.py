@@ -96,7 +96,7 @@ def test_every_connecting_command(node, tmp_path):
         "group delete all", "topic config all", "topic offsets all", "topic delete-records spare --all", "topic delete spare",
         "txn producers all", "broker config", "broker log-dirs", "broker api-versions", "cluster features",
         "migrate status", "migrate finalize --dry-run", "cluster balance",
-        "cluster status", "cluster leaders", "cluster explain all 0", "cluster elect --preferred --all",
+        "cluster status", "cluster leaders", "cluster explain all 0", "cluster elect --preferred --all", "cluster durability --apply",
         "cluster reassign plan --topic all", f"cluster reassign apply {plan}", "cluster reassign status",
         "cluster reassign cancel --all", "cluster reassign unthrottle --topic all",
         f"cluster controllers --bootstrap-controller {node.voters.partition('@')[2]}",

@@ -358,3 +358,26 @@ def test_a_second_process_with_a_voters_id_is_rejected(make, tmp_path):
         second.kill()
     assert follower.is_running
     create(four, "orders", 1)
+
+
+@pytest.mark.long
+def test_a_running_broker_stops_when_all_controllers_start_empty(make):
+    four = make(4, controllers=3)
+    start(four, 1, 2, 3, 4)
+    # The new quorum stays in an earlier epoch than this one reaches.
+    for _ in range(3):
+        leader = four.controller()
+        four.nodes[leader].stop()
+        start(four, leader)
+        four.wait_until(four.controller, "a controller")
+    create(four, "orders", 1)
+    write(four, "orders", range(20))
+    kill(four, 1, 2, 3)
+    volumes = {number: four.nodes[number].data.rename(four.nodes[number].data.with_suffix(".volume")) for number in (1, 2, 3)}
+    start(four, 1, 2, 3)
+    expect_exit(four.nodes[4], "empty disk or an old copy")
+    kill(four, 1, 2, 3)
+    for number, volume in volumes.items():
+        restore(four.nodes[number], volume)
+    start(four, 1, 2, 3, 4)
+    assert read(four, "orders") == list(range(20))

@@ -138,7 +138,7 @@ struct ConflictTests {
     rival.replica.directory = KafkaUUID(high: 9, low: 9)
     leader.ask(.fetch(rival))
     leader.pass(.milliseconds(1))
-    leader.ask(.fetch(Replica.fetch(2, 3, (3, 8))))
+    leader.ask(.fetch(Replica.fetch(2, 3, (3, leader.machine.log.endIndex.rawValue))))
     let removal = RaftRequest.removeVoter(RemoveVoterRequest(clusterID: "c", voter: Replica.key(2)))
     #expect(leader.ask(removal)?.status.error == .duplicateVoter)
     #expect(leader.machine.log.voters.contains(Replica.key(2)))

@@ -136,7 +136,8 @@ struct LeaderTests {
     var fetch = Replica.fetch(2, 1, (1, 3))
     refused.change(&fetch)
     #expect(replica.ask(.fetch(fetch))?.status.error == refused.error)
-    #expect(replica.traces == [.requestRefused(.fetch, refused.error, refused.why)])
+    let conflicts: [RaftTrace] = fetch.position.index > before.log.endIndex ? [.conflict(.replicaHasOtherEntries(NodeID(2)))] : []
+    #expect(replica.traces == conflicts + [.requestRefused(.fetch, refused.error, refused.why)])
     #expect(replica.machine == before)
   }
 

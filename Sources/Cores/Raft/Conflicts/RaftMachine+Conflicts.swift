@@ -17,6 +17,8 @@ struct ConflictWatch: Sendable {
   /// See `HardState.awaitsRecoveredLog`.
   var hasSeenRecovery: Bool = false
   var sighting: Sighting?
+  /// The nodes that this replica, as a leader, has reported for having entries of another log.
+  var reportedNodes: [NodeID] = []
 }
 
 // Detects a quorum that has lost its log or was recovered, and a node ID that is used twice.
@@ -109,10 +111,10 @@ extension RaftMachine {
     return stamp != own && !self.isMutated(.ignoresTermStamps)
   }
 
-  /// Reports each node once in a term, for a bounded number of nodes.
+  /// Reports each node once, for a bounded number of nodes.
   mutating func reportOtherEntries(of node: NodeID) {
-    guard node != .none, self.leading.conflicting.count < 64, !self.leading.conflicting.contains(node) else { return }
-    self.leading.conflicting.append(node)
+    guard node != .none, self.watch.reportedNodes.count < 64, !self.watch.reportedNodes.contains(node) else { return }
+    self.watch.reportedNodes.append(node)
     self.trace(.conflict(.replicaHasOtherEntries(node)))
   }
 

@@ -180,8 +180,6 @@ struct Leading: Hashable, Sendable {
   /// The round of read confirmation under way or, if `roundIsOpen` is false, the last one.
   var round: UInt64 = 0
   var roundIsOpen = false
-  /// The nodes that were reported for having entries of another log.
-  var conflicting: [NodeID] = []
 }
 
 /// What a resigned leader has left to do. Empty in other roles.

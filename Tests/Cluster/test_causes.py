@@ -58,7 +58,8 @@ def test_a_partition_on_an_unmounted_volume_is_explained(tmp_path):
             return any(f"keeps {lost} offline" in each["problem"] for each in report.get("causes", []))
 
         Cluster(tmp_path, 0).wait_until(is_explained, "the leaderless partition is explained")
-        assert report["health"] == "unavailable" and any(str(second) in reason for reason in report["reasons"]), report
+        [cause] = report["causes"]
+        assert report["health"] == "unavailable" and str(second) in cause["problem"] and "apus storage status" in cause["advice"], cause
 
 
 def test_only_sigterm_and_sigint_stop_a_node(tmp_path):

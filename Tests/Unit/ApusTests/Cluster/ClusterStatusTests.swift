@@ -82,6 +82,7 @@ import Testing
 
   @Test func aPartitionOnItsWayIsWholeWithItsOldReplicas() {
     let report = self.report { state in
+      state.cluster.brokers.append(Self.broker(4))
       state.topics[0].partitions[0] = Self.partition(0, leader: 1, [4, 1, 2, 3], inSync: [1, 2, 3])
       state.reassignments[TopicPartition(topic: "orders", partition: 0)] = Reassignment(
         replicas: [4, 1, 2, 3], adding: [4], removing: [3])

@@ -15,6 +15,7 @@ final class DirectoryAssignments<Env: Environment>: Sendable {
     var generations: [DirectoryGeneration] = []
     /// Called when nothing is left to send.
     var waiters: [@Sendable () -> Void] = []
+    var isScheduled: Bool = false
     var isUnderWay = false
     var isClosed = false
   }
@@ -38,22 +39,27 @@ final class DirectoryAssignments<Env: Environment>: Sendable {
     if self.environment.makes(.hidesReplicaDirectories) { return }
     let mustBegin = self.state.withLock { state in
       state.wanted[partition] = directory
-      defer { state.isUnderWay = true }
-      return !state.isUnderWay && !state.isClosed
+      return !state.isUnderWay && !state.isClosed && !exchange(&state.isScheduled, with: true)
     }
     // Behind what else comes in this turn, so that it goes out together.
-    if mustBegin { _ = self.environment.schedule(after: .milliseconds(10)) { self.send() } }
+    if mustBegin { _ = self.environment.schedule(after: .milliseconds(10)) { self.begin() } }
   }
 
   /// Calls `done` once the controller has these generations and all earlier assignments.
   func report(_ generations: [DirectoryGeneration], done: (@Sendable () -> Void)? = nil) {
-    let mustBegin = self.state.withLock { state in
+    self.state.withLock { state in
       if !self.environment.makes(.hidesDirectoryGenerations) { state.generations = generations }
       if let done { state.waiters.append(done) }
-      defer { state.isUnderWay = true }
-      return !state.isUnderWay && !state.isClosed
     }
-    if mustBegin { self.send() }
+    self.begin()
+  }
+
+  private func begin() {
+    let isUnderWay = self.state.withLock { state in
+      state.isScheduled = false
+      return exchange(&state.isUnderWay, with: true)
+    }
+    if !isUnderWay { self.send() }
   }
 
   func close() { self.state.withLock { $0.isClosed = true } }

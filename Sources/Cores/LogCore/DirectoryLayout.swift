@@ -151,8 +151,9 @@ public struct DirectoryLayout: Sendable {
     guard let first = used.first else {
       return Refusal("\(start), and cluster.bootstrap.enable=false forbids forming a new cluster. \(advice)")
     }
+    let holder = first == self.metadata.path ? "it" : first
     return Refusal(
-      "\(start), but \(first) has data of an existing cluster, so this node does not form a new one. \(advice). If the metadata is lost "
+      "\(start), but \(holder) has data of an existing cluster, so this node does not form a new one. \(advice). If the metadata is lost "
         + "for good, run `apus storage detach \(used.joined(separator: " "))`: the partitions are then kept as strays")
   }
 

@@ -1,6 +1,7 @@
 import Base
 import Broker
 import Environment
+import LogCore
 import Metadata
 import Model
 import NIOCore
@@ -37,6 +38,11 @@ final class ClusterNode: Sendable {
     try config.set("log.dirs", "/data")
     try config.set("listeners", "PLAINTEXT://n\(id):9092")
     for (name, value) in settings.sorted(by: { $0.key < $1.key }) { try config.set(name, value) }
+    // The test supplies the metadata, so a restarted node has partitions and an empty metadata log.
+    if let owner = try? MetaProperties.read(in: "/data", on: disk), try DirectoryRoster.read(in: "/data", on: disk) == nil {
+      try DirectoryRoster(owner: owner, registeredID: owner.directoryID, generation: 0).write(in: "/data", on: disk)
+      try disk.syncDirectory("/data")
+    }
     self.broker = try Broker.open(environment: self.environment, staticConfig: config, events: events)
     self.broker.noteRegistration(epoch)
     self.listen()

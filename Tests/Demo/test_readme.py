@@ -54,7 +54,7 @@ def test_examples_are_marked_so_that_they_run():
     assert blocks("Docs/usage.md", "sh") and blocks("Docs/operations.md", "sh cluster")
     for page in PAGES:
         markers = {"```sh procedure"} if page == "Docs/procedures.md" else {"```sh", "```sh cluster"}
-        assert set(re.findall(r"^ *```(?:sh|bash).*", read(page), re.MULTILINE)) <= markers, page
+        assert set(re.findall(r"^ *(```(?:sh|bash).*)", read(page), re.MULTILINE)) <= markers, page
 
 
 @pytest.mark.parametrize("page", PAGES)

@@ -55,7 +55,9 @@ import Testing
 
   @Test func storedViolationsBlockNeitherOtherChangesNorTheirRemoval() throws {
     var harness = try Self.adopted()
-    let stored = [("log.cleaner.threads", "4"), ("num.io.threads", "32"), ("log.roll.ms", "0"), ("metric.reporters", "com.example.Reporter")]
+    let stored = [
+      ("log.cleaner.threads", "4"), ("num.io.threads", "32"), ("log.roll.ms", "0"), ("metric.reporters", "com.example.Reporter"),
+    ]
     harness.commit(stored.map { .config(.defaultBroker, name: $0.0, value: $0.1) })
     #expect(try Self.change(&harness, .defaultBroker, "log.retention.ms", "-1") == nil)
     for (index, (name, _)) in stored.enumerated() {

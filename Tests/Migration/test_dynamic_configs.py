@@ -404,6 +404,13 @@ def test_apus_agrees_with_kafka_and_applies_what_kafka_stored(tmp_path):
         alter(cluster, 1, {KEYSTORE: new.keystore, "vendor.token": "marker-secret"})
         alter(cluster, "--default", {"max.connections.per.ip.overrides": "127.0.0.2:3"})
         cluster.wait_until(lambda: serves(cluster.tls_port, new), "Kafka has the new key and asks for no certificate")
+        # Beside the stored ssl.client.auth, Kafka rejects these for this broker.
+        limits = {key: values[key] for key in ("max.connections", "max.connection.creation.rate", "num.network.threads")}
+
+        def accepted_limits():
+            return [key for key in limits if alter(cluster, 1, {key: limits[key]}, "--validate-only", check=False).returncode == 0]
+
+        assert accepted_limits() == []
 
         cluster.replace(1, APUS)
         client = cluster.authority.issue("client")
@@ -412,6 +419,9 @@ def test_apus_agrees_with_kafka_and_applies_what_kafka_stored(tmp_path):
         assert described(cluster, "vendor.token") == (None, "dynamic-broker")
         assert "vendor.token is ignored" in cluster.log_text() and "marker-secret" not in cluster.log_text()
         read_only = {each["key"] for each in entries} - {each["key"] for each in dynamic_entries(cluster)}
+        assert accepted_limits() == []
+        # An adopted cluster also rejects the listener settings that it cannot validate for Kafka.
+        cluster.apus("migrate", "finalize")
         different = {key: (code, expected[key]) for key, code in verdicts(cluster, values).items() if code != expected[key]}
         cluster.script("kafka-configs", "--alter", "--broker", 1, "--delete-config", f"vendor.token,{KEYSTORE}")
         cluster.wait_until(lambda: serves(cluster.tls_port, cluster.identity, client), "the static certificate")

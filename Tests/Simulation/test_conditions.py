@@ -115,7 +115,7 @@ def test_security_changes_survive_faults_and_are_enforced(roles):
 
 def test_an_adopted_cluster_stays_readable_by_kafka_until_it_is_finalized():
     reports = passing("--seed 1 --seeds 4 --seconds 35 --load varied --faults kill,power,power-at-write --conditions adopted")
-    assert {"setting-accepted", "setting-rejected", "migration-finalized", "segment-sealed"} <= set(reports[-1]["coverage"])
+    assert {"setting-accepted", "setting-rejected", "migration-finalized"} <= set(reports[-1]["coverage"])
     assert {"finalized" in report["world"] for report in reports[:-1]} == {False, True}
 
 

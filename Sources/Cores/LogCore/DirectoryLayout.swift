@@ -84,7 +84,8 @@ public struct DirectoryLayout: Sendable {
     } else if self.role == .soleVoter || newest?.voters == [self.nodeID] {
       try self.checkOnlyMetadata(own)
     }
-    plan.missing = newest?.entries.filter { entry in !all.contains { $0.ids.contains(entry.id) } } ?? []
+    let present = all.compactMap { $0.roster?.registeredID ?? $0.properties?.directoryID }
+    plan.missing = newest?.entries.filter { !present.contains($0.id) } ?? []
     return plan
   }
 

@@ -106,6 +106,12 @@ import Testing
     #expect(self.refusal { try self.plan(Self.blank("a", mountedAt: "/"), Self.disk("b"), role: .member) }.contains("mounted at /a"))
   }
 
+  @Test func theOriginalOfAnOldCopyStaysMissing() throws {
+    var copy = Self.disk("b", generation: 6)
+    copy.roster?.registeredID = Self.id("z")
+    #expect(try self.plan(Self.disk("a", generation: 6), copy).missing.map(\.id) == [Self.id("b")])
+  }
+
   @Test func aCopyBesideItsOriginalStopsTheStart() {
     let message = self.refusal { try self.plan(Self.disk("a"), Self.disk("b"), Self.disk("b", at: "/copy", generation: 2)) }
     #expect(message.contains("/b/data and /copy") && message.contains("Remove the older one, /copy,"))

@@ -165,6 +165,8 @@ final class SimNode: Sendable {
     }
     // The power may have gone in the middle of it.
     guard self.isAlive(number) else { return }
+    // A slow lane would charge these unsynced writes the two syncs of a vote.
+    if !self.settings.plan.delays.isSlow { broker.controller.quorum.protectCommittedLog(logDirectory: broker.config.metadataLogDirectory) }
     self.state.withLock { $0.life?.broker = broker }
     broker.start { result in
       guard self.isAlive(number) else { return }

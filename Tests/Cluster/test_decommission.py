@@ -168,11 +168,13 @@ def test_replicas_on_a_lost_broker_are_named_and_repaired(brokers, command):
     cluster = brokers(3)
     create(cluster, "orders", "3:1")
     kill(cluster, 3)
-    assert "1 replica (orders-0); move them with `apus cluster decommission 3`" in rejected(cluster, "cluster", "unregister", 3)
-    direct = apus("cluster", "unregister", 3, "--bootstrap-controller", cluster.voters.split(",")[0][2:], check=False)
-    assert direct.returncode == 1 and "still assigned 1 replica" in direct.stderr
-    forced = cluster.apus("cluster", "unregister", 3, "--force", "--json")
-    assert json.loads(forced.stdout)["replicasLeft"] == [{"topic": "orders", "partition": 0}]
+    if command == "drain":
+        done = apus("cluster", "unregister", 3, "--bootstrap-controller", cluster.voters.split(",")[0][2:])
+        assert "still assigned 1 replica; move them with `apus cluster decommission 3`" in done.stderr
+    else:
+        done = cluster.apus("cluster", "unregister", 3, "--json")
+        assert "1 replica (orders-0); move them with `apus cluster decommission 3`" in done.stderr
+        assert json.loads(done.stdout)["replicasLeft"] == [{"topic": "orders", "partition": 0}]
     cluster.wait_for_metadata()
     (repair,) = cluster.status()["repairs"]
     assert "broker 3 is not registered, but is still assigned 1 replica (orders-0)" in repair["problem"]
@@ -192,7 +194,7 @@ def test_an_only_copy_on_a_dead_broker_is_given_up_only_on_request(brokers):
     output = rejected(cluster, "cluster", "decommission", 3)
     assert "cannot move single-0: the only copy is on broker 3" in output
     assert replicas(cluster, "single") == [[3]] and replicas(cluster, "double") == [[1, 2]]
-    assert "including the only copy of single-0" in rejected(cluster, "cluster", "unregister", 3)
+    assert "including the only copy of single-0" in cluster.apus("cluster", "unregister", 3).stderr
 
     (line,) = [line for line in output.splitlines() if "cannot move" in line]
     for command in line.split("`")[1::2]:
@@ -201,8 +203,7 @@ def test_an_only_copy_on_a_dead_broker_is_given_up_only_on_request(brokers):
         cluster.wait_for_metadata()
     assert "no reassignment" in cluster.apus("cluster", "reassign", "status").stdout
     cluster.apus("produce", "single", input="after\n")
-    assert "has no replicas and is down" in cluster.apus("cluster", "decommission", 3).stdout
-    cluster.apus("cluster", "unregister", 3)
+    assert replicas(cluster, "single") != [[3]] and cluster.status()["health"] == "healthy"
 
 
 def test_cordoned_log_directories(brokers, tmp_path):

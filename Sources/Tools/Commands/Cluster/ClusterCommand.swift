@@ -48,13 +48,13 @@ struct ClusterUnregister: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "unregister", abstract: "Unregister a broker that is permanently removed.",
     discussion: """
-      First move the broker's replicas with `apus cluster decommission`, then stop the broker.
+      First move the broker's replicas with `apus cluster decommission`, then stop the broker. Replicas that are still assigned to it \
+      stay offline; the command names them, with the repair.
 
-      Exit codes: 0 success; 1 rejected, for example because replicas are still assigned to the broker; 64 usage error.
+      Exit codes: 0 success; 1 rejected; 64 usage error.
       """)
 
   @Argument(help: ArgumentHelp("The broker ID.", valueName: "node")) var node: Int32
-  @Flag(name: .long, help: "Unregister the broker even if replicas are assigned to it. They stay offline.") var force: Bool = false
   @Flag(name: .long, help: "Print a JSON object.") var json = false
   @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: QuorumOptions
@@ -65,16 +65,16 @@ struct ClusterUnregister: AsyncParsableCommand {
   }
 
   private func unregister(_ admin: KafkaAdmin, listsPartitions: Bool) async throws {
-    let left = try await AssignedReplicas(on: self.node, admin, listsPartitions: listsPartitions)
-    if left.count > 0 {
-      let problem = "broker \(self.node) is still assigned \(left.text); move them with `\(left.repair)`"
-      guard self.force else { throw CommandFailure("\(problem), or pass --force; nothing was changed") }
-      StandardError.line("Warning: \(problem)")
+    // Unregistering needs no right to describe the cluster.
+    let left = try? await AssignedReplicas(on: self.node, admin, listsPartitions: listsPartitions)
+    if let left, left.count > 0 {
+      StandardError.line("Warning: broker \(self.node) is still assigned \(left.text); move them with `\(left.repair)`")
     }
     try self.confirmation.ask("Unregister broker \(self.node)?")
     try await admin.unregisterBroker(self.node)
     guard self.json else { return }
-    ClusterText.print(.object([("node", .integer(Int64(self.node))), ("outcome", .string("unregistered")), ("replicasLeft", left.json)]))
+    ClusterText.print(
+      .object([("node", .integer(Int64(self.node))), ("outcome", .string("unregistered")), ("replicasLeft", left?.json ?? .null)]))
   }
 }
 

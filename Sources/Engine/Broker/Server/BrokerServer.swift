@@ -209,11 +209,11 @@ final class BrokerServer<Env: Environment>: Sendable {
 
   /// Also raises the generations, so that a copy taken during this run is known to be old. That is not worth a long wait.
   func leaveCluster(_ done: @escaping @Sendable () -> Void) {
-    guard self.node.hasServed else { return self.controlledShutdown.run(done) }
+    guard self.node.hasServed, self.controller.quorumLeader.node != nil else { return self.controlledShutdown.run(done) }
     let remaining = Atomic(2)
     let finish: @Sendable () -> Void = { if remaining.subtract(1, ordering: .acquiringAndReleasing).newValue == 0 { done() } }
     let report = DelayedOperation<Env, Void>(timeoutResult: (), finish)
-    report.expire(after: self.node.config.cluster.session, timerOf: self.node.environment)
+    report.expire(after: .milliseconds(500), timerOf: self.node.environment)
     self.node.environment.submit(to: .loading(worker: 0)) { self.advanceGenerations { report.complete(()) } }
     self.controlledShutdown.run(finish)
   }

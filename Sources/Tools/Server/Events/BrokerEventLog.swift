@@ -75,8 +75,9 @@ struct BrokerEventLog: BrokerEvents {
     case .awaitingExistingCluster(let path):
       self.log.warning(
         """
-        the metadata log is empty, and this controller will only join an existing cluster: its other log directories have data, or \
-        cluster.bootstrap.enable is false. If no quorum forms, check that the controllers' volumes are mounted
+        the metadata log is empty, and this controller will only join an existing cluster: its log directories have data, or \
+        cluster.bootstrap.enable is false. If no quorum forms, mount the controllers' volumes. If their metadata is lost for good, use \
+        `apus quorum recover` with a broker's copy, or `apus storage detach`
         """, metadata: ["path": "\(path)"])
     case .partitionBackOnline(let partition): self.log.info("partition back online", metadata: ["partition": "\(partition)"])
     case .flushDeferred(let partition, let cause):

@@ -22,9 +22,10 @@ extension PartitionLog {
   ///
   /// - Parameter topicID: of the topic it belongs to, written where the log's making did not come to it, or was never made durable.
   /// - Parameter forcesRecovery: checks the log even if its directory was closed cleanly.
+  /// - Parameter mustBeComplete: throws `incomplete` if synced records are missing, and keeps the checkpoints that show it.
   public static func open(
     in store: LogDirectory<Disk>, topicPartition: TopicPartition, topicID: KafkaUUID? = nil, config: LogConfig, now: Timestamp,
-    forcesRecovery: Bool = false, report: inout RecoveryReport
+    forcesRecovery: Bool = false, mustBeComplete: Bool = false, report: inout RecoveryReport
   ) throws(StorageError) -> PartitionLog {
     let placement = try store.locate(topicPartition)
     try store.replay.finish(topicPartition, topicID: topicID, in: store)
@@ -70,6 +71,8 @@ extension PartitionLog {
       try log.addSegment(now: now)
     }
     if segments.isEmpty {
+      let reached = max(recoveryPoint, store.checkpoints.highWatermark(of: topicPartition) ?? .zero)
+      if mustBeComplete, reached > checkpointedStart { throw .incomplete(path: directory, logEndOffset: .zero, syncedOffset: reached) }
       // The directory was made, and the process stopped before the log was.
       try log.addSegment(now: now)
       log.unsyncedDirectories = [directory, store.path]
@@ -89,6 +92,9 @@ extension PartitionLog {
     }
     if !wasClean { try log.recover(rebuildingEpochs: epochs == nil, report: &report) }
     report.wasClean = wasClean
+    if mustBeComplete, max(log.logEndOffset, checkpointedStart) < recoveryPoint {
+      throw .incomplete(path: directory, logEndOffset: log.logEndOffset, syncedOffset: recoveryPoint)
+    }
     if isRetry { try log.syncRetried() }
     log.logStartOffset = max(checkpointedStart, log.segments[0].baseOffset)
     if log.logStartOffset > log.logEndOffset {

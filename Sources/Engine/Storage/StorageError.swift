@@ -22,6 +22,8 @@ public enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
   /// The partition's directory or log is there already, or is not.
   case alreadyExists(path: String)
   case notFound(path: String)
+  /// The log ends before records that were synced to it: its files were removed, truncated or replaced by an old copy.
+  case incomplete(path: String, logEndOffset: Offset, syncedOffset: Offset)
   /// Another process has the log directory.
   case directoryInUse(path: String)
   case wrongCluster(path: String, found: String, expected: String)
@@ -53,7 +55,7 @@ public enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
 
   public var errorCode: ErrorCode {
     switch self {
-    case .disk, .offline, .alreadyExists, .notFound, .directoryInUse, .wrongCluster, .wrongNode, .unusableDirectory, .invalidFile:
+    case .disk, .offline, .alreadyExists, .notFound, .incomplete, .directoryInUse, .wrongCluster, .wrongNode, .unusableDirectory, .invalidFile:
       .kafkaStorageError
     case .offsetOutOfRange: .offsetOutOfRange
     case .producer(.invalidProducerEpoch): .invalidProducerEpoch
@@ -87,6 +89,7 @@ public enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
     case .corrupt(let path, let position, let reason): "\(path) is corrupt at byte \(position): \(reason)"
     case .alreadyExists(let path): "\(path) already exists"
     case .notFound(let path): "there is no log at \(path)"
+    case .incomplete(let path, let end, let synced): "the log in \(path) ends at offset \(end), but had reached offset \(synced)"
     case .directoryInUse(let path):
       "log directory \(path) is used by another process: stop it, or start with another data directory"
     case .wrongCluster(let path, let found, let expected):

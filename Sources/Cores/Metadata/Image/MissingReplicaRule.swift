@@ -10,7 +10,7 @@ public enum MissingReplicaRule {
     case found
     /// There is no log, and no sign that there ever was one.
     case new
-    /// There is no log, but there may have been one.
+    /// There is no log, but there may have been one. Or the log lacks records that it had.
     case lost
   }
 
@@ -34,6 +34,8 @@ public enum MissingReplicaRule {
     let isElectable = partition.assignedReplicas == [node] || (complete + partition.lastKnownEligibleLeaderReplicas).contains(node)
     guard isElectable else { return .open }
     if assigned.isAmong(directories) { return log == .lost ? .reportLost : .open }
+    // After a quorum recovery, nothing shows which replica is complete. An empty one must not count as having reported its log.
+    guard partition.awaitedReplicas.isEmpty else { return .hold }
     let canRefill = complete.contains { $0 != node && image.isActive($0) && image.hasOnline(partition.directory(of: $0), $0) }
     return canRefill ? .open : .hold
   }

@@ -57,6 +57,19 @@ final class MissingReplicas<Env: Environment>: Sendable {
     return held
   }
 
+  /// Whether the replica has to be held if its log turns out to lack records.
+  func mustBeComplete(_ partition: PartitionImage, in image: MetadataImage) -> Bool {
+    !self.node.environment.makes(.recreatesMissingReplicas) && !self.mayOpen(HeldReplica(log: .lost, reason: ""), partition, in: image)
+  }
+
+  /// Holds a replica whose log was found, but lacks records. Nil for any other error.
+  func hold(_ name: TopicPartition, _ topicID: KafkaUUID, ifIncomplete error: StorageError) -> HeldReplica? {
+    guard case .incomplete(_, let end, _) = error else { return nil }
+    self.assignments.tell(TopicIDPartition(topicID, name.partition), isIn: .lostDirectory)
+    self.node.events.record(.replicaHeld(name, node: self.node.config.nodeID, reason: error.description))
+    return HeldReplica(log: .lost, reason: error.description, foundIn: end > .zero ? self.directories.home(of: name).path : nil)
+  }
+
   /// Whether a replica that was held may be opened now.
   func mayOpen(_ replica: HeldReplica, _ partition: PartitionImage, in image: MetadataImage) -> Bool {
     let ids = self.directories.ids

@@ -26,8 +26,13 @@ final class PartitionFactory<Env: Environment>: Sendable {
   }
 
   /// The partition that `open` puts into service, or the place of one that is out of it.
-  func slot(of partition: TopicPartition, _ open: () throws(StorageError) -> Partition<Env>) -> HostedTopic<Env>.Slot {
+  ///
+  /// - Parameter hold: returns a replica for the errors that make it wait for the operator.
+  func slot(
+    of partition: TopicPartition, hold: (StorageError) -> HeldReplica? = { _ in nil }, _ open: () throws(StorageError) -> Partition<Env>
+  ) -> HostedTopic<Env>.Slot {
     do throws(StorageError) { return .hosted(try open()) } catch {
+      if let replica = hold(error) { return .held(replica) }
       self.node.events.record(.partitionOffline(partition, cause: error))
       return .offline(canPass: error.canPass)
     }
@@ -66,7 +71,8 @@ final class PartitionFactory<Env: Environment>: Sendable {
 
   /// Opens a partition's log and begins to serve it.
   func loadLog(
-    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ metadata: MetadataImage, _ config: TopicConfig
+    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ metadata: MetadataImage, _ config: TopicConfig,
+    mustBeComplete: Bool = false
   ) throws(StorageError) -> Partition<Env> {
     let settings = self.topicSettings.settings(config)
     let directory = self.directories.home(of: partition)
@@ -75,7 +81,7 @@ final class PartitionFactory<Env: Environment>: Sendable {
     do throws(StorageError) {
       log = try PartitionLog.open(
         in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log, now: self.node.environment.wallClock(),
-        report: &report)
+        mustBeComplete: mustBeComplete, report: &report)
     } catch {
       // What was cut is cut, and the next try does not find it any more.
       if report.removedByteCount > 0 || !report.notices.isEmpty { self.node.events.record(.logRecovered(report)) }

@@ -101,9 +101,17 @@ struct MistakenOperator {
       let leader = self.cluster.metadataCheck.newest?.topic(name.topic)?[name.partition]?.leader, let node = self.cluster.node(leader),
       let path = self.paths.map({ "\($0)/\(name)" }).first(where: { node.disk.edition(of: $0) != nil })
     else { return }
-    let moved = path + ".moved"
+    let (moved, leavesEmptyDirectory) = (path + ".moved", self.pick([true, false]))
     try self.live(
-      with: mistake, on: [node], path, make: { try Self.move(path, to: moved, on: $0) }, undo: { try Self.move(moved, to: path, on: $0) })
+      with: mistake, on: [node], path,
+      make: { node in
+        try Self.move(path, to: moved, on: node)
+        if leavesEmptyDirectory { try node.disk.createDirectory(path) }
+      },
+      undo: { node in
+        if try node.disk.kind(of: path) != nil { try node.disk.removeTree(path) }
+        try Self.move(moved, to: path, on: node)
+      })
   }
 
   private mutating func reuseID(of node: SimNode, _ mistake: Mistake) {

@@ -38,7 +38,7 @@ struct EndpointArgument: ExpressibleByArgument, Hashable {
 /// A quorum that was started with a list of its voters.
 private enum FixedVoters {
   static let failure = CommandFailure(
-    "the quorum is static: its voters are fixed by controller.quorum.voters; change that setting on one node at a time")
+    "the quorum is static: controller.quorum.voters fixes its voters. First run `apus cluster features --upgrade kraft.version=1`")
 
   static func explained(_ body: () async throws(KafkaError) -> Void) async throws {
     do throws(KafkaError) { try await body() } catch {
@@ -127,7 +127,11 @@ struct VotersAdd: AsyncParsableCommand {
 struct VotersRemove: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "remove", abstract: "Remove a voter from the quorum. The controller may be offline.",
-    discussion: "Exit codes: 0 success; 1 rejected; 64 usage error.")
+    discussion: """
+      It is rejected if the remaining voters would have no running majority.
+
+      Exit codes: 0 success; 1 rejected; 64 usage error.
+      """)
 
   @Argument(help: ArgumentHelp("The controller's node ID.", valueName: "node")) var node: Int32
   @Option(
@@ -153,6 +157,7 @@ struct VotersRemove: AsyncParsableCommand {
         guard let known = first.directoryID else { throw FixedVoters.failure }
         directory = known
       }
+      try await self.requireMajority(without: directory, admin)
       do {
         try await FixedVoters.explained { () async throws(KafkaError) in try await admin.removeVoter(self.node, directoryID: directory) }
       } catch let error as KafkaError {
@@ -162,5 +167,23 @@ struct VotersRemove: AsyncParsableCommand {
       }
       if self.json { ClusterText.print(voterJSON(self.node, directory, "removed")) }
     }
+  }
+
+  /// The change takes effect before it commits, so without such a majority the quorum stops. A running voter fetches within moments.
+  private func requireMajority(without directory: String, _ admin: KafkaAdmin) async throws {
+    guard let first = try? await admin.describeQuorum() else { return }
+    let remaining = first.voters.filter { $0.id != self.node || $0.directoryID != directory }
+    if remaining.isEmpty || remaining.count == first.voters.count { return }
+    var silent = remaining
+    for _ in 0..<50 {
+      guard let now = try? await admin.describeQuorum() else { return }
+      silent.removeAll { voter in
+        voter.id == now.leader || now.voters.contains { $0.id == voter.id && $0.lastFetch ?? -1 > voter.lastFetch ?? -1 }
+      }
+      if silent.count * 2 < remaining.count { return }
+      try await Task.sleep(for: .milliseconds(100))
+    }
+    let names = silent.map { "\($0.id)" }.joined(separator: ", ")
+    throw CommandFailure("without node \(self.node) the quorum would have no majority: voter \(names) is down. Start or remove it first")
   }
 }

@@ -23,7 +23,7 @@ struct StorageStatus: AsyncParsableCommand {
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
       var table = ResultTable(["topic", "partition", "broker", "foundIn", "reason"])
-      var affected: [Int32] = []
+      var (affected, offline): ([Int32], [String]) = ([], [])
       let brokers = try await BrokerCommand.brokers(self.nodes, admin)
       for broker in brokers {
         do throws(KafkaError) {
@@ -34,20 +34,22 @@ struct StorageStatus: AsyncParsableCommand {
           }
           if !storage.heldReplicas.isEmpty { affected.append(broker) }
           for directory in storage.results where directory.errorCode != .none {
-            table.errors.append(KafkaError(directory.errorCode, about: "log directory \(directory.logDir) of broker \(broker)"))
+            offline.append("log directory \(directory.logDir) of broker \(broker) is missing or has failed; the broker's log says why")
           }
         } catch { table.errors.append(error) }
       }
-      if affected.isEmpty, table.errors.isEmpty, !self.json {
+      if affected.isEmpty, offline.isEmpty, table.errors.isEmpty, !self.json {
         return StandardError.line("No log or log directory is missing on broker \(brokers.map { "\($0)" }.joined(separator: ", ")).")
       }
       defer {
+        for problem in offline { StandardError.line("Error: \(TerminalText.escaped(problem))") }
         for broker in affected {
-          StandardError.line("Bring the directory back and restart broker \(broker). If it is gone: apus storage give-up \(broker) --all")
+          StandardError.line("Put the files back and restart broker \(broker); `apus storage strays` lists those that it has set aside.")
+          StandardError.line("If they are gone for good: apus storage give-up \(broker) --all")
         }
       }
       try table.finish(json: self.json)
-      if !affected.isEmpty { throw ExitCode.failure }
+      if !affected.isEmpty || !offline.isEmpty { throw ExitCode.failure }
     }
   }
 }

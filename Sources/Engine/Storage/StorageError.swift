@@ -55,7 +55,8 @@ public enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
 
   public var errorCode: ErrorCode {
     switch self {
-    case .disk, .offline, .alreadyExists, .notFound, .incomplete, .directoryInUse, .wrongCluster, .wrongNode, .unusableDirectory, .invalidFile:
+    case .disk, .offline, .alreadyExists, .notFound, .incomplete, .directoryInUse, .wrongCluster, .wrongNode, .unusableDirectory,
+      .invalidFile:
       .kafkaStorageError
     case .offsetOutOfRange: .offsetOutOfRange
     case .producer(.invalidProducerEpoch): .invalidProducerEpoch

@@ -193,6 +193,53 @@ def test_a_partition_directory_that_was_moved_away_is_not_recreated(single, tmp_
     single.assert_whole()
 
 
+@pytest.mark.parametrize("slip", ["no segments", "empty directory", "old copy"])
+def test_a_log_that_lacks_records_is_not_served_unasked(single, tmp_path, slip):
+    directory = single.b / "orders-1"
+    single.node.stop()
+    old = shutil.copytree(directory, tmp_path / "old")
+    single.start()
+    single.produce(1, ["newer"])
+    single.node.stop()
+    kept = shutil.copytree(directory, tmp_path / "kept")
+    if slip == "old copy":
+        put_back(old, directory)
+    for path in directory.glob({"no segments": "0*", "empty directory": "*"}.get(slip, "nothing")):
+        path.unlink()
+    for _ in range(2):
+        single.start()
+        single.assert_waits_for_partition_1(f"{directory} ends at offset {20 if slip == 'old copy' else 0}, but had reached offset 21")
+    if slip == "old copy":
+        single.apus("storage", "give-up", 1, "orders:1")
+        return single.assert_whole()
+    single.node.stop()
+    put_back(kept, directory)
+    single.start()
+    assert single.read(1) == [*RECORDS[20:], "newer"]
+
+
+def test_a_last_leader_with_an_emptied_log_does_not_erase_the_other_replicas(cluster):
+    three = cluster()
+    three.apus("topic", "create", "orders", "--replica-assignment", "1:2:3", "--config", "min.insync.replicas=1")
+    three.apus("produce", "orders", input="\n".join(RECORDS))
+    three.wait_replicated("orders")
+    for number in (3, 2, 1):
+        three.nodes[number].stop()
+    for path in (three.nodes[1].data / "orders-0").glob("0*"):
+        path.unlink()
+    for node in three.nodes.values():
+        node.spawn()
+    for node in three.nodes.values():
+        node.wait_until_ready()
+    three.nodes[1].kill()
+    three.nodes[1].start()
+    three.wait_for_metadata()
+    assert three.leader("orders", 0) is None and "had reached offset 40" in three.apus("storage", "status", check=False).stdout
+    three.apus("cluster", "elect", "--unclean", "--topic", "orders")
+    three.wait_replicated("orders")
+    assert three.apus("consume", "orders", "--from-beginning", "--exit-at-end").stdout.split() == RECORDS
+
+
 def test_an_old_copy_of_a_data_directory_is_not_served_unasked(single, tmp_path):
     single.node.kill()
     single.start()

@@ -320,6 +320,40 @@ def test_the_survivor_may_be_configured_as_the_only_voter(make):
 
 
 @pytest.mark.long
+def test_empty_disks_do_not_make_a_stale_replica_the_leader(make):
+    three = make().start()
+    create(three, "orders", 3)
+    write(three, "orders", range(10))
+    three.nodes[3].stop()
+    write(three, "orders", range(10, 15))
+    kill(three, 1, 2)
+    volumes = {number: three.nodes[number].data.rename(three.nodes[number].data.with_suffix(".volume")) for number in (1, 2)}
+    recover(three.nodes[3], "--confirm")
+    start(three, 3)
+    start(three, 1, 2)
+    three.wait_for_metadata()
+    held = json.loads(three.apus("storage", "status", "--json", check=False).stdout)
+    assert [each["broker"] for each in held] == [1, 2] and three.leader("orders", 0) is None
+    for number, volume in volumes.items():
+        three.nodes[number].stop()
+        restore(three.nodes[number], volume)
+        start(three, number)
+    assert read(three, "orders") == list(range(15))
+
+
+@pytest.mark.long
+def test_a_running_voter_is_not_removed_while_another_is_down(make):
+    three = make(dynamic=True).start()
+    for number in (2, 3):
+        three.apus("cluster", "voters", "add", number, "--endpoint", endpoint(three.nodes[number]))
+    kill(three, 3)
+    assert "voter 3 is down" in three.apus("cluster", "voters", "remove", 2, check=False).stderr
+    assert quorum(three, "voters") == [1, 2, 3]
+    three.apus("cluster", "voters", "remove", 3)
+    assert quorum(three, "voters") == [1, 2]
+
+
+@pytest.mark.long
 def test_a_dynamic_quorum_moves(make):
     three = make(dynamic=True, settings={"controller.quorum.auto.join.enable": "true"}).start()
     three.wait_until(lambda: quorum(three, "voters") == [1, 2, 3], "three voters")

@@ -90,7 +90,8 @@ struct FileCheck {
     if leftovers.contains(where: name.hasSuffix) || name == MigrationFile.adopted { return false }
     return ![LogDirectoryFile.lock, LogDirectoryFile.cleanShutdown, LogDirectoryFile.synced, LogFileName.quorumState].contains(name)
       && !name.hasSuffix(LogFileName.metadataDownloadSuffix) && !name.hasPrefix(Recording.filePrefix)
-      && !Self.isWriteAheadLog(name)
+      // The write-ahead log, the directory roster and Apus's other files beside the partitions.
+      && !name.hasPrefix("apus-")
   }
 
   private static func isWriteAheadLog(_ name: String) -> Bool {

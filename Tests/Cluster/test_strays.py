@@ -185,6 +185,9 @@ def test_the_records_of_an_unknown_topic_are_copied_into_a_new_one(start):
     with closing(first_release.consumer_for(broker, "group")) as consumer:
         consumer.commit(offsets=[TopicPartition("sealed", 0, 0)], asynchronous=False)
     assert broker.stop() == 0
+    # The stop may have interrupted a sealing, whose unfinished files a restore removes.
+    for path in (lost.data / "sealed-0").glob("*.cleaned"):
+        path.unlink()
     stray = set_aside(lost.data / "sealed-0")
     stray = stray.rename(broker.data / stray.name)
     before = contents(stray)

@@ -91,9 +91,10 @@ struct LogDirectoryTests {
     #expect(try self.produceAll(node, "a") == Array(repeating: .none, count: 6))
     let places = try self.places(node)
     #expect(places.mapValues(\.count) == ["/one": 3, "/two": 3])
-    #expect(try self.places(node.killedAndRestarted(settings: settings)) == places)
+    let restarted = try node.killedAndRestarted(settings: settings)
+    #expect(try self.places(restarted) == places)
     // Without a directory for partitions there is nothing to serve.
-    try node.stop()
+    try restarted.stop()
     for path in ["/one", "/two"] { node.disk.inject(DiskFault(.open, .io, pathSuffix: "\(path)/.lock")) }
     #expect(throws: BrokerStartError.self) { try TestNode(disk: node.disk, seed: 2, settings: settings) }
   }

@@ -21,9 +21,12 @@
     /// Found by `WriteAheadSimulation`. No cluster seed is known that shows it.
     private static let revocation = Self(EngineMutant.replaysRevokedEntries.rawValue)
 
+    /// Found by `StorageTests`. Simulated clusters have no linked partition directories.
+    private static let links: SimulationMutant = Self(EngineMutant.assumesOneFileSystem.rawValue)
+
     /// Those that only runs of clusters can find. The others have simulations of their own.
     public static let onlyInClusters: [SimulationMutant] =
       (EngineMutant.allCases.map(\.rawValue) + TransactionMutant.allCases.map(\.rawValue) + GroupMutant.allCases.map(\.rawValue))
-      .map { Self($0) }.filter { $0 != Self.revocation }
+      .map { Self($0) }.filter { $0 != Self.revocation && $0 != Self.links }
   }
 #endif

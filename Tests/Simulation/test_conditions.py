@@ -47,6 +47,8 @@ REGRESSIONS = [
     # A partition's directory was moved away after a power loss, and its records in the write-ahead log were discarded.
     (18, "--nodes 1 --seconds 20 --faults kill,power --load varied --conditions mistakes"),
     (22, "--seconds 20 --faults kill,power --load varied --conditions mistakes"),
+    # The same with an empty directory in its place.
+    (9301017, "--seconds 75 --load mixed --faults all --conditions security,leader-policy,mistakes"),
 ]
 
 

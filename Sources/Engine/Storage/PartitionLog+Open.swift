@@ -28,6 +28,11 @@ extension PartitionLog {
     forcesRecovery: Bool = false, mustBeComplete: Bool = false, report: inout RecoveryReport
   ) throws(StorageError) -> PartitionLog {
     let placement = try store.locate(topicPartition)
+    // Replaying into a log without segments would discard the entries.
+    if mustBeComplete, store.replay.isPending(topicPartition), try store.replay.hasLostSegments(topicPartition, in: store) {
+      let reached = store.checkpoints.highWatermark(of: topicPartition) ?? .zero
+      throw .incomplete(path: store.directory(of: topicPartition), logEndOffset: .zero, syncedOffset: reached)
+    }
     try store.replay.finish(topicPartition, topicID: topicID, in: store)
     try store.settleWriteAhead(of: topicPartition)
     let isRetry = store.beginOpening(topicPartition)

@@ -190,6 +190,26 @@ import VirtualWorld
     #expect(node.logs[0].logEndOffset == Offset(1))
   }
 
+  @Test func entriesWaitForSegmentsThatWereMovedAway() throws {
+    var node = try WriteAheadFixture()
+    try node.commit()
+    node.store.noteHighWatermark(Offset(1), of: WriteAheadFixture.partition(0))
+    try node.store.writeCheckpoints()
+    node.disk.losePower(modes: [.all])
+    try node.disk.rename(self.segment, to: "/data/t-0/moved")
+    node.store = try WriteAheadFixture.open(node.disk)
+    var report = RecoveryReport(topicPartition: WriteAheadFixture.partition(0), wasClean: true, recoveryPoint: .zero)
+    #expect(throws: StorageError.incomplete(path: "/data/t-0", logEndOffset: .zero, syncedOffset: Offset(1))) {
+      _ = try PartitionLog.open(
+        in: node.store, topicPartition: WriteAheadFixture.partition(0), config: node.config, now: Timestamp(0), mustBeComplete: true,
+        report: &report)
+    }
+    try node.disk.rename("/data/t-0/moved", to: self.segment)
+    try node.disk.syncDirectory("/data/t-0")
+    try node.losePower()
+    #expect(node.logs[0].logEndOffset == Offset(1))
+  }
+
   @Test func aCorruptPendingFileEndsTheClaimToBeComplete() throws {
     var node = try self.withoutTopicID()
     node.disk.corrupt("/data/" + LogDirectoryFile.pendingWriteAhead, at: 100)

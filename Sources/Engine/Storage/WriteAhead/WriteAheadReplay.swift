@@ -72,13 +72,12 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
     var pending = self.pending.withLock { $0 }
     for partition in Array(pending.keys).ordered() {
       do {
+        // It needs the entries when its files return.
+        if try self.hasLostSegments(partition, in: store) { continue }
         if let topicID = try store.topicID(of: partition) {
           try Self.restore(pending[partition, default: []], of: topicID, in: store, synced: synced)
         } else if try self.disk.kind(of: store.directory(of: partition)) != nil {
           // Only the cluster metadata can tell which topic the directory belongs to.
-          continue
-        } else if store.checkpoints.highWatermark(of: partition) ?? .zero > .zero {
-          // A deletion removes the checkpoints, so this directory was moved away. It needs the entries when it returns.
           continue
         }
         pending[partition] = nil
@@ -100,6 +99,15 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
       // An earlier attempt may have removed the file and failed to sync that.
       try onDisk { () throws(DiskError) in try self.names.sync() }
       pending[partition] = nil
+    }
+  }
+
+  /// Whether the partition has had records and has no segment now. A deletion removes its checkpoints too, so the files were moved away.
+  func hasLostSegments(_ partition: TopicPartition, in store: LogDirectory<Disk>) throws(StorageError) -> Bool {
+    guard store.checkpoints.highWatermark(of: partition) ?? .zero > .zero else { return false }
+    return try onDisk { () throws(DiskError) in
+      guard try self.disk.kind(of: store.directory(of: partition)) != nil else { return true }
+      return try !self.disk.list(store.directory(of: partition)).contains { LogFileName.parse($0.name)?.kind == .log }
     }
   }
 

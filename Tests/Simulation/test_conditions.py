@@ -49,6 +49,7 @@ REGRESSIONS = [
     (22, "--seconds 20 --faults kill,power --load varied --conditions mistakes"),
     # The same with an empty directory in its place.
     (9301017, "--seconds 75 --load mixed --faults all --conditions security,leader-policy,mistakes"),
+    (9301312, "--seconds 75 --load mixed --faults all --conditions mistakes"),
 ]
 
 

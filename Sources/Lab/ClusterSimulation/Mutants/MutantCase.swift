@@ -47,7 +47,7 @@
       MutantCase("keepsDivergingTail", 20..<24, faults: Self.most, quick: true),
       MutantCase("leavesDirectoriesUnsynced", 20..<24, faults: Self.most, quick: true),
       MutantCase("forgetsProducers", 12..<15, faults: [.kill, .power], quick: true),
-      MutantCase("recoversUnchecked", 1..<11, faults: [.power, .bitFlip]),
+      MutantCase("recoversUnchecked", 17..<27, faults: [.power, .bitFlip]),
       MutantCase("trustsPageCache", 10..<30, nodes: 1, faults: [.diskError, .power, .powerAtWrite, .kill, .restart]),
       MutantCase(
         "tellsOlderWatermark", 200..<230, seconds: 60, faults: [.power, .kill, .blackout, .elect, .restart],
@@ -114,7 +114,7 @@
       // The controller's.
       MutantCase("anyReplicaIsElected", 43..<54, faults: Self.most),
       MutantCase(
-        "fencedStaysInSync", 200..<230, seconds: 60, faults: [.kill, .isolate, .pause, .elect, .newDisk],
+        "fencedStaysInSync", 257..<287, seconds: 60, faults: [.kill, .isolate, .pause, .elect, .newDisk],
         conditions: Conditions([.slowNetwork])),
       // The leader policy's. `LeaderPolicyModelTests` finds all of them.
       MutantCase("demotesOnSpike", 1..<4, seconds: 20, faults: [], load: .varied, conditions: Conditions([.leaderPolicy])),

@@ -48,7 +48,7 @@ extension RaftMachine {
     if !self.config.isController { return (.invalidRequest, .notAController) }
     if self.isStatic, !self.log.voters.contains(vote.candidate) { return (.inconsistentVoterSet, .unknownVoter) }
     if vote.term < self.term { return (.fencedLeaderEpoch, .staleTerm) }
-    if self.runningVoter(rivaledBy: vote.candidate) != nil { return (.duplicateVoter, .duplicateNodeID) }
+    if self.isStatic, self.duplicateVoters?.runningVoter(rivaledBy: vote.candidate) != nil { return (.duplicateVoter, .duplicateNodeID) }
     return nil
   }
 

@@ -70,7 +70,11 @@ extension RaftMachine {
     let leader = status.leader.flatMap { $0.rawValue < 0 ? nil : $0 }
     func ignore(_ why: AnswerRefusal) -> Bool {
       self.trace(.answerIgnored(call.kind, why))
-      if status.term < self.term || why == .conflictingLeader { self.noteImpossibleLeader(status, call) }
+      if status.term < self.term || why == .conflictingLeader, self.status.leader == nil {
+        let report: RaftTrace? = self.conflicts.noteImpossibleLeader(
+          status, from: call.node, self.hardState, self.log, self.config, networkAllowance: self.networkAllowance, now: self.now)
+        if let report { self.trace(report) }
+      }
       self.fail(call)
       return false
     }
@@ -80,7 +84,8 @@ extension RaftMachine {
     // An observer may have missed that the quorum became a dynamic one, and learns that only from its leader.
     if self.isStatic, self.isVoter, let leader, !self.log.voters.contains(node: leader) { return ignore(.malformed) }
     if status.term == self.term, let leader, let known = self.hardState.leader, known != leader { return ignore(.conflictingLeader) }
-    self.noteRecovery(before: status.term)
+    let isRecovery: Bool = !self.isMutated(.supersededVoterStands) && self.conflicts.noteRecovery(between: self.term, status.term)
+    if isRecovery, self.isVoter, self.log.endIndex > .zero { self.trace(.conflict(.superseded)) }
     guard let leader, leader != self.config.local.node, !self.hasEnded(status.term) else {
       if status.term == self.term { return true }
       self.becomeUnattached(status.term, .higherTerm)

@@ -9,7 +9,7 @@ extension RaftMachine {
   /// Whether this replica may begin an election. A snapshot that is about to take the log's place must not do so under a leader.
   var mayStand: Bool {
     self.config.isController && self.config.leadership == .votes && self.isEligible && self.installing == nil && !self.isShuttingDown
-      && self.term.next < .max && !self.awaitsRecoveredLog
+      && self.term.next < .max && !self.conflicts.awaitsRecoveredLog(in: self.term, self.log)
       && (self.config.mayBootstrap || self.log.endIndex > .zero || self.heardVoters.values.contains { $0.logEnd.index > .zero })
   }
   /// A replica that its own log does not name a voter may be the only one that can be elected: one whose removal is not committed
@@ -57,8 +57,7 @@ extension RaftMachine {
   mutating func change(_ state: HardState) {
     var state = state
     state.isNewcomer = self.isNewcomer
-    if !RecoveryGap.separates(self.log.lastTerm, state.term) { self.watch.hasSeenRecovery = false }
-    state.awaitsRecoveredLog = self.watch.hasSeenRecovery
+    self.conflicts.updateRecovery(in: &state, self.log)
     guard state != self.hardState else { return }
     invariant(state.term >= self.term, "\(state) after \(self.hardState)")
     if state.term == self.term {
@@ -77,7 +76,38 @@ extension RaftMachine {
     self.resumeTimers()
   }
 
+  /// The state to store when stopping for a conflict. Without the wrong leader and its term, the right leader is accepted later.
+  public var hardStateAfterConflict: HardState {
+    var state: HardState = self.hardState
+    state.leader = nil
+    if !self.isVoter, state.votedFor == nil { state.term = self.log.lastTerm }
+    return state
+  }
+
+  /// Appointed leaders are expected to contradict each other.
+  mutating func stop(for conflict: QuorumConflict) {
+    if self.config.leadership == .votes { self.trace(.mustStop(conflict)) }
+  }
+
+  // MARK: Committed entries
+
+  var committedEnd: LogIndex { self.conflicts.committedEnd(highWatermark: self.highWatermark) }
+
+  /// The end of the entries that are both committed and on this replica's disk.
+  public var durableCommit: LogEnd? {
+    let index: LogIndex = min(self.committedEnd, self.log.durableEnd)
+    return self.log.term(at: index - 1).map { LogEnd(term: $0, index: index) }
+  }
+
+  /// Takes the `durableCommit` of an earlier process.
+  public mutating func restoreCommit(_ end: LogEnd) {
+    if !self.isMutated(.forgetsCommitAtRestart) { self.conflicts.restoreCommit(end, in: self.log) }
+  }
+
   // MARK: Writes to the log
+
+  /// Takes the timestamp that the driver gave to the first entry of this leader's term.
+  public mutating func stampOwnTerm(_ stamp: TermStamp) { self.log.add(stamp) }
 
   /// Nothing is appended or read until a truncation completes, so that the driver can run it on another thread.
   var isTruncating: Bool { self.pendingWrites.first?.isTruncation ?? false }

@@ -40,7 +40,7 @@ public struct RaftMachine: Sendable, Equatable {
   var isNewcomer: Bool
   /// What a newcomer has heard of the others, by their requests for votes.
   var heardVoters: [NodeID: HeardVoter] = [:]
-  var watch: ConflictWatch = ConflictWatch()
+  var conflicts: ConflictDetector
   var isShuttingDown = false
   var shutDownIsReported = false
 
@@ -105,7 +105,7 @@ public struct RaftMachine: Sendable, Equatable {
     self.now = now
     self.hardState = hardState
     self.isNewcomer = hardState.isNewcomer
-    self.watch.hasSeenRecovery = hardState.awaitsRecoveredLog
+    self.conflicts = ConflictDetector(hardState)
     #if APUS_MUTANTS
     self.mutants = mutants
     if mutants.contains(.forgetsVote) { self.hardState.votedFor = nil }
@@ -164,7 +164,7 @@ public struct RaftMachine: Sendable, Equatable {
     case .handOver: if self.canHandOver { self.becomeResigned(.handedOver, successors: self.successors) }
     }
     self.advance()
-    if !self.watch.hasServed { self.watch.hasServed = self.hasCaughtUp }
+    if self.hasCaughtUp { self.conflicts.noteCaughtUp() }
     self.flush()
     self.checkInvariants()
   }

@@ -85,7 +85,7 @@ extension RaftMachine {
   }
 
   mutating func hearLeader() {
-    self.watch.sighting = nil
+    self.conflicts.noteValidLeader()
     self.following.givesWayUntil = nil
     self.following.hasHeard = true
     self.following.hasRetriedAtOnce = false
@@ -176,7 +176,7 @@ extension RaftMachine {
     case .snapshot(let id):
       guard id.term > .zero, id.term <= self.term, id.index > .zero, id.index < .max else { return nil }
       guard id.index > self.committedEnd else { return false }
-      if self.needsRestart(for: id) {
+      if self.conflicts.needsRestart(for: id, self.log) {
         self.stop(for: .recoveredWhileRunning)
         return nil
       }

@@ -69,8 +69,8 @@ extension RaftMachine {
 
   mutating func handleFetch(_ fetch: FetchRequest, _ request: RequestID) {
     if let (error, why) = self.refusal(of: fetch) { return self.refuse(request, .fetch, error, why) }
-    if self.hasOtherEntries(fetch) {
-      self.reportOtherEntries(of: fetch.replica.node)
+    if ConflictDetector.hasOtherEntries(fetch, than: self.log, in: self.term, comparesStamps: !self.isMutated(.ignoresTermStamps)) {
+      if self.conflicts.noteOtherEntries(of: fetch.replica.node) { self.trace(.conflict(.replicaHasOtherEntries(fetch.replica.node))) }
       return self.refuse(request, .fetch, .invalidRequest, .forged)
     }
     if let error = self.challenge(fetch.replica) { return self.refuse(request, .fetch, error, .duplicateNodeID) }
@@ -155,6 +155,35 @@ extension RaftMachine {
     self.answerWaitingFetches { fetch in
       fetch.position.index < end || fetch.highWatermark.map { $0 < highWatermark } ?? false
     }
+  }
+
+  // MARK: Duplicate node IDs
+
+  var duplicateVoters: DuplicateVoterCheck? {
+    if self.isMutated(.countsDuplicateVoter) { return nil }
+    return DuplicateVoterCheck(self.leading, timeout: self.config.checkQuorumTimeout + self.networkAllowance, now: self.now)
+  }
+
+  /// A static quorum knows its voters by node ID. When a second directory fetches under one ID, the process at the voter's address
+  /// decides: it accepts a BeginQuorumEpoch only for its own directory.
+  ///
+  /// - Returns: the error for a replica that must not count as the voter.
+  private mutating func challenge(_ replica: ReplicaKey) -> ErrorCode? {
+    guard self.isStatic, let voter = self.duplicateVoters?.runningVoter(rivaledBy: replica) else { return nil }
+    if voter.rejectedDirectory == replica.directory { return .duplicateVoter }
+    let isAsked: Bool = self.calls.contains { if case .identify = $0.purpose { $0.node == replica.node } else { false } }
+    if !isAsked, let destination = self.destination(ofVoter: replica) {
+      _ = self.call(destination, .identify(replica), .beginQuorum(self.beginQuorum(replica)))
+    }
+    return .requestTimedOut
+  }
+
+  mutating func handleIdentified(_ response: IncomingAnswer, _ replica: ReplicaKey) {
+    guard let place = self.leading.voters.firstIndex(where: { $0.replica.node == replica.node }) else { return }
+    if response.status.error == .invalidVoterKey { self.leading.voters[place].rejectedDirectory = replica.directory }
+    guard response.status.error == .none else { return }
+    self.leading.voters[place].directory = replica.directory
+    self.leading.voters[place].endIndex = nil
   }
 
   // MARK: Announcements

@@ -49,7 +49,9 @@ extension RaftMachine {
     guard let voters = self.log.voters.removing(remove.voter) else {
       return self.refuse(request, .removeVoter, .voterNotFound, .unknownOrLastVoter)
     }
-    if self.hasRunningRival(remove.voter) { return self.refuse(request, .removeVoter, .duplicateVoter, .duplicateNodeID) }
+    if self.duplicateVoters?.hasRunningRival(remove.voter) == true {
+      return self.refuse(request, .removeVoter, .duplicateVoter, .duplicateNodeID)
+    }
     self.begin(.removeVoter, voters, request)
   }
 

@@ -101,9 +101,9 @@ cluster: build-apus ## start three nodes on this machine, with their data in ./a
 cluster-down: ## stop the brokers of `make cluster`; their data stays
 	@Tests/Cluster/three.sh down
 
-failover: build-apus ## measure the write pause when a broker fails; overwrites Benchmarks/results/failover.md
+failover: build-apus ## how long clients pause when a broker fails; BENCH=--quick or --help; KAFKA_HOME adds Java and Kafka
 	@.ci/setup test
-	.build/venv/bin/python Tests/Cluster/failover.py --client tuned --json failover.json --markdown Benchmarks/results/failover.md
+	.build/venv/bin/python Benchmarks/replicated/failover_bench.py $(BENCH)
 
 elections: build ## compare election algorithms under the same faults; overwrites Benchmarks/elections/report
 	@.ci/setup test

@@ -78,6 +78,11 @@ class Lab:
         for host in ["sw", *range(1, self.count + 1)]:
             subprocess.run(["ip", "netns", "del", self.name(host)], capture_output=True)
 
+    def set_address(self, host, address):
+        """Replaces the host's address. Packets to the old one get no response."""
+        run("ip", "-n", self.name(host), "-4", "addr", "flush", "dev", "eth0")
+        run("ip", "-n", self.name(host), "addr", "add", f"{address}/24", "dev", "eth0")
+
     def cut(self, host):
         """Nothing comes in and nothing goes out any more, without a word to anybody."""
         for chain, interface in [("INPUT", "-i"), ("OUTPUT", "-o")]:

@@ -1,0 +1,200 @@
+# mypy: disable-error-code="import-not-found"
+"""Three nodes of Apus or Kafka, which the benchmark starts, stops and inspects in the same way."""
+
+import signal
+import struct
+import subprocess
+import time
+import uuid
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+from harness import processes
+from kafka_nodes import START, kafka_environment, node_settings, storage_tool, write_properties
+
+# isort: split
+from confluent_kafka import ElectionType, KafkaException
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from metadata_view import metadata_view
+from raw import Connection, header, string
+
+from .network import NODES, Hosts, Loopback
+
+FIND_COORDINATOR, DESCRIBE_QUORUM = 10, 55
+TIMEOUT_SECONDS = 240
+
+
+def wait_until(condition: Callable[[], object], what: str) -> None:
+    deadline, reason = time.monotonic() + TIMEOUT_SECONDS, ""
+    while time.monotonic() < deadline:
+        try:
+            if condition():
+                return
+        except (OSError, EOFError, KafkaException) as error:
+            reason = f": {error}"
+        time.sleep(0.2)
+    raise processes.Failed(f"waited {TIMEOUT_SECONDS} s until {what}{reason}")
+
+
+@dataclass
+class Node:
+    """A broker that is also a controller. Each start writes a new log file."""
+
+    id: int
+    network: Hosts | Loopback
+    command: list[str | Path]
+    environment: dict[str, str]
+    logs: Path
+    ready_text: str
+    starts: int = 0
+    service: Any = None
+
+    @property
+    def host_port(self) -> tuple[str, int]:
+        """The current address, whatever the node's name resolves to."""
+        return self.network.address(self.id), self.network.ports[self.id][0]
+
+    def spawn(self) -> None:
+        self.starts += 1
+        command = [*self.network.wrapper(self.id), *self.command]
+        self.service = processes.Service(command, self.logs / f"node-{self.id}.{self.starts}.log", self.environment)
+
+    def is_ready(self) -> bool:
+        if self.service.process.poll() is not None:
+            raise processes.Failed(f"node {self.id} exited with {self.service.process.returncode}: {self.service.log_end()}")
+        return self.ready_text in self.service.log.read_text(errors="replace")
+
+    def start(self) -> None:
+        self.spawn()
+        wait_until(self.is_ready, f"node {self.id} is ready")
+
+    def send_signal(self, number: signal.Signals) -> None:
+        self.service.process.send_signal(number)
+
+    def stop(self, number: signal.Signals) -> None:
+        self.send_signal(number)
+        wait_until(lambda: self.service.process.poll() is not None, f"node {self.id} exits after {number.name}")
+
+    def request(self, frame: bytes) -> bytes:
+        with Connection(self) as connection:
+            connection.send(frame)
+            return bytes(connection.receive()[1])
+
+
+class Brokers:
+    """What Apus and Kafka have in common. Use a subclass in a `with`."""
+
+    def __init__(self, network: Hosts | Loopback, data: Path, settings: dict[str, str]) -> None:
+        self.network = network
+        self.nodes: dict[int, Node] = {}
+        endpoints = {node: (network.name(node), *network.ports[node]) for node in NODES}
+        self.bootstrap = ",".join(f"{host}:{port}" for host, port, _ in endpoints.values())
+        self.configs = {node: data / f"node-{node}.properties" for node in NODES}
+        for node, path in self.configs.items():
+            write_properties(path, node_settings(node, endpoints, data) | {"min.insync.replicas": 2} | settings)
+
+    def __enter__(self) -> "Brokers":
+        try:
+            for node in self.nodes.values():
+                node.spawn()
+            wait_until(lambda: all([node.is_ready() for node in self.nodes.values()]), "all nodes are ready")
+            wait_until(lambda: self.coordinator("first") in NODES, "the offsets topic exists")
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for node in self.nodes.values():
+            if node.service:
+                node.service.stop()
+
+    def can_stop(self, node: int) -> bool:
+        """The check that an operator makes before each step of a rolling restart."""
+        return all(len(isr) == len(NODES) for _, _, isr in metadata_view(self.nodes[node])[1].values())
+
+    def controller(self) -> int:
+        topic = b"__cluster_metadata"
+        body = b"\0\2" + bytes([len(topic) + 1]) + topic + b"\2" + struct.pack(">i", 0) + b"\0\0\0"
+        response = self.nodes[1].request(header(DESCRIBE_QUORUM, 0) + body)
+        # The leader follows the topic's name, the length of its array, the partition index and an error code.
+        return int(struct.unpack_from(">i", response, response.index(topic) + len(topic) + 7)[0])
+
+    def coordinator(self, group: str) -> int | None:
+        error, node = struct.unpack_from(">hi", self.nodes[1].request(header(FIND_COORDINATOR, 0) + string(group)))
+        return None if error else int(node)
+
+    def group_on(self, coordinator: int, prefix: str) -> str:
+        """A group ID whose coordinator is this node."""
+        for number in count():
+            if self.coordinator(group := f"{prefix}-{number}") == coordinator:
+                return group
+            if number > 1000:
+                break
+        raise processes.Failed(f"node {coordinator} coordinates no group")
+
+    def admin(self) -> Any:
+        return AdminClient({"bootstrap.servers": self.bootstrap, "log_level": 0})
+
+    def create_topics(self, leaders: dict[str, list[int]]) -> None:
+        """`leaders` has the preferred leader of each partition."""
+        admin = self.admin()
+        replicas = {topic: [[*NODES[node - 1 :], *NODES[: node - 1]] for node in nodes] for topic, nodes in leaders.items()}
+        topics = [NewTopic(topic, len(assignment), replica_assignment=assignment) for topic, assignment in replicas.items()]
+        for future in admin.create_topics(topics).values():
+            future.result()
+        self.settle(*leaders)
+
+    def delete_topics(self, topics: list[str]) -> None:
+        admin = self.admin()
+        for future in admin.delete_topics(topics).values():
+            future.result()
+
+    def settle(self, *topics: str) -> None:
+        """Waits until every node lists these topics, full ISRs and preferred leaders."""
+        wait_until(partial(self.is_settled, topics), "all ISRs are full and the preferred leaders lead")
+
+    def is_settled(self, topics: tuple[str, ...]) -> bool:
+        views = [metadata_view(node) for node in self.nodes.values()]
+        brokers, partitions = views[0]
+        if any(view != views[0] for view in views) or len(brokers) < len(NODES) or not set(topics) <= {topic for topic, _ in partitions}:
+            return False
+        if any(len(isr) < len(replicas) for _, replicas, isr in partitions.values()):
+            return False
+        if all(leader == replicas[0] for leader, replicas, _ in partitions.values()):
+            return True
+        admin = self.admin()
+        with suppress(KafkaException):
+            admin.elect_leaders(ElectionType.PREFERRED).result()
+        return False
+
+
+class ApusBrokers(Brokers):
+    def __init__(self, binary: Path, network: Hosts | Loopback, data: Path, logs: Path, settings: dict[str, str], debug: bool) -> None:
+        super().__init__(network, data, {"http.listener": ""})
+        self.binary = binary
+        # Unlike the file, `--set` rejects a misspelled key.
+        overrides = [f"--set={key}={value}" for key, value in settings.items()]
+        environment = {"APUS_LOG_LEVEL": "debug"} if debug else {}
+        for node, config in self.configs.items():
+            self.nodes[node] = Node(node, network, [binary, "start", "--config", config, *overrides], environment, logs, "apus ready")
+
+    def can_stop(self, node: int) -> bool:
+        command = [str(self.binary), "cluster", "can-stop", str(node), "--bootstrap", self.bootstrap, "--wait", "30s"]
+        return subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+
+class KafkaBrokers(Brokers):
+    def __init__(self, home: Path, network: Hosts | Loopback, data: Path, logs: Path, settings: dict[str, str]) -> None:
+        super().__init__(network, data, settings)
+        cluster_id = uuid.uuid4().hex[:21] + "A"
+        for node, config in self.configs.items():
+            storage_tool(home, data, "format", "--cluster-id", cluster_id, "--config", str(config))
+            environment = kafka_environment(data / f"logs-{node}")
+            self.nodes[node] = Node(node, network, [home / START, config], environment, logs, "Kafka Server started")

@@ -78,10 +78,14 @@ class Lab:
         for host in ["sw", *range(1, self.count + 1)]:
             subprocess.run(["ip", "netns", "del", self.name(host)], capture_output=True)
 
-    def set_address(self, host, address):
-        """Replaces the host's address. Packets to the old one get no response."""
-        run("ip", "-n", self.name(host), "-4", "addr", "flush", "dev", "eth0")
-        run("ip", "-n", self.name(host), "addr", "add", f"{address}/24", "dev", "eth0")
+    def change_address(self, host, old, new):
+        """The bridge takes the old address and drops its packets. Otherwise ARP would fail, and tell senders that the host is gone."""
+        run(*self.inside("sw"), "iptables", "-w", "-P", "INPUT", "DROP")
+        # The bridge has the new address too, if a host had it before.
+        run("ip", "-n", self.name("sw"), "addr", "flush", "dev", "br0", "to", f"{new}/32")
+        run("ip", "-n", self.name(host), "addr", "del", f"{old}/24", "dev", "eth0")
+        run("ip", "-n", self.name("sw"), "addr", "add", f"{old}/32", "dev", "br0")
+        run("ip", "-n", self.name(host), "addr", "add", f"{new}/24", "dev", "eth0")
 
     def cut(self, host):
         """Nothing comes in and nothing goes out any more, without a word to anybody."""

@@ -70,8 +70,9 @@ class Hosts:
 
     def move(self, node: int) -> None:
         """Gives a stopped node a new address. The others resolve the old one until `publish`."""
+        old = self.address(node)
         self.current[node] = (self.current[node] + 10) % 250
-        self.lab.set_address(node, self.address(node))
+        self.lab.change_address(node, old, self.address(node))
         self.write_hosts_files()
 
     def publish(self, node: int) -> None:

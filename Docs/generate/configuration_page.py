@@ -22,6 +22,7 @@ class Key(TypedDict):
 # The definitions do not record which keys Kafka lacks. Add new ones here.
 APUS_ONLY = [
     "broker.load.report.enable",
+    "client.prompt.*",
     "cluster.bootstrap.enable",
     "connection.authentication.timeout.ms",
     "console.*",

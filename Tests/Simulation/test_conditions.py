@@ -116,6 +116,11 @@ def test_security_changes_survive_faults_and_are_enforced(roles):
     assert {"security-created", "security-removed", "access-granted", "access-revoked", "access-denied"} <= set(coverage)
 
 
+def test_default_clients_resume_after_a_leader_falls_silent():
+    coverage = passing("--seed 1 --seeds 4 --seconds 15 --load varied --faults kill,pause --conditions silent-host")[-1]["coverage"]
+    assert coverage["silent-host"] >= 3
+
+
 def test_an_adopted_cluster_stays_readable_by_kafka_until_it_is_finalized():
     reports = passing("--seed 1 --seeds 4 --seconds 35 --load varied --faults kill,power,power-at-write --conditions adopted")
     assert {"setting-accepted", "setting-rejected", "migration-finalized"} <= set(reports[-1]["coverage"])

@@ -219,8 +219,17 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   private func closeIfDone() {
     guard !self.isClosing, let context = self.context, let reason = self.source.machine.shouldClose else { return }
     self.end(reason.description, isError: reason.isError)
-    self.markWrites(context).whenComplete { _ in self.closeChannel() }
+    self.markWrites(context).whenComplete { _ in
+      if case .graceful = reason { self.closeOutput() } else { self.closeChannel() }
+    }
     self.flush(context)
+  }
+
+  /// Closing a socket with unread requests resets it, and the client could lose the last responses. So the client closes first, or
+  /// `closeIfOverdue` does.
+  private func closeOutput() {
+    guard let context = self.context else { return }
+    if self.source.machine.inputIsClosed { self.closeChannel() } else { context.close(mode: .output, promise: nil) }
   }
 
   /// Completes after everything written before it, or fails when the connection closes.
@@ -280,9 +289,14 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   public var recordMemoryAllowance: Int { self.responses.recordAllowance }
 
   /// Closes the connection once the answers before the request that is being served have been written. From any thread.
-  public func close(reason: String) {
-    guard self.loop.eventLoop.inEventLoop else { return self.loop.eventLoop.execute { self.close(reason: reason) } }
-    self.source.machine.close(.refused(reason), before: self.slotBeingServed, now: self.loop.now)
+  public func close(reason: String) { self.close(.refused(reason)) }
+
+  /// See `ResponseSink.closeGracefully`. From any thread.
+  public func closeGracefully(reason: String) { self.close(.graceful(reason)) }
+
+  private func close(_ reason: ConnectionMachine.CloseReason) {
+    guard self.loop.eventLoop.inEventLoop else { return self.loop.eventLoop.execute { self.close(reason) } }
+    self.source.machine.close(reason, before: self.slotBeingServed, now: self.loop.now)
     if !self.isServing { self.closeIfDone() }
   }
 
@@ -339,7 +353,7 @@ extension ConnectionMachine.CloseReason {
   var isError: Bool {
     switch self {
     case .framing, .closingTooSlow, .limit: true
-    case .refused, .peerClosed, .idle, .shutdown: false
+    case .refused, .graceful, .peerClosed, .idle, .shutdown: false
     }
   }
 }

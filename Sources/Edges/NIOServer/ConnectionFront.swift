@@ -32,6 +32,7 @@ final class HandlerFront<Handler: RequestHandler>: ConnectionFront, ResponseSink
   func disconnected() { self.handler.disconnected(self.connection.client) }
   func deliver(_ frame: OutgoingFrame<File>?, slot: UInt64) { self.connection.deliver(frame.map { Answer($0) }, slot: slot) }
   func close(reason: String) { self.connection.close(reason: reason) }
+  func closeGracefully(reason: String) { self.connection.closeGracefully(reason: reason) }
   func mute(for duration: Duration) { self.connection.mute(for: duration) }
   var recordMemoryAllowance: Int { self.connection.recordMemoryAllowance }
 }

@@ -20,6 +20,8 @@ public struct ConnectionMachine {
     case framing(FramingError)
     /// The broker refused a request in a way that leaves no answer.
     case refused(String)
+    /// The client did nothing wrong, and must get every response that is due.
+    case graceful(String)
     /// The peer closed its side, and everything it asked for has been answered.
     case peerClosed
     case idle
@@ -33,7 +35,7 @@ public struct ConnectionMachine {
     public var description: String {
       switch self {
       case .framing(let error): Self.describe(error)
-      case .refused(let reason), .limit(let reason): reason
+      case .refused(let reason), .graceful(let reason), .limit(let reason): reason
       case .peerClosed: "closed by the client"
       case .idle: "idle for longer than connections.max.idle.ms"
       case .closingTooSlow: "timed out waiting for the client to read its last responses"
@@ -63,7 +65,7 @@ public struct ConnectionMachine {
   private var readyByteCount = 0
   /// The socket takes more: what was written before is below the limit.
   private var isWritable = true
-  private var inputIsClosed = false
+  private(set) var inputIsClosed = false
   /// Set when the end is decided: answers of slots before it still leave, the others are dropped.
   private var closing: (reason: CloseReason, before: UInt64, since: Instant)?
   private var lastActivity: Instant

@@ -35,6 +35,8 @@ public enum BrokerEvent: Sendable {
   /// This broker cannot connect to another one to replicate from it. Reported once per outage.
   case leaderUnreachable(NodeID, reason: String)
   case leaderReachable(NodeID)
+  /// A broker fell silent, and the clients of so many connections will be prompted to refresh their metadata.
+  case promptingClients(lost: NodeID, connectionCount: Int)
   /// The partition is not served. If it could not be opened because the disk refused, that is tried again; otherwise it stays so until
   /// the broker is started again.
   case partitionOffline(TopicPartition, cause: StorageError)

@@ -75,6 +75,12 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case trustsFetchSession
   /// Metadata snapshots omit users, ACLs and quotas.
   case dropsSecurityFromSnapshots
+  /// No client is prompted after a broker fell silent.
+  case promptsNobody
+  /// Clients that use no topic of the silent broker are prompted too.
+  case promptsEverybody
+  /// A producer without idempotence is prompted with an error, so its next batch overtakes the rejected one.
+  case rejectsPlainProducers
 }
 
 extension Environment {

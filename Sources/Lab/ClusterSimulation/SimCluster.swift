@@ -128,6 +128,12 @@ final class SimCluster: Sendable {
     for node in self.nodes { node.disk.erase() }
   }
 
+  /// A client for a checker's own topic.
+  func client(_ name: String, topic: String) -> SimClient {
+    SimClient(
+      name, self.clientEnvironments[0], bootstrap: self.bootstrap, topics: [topic], retryMax: 100, seed: self.seed, board: self.board)
+  }
+
   /// A consumer that reads everything once more and keeps it.
   func auditor() -> SimConsumer {
     let client = SimClient(

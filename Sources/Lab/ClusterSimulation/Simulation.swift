@@ -71,6 +71,7 @@ public struct Simulation {
     injector.makeAllWell()
     self.heal()
     LeaderPolicyCheck(simulation: self).run()
+    SilentHostCheck(simulation: self).run()
     var person = MistakenOperator(simulation: self)
     person.run()
     self.finish()

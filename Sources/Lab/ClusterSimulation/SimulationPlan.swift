@@ -70,6 +70,7 @@ struct SimulationPlan: Sendable {
   /// Lines of `server.properties`, for `FaultKind.upkeep` and for retention.
   var upkeep: [String] = []
   var isSecured: Bool = false
+  var hasSilentHost: Bool = false
   var adoption: AdoptionPlan?
   var runsLeaderPolicy: Bool = false
   var balancesLoad: Bool = false

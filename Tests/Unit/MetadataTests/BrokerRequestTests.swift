@@ -106,8 +106,11 @@ import Testing
     var harness = MachineHarness()
     let epoch = try harness.addBroker(1)
     let request = AllocateProducerIDs(nodeID: NodeID(1), epoch: epoch)
-    #expect(try harness.run(request) == .init(first: ProducerID(0), count: 1000))
     #expect(try harness.run(request) == .init(first: ProducerID(1000), count: 1000))
+    #expect(try harness.run(request) == .init(first: ProducerID(65_000), count: 1000))
+    let other = try harness.run(AllocateProducerIDs(nodeID: NodeID(2), epoch: try harness.addBroker(2)))
+    #expect(other == .init(first: ProducerID(66_000), count: 1000))
+    #expect(ProducerIDOrigin.of(ProducerID(66_999)) == ProducerIDOrigin.of(NodeID(2)))
     harness.commit([.producerIDs(broker: NodeID(1), epoch: epoch, next: ProducerID(.max - 5))])
     let error = try #require(throws: ApiError.self) { try harness.run(request) }
     #expect(error.code == .unknownServerError)

@@ -21,7 +21,8 @@ import Testing
     let epoch = try harness.addBroker(1, incarnation: 2)
     let partition = try #require(harness.image.partition(id))
     #expect(partition.leader == NodeID(1) && partition.leaderEpoch.rawValue > RecoveredMetadata.epochGap)
-    #expect(try harness.run(AllocateProducerIDs(nodeID: NodeID(1), epoch: epoch)).first.rawValue == RecoveredMetadata.producerIDGap)
+    let block = try harness.run(AllocateProducerIDs(nodeID: NodeID(1), epoch: epoch))
+    #expect(block.first.rawValue == RecoveredMetadata.producerIDGap + 1000)
   }
 
   @Test(arguments: [false, true]) func theLongestOfAllReplicasLeads(hasSynced: Bool) throws {

@@ -28,6 +28,9 @@ public struct ClusterConfig: Sendable, Hashable {
   public var registrationTimeout: Duration
   /// How long clients still see a broker that was fenced.
   public var fencedBrokerLinger: Duration
+  public var promptsClients: Bool
+  public var promptReconnectRate: Int
+  public var promptRebootstrap: String
   public var controlledShutdown: Bool
 
   /// Nil: preferred leaders get nothing back of themselves.
@@ -92,6 +95,9 @@ public struct ClusterConfig: Sendable, Hashable {
     self.heartbeatInterval = try reader.duration("broker.heartbeat.interval.ms")
     self.registrationTimeout = try reader.duration("initial.broker.registration.timeout.ms")
     self.fencedBrokerLinger = try reader.duration("fenced.broker.linger.ms")
+    self.promptsClients = try reader.boolean("client.prompt.enable")
+    self.promptReconnectRate = try reader.int("client.prompt.reconnect.rate")
+    self.promptRebootstrap = (reader.text("client.prompt.rebootstrap") ?? "safe").lowercased()
     self.controlledShutdown = try reader.boolean("controlled.shutdown.enable")
     let balances = try reader.boolean("auto.leader.rebalance.enable")
     let balanceSeconds = try reader.int("leader.imbalance.check.interval.seconds")

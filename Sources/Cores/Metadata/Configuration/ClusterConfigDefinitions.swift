@@ -49,6 +49,18 @@ let clusterConfigs: [ConfigDefinition] = leaderPolicyConfigs + [
     new leaders before they abandon pending requests to that broker. librdkafka stalls for a second if the broker disappears \
     immediately, and also if an unreachable broker stays listed for long. Specific to Apus; 0 gives Kafka's behavior.
     """),
+  .broker("client.prompt.enable", .boolean, "true",
+    """
+    Whether this broker makes affected clients refresh their metadata when another broker falls silent. Without it, they wait for their \
+    own request timeouts. Specific to Apus; false gives Kafka's behavior.
+    """),
+  .broker("client.prompt.reconnect.rate", .int, "1000", .atLeast(1),
+    "How many reconnects a second this broker's prompts may cause. A TLS connection counts as four. Specific to Apus."),
+  .broker("client.prompt.rebootstrap", .string, "safe", .oneOf(["safe", "always", "never"]),
+    """
+    Which Java producers a prompt sends back to their bootstrap servers. With safe, only those that bootstrapped through a surviving \
+    broker. Use always only if every producer has several bootstrap servers or a load balancer. Specific to Apus.
+    """),
   .broker("controlled.shutdown.enable", .boolean, "true", "Whether a broker transfers partition leadership before it shuts down."),
   .broker("auto.leader.rebalance.enable", .boolean, "true",
     "Whether leadership automatically returns to the preferred replica once it is in the ISR."),

@@ -16,9 +16,10 @@ public struct AllocateProducerIDs: ControllerRequest {
 
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Block> {
     _ = try checkedBroker(self.nodeID, self.epoch, in: state.image)
-    let first = state.image.nextProducerID
-    let (next, overflow) = first.rawValue.addingReportingOverflow(Self.blockCount)
+    let gap = ProducerIDOrigin.gap(from: state.image.nextProducerID, to: self.nodeID)
+    let (next, overflow) = state.image.nextProducerID.rawValue.addingReportingOverflow(gap + Self.blockCount)
     if overflow { throw ApiError(.unknownServerError, "Producer ids are exhausted: the next block would overflow a 64-bit integer.") }
+    let first = ProducerID(next - Self.blockCount)
     return Decision(
       [.producerIDs(broker: self.nodeID, epoch: self.epoch, next: ProducerID(next))], Block(first: first, count: Self.blockCount))
   }

@@ -14,6 +14,8 @@ public struct MetadataDelta: Sendable, Hashable {
   /// A removed topic's configs go with it and are not listed.
   public var changedConfigs: UniqueList<ConfigResource> = []
   public var changedBrokers: UniqueList<NodeID> = []
+  /// Why brokers were fenced, where the record says so.
+  public var fencingCauses: [NodeID: FencingCause] = [:]
   public var changedControllers: UniqueList<NodeID> = []
   public var featuresChanged = false
   public var aclsChanged: Bool = false

@@ -106,6 +106,7 @@ public struct MetadataImage: Sendable, Hashable {
       let isRoutine = change.isFenced == nil && !change.beginsControlledShutdown && change.logDirectories == nil
       let place = try self.place(of: change.nodeID, change.epoch)
       if !isRoutine || change.directoryGenerations == nil { delta.changedBrokers.insert(change.nodeID) }
+      if change.isFenced == true { delta.fencingCauses[change.nodeID] = change.cause }
       if let generations = change.directoryGenerations { self.brokers[place].directoryGenerations = generations }
       if let isFenced = change.isFenced { self.brokers[place].isFenced = isFenced }
       if change.beginsControlledShutdown { self.brokers[place].isInControlledShutdown = true }

@@ -11,6 +11,7 @@ final class BrokerApis<Env: Environment>: Sendable {
   let forwarding: ForwardingManager<Env>
   let topicCreator: TopicCreator<Env>
   let relay: ProduceRelay<Env>
+  let prompts: ClientPrompts<Env>?
   let followerFetch: FollowerFetchApi<Env>
   let produce: ProduceApi<Env>
   let fetch: FetchApi<Env>
@@ -46,10 +47,12 @@ final class BrokerApis<Env: Environment>: Sendable {
     self.forwarding = ForwardingManager(node: node, channel: channel, controllerClient: controllerClient)
     self.topicCreator = TopicCreator(node: node, cache: cache, controllerClient: controllerClient, forwarding: self.forwarding)
 
+    self.prompts = ClientPrompts(node: node, connectionWaits: common.connectionWaits)
+
     let appender = ProduceAppender(node: node, cache: cache, traffic: self.traffic, rejector: rejector)
     let transactionalAppender = TransactionalAppender(node: node, cache: cache, appender: appender, verifier: coordinators.verifier)
     self.relay = ProduceRelay(node: node, cache: cache, appender: appender, transactionalAppender: transactionalAppender)
-    self.produce = ProduceApi(appender: appender, transactionalAppender: transactionalAppender, relay: self.relay)
+    self.produce = ProduceApi(appender: appender, transactionalAppender: transactionalAppender, relay: self.relay, prompts: self.prompts)
 
     let fetchSessions = FetchSessions(sessionsMax: node.config.fetchSessionsMax, seed: seed)
     let responder = FetchResponder(
@@ -59,10 +62,10 @@ final class BrokerApis<Env: Environment>: Sendable {
       leaderThrottle: replicator.leaderThrottle)
     self.fetch = FetchApi(
       node: node, cache: cache, connectionWaits: common.connectionWaits, fetchSessions: fetchSessions, responder: responder,
-      followerFetch: self.followerFetch, metadataLog: common.metadataLog)
+      followerFetch: self.followerFetch, metadataLog: common.metadataLog, prompts: self.prompts)
 
     self.offsets = OffsetApis(node: node, cache: cache, metadataLog: common.metadataLog)
-    self.topicMetadata = MetadataApis(node: node, cache: cache, doubts: doubts, topicCreator: self.topicCreator)
+    self.topicMetadata = MetadataApis(node: node, cache: cache, doubts: doubts, topicCreator: self.topicCreator, prompts: self.prompts)
     self.deleteRecords = DeleteRecordsApi(node: node, cache: cache)
     self.logDirs = LogDirApis(
       node: node, cache: cache, directories: logs.directories, background: logs.background, rewriter: logs.rewriter, replicas: replicas)
@@ -97,6 +100,11 @@ final class BrokerApis<Env: Environment>: Sendable {
       }
       try route.dispatch(to: self, context, body: body, frame: frame)
     }
+  }
+
+  func handleApiVersions(_ context: RequestContext<Env>, _ request: ApiVersionsRequest) {
+    self.prompts?.identify(context, request)
+    self.common.apiVersions.handleApiVersions(context, request)
   }
 
   func handleDelegationToken(_ context: RequestContext<Env>, _ request: some ApiRequest) {

@@ -11,12 +11,17 @@ final class MetadataApis<Env: Environment>: Sendable {
   private let cache: MetadataCache<Env>
   private let doubts: LeaderDoubts<Env>
   private let topicCreator: TopicCreator<Env>
+  private let prompts: ClientPrompts<Env>?
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, doubts: LeaderDoubts<Env>, topicCreator: TopicCreator<Env>) {
+  init(
+    node: NodeContext<Env>, cache: MetadataCache<Env>, doubts: LeaderDoubts<Env>, topicCreator: TopicCreator<Env>,
+    prompts: ClientPrompts<Env>?
+  ) {
     self.node = node
     self.cache = cache
     self.doubts = doubts
     self.topicCreator = topicCreator
+    self.prompts = prompts
   }
 
   func handleMetadata(_ context: RequestContext<Env>, _ request: MetadataRequest) {
@@ -25,6 +30,12 @@ final class MetadataApis<Env: Environment>: Sendable {
     if context.version < 12, topics.contains(where: { $0.name == nil || $0.topicId != .zero }) {
       // v10 and v11 have fields that were not to be used before v12.
       return context.close(reason: "Metadata v\(context.version) does not support topic IDs; they require v12 or later")
+    }
+    if self.prompts?.requiresRebootstrap(context, request) == true {
+      // A client that cannot rebootstrap ignores the error and uses the rest.
+      var response = self.metadataResponse(context, request, asksForAll: asksForAll)
+      response.errorCode = .rebootstrapRequired
+      return context.respond(response)
     }
     let names = topics.compactMap { $0.name }
     let missing = asksForAll ? [] : self.missingTopics(names).filter { context.mayList(.topic, $0) }

@@ -13,10 +13,11 @@ final class FetchApi<Env: Environment>: Sendable {
   private let responder: FetchResponder<Env>
   private let followerFetch: FollowerFetchApi<Env>
   private let metadataLog: MetadataLogApis<Env>
+  private let prompts: ClientPrompts<Env>?
 
   init(
     node: NodeContext<Env>, cache: MetadataCache<Env>, connectionWaits: ConnectionWaits, fetchSessions: FetchSessions,
-    responder: FetchResponder<Env>, followerFetch: FollowerFetchApi<Env>, metadataLog: MetadataLogApis<Env>
+    responder: FetchResponder<Env>, followerFetch: FollowerFetchApi<Env>, metadataLog: MetadataLogApis<Env>, prompts: ClientPrompts<Env>?
   ) {
     self.node = node
     self.cache = cache
@@ -25,6 +26,7 @@ final class FetchApi<Env: Environment>: Sendable {
     self.responder = responder
     self.followerFetch = followerFetch
     self.metadataLog = metadataLog
+    self.prompts = prompts
   }
 
   func handleFetch(_ context: RequestContext<Env>, _ request: FetchRequest) {
@@ -49,7 +51,10 @@ final class FetchApi<Env: Environment>: Sendable {
       minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes,
       maxWait: self.node.isShuttingDown ? .zero : .milliseconds(Int64(request.maxWaitMs)),
       consumer: self.consumer(request, context), memoryByteCountMax: context.recordMemoryAllowance)
-    let targets = context.access == nil ? self.targets(of: plan.interests) : self.authorizedTargets(of: plan, context)
+    var targets = context.access == nil ? self.targets(of: plan.interests) : self.authorizedTargets(of: plan, context)
+    if let last = targets.indices.last, self.prompts?.rejectsFetch(context, request) == true {
+      (targets[last].partition, targets[last].isPrompt) = (.failure(.init(code: .notLeaderOrFollower)), true)
+    }
     let reads = FetchReads(targets, limits: limits)
     if limits.maxWait <= .zero || targets.isEmpty || reads.isEnough(limits) {
       return self.responder.answerFetch(context, plan: plan, targets: targets, reads: reads, limits: limits)

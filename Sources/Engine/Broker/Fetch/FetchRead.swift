@@ -82,6 +82,8 @@ struct FetchTarget<Env: Environment>: Sendable {
   var interest: FetchInterest
   /// The partition, or why it cannot be read.
   var partition: Result<Partition<Env>, ErrorCode.Refusal>
+  /// The error only prompts the client. With a leader hint, it would not refresh its metadata.
+  var isPrompt = false
 }
 
 extension ErrorCode {

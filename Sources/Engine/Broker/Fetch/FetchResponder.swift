@@ -149,7 +149,7 @@ final class FetchResponder<Env: Environment>: Sendable {
       data.divergingEpoch = .init(epoch: divergence.epoch.rawValue, endOffset: divergence.endOffset.rawValue)
     }
     data.preferredReadReplica = read.preferredReadReplica?.rawValue ?? -1
-    if context.version >= 16, read.error == .notLeaderOrFollower || read.error == .fencedLeaderEpoch,
+    if context.version >= 16, !target.isPrompt, read.error == .notLeaderOrFollower || read.error == .fencedLeaderEpoch,
       let hint = self.cache.leaderHint(target.interest.topic, target.interest.partition)
     {
       // Tells the client whom to ask instead (KIP-951).

@@ -75,6 +75,8 @@ final class PendingFetch<Env: Environment>: WaitingFetch {
 
   func abandon() { self.operation.complete(false) }
 
+  func finishEarly() { self.finish() }
+
   private func finish() { self.operation.complete(true) }
 
   private func end(isConnected: Bool) {

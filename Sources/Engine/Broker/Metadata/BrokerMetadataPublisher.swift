@@ -16,7 +16,7 @@ final class BrokerMetadataPublisher<Env: Environment>: Sendable {
 
   init(
     nodeID: NodeID, cache: MetadataCache<Env>, logs: LogManager<Env>, replicas: ReplicaManager<Env>, replicator: Replicator<Env>,
-    coordinators: CoordinatorManager<Env>, doubts: LeaderDoubts<Env>, relay: ProduceRelay<Env>
+    coordinators: CoordinatorManager<Env>, doubts: LeaderDoubts<Env>, relay: ProduceRelay<Env>, prompts: ClientPrompts<Env>?
   ) {
     (self.nodeID, self.cache, self.replicas) = (nodeID, cache, replicas)
     self.lockedPublishers = [
@@ -30,6 +30,7 @@ final class BrokerMetadataPublisher<Env: Environment>: Sendable {
       { update in coordinators.partitionsChanged(of: (update.changedTopics + update.delta.removedTopics).map { $0.name }) },
       // Releases the Metadata responses that waited for a failed broker's successors.
       { doubts.settled($0.delta.changedBrokers) },
+      { prompts?.apply($0) },
       // A failed broker can leave thousands of ISRs. Clients that look for the new leaders must not wait for those.
       { replicas.applyIsrChanges($0) },
       { update in coordinators.partitionsChanged(of: update.isrChanges.keys.compactMap { update.image.topic($0)?.name }) },

@@ -10,14 +10,20 @@ final class ProduceApi<Env: Environment>: Sendable {
   private let appender: ProduceAppender<Env>
   private let transactionalAppender: TransactionalAppender<Env>
   private let relay: ProduceRelay<Env>
+  private let prompts: ClientPrompts<Env>?
 
-  init(appender: ProduceAppender<Env>, transactionalAppender: TransactionalAppender<Env>, relay: ProduceRelay<Env>) {
+  init(
+    appender: ProduceAppender<Env>, transactionalAppender: TransactionalAppender<Env>, relay: ProduceRelay<Env>,
+    prompts: ClientPrompts<Env>?
+  ) {
     self.appender = appender
     self.transactionalAppender = transactionalAppender
     self.relay = relay
+    self.prompts = prompts
   }
 
   func handleProduce(_ context: RequestContext<Env>, _ request: ProduceRequest) {
+    if self.prompts?.interceptProduce(context, request) == true { return }
     guard let access = context.access else { return self.serve(context, request) }
     if context.isFromBroker(for: "handover") {
       // The broker that handed the request over has authorized it as its client.

@@ -37,6 +37,7 @@ final class ThrottledReply<Env: Environment>: ResponseSink {
   }
 
   func close(reason: String) { self.sink.close(reason: reason) }
+  func closeGracefully(reason: String) { self.sink.closeGracefully(reason: reason) }
   func mute(for duration: Duration) { self.sink.mute(for: duration) }
   var recordMemoryAllowance: Int { self.sink.recordMemoryAllowance }
 }

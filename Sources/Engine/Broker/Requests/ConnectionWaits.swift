@@ -6,6 +6,12 @@ protocol WaitingFetch: AnyObject, Sendable {
   var partitionCount: Int { get }
   /// The connection is gone: nobody is left to be answered.
   func abandon()
+  /// Responds now, with what there is.
+  func finishEarly()
+}
+
+extension WaitingFetch {
+  func finishEarly() {}
 }
 
 /// The fetches that wait, by connection, so that those of a connection that is gone are dropped: a client may ask to wait for weeks.
@@ -51,6 +57,10 @@ final class ConnectionWaits: Sendable {
 
   func take(connectionID: UInt64) -> [any WaitingFetch] {
     self.connections.withLock { $0.removeValue(forKey: connectionID) }?.fetches ?? []
+  }
+
+  func finishFetches(connectionID: UInt64) {
+    for fetch in self.connections.withLock({ $0[connectionID]?.fetches }) ?? [] { fetch.finishEarly() }
   }
 
   var count: Int { self.connections.withLock { connections in connections.values.reduce(0) { $0 + $1.fetches.count } } }

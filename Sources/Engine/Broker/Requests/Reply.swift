@@ -24,6 +24,8 @@ public protocol ResponseSink<File>: AnyObject, Sendable {
   func deliver(_ frame: OutgoingFrame<File>?, slot: UInt64)
   /// Closes the connection once everything before has been written: the peer broke the protocol.
   func close(reason: String)
+  /// Like `close`, but makes sure that the peer can read the responses before it, even if it has sent further requests.
+  func closeGracefully(reason: String)
   /// How many bytes of records the next response may hold in memory, from any thread. Any value above 0 allows one whole batch.
   var recordMemoryAllowance: Int { get }
   /// Reads and serves no further request for `duration` (KIP-219). Call it from any thread.
@@ -34,6 +36,7 @@ extension ResponseSink {
   /// A sink that queues no responses needs no limit.
   public var recordMemoryAllowance: Int { .max }
   public func mute(for duration: Duration) {}
+  public func closeGracefully(reason: String) { self.close(reason: reason) }
 }
 
 /// The right to answer one request.

@@ -59,7 +59,7 @@ final class RouteTable<Env: Environment>: Sendable {
         broker: { $0.groupAdmin.handleListGroups($1, $2) }),
       Entry(SaslHandshakeRequest.self, requires: .open, broker: { SaslApis.reject($1, $2) }, controller: { SaslApis.reject($1, $2) }),
       Entry(
-        ApiVersionsRequest.self, requires: .open, broker: { $0.common.apiVersions.handleApiVersions($1, $2) },
+        ApiVersionsRequest.self, requires: .open, broker: { $0.handleApiVersions($1, $2) },
         controller: { $0.common.apiVersions.handleApiVersions($1, $2) }),
       Entry(
         forwarding: CreateTopicsRequest.self,

@@ -53,7 +53,7 @@ final class BrokerServer<Env: Environment>: Sendable {
       shared: shared, channel: channel, replicas: replicas, replicator: replicator, coordinators: coordinators, doubts: doubts, seed: seed)
     self.publisher = BrokerMetadataPublisher(
       nodeID: node.config.nodeID, cache: cache, logs: logs, replicas: replicas, replicator: replicator, coordinators: coordinators,
-      doubts: doubts, relay: self.apis.relay)
+      doubts: doubts, relay: self.apis.relay, prompts: self.apis.prompts)
     self.loadReporter = LoadReporter(
       node: node, cache: cache, directories: logs.directories, traffic: self.apis.traffic, slot: membership.loadReports)
     self.controlledShutdown = ControlledShutdown(node: node, controller: shared.controller, membership: membership, relay: self.apis.relay)
@@ -175,7 +175,10 @@ final class BrokerServer<Env: Environment>: Sendable {
 
   // MARK: - Events
 
-  func disconnected(_ client: ClientContext) { self.apis.followerFetch.endFollowerSession(connectionID: client.connectionID) }
+  func disconnected(_ client: ClientContext) {
+    self.apis.followerFetch.endFollowerSession(connectionID: client.connectionID)
+    self.apis.prompts?.disconnected(client.connectionID)
+  }
 
   private func membershipChanged(_ event: BrokerLifecycleEvent) {
     self.node.events.record(.membership(event))

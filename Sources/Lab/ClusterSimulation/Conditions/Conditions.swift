@@ -18,6 +18,8 @@ public struct Conditions: Sendable, Hashable {
     case mistakes
     /// Kafka formatted the cluster, and must be able to start on every node. Some seeds finalize the migration.
     case adopted
+    /// After the faults, a leader freezes under clients with default timeouts.
+    case silentHost = "silent-host"
   }
 
   /// All of these apply. The seed chooses their parameters, except for those set below.

@@ -13,6 +13,7 @@ extension SimulationPlan {
     if self.delays.isSlow { self.scaleToDelays() }
     if options.conditions.kinds.contains(.adopted) { self.adopt(seed: seed) }
     self.isSecured = options.conditions.kinds.contains(.security)
+    self.hasSilentHost = options.conditions.kinds.contains(.silentHost)
     if options.conditions.kinds.contains(.leaderPolicy) {
       (self.runsLeaderPolicy, self.balancesLoad) = (true, seed % 2 == 0)
       // A broker that was demoted several times has to prove its recovery for longer.

@@ -17,6 +17,7 @@ public struct Coverage: Sendable, Hashable {
     case timedFailover, replicaMoved, directoryFailed, deletedByAge, deletedBySize, consumerReset, followerReset
     case securityCreated, securityRemoved, accessGranted, accessRevoked, accessDenied
     case settingAccepted, settingRejected, migrationFinalized
+    case silentHost
     case demoted, slowBrokerMove, loadMove, controllerHandover
     // Operators' mistakes, and what came of them.
     case absentVolume, swappedDirectories, oldCopy, clonedDisk, reusedId, movedPartition, refusedStart, heldReplica, oldCopyFound

@@ -54,6 +54,9 @@ struct BrokerEventLog: BrokerEvents {
         "cannot connect to the leader to replicate: check inter.broker.listener.name, advertised.listeners and firewalls",
         metadata: ["leader": "\(leader)", "reason": "\(reason)"])
     case .leaderReachable(let leader): self.log.info("connected to the leader, replication resumed", metadata: ["leader": "\(leader)"])
+    case .promptingClients(let lost, let count):
+      self.log.info(
+        "a broker fell silent, prompting clients to refresh their metadata", metadata: ["broker": "\(lost)", "connections": "\(count)"])
     case .fetchSessionLost(let leader, let error):
       self.log.info("replica fetch session lost, reconnecting", metadata: ["leader": "\(leader)", "reason": "\(error)"])
     case .partitionOffline(let partition, let cause):

@@ -26,6 +26,7 @@ APUS_ONLY = [
     "cluster.bootstrap.enable",
     "connection.authentication.timeout.ms",
     "console.*",
+    "controller.max.records.per.step",
     "disk.reserve.bytes",
     "fenced.broker.linger.ms",
     "flush.policy",

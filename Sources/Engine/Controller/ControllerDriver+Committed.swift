@@ -12,24 +12,19 @@ extension ControllerDriver {
       if end > loading, state.leading == nil { state.hasFollowed = true }
       return state.snapshot.deferredCommit = end
     }
-    guard state.failure == nil, state.position < end, var machine = state.standby else { return }
+    let start = max(state.position, state.backlog.end)
+    guard state.failure == nil, start < end, state.standby != nil else { return }
     // Beyond what this node's own snapshot says only a leader knows what is committed.
     if state.leading == nil { state.hasFollowed = true }
-    // Taken out of the state, so that nothing of it is copied.
-    state.standby = nil
-    var delta = MetadataDelta()
-    var (recordCount, byteCount) = (0, 0)
     do throws(MetadataLogReadError<ControllerLoadError>) {
-      try self.quorum.read(from: state.position, upTo: end) { (offset, value) throws(ControllerLoadError) in
-        let change: MetadataChange
-        do throws(MetadataRecordError) { change = try MetadataChange(decoding: value) } catch { throw .record(at: offset, error) }
-        do throws(ReplayError) {
-          try state.transaction.replay(change) { (change) throws(ReplayError) in try machine.replay(change, at: offset, into: &delta) }
-        } catch { throw .replay(at: offset, error) }
+      // All is read now: a snapshot from the leader may replace the log before the next step.
+      try self.quorum.read(from: start, upTo: end, batchEnded: { state.backlog.endBatch() }) {
+        (offset, value) throws(ControllerLoadError) in
+        if state.isLoaded { return state.backlog.append(value, at: offset) }
+        _ = try Self.replay(value, at: offset, &state)
         // Nobody asks what changed since the log began.
-        if !state.isLoaded { delta = MetadataDelta() }
-        recordCount += 1
-        byteCount += value.readableBytes
+        state.backlog.delta = MetadataDelta()
+        state.recordCount += 1
       }
     } catch {
       switch error {
@@ -37,17 +32,62 @@ extension ControllerDriver {
       case .reader(let error): return self.fail(error, &state, &aftermath)
       }
     }
-    let (image, changed) = (machine.image, delta)
-    state.standby = machine
-    state.image = image
-    state.position = end
-    state.snapshot.bytes += Int64(byteCount)
-    if state.isLoaded {
-      if changed.featuresChanged, let error = Self.unsupportedVersion(of: image) { return self.fail(error, &state, &aftermath) }
-      if recordCount > 0 { aftermath.append { self.publish(image, changed) } }
-    } else {
-      state.recordCount += recordCount
+    state.backlog.end = end
+    guard state.backlog.isEmpty else {
+      if !state.backlog.isWaitingForTurn { self.replaySlice(&state, &aftermath) }
+      while state.backlog.isOverfull, state.failure == nil { self.replaySlice(&state, &aftermath) }
+      return
     }
+    self.reach(end, &state, &aftermath)
+  }
+
+  /// Replays whole batches, or a part of one that exceeds a slice.
+  private func replaySlice(_ state: inout State, _ aftermath: inout Aftermath) {
+    var (budget, position) = (self.setup.settings.sliceSize, Offset?.none)
+    // No snapshot may be taken while `image` lacks an open transaction's records, so the end of one is published in the same step.
+    var mustFinishBatch = state.transaction.isOpen
+    while position == nil ? budget > 0 || mustFinishBatch : state.backlog.batchRemainder <= budget, let next = state.backlog.popFirst() {
+      do throws(ControllerLoadError) { budget -= try Self.replay(next.record.value, at: next.record.offset, &state) } catch {
+        return self.fail(error, &state, &aftermath)
+      }
+      mustFinishBatch = mustFinishBatch || position != nil
+      position = next.position
+    }
+    if let position {
+      guard let image = state.standby?.image else { return }
+      let delta = exchange(&state.backlog.delta, with: MetadataDelta())
+      if delta.featuresChanged, let error = Self.unsupportedVersion(of: image) { return self.fail(error, &state, &aftermath) }
+      aftermath.append { self.publish(image, delta) }
+      self.reach(position, &state, &aftermath)
+    }
+    guard !state.backlog.isEmpty, !state.backlog.isWaitingForTurn else { return }
+    state.backlog.isWaitingForTurn = true
+    self.afterYielding(&aftermath) { state, aftermath in
+      state.backlog.isWaitingForTurn = false
+      if state.failure == nil { self.replaySlice(&state, &aftermath) }
+    }
+  }
+
+  /// Returns the cost, in partitions.
+  private static func replay(_ value: ByteBuffer, at offset: Offset, _ state: inout State) throws(ControllerLoadError) -> Int {
+    let change: MetadataChange
+    do throws(MetadataRecordError) { change = try MetadataChange(decoding: value) } catch { throw .record(at: offset, error) }
+    let cost = if case .removeTopic(let id) = change { max(1, state.standby?.image.topic(id)?.partitions.count ?? 0) } else { 1 }
+    var transaction = exchange(&state.transaction, with: MetadataTransaction())
+    defer { state.transaction = transaction }
+    do throws(ReplayError) {
+      try transaction.replay(change) { (change) throws(ReplayError) in
+        try state.standby?.replay(change, at: offset, into: &state.backlog.delta)
+      }
+    } catch { throw .replay(at: offset, error) }
+    state.snapshot.bytes += Int64(value.readableBytes)
+    return cost
+  }
+
+  /// The standby has replayed exactly the records below `position`.
+  private func reach(_ position: Offset, _ state: inout State, _ aftermath: inout Aftermath) {
+    guard let image = state.standby?.image else { return }
+    (state.image, state.position) = (image, position)
     self.activateIfReady(&state, &aftermath)
     self.takeSnapshotIfDue(&state)
   }
@@ -56,12 +96,13 @@ extension ControllerDriver {
   func load(snapshotAt end: Offset, _ epoch: LeaderEpoch, _ state: inout State, _ aftermath: inout Aftermath) {
     guard state.failure == nil, end > state.position else { return }
     state.snapshot.loading = end
+    state.backlog = CommittedBacklog()
     let (clusterID, published) = (state.image.clusterID, state.isLoaded ? state.image : nil)
     aftermath.append {
       self.environment.submit(to: .metadata) {
         do throws(ControllerLoadError) {
           let image = try self.readSnapshot(at: end, epoch, clusterID: clusterID)
-          let (machine, delta) = (self.machine(of: image, keeping: nil), published.map { MetadataDelta(from: $0, to: image) })
+          let (machine, delta) = (self.machine(of: image), published.map { MetadataDelta(from: $0, to: image) })
           self.quorum.performAfterTruncation { self.step { self.applySnapshot(machine, delta, end: end, &$0, &$1) } }
         } catch {
           self.quorum.perform { self.step { self.fail(error, &$0, &$1) } }
@@ -103,14 +144,15 @@ extension ControllerDriver {
     self.activateIfReady(&state, &aftermath)
   }
 
-  /// A machine for what is committed. Of the old one only the suspicions are of use.
-  func machine(of image: MetadataImage, keeping old: ControllerMachine?) -> ControllerMachine {
-    var machine = ControllerMachine(image: image, settings: self.setup.settings, seed: self.seed)
-    if let old { machine.sessions = old.sessions }
+  /// A machine for what is committed.
+  func machine(of image: MetadataImage) -> ControllerMachine {
     #if APUS_MUTANTS
+      var machine = ControllerMachine(image: image, settings: self.setup.settings, seed: self.seed)
       machine.mutant = self.environment.mutant.flatMap { ControllerMutant(rawValue: $0) }
+      return machine
+    #else
+      return ControllerMachine(image: image, settings: self.setup.settings, seed: self.seed)
     #endif
-    return machine
   }
 
   static func unsupportedVersion(of image: MetadataImage) -> ControllerLoadError? {

@@ -2,7 +2,6 @@ import Base
 import Environment
 import Metadata
 import Model
-import NIOCore
 import Peers
 import Synchronization
 
@@ -72,7 +71,7 @@ extension ControllerDriver {
         let answer = ConfirmedAnswer<BrokerHeartbeat.Answer> { result in
           completion(result.map { HeartbeatOutcome(answer: $0, session: session, reportLevel: reportLevel) })
         }
-        let ahead = state.active.flatMap { $0.pending.isEmpty ? nil : request.responseBeforeCommit(on: $0.machine, committed: state.image) }
+        let ahead = state.active?.responseBeforeCommit(to: request, image: state.image, position: state.position)
         if let ahead {
           aftermath.append { answer.decided(.success(ahead)) }
         } else {
@@ -138,7 +137,7 @@ extension ControllerDriver {
   /// The log as earlier leaders left it must be known to its end before anything is decided on it.
   func activateIfReady(_ state: inout State, _ aftermath: inout Aftermath) {
     guard state.failure == nil, let (epoch, from, since) = state.leading, state.active == nil, state.position >= from,
-      var machine = state.standby
+      state.backlog.isEmpty, var machine = state.standby
     else { return }
     self.finishLoading(&state, &aftermath)
     if state.failure != nil { return }
@@ -161,7 +160,7 @@ extension ControllerDriver {
     upkeep.activate(now: now)
     let firstRecords = machine.activationRecords(hasOpenTransaction: state.transaction.isOpen)
     state.active = Active(
-      epoch: epoch, machine: machine, upkeep: upkeep, elections: UncleanElections(answerTimeout: self.probeTimeout))
+      epoch: epoch, machine: machine, committed: machine, upkeep: upkeep, elections: UncleanElections(answerTimeout: self.probeTimeout))
     self.configurePolicy(&state.active!)
     aftermath.append { self.listener.controllerEvent(.becameActive(epoch: epoch, took: now - since)) }
     if !firstRecords.isEmpty { self.appendOwn(firstRecords, &state, &aftermath) }
@@ -174,20 +173,13 @@ extension ControllerDriver {
     state.leading = nil
     state.hasFollowed = true
     guard let active = state.active else { return }
-    let (epoch, unanswered) = (active.epoch, active.pending.count)
+    let (epoch, unanswered) = (active.epoch, active.pending.count + active.decisions.unfinished.count)
     aftermath.append { self.listener.controllerEvent(.steppedDown(epoch: epoch, unanswered: unanswered)) }
     self.dismiss(
       &state, &aftermath,
       ApiError(.notController, "This node is no longer the active controller. The request may still take effect."))
-    // Making one anew goes through every partition; that is only needed where something was decided that is not committed.
-    if active.pending.allSatisfy({ $0.published == nil }) {
-      var machine = active.machine
-      machine.forgetSessions()
-      state.standby = machine
-    } else {
-      state.standby = self.machine(of: state.image, keeping: nil)
-      state.standby?.adoptCatchUpOffsets(from: active.machine)
-    }
+    state.standby = active.committed
+    state.standby?.forgetSessions()
   }
 
   /// Ends the active controller and refuses what waits.
@@ -195,108 +187,12 @@ extension ControllerDriver {
     guard let active = state.active else { return }
     state.active = nil
     for pending in active.pending { aftermath.append { pending.answer(refusal) } }
+    for request in active.decisions.unfinished { aftermath.append { request.reject(refusal) } }
     for waits in active.electionWaits.ordered(by: { $0.key < $1.key }) {
       for wait in waits.value { aftermath.append { wait(refusal) } }
     }
     if let drained = state.whenDrained { aftermath.append(drained) }
     state.whenDrained = nil
-  }
-
-  // MARK: - Deciding
-
-  /// The active controller's state, with the current voters.
-  func decidingMachine(_ state: borrowing State) -> ControllerMachine? {
-    var machine = state.active?.machine
-    machine?.voters = self.quorum.voterIDs
-    return machine
-  }
-
-  func decide<Request: ControllerRequest>(
-    _ request: Request, _ state: inout State, _ aftermath: inout Aftermath,
-    _ completion: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
-  ) {
-    guard let machine = self.decidingMachine(state) else { return aftermath.append { completion(.failure(ApiError(.notController))) } }
-    do throws(ApiError) {
-      let decision = try request.decide(on: machine, nextOffset: self.quorum.logEndOffset)
-      let response = decision.response
-      // A second reference would make the replay copy every index that it changes.
-      _ = consume machine
-      // What prepares for records that can never follow is not written either.
-      if !decision.tail.isEmpty, let excess = self.quorum.excess(of: decision.tail.map { $0.encoded }) {
-        throw ApiError(excess.code, "The change could not be written: \(excess.reason)")
-      }
-      var (batches, writtenCount) = (decision.batches, 0)
-      while !batches.isEmpty {
-        let batch = batches.removeFirst()
-        let isLast = batches.isEmpty
-        do throws(MetadataLogError) {
-          // Every batch but the last is published on its own: nobody waits for it alone.
-          try self.append(batch, &state, &aftermath) { error in
-            if isLast { completion(error.map { .failure($0) } ?? .success(response)) }
-          }
-          writtenCount += batch.count
-        } catch {
-          // Segments may be small. Asked for again, a fencing would be refused again, and its partitions stay without a leader.
-          if error.code == .recordListTooLarge, let parts = decision.divide(writtenCount..<writtenCount + batch.count) {
-            batches = parts + batches
-            continue
-          }
-          let reason = "The change could not be written\(writtenCount > 0 ? " completely" : ""): \(error.reason)"
-          throw ApiError(error.code == .notLeaderOrFollower ? .notController : error.code, reason)
-        }
-      }
-      if decision.records.isEmpty { self.answer(&state, &aftermath) { completion($0.map { .failure($0) } ?? .success(response)) } }
-    } catch {
-      if let registration = request as? RegisterBroker, error.code == .duplicateBrokerRegistration {
-        self.tell(.duplicateRegistered(registration.nodeID), &state, &aftermath)
-      }
-      // A refusal may rest on what is not committed yet, so that it waits with the others.
-      self.answer(&state, &aftermath) { failure in completion(.failure(failure ?? error)) }
-    }
-  }
-
-  /// Answers once everything decided so far is committed.
-  private func answer(_ state: inout State, _ aftermath: inout Aftermath, _ answer: @escaping @Sendable (ApiError?) -> Void) {
-    guard let last = state.active?.pending.last else { return aftermath.append { answer(nil) } }
-    state.active?.pending.append(Pending(endOffset: last.endOffset, published: nil, answer: answer))
-  }
-
-  /// Records that nobody asked for. If they cannot be written this node leads no more, or not for long.
-  private func appendOwn(_ records: [MetadataChange], _ state: inout State, _ aftermath: inout Aftermath) {
-    do throws(MetadataLogError) { try self.append(records, &state, &aftermath) { _ in } } catch {}
-  }
-
-  /// Appends and replays one batch. If it throws, the state is as before.
-  private func append(
-    _ records: [MetadataChange], _ state: inout State, _ aftermath: inout Aftermath, answer: @escaping @Sendable (ApiError?) -> Void
-  ) throws(MetadataLogError) {
-    // Taken out of the state, so that nothing of it is copied.
-    guard var active = state.active else { throw MetadataLogError("this node is not the active controller", code: .notController) }
-    state.active = nil
-    defer { state.active = active }
-    let version = active.machine.image.metadataVersion
-    let encoded = records.map { $0.encoded(metadataVersion: version) }
-    let first = try self.quorum.propose(encoded, in: active.epoch)
-    var delta = MetadataDelta()
-    for (index, record) in records.enumerated() {
-      do throws(ReplayError) { try active.machine.replay(record, at: first + Int64(index), into: &delta) } catch {
-        // Decided on this very state: it is our own mistake, and the log has it already.
-        fatalError("invariant broken: a decided record does not fit: \(error)")
-      }
-      if case .brokerRegistrationChange(let change) = record, change.isFenced == true { active.fencingCauses[change.nodeID] = change.cause }
-    }
-    let isHasty = self.environment.makes(.answersBeforeCommit)
-    if isHasty { aftermath.append { answer(nil) } }
-    active.pending.append(
-      Pending(endOffset: first + Int64(records.count), published: (active.machine.image, delta)) { if !isHasty { answer($0) } })
-    state.snapshot.bytes += encoded.reduce(0) { $0 + Int64($1.readableBytes) }
-    active.upkeep.changed(delta, on: active.machine, now: self.environment.now())
-    active.policy.changed(delta, on: active.machine, now: self.environment.now())
-    if delta.changedConfigs.contains(where: { $0.kind == .broker }) { self.configurePolicy(&active) }
-    // Also where a broker was fenced or came back: who is waited for, and who can be asked, may be others now.
-    if delta.transitions.contains(where: { !$0.after.hasLeader }) || !delta.changedConfigs.isEmpty || !delta.changedBrokers.isEmpty {
-      active.upkeep.leaderLost(now: self.environment.now())
-    }
   }
 
   // MARK: - Publishing
@@ -307,8 +203,10 @@ extension ControllerDriver {
     state.active = nil
     let count = active.pending.prefix { $0.endOffset <= end }.count
     for pending in active.pending[..<count] {
-      if let (image, delta) = pending.published {
-        let events = self.events(from: state.image, to: image, delta, &active.fencingCauses)
+      if let (machine, delta) = pending.published {
+        let image = machine.image
+        active.committed = machine
+        let events = self.events(from: state.image, to: image, delta)
         state.image = image
         aftermath.append {
           // Told first: what the broker does about it takes longer.
@@ -333,9 +231,7 @@ extension ControllerDriver {
     self.takeSnapshotIfDue(&state)
   }
 
-  private func events(
-    from old: MetadataImage, to new: MetadataImage, _ delta: MetadataDelta, _ causes: inout [NodeID: FencingCause]
-  ) -> [ControllerEvent] {
+  private func events(from old: MetadataImage, to new: MetadataImage, _ delta: MetadataDelta) -> [ControllerEvent] {
     var events: [ControllerEvent] = []
     for id in delta.changedBrokers {
       let before = old.broker(id)
@@ -346,12 +242,10 @@ extension ControllerDriver {
       if before?.epoch != broker.epoch {
         events.append(.brokerRegistered(id, broker.epoch, incarnationID: broker.incarnationID))
       } else if let before, before.isFenced != broker.isFenced {
-        let event = broker.isFenced ? .brokerFenced(id, broker.epoch, cause: causes[id]) : ControllerEvent.brokerUnfenced(id, broker.epoch)
-        events.append(event)
+        events.append(broker.isFenced ? .brokerFenced(id, broker.epoch, cause: delta.fencingCauses[id]) : .brokerUnfenced(id, broker.epoch))
       }
       if broker.isInControlledShutdown, before?.isInControlledShutdown != true { events.append(.brokerShutsDown(id, broker.epoch)) }
       events += ControllerEvent.changes(from: old.restrictions[id], to: new.restrictions[id])
-      causes[id] = nil
     }
     for id in delta.changedControllers {
       if let controller = new.controller(id) { events.append(.controllerRegistered(id, incarnationID: controller.incarnationID)) }
@@ -364,6 +258,15 @@ extension ControllerDriver {
       events.append(.partitionChanged(TopicPartition(topic.name, transition.partition.partition), transition))
     }
     return events
+  }
+}
+
+extension ControllerDriver.Active {
+  /// Nil if the heartbeat has to be decided, or would not have to wait for that.
+  fileprivate func responseBeforeCommit(to request: BrokerHeartbeat, image: MetadataImage, position: Offset) -> BrokerHeartbeat.Answer? {
+    if self.pending.isEmpty, self.decisions.isIdle { return nil }
+    if self.decisions.holdsHeartbeats(of: request.nodeID, committed: position) { return nil }
+    return request.responseBeforeCommit(on: self.machine, committed: image)
   }
 }
 

@@ -31,8 +31,8 @@ extension ControllerDriver {
   func stepPolicy(_ state: inout State, _ aftermath: inout Aftermath) {
     let now = self.environment.now()
     guard let due = state.active?.policy.nextDeadline, due <= now, var active = state.active.take() else { return }
-    // Bounds the uncommitted records that a fencing would have to wait for.
-    if active.pending.count(where: { $0.published != nil }) >= 8 {
+    // Bounds the uncommitted records that a fencing would have to wait for. The step's records are valid only if they are next.
+    if active.pending.count(where: { $0.published != nil }) >= 8 || !active.decisions.isIdle {
       active.policy.postpone(now: now)
       state.active = active
       return
@@ -48,8 +48,9 @@ extension ControllerDriver {
         self.quorum.step(.handOver)
       }
     }
+    let offset = active.machine.image.offset
     state.active = consume active
-    if !records.isEmpty { self.decide(ApplyLeaderPolicy(records), &state, &aftermath) { _ in } }
+    if !records.isEmpty { self.decide(ApplyLeaderPolicy(records, plannedAt: offset), &state, &aftermath) { _ in } }
   }
 }
 

@@ -29,7 +29,7 @@ public final class ControllerDriver<Env: Environment>: Sendable {
     /// Committed when everything below is.
     var endOffset: Offset
     /// Nil where the decision wrote nothing.
-    var published: (image: MetadataImage, delta: MetadataDelta)?
+    var published: (machine: ControllerMachine, delta: MetadataDelta)?
     /// Nil: it was committed.
     var answer: @Sendable (ApiError?) -> Void
   }
@@ -39,12 +39,14 @@ public final class ControllerDriver<Env: Environment>: Sendable {
     let epoch: LeaderEpoch
     /// With everything that was appended.
     var machine: ControllerMachine
+    /// With everything that was committed: the standby's state, should this node step down.
+    var committed: ControllerMachine
+    var decisions: DecisionQueue = DecisionQueue()
+    var isWaitingForTurn: Bool = false
     var pending: [Pending] = []
     var upkeep: ControllerUpkeep
     var policy: LeaderPolicy = LeaderPolicy()
     var elections: UncleanElections
-    /// Why brokers are being fenced, until it is told.
-    var fencingCauses: [NodeID: FencingCause] = [:]
     /// Who waits for an unclean election.
     var electionWaits: [TopicIDPartition: [@Sendable (ApiError?) -> Void]] = [:]
     /// Partitions without a leader of which it was told that no replica answers.
@@ -70,6 +72,8 @@ public final class ControllerDriver<Env: Environment>: Sendable {
     var position = Offset.zero
     /// The committed records below `position` that wait for the end of their transaction.
     var transaction: MetadataTransaction = MetadataTransaction()
+    /// The committed records from `position` on. `standby` may have replayed the first of them.
+    var backlog: CommittedBacklog = CommittedBacklog()
     /// Records applied until the node had caught up.
     var recordCount = 0
     /// Until then nobody is told of any change.
@@ -129,7 +133,9 @@ public final class ControllerDriver<Env: Environment>: Sendable {
     (self.quorum, self.setup, self.environment, self.seed, self.listener) = (quorum, setup, environment, seed, listener)
     let image = MetadataImage(clusterID: setup.raft.clusterID)
     self.published = Mutex(Published(image: image))
-    self.state = Mutex(State(standby: ControllerMachine(image: image, settings: setup.settings, seed: seed), image: image))
+    self.state = Mutex(State(image: image))
+    let standby = self.machine(of: image)
+    self.state.withLock { $0.standby = standby }
   }
 
   /// Begins to take part in the quorum. `loaded` is called once, on the control line: when this node knows everything that was committed
@@ -156,6 +162,7 @@ public final class ControllerDriver<Env: Environment>: Sendable {
       var aftermath: Aftermath = []
       body(&state, &aftermath)
       if !self.setup.settings.initialUsers.isEmpty { self.createInitialUsers(&state, &aftermath) }
+      self.requestTurn(&state, &aftermath)
       self.arm(&state)
       return aftermath
     }

@@ -26,6 +26,9 @@ public protocol Environment: Sendable {
   /// `body` runs on the control thread and must not take a partition lock.
   func scheduleControl(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> Timer
 
+  /// Runs `body` on the control thread once that has served its sockets and due timers: for long work that is done in slices.
+  func yieldControl(_ body: @escaping @Sendable () -> Void)
+
   /// Runs `body` on a thread where blocking is allowed. Work submitted to one lane runs in order, one at a time.
   func submit(to lane: WorkLane, _ body: @escaping @Sendable () -> Void)
 
@@ -46,6 +49,8 @@ extension Environment {
   public func scheduleControl(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> Timer {
     self.schedule(after: delay, body)
   }
+
+  public func yieldControl(_ body: @escaping @Sendable () -> Void) { _ = self.scheduleControl(after: .zero, body) }
 
   public func performConcurrently(_ count: Int, width: Int, on lane: WorkLane, _ body: @escaping @Sendable (Int) -> Void) {
     for index in 0..<count { body(index) }
@@ -73,6 +78,8 @@ public enum WorkLane: Hashable, Sendable {
   case metadata
   /// Writes of `quorum-state`, so that a vote and a commit never wait for each other.
   case quorumState
+  /// The active controller's decisions of large requests. It never waits for the disk.
+  case controller
   /// Opening of partition logs at start, several workers at once. Afterwards only for the last write of the directory rosters.
   case loading(worker: Int)
   /// Applying metadata changes: creating and removing partitions, and changing their leaders.

@@ -84,6 +84,8 @@ struct SimulationPlan: Sendable {
   var joinsQuorum = false
   /// `metadata.log.max.record.bytes.between.snapshots`
   var snapshotBytes: Int64
+  /// `controller.max.records.per.step`. Mostly tiny, so that a few partitions take several slices.
+  var sliceSize: Int
   /// `log.wal.bytes` and `log.wal.entry.max.bytes`: small, so that files are reused and some flushes bypass them.
   var writeAhead = WriteAheadConfig.disabled
   var faults: FaultPlan
@@ -100,6 +102,7 @@ struct SimulationPlan: Sendable {
 
   init(seed: UInt64, options: SimulationOptions) {
     var generator = SeededGenerator(seed: seed)
+    self.sliceSize = [1_000, 1, 2, 4][Int(seed % 4)]
     self.calm = .seconds(3)
     self.healing = .seconds(12)
     self.trouble = max(.seconds(1), options.duration - self.calm - self.healing - .seconds(3))

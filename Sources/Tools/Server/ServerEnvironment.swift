@@ -54,6 +54,11 @@ struct ServerEnvironment: Environment {
     NIOTimer(after: delay, on: self.loop, body)
   }
 
+  /// NIO polls its sockets only when no task is due. The delay therefore begins after the present task, however long that takes.
+  func yieldControl(_ body: @escaping @Sendable () -> Void) {
+    self.loop.execute { _ = self.scheduleControl(after: .microseconds(50), body) }
+  }
+
   func submit(to lane: WorkLane, _ body: @escaping @Sendable () -> Void) { self.lanes.submit(to: lane, body) }
 
   func performConcurrently(_ count: Int, width: Int, on lane: WorkLane, _ body: @escaping @Sendable (Int) -> Void) {

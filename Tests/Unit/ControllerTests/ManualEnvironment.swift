@@ -32,6 +32,7 @@ final class ManualEnvironment: Environment {
   }
   func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> Timer { Timer() }
   func submit(to lane: WorkLane, _ body: @escaping @Sendable () -> Void) { self.state.withLock { $0.work.append(body) } }
+  func yieldControl(_ body: @escaping @Sendable () -> Void) { self.submit(to: .controller, body) }
   func entropy() -> UInt64 { self.state.withLock { $0.generator.next() } }
 
   var hasWork: Bool { self.state.withLock { !$0.work.isEmpty } }

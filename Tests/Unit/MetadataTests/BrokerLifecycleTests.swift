@@ -50,12 +50,8 @@ import Testing
     for broker in [2, 3] as [Int32] { #expect(try harness.heartbeat(broker, epochs[broker]!, offset: before).isCaughtUp) }
     // A controller that begins with a snapshot does not know who lost what.
     let committed = harness.image
-    var next = ControllerMachine(image: committed, settings: harness.machine.settings, seed: 0)
+    let next = ControllerMachine(image: committed, settings: harness.machine.settings, seed: 0)
     #expect(nodes(1, 2, 3).map { next.catchUpOffset(of: $0) } == [committed.offset, committed.offset, committed.offset])
-    // One that was deposed does, but must not ask for what was never committed.
-    try harness.heartbeat(2, epochs[2]!, shutdown: true)
-    next.adoptCatchUpOffsets(from: harness.machine)
-    #expect(nodes(1, 2, 3).map { next.catchUpOffset(of: $0) } == [lost, committed.offset, Offset(epochs[3]!.rawValue)])
   }
 
   @Test func heartbeatsOfOthersAreRefused() throws {
@@ -400,10 +396,10 @@ import Testing
     harness.outlive(2, 3)
     let epoch = try #require(harness.image.broker(NodeID(1))?.epoch)
     let decision = try FenceBroker(nodeID: NodeID(1), epoch: epoch).decide(on: harness.machine, nextOffset: harness.nextOffset)
-    #expect(decision.records.count == 12_001)
-    #expect(decision.batches.map(\.count) == [10_000, 2_001])
+    let records = harness.allRecords(of: decision)
+    #expect(decision.records.count == 1_000 && records.count == 12_002)
     // Whatever of it is written, the next controller can go on.
-    harness.commit(decision.batches[0])
+    harness.commit(Array(records.prefix(10_001)))
     #expect(harness.image.broker(NodeID(1))?.isFenced == false)
     #expect(harness.machine.index.inSyncCount(NodeID(1)) == 2_000)
     try harness.run(FenceBroker(nodeID: NodeID(1), epoch: epoch))
@@ -422,10 +418,10 @@ import Testing
     change.isFenced = false
     harness.commit([.brokerRegistrationChange(change)])
     #expect(harness.image.partition(id)?.hasLeader == false)
-    #expect(try harness.run(ElectOfflineLeaders()) == 1)
+    try harness.run(ElectOfflineLeaders())
     #expect(harness.image.partition(id)?.leader == NodeID(1))
     #expect(harness.image.partition(id)?.reason == .election)
-    #expect(try harness.run(ElectOfflineLeaders()) == 0)
+    #expect(try ElectOfflineLeaders().decide(on: harness.machine, nextOffset: harness.nextOffset).isEmpty)
   }
 
   /// Found by reading: it led for one heartbeat, and was the only eligible replica from then on.

@@ -81,6 +81,7 @@ struct ClusterWorld {
     self.usesLeases = seed % 4 != 3
     self.harness = MachineHarness(seed: seed)
     self.harness.machine.mutant = mutant
+    self.harness.machine.settings.sliceSize = [1_000, 1, 3][Int(seed % 3)]
     self.harness.machine.sessions.rule = Self.rule
     self.generator = SeededGenerator(seed: seed)
     for id in Self.ids { self.brokers[id] = Broker(lease: BrokerLease.none, view: self.harness.image) }
@@ -113,10 +114,12 @@ struct ClusterWorld {
     let before = self.harness.machine
     do {
       let decision = try request.decide(on: before, nextOffset: self.harness.nextOffset)
-      if decision.records.isEmpty { return .success(decision.response) }
-      if decision.isDivisible && decision.records.count > 1 && self.chance(3) { return .failure(self.cutOff(decision.records)) }
-      self.harness.commit(decision.records)
-      self.check(after: before, decision.records)
+      let records = self.harness.allRecords(of: decision)
+      if records.isEmpty { return .success(decision.response) }
+      if !decision.isPlanned { self.count("sliced") }
+      if decision.isDivisible && records.count > 1 && self.chance(3) { return .failure(self.cutOff(records)) }
+      self.harness.commit(records)
+      self.check(after: before, records)
       return .success(decision.response)
     } catch { return .failure(error) }
   }

@@ -29,7 +29,7 @@ import Testing
     var counts: [String: Int] = [:]
     for seed in 0..<Self.seeds / 2 { counts.merge(Self.live(seed: seed, mutant: nil).counts) { $0 + $1 } }
     let needed = [
-      "forged", "cut off", "start", "crash", "clean registration", "unclean registration",
+      "forged", "sliced", "cut off", "start", "crash", "clean registration", "unclean registration",
       "eligible after a crash", "led after a loss of power", "logsCompared", "impostor", "unfenced", "orderly stop",
       "AlterPartition",
       "AlterPartition INVALID_UPDATE_VERSION", "AlterPartition FENCED_LEADER_EPOCH", "AlterPartition INELIGIBLE_REPLICA",

@@ -42,8 +42,19 @@ struct MachineHarness {
   @discardableResult
   mutating func run<Request: ControllerRequest>(_ request: Request) throws(ApiError) -> Request.Response {
     let decision = try request.decide(on: self.machine, nextOffset: self.nextOffset)
-    self.commit(decision.records)
+    self.commit(self.allRecords(of: decision))
     return decision.response
+  }
+
+  /// Plans every slice, each on a copy of the machine that has replayed the earlier ones.
+  func allRecords<Response>(of decision: Decision<Response>) -> [MetadataChange] {
+    var (decision, machine, records) = (decision, self.machine, [MetadataChange]())
+    while !decision.isPlanned {
+      let slice = decision.takeSlice(on: machine).records
+      _ = machine.replay(decided: slice, at: self.nextOffset + Int64(records.count))
+      records += slice
+    }
+    return records + decision.records
   }
 
   // MARK: Sessions

@@ -72,7 +72,7 @@ struct PolicyWorld {
         self.harness.now = max(due, self.harness.now)
         let records = self.policy.step(on: self.harness.machine, now: self.harness.now)
         self.require(records.count <= 500, "\(records.count) records in one step")
-        try self.run(ApplyLeaderPolicy(records))
+        try self.run(ApplyLeaderPolicy(records, plannedAt: self.harness.image.offset))
       }
       var balance = BalanceLeaders()
       balance.keepsLoadPlacement = self.policy.settings.balancesLoad

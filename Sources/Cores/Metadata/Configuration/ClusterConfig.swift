@@ -37,6 +37,7 @@ public struct ClusterConfig: Sendable, Hashable {
   public var balanceInterval: Duration?
   public var uncleanElectionInterval: Duration
   public var reassignmentTargetTimeout: Duration
+  public var controllerSliceSize: Int
 
   public var snapshotBytes: Int64
   /// Nil: no snapshot for its age alone.
@@ -104,6 +105,7 @@ public struct ClusterConfig: Sendable, Hashable {
     self.balanceInterval = balances ? .seconds(balanceSeconds) : nil
     self.uncleanElectionInterval = try reader.duration("unclean.leader.election.interval.ms")
     self.reassignmentTargetTimeout = try reader.duration("reassignment.target.timeout.ms")
+    self.controllerSliceSize = try reader.int("controller.max.records.per.step")
     self.snapshotBytes = Int64(try reader.int("metadata.log.max.record.bytes.between.snapshots"))
     let snapshotInterval = try reader.duration("metadata.log.max.snapshot.interval.ms")
     self.snapshotInterval = snapshotInterval == .zero ? nil : snapshotInterval

@@ -73,6 +73,8 @@ let clusterConfigs: [ConfigDefinition] = leaderPolicyConfigs + [
     How long a reassignment waits for an unavailable target broker, in milliseconds. The controller then picks another broker in the \
     same rack or cancels the reassignment. Specific to Apus; Kafka waits indefinitely.
     """),
+  .broker("controller.max.records.per.step", .int, "1000", .range(1...10_000),
+    "How many partitions or metadata records the controller processes before it serves heartbeats and Raft again. Specific to Apus."),
   .broker("metadata.log.max.record.bytes.between.snapshots", .long, "20971520", .atLeast(1),
     "Bytes of metadata records after which a snapshot is written."),
   .broker("metadata.log.max.snapshot.interval.ms", .long, "3600000", .atLeast(0),

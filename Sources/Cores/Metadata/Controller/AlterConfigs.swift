@@ -164,8 +164,10 @@ private func decideResources<Changes>(
   }
   if validateOnly { return Decision([], results) }
   // Whoever is eligible no longer must be known not to be before anybody may commit by the new minimum.
-  let eligible = minChanges.records(on: state)
-  return Decision(eligible + records.records, results, isDivisible: !eligible.isEmpty, atomicTail: records.records.count)
+  let sweep = PartitionSweep(minChanges.candidates(on: state), closing: records.records) { [minChanges] in
+    minChanges.records(for: $0, on: $1)
+  }
+  return Decision(preparedBy: sweep, results, on: state)
 }
 
 /// The partitions whose ELR must change with `min.insync.replicas` (KIP-966): where the ISR is no longer too small, records are committed
@@ -182,8 +184,11 @@ private struct MinInSyncReplicasChange {
     if resource == .defaultBroker { self.cluster = .some(proposed[Self.name]) }
   }
 
-  func records(on state: ControllerMachine) -> [MetadataChange] {
-    if !state.keepsEligible || (self.topics.isEmpty && self.cluster == nil) { return [] }
+  func candidates(on state: ControllerMachine) -> [PartitionSet] {
+    !state.keepsEligible || (self.topics.isEmpty && self.cluster == nil) ? [] : [state.index.partitionsWithEligible]
+  }
+
+  func records(for partitions: [TopicIDPartition], on state: ControllerMachine) -> [MetadataChange] {
     var planner = PartitionPlanner(state)
     planner.minOverride = { topic in
       var layers = state.layers
@@ -191,7 +196,7 @@ private struct MinInSyncReplicasChange {
       let own = self.topics[topic.name] ?? state.image.configs(of: .topic(topic.name))[Self.name]
       return max(1, (own ?? layers.value(Self.name)).flatMap { Int(trimmed($0)) } ?? 1)
     }
-    return state.index.partitionsWithEligible.compactMap { id in
+    return partitions.compactMap { id in
       guard let topic = state.image.topic(id.topicID), self.cluster != nil || self.topics[topic.name] != nil else { return nil }
       return planner.plan(id, .minInSyncReplicasChanged)?.change().map { .partitionChange(id, $0) }
     }

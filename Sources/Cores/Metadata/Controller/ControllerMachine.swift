@@ -20,7 +20,7 @@ public struct ControllerMachine: Sendable {
   /// Of the last record by which a broker in controlled shutdown lost a partition.
   private var shutdownOffsets: [NodeID: Offset] = [:]
   /// The partitions whose current leader was chosen by load. `BalanceLeaders` leaves them alone in that mode.
-  private(set) var placedByLoad: Set<TopicIDPartition> = []
+  private(set) var placedByLoad: PartitionSet = []
   public var mutant: ControllerMutant? {
     didSet { self.sessions.mutant = self.mutant }
   }
@@ -32,7 +32,7 @@ public struct ControllerMachine: Sendable {
     self.settings = settings
     self.index = ReplicaIndex(image)
     self.seed = seed
-    self.placedByLoad = self.index.imbalanced.filter { image.partition($0)?.reason == .loadBalance }
+    for id in self.index.imbalanced where image.partition(id)?.reason == .loadBalance { self.placedByLoad.insert(id) }
     // The records behind the image are not known one by one; they all are at or before its offset.
     for broker in image.brokers {
       self.catchUpOffsets[broker.nodeID] = image.offset
@@ -46,11 +46,8 @@ public struct ControllerMachine: Sendable {
     let removed: TopicImage? = if case .removeTopic(let id) = change { self.image.topic(id) } else { nil }
     try self.image.apply(change, at: offset, into: &delta)
     if let removed {
-      for (number, partition) in removed.partitions.enumerated() {
-        self.index.replace(partition, by: nil, TopicIDPartition(removed.id, PartitionID(Int32(number))))
-        self.placedByLoad.remove(TopicIDPartition(removed.id, PartitionID(Int32(number))))
-      }
-      return
+      self.index.remove(removed)
+      return self.placedByLoad.removeTopic(removed.id)
     }
     for transition in delta.transitions[transitionCount...] {
       self.index.replace(transition.before, by: transition.after, transition.partition)
@@ -59,6 +56,7 @@ public struct ControllerMachine: Sendable {
       } else if !self.placedByLoad.isEmpty, transition.leaderChanged {
         self.placedByLoad.remove(transition.partition)
       }
+      if transition.reason == .isrExpand { self.sessions.expanded(transition) }
       guard let loser = transition.before?.leader, loser != transition.after.leader else { continue }
       if self.catchUpOffsets[loser] != nil { self.catchUpOffsets[loser] = offset }
       if self.shutdownOffsets[loser] != nil { self.shutdownOffsets[loser] = offset }
@@ -74,6 +72,7 @@ public struct ControllerMachine: Sendable {
       self.sessions.unregistered(id)
     case .brokerRegistrationChange(let change):
       if change.beginsControlledShutdown { self.shutdownOffsets[change.nodeID] = offset }
+      if change.announcesFencing { self.sessions.partlyFenced.append(change.nodeID) }
       if let isFenced = change.isFenced { self.noteFencing(change.nodeID, change.epoch, isFenced, offset) }
     case .fenceBroker(let id, let epoch): self.noteFencing(id, epoch, true, offset)
     case .unfenceBroker(let id, let epoch): self.noteFencing(id, epoch, false, offset)
@@ -81,6 +80,26 @@ public struct ControllerMachine: Sendable {
       .registerController, .receipt, .leaderRestriction, .security, .kafka, .noOp:
       break
     }
+  }
+
+  /// Applies records that were decided on this very state.
+  public mutating func replay(decided records: [MetadataChange], at first: Offset) -> MetadataDelta {
+    var delta = MetadataDelta()
+    delta.transitions.reserveCapacity(records.count)
+    for (index, record) in records.enumerated() {
+      do throws(ReplayError) { try self.replay(record, at: first + Int64(index), into: &delta) } catch {
+        fatalError("invariant broken: a decided record does not fit: \(error)")
+      }
+    }
+    return delta
+  }
+
+  /// Takes over the state that another thread has replayed on a copy. Heartbeats have arrived since, so the sessions stay.
+  public mutating func adopt(_ replayed: OffloadedRequest.Replayed) -> MetadataDelta {
+    let sessions = self.sessions
+    self = replayed.machine
+    self.sessions = sessions
+    return replayed.delta
   }
 
   private mutating func noteFencing(_ id: NodeID, _ epoch: BrokerEpoch, _ isFenced: Bool, _ offset: Offset) {
@@ -105,21 +124,14 @@ public struct ControllerMachine: Sendable {
 
   /// Nobody is heard of any more: this node is not active from now on.
   public mutating func forgetSessions() {
+    let partlyFenced = self.sessions.partlyFenced
     self.sessions = BrokerSessions()
-    self.sessions.mutant = self.mutant
+    (self.sessions.mutant, self.sessions.partlyFenced) = (self.mutant, partlyFenced)
   }
 
   /// The offset of the metadata from which on the broker knows of its own registration, of its last fencing and of every leadership
   /// that it has lost, but by the deletion of a topic. Before that it is not unfenced, and its lease is not renewed.
   public func catchUpOffset(of broker: NodeID) -> Offset { self.catchUpOffsets[broker] ?? self.image.offset }
-
-  /// Takes over what a machine knows that has replayed the same log, and further. An image alone does not tell who lost what when, so that
-  /// brokers which lag would wait for their leases though they have lost nothing.
-  public mutating func adoptCatchUpOffsets(from ahead: ControllerMachine) {
-    for broker in self.image.brokers {
-      self.catchUpOffsets[broker.nodeID] = min(self.catchUpOffset(of: broker.nodeID), ahead.catchUpOffset(of: broker.nodeID))
-    }
-  }
 
   /// What everybody must have read before a broker in controlled shutdown may go; nil if it is in none.
   public func shutdownOffset(of broker: NodeID) -> Offset? { self.shutdownOffsets[broker] }
@@ -151,6 +163,8 @@ public struct ControllerSettings: Sendable {
   public var numPartitions: Int32
   public var defaultReplicationFactor: Int16
   public var deleteTopicsEnabled: Bool
+  /// `controller.max.records.per.step`
+  public var sliceSize: Int
   /// See `CreateInitialUsers`.
   public var initialUsers: [ScramUser] = []
   /// Random bytes for the credential of `ScramCredentials.decoyName`. Nil: none is written.
@@ -166,6 +180,7 @@ public struct ControllerSettings: Sendable {
     self.numPartitions = config.numPartitions
     self.defaultReplicationFactor = config.defaultReplicationFactor
     self.deleteTopicsEnabled = config.deleteTopicsEnabled
+    self.sliceSize = config.cluster.controllerSliceSize
   }
 }
 
@@ -176,53 +191,12 @@ public protocol ControllerRequest: Sendable {
   ///
   /// - Throws: the answer to a request that is refused as a whole. Refusals of single topics or resources are in the response.
   func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Response>
+  /// By default the request is small, and waits for all others.
+  func schedule(on state: ControllerMachine) -> RequestSchedule
 }
 
-/// Records to append, and the answer once they are committed. Without records the answer holds as soon as everything decided before
-/// is committed.
-public struct Decision<Response: Sendable>: Sendable {
-  /// As Kafka bounds a batch of its metadata log.
-  public static var batchCountMax: Int { BoundedRecords.countMax }
-
-  public var records: [MetadataChange]
-  public var response: Response
-  /// Each prefix of the records is a state the cluster may be left in, so that they need not be one batch.
-  public var isDivisible: Bool
-  /// That many of the last records are one batch in any case.
-  private var atomicTail: Int
-
-  init(_ records: [MetadataChange], _ response: Response, isDivisible: Bool = false, atomicTail: Int = 0) {
-    (self.records, self.response, self.isDivisible, self.atomicTail) = (records, response, isDivisible, atomicTail)
-    let atomic = isDivisible ? atomicTail : records.count
-    invariant(atomic <= Self.batchCountMax, "\(atomic) records in one batch")
-  }
-
-  /// Adds the receipt to the batch that completes the change. It does not count towards `batchCountMax`.
-  mutating func append(_ receipt: RequestReceipt) {
-    self.records.append(.receipt(receipt))
-    self.atomicTail = min(max(self.atomicTail, 1) + 1, self.records.count)
-  }
-
-  /// The records by batch, to be appended in this order, each all or none.
-  public var batches: [[MetadataChange]] {
-    if !self.isDivisible || self.records.count <= Self.batchCountMax { return self.records.isEmpty ? [] : [self.records] }
-    let head = self.records.count - self.atomicTail
-    var batches = stride(from: 0, to: head, by: Self.batchCountMax).map {
-      Array(self.records[$0..<min($0 + Self.batchCountMax, head)])
-    }
-    if self.atomicTail > 0 { batches.append(Array(self.records[head...])) }
-    return batches
-  }
-
-  /// The last records of a divisible decision, where they have to be one batch.
-  public var tail: ArraySlice<MetadataChange> { self.records.suffix(self.isDivisible ? self.atomicTail : 0) }
-
-  /// Two batches in place of the one with these `records`, for a log that does not take so many bytes at once; nil if it has to stay whole.
-  public func divide(_ range: Range<Int>) -> [[MetadataChange]]? {
-    let cut = min(range.lowerBound + range.count / 2, self.records.count - self.atomicTail)
-    guard self.isDivisible, cut > range.lowerBound else { return nil }
-    return [Array(self.records[range.lowerBound..<cut]), Array(self.records[cut..<range.upperBound])]
-  }
+extension ControllerRequest {
+  public func schedule(on state: ControllerMachine) -> RequestSchedule { RequestSchedule() }
 }
 
 /// The names of configs that decide over partitions.

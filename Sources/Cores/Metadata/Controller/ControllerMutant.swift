@@ -31,6 +31,7 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case placesOnBannedBroker
   case assignsToBannedBroker
   case electionLeavesReassignmentOpen
+  case stopsAfterFirstSlice
 }
 
 /// Whether this build makes the mistake.

@@ -30,6 +30,8 @@ public struct ControllerUpkeep: Sendable {
 
   /// Between two rounds of which the first did not come to the end.
   private static var roundInterval: Duration { .milliseconds(50) }
+  /// A round only reads partitions, so it covers this many slices.
+  private static var slicesPerRound: Int { 4 }
   /// How often replicas are asked until a leader is found.
   private static var comparisonInterval: Duration { .seconds(1) }
   /// Lets one round of growth cover a burst of changes.
@@ -46,13 +48,21 @@ public struct ControllerUpkeep: Sendable {
   private var growthAt: Instant?
   /// Targets of reassignments that are not there, and since when.
   private var goneSince: [NodeID: Instant] = [:]
+  /// The check of the reassignments that is in progress.
+  private var targetCheck: TargetCheck?
+
+  private struct TargetCheck: Sendable {
+    var scan: PartitionScan
+    var absent: Set<NodeID> = []
+    var canComplete: Bool = false
+  }
 
   public init(_ settings: Settings = Settings()) { self.settings = settings }
 
   public var nextDeadline: Instant? { [self.balanceAt, self.uncleanAt, self.targetsAt, self.growthAt].compactMap { $0 }.min() }
 
   public mutating func activate(now: Instant) {
-    self.goneSince = [:]
+    (self.goneSince, self.targetCheck) = ([:], nil)
     self.balanceAt = self.settings.balanceInterval.map { now + $0 }
     (self.askedUpTo, self.mustAskAgain) = (nil, false)
     // A partition without a leader does not wait for the interval once there is a controller.
@@ -63,7 +73,7 @@ public struct ControllerUpkeep: Sendable {
 
   public mutating func deactivate() {
     (self.balanceAt, self.uncleanAt, self.targetsAt, self.growthAt) = (nil, nil, nil, nil)
-    self.goneSince = [:]
+    (self.goneSince, self.targetCheck) = ([:], nil)
   }
 
   /// A partition lost its last leader, or a topic now allows an unclean election: no use in waiting.
@@ -87,14 +97,17 @@ public struct ControllerUpkeep: Sendable {
   /// What is due. To be called at `nextDeadline`.
   public mutating func due(on state: ControllerMachine, now: Instant) -> [Work] {
     var tasks: [Work] = []
+    let visitsMax = state.settings.sliceSize * Self.slicesPerRound
     if let due = self.balanceAt, due <= now, let interval = self.settings.balanceInterval {
       self.balanceAt = now + interval
       if state.index.imbalancedCount > 0 { tasks.append(.balance(self.settings.balance)) }
     }
     if let due = self.uncleanAt, due <= now {
-      let questions = state.uncleanQuestions(countMax: self.settings.uncleanCountMax, after: self.askedUpTo)
-      let hasMore = questions.count == self.settings.uncleanCountMax
-      self.askedUpTo = hasMore ? questions.last?.partition : nil
+      let visited = Array(state.index.leaderless.suffix(after: self.askedUpTo).prefix(visitsMax))
+      let questions = state.uncleanQuestions(about: visited, countMax: self.settings.uncleanCountMax)
+      let isFull = questions.count == self.settings.uncleanCountMax
+      let hasMore = isFull || visited.count == visitsMax
+      self.askedUpTo = isFull ? questions.last?.partition : hasMore ? visited.last : nil
       if !questions.isEmpty { self.mustAskAgain = true }
       if hasMore {
         self.uncleanAt = now + Self.roundInterval
@@ -104,14 +117,7 @@ public struct ControllerUpkeep: Sendable {
       }
       if !questions.isEmpty { tasks.append(.ask(questions)) }
     }
-    if let due = self.targetsAt, due <= now {
-      self.targetsAt = now + self.targetCheckInterval
-      let gone = self.goneTargets(state, now)
-      if !gone.isEmpty { tasks.append(.giveUpTargets(GiveUpReassignmentTargets(gone))) }
-      if !CompleteReassignments.records(on: state).isEmpty { tasks.append(.complete(CompleteReassignments())) }
-      // A disk can fill up or regain space without any record.
-      self.growthAt = now
-    }
+    if let due = self.targetsAt, due <= now { tasks += self.checkTargets(visitsMax, state, now) }
     if let due = self.growthAt, due <= now {
       self.growthAt = nil
       if !state.growingTopics.isEmpty { tasks.append(.grow(GrowInternalTopics())) }
@@ -121,12 +127,27 @@ public struct ControllerUpkeep: Sendable {
 
   private var targetCheckInterval: Duration { self.settings.targetTimeout / 10 }
 
-  private mutating func goneTargets(_ state: ControllerMachine, _ now: Instant) -> [NodeID] {
-    var absent: Set<NodeID> = []
-    for id in state.index.reassigning {
+  private mutating func checkTargets(_ visitsMax: Int, _ state: ControllerMachine, _ now: Instant) -> [Work] {
+    var check = self.targetCheck.take() ?? TargetCheck(scan: PartitionScan([state.index.reassigning]))
+    let visited = check.scan.next(visitsMax)
+    for id in visited {
       guard let partition = state.image.partition(id) else { continue }
-      absent.formUnion(partition.addingReplicas.filter { !state.canTake(partition, $0) })
+      check.absent.formUnion(partition.addingReplicas.filter { !state.canTake(partition, $0) })
     }
+    check.canComplete = check.canComplete || !CompleteReassignments.records(for: visited, on: state).isEmpty
+    guard check.scan.isFinished else {
+      (self.targetCheck, self.targetsAt) = (check, now + Self.roundInterval)
+      return []
+    }
+    self.targetsAt = now + self.targetCheckInterval
+    // A disk can fill up or regain space without any record.
+    self.growthAt = now
+    let gone = self.goneTargets(check.absent, now)
+    let giveUp: [Work] = gone.isEmpty ? [] : [.giveUpTargets(GiveUpReassignmentTargets(gone))]
+    return giveUp + (check.canComplete ? [.complete(CompleteReassignments())] : [])
+  }
+
+  private mutating func goneTargets(_ absent: Set<NodeID>, _ now: Instant) -> [NodeID] {
     var since: [NodeID: Instant] = [:]
     for node in absent.sorted() { since[node] = self.goneSince[node] ?? now }
     self.goneSince = since
@@ -140,9 +161,13 @@ extension ControllerMachine {
   ///
   /// - Parameter last: where to go on; nil: at the first.
   public func uncleanQuestions(countMax: Int, after last: TopicIDPartition? = nil) -> [UncleanElections.Question] {
+    self.uncleanQuestions(about: self.index.leaderless.suffix(after: last), countMax: countMax)
+  }
+
+  fileprivate func uncleanQuestions(about partitions: some Sequence<TopicIDPartition>, countMax: Int) -> [UncleanElections.Question] {
     var planner = PartitionPlanner(self)
     var questions: [UncleanElections.Question] = []
-    for id in self.index.leaderless where questions.count < countMax && last.map({ id > $0 }) ?? true {
+    for id in partitions where questions.count < countMax {
       guard let partition = self.image.partition(id),
         planner.rules(id.topicID)?.allowsUnclean == true || self.canCompareLogs(partition),
         let question = UncleanElections.Question(id, partition, on: self)

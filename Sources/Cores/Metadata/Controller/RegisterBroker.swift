@@ -63,11 +63,15 @@ public struct RegisterBroker: ControllerRequest {
     }
     // The registration comes last: a controller that finds only a part of this has the rest still to do. Its epoch is the offset of the
     // first record, which is greater than any before.
-    var records: [MetadataChange] = []
-    if let existing, !mutates(state.mutant, .registrationKeepsSync) {
-      records = self.leave(existing, for: registration, isClean: self.previousEpoch == existing.epoch, on: state)
+    guard let existing, !mutates(state.mutant, .registrationKeepsSync) else {
+      return Decision([.registerBroker(registration)], registration.epoch, isDivisible: true)
     }
-    return Decision(records + [.registerBroker(registration)], registration.epoch, isDivisible: true)
+    let isClean = self.previousEpoch == existing.epoch
+    let sets = state.index.leadersFirst([self.nodeID]) + (isClean ? [] : [state.index.eligible(self.nodeID)])
+    let sweep = PartitionSweep(sets, closing: [.registerBroker(registration)]) { [registration] partitions, state in
+      self.leave(partitions, of: existing, for: registration, isClean: isClean, on: state)
+    }
+    return Decision(sweep, registration.epoch, on: state)
   }
 
   /// An old copy is registered as another directory. It then leads nothing until it has caught up, or the operator accepts it.
@@ -120,11 +124,12 @@ public struct RegisterBroker: ControllerRequest {
   /// Where it is the only replica nobody else can have anything: it goes on leading, after an orderly stop in the same leader epoch, else
   /// in a new one, by which clients learn that records after the last sync may be gone. Without its log directory it leads nothing.
   private func leave(
-    _ existing: BrokerRegistration, for new: BrokerRegistration, isClean: Bool, on state: ControllerMachine
+    _ partitions: [TopicIDPartition], of existing: BrokerRegistration, for new: BrokerRegistration, isClean: Bool,
+    on state: ControllerMachine
   ) -> [MetadataChange] {
     var records: [MetadataChange] = []
     var others: [TopicIDPartition] = []
-    for id in state.index.inSyncOrLed(self.nodeID) {
+    for id in partitions {
       guard let partition = state.image.partition(id) else { continue }
       let hasDirectory = partition.directory(of: self.nodeID).isAmong(new.logDirectories)
       if partition.assignedReplicas != [self.nodeID] || partition.leader != self.nodeID || !hasDirectory {
@@ -140,7 +145,6 @@ public struct RegisterBroker: ControllerRequest {
     // Where nobody leads it has missed nothing, and no ELR would remember it.
     if isClean, !state.keepsEligible { others.removeAll { state.image.partition($0)?.hasLeader == false } }
     if isClean { return records + planner.remove(self.nodeID, from: others, .brokerRestarted) }
-    others += state.index.eligible(self.nodeID)
     // Kafka brokers cannot take part in a log comparison, and a Kafka controller would elect the replica without one.
     let isMixed: Bool = state.image.hasKafkaBrokers || state.sessions.hasKafkaVoters
     let isSynced = self.syncedEpoch == existing.epoch && state.keepsEligible && !isMixed
@@ -173,7 +177,7 @@ public struct UnfenceBroker: ControllerRequest {
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Void> {
     let registration = try checkedBroker(self.nodeID, self.epoch, in: state.image)
     if !registration.isFenced { return Decision([], ()) }
-    return Decision(unfencing(registration, on: state), (), isDivisible: true)
+    return unfencing(registration, on: state)
   }
 }
 

@@ -97,7 +97,7 @@ func newPartition(_ replicas: [NodeID], in image: MetadataImage) -> PartitionIma
   let inSync = replicas.filter { image.isActive($0) }
   guard let leader = inSync.first(where: { !image.restrictions[$0].isInEffect }) ?? inSync.first else { return nil }
   return PartitionImage(
-    assignedReplicas: replicas, inSyncReplicas: inSync, leader: leader, directories: replicas.map { image.onlyDirectory(of: $0) })
+    assignedReplicas: replicas, inSyncReplicas: inSync, leader: leader, directories: replicas.map { image.brokers.onlyDirectory(of: $0) })
 }
 
 /// Checks one partition's replicas as an administrator listed them.

@@ -43,7 +43,7 @@ public struct UpdateFeatures: RetriableRequest {
     }
     var records = BoundedRecords()
     var kraftVersion: Int16?
-    var eligible: [MetadataChange] = []
+    var eligible: [PartitionSet] = []
     var names: Set<String> = []
     for update in self.updates {
       if !names.insert(update.name).inserted { throw Self.refusal(update, "The feature appears twice in the request.") }
@@ -57,17 +57,17 @@ public struct UpdateFeatures: RetriableRequest {
         for record in self.safetyRecords(state) { try records.append(record) }
         try records.append(.featureLevel(name: update.name, level: update.level))
       case EligibleLeaderReplicasVersion.feature:
-        if state.index.leaderless.contains(where: { state.image.partition($0)?.unconfirmedReplicas.isEmpty == false }) {
+        if !state.index.awaitingComparison.isEmpty {
           throw Self.refusal(update, "Leaderless partitions are waiting for a replica log comparison. Elect their leaders first.")
         }
-        eligible = self.withoutEligible(state)
+        eligible = [state.index.partitionsWithEligible, state.index.partitionsWithLastKnown]
         try records.append(.featureLevel(name: update.name, level: update.level))
       default: try records.append(.featureLevel(name: update.name, level: update.level))
       }
     }
     if self.validateOnly { return Decision([], nil) }
-    return Decision(
-      eligible + records.records, kraftVersion, isDivisible: !eligible.isEmpty, atomicTail: records.records.count)
+    let sweep = PartitionSweep(eligible, closing: records.records) { Self.withoutEligible($0, $1) }
+    return Decision(preparedBy: sweep, kraftVersion, on: state)
   }
 
   private func validate(_ update: Update, _ current: Int16, _ state: ControllerMachine) throws(ApiError) {
@@ -140,21 +140,18 @@ public struct UpdateFeatures: RetriableRequest {
   }
 
   /// Nobody is forgotten who may lead: where the ISR is empty those of the ELR are in it, or the last known leader.
-  private func withoutEligible(_ state: ControllerMachine) -> [MetadataChange] {
-    var records: [MetadataChange] = []
-    for topic in state.image.topicsByName {
-      for (index, partition) in topic.partitions.enumerated() {
-        var change = PartitionChange()
-        change.reason = .eligibleLeaderReplicasDisabled
-        let eligible = partition.eligibleLeaderReplicas, lastKnown = partition.lastKnownEligibleLeaderReplicas
-        if !eligible.isEmpty { change.eligibleLeaderReplicas = [] }
-        if !lastKnown.isEmpty { change.lastKnownEligibleLeaderReplicas = [] }
-        if !partition.unconfirmedReplicas.isEmpty { change.unconfirmedReplicas = [] }
-        if partition.inSyncReplicas.isEmpty { change.inSyncReplicas = eligible.isEmpty ? lastKnown : eligible }
-        if !change.isEmpty { records.append(.partitionChange(TopicIDPartition(topic.id, PartitionID(Int32(index))), change)) }
-      }
+  private static func withoutEligible(_ partitions: [TopicIDPartition], _ state: ControllerMachine) -> [MetadataChange] {
+    partitions.compactMap { id in
+      guard let partition = state.image.partition(id) else { return nil }
+      var change = PartitionChange()
+      change.reason = .eligibleLeaderReplicasDisabled
+      let eligible = partition.eligibleLeaderReplicas, lastKnown = partition.lastKnownEligibleLeaderReplicas
+      if !eligible.isEmpty { change.eligibleLeaderReplicas = [] }
+      if !lastKnown.isEmpty { change.lastKnownEligibleLeaderReplicas = [] }
+      if !partition.unconfirmedReplicas.isEmpty { change.unconfirmedReplicas = [] }
+      if partition.inSyncReplicas.isEmpty { change.inSyncReplicas = eligible.isEmpty ? lastKnown : eligible }
+      return .partitionChange(id, change)
     }
-    return records
   }
 
   private static func refusal(_ update: Update, _ reason: String) -> ApiError {

@@ -43,3 +43,25 @@ public struct BrokerRegistration: Sendable, Hashable {
 
   public func endpoint(_ listenerName: String) -> Listener? { self.endpoints.first { $0.name == listenerName } }
 }
+
+// Lookups in `MetadataImage.brokers`, which is ordered by ID. They copy no registration: a fencing makes several for each partition.
+extension [BrokerRegistration] {
+  func place(of id: NodeID) -> Int? {
+    var (low, high) = (0, self.count)
+    while low < high {
+      let middle = (low + high) / 2
+      if self[middle].nodeID == id { return middle }
+      if self[middle].nodeID < id { low = middle + 1 } else { high = middle }
+    }
+    return nil
+  }
+
+  func isActive(_ id: NodeID) -> Bool { self.place(of: id).map { self[$0].isActive } ?? false }
+  func logDirectories(of id: NodeID) -> [KafkaUUID] { self.place(of: id).map { self[$0].logDirectories } ?? [] }
+
+  /// The directory of a new replica. A broker with several chooses one itself and reports it.
+  func onlyDirectory(of id: NodeID) -> KafkaUUID {
+    let directories = self.logDirectories(of: id)
+    return directories.count == 1 ? directories[0] : .zero
+  }
+}

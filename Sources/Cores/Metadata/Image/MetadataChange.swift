@@ -69,6 +69,9 @@ public struct BrokerRegistrationChange: Sendable, Hashable {
   /// Why it is fenced: explains the change and is no part of what is.
   public var cause: FencingCause?
   public init(_ nodeID: NodeID, epoch: BrokerEpoch) { (self.nodeID, self.epoch) = (nodeID, epoch) }
+
+  /// A cause alone changes nothing. It precedes the slices in which several brokers are fenced together.
+  var announcesFencing: Bool { self.cause != nil && self.isFenced == nil }
 }
 
 /// What a config is set on, with the numbers of Kafka's `ConfigResource.Type`.

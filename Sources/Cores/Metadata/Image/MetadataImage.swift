@@ -52,7 +52,7 @@ public struct MetadataImage: Sendable, Hashable {
   public func broker(_ id: NodeID) -> BrokerRegistration? { self.place(of: id).flatMap { self.brokers[$0] } }
   public func controller(_ id: NodeID) -> ControllerRegistration? { self.controllers.first { $0.nodeID == id } }
   /// Whether the broker may be in an ISR and lead.
-  public func isActive(_ id: NodeID) -> Bool { self.broker(id)?.isActive ?? false }
+  public func isActive(_ id: NodeID) -> Bool { self.brokers.isActive(id) }
 
   public func configs(of resource: ConfigResource) -> ConfigValues { self.configs[resource] ?? [:] }
   /// In the order of kind and name.
@@ -78,8 +78,7 @@ public struct MetadataImage: Sendable, Hashable {
     case .topic(let name, let id): try self.addTopic(name, id, &delta)
     case .partition(let partition, let image): try self.addPartition(partition, image, &delta)
     case .partitionChange(let partition, let change):
-      guard self.partition(partition) != nil else { throw .unknownPartition(partition) }
-      self.changePartition(partition, change, &delta)
+      guard self.changePartition(partition, change, &delta) else { throw .unknownPartition(partition) }
     case .removeTopic(let id): try self.removeTopic(id, &delta)
     case .registerBroker(let registration):
       if let place = self.place(of: registration.nodeID) {
@@ -105,7 +104,7 @@ public struct MetadataImage: Sendable, Hashable {
       // Generations change regularly, and no broker has to act on them.
       let isRoutine = change.isFenced == nil && !change.beginsControlledShutdown && change.logDirectories == nil
       let place = try self.place(of: change.nodeID, change.epoch)
-      if !isRoutine || change.directoryGenerations == nil { delta.changedBrokers.insert(change.nodeID) }
+      if !isRoutine || (change.directoryGenerations == nil && !change.announcesFencing) { delta.changedBrokers.insert(change.nodeID) }
       if change.isFenced == true { delta.fencingCauses[change.nodeID] = change.cause }
       if let generations = change.directoryGenerations { self.brokers[place].directoryGenerations = generations }
       if let isFenced = change.isFenced { self.brokers[place].isFenced = isFenced }
@@ -129,16 +128,15 @@ public struct MetadataImage: Sendable, Hashable {
     self.offset = offset
   }
 
-  private mutating func changePartition(_ partition: TopicIDPartition, _ change: PartitionChange, _ delta: inout MetadataDelta) {
-    let index = Int(partition.partition.rawValue)
-    // The old value is a copy of one partition; its topic stays where it is.
-    let before = self.topics[partition.topicID]!.partitions[index]
-    var after = before
-    after.apply(change)
-    self.topics[partition.topicID]!.partitions[index] = after
+  /// False if there is no such partition.
+  @discardableResult
+  private mutating func changePartition(_ partition: TopicIDPartition, _ change: PartitionChange, _ delta: inout MetadataDelta) -> Bool {
+    // One lookup, which changes the topic in place.
+    guard let (before, after) = self.topics[partition.topicID]?.apply(change, to: partition.partition) else { return false }
     delta.changedPartitions.insert(partition)
     delta.transitions.append(
       PartitionTransition(partition: partition, reason: change.reason, before: before, after: after, cause: change.cause))
+    return true
   }
 
   private mutating func clearEligibleLeaderReplicas(_ name: String?, _ delta: inout MetadataDelta) throws(ReplayError) {
@@ -217,7 +215,7 @@ public struct MetadataImage: Sendable, Hashable {
     delta.featuresChanged = true
   }
 
-  private func place(of id: NodeID) -> Int? { self.brokers.firstIndex { $0.nodeID == id } }
+  private func place(of id: NodeID) -> Int? { self.brokers.place(of: id) }
 
   private func place(of id: NodeID, _ epoch: BrokerEpoch) throws(ReplayError) -> Int {
     guard let place = self.place(of: id), self.brokers[place].epoch == epoch else { throw .unknownBroker(id, epoch) }

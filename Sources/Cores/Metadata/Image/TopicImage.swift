@@ -99,4 +99,13 @@ public struct TopicImage: Sendable, Hashable {
     let index = Int(partition.rawValue)
     return index >= 0 && index < self.partitions.count ? self.partitions[index] : nil
   }
+
+  /// Nil if there is no such partition.
+  mutating func apply(_ change: PartitionChange, to partition: PartitionID) -> (before: PartitionImage, after: PartitionImage)? {
+    guard let before = self[partition] else { return nil }
+    var after = before
+    after.apply(change)
+    self.partitions[Int(partition.rawValue)] = after
+    return (before, after)
+  }
 }

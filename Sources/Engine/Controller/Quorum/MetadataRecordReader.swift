@@ -19,7 +19,8 @@ enum MetadataRecordReader {
 
   /// Hands every record at or after `offset` to `body`. Control records concern the log, not what it says, and are left out.
   static func read<E: Error>(
-    _ bytes: ByteBuffer, from offset: Offset, _ workspace: RecordWorkspace, _ body: (Offset, ByteBuffer) throws(E) -> Void
+    _ bytes: ByteBuffer, from offset: Offset, _ workspace: RecordWorkspace, batchEnded: () -> Void = {},
+    _ body: (Offset, ByteBuffer) throws(E) -> Void
   ) throws(MetadataLogReadError<E>) {
     func checked<Value>(_ step: () throws(RecordError) -> Value) throws(MetadataLogReadError<E>) -> Value {
       do throws(RecordError) { return try step() } catch { throw .log(MetadataLogError("invalid record batch: \(error)")) }
@@ -34,6 +35,7 @@ enum MetadataRecordReader {
         guard let value = record.value else { throw .log(MetadataLogError("the record at offset \(record.offset) has no value")) }
         do throws(E) { try body(record.offset, value) } catch { throw .reader(error) }
       }
+      batchEnded()
     }
     if batches.remainingByteCount > 0 {
       throw .log(MetadataLogError("\(batches.remainingByteCount) trailing bytes after the last complete batch"))

@@ -141,7 +141,7 @@ extension RaftDriver {
 
   /// Hands the values of the records from `offset` up to `end` to `body`, in order, with their offsets. Control records are left out.
   public func read<E: Error>(
-    from offset: Offset, upTo end: Offset, _ body: (Offset, ByteBuffer) throws(E) -> Void
+    from offset: Offset, upTo end: Offset, batchEnded: () -> Void = {}, _ body: (Offset, ByteBuffer) throws(E) -> Void
   ) throws(MetadataLogReadError<E>) {
     let workspace = RecordWorkspace()
     var next = offset
@@ -155,7 +155,7 @@ extension RaftDriver {
         if slice.isEmpty { throw MetadataLogError("no records at offset \(next), below the high watermark \(end)") }
         (bytes, following) = (ByteBuffer(bytes: try slice.bytes()), slice.nextOffset)
       } catch { throw .log(error as? MetadataLogError ?? MetadataLogError("\(error)")) }
-      try MetadataRecordReader.read(bytes, from: offset, workspace, body)
+      try MetadataRecordReader.read(bytes, from: offset, workspace, batchEnded: batchEnded, body)
       next = following
     }
   }

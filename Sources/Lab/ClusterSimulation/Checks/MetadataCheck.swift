@@ -12,7 +12,7 @@ final class MetadataCheck: Sendable {
   private struct State: Sendable {
     /// The first that was seen at an offset, the newest last.
     var images: [(image: MetadataImage, node: NodeID)] = []
-    var lastOffset: [NodeID: Offset] = [:]
+    var lastImage: [NodeID: MetadataImage] = [:]
   }
   private let board: Board
   private let nodes: [SimNode]
@@ -28,9 +28,12 @@ final class MetadataCheck: Sendable {
   func look() {
     for node in self.nodes {
       guard let image = node.life?.broker?.controller.image, image.offset >= .zero else { continue }
+      let previous = self.state.withLock { $0.lastImage.updateValue(image, forKey: node.id) }
+      if previous?.offset == image.offset { continue }
+      if let previous, previous.offset < image.offset, let fault = PartitionCheck.unfinishedFencing(from: previous, to: image) {
+        self.board.violate(.oneLeader, fault)
+      }
       let other: NodeID? = self.state.withLock { state in
-        if state.lastOffset[node.id] == image.offset { return nil }
-        state.lastOffset[node.id] = image.offset
         if let known = state.images.last(where: { $0.image.offset == image.offset }) { return known.image == image ? nil : known.node }
         state.images.append((image, node.id))
         if state.images.count > Self.imagesMax { state.images.removeFirst(Self.imagesMax / 2) }

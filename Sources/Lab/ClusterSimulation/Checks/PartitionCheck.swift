@@ -15,6 +15,24 @@ enum PartitionCheck {
     }
   }
 
+  /// A broker that was fenced between two images and still leads, or is in the ISR of another leader. Nil if there is none.
+  static func unfinishedFencing(from old: MetadataImage, to new: MetadataImage) -> String? {
+    // Without an ELR, the last members of an ISR stay in it together.
+    let checksISR = [old, new].allSatisfy { $0.featureLevel(EligibleLeaderReplicasVersion.feature) != nil }
+    for broker in new.brokers where broker.isFenced {
+      guard let before = old.broker(broker.nodeID), before.epoch == broker.epoch, !before.isFenced else { continue }
+      for topic in new.topicsByName {
+        let index = topic.partitions.firstIndex {
+          $0.leader == broker.nodeID || checksISR && $0.hasLeader && $0.inSyncReplicas.contains(broker.nodeID)
+        }
+        guard let index else { continue }
+        let role = topic.partitions[index].leader == broker.nodeID ? "leads" : "is in the ISR of"
+        return "broker \(broker.nodeID) is fenced at offset \(new.offset), but \(role) \(topic.name)-\(index)"
+      }
+    }
+    return nil
+  }
+
   /// Partitions that nobody may lead any more, as the last replica that was in sync has lost its disk.
   ///
   /// - Parameter isGone: whether a node no longer has the log directory with this ID.

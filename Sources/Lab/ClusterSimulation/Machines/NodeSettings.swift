@@ -79,6 +79,7 @@ struct NodeSettings: Sendable {
       // And all of it is read again, to see whether it is what was written.
       "log.scrub.interval.ms=7000",
       "metadata.log.max.record.bytes.between.snapshots=\(self.plan.snapshotBytes)",
+      "controller.max.records.per.step=\(self.plan.sliceSize)",
     ]
     let security = self.plan.isSecured ? SimulatedLogin.settings : []
     let conditions: [String] = security + LeaderPolicyCheck.settings(self.plan)

@@ -116,6 +116,7 @@
       MutantCase("trustsOwnEnd", 24..<34, faults: Self.most),
       MutantCase("forgetsLease", 5..<20, seconds: 60, faults: [.isolate, .pause]),
       // The controller's.
+      MutantCase("stopsAfterFirstSlice", 1..<4, seconds: 25, faults: [.kill], quick: true),
       MutantCase("anyReplicaIsElected", 43..<54, faults: Self.most),
       MutantCase(
         "fencedStaysInSync", 257..<287, seconds: 60, faults: [.kill, .isolate, .pause, .elect, .newDisk],

@@ -117,8 +117,14 @@ public final class WorldNode: Environment {
     return WorldTimer(world: self.world, ticket: ticket)
   }
 
+  /// The delay stands for the CPU time of a slice, so that faults can strike between two.
+  public func yieldControl(_ body: @escaping @Sendable () -> Void) {
+    self.world.plan(after: self.world.draw(20_000...2_000_000), owner: self.owner, body)
+  }
+
   /// Work takes its time and is then done in an instant: what it writes and syncs happens when it ends.
   public func submit(to lane: WorkLane, _ body: @escaping @Sendable () -> Void) {
+    if lane == .controller { return self.yieldControl(body) }
     let range = self.state.withLock { state -> ClosedRange<Int64> in
       if case .loading = lane, let opening = state.openingLatency { return opening.range }
       return state.latency.range

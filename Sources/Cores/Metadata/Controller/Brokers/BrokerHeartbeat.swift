@@ -54,36 +54,37 @@ public struct BrokerHeartbeat: ControllerRequest {
     let isCaughtUp = self.metadataOffset >= catchUpOffset || mutates(state.mutant, .unfencedWithoutMetadata)
     let failed = broker.logDirectories.filter { self.offlineDirectories.contains($0) }
     let hasNone = !failed.isEmpty && failed.count == broker.logDirectories.count
-    var records: [MetadataChange] = []
+    var change = Decision([], (), isDivisible: true)
     var answer = Answer(catchUpOffset: isCaughtUp ? nil : catchUpOffset, isFenced: broker.isFenced, shouldShutDown: false)
     if broker.isFenced {
       if self.wantsShutdown {
         answer.shouldShutDown = true
         // The partitions of which it has the only replica were left to it when it registered.
-        var planner = PartitionPlanner(state)
-        records = planner.remove(self.nodeID, from: state.index.inSyncOrLed(self.nodeID), .controlledShutdown)
+        change = Decision(.removing([self.nodeID], .controlledShutdown, on: state), (), on: state)
       } else if !failed.isEmpty && !hasNone {
         // Before it is unfenced: elected for what lies there, it would take the others' places in the ELR away.
-        records = self.offline(broker, failed, on: state, without: [])
-      } else if !self.wantsFence && !hasNone && isCaughtUp {
-        records = unfencing(broker, on: state)
+        change = self.offline(broker, failed, on: state)
+      } else if !self.wantsFence && !hasNone && isCaughtUp && !state.sessions.hasEnded(self.nodeID, self.epoch) {
+        change = unfencing(broker, on: state)
         answer.isFenced = false
       }
     } else if hasNone {
       // It holds nothing any more that could be read or written. Kafka's brokers end without a word then.
-      records = fencing(broker, .logDirectoryFailed, .directoriesFailed, on: state)
+      change = fencing(broker, .logDirectoryFailed, .directoriesFailed, on: state)
       answer.isFenced = true
       answer.shouldShutDown = self.wantsShutdown
     } else if self.wantsFence {
-      records = fencing(broker, .brokerFenced, .ownWish, on: state)
+      change = fencing(broker, .brokerFenced, .ownWish, on: state)
       answer.isFenced = true
       answer.shouldShutDown = self.wantsShutdown
     } else if self.wantsShutdown || broker.isInControlledShutdown {
-      records = self.shutdown(broker, on: state, &answer)
+      change = self.shutdown(broker, on: state, &answer)
     }
-    if !answer.isFenced { records += self.offline(broker, failed, on: state, without: records) }
-    if !answer.isFenced, records.isEmpty { records = self.relieve(broker, on: state) }
-    return Decision(self.cordonChange(broker, on: state) + records, answer, isDivisible: true)
+    // A broker whose partitions move just now reports a failed directory again with its next heartbeat.
+    if !answer.isFenced, change.isEmpty, !failed.isEmpty { change = self.offline(broker, failed, on: state) }
+    if !answer.isFenced, change.isEmpty, state.sessions.isReliefDue(self.nodeID) { change = self.relieve(on: state) }
+    change.records.insert(contentsOf: self.cordonChange(broker, on: state), at: 0)
+    return change.responding(answer)
   }
 
   /// A broker that asks to be fenced or to stop may not have read its dynamic configs yet, so its last report stays.
@@ -97,7 +98,7 @@ public struct BrokerHeartbeat: ControllerRequest {
 
   /// The leaders go first. Only once nothing is led, and everybody has read of it, may the broker go: until then clients and followers
   /// still turn to it.
-  private func shutdown(_ broker: BrokerRegistration, on state: ControllerMachine, _ answer: inout Answer) -> [MetadataChange] {
+  private func shutdown(_ broker: BrokerRegistration, on state: ControllerMachine, _ answer: inout Answer) -> Decision<Void> {
     let led = state.index.ledCount(self.nodeID)
     let mayGo = !broker.isInControlledShutdown || self.everyoneHasRead(state)
     if (led == 0 && mayGo) || mutates(state.mutant, .shutdownWhileLeading) {
@@ -105,13 +106,11 @@ public struct BrokerHeartbeat: ControllerRequest {
       answer.shouldShutDown = true
       return fencing(broker, .controlledShutdown, .controlledShutdown, on: state)
     }
-    // In a shutdown that is under way, what a change that was cut off has left.
-    var planner = PartitionPlanner(state)
-    let moves = planner.remove(self.nodeID, from: state.index.inSyncOrLed(self.nodeID), .controlledShutdown)
-    if broker.isInControlledShutdown { return moves }
     var change = BrokerRegistrationChange(self.nodeID, epoch: self.epoch)
     change.beginsControlledShutdown = true
-    return moves + [.brokerRegistrationChange(change)]
+    // In a shutdown that is under way, only what a change that was cut off has left.
+    let closing: [MetadataChange] = broker.isInControlledShutdown ? [] : [.brokerRegistrationChange(change)]
+    return Decision(.removing([self.nodeID], .controlledShutdown, closing: closing, on: state), (), on: state)
   }
 
   private func everyoneHasRead(_ state: ControllerMachine) -> Bool {
@@ -121,34 +120,27 @@ public struct BrokerHeartbeat: ControllerRequest {
     }
   }
 
-  private func offline(
-    _ broker: BrokerRegistration, _ failed: [KafkaUUID], on state: ControllerMachine, without planned: [MetadataChange]
-  ) -> [MetadataChange] {
-    // A broker whose partitions move just now is asked again at its next heartbeat.
-    if failed.isEmpty || !planned.isEmpty { return [] }
-    let affected = state.index.inSyncOrLed(self.nodeID).filter { id in
-      state.image.partition(id).map { failed.contains($0.directory(of: self.nodeID)) } ?? false
-    }
-    var planner = PartitionPlanner(state)
+  private func offline(_ broker: BrokerRegistration, _ failed: [KafkaUUID], on state: ControllerMachine) -> Decision<Void> {
     var change = BrokerRegistrationChange(self.nodeID, epoch: self.epoch)
     change.logDirectories = broker.logDirectories.filter { !failed.contains($0) }
-    return planner.remove(self.nodeID, from: affected, .logDirectoryFailed) + [.brokerRegistrationChange(change)]
+    let sweep = PartitionSweep.removing([self.nodeID], .logDirectoryFailed, closing: [.brokerRegistrationChange(change)], on: state) {
+      id, state, _ in state.image.partition(id).map { failed.contains($0.directory(of: self.nodeID)) } ?? false
+    }
+    return Decision(sweep, (), on: state)
   }
 
   /// What is on a full disk takes no records. Others lead it, and do not wait for this replica, where enough of them are in sync and have
   /// room: `min.insync.replicas`, and half of the replicas, so that disks that fill up one after the other do not leave all to the last.
   /// Where they are not, it stays as it is, and can be read.
-  private func relieve(_ broker: BrokerRegistration, on state: ControllerMachine) -> [MetadataChange] {
-    if !state.sessions.isReliefDue(self.nodeID) { return [] }
-    var planner = PartitionPlanner(state)
-    let relieved = state.index.inSyncOrLed(self.nodeID).filter { id in
+  private func relieve(on state: ControllerMachine) -> Decision<Void> {
+    let sweep = PartitionSweep.removing([self.nodeID], .diskFull, on: state) { id, state, planner in
       guard let partition = state.image.partition(id), !state.hasRoom(partition, on: self.nodeID) else { return false }
       let others = partition.inSyncReplicas.count { other in
         other != self.nodeID && state.image.isActive(other) && state.hasRoom(partition, on: other)
       }
       return others >= max(planner.rules(id.topicID)?.minInSyncReplicas ?? 1, (partition.assignedReplicas.count + 1) / 2)
     }
-    return planner.remove(self.nodeID, from: relieved, .diskFull)
+    return Decision(sweep, (), on: state)
   }
 }
 
@@ -166,51 +158,5 @@ extension ControllerMachine {
   /// Whether the replica on this broker can take records. One whose directory is not known yet counts as able to.
   func hasRoom(_ partition: PartitionImage, on node: NodeID) -> Bool {
     !self.sessions.isFull(partition.directory(of: node), of: node)
-  }
-}
-
-func fencing(
-  _ broker: BrokerRegistration, _ reason: PartitionChangeReason, _ cause: FencingCause, on state: ControllerMachine
-) -> [MetadataChange] {
-  fencing([(broker, cause)], reason, on: state)
-}
-
-/// The brokers leave every ISR, others lead where they led, and last they are fenced: whoever takes over in between finds them unfenced and
-/// does the rest.
-func fencing(
-  _ brokers: [(broker: BrokerRegistration, cause: FencingCause)], _ reason: PartitionChangeReason, on state: ControllerMachine
-) -> [MetadataChange] {
-  var planner = PartitionPlanner(state)
-  let ids = brokers.map(\.broker.nodeID)
-  // The second to go finds nothing to do where the first was as well.
-  let partitions = ids.count == 1 ? state.index.inSyncOrLed(ids[0]) : Set(ids.flatMap { state.index.inSyncOrLed($0) }).sorted()
-  return planner.remove(ids, from: partitions, reason)
-    + brokers.map { broker, cause in
-      var change = BrokerRegistrationChange(broker.nodeID, epoch: broker.epoch)
-      change.isFenced = true
-      change.cause = cause
-      return .brokerRegistrationChange(change)
-    }
-}
-
-/// The broker is unfenced, and then leads what nobody led and it may lead.
-func unfencing(_ broker: BrokerRegistration, on state: ControllerMachine) -> [MetadataChange] {
-  var change = BrokerRegistrationChange(broker.nodeID, epoch: broker.epoch)
-  change.isFenced = false
-  var planner = PartitionPlanner(state)
-  let isThere = planner.mayLead
-  planner.mayLead = { $0 == broker.nodeID && !broker.isInControlledShutdown || isThere($0) }
-  if mutates(state.mutant, .unfencingElectsNobody) { return [.brokerRegistrationChange(change)] }
-  return [.brokerRegistrationChange(change)] + electing(state.index.leaderless, .brokerUnfenced, &planner, on: state)
-}
-
-/// A leader for each of `partitions` that can have one without loss.
-func electing(
-  _ partitions: [TopicIDPartition], _ reason: PartitionChangeReason, _ planner: inout PartitionPlanner, on state: ControllerMachine
-) -> [MetadataChange] {
-  partitions.compactMap { id in
-    // Without a new leader nothing is changed: who is in the ISR and the ELR was settled when the last one went.
-    guard let change = planner.plan(id, reason)?.change(), let leader = change.leader, leader != .none else { return nil }
-    return .partitionChange(id, change)
   }
 }

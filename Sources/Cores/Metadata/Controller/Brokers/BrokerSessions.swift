@@ -108,6 +108,8 @@ public struct BrokerSessions: Sendable, Equatable {
   private var contacts: [NodeID: Contact] = [:]
   /// Whose connections ended while this node was not active.
   private var suspects: [NodeID] = []
+  /// The brokers of a joint fencing that the log has begun and not finished. A new controller fences none before it knows of all.
+  var partlyFenced: [NodeID] = []
   var mutant: ControllerMutant?
 
   public init() {}
@@ -167,6 +169,9 @@ public struct BrokerSessions: Sendable, Equatable {
     guard let contact = self.contacts[id], contact.epoch == epoch, !contact.isDead, let end = contact.end else { return false }
     return self.now < end
   }
+
+  /// A session can end while its last heartbeat waits to be decided. If that unfenced the broker, nothing would fence it again.
+  func hasEnded(_ id: NodeID, _ epoch: BrokerEpoch) -> Bool { self.isActive && !self.isLive(id, epoch) }
 
   /// Whether it will be known in a moment of another broker, too, that it is gone or that it lives. Whoever is gone waits for the others
   /// for half a session, unless the whole cluster may have stopped.
@@ -228,6 +233,7 @@ public struct BrokerSessions: Sendable, Equatable {
 
   /// A registration is a sign of life. Until this node is active nobody's time runs.
   mutating func registered(_ registration: BrokerRegistration) {
+    self.partlyFenced.removeAll { $0 == registration.nodeID }
     guard self.isActive else { return }
     var contact = Contact(epoch: registration.epoch, incarnationID: registration.incarnationID, isFenced: registration.isFenced)
     if let known = self.contacts[registration.nodeID], known.epoch == registration.epoch {
@@ -239,9 +245,18 @@ public struct BrokerSessions: Sendable, Equatable {
     self.contacts[registration.nodeID] = contact
   }
 
-  mutating func unregistered(_ id: NodeID) { self.contacts[id] = nil }
+  mutating func unregistered(_ id: NodeID) {
+    self.contacts[id] = nil
+    self.partlyFenced.removeAll { $0 == id }
+  }
+
+  /// A broker that joins an ISR has outlived its fencing.
+  mutating func expanded(_ transition: PartitionTransition) {
+    self.partlyFenced.removeAll { transition.after.inSyncReplicas.contains($0) && transition.before?.inSyncReplicas.contains($0) == false }
+  }
 
   mutating func fenced(_ id: NodeID, _ epoch: BrokerEpoch) {
+    self.partlyFenced.removeAll { $0 == id }
     guard var contact = self.contacts[id], contact.epoch == epoch else { return }
     contact.isFenced = true
     contact.isAwaited = false
@@ -273,11 +288,11 @@ public struct BrokerSessions: Sendable, Equatable {
         contact.end = self.end(of: contact)
         if broker.incarnationID != self.own { contact.end = self.end(of: contact) + self.rule.deposedMax }
         contact.aliveSince = self.now
-        contact.isAwaited = afterStop && !mutates(self.mutant, .stoppedClusterIsFencedInTurn)
+        contact.isAwaited = afterStop && !mutates(self.mutant, .stoppedClusterIsFencedInTurn) || self.partlyFenced.contains(broker.nodeID)
       }
       self.contacts[broker.nodeID] = contact
     }
-    let suspects = afterStop ? brokers.map(\.nodeID) : self.suspects
+    let suspects = afterStop ? brokers.map(\.nodeID) : self.suspects + self.partlyFenced
     self.suspects = []
     for id in suspects { self.suspect(id, into: &effects) }
   }

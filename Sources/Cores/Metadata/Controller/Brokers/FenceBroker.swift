@@ -24,7 +24,7 @@ public struct FenceBroker: ControllerRequest {
     for (id, cause) in state.sessions.gone where id != self.nodeID {
       if let other = state.image.broker(id), !other.isFenced { brokers.append((other, cause)) }
     }
-    return Decision(fencing(brokers, .brokerFenced, on: state), true, isDivisible: true)
+    return fencing(brokers, .brokerFenced, on: state).responding(true)
   }
 }
 
@@ -51,12 +51,18 @@ public struct UnregisterBroker: RetriableRequest {
     if !broker.isFenced && state.sessions.isLive(self.nodeID, broker.epoch) {
       throw ApiError(.invalidRequest, "Broker \(self.nodeID) is alive and may lead partitions. Stop it first, then unregister it.")
     }
+    let sets = [state.index.led(self.nodeID), state.index.assigned(self.nodeID)]
+    let sweep = PartitionSweep(sets, closing: [.unregisterBroker(self.nodeID, epoch: broker.epoch)]) { self.leave($0, on: $1) }
+    return Decision(sweep, (), on: state)
+  }
+
+  private func leave(_ partitions: [TopicIDPartition], on state: ControllerMachine) -> [MetadataChange] {
     var planner = PartitionPlanner(state)
     let isThere = planner.mayLead
     planner.mayLead = { $0 != self.nodeID && isThere($0) }
     var substitutes = Substitutes(state)
     var records: [MetadataChange] = []
-    for id in state.index.assigned(self.nodeID) {
+    for id in partitions {
       guard var plan = planner.plan(id, .brokerUnregistered) else { continue }
       plan.uncleanReplica = self.nodeID
       plan.inSyncReplicas.removeAll { $0 == self.nodeID }
@@ -64,6 +70,50 @@ public struct UnregisterBroker: RetriableRequest {
       if let chosen { plan.replaceTargets(chosen) } else { plan.giveUp([self.nodeID]) }
       if let change = plan.change() { records.append(.partitionChange(id, change)) }
     }
-    return Decision(records + [.unregisterBroker(self.nodeID, epoch: broker.epoch)], (), isDivisible: true)
+    return records
   }
+}
+
+func fencing(
+  _ broker: BrokerRegistration, _ reason: PartitionChangeReason, _ cause: FencingCause, on state: ControllerMachine
+) -> Decision<Void> {
+  fencing([(broker, cause)], reason, on: state)
+}
+
+/// Others lead where the brokers led, the brokers leave every ISR, and last they are fenced: whoever takes over in between finds them
+/// unfenced and does the rest.
+///
+/// A fencing of several slices also writes registration changes that change nothing. One with the cause comes first if there are several
+/// brokers, so that the next controller also fences them together. An empty one follows the leader changes, so that brokers release the
+/// Metadata responses that wait for new leaders.
+func fencing(
+  _ brokers: [(broker: BrokerRegistration, cause: FencingCause)], _ reason: PartitionChangeReason, on state: ControllerMachine
+) -> Decision<Void> {
+  func records(isFenced: Bool?, hasCause: Bool) -> [MetadataChange] {
+    brokers.map { broker, cause in
+      var change = BrokerRegistrationChange(broker.nodeID, epoch: broker.epoch)
+      (change.isFenced, change.cause) = (isFenced, hasCause ? cause : nil)
+      return .brokerRegistrationChange(change)
+    }
+  }
+  let ids = brokers.map(\.broker.nodeID)
+  var sweep = PartitionSweep.removing(ids, reason, closing: records(isFenced: true, hasCause: true), on: state)
+  if ids.contains(where: { state.index.ledCount($0) > 0 }) { sweep.milestone = (ids.count, records(isFenced: nil, hasCause: false)) }
+  var decision = Decision(sweep, (), atomicTail: ids.count, on: state)
+  if ids.count > 1, !decision.isPlanned || decision.records.count > state.settings.sliceSize {
+    decision.records.insert(contentsOf: records(isFenced: nil, hasCause: true), at: 0)
+  }
+  decision.fencedBrokers = ids
+  return decision
+}
+
+/// The broker is unfenced, and then leads what nobody led and it may lead.
+func unfencing(_ broker: BrokerRegistration, on state: ControllerMachine) -> Decision<Void> {
+  var change = BrokerRegistrationChange(broker.nodeID, epoch: broker.epoch)
+  change.isFenced = false
+  if mutates(state.mutant, .unfencingElectsNobody) { return Decision([.brokerRegistrationChange(change)], (), isDivisible: true) }
+  let newcomer = broker.isInControlledShutdown ? nil : broker.nodeID
+  var decision = Decision(.electing(.brokerUnfenced, newcomer: newcomer, on: state), (), on: state)
+  decision.records.insert(.brokerRegistrationChange(change), at: 0)
+  return decision
 }

@@ -82,12 +82,15 @@ public struct LeaderPolicy: Sendable {
   }
 }
 
-/// Appends the records of one `LeaderPolicy.step`. It must be decided on the state that the step saw.
+/// Appends the records of one `LeaderPolicy.step`, unless the metadata has changed since the step saw it.
 public struct ApplyLeaderPolicy: ControllerRequest {
   private let records: [MetadataChange]
-  public init(_ records: [MetadataChange]) { self.records = records }
+  private let offset: Offset
+  public init(_ records: [MetadataChange], plannedAt offset: Offset) { (self.records, self.offset) = (records, offset) }
+
+  public func schedule(on state: ControllerMachine) -> RequestSchedule { RequestSchedule(priority: .partitions) }
 
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Void> {
-    Decision(self.records, (), isDivisible: true)
+    Decision(state.image.offset == self.offset ? self.records : [], (), isDivisible: true)
   }
 }

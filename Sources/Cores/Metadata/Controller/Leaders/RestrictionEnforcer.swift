@@ -9,12 +9,12 @@ struct RestrictionEnforcer: Sendable {
 
   private var brokers: [NodeID] = []
   /// What is left of one broker's partitions.
-  private var partitions: ArraySlice<TopicIDPartition> = []
+  private var partitions: PartitionScan = PartitionScan()
   private var scanAt: Instant = .origin
   /// The partitions for which an operator has elected a demoted leader, with that leader. An entry ends with the demotion.
   private var pinned: [TopicIDPartition: NodeID] = [:]
 
-  var isScanning: Bool { !self.brokers.isEmpty || !self.partitions.isEmpty }
+  var isScanning: Bool { !self.brokers.isEmpty || !self.partitions.isFinished }
   func isDone(now: Instant) -> Bool { !self.isScanning && now < self.scanAt }
 
   mutating func changed(_ delta: MetadataDelta, _ restrictions: LeaderRestrictions) {
@@ -42,13 +42,12 @@ struct RestrictionEnforcer: Sendable {
       self.scanAt = now + Self.rescanInterval
       self.brokers = restrictions.all.filter { $0.isInEffect }.map { $0.nodeID }
     }
-    if self.partitions.isEmpty, let node = self.brokers.popLast() {
-      self.partitions = (restrictions[node].demotion == nil ? state.index.led(node) : state.index.inSyncOrLed(node))[...]
+    if self.partitions.isFinished, let node = self.brokers.popLast() {
+      self.partitions = PartitionScan(restrictions[node].demotion == nil ? [state.index.led(node)] : state.index.leadersFirst([node]))
     }
-    if self.partitions.isEmpty { return [] }
+    if self.partitions.isFinished { return [] }
     var planner = PartitionPlanner(state)
-    let slice = self.partitions.prefix(Self.sliceCount)
-    self.partitions = self.partitions.dropFirst(Self.sliceCount)
+    let slice = self.partitions.next(Self.sliceCount)
     return slice.compactMap { id in self.change(id, &planner, state, settings).map { .partitionChange(id, $0) } }
   }
 

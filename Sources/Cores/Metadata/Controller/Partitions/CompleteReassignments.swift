@@ -9,12 +9,12 @@ public struct CompleteReassignments: ControllerRequest {
   public init() {}
 
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Void> {
-    Decision(Self.records(on: state), (), isDivisible: true)
+    Decision(PartitionSweep([state.index.reassigning]) { Self.records(for: $0, on: $1) }, (), on: state)
   }
 
-  static func records(on state: ControllerMachine) -> [MetadataChange] {
+  static func records(for partitions: [TopicIDPartition], on state: ControllerMachine) -> [MetadataChange] {
     var planner = PartitionPlanner(state)
-    return state.index.reassigning.compactMap { id in
+    return partitions.compactMap { id in
       guard let plan = planner.plan(id, .unspecified), plan.mayLead(plan.partition.leader), let change = plan.change(),
         change.reason == .reassignmentCompleted, change.leader != NodeID.none
       else { return nil }

@@ -108,13 +108,10 @@ public struct ElectLeaders: RetriableRequest {
 /// has just become active.
 public struct ElectOfflineLeaders: ControllerRequest {
   public init() {}
-  /// How many were elected.
-  public typealias Response = Int
+  public typealias Response = Void
 
-  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Int> {
-    var planner = PartitionPlanner(state)
-    let records = electing(state.index.leaderless, .election, &planner, on: state)
-    return Decision(records, records.count, isDivisible: true)
+  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Void> {
+    Decision(.electing(.election, on: state), (), on: state)
   }
 }
 
@@ -164,7 +161,8 @@ public struct BalanceLeaders: ControllerRequest {
     for broker in state.image.brokers where found.count <= Self.countMax && self.isWarm(broker, state) {
       let restriction = state.image.restrictions[broker.nodeID]
       if restriction.isInMaintenance || (restriction.demotion != nil && restriction.slowDirectories.isEmpty) { continue }
-      for id in state.index.reclaimable(broker.nodeID) where found.count <= Self.countMax {
+      for id in state.index.reclaimable(broker.nodeID) {
+        if found.count > Self.countMax { break }
         guard !self.keepsLoadPlacement || !state.placedByLoad.contains(id), let partition = state.image.partition(id),
           !restriction.demotes(partition), state.hasRoom(partition, on: broker.nodeID)
         else { continue }

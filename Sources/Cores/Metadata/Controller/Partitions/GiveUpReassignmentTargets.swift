@@ -9,10 +9,14 @@ public struct GiveUpReassignmentTargets: ControllerRequest {
   public typealias Response = Void
 
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Void> {
+    Decision(PartitionSweep([state.index.reassigning]) { self.records(for: $0, on: $1) }, (), on: state)
+  }
+
+  private func records(for partitions: [TopicIDPartition], on state: ControllerMachine) -> [MetadataChange] {
     var planner = PartitionPlanner(state)
     var substitutes = Substitutes(state)
     var records: [MetadataChange] = []
-    for id in state.index.reassigning {
+    for id in partitions {
       guard let partition = state.image.partition(id) else { continue }
       let gone = self.brokers.filter { !state.canTake(partition, $0) }
       let lost = partition.addingReplicas.filter { gone.contains($0) }
@@ -22,7 +26,7 @@ public struct GiveUpReassignmentTargets: ControllerRequest {
       if let chosen { plan.replaceTargets(chosen) } else { plan.giveUp(gone) }
       if let change = plan.change() { records.append(.partitionChange(id, change)) }
     }
-    return Decision(records, (), isDivisible: true)
+    return records
   }
 }
 
@@ -52,8 +56,7 @@ struct Substitutes {
 
   init(_ state: ControllerMachine) {
     self.image = state.image
-    let giving = Set(state.index.reassigning.flatMap { state.image.partition($0)?.removingReplicas ?? [] })
-    for broker in state.placementCandidates where broker.isActive && !giving.contains(broker.nodeID) {
+    for broker in state.placementCandidates where broker.isActive && !state.index.losesReplicas(broker.nodeID) {
       let count = state.index.assignedCount(broker.nodeID)
       let hasRoom = broker.logDirectories.contains { !state.sessions.isFull($0, of: broker.nodeID) }
       if count > 0, hasRoom { self.replicaCounts[broker.nodeID] = count }

@@ -8,7 +8,11 @@ struct PartitionPlanner {
   var mayLead: (NodeID) -> Bool
   /// A topic's `min.insync.replicas` where it is about to change.
   var minOverride: ((TopicImage) -> Int)?
-  private var topics: [KafkaUUID: TopicRules] = [:]
+  private let newDirectory: (NodeID) -> KafkaUUID
+  /// Partitions come topic by topic.
+  private var lastRules: TopicRules?
+  /// The rules of a topic without configs of its own.
+  private var defaultRules: TopicRules?
 
   struct TopicRules {
     var topic: TopicImage
@@ -19,17 +23,25 @@ struct PartitionPlanner {
   init(_ state: ControllerMachine) {
     self.state = state
     self.keepsEligible = state.keepsEligible
-    let image = state.image
-    self.mayLead = { image.isActive($0) }
+    let brokers = state.image.brokers
+    self.mayLead = { brokers.isActive($0) }
+    self.newDirectory = { brokers.onlyDirectory(of: $0) }
   }
 
   mutating func rules(_ id: KafkaUUID) -> TopicRules? {
-    if let known = self.topics[id] { return known }
+    if let known = self.lastRules, known.topic.id == id { return known }
     guard let topic = self.state.image.topic(id) else { return nil }
-    let rules = TopicRules(
-      topic: topic, minInSyncReplicas: self.minOverride?(topic) ?? self.state.minInSyncReplicas(of: topic),
-      allowsUnclean: self.state.allowsUncleanElection(of: topic))
-    self.topics[id] = rules
+    let configs = self.state.image.configs(of: .topic(topic.name))
+    let isDefault = configs[ControllerConfig.minInSyncReplicas] == nil && configs[ControllerConfig.uncleanLeaderElection] == nil
+    var rules =
+      (isDefault ? self.defaultRules : nil)
+      ?? TopicRules(
+        topic: topic, minInSyncReplicas: self.state.minInSyncReplicas(of: topic),
+        allowsUnclean: self.state.allowsUncleanElection(of: topic))
+    if isDefault { self.defaultRules = rules }
+    rules.topic = topic
+    if let minimum = self.minOverride?(topic) { rules.minInSyncReplicas = minimum }
+    self.lastRules = rules
     return rules
   }
 
@@ -42,17 +54,16 @@ struct PartitionPlanner {
     _ id: TopicIDPartition, _ reason: PartitionChangeReason, move: (node: NodeID, directory: KafkaUUID)? = nil
   ) -> PartitionPlan? {
     guard let rules = self.rules(id.topicID), let partition = rules.topic[id.partition] else { return nil }
-    let image = self.state.image
-    let isThere = self.mayLead
+    let (brokers, isThere) = (self.state.image.brokers, self.mayLead)
     var plan = PartitionPlan(
       partition, reason: reason, minInSyncReplicas: rules.minInSyncReplicas, keepsEligible: self.keepsEligible,
       mayLead: { node in
         let directory = move.flatMap { $0.node == node ? $0.directory : nil } ?? partition.directory(of: node)
-        return isThere(node) && image.hasOnline(directory, node)
+        return isThere(node) && directory.isAmong(brokers.logDirectories(of: node))
       },
-      newDirectory: { image.onlyDirectory(of: $0) })
+      newDirectory: self.newDirectory)
     plan.mutant = self.state.mutant
-    plan.restrictions = image.restrictions
+    plan.restrictions = self.state.image.restrictions
     return plan
   }
 
@@ -100,12 +111,6 @@ extension ControllerMachine {
 extension MetadataImage {
   /// Whether the broker can reach what it keeps in the directory. Where it is not known which one that is, it is taken to be fine.
   public func hasOnline(_ directory: KafkaUUID, _ broker: NodeID) -> Bool {
-    directory.isAmong(self.broker(broker)?.logDirectories ?? [])
-  }
-
-  /// The directory of a new replica. A broker with several chooses one itself and reports it.
-  func onlyDirectory(of broker: NodeID) -> KafkaUUID {
-    guard let directories = self.broker(broker)?.logDirectories, directories.count == 1 else { return .zero }
-    return directories[0]
+    directory.isAmong(self.brokers.logDirectories(of: broker))
   }
 }

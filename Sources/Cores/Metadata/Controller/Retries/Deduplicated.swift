@@ -38,6 +38,8 @@ public struct Deduplicated<Request: RetriableRequest>: ControllerRequest {
   ///   - id: `.zero` if the sender gave none. The request is then decided without a receipt.
   public init(_ request: Request, id: KafkaUUID) { (self.request, self.id) = (request, id) }
 
+  public func schedule(on state: ControllerMachine) -> RequestSchedule { self.request.schedule(on: state) }
+
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Response> {
     if self.id == .zero || mutates(state.mutant, .retryIsDecidedAgain) {
       return try self.request.decide(on: state, nextOffset: nextOffset)
@@ -49,7 +51,7 @@ public struct Deduplicated<Request: RetriableRequest>: ControllerRequest {
     if Request.writesReceiptAhead {
       let parts = stride(from: 0, to: items.count, by: Self.partItemCount).map { items[$0...].prefix(Self.partItemCount) }
       decision.records.insert(contentsOf: parts.map { .receipt(RequestReceipt(requestID: self.id, items: Array($0))) }, at: 0)
-    } else if !decision.records.isEmpty {
+    } else if !decision.isEmpty {
       decision.append(RequestReceipt(requestID: self.id, items: Array(items)))
     }
     return decision

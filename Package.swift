@@ -176,6 +176,7 @@ let package = Package(
       path: "Sources/Tools/apus", swiftSettings: common),
     .executableTarget(name: "apus-lab",
       dependencies: ["Base", "Model", "JSON", "Election", "Metadata", "ClusterSimulation", "ElectionLab", "BuildInfo", "CommandSupport",
+        "Controller",
         argumentParser, nioCore, nioPosix],
       path: "Sources/Tools/apus-lab", swiftSettings: common + mutants),
 

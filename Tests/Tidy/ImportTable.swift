@@ -75,7 +75,7 @@ enum ImportTable {
     "apus": ["BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "Server", "ArgumentParser"],
     "apus-lab": [
       "Base", "Model", "JSON", "Election", "Metadata", "ClusterSimulation", "ElectionLab", "BuildInfo", "CommandSupport", "ArgumentParser",
-      "NIOCore", "NIOPosix",
+      "NIOCore", "NIOPosix", "Controller",
     ],
   ]
 

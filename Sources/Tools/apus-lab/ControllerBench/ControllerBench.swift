@@ -3,81 +3,149 @@ import JSON
 import Metadata
 import Model
 
-/// Drives the controller core in virtual time, and measures the real time of each call. There is no encoding, disk or network.
+/// Takes a cluster of 100 brokers through each operation of the controller, in virtual time. There is no disk or network.
 struct ControllerBench {
-  private struct Timing {
-    var total: Duration = .zero
-    var longest: Duration = .zero
-    var records: Int = 0
-
-    mutating func add(since start: ContinuousClock.Instant, records: Int) {
-      let elapsed = ContinuousClock.now - start
-      self = Timing(total: self.total + elapsed, longest: max(self.longest, elapsed), records: self.records + records)
-    }
-
-    var json: JSONValue {
-      .object([
-        ("total_ms", .number(self.total / .milliseconds(1))), ("longest_ms", .number(self.longest / .milliseconds(1))),
-        ("records", .integer(Int64(self.records))),
-      ])
-    }
-  }
-
   private static let brokerCount: Int = 100
   private static let partitionsPerTopic: Int = 100
+  /// Just below the most that one request may change.
+  private static let requestSize: Int = 9_000
 
-  private var machine: ControllerMachine
-  private var policy: LeaderPolicy
-  private var now: Instant = .origin
-  private var offset: Int64 = 0
+  private var controller: TimedController
   /// The partitions with traffic: as many as fill every broker's report.
   private var traffic: [LoadReport.Partition] = []
-  private var heartbeats: Timing = Timing()
+  private var heartbeats: StepTiming = StepTiming()
+  private var results: [(String, JSONValue)] = []
 
   init() throws {
     let config = try BrokerConfig(BrokerConfigLayers(staticConfig: StaticConfig()))
-    self.machine = ControllerMachine(
+    let machine = ControllerMachine(
       image: MetadataImage(clusterID: "bench"), settings: ControllerSettings(config, staticConfig: StaticConfig()), seed: 1)
     var settings = LeaderPolicy.Settings()
     settings.balancesLoad = true
-    self.policy = LeaderPolicy(settings)
+    self.controller = TimedController(machine, LeaderPolicy(settings))
   }
+
+  private var image: MetadataImage { self.controller.machine.image }
 
   mutating func run(partitions: Int) throws -> [(String, JSONValue)] {
-    var timings = [("replay", try self.populate(partitions))]
-    var effects: [BrokerSessions.Effect] = []
-    self.machine.sessions.handle(.activated(self.machine.image.brokers), now: self.now, into: &effects)
-    timings.append(("balance", try self.advance(seconds: 60)))
-    _ = try self.decide(SetMaintenance(nodeID: NodeID(50), isEnabled: true))
-    timings.append(("maintenance", try self.advance(seconds: 10)))
-    _ = try self.decide(SetMaintenance(nodeID: NodeID(50), isEnabled: false))
-    var preferred = Timing()
-    while true {
-      let start = ContinuousClock.now
-      let records = try self.decide(BalanceLeaders())
-      preferred.add(since: start, records: records)
-      if records == 0 { break }
-    }
-    timings += [("preferred", preferred), ("demote", try self.advance(seconds: 20, slow: NodeID(60)))]
-    _ = try self.advance(seconds: 10, slow: NodeID(60), silent: NodeID(70))
-    var fence = Timing()
-    fence.add(since: .now, records: try self.decide(FenceBroker(nodeID: NodeID(70), epoch: BrokerEpoch(1))))
-    timings += [("fence", fence), ("heartbeats", self.heartbeats)]
-    return timings.map { ($0, $1.json) }
+    try self.time("replay") { $0.populate(partitions, &$1) }
+    try self.time(nil) { try $0.controller.failOver(&$1) }
+    try self.runLeaderPolicy()
+    try self.runBrokerFailures()
+    try self.runAdminRequests()
+    try self.runRackFailure()
+    return self.results + [("heartbeats", self.heartbeats.json)]
   }
 
-  private static func directory(_ node: NodeID) -> KafkaUUID { KafkaUUID(high: 1, low: UInt64(node.rawValue)) }
+  // MARK: Operations
 
-  private mutating func populate(_ count: Int) throws -> Timing {
+  private mutating func runLeaderPolicy() throws {
+    try self.time("balance") { try $0.advance(seconds: 60, &$1) }
+    try self.time(nil, SetMaintenance(nodeID: NodeID(50), isEnabled: true))
+    try self.time("maintenance") { try $0.advance(seconds: 10, &$1) }
+    try self.time(nil, SetMaintenance(nodeID: NodeID(50), isEnabled: false))
+    try self.time("preferred") { bench, timing in
+      var written = -1
+      while timing.records > written {
+        written = timing.records
+        try bench.controller.run(BalanceLeaders(), &timing)
+      }
+    }
+    try self.time("demote") { try $0.advance(seconds: 30, slow: NodeID(60), &$1) }
+  }
+
+  private mutating func runBrokerFailures() throws {
+    self.endSessions(of: 70...70)
+    try self.time("fence", Self.fencing(70))
+    self.endSessions(of: 71...71)
+    try self.time("failover") { bench, timing in
+      try bench.controller.run(Self.fencing(71), turnsMax: 1, &timing)
+      try bench.controller.failOver(&timing)
+      bench.endSessions(of: 71...71)
+      try bench.controller.run(Self.fencing(71), &timing)
+    }
+    self.endSessions(of: 72...72)
+    let restart = RegisterBroker(
+      clusterID: self.image.clusterID, nodeID: NodeID(72), incarnationID: KafkaUUID(high: 3, low: 72),
+      endpoints: [Listener(name: "PLAINTEXT", host: "broker-72", port: 9092)], logDirectories: Self.directories(NodeID(72)),
+      previousEpoch: .unknown)
+    try self.time("restart", restart)
+    self.endSessions(of: 73...73)
+    try self.time("unregister", UnregisterBroker(nodeID: NodeID(73)))
+    var heartbeat = self.heartbeat(of: NodeID(74))
+    heartbeat.offlineDirectories = [Self.directories(NodeID(74))[0]]
+    try self.time("directory", heartbeat)
+    heartbeat = self.heartbeat(of: NodeID(75))
+    heartbeat.wantsShutdown = true
+    try self.time("shutdown", heartbeat)
+  }
+
+  private mutating func runAdminRequests() throws {
+    let topics = self.image.topicsByName
+    let moves = topics.prefix(Self.requestSize / Self.partitionsPerTopic).flatMap { topic in
+      topic.partitions.indices.map {
+        AlterPartitionReassignments.Partition(topic.name, PartitionID(Int32($0)), [1, 2, 3].map(NodeID.init))
+      }
+    }
+    try self.time("reassign", AlterPartitionReassignments(moves))
+    try self.time("create", CreateTopics([.init("new", numPartitions: Int32(Self.requestSize), replicationFactor: 3)]))
+    try self.time("delete", DeleteTopics(topics.suffix(topics.count / 10).map { .init(name: $0.name) }))
+    try self.time(nil, SetMaintenance(nodeID: NodeID(40), isEnabled: true))
+    try self.time(nil) { try $0.advance(seconds: 10, &$1) }
+    try self.time(nil, SetMaintenance(nodeID: NodeID(40), isEnabled: false))
+    try self.time("elect", ElectLeaders(electionType: ElectLeaders.ElectionType.preferred.rawValue, nil))
+  }
+
+  /// The brokers have neighbouring IDs, so many partitions lose all their replicas.
+  private mutating func runRackFailure() throws {
+    self.endSessions(of: 10...39)
+    try self.time("rack", Self.fencing(10))
+    try self.time("upkeep") { bench, timing in
+      var upkeep = ControllerUpkeep()
+      upkeep.activate(now: bench.controller.now)
+      while let due = upkeep.nextDeadline, due < bench.controller.now + .seconds(70) {
+        let start = ContinuousClock.now
+        _ = upkeep.due(on: bench.controller.machine, now: due)
+        timing.add(since: start)
+      }
+    }
+    try self.time("unfence", UnfenceBroker(nodeID: NodeID(25), epoch: BrokerEpoch(1)))
+    let change = IncrementalAlterConfigs.Change("min.insync.replicas", .set, "1")
+    try self.time("minimum", IncrementalAlterConfigs([.init(.defaultBroker, [change])]))
+  }
+
+  /// Without a name, the operation only prepares another and is not reported.
+  private mutating func time(_ name: String?, _ operation: (inout ControllerBench, inout StepTiming) throws -> Void) throws {
+    var timing = StepTiming()
+    try operation(&self, &timing)
+    if let name { self.results.append((name, timing.json)) }
+  }
+
+  private mutating func time(_ name: String?, _ request: some ControllerRequest) throws {
+    try self.time(name) { try $0.controller.run(request, &$1) }
+  }
+
+  // MARK: The cluster
+
+  /// All replicas are in the first.
+  private static func directories(_ node: NodeID) -> [KafkaUUID] { [1, 2].map { KafkaUUID(high: $0, low: UInt64(node.rawValue)) } }
+
+  private static func fencing(_ node: Int32) -> FenceBroker { FenceBroker(nodeID: NodeID(node), epoch: BrokerEpoch(1)) }
+
+  private func heartbeat(of node: NodeID) -> BrokerHeartbeat {
+    BrokerHeartbeat(nodeID: node, epoch: BrokerEpoch(1), metadataOffset: self.image.offset)
+  }
+
+  private mutating func populate(_ count: Int, _ timing: inout StepTiming) {
     let nodes = (0..<Self.brokerCount).map { NodeID(Int32($0)) }
     let registrations = nodes.map {
       MetadataChange.registerBroker(
         BrokerRegistration(
-          nodeID: $0, incarnationID: Self.directory($0), epoch: BrokerEpoch(1), endpoints: [], isFenced: false,
-          logDirectories: [Self.directory($0)]))
+          nodeID: $0, incarnationID: Self.directories($0)[0], epoch: BrokerEpoch(1), endpoints: [], isFenced: false,
+          logDirectories: Self.directories($0)))
     }
-    _ = try self.replay(ControllerMachine.bootstrapRecords(minInSyncReplicas: "2") + registrations)
-    var (timing, random) = (Timing(), SeededGenerator(seed: 1))
+    self.controller.append(ControllerMachine.bootstrapRecords(minInSyncReplicas: "2") + registrations)
+    var random = SeededGenerator(seed: 1)
     for first in stride(from: 0, to: count, by: Self.partitionsPerTopic) {
       let topic = KafkaUUID(high: random.next(), low: random.next())
       var records: [MetadataChange] = [.topic(name: "topic-\(first)", id: topic)]
@@ -86,75 +154,73 @@ struct ControllerBench {
         let distance = Int.random(in: 1..<nodes.count / 2, using: &random)
         let replicas = (0..<3).map { nodes[(number + $0 * distance) % nodes.count] }
         let image = PartitionImage(
-          assignedReplicas: replicas, inSyncReplicas: replicas, leader: replicas[0], directories: replicas.map(Self.directory))
+          assignedReplicas: replicas, inSyncReplicas: replicas, leader: replicas[0], directories: replicas.map { Self.directories($0)[0] })
         records.append(.partition(id, image))
         // Ten brokers lead the hot partitions.
         let rates = LoadReport.Rates(bytesIn: replicas[0].rawValue < 10 ? 1_000_000 : 100_000)
         if number < nodes.count * LoadReport.partitionsMax { self.traffic.append(.init(id: id, rates: rates)) }
       }
-      timing.add(since: .now, records: try self.replay(records))
-    }
-    return timing
-  }
-
-  private mutating func decide(_ request: some ControllerRequest) throws -> Int {
-    try self.replay(try request.decide(on: self.machine, nextOffset: Offset(self.offset)).records)
-  }
-
-  private mutating func replay(_ records: [MetadataChange]) throws -> Int {
-    if records.isEmpty { return 0 }
-    // A running controller has published the previous image, so changes must copy what they touch.
-    let published = self.machine.image
-    defer { withExtendedLifetime(published) {} }
-    var delta = MetadataDelta()
-    for record in records {
-      try self.machine.replay(record, at: Offset(self.offset), into: &delta)
-      self.offset += 1
-    }
-    self.policy.changed(delta, on: self.machine, now: self.now)
-    return records.count
-  }
-
-  /// Returns the timing of the policy's steps, including the replay of their records.
-  private mutating func advance(seconds: Int, slow: NodeID? = nil, silent: NodeID? = nil) throws -> Timing {
-    var timing = Timing()
-    for tick in 0..<seconds * 100 {
-      self.now = self.now + .milliseconds(10)
-      if tick % 25 == 0 { try self.sendHeartbeats(reports: tick % 100 == 0 ? self.reports(slow: slow) : nil, silent: silent) }
-      guard let deadline = self.policy.nextDeadline, deadline <= self.now else { continue }
       let start = ContinuousClock.now
-      let records = self.policy.step(on: self.machine, now: self.now)
-      timing.add(since: start, records: try self.replay(records))
+      self.controller.append(records)
+      timing.add(since: start)
+      timing.records += records.count
     }
-    return timing
   }
 
-  private func reports(slow: NodeID?) -> [LoadReport] {
-    var reports = self.machine.image.brokers.map { broker in
+  /// Lets a session's time pass in which only the other brokers send heartbeats.
+  private mutating func endSessions(of silent: ClosedRange<Int32>) {
+    var effects: [BrokerSessions.Effect] = []
+    for _ in 0..<10 {
+      self.controller.now = self.controller.now + .seconds(1)
+      for broker in self.image.brokers where !silent.contains(broker.nodeID.rawValue) {
+        self.controller.machine.heard(self.heartbeat(of: broker.nodeID), now: self.controller.now, into: &effects)
+      }
+    }
+  }
+
+  /// Times the policy's steps, including the replay of their records.
+  private mutating func advance(seconds: Int, slow: NodeID? = nil, _ timing: inout StepTiming) throws {
+    for tick in 0..<seconds * 100 {
+      let now = self.controller.now + .milliseconds(10)
+      self.controller.now = now
+      if tick % 25 == 0 { try self.sendHeartbeats(reports: tick % 100 == 0 ? self.reports(slow: slow) : [:]) }
+      guard let deadline = self.controller.policy.nextDeadline, deadline <= now else { continue }
+      let start = ContinuousClock.now
+      let records = self.controller.policy.step(on: self.controller.machine, now: now)
+      self.controller.append(records)
+      timing.add(since: start)
+      timing.records += records.count
+    }
+  }
+
+  private func reports(slow: NodeID?) -> [NodeID: LoadReport] {
+    var reports: [NodeID: LoadReport] = [:]
+    for broker in self.image.brokers {
       var report = LoadReport()
-      report.syncs = [.init(directory: Self.directory(broker.nodeID), micros: broker.nodeID == slow ? 500_000 : 1_000)]
+      report.syncs = [.init(directory: broker.logDirectories[0], micros: broker.nodeID == slow ? 500_000 : 1_000)]
       (report.requestMicros, report.replicationMicros) = (200, 500)
-      return report
+      reports[broker.nodeID] = report
     }
     for partition in self.traffic {
-      guard let image = self.machine.image.partition(partition.id), image.hasLeader else { continue }
-      let leader = Int(image.leader.rawValue)
-      reports[leader].total.bytesIn += partition.rates.bytesIn
-      if reports[leader].partitions.count < LoadReport.partitionsMax { reports[leader].partitions.append(partition) }
+      guard let leader = self.image.partition(partition.id)?.leader, let count = reports[leader]?.partitions.count else { continue }
+      reports[leader]?.total.bytesIn += partition.rates.bytesIn
+      if count < LoadReport.partitionsMax { reports[leader]?.partitions.append(partition) }
     }
     return reports
   }
 
-  private mutating func sendHeartbeats(reports: [LoadReport]?, silent: NodeID?) throws {
+  private mutating func sendHeartbeats(reports: [NodeID: LoadReport]) throws {
     var effects: [BrokerSessions.Effect] = []
-    for (index, broker) in self.machine.image.brokers.enumerated() where broker.nodeID != silent {
+    let now = self.controller.now
+    for broker in self.image.brokers where broker.isActive {
       let start = ContinuousClock.now
-      let heartbeat = BrokerHeartbeat(nodeID: broker.nodeID, epoch: broker.epoch, metadataOffset: self.machine.image.offset)
-      self.machine.heard(heartbeat, now: self.now, into: &effects)
-      if let reports { self.policy.receive(reports[index], from: broker.nodeID, epoch: broker.epoch, on: self.machine, now: self.now) }
-      let records = try self.decide(heartbeat)
-      self.heartbeats.add(since: start, records: records)
+      let heartbeat = self.heartbeat(of: broker.nodeID)
+      self.controller.machine.heard(heartbeat, now: now, into: &effects)
+      if let report = reports[broker.nodeID] {
+        self.controller.policy.receive(report, from: broker.nodeID, epoch: broker.epoch, on: self.controller.machine, now: now)
+      }
+      self.heartbeats.add(since: start)
+      try self.controller.run(heartbeat, &self.heartbeats)
     }
-    self.machine.sessions.handle(.timeAdvanced, now: self.now, into: &effects)
   }
 }

@@ -93,6 +93,7 @@ public final class NIOLink: NetworkLink, ChannelInboundHandler, @unchecked Senda
         self.authenticator = authenticator
         authenticator.start()
       case .failure(let error):
+        names.connectionFailed(to: address.host)
         let failure = Self.failure(error)
         // Another host may have the address by now: that nobody listens there does not say that the node is dead.
         if failure == .refused, !self.isAddressCurrent {

@@ -30,8 +30,15 @@ final class NameCache: Sendable {
     /// What the last lookup found that found anything, and when it ended.
     var addresses: [SocketAddress] = []
     var foundAt: ContinuousClock.Instant?
+    /// When a lookup last ended, and whether a connection has failed since.
+    var lookedUpAt: ContinuousClock.Instant?
+    var isSuspect: Bool = false
     /// Who asked since the lookup began that is under way; empty if none is.
     var waiting: [EventLoopPromise<Answer>] = []
+
+    func needsLookup(at now: ContinuousClock.Instant) -> Bool {
+      !self.answer(at: now).isCurrent || (self.isSuspect && now - (self.lookedUpAt ?? now) >= NameCache.suspectAgeMax)
+    }
 
     func answer(at now: ContinuousClock.Instant) -> Answer {
       Answer(addresses: self.addresses, isCurrent: self.foundAt.map { now - $0 < NameCache.ageMax } ?? false)
@@ -54,6 +61,8 @@ final class NameCache: Sendable {
 
   /// Younger addresses are used without a lookup.
   private static let ageMax = Duration.seconds(5)
+  /// The same after a failed connection: the node may have moved. It bounds the lookups of a node that is down.
+  private static let suspectAgeMax: Duration = .milliseconds(250)
   /// So long a connection waits for a lookup if it could use older addresses.
   private static let patience = TimeAmount.milliseconds(100)
   private static let threadCountMax = 16
@@ -75,10 +84,12 @@ final class NameCache: Sendable {
       return query
     }
     let now = self.now()
+    var waits: Bool = false
     let (known, needsThread) = self.state.withLock { state -> (Answer, Bool) in
       var name = state.names[host] ?? Name()
       let known = name.answer(at: now)
-      if known.isCurrent { return (known, false) }
+      waits = name.needsLookup(at: now)
+      if !waits { return (known, false) }
       name.waiting.append(query.answer)
       state.names[host] = name
       // The first who waits has it looked up for all.
@@ -90,7 +101,7 @@ final class NameCache: Sendable {
     }
     // A concurrent queue would have no more threads than there are processors; one that is serial has its own.
     if needsThread { DispatchQueue(label: "names").async { self.work() } }
-    if known.isCurrent {
+    if !waits {
       query.answer.succeed(known)
     } else if !known.addresses.isEmpty {
       // Does nothing if the lookup was faster.
@@ -99,6 +110,9 @@ final class NameCache: Sendable {
     return query
   }
 
+  /// Makes the next connections to `host` look it up sooner.
+  func connectionFailed(to host: String) { self.state.withLock { $0.names[host]?.isSuspect = true } }
+
   private func work() {
     while let (host, port) = self.state.withLock({ $0.next() }) {
       let result = Result { try self.lookup(host, port) }
@@ -106,7 +120,7 @@ final class NameCache: Sendable {
       let (answer, waiting) = self.state.withLock { state -> (Result<Answer, any Error>, [EventLoopPromise<Answer>]) in
         var name = state.names[host] ?? Name()
         let waiting = name.waiting
-        name.waiting = []
+        (name.waiting, name.lookedUpAt, name.isSuspect) = ([], now, false)
         switch result {
         case .success(let addresses): if !addresses.isEmpty { (name.addresses, name.foundAt) = (addresses, now) }
         // What is known outlives a lookup that fails, but not the name.

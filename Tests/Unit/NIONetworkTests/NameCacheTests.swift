@@ -97,6 +97,19 @@ import Testing
     #expect(self.directory.lookups == ["node"])
   }
 
+  @Test func aFailedConnectionMakesTheNameExpireSoon() async throws {
+    try self.directory.put("node", "10.0.0.1")
+    #expect(await self.ask("node") == "10.0.0.1")
+    try self.directory.put("node", "10.0.0.2")
+    self.cache.connectionFailed(to: "node")
+    #expect(await self.ask("node") == "10.0.0.1")
+    self.directory.pass(.milliseconds(250))
+    await self.ask("node", until: "10.0.0.2")
+    self.directory.pass(.seconds(1))
+    #expect(await self.ask("node") == "10.0.0.2")
+    #expect(self.directory.lookups == ["node", "node"])
+  }
+
   @Test func namesThatHangHoldUpNoOther() async throws {
     // One fewer than there may be threads.
     let names = (1...15).map { "gone-\($0)" }

@@ -9,6 +9,8 @@ from typing import Callable
 from bed.commands import Refusal
 
 UNITS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000}
+# The broker and controller listeners of both beds.
+NODE_PORTS = "9092:9099,19092"
 
 
 def milliseconds(text):
@@ -67,6 +69,14 @@ def isolate(nodes, _):
         filter_packets(node, "isolate", "OUTPUT", "-o", "eth0", "-j", "DROP")
 
 
+def unreachable(nodes, _):
+    """Connections that others have open are reset, and new ones hang. Those that the node opens itself come from other ports."""
+    ports = ("-i", "eth0", "-p", "tcp", "-m", "multiport", "--dports", NODE_PORTS)
+    for node in nodes:
+        filter_packets(node, "unreachable", "INPUT", *ports, "--syn", "-j", "DROP")
+        filter_packets(node, "unreachable", "INPUT", *ports, "-j", "REJECT", "--reject-with", "tcp-reset")
+
+
 def delay(nodes, amount):
     program = Path(__file__).with_name("delay.py").read_text()
     for node in nodes:
@@ -109,6 +119,7 @@ FAULTS = {
     "pause": Fault(pause, "suspend the process"),
     "partition": Fault(partition, "drop traffic between the given nodes; clients still reach them"),
     "isolate": Fault(isolate, "drop all inbound and outbound traffic"),
+    "unreachable": Fault(unreachable, "drop inbound connections, as after a move to a new address; the node's own ones work"),
     "delay": Fault(delay, "delay inbound packets", "100ms", forward),
     "loss": Fault(loss, "drop a percentage of inbound packets", "10%", percent),
     "slow-disk": Fault(slow_disk, "add latency to every fsync", "100ms", forward),
@@ -134,7 +145,7 @@ def make(name, nodes, by=None):
 def faults_of(node):
     """What is done to a node that runs, read from where it is done."""
     said = node.shell('iptables -w -S; od -An -v -td8 -w8 "$FAULTS"; [ ! -e "$APUS_LOG_DIRS/ballast" ] || echo ballast')
-    found = list(dict.fromkeys(re.findall(r'--comment "?((?:partition|isolate|delay|loss)[^"\n]*?)"? -', said)))
+    found = list(dict.fromkeys(re.findall(r'--comment "?((?:partition|isolate|unreachable|delay|loss)[^"\n]*?)"? -', said)))
     ahead, slower = (int(number) for number in re.findall(r"^ *(-?\d+)$", said, re.MULTILINE))
     if ahead:
         found.append(f"clock {abs(ahead) / 1000:g} s {'ahead' if ahead > 0 else 'behind'}")

@@ -21,6 +21,7 @@ CAUSES = {
     "partition": (["{victim}", "{other}"], ["noPeerContact"], r"brokers {id} and {other_id} are running, but a connection between them"),
     "partition from the controller": (["{victim}", "{controller}"], ["noControllerContact"], r"is running, but has no contact with"),
     "partition of all": (["apus-1", "apus-2", "apus-3"], ["noControllerContact"], r"controllers 1,2,3 are running, but elect no leader"),
+    "unreachable": (["{victim}"], ["notReachable"], r"node {id} is running, but nodes [\d,]+ cannot connect to it"),
     "delay": (["{victim}"], ["slowNetwork"], r"broker {id} has a slow or lossy network"),
     "loss": (["{victim}"], ["slowNetwork"], r"broker {id} has a slow or lossy network"),
     "slow-disk": (["{victim}"], ["slowDisk"], r"broker {id} has a slow disk under \S+/{victim}:"),

@@ -105,6 +105,13 @@ def test_slow_brokers_are_demoted_and_return():
     assert {"demoted", "slow-broker-move", "preferred-election"} <= set(coverage)
 
 
+@pytest.mark.parametrize("cluster", ["--nodes 3", "--roles separate"])
+def test_nodes_at_new_addresses_lead_nothing_and_pause_nothing(cluster):
+    options = f"--seed 1 --seeds 2 --seconds 20 --load varied {cluster} --conditions new-addresses"
+    assert {"timed-restart", "unreachable-voter-needed"} <= set(passing(f"{options} --faults none")[-1]["coverage"])
+    assert "new-address" in passing(f"{options} --faults kill,rolling")[-1]["coverage"]
+
+
 def test_retention_overtakes_consumers_and_followers():
     coverage = passing("--seed 1 --seeds 6 --seconds 40 --load varied --faults isolate,power --conditions retention")[-1]["coverage"]
     assert {"deleted-by-age", "deleted-by-size", "consumer-reset", "follower-reset"} <= set(coverage)

@@ -54,4 +54,6 @@ public enum WriteAuthority: Hashable, Sendable {
 public protocol ElectionMessage: BytesRepresentable, Hashable {
   /// A word or two for diagrams, as the algorithm's paper has it.
   var name: String { get }
+  /// Whether it travels on a connection that its receiver opened. Any other message needs a connection from its sender.
+  var isResponse: Bool { get }
 }

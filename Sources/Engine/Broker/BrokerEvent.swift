@@ -37,6 +37,8 @@ public enum BrokerEvent: Sendable {
   case leaderReachable(NodeID)
   /// A broker fell silent, and the clients of so many connections will be prompted to refresh their metadata.
   case promptingClients(lost: NodeID, connectionCount: Int)
+  /// Probes of another broker keep failing. Reported once per outage.
+  case brokerUnreachable(NodeID, reason: String)
   /// The partition is not served. If it could not be opened because the disk refused, that is tried again; otherwise it stays so until
   /// the broker is started again.
   case partitionOffline(TopicPartition, cause: StorageError)

@@ -62,6 +62,7 @@ extension ControllerEvent {
     if old.cordonedDirectories != new.cordonedDirectories {
       events.append(.cordonChanged(new.nodeID, count: new.cordonedDirectories.count))
     }
+    if old.unreachableFrom != new.unreachableFrom { events.append(.reachabilityChanged(new.nodeID, from: new.unreachableFrom)) }
     if old.demotion != new.demotion {
       events.append(new.demotion.map { .brokerDemoted($0, directories: new.slowDirectories) } ?? .demotionEnded(new.nodeID))
     }

@@ -104,7 +104,8 @@ extension ControllerDriver {
         self.decide(FenceBroker(nodeID: id, epoch: epoch, cause: cause), &state, &aftermath) { _ in }
       case .probe(let id, let epoch, _):
         guard let active = state.active else { continue }
-        let address = self.address(of: id, active.machine.image)
+        // Another host may have an unreachable broker's old address. A refusal there must not end the broker's lease early.
+        let address = active.machine.image.restrictions[id].isUnreachable ? nil : self.address(of: id, active.machine.image)
         let fallback = self.fallbackAddress(of: id, active.machine.image)
         aftermath.append { self.probe(id, epoch, at: address, fallback: fallback, attemptsLeft: Self.probeAttempts) }
       }

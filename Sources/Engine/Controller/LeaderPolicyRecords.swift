@@ -10,7 +10,7 @@ extension NoOpRecord {
         brokerId: restriction.nodeID.rawValue, inMaintenance: restriction.isInMaintenance, signal: cause?.signal.rawValue ?? 0,
         measured: cause?.measured ?? 0, reference: cause?.reference ?? 0, slowDirectories: restriction.slowDirectories,
         demotionCount: restriction.demotionCount, decommissioning: restriction.isDecommissioning,
-        cordonedDirectories: restriction.cordonedDirectories)
+        cordonedDirectories: restriction.cordonedDirectories, unreachableFrom: restriction.unreachableFrom.map { $0.rawValue })
     ])
   }
 }
@@ -21,5 +21,6 @@ extension LeaderRestriction {
     self.demotion = MoveCause(broker: record.brokerId, signal: record.signal, measured: record.measured, reference: record.reference)
     (self.isInMaintenance, self.slowDirectories, self.demotionCount) = (record.inMaintenance, record.slowDirectories, record.demotionCount)
     (self.isDecommissioning, self.cordonedDirectories) = (record.decommissioning, record.cordonedDirectories)
+    self.unreachableFrom = record.unreachableFrom.map { NodeID($0) }
   }
 }

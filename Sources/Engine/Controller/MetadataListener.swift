@@ -61,6 +61,8 @@ public enum ControllerEvent: Sendable {
   case maintenanceChanged(NodeID, isEnabled: Bool)
   case decommissionChanged(NodeID, isEnabled: Bool)
   case cordonChanged(NodeID, count: Int)
+  /// These brokers now report that they cannot connect to the broker.
+  case reachabilityChanged(NodeID, from: [NodeID])
   /// This node is slow and resigns as the quorum's leader.
   case handingOver(reason: String)
   /// The leader or the ISR of a partition changed, it is new, or its move was sent to another broker.
@@ -116,6 +118,8 @@ extension ControllerEvent: CustomStringConvertible {
     case .maintenanceChanged(let id, let isEnabled): "broker \(id) \(isEnabled ? "entered" : "left") maintenance"
     case .decommissionChanged(let id, let isEnabled): "the decommission of broker \(id) \(isEnabled ? "began" : "was cancelled")"
     case .cordonChanged(let id, let count): "broker \(id) has \(count) cordoned log \(count == 1 ? "directory" : "directories")"
+    case .reachabilityChanged(let id, from: []): "broker \(id) is no longer reported as unreachable"
+    case .reachabilityChanged(let id, let from): "brokers \(from) cannot connect to broker \(id): other replicas lead its partitions"
     case .handingOver(let reason): "the active controller is slow and hands over: \(reason)"
     case .partitionChanged(let partition, let change):
       "\(partition): leader \(change.after.leader) in epoch \(change.after.leaderEpoch), ISR \(change.after.inSyncReplicas)"

@@ -81,6 +81,8 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case promptsEverybody
   /// A producer without idempotence is prompted with an error, so its next batch overtakes the rejected one.
   case rejectsPlainProducers
+  /// Heartbeats omit the brokers that this broker cannot connect to.
+  case hidesUnreachableBrokers
 }
 
 extension Environment {

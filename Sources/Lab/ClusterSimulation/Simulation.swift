@@ -72,6 +72,8 @@ public struct Simulation {
     self.heal()
     LeaderPolicyCheck(simulation: self).run()
     SilentHostCheck(simulation: self).run()
+    var addresses = NewAddressCheck(simulation: self)
+    addresses.run()
     var person = MistakenOperator(simulation: self)
     person.run()
     self.finish()

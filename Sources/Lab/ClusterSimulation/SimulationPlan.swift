@@ -73,6 +73,8 @@ struct SimulationPlan: Sendable {
   var hasSilentHost: Bool = false
   var adoption: AdoptionPlan?
   var runsLeaderPolicy: Bool = false
+  /// See `NewAddressCheck`.
+  var changesAddresses: Bool = false
   var balancesLoad: Bool = false
   /// `broker.heartbeat.interval.ms`
   var heartbeat: Int64 = 100

@@ -4,6 +4,7 @@ import KafkaClient
 /// JSON and lists as the cluster commands write them.
 package enum ClusterText {
   package static func list(_ nodes: [Int32]) -> String { nodes.isEmpty ? "none" : nodes.map { "\($0)" }.joined(separator: ",") }
+  static func nodes(_ nodes: [Int32]) -> String { "\(nodes.count == 1 ? "node" : "nodes") \(Self.list(nodes))" }
   package static func json(_ nodes: [Int32]) -> JSONValue { .array(nodes.map { .integer(Int64($0)) }) }
   package static func json(_ nodes: [Int32]?) -> JSONValue { nodes.map(Self.json) ?? .null }
   package static func json(_ value: Int64?) -> JSONValue { value.map(JSONValue.integer) ?? .null }

@@ -13,6 +13,8 @@ struct SimPlan: CustomStringConvertible {
     case elections
     /// Voters of a static quorum that begin with empty disks, and get others in the course of the run.
     case disks
+    /// Voters that receive responses, but no requests.
+    case unreachable
   }
 
   var voterCount: Int
@@ -45,6 +47,8 @@ struct SimPlan: CustomStringConvertible {
   var crashAfterElectionPercent = 0
   var cutAfterVoterChangePercent = 0
   var losesADisk = false
+  /// The first so many nodes receive no requests.
+  var unreachableCount = 0
   /// Of voters that stay who they are.
   var disksReplacedPerSecond = 0.0
   var proposalsPerSecond = 25.0
@@ -84,6 +88,9 @@ struct SimPlan: CustomStringConvertible {
     self.batchMax = Int.random(in: 1...12, using: &generator)
     switch focus {
     case .everything: break
+    case .unreachable:
+      if Bool.random(using: &generator) { self.focusOnReads(using: &generator) } else { self.focusOnElections(using: &generator) }
+      (self.unreachableCount, self.faultTime) = (self.voterCount / 2, .seconds(8))
     case .reads: self.focusOnReads(using: &generator)
     case .elections: self.focusOnElections(using: &generator)
     case .disks:

@@ -11,6 +11,10 @@ extension SimWorld {
     }
     var vote: ReplicaKey?
     if case .vote(let ballot) = request, !ballot.isPreVote { vote = ballot.candidate }
+    if case .vote(let carrier) = request, let ballot = carrier.ballot, ballot.isGranted, !ballot.isPreVote {
+      vote = carrier.voter
+      self.counts.reverseVotes += 1
+    }
     let wait: Duration = if case .fetch(let fetch) = request { fetch.waitMax } else { .zero }
     self.nodes[node].responsesDue[id] = self.localTime(node) + wait
     let packet = SimNode.Packet(from: node, to: to, incarnation: self.nodes[node].incarnation, message: .request(id, request))
@@ -27,8 +31,10 @@ extension SimWorld {
     }
     // Requests of tools come from nowhere, and nobody waits for the answer.
     guard inbound.from >= 0 else { return self.noteToolAnswer(node, inbound.request, answer.status.error) }
-    let packet = SimNode.Packet(
-      from: node, to: inbound.from, incarnation: inbound.incarnation, message: .answer(inbound.call, self.filled(answer, node)))
+    var filled = self.filled(answer, node)
+    (filled.reverseVote, filled.cannotReachLeader) = (answer.reverseVote, answer.cannotReachLeader)
+    if let reverse = answer.reverseVote, !reverse.isPreVote { vote = reverse.candidate }
+    let packet = SimNode.Packet(from: node, to: inbound.from, incarnation: inbound.incarnation, message: .answer(inbound.call, filled))
     self.send(node, SimNode.Held(after: after ?? .none, packet: packet, vote: vote))
   }
 
@@ -61,7 +67,8 @@ extension SimWorld {
         self.payloads[self.nextPayload] = entries
         content = .entries(run)
       }
-      let filled = FetchAnswer(highWatermark: fetch.highWatermark, logStart: fetch.logStart, content: content)
+      var filled = FetchAnswer(highWatermark: fetch.highWatermark, logStart: fetch.logStart, content: content)
+      (filled.readRound, filled.unreachableVoters) = (fetch.readRound, fetch.unreachableVoters)
       return IncomingAnswer(answer.status, .fetch(filled))
     }
   }
@@ -78,6 +85,7 @@ extension SimWorld {
     if message.vote != nil, self.hasFaults, self.chance(self.plan.crashAfterVotePercent) {
       self.later(.trouble(.crash(node, down: self.duration(upTo: .milliseconds(30)))), in: self.duration(upTo: .milliseconds(2)))
     }
+    if self.hasFaults, case .request = packet.message, packet.to < self.plan.unreachableCount { return }
     let copies = self.hasFaults && self.chance(self.plan.duplicatePercent) ? 2 : 1
     for _ in 0..<copies {
       if self.blocked[packet.from][packet.to] > 0 || (self.hasFaults && self.chance(self.plan.lossPercent)) {

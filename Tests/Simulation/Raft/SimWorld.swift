@@ -360,6 +360,7 @@ struct SimCounts {
   var truncations = 0
   var snapshotsLoaded = 0
   var voterChanges = 0
+  var reverseVotes = 0
   var readsConfirmed = 0
   var staleTokens = 0
   var refused = 0
@@ -371,6 +372,7 @@ struct SimCounts {
     self.truncations += other.truncations
     self.snapshotsLoaded += other.snapshotsLoaded
     self.voterChanges += other.voterChanges
+    self.reverseVotes += other.reverseVotes
     self.readsConfirmed += other.readsConfirmed
     self.staleTokens += other.staleTokens
     self.refused += other.refused

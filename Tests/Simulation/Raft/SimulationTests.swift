@@ -34,6 +34,17 @@ struct SimulationTests {
     #expect(counts.readsConfirmed > 0 && counts.staleTokens > 0 && counts.refused > 0)
   }
 
+  @Test("Votes and confirmations over a voter's own connections keep the same promises")
+  func unreachableVoters() {
+    var counts = SimCounts()
+    for seed in Campaign.seeds(Self.seeds) {
+      let run = SimRun(seed: seed, focus: .unreachable)
+      counts.add(run.counts)
+      if run.violation != nil { Issue.record("\(SimRun.story(of: seed, focus: .unreachable))") }
+    }
+    #expect(counts.reverseVotes > 0 && counts.readsConfirmed > 0)
+  }
+
   struct Regression: CustomTestStringConvertible {
     var seed: UInt64
     var story: String

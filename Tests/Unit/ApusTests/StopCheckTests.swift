@@ -33,6 +33,18 @@ import Testing
     #expect(self.check(2, observers: [1, 2, 3, 9]).canStop)
   }
 
+  @Test func aNodeThatOthersCannotConnectToDoesNotCount() throws {
+    #expect(
+      self.check(2) { $0.unverifiedBrokers = [3] }.blockers == [
+        "node 3 does not count until the others can connect to it", "orders-0: ISR size would be 1, below min.insync.replicas=2",
+      ])
+    #expect(self.check(3) { $0.unverifiedBrokers = [3] }.canStop)
+    var quorum = QuorumDescription(leader: 7, leaderEpoch: 1, highWatermark: 5, voters: [7, 8, 9].map { .init(id: $0, logEndOffset: 5) })
+    quorum.voters[2].isUnreachable = true
+    #expect(self.check(7) { $0.quorum = .success(quorum) }.blockers.last == "the quorum needs 2 of 3 voters; up-to-date voters left: 8")
+    #expect(self.check(1) { $0.quorum = .success(quorum) }.canStop)
+  }
+
   @Test func onlyLiveInSyncReplicasCount() {
     let expected = ["orders-0: ISR size would be 1, below min.insync.replicas=2"]
     #expect(self.check(2, down: [3]).blockers == expected)

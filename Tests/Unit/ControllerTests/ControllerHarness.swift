@@ -43,6 +43,7 @@ final class Journal: MetadataListener {
     case .commitDelayed(let error): self.note("commit delayed: \(error)")
     case .initialUsersCreated, .initialUsersDelayed, .aclsNotEnforced: self.note("\(event)")
     case .brokerDemoted, .demotionEnded, .maintenanceChanged, .decommissionChanged, .cordonChanged, .handingOver: self.note("\(event)")
+    case .reachabilityChanged: self.note("\(event)")
     case .failed(let error): self.note("failed: \(error)")
     case .brokerFenced(let id, _, let cause): self.note("fenced \(id) \(cause.map { "\($0)" } ?? "itself")")
     case .quorumLeaderChanged, .brokerRegistered, .controllerRegistered, .brokerUnfenced, .brokerShutsDown, .brokerUnregistered,

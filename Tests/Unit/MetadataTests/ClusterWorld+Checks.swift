@@ -130,7 +130,7 @@ extension ClusterWorld {
     case .unspecified, .created, .brokerUnfenced, .controlledShutdown, .logDirectoryFailed, .isrShrink, .isrExpand, .leaderRecovered,
       .preferredElection, .election, .lastKnownLeaderElection, .uncleanElection, .reassignmentStarted, .reassignmentCompleted,
       .reassignmentCancelled, .minInSyncReplicasChanged, .eligibleLeaderReplicasDisabled, .directoryAssigned, .diskFull, .logsCompared,
-      .reassignmentReplanned, .internalTopicGrowth, .slowBroker, .maintenance, .loadBalance:
+      .reassignmentReplanned, .internalTopicGrowth, .slowBroker, .maintenance, .loadBalance, .unreachableLeader:
       break
     }
   }

@@ -135,3 +135,7 @@ public struct Bully: ElectionAlgorithm {
     for peer in self.settings.others { effects.append(.send(.coordinator, to: peer, after: nil)) }
   }
 }
+
+extension Bully.Message {
+  public var isResponse: Bool { self == .ok }
+}

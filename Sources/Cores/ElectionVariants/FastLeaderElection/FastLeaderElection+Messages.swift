@@ -53,3 +53,14 @@ extension FastLeaderElection.Message {
     }
   }
 }
+
+extension FastLeaderElection.Message {
+  /// A follower connects to its leader. A server that has stopped looking only sends a notification in response to one.
+  public var isResponse: Bool {
+    switch self {
+    case .notification(_, _, let state): state != .looking
+    case .newEpoch, .ping: true
+    case .followerInfo, .epochAccepted, .pong: false
+    }
+  }
+}

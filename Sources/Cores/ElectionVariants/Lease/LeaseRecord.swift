@@ -92,3 +92,7 @@ extension LeaseRecord {
     self.token = try bytes.readInteger()
   }
 }
+
+extension LeaseMessage {
+  public var isResponse: Bool { if case .record = self { true } else { false } }
+}

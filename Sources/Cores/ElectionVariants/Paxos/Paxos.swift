@@ -255,3 +255,12 @@ extension Paxos.Message {
     }
   }
 }
+
+extension Paxos.Message {
+  public var isResponse: Bool {
+    switch self {
+    case .prepare, .accept: false
+    case .promise, .accepted, .refused: true
+    }
+  }
+}

@@ -251,3 +251,7 @@ extension Ring.Message {
     }
   }
 }
+
+extension Ring.Message {
+  public var isResponse: Bool { if case .received = self { true } else { false } }
+}

@@ -95,7 +95,8 @@ struct ReplicaPlacer {
 /// A new partition with these replicas: in sync are those that are active, and the first unrestricted one leads. Nil if none is.
 func newPartition(_ replicas: [NodeID], in image: MetadataImage) -> PartitionImage? {
   let inSync = replicas.filter { image.isActive($0) }
-  guard let leader = inSync.first(where: { !image.restrictions[$0].isInEffect }) ?? inSync.first else { return nil }
+  let reachable = inSync.filter { !image.restrictions[$0].isUnreachable }
+  guard let leader = reachable.first(where: { !image.restrictions[$0].isInEffect }) ?? reachable.first ?? inSync.first else { return nil }
   return PartitionImage(
     assignedReplicas: replicas, inSyncReplicas: inSync, leader: leader, directories: replicas.map { image.brokers.onlyDirectory(of: $0) })
 }

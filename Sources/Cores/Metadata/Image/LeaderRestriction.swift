@@ -16,10 +16,13 @@ public struct LeaderRestriction: Sendable, Hashable {
   public var isDecommissioning: Bool = false
   /// As the broker last reported them.
   public var cordonedDirectories: [KafkaUUID] = []
+  /// The brokers that cannot connect to this one, ordered by ID. As followers they could not fetch from it.
+  public var unreachableFrom: [NodeID] = []
 
   public init(nodeID: NodeID) { self.nodeID = nodeID }
 
-  public var isInEffect: Bool { self.isInMaintenance || self.demotion != nil }
+  public var isUnreachable: Bool { !self.unreachableFrom.isEmpty }
+  public var isInEffect: Bool { self.isInMaintenance || self.demotion != nil || self.isUnreachable }
 
   /// Whether the demotion covers the broker's replica of `partition`.
   public func demotes(_ partition: PartitionImage) -> Bool {
@@ -40,9 +43,14 @@ public struct LeaderRestrictions: Sendable, Hashable {
     self.all.insert(restriction, at: self.all.firstIndex { $0.nodeID > restriction.nodeID } ?? self.all.endIndex)
   }
 
-  /// Elections prefer the lowest penalty: 0 without a restriction, 1 for a demoted replica, 2 in maintenance.
+  /// Elections prefer the lowest penalty: 0 without a restriction, 1 for a demoted replica, 2 in maintenance, and 3 more if unreachable.
   public func penalty(of node: NodeID, for partition: PartitionImage) -> Int {
     let restriction = self[node]
-    return restriction.isInMaintenance ? 2 : restriction.demotes(partition) ? 1 : 0
+    return (restriction.isInMaintenance ? 2 : restriction.demotes(partition) ? 1 : 0) + (restriction.isUnreachable ? 3 : 0)
+  }
+
+  /// Whether `leader` is reachable and none of `successors` is, so that a voluntary handover would stop replication.
+  func wouldLoseReachability(from leader: NodeID, to successors: [NodeID]) -> Bool {
+    leader != .none && !self[leader].isUnreachable && successors.allSatisfy { self[$0].isUnreachable }
   }
 }

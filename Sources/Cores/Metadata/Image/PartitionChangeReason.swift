@@ -56,6 +56,8 @@ public enum PartitionChangeReason: Int8, Sendable, Hashable, CaseIterable {
   case maintenance = 27
   /// Leadership moved to a broker with less load (`leader.balance.mode=load`).
   case loadBalance = 28
+  /// Other brokers cannot connect to the leader's broker.
+  case unreachableLeader = 29
 }
 
 /// A change of one partition as it was replayed: what an operator is told when asking why a leader or an ISR is what it is.

@@ -65,11 +65,15 @@ extension RaftMachine {
     for place in self.campaign.ballots.indices {
       let ballot = self.campaign.ballots[place]
       guard self.isToBeAsked(ballot), self.now >= ballot.askAt, let destination = self.destination(of: ballot.voter) else { continue }
-      let vote = VoteRequest(
-        clusterID: self.config.clusterID, voter: ballot.voter.key, term: self.term, candidate: self.config.local,
-        logEnd: self.log.end, isPreVote: self.role == .preCandidate)
+      let vote = self.voteRequest(for: ballot.voter.key)
       self.campaign.ballots[place].call = self.call(destination, .vote(ballot.voter.key), .vote(vote))
     }
+  }
+
+  func voteRequest(for voter: ReplicaKey) -> VoteRequest {
+    VoteRequest(
+      clusterID: self.config.clusterID, voter: voter, term: self.term, candidate: self.config.local, logEnd: self.log.end,
+      isPreVote: self.role == .preCandidate)
   }
 
   /// Waits for a random while that grows with every lost round, and looks for a leader meanwhile.

@@ -79,6 +79,7 @@ extension RaftMachine {
     self.isWantedAsVoter = false
     self.following.leader = leader
     self.following.address = address
+    self.following.since = self.now
     self.following.silence = SilenceDetector(timeout: self.drawLeaderTimeout(), heard: self.now)
     self.following.askAt = self.now
     self.following.keepAliveAt = self.now + self.keepAliveInterval

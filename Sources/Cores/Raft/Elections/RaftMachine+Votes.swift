@@ -7,15 +7,32 @@ extension RaftMachine {
   // MARK: Votes
 
   mutating func handleVote(_ vote: VoteRequest, _ request: RequestID) {
-    let kind: RequestKind = vote.isPreVote ? .preVote : .vote
-    if let (error, why) = self.refusal(of: vote) { return self.refuse(request, kind, error, why) }
+    var answer: OutgoingAnswer
+    if let (error, why) = self.refusal(of: vote) {
+      self.trace(.requestRefused(vote.isPreVote ? .preVote : .vote, error, why))
+      answer = OutgoingAnswer(self.status(error))
+    } else if let ballot = vote.ballot {
+      self.count(ballot, in: vote)
+      answer = OutgoingAnswer(self.status, .vote(isGranted: false))
+    } else {
+      let isGranted: Bool = self.decide(vote)
+      answer = OutgoingAnswer(self.status, .vote(isGranted: isGranted))
+    }
+    if answer.status.error == .none || answer.status.error == .fencedLeaderEpoch {
+      answer.reverseVote = self.reverseVoteRequest(for: vote.candidate)
+    }
+    self.outbox.append(.answer(request, answer))
+  }
+
+  /// Whether the vote is granted. The request must have passed `refusal(of:)`.
+  mutating func decide(_ vote: VoteRequest) -> Bool {
     if vote.term > self.term { self.becomeUnattached(vote.term, .higherTerm) }
     if self.isNewcomer { self.hear(vote) }
     if self.role == .candidate, !vote.isPreVote { self.noteSplitVote() }
     if let why = self.voteRefusal(for: vote) {
       self.trace(.voteRefused(to: vote.candidate, vote.term, isPreVote: vote.isPreVote, why))
       if case .logIsBehind = why, vote.voter == self.config.local { self.isWantedAsVoter = true }
-      return self.answer(request, .vote(isGranted: false))
+      return false
     }
     self.trace(.voteGranted(to: vote.candidate, vote.term, isPreVote: vote.isPreVote))
     if !vote.isPreVote {
@@ -30,11 +47,11 @@ extension RaftMachine {
       self.following.standAt = max(standAt, self.now + self.pauseMax(step: 0))
     }
     if vote.isPreVote { self.giveWay(to: vote) }
-    self.answer(request, .vote(isGranted: true))
+    return true
   }
 
   /// Whether the request is one that nobody who keeps to the protocol sends to this replica in its term.
-  private func refusal(of vote: VoteRequest) -> (ErrorCode, RequestRefusal)? {
+  func refusal(of vote: VoteRequest) -> (ErrorCode, RequestRefusal)? {
     if self.isForeign(vote.clusterID) { return (.inconsistentClusterId, .otherCluster) }
     // Nobody can have entries of a term that it only stands for.
     let hasLaterEntries = vote.isPreVote ? vote.logEnd.term > vote.term : vote.logEnd.term >= vote.term
@@ -69,6 +86,8 @@ extension RaftMachine {
       if let voted = self.hardState.votedFor, voted != vote.candidate { return .votedForAnother(voted) }
     }
     if vote.logEnd < self.log.end && !self.isMutated(.ignoresLogEnd) { return .logIsBehind(own: self.log.end) }
+    // A candidate with a longer log may be the only one that can win.
+    if vote.isPreVote, vote.logEnd == self.log.end, self.isUnfitToLead(vote.candidate.node) { return .candidateIsUnreachable }
     let unheard = self.unheard(before: vote.candidate.node, vote.logEnd, vote.isPreVote ? .max : vote.term)
     return unheard.isEmpty ? nil : .isNewcomer(unheard: unheard)
   }
@@ -117,7 +136,9 @@ extension RaftMachine {
       self.becomeFollower(of: begin.leader, at: address, begin.term)
     }
     self.hearLeader()
-    self.answer(request)
+    var answer = OutgoingAnswer(self.status)
+    answer.cannotReachLeader = self.cannotReachLeader
+    self.outbox.append(.answer(request, answer))
   }
 
   mutating func handleEndQuorum(_ end: EndQuorumRequest, _ request: RequestID) {

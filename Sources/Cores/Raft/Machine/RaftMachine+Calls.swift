@@ -9,6 +9,10 @@ extension RaftMachine {
     let deadline = self.now + self.requestTimeout
     self.calls.append(PendingCall(id: self.lastCall, node: destination.node, kind: request.kind, purpose: purpose, deadline: deadline))
     self.outbox.append(.call(self.lastCall, destination, request))
+    if let node = destination.node {
+      let wait: Duration = if case .fetch(let fetch) = request { fetch.waitMax } else { .zero }
+      self.reachability.sent(self.lastCall, to: node, expectedAt: self.now + wait)
+    }
     return self.lastCall
   }
 
@@ -45,7 +49,7 @@ extension RaftMachine {
     case .survey(let node): return self.handleSurveyed(answer, node, call)
     // These answers carry neither term nor leader in Kafka's protocol.
     case .join: return self.handleJoin(answer, call)
-    case .vote, .announce, .confirm, .resign, .search, .fetch, .keepAlive, .fetchSnapshot, .identify: break
+    case .vote, .announce, .confirm, .resign, .search, .fetch, .keepAlive, .fetchSnapshot, .identify, .ballot: break
     }
     var status: QuorumStatus = answer.status
     // Kafka names the leader it has lost even when it grants a pre-vote. Following that leader again would discard the vote.
@@ -61,8 +65,9 @@ extension RaftMachine {
     case .keepAlive: self.handleKeepAliveResponse(answer, call)
     case .fetchSnapshot: self.handleFetchSnapshotAnswer(answer, call)
     case .identify(let replica): self.handleIdentified(answer, replica)
-    case .versions, .survey, .join: break
+    case .versions, .survey, .join, .ballot: break
     }
+    if answer.cannotReachLeader, let node = call.node { self.handOver(unreachableFrom: node) }
   }
 
   /// Learns from an answer's status. True if what was asked for is still of interest.
@@ -139,6 +144,8 @@ extension RaftMachine {
     case .survey: self.failSurvey(call)
     // The replica's next fetch asks again.
     case .identify: break
+    // The candidate repeats its request in its next response.
+    case .ballot: break
     case .join:
       self.following.joinCall = nil
       self.following.joinAt = self.now + self.config.fetchTimeout

@@ -55,6 +55,10 @@ public struct RaftMachine: Sendable, Equatable {
   var stateIsDirty = false
   var termOrVoteIsDirty = false
   var latency = ObservedLatency()
+  var reachability: VoterReachability = VoterReachability()
+  /// See `handOver(unreachableFrom:)`.
+  var handOverAllowedAt: Instant = .origin
+  var handOverBackoff: Duration = .seconds(60)
   var timeoutChooser: QuorumTimeoutChooser
   var lastToken = PersistToken.none
   var lastCall = CallID(0)
@@ -146,9 +150,14 @@ public struct RaftMachine: Sendable, Equatable {
     switch input {
     case .timerFired: break
     case .request(let id, let request): self.receive(request, id)
-    case .answer(let call, let answer): self.receive(answer, to: call)
+    case .answer(let call, let answer):
+      self.reachability.received(call)
+      self.receive(answer, to: call)
+      // Also if a role change has ended the call.
+      if let vote = answer.reverseVote { self.castBallot(for: vote) }
     case .callFailed(let call, let failure):
       self.latency.roundTrip.discard(call)
+      self.reachability.failed(call)
       self.endCall(call).map { self.fail($0, failure) }
     case .statePersisted(let token): self.completeState(token)
     case .logPersisted(let token): self.completeWrite(token)

@@ -52,6 +52,15 @@ public struct RaftMutant: OptionSet, Hashable, Sendable {
   /// A voter from before a recovery stands in a term after it.
   public static let supersededVoterStands: RaftMutant = RaftMutant(rawValue: 1 << 21)
 
+  // These need connections that open in one direction only.
+
+  /// A voter that nobody can connect to gets pre-votes, and is named as a successor.
+  public static let electsUnreachableVoter: RaftMutant = RaftMutant(rawValue: 1 << 22)
+  /// Fetches confirm no reads.
+  public static let confirmsOnlyByOwnConnections: RaftMutant = RaftMutant(rawValue: 1 << 23)
+  /// A candidate gets no vote from a voter that it cannot connect to.
+  public static let votesOnlyByOwnConnections: RaftMutant = RaftMutant(rawValue: 1 << 24)
+
   /// By their names.
   public static let named: [String: RaftMutant] = [
     "skipsLogMatching": .skipsLogMatching,
@@ -72,5 +81,8 @@ public struct RaftMutant: OptionSet, Hashable, Sendable {
     "countsMinority": .countsMinority,
     "changesVotersEarly": .changesVotersEarly,
     "timeoutsDoNotAdapt": .timeoutsDoNotAdapt,
+    "electsUnreachableVoter": .electsUnreachableVoter,
+    "confirmsOnlyByOwnConnections": .confirmsOnlyByOwnConnections,
+    "votesOnlyByOwnConnections": .votesOnlyByOwnConnections,
   ]
 }

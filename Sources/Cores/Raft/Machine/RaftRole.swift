@@ -56,6 +56,10 @@ struct LeaderSearch: Hashable, Sendable {
 struct Following: Hashable, Sendable {
   var leader = NodeID.none
   var address = Address(host: "", port: 0)
+  /// When this replica began to follow.
+  var since: Instant = .origin
+  /// The latest `FetchAnswer.readRound` of this leader.
+  var readRound: UInt64 = 0
   var silence = SilenceDetector(timeout: .zero, heard: .origin)
   /// Whether the leader itself was heard, rather than heard of (KIP-996: until then a pre-vote does it no harm).
   var hasHeard = false
@@ -115,6 +119,10 @@ public struct ReplicaProgress: Hashable, Sendable {
   var confirmedRound: UInt64 = 0
   var confirmCall: CallID?
   var confirmAt = Instant.origin
+  /// The latest round that a fetch response has carried to this voter.
+  var sentRound: UInt64 = 0
+  /// The voter fetches, but does not respond to the leader's requests. Only `describe` sets it.
+  public var isUnreachable: Bool = false
 
   let firstHeard: Instant
   /// A second directory that fetched under this voter's node ID, and is not the one at the voter's address.
@@ -205,6 +213,7 @@ struct PendingCall: Hashable, Sendable {
     case survey(NodeID)
     case join
     case identify(ReplicaKey)
+    case ballot
   }
   var id: CallID
   /// Nil for a bootstrap server.

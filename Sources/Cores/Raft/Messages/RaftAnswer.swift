@@ -26,6 +26,10 @@ public struct RaftAnswer<Entries: Hashable & Sendable, Chunk: Hashable & Sendabl
   public var body: Body
   /// The responding replica runs Apache Kafka.
   public var isFromKafka: Bool = false
+  /// In a Vote response: the responder is a candidate that cannot connect to the sender, and this is its request.
+  public var reverseVote: VoteRequest?
+  /// In a BeginQuorumEpoch response: the follower's own connections to the leader fail.
+  public var cannotReachLeader: Bool = false
   public init(_ status: QuorumStatus, _ body: Body = .status) { (self.status, self.body) = (status, body) }
 }
 
@@ -48,6 +52,10 @@ public struct FetchAnswer<Entries: Hashable & Sendable>: Hashable, Sendable {
   public var highWatermark: LogIndex
   public var logStart: LogIndex
   public var content: Content
+  /// For voters: the leader's latest round of read confirmation, which the next fetch repeats. Zero from Kafka and older versions.
+  public var readRound: UInt64 = 0
+  /// For voters: the voters that do not respond to the leader's requests.
+  public var unreachableVoters: [NodeID] = []
   public init(highWatermark: LogIndex, logStart: LogIndex, content: Content) {
     (self.highWatermark, self.logStart, self.content) = (highWatermark, logStart, content)
   }

@@ -37,6 +37,13 @@ public enum RequestKind: Hashable, Sendable {
 
 /// Asks for a vote, or whether one would be given (KIP-996).
 public struct VoteRequest: Hashable, Sendable {
+  /// The sender's decision on a `RaftAnswer.reverseVote` of `voter` in `term`.
+  public struct Ballot: Hashable, Sendable {
+    public var isPreVote: Bool
+    public var isGranted: Bool
+    public init(isPreVote: Bool, isGranted: Bool) { (self.isPreVote, self.isGranted) = (isPreVote, isGranted) }
+  }
+
   public var clusterID: String?
   /// For whom it is meant; nil from old versions.
   public var voter: ReplicaKey?
@@ -45,6 +52,8 @@ public struct VoteRequest: Hashable, Sendable {
   public var candidate: ReplicaKey
   public var logEnd: LogEnd
   public var isPreVote: Bool
+  /// If set, the request delivers a vote and asks for none.
+  public var ballot: Ballot?
   public init(clusterID: String?, voter: ReplicaKey?, term: Term, candidate: ReplicaKey, logEnd: LogEnd, isPreVote: Bool) {
     (self.clusterID, self.voter, self.term) = (clusterID, voter, term)
     (self.candidate, self.logEnd, self.isPreVote) = (candidate, logEnd, isPreVote)
@@ -86,6 +95,8 @@ public struct FetchRequest: Hashable, Sendable {
   public var highWatermark: LogIndex?
   /// The `TermStamp` of `position.term`; nil if the replica does not know it, or is Kafka or an older Apus.
   public var lastTermStamp: Int64?
+  /// The latest `FetchAnswer.readRound` that the replica has received in `term`.
+  public var readRound: UInt64 = 0
   public var waitMax: Duration
   public var bytesMax: Int32
   public init(

@@ -65,6 +65,8 @@ public enum ResignCause: Hashable, Sendable {
   case shutDown
   /// It is slow, and left the leadership to another voter.
   case handedOver
+  /// A voter that it can reach cannot connect to it.
+  case unreachable(from: NodeID)
   /// A majority of the voters did not fetch (KIP-595, check quorum).
   case quorumLost
   /// It is no longer a voter, and that is committed (Raft dissertation, section 4.2.2).
@@ -79,6 +81,8 @@ public enum VoteRefusal: Hashable, Sendable {
   case leaderIsHeard(NodeID)
   case logIsBehind(own: LogEnd)
   case isLeading
+  /// This voter could not fetch from the candidate.
+  case candidateIsUnreachable
   /// This voter began with an empty disk, and votes once it knows that these have no longer log.
   case isNewcomer(unheard: [NodeID])
 }

@@ -16,6 +16,9 @@ extension RaftMachine {
   public func describe(at now: Instant) -> QuorumDescription? {
     guard self.role == .leader else { return nil }
     var voters = self.leading.voters
+    for index in voters.indices where voters[index].hasFetched && now < voters[index].lastHeard + self.config.fetchTimeout {
+      voters[index].isUnreachable = self.isUnreachable(voters[index].replica.node, at: voters[index].lastHeard)
+    }
     if self.isVoter {
       var own = ReplicaProgress(replica: self.config.local, heard: now)
       own.endIndex = self.log.durableEnd

@@ -51,6 +51,7 @@ extension RaftMachine {
       clusterID: self.config.clusterID, replica: replica, term: self.term, position: self.log.end,
       highWatermark: self.highWatermark, waitMax: waitMax, bytesMax: self.config.fetchBytesMax)
     fetch.lastTermStamp = self.log.stamp(of: fetch.position.term)
+    fetch.readRound = self.following.readRound
     return fetch
   }
 
@@ -81,7 +82,13 @@ extension RaftMachine {
   mutating func handleKeepAliveResponse(_ response: IncomingAnswer, _ call: PendingCall) {
     guard response.status.error == .none else { return self.handleFetchError(response.status, call) }
     self.following.keepAliveCall = nil
+    if case .fetch(let fetch) = response.body { self.takeLeaderState(from: fetch) }
     self.hearLeader()
+  }
+
+  private mutating func takeLeaderState(from fetch: FetchAnswer<EntryRun>) {
+    self.following.readRound = max(self.following.readRound, fetch.readRound)
+    self.reachability.replace(with: fetch.unreachableVoters.filter { self.log.voters.contains(node: $0) }, now: self.now)
   }
 
   mutating func hearLeader() {
@@ -128,6 +135,7 @@ extension RaftMachine {
       return self.fail(call)
     }
     self.hearLeader()
+    self.takeLeaderState(from: fetch)
     self.following.call = nil
     self.following.askAt = self.now
     self.following.keepAliveAt = self.now + self.keepAliveInterval

@@ -46,7 +46,7 @@ extension RaftMachine {
       if position >= end || (position >= progress.leaderEndAtFetch && progress.leaderEndAtFetch > .zero) { progress.lastCaughtUp = now }
       progress.leaderEndAtFetch = end
     }
-    if self.log.voters.contains(replica), let place = self.leading.voters.firstIndex(where: { $0.replica.node == replica.node }) {
+    if let place = self.voterIndex(of: replica) {
       note(in: &self.leading.voters[place])
     } else if let place = self.leading.observers.firstIndex(where: { $0.replica == replica }) {
       note(in: &self.leading.observers[place])
@@ -60,9 +60,15 @@ extension RaftMachine {
     if let wentBack, let position { self.trace(.progressWentBack(replica, from: wentBack, to: position)) }
   }
 
-  /// The voters to hand over to, the most caught up first.
+  /// The position in `leading.voters`; nil for an observer.
+  func voterIndex(of replica: ReplicaKey) -> Int? {
+    self.log.voters.contains(replica) ? self.leading.voters.firstIndex { $0.replica.node == replica.node } : nil
+  }
+
+  /// The voters to hand over to, the most caught up first. Unreachable ones come last.
   var successors: [ReplicaKey] {
-    self.leading.voters.sorted { ($0.endIndex ?? LogIndex(-1), $1.replica) > ($1.endIndex ?? LogIndex(-1), $0.replica) }.map(\.replica)
+    let voters = self.leading.voters.sorted { ($0.endIndex ?? LogIndex(-1), $1.replica) > ($1.endIndex ?? LogIndex(-1), $0.replica) }
+    return (voters.filter { !self.isUnfitToLead($0.replica.node) } + voters.filter { self.isUnfitToLead($0.replica.node) }).map(\.replica)
   }
 
   // MARK: Fetches
@@ -82,7 +88,7 @@ extension RaftMachine {
     // A replica asks for one thing at a time: what it asked for before is of no interest to it any more.
     self.answerWaitingFetches { $0.replica == fetch.replica }
     self.note(fetch.replica, at: position == .valid ? fetch.position.index : nil)
-    if self.isMutated(.confirmsReadsByFetch) { self.confirmRound(by: fetch.replica) }
+    self.confirm(self.isMutated(.confirmsReadsByFetch) ? self.leading.round : fetch.readRound, by: fetch.replica)
     if position == .valid { self.advanceHighWatermark() }
     // The fetch of a voter may have completed this leader's own removal.
     guard self.role == .leader else { return self.refuse(request, .fetch, .notLeaderOrFollower, .notLeading) }
@@ -132,7 +138,12 @@ extension RaftMachine {
       }
       content = .nothing
     }
-    let answer = FetchAnswer(highWatermark: self.reportedHighWatermark, logStart: self.log.startIndex, content: content)
+    var answer = FetchAnswer(highWatermark: self.reportedHighWatermark, logStart: self.log.startIndex, content: content)
+    if let index = self.voterIndex(of: fetch.replica) {
+      self.leading.voters[index].sentRound = self.leading.round
+      answer.readRound = self.leading.round
+      answer.unreachableVoters = self.leading.voters.compactMap { self.isUnreachable($0.replica.node) ? $0.replica.node : nil }
+    }
     self.answer(request, .fetch(answer))
   }
 
@@ -152,8 +163,9 @@ extension RaftMachine {
   /// Answers all for which there is something by now.
   mutating func wakeFetches() {
     let (end, highWatermark) = (self.log.endIndex, self.reportedHighWatermark)
+    let awaited: [NodeID] = self.votersToConfirmByFetch
     self.answerWaitingFetches { fetch in
-      fetch.position.index < end || fetch.highWatermark.map { $0 < highWatermark } ?? false
+      fetch.position.index < end || awaited.contains(fetch.replica.node) || fetch.highWatermark.map { $0 < highWatermark } ?? false
     }
   }
 
@@ -188,12 +200,11 @@ extension RaftMachine {
 
   // MARK: Announcements
 
-  /// Makes the leader known to voters that do not fetch, until they do.
+  /// Makes the leader known to voters that do not fetch, until they do. It also finds out when a voter is reachable again.
   mutating func announce() {
     for place in self.leading.voters.indices {
       let progress = self.leading.voters[place]
-      let silence = SilenceDetector(timeout: self.config.announceTimeout, heard: progress.lastHeard)
-      guard !progress.hasFetched || silence.isSuspected(at: self.now), progress.announceCall == nil, self.now >= progress.announceAt,
+      guard self.now >= self.announceTime(of: progress), progress.announceCall == nil,
         let destination = self.destination(ofVoter: progress.replica)
       else { continue }
       let begin = self.beginQuorum(progress.replica)
@@ -222,8 +233,13 @@ extension RaftMachine {
   var announceDeadline: Instant {
     self.leading.voters.reduce(.distantFuture) { next, progress in
       guard progress.announceCall == nil, self.destination(ofVoter: progress.replica) != nil else { return next }
-      let silentAt = progress.hasFetched ? progress.lastHeard + self.config.announceTimeout : .origin
-      return min(next, max(progress.announceAt, silentAt))
+      return min(next, self.announceTime(of: progress))
     }
+  }
+
+  private func announceTime(of progress: ReplicaProgress) -> Instant {
+    guard progress.hasFetched else { return progress.announceAt }
+    let silentSince = min(progress.lastHeard, self.reachability.silentSince(progress.replica.node) ?? .distantFuture)
+    return max(progress.announceAt, silentSince + self.config.announceTimeout)
   }
 }

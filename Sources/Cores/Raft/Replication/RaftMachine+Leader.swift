@@ -94,7 +94,11 @@ extension RaftMachine {
   /// Whether the other voters can elect a leader among themselves right now.
   public var canHandOver: Bool {
     self.role == .leader && self.config.leadership == .votes && self.leading.change == nil
-      && self.followers.count { $0.endIndex ?? .zero >= self.highWatermark } >= self.log.voters.majority
+      && self.readySuccessors.count >= self.log.voters.majority
+  }
+  /// The followers that could lead right now.
+  var readySuccessors: [ReplicaKey] {
+    self.followers.filter { $0.endIndex ?? .zero >= self.highWatermark && !self.isUnfitToLead($0.replica.node) }.map(\.replica)
   }
   /// How many have to agree, this replica with them.
   var agreementCount: Int { self.commitsAlone ? self.followers.count + 1 : self.log.voters.majority }

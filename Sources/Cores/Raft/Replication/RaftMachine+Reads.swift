@@ -7,6 +7,9 @@ import Model
 // It takes a message from the leader that each of a majority answers. A fetch that arrives after the read will not do: it may have been
 // sent before, by a voter that has elected another leader since. So a round of BeginQuorumEpoch goes to all voters; an answer without
 // error says that the voter was in this term when it got the request, and hence that no newer leader had its vote then.
+//
+// A voter that the leader cannot connect to confirms through its own connection. Each fetch response has the latest round's number,
+// and the next fetch repeats it. That fetch was sent in this term after the round began, which proves the same.
 extension RaftMachine {
   mutating func beginRead(_ id: ReadID) {
     guard self.role == .leader else { return self.effects.append(.refuseRead(id, .notLeaderOrFollower)) }
@@ -46,11 +49,17 @@ extension RaftMachine {
     if self.leading.round == round { self.leading.voters[place].confirmCall = nil }
   }
 
-  /// Only a mutant's.
-  mutating func confirmRound(by replica: ReplicaKey) {
-    for place in self.leading.voters.indices where self.leading.voters[place].replica.covers(replica) {
-      self.leading.voters[place].confirmedRound = self.leading.round
-    }
+  /// Takes the round that a fetch repeats.
+  mutating func confirm(_ round: UInt64, by replica: ReplicaKey) {
+    guard round <= self.leading.round, let index = self.voterIndex(of: replica) else { return }
+    if self.isMutated(.confirmsOnlyByOwnConnections) { return }
+    self.leading.voters[index].confirmedRound = max(self.leading.voters[index].confirmedRound, round)
+  }
+
+  /// The unreachable voters that do not know the open round yet. Their fetches must not wait.
+  var votersToConfirmByFetch: [NodeID] {
+    guard self.leading.roundIsOpen else { return [] }
+    return self.leading.voters.filter { $0.sentRound < self.leading.round && self.isUnreachable($0.replica.node) }.map(\.replica.node)
   }
 
   // MARK: Time

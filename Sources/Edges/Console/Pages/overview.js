@@ -142,7 +142,8 @@ function standing(broker, quorum) {
   if (broker.state === 'unreachable' || (!quorum && broker.reachable === false)) return 'unreachable';
   // Without a controller nobody notices who fails.
   if ((quorum?.leader ?? null) === null) return 'unknown';
-  const fault = broker.fenced ? 'fenced' : broker.inControlledShutdown ? 'shutting down' : broker.demotion && 'demoted';
+  const fault = broker.fenced ? 'fenced' : broker.inControlledShutdown ? 'shutting down'
+    : broker.unreachableFrom?.length ? 'unreachable' : broker.demotion && 'demoted';
   return [fault, ...['maintenance', 'decommissioning', 'cordoned'].filter((mode) => broker[mode])].filter(Boolean).join(', ') || 'alive';
 }
 

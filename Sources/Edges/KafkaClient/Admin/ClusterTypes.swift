@@ -28,6 +28,8 @@ public struct ClusterDescription: Hashable, Sendable {
   public var brokers: [BrokerDescription]
   /// The partition leaders that the responding broker cannot connect to. Only Apus brokers report them.
   package var replicationFailures: [ReplicationFailure] = []
+  /// The brokers that the responding broker has not reached yet. Only Apus brokers report them.
+  package var unverifiedBrokers: [Int32] = []
 
   public init(id: String?, controllerID: Int32?, brokers: [BrokerDescription]) {
     (self.id, self.controllerID, self.brokers) = (id, controllerID, brokers)
@@ -52,6 +54,8 @@ public struct QuorumReplica: Hashable, Sendable {
   public var lastFetch: Int64?
   /// When it last had everything that the leader had then. Nil: never, or too old to say.
   public var lastCaughtUp: Int64?
+  /// The voter fetches, but the leader cannot connect to it. Only Apus controllers report that.
+  package var isUnreachable: Bool = false
 
   public init(id: Int32, directoryID: String? = nil, logEndOffset: Int64?, lastFetch: Int64? = nil, lastCaughtUp: Int64? = nil) {
     self.id = id

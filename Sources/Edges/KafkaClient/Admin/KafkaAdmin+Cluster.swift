@@ -29,6 +29,7 @@ extension KafkaAdmin {
       var description = ClusterDescription(
         id: response.clusterId.isEmpty ? nil : response.clusterId, controllerID: response.controllerId < 0 ? nil : response.controllerId,
         brokers: brokers)
+      description.unverifiedBrokers = response.unverifiedBrokers
       description.replicationFailures = response.replicationFailures.map {
         ReplicationFailure(follower: $0.followerId, leader: $0.leaderId, reason: $0.reason)
       }
@@ -140,6 +141,7 @@ extension QuorumReplica {
       logEndOffset: state.logEndOffset < 0 ? nil : state.logEndOffset,
       lastFetch: state.lastFetchTimestamp < 0 ? nil : state.lastFetchTimestamp,
       lastCaughtUp: state.lastCaughtUpTimestamp < 0 ? nil : state.lastCaughtUpTimestamp)
+    self.isUnreachable = state.isUnreachable
   }
 }
 

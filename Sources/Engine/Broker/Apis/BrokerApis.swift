@@ -70,7 +70,7 @@ final class BrokerApis<Env: Environment>: Sendable {
     self.logDirs = LogDirApis(
       node: node, cache: cache, directories: logs.directories, background: logs.background, rewriter: logs.rewriter, replicas: replicas)
     self.replicaLogInfo = ReplicaLogInfoApi(node: node, cache: cache)
-    self.cluster = DescribeClusterApi(node: node, cache: cache, controller: shared.controller, fetchers: replicator.fetchers)
+    self.cluster = DescribeClusterApi(node: node, cache: cache, controller: shared.controller, replicator: replicator)
     self.localConfigs = LocalConfigApis(node: node, cache: cache, forwarding: self.forwarding, loggers: common.loggers)
 
     self.findCoordinator = FindCoordinatorApi(node: node, cache: cache, doubts: doubts, rejector: rejector, topicCreator: self.topicCreator)

@@ -12,13 +12,13 @@ final class DescribeClusterApi<Env: Environment>: Sendable {
   private let node: NodeContext<Env>
   private let cache: MetadataCache<Env>
   private let controller: ControllerDriver<Env>
-  private let fetchers: ReplicaFetchers<Env>?
+  private let replicator: Replicator<Env>?
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, controller: ControllerDriver<Env>, fetchers: ReplicaFetchers<Env>?) {
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, controller: ControllerDriver<Env>, replicator: Replicator<Env>?) {
     self.node = node
     self.cache = cache
     self.controller = controller
-    self.fetchers = fetchers
+    self.replicator = replicator
   }
 
   func handleDescribeCluster(_ context: RequestContext<Env>, _ request: DescribeClusterRequest) {
@@ -52,7 +52,8 @@ final class DescribeClusterApi<Env: Environment>: Sendable {
   ) {
     let catalog = self.cache.catalog
     response.clusterId = catalog.image.clusterID
-    response.replicationFailures = (self.fetchers?.unreachableLeaders ?? []).map {
+    response.unverifiedBrokers = self.replicator?.reachability.unverified.map { $0.rawValue } ?? []
+    response.replicationFailures = (self.replicator?.fetchers.unreachableLeaders ?? []).map {
       .init(followerId: self.node.config.nodeID.rawValue, leaderId: $0.leader.rawValue, reason: $0.reason)
     }
     response.controllerId = self.node.advertisedController(catalog.endpoints(listener: context.client.listener))

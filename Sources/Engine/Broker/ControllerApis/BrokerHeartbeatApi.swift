@@ -42,6 +42,10 @@ final class BrokerHeartbeatApi<Env: Environment>: Sendable {
         context.respond(BrokerHeartbeatResponse(errorCode: error.code))
       }
     }
+    // A decision of its own, so that no lease waits for its records.
+    let report = ReportUnreachableBrokers(
+      nodeID: heartbeat.nodeID, epoch: heartbeat.epoch, unreachable: request.unreachableBrokers.map { NodeID($0) })
+    if report.mayChange(self.controller.image) { self.controller.submit(report) { _ in } }
   }
 
   /// If a broker sent its heartbeats on this connection, the controller probes it. This starts a fast failover.

@@ -39,7 +39,7 @@ final class ControllerApis<Env: Environment>: Sendable {
     self.features = UpdateFeaturesApi(quorum: quorum, decisions: decisions)
     self.securityAlter = SecurityAlterApis(
       decisions: decisions, hasAuthorizer: node.authorization.authorizer != nil, keyDeriver: keyDeriver)
-    self.cluster = DescribeClusterApi(node: node, cache: cache, controller: controller, fetchers: nil)
+    self.cluster = DescribeClusterApi(node: node, cache: cache, controller: controller, replicator: nil)
     self.envelopes = EnvelopeApi(node: node, controller: controller, routes: common.routes)
   }
 

@@ -39,7 +39,7 @@ final class QuorumAdminApis<Env: Environment>: Sendable {
       return .init(
         replicaId: progress.replica.node.rawValue, replicaDirectoryId: progress.replica.directory,
         logEndOffset: progress.endIndex?.rawValue ?? -1, lastFetchTimestamp: progress.hasFetched ? timestamp(progress.lastHeard) : -1,
-        lastCaughtUpTimestamp: timestamp(progress.lastCaughtUp))
+        lastCaughtUpTimestamp: timestamp(progress.lastCaughtUp), isUnreachable: progress.isUnreachable)
     }
     var response = self.describeQuorum(.none)
     response.topics[0].partitions[0].leaderId = quorum.leader.rawValue

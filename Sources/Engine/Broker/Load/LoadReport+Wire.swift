@@ -36,6 +36,7 @@ extension ListPartitionReassignmentsResponse.BrokerLoad {
     self.init(
       brokerId: restriction.nodeID.rawValue, inMaintenance: restriction.isInMaintenance, signal: cause?.signal.rawValue ?? 0,
       measured: cause?.measured ?? 0, reference: cause?.reference ?? 0, slowDirectories: restriction.slowDirectories)
+    self.unreachableFrom = restriction.unreachableFrom.map { $0.rawValue }
     guard let (report, age) = latest else { return }
     (self.reportAgeMs, self.syncMicros) = (age.wholeMilliseconds, report.latency(.sync) ?? -1)
     (self.requestMicros, self.replicationMicros) = (report.requestMicros ?? -1, report.replicationMicros ?? -1)

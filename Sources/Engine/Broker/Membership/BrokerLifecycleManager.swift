@@ -24,6 +24,7 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
     var left: @Sendable (BrokerLeaving) -> Void
     var failed: @Sendable (BrokerLifecycleFailure) -> Void
     var cordonedDirectories: @Sendable () -> [KafkaUUID]
+    var unreachableBrokers: @Sendable () -> [NodeID]
   }
   /// How this broker registers.
   struct Identity: Sendable {
@@ -206,7 +207,9 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
     request.loadReports = self.loadReports.take(now: self.environment.now())
     request.offlineLogDirs = heartbeat.offlineDirectories
     request.fullLogDirs = heartbeat.fullDirectories
-    request.cordonedLogDirs = self.state.withLock { $0.hooks }?.cordonedDirectories() ?? []
+    let hooks: Hooks? = self.state.withLock { $0.hooks }
+    request.cordonedLogDirs = hooks?.cordonedDirectories() ?? []
+    request.unreachableBrokers = hooks?.unreachableBrokers().map { $0.rawValue } ?? []
     self.channel.call(request, timeout: self.state.withLock { $0.machine.heartbeatTimeout }) { result in
       let isAlone = self.state.withLock { $0.isAlone }
       let outcome: BeatOutcome =

@@ -13,6 +13,7 @@ final class Replicator<Env: Environment>: Sendable {
   private let proposals: InSyncProposals<Env>
   private let leaseWaits = LeaseWaits<Env>()
   let fetchers: ReplicaFetchers<Env>
+  let reachability: ReachabilityProber<Env>
   let followerSessions = FollowerSessions<Env>()
   /// What this broker's leaders give to replicas that are being moved.
   let leaderThrottle: ReplicationThrottle<Env>
@@ -33,6 +34,7 @@ final class Replicator<Env: Environment>: Sendable {
     self.fetchers = ReplicaFetchers(
       node: config.nodeID, environment: environment, deadlines: deadlines, settings: ReplicaFetcherSettings(config),
       throttle: ReplicationThrottle(environment: environment, deadlines: deadlines, settings: quota), events: node.events, doubts: doubts)
+    self.reachability = ReachabilityProber(node: node, fetchers: self.fetchers)
   }
 
   /// The way to the controller, for what this broker's leaders propose.

@@ -126,7 +126,8 @@ final class BrokerServer<Env: Environment>: Sendable {
           // There is nobody left to let this broker go.
           self.controlledShutdown.goOnLeaving()
         },
-        cordonedDirectories: { self.logs.directories.forPartitions.filter { $0.isCordoned.load(ordering: .relaxed) }.map { $0.id } }))
+        cordonedDirectories: { self.logs.directories.forPartitions.filter { $0.isCordoned.load(ordering: .relaxed) }.map { $0.id } },
+        unreachableBrokers: { self.replicator.reachability.unreachable }))
   }
 
   /// Every incarnation of this broker's has an epoch of its own, which leaders and the controller tell it by.
@@ -198,6 +199,7 @@ final class BrokerServer<Env: Environment>: Sendable {
     self.node.isMetadataStalled = false
     let voters = self.controller.quorum.machine.log.voters
     let isOnlyController = voters.voters.map { $0.key.node } == [self.node.config.nodeID]
+    self.replicator.reachability.apply(image)
     self.membership.applied(image, isOnlyController: isOnlyController)
   }
 
@@ -227,6 +229,7 @@ final class BrokerServer<Env: Environment>: Sendable {
   func closeConnections() {
     self.directoryAssignments.close()
     self.loadReporter.close()
+    self.replicator.reachability.close()
     self.replicator.fetchers.close()
     self.coordinators.closeConnections()
   }

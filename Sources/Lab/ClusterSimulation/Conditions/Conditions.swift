@@ -20,6 +20,8 @@ public struct Conditions: Sendable, Hashable {
     case adopted
     /// After the faults, a leader freezes under clients with default timeouts.
     case silentHost = "silent-host"
+    /// A restarted node can connect to the others, but for up to 30 s they cannot connect to it.
+    case newAddresses = "new-addresses"
   }
 
   /// All of these apply. The seed chooses their parameters, except for those set below.

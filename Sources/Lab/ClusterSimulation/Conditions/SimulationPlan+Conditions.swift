@@ -14,6 +14,10 @@ extension SimulationPlan {
     if options.conditions.kinds.contains(.adopted) { self.adopt(seed: seed) }
     self.isSecured = options.conditions.kinds.contains(.security)
     self.hasSilentHost = options.conditions.kinds.contains(.silentHost)
+    if options.conditions.kinds.contains(.newAddresses) {
+      self.changesAddresses = true
+      self.healing += NewAddressCheck.staleTimeMax
+    }
     if options.conditions.kinds.contains(.leaderPolicy) {
       (self.runsLeaderPolicy, self.balancesLoad) = (true, seed % 2 == 0)
       // A broker that was demoted several times has to prove its recovery for longer.
@@ -38,6 +42,7 @@ extension SimulationPlan {
     }
     if self.runsLeaderPolicy { parts.append("leader policy on, by \(self.balancesLoad ? "load" : "count")") }
     if let adoption = self.adoption { parts.append(adoption.finalizesAfter == nil ? "adopted" : "adopted, then finalized") }
+    if self.changesAddresses { parts.append("new addresses") }
     if self.isSecured { parts.append("authorizer on") }
     return parts.map { "; " + $0 }.joined()
   }

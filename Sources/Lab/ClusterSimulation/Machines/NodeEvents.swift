@@ -98,6 +98,7 @@ struct NodeEvents: BrokerEvents {
           self.node.ledger.relieves(node, of: partition, now: self.node.world.now)
         }
       }
+      if change.reason == .unreachableLeader { self.node.board.count(.unreachableLeaderMove) }
       if change.reason == .loadBalance { self.node.board.count(.loadMove) }
       if change.reason == .slowBroker {
         self.node.board.count(.slowBrokerMove)

@@ -142,6 +142,7 @@ final class SimNode: Sendable {
       state.life = Life(number: state.lifeCount, environment: environment, hadDiskTrouble: self.disk.isInTrouble)
       return state.lifeCount
     }
+    if number > 1 { NewAddressCheck.noteRestart(of: self) }
     self.board.record(.lifeBegan(number), self.subject)
     self.board.count(.start)
     // A process needs a moment before it does anything.

@@ -125,6 +125,11 @@
       MutantCase("demotesOnSpike", 1..<4, seconds: 20, faults: [], load: .varied, conditions: Conditions([.leaderPolicy])),
       MutantCase("demotesWithoutComparing", 1..<4, seconds: 20, faults: [], load: .varied, conditions: Conditions([.leaderPolicy])),
       MutantCase("demotionNeverEnds", 1..<4, seconds: 20, faults: [], load: .varied, conditions: Conditions([.leaderPolicy])),
+      // New addresses.
+      MutantCase("hidesUnreachableBrokers", 1..<5, seconds: 20, faults: [], load: .varied, conditions: Conditions([.newAddresses])),
+      MutantCase("electsUnreachableVoter", 1..<5, seconds: 20, faults: [], load: .varied, conditions: Conditions([.newAddresses])),
+      MutantCase("confirmsOnlyByOwnConnections", 1..<5, seconds: 20, faults: [], load: .varied, conditions: Conditions([.newAddresses])),
+      MutantCase("votesOnlyByOwnConnections", 1..<5, seconds: 20, faults: [], load: .varied, conditions: Conditions([.newAddresses])),
       // Raft's.
       MutantCase("timeoutsDoNotAdapt", 1..<3, seconds: 20, faults: [], conditions: Conditions(syncDelayMilliseconds: 400), quick: true),
       MutantCase("skipsLogMatching", 20..<24, faults: Self.most),

@@ -19,6 +19,7 @@ public struct Coverage: Sendable, Hashable {
     case settingAccepted, settingRejected, migrationFinalized
     case silentHost
     case demoted, slowBrokerMove, loadMove, controllerHandover
+    case newAddress, timedRestart, unreachableVoterNeeded, unreachableLeaderMove
     // Operators' mistakes, and what came of them.
     case absentVolume, swappedDirectories, oldCopy, clonedDisk, reusedId, movedPartition, refusedStart, heldReplica, oldCopyFound
 

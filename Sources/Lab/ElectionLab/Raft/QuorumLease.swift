@@ -103,6 +103,13 @@ public struct QuorumLease: ElectionAlgorithm {
 }
 
 extension QuorumLease.Message {
+  public var isResponse: Bool {
+    switch self {
+    case .raft(let message): message.isResponse
+    case .lease(let message): message.isResponse
+    }
+  }
+
   public var name: String {
     switch self {
     case .raft(let message): message.name

@@ -36,6 +36,8 @@ public enum RaftReply: Hashable, Sendable {
   case status
   case vote(isGranted: Bool)
   case fetch(highWatermark: LogIndex, RaftFetched)
+  /// Another reply, with what it says about connections that do not open. See `RaftAnswer` and `FetchAnswer`.
+  indirect case extended(RaftReply, reverseVote: VoteRequest?, unreachableVoters: [NodeID], cannotReachLeader: Bool)
 }
 
 /// What a fetch brings.
@@ -58,18 +60,21 @@ enum RaftAddress {
 // MARK: - As bytes
 
 extension RaftMessage {
+  public var isResponse: Bool { if case .answer = self { true } else { false } }
+
   public var name: String {
     switch self {
     case .request(_, let request):
       switch request {
-      case .vote(let vote): vote.isPreVote ? "pre-vote?" : "vote?"
+      case .vote(let vote): vote.ballot != nil ? "ballot" : vote.isPreVote ? "pre-vote?" : "vote?"
       case .beginQuorum: "leads"
       case .endQuorum: "resigns"
       case .fetch: "fetch"
       case .fetchSnapshot, .addVoter, .removeVoter, .updateVoter, .versions: "other"
       }
-    case .answer(_, let status, let reply):
+    case .answer(let call, let status, let reply):
       switch reply {
+      case .extended(let reply, _, _, _): Self.answer(call, status, reply).name
       case .status: status.error == .none ? "ok" : "rejected"
       case .vote(let isGranted): isGranted ? "granted" : "denied"
       case .fetch: "fetched"
@@ -106,12 +111,16 @@ extension RaftMessage {
   private static func write(_ request: RaftRequest, _ bytes: inout MessageBytes) {
     switch request {
     case .vote(let vote):
-      bytes.write(0 as UInt8)
+      bytes.write((vote.ballot == nil ? 0 : 4) as UInt8)
       bytes.write(vote.term.rawValue)
       bytes.write(vote.candidate.node.rawValue)
       bytes.write((vote.voter?.node ?? .none).rawValue)
       Self.write(vote.logEnd, &bytes)
       bytes.write(vote.isPreVote)
+      if let ballot = vote.ballot {
+        bytes.write(ballot.isPreVote)
+        bytes.write(ballot.isGranted)
+      }
     case .beginQuorum(let begin):
       bytes.write(1 as UInt8)
       bytes.write(begin.term.rawValue)
@@ -138,6 +147,13 @@ extension RaftMessage {
   private static func write(_ reply: RaftReply, _ bytes: inout MessageBytes) {
     switch reply {
     case .status: bytes.write(0 as UInt8)
+    case .extended(let reply, let vote, let unreachableVoters, let cannotReachLeader):
+      bytes.write(3 as UInt8)
+      bytes.write(vote != nil)
+      if let vote { Self.write(.vote(vote) as RaftRequest, &bytes) }
+      bytes.write(unreachableVoters) { node, bytes in bytes.write(node.rawValue) }
+      bytes.write(cannotReachLeader)
+      Self.write(reply, &bytes)
     case .vote(let isGranted):
       bytes.write(1 as UInt8)
       bytes.write(isGranted)
@@ -186,13 +202,14 @@ extension RaftMessage {
     let term = Term(rawValue: try bytes.readInteger())
     let sender = NodeID(rawValue: try bytes.readInteger())
     switch kind {
-    case 0:
+    case 0, 4:
       let voter = try Self.readNode(&bytes).map(RaftAddress.key)
       let logEnd = try Self.readEnd(&bytes)
-      return .vote(
-        VoteRequest(
-          clusterID: RaftAddress.clusterID, voter: voter, term: term, candidate: RaftAddress.key(sender), logEnd: logEnd,
-          isPreVote: try bytes.readBool()))
+      var vote = VoteRequest(
+        clusterID: RaftAddress.clusterID, voter: voter, term: term, candidate: RaftAddress.key(sender), logEnd: logEnd,
+        isPreVote: try bytes.readBool())
+      if kind == 4 { vote.ballot = VoteRequest.Ballot(isPreVote: try bytes.readBool(), isGranted: try bytes.readBool()) }
+      return .vote(vote)
     case 1:
       return .beginQuorum(
         BeginQuorumRequest(
@@ -216,11 +233,21 @@ extension RaftMessage {
     }
   }
 
-  private static func readReply(_ bytes: inout MessageBytes) throws(MessageError) -> RaftReply {
+  private static func readReply(_ bytes: inout MessageBytes, isNested: Bool = false) throws(MessageError) -> RaftReply {
     let kind = try bytes.readByte()
     switch kind {
     case 0: return .status
     case 1: return .vote(isGranted: try bytes.readBool())
+    case 3 where !isNested:
+      var reverseVote: VoteRequest?
+      if try bytes.readBool() {
+        guard case .vote(let vote) = try Self.readRequest(&bytes) else { throw .outOfRange }
+        reverseVote = vote
+      }
+      let voters = try bytes.readList { (bytes) throws(MessageError) in NodeID(rawValue: try bytes.readInteger()) }
+      let cannotReachLeader = try bytes.readBool()
+      let reply = try Self.readReply(&bytes, isNested: true)
+      return .extended(reply, reverseVote: reverseVote, unreachableVoters: voters, cannotReachLeader: cannotReachLeader)
     case 2:
       let highWatermark = LogIndex(rawValue: try bytes.readInteger())
       let content = try bytes.readByte()

@@ -186,7 +186,7 @@ struct RaftReplica: Sendable {
       effects.append(.send(.request(RaftCall(life: self.life, number: Int64(id.rawValue)), request), to: peer, after: after))
     case .answer(let id, let answer, let after):
       guard let inbound = self.inbound.removeValue(forKey: id) else { return }
-      effects.append(.send(.answer(inbound.call, answer.status, self.reply(answer.body)), to: inbound.from, after: after))
+      effects.append(.send(.answer(inbound.call, answer.status, self.reply(answer)), to: inbound.from, after: after))
     case .advanceHighWatermark(let index):
       while self.applied < Int(index.rawValue) {
         self.committed.append(self.saved.log[self.applied].entry)
@@ -206,6 +206,13 @@ struct RaftReplica: Sendable {
 
   // MARK: Answers
 
+  private func reply(_ answer: OutgoingAnswer) -> RaftReply {
+    let reply: RaftReply = self.reply(answer.body)
+    let voters: [NodeID] = if case .fetch(let fetch) = answer.body { fetch.unreachableVoters } else { [] }
+    if answer.reverseVote == nil, voters.isEmpty, !answer.cannotReachLeader { return reply }
+    return .extended(reply, reverseVote: answer.reverseVote, unreachableVoters: voters, cannotReachLeader: answer.cannotReachLeader)
+  }
+
   private func reply(_ body: OutgoingAnswer.Body) -> RaftReply {
     switch body {
     case .status, .fetchSnapshot, .versions: return .status
@@ -224,6 +231,14 @@ struct RaftReplica: Sendable {
   private mutating func answer(_ status: QuorumStatus, _ reply: RaftReply) -> IncomingAnswer {
     switch reply {
     case .status: return IncomingAnswer(status)
+    case .extended(let reply, let vote, let voters, let cannotReachLeader):
+      var answer: IncomingAnswer = self.answer(status, reply)
+      (answer.reverseVote, answer.cannotReachLeader) = (vote, cannotReachLeader)
+      if case .fetch(var fetch) = answer.body {
+        fetch.unreachableVoters = voters
+        answer.body = .fetch(fetch)
+      }
+      return answer
     case .vote(let isGranted): return IncomingAnswer(status, .vote(isGranted: isGranted))
     case .fetch(let highWatermark, let fetched):
       let content: FetchAnswer<EntryRun>.Content

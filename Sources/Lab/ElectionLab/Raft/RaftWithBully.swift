@@ -98,6 +98,13 @@ public struct RaftWithBully: ElectionAlgorithm {
 }
 
 extension RaftWithBully.Message {
+  public var isResponse: Bool {
+    switch self {
+    case .raft(let message): message.isResponse
+    case .bully(let message): message.isResponse
+    }
+  }
+
   public var name: String {
     switch self {
     case .raft(let message): message.name

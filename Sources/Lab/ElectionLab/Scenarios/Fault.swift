@@ -6,6 +6,10 @@ public enum Fault: Hashable, Sendable {
   public enum Target: Hashable, Sendable {
     /// Whom most take for the leader; if there is none, any member that runs.
     case leader
+    /// Any member that runs and does not lead.
+    case follower
+    /// Those that `dropConnections` has hit.
+    case unreachable
     /// Those that only help, like the store of a lease.
     case helpers
     /// The member of this number, from 0.
@@ -29,6 +33,8 @@ public enum Fault: Hashable, Sendable {
   case deafen(Target)
   /// It hears all, and nobody hears it.
   case silence(Target)
+  /// It can connect to the others, and they cannot connect to it.
+  case dropConnections(Target)
   case mend
   /// Of 1,000 messages so many are lost.
   case lose(perMille: Int)

@@ -155,6 +155,8 @@ extension ElectionCluster {
     switch target {
     case .helpers: return Array(self.memberCount..<self.nodeCount)
     case .leader: return self.leader(&generator).map { [$0] } ?? []
+    case .follower: return self.running.filter { $0 != self.observer.agreed }.randomElement(using: &generator).map { [$0] } ?? []
+    case .unreachable: return self.network.unreachable
     case .member(let node): return node < self.memberCount ? [node] : []
     case .leaderAndOthers(let count):
       guard let leader = self.leader(&generator) else { return [] }
@@ -184,6 +186,11 @@ extension ElectionCluster {
     case .isolate(let target): self.cut("isolated", target, hears: false, isHeard: false, &generator)
     case .deafen(let target): self.cut("inbound traffic dropped", target, hears: false, isHeard: true, &generator)
     case .silence(let target): self.cut("outbound traffic dropped", target, hears: true, isHeard: false, &generator)
+    case .dropConnections(let target):
+      let nodes = self.nodes(target, &generator)
+      self.observer.note("inbound connections dropped", nodes: nodes)
+      self.network.unreachable += nodes
+      self.wiresChanged()
     case .split(let leaderIsInSmaller): self.split(leaderIsInSmaller, &generator)
     case .mend:
       self.observer.note("network healed", nodes: [])

@@ -56,6 +56,14 @@ public struct Scenario: Sendable {
         FaultStep(.after(unit * 8), [.mend]),
       ]
     },
+    Scenario("new-address", "a follower restarts and accepts no connections; then the leader is killed") { _, unit, _ in
+      [
+        FaultStep(.after(.zero), [.dropConnections(.follower), .kill(.unreachable)]),
+        FaultStep(.after(unit * 2), [.restartAll]),
+        FaultStep(.after(unit * 6), [.kill(.leader)], isMeasured: true),
+        FaultStep(.after(unit * 20), [.mend, .restartAll]),
+      ]
+    },
     Scenario("flapping-link", "a random node is isolated and reconnected ten times") { memberCount, unit, generator in
       let node = Int.random(in: 0..<memberCount, using: &generator)
       return (0..<10).flatMap { _ in

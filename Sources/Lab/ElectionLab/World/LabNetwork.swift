@@ -23,6 +23,8 @@ public struct WireQuality: Hashable, Sendable {
 public struct LabNetwork: Sendable {
   public let nodeCount: Int
   public var quality = WireQuality.usual
+  /// The nodes that nobody can connect to. They receive only responses to their own requests.
+  public var unreachable: [Int] = []
   /// By sender, then receiver.
   private var isCut: [Bool]
   private var generator: SeededGenerator
@@ -36,7 +38,7 @@ public struct LabNetwork: Sendable {
   public func reaches(_ from: Int, _ to: Int) -> Bool { !self.isCut[from * self.nodeCount + to] }
   public func areLinked(_ a: Int, _ b: Int) -> Bool { a == b || (self.reaches(a, b) && self.reaches(b, a)) }
   public mutating func setCut(_ from: Int, _ to: Int, _ isCut: Bool) { self.isCut[from * self.nodeCount + to] = isCut }
-  public mutating func mend() { self.isCut = Array(repeating: false, count: self.isCut.count) }
+  public mutating func mend() { (self.isCut, self.unreachable) = (Array(repeating: false, count: self.isCut.count), []) }
 
   /// How long one message takes.
   public mutating func delay() -> Duration {

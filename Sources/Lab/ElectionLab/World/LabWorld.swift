@@ -176,7 +176,8 @@ struct LabWorld<Algorithm: ElectionAlgorithm>: ElectionCluster {
     self.bytes.removeAll()
     message.write(to: &self.bytes)
     let arrival = self.now + self.network.delay()
-    let isLost = !self.network.reaches(from, to) || self.network.loses()
+    let hasConnection: Bool = message.isResponse || !self.network.unreachable.contains(to)
+    let isLost = !hasConnection || !self.network.reaches(from, to) || self.network.loses()
     self.observer.sent(message.name, from: from, to: to, byteCount: self.bytes.count, arrival: isLost ? nil : arrival)
     if !isLost { self.queue.add(.deliver(message, from: from, to: to), at: arrival) }
   }

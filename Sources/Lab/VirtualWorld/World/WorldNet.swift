@@ -16,6 +16,8 @@ public final class WorldNet: Sendable {
     var usual: ClosedRange<Int64> = 30_000...300_000
     var slow: [Direction: ClosedRange<Int64>] = [:]
     var cut: Set<Direction> = []
+    /// By machine: until when connections to it do not open, and from which machines they do.
+    var unreachable: [Int: (until: Instant, exempt: [Int])] = [:]
     var listeners: [NodeAddress: Listener] = [:]
     var hosts: [String: Int] = [:]
     /// In the order of their making.
@@ -55,6 +57,11 @@ public final class WorldNet: Sendable {
     for connection in connections { connection.release(direction, in: world) }
   }
 
+  /// Attempts to connect to the machine hang, as while DNS returns its old address. Its own attempts and open connections work.
+  public func dropConnections(to machine: Int, until end: Instant, exceptFrom exempt: [Int] = []) {
+    self.state.withLock { $0.unreachable[machine] = (end, exempt + [machine]) }
+  }
+
   /// Ends every connection between the two machines, as a firewall that forgets does; both sides hear of it.
   public func reset(_ a: Int, _ b: Int, in world: World) {
     for connection in self.connections where connection.joins(a, b) { connection.reset(in: world) }
@@ -74,6 +81,10 @@ public final class WorldNet: Sendable {
   // MARK: - What the world and its links ask
 
   func isCut(_ direction: Direction) -> Bool { self.state.withLock { $0.cut.contains(direction) } }
+
+  func canConnect(_ direction: Direction, at now: Instant) -> Bool {
+    self.state.withLock { $0.unreachable[direction.to].map { now >= $0.until || $0.exempt.contains(direction.from) } ?? true }
+  }
 
   func latency(_ direction: Direction) -> Int64 {
     if direction.from == direction.to { return 10_000 }

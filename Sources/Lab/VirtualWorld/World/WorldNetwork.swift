@@ -37,7 +37,7 @@ public struct WorldNetwork: NetworkPort {
     net.add(connection)
     world.plan(after: net.latency(there), owner: nil) {
       let isHeard = !net.isCut(there) && !net.isCut(WorldNet.Direction(from: machine, to: client.node))
-      guard isHeard, world.condition(of: machine) != .off else {
+      guard isHeard, net.canConnect(there, at: world.now), world.condition(of: machine) != .off else {
         connection.end(.client, .unreachable(reason: "no answer in time"), after: Self.connectTimeout, in: world)
         return
       }

@@ -57,6 +57,7 @@ package enum HistoryWords {
     case .slowBroker: return "\(left) \(were) slow\(measured)"
     case .maintenance: return "\(left) \(were) in maintenance"
     case .loadBalance: return "leader load was uneven\(measured)"
+    case .unreachableLeader: return "other brokers could not connect to the leader"
     }
   }
 

@@ -15,11 +15,14 @@ struct BrokerLoadStatus {
   }
 
   var isInMaintenance: Bool { self.report.inMaintenance }
+  var unreachableFrom: [Int32] { self.report.unreachableFrom }
   var demotion: MoveCause? {
     MoveCause(broker: self.report.brokerId, signal: self.report.signal, measured: self.report.measured, reference: self.report.reference)
   }
   /// Why the broker should not lead, in one word.
-  var restriction: String? { self.isInMaintenance ? "maintenance" : self.report.signal != 0 ? "demoted" : nil }
+  var restriction: String? {
+    self.isInMaintenance ? "maintenance" : self.report.signal != 0 ? "demoted" : self.unreachableFrom.isEmpty ? nil : "unreachable"
+  }
   var hasReport: Bool { self.report.reportAgeMs >= 0 }
 
   static let titles: [String] = ["IN/S", "OUT/S", "REQUESTS/S", "SYNC", "REQUEST", "REPLICATION"]

@@ -21,6 +21,8 @@ package struct ClusterState {
   /// Unfenced brokers that neither responded nor fetched from the active controller.
   var unreachableBrokers: [Int32] = []
   var replicationFailures: [ReplicationFailure] = []
+  /// Brokers that another broker has not reached yet. The controller learns of them a moment later.
+  var unverifiedBrokers: Set<Int32> = []
   var internalTopics = InternalTopicCheck()
   var loads: [Int32: BrokerLoadStatus] = [:]
   /// The nodes that responded, or fetched from the active controller during the check.
@@ -32,6 +34,18 @@ package struct ClusterState {
   var controllerEndpoints: [QuorumEndpoint] = []
   /// The active controller's static durability settings; nil where one is not set.
   var controllerConfigs: [String: String?] = [:]
+
+  /// The running nodes that others cannot connect to, each with those others. Both are ordered by ID.
+  var connectionFailures: [(node: Int32, from: [Int32])] {
+    var sources: [Int32: Set<Int32>] = [:]
+    for broker in self.cluster.brokers where broker.isFenced != true && !self.unreachableBrokers.contains(broker.id) {
+      if let from = self.loads[broker.id]?.unreachableFrom, !from.isEmpty { sources[broker.id] = Set(from) }
+    }
+    if let quorum = try? self.quorum.get(), let leader = quorum.leader {
+      for voter in quorum.voters where voter.isUnreachable { sources[voter.id, default: []].insert(leader) }
+    }
+    return sources.sorted { $0.key < $1.key }.map { ($0.key, $0.value.sorted()) }
+  }
 
   /// Without an active controller, leaders and ISRs are only the last known ones.
   package var isStale: Bool {
@@ -147,6 +161,9 @@ package struct ClusterHealth {
     let alive = state.cluster.brokers.filter { $0.isFenced != true && !down.contains($0.id) }.map(\.id)
     if !alive.isEmpty, alive.allSatisfy({ state.probeFailures[$0] != nil }) {
       self.note(.unavailable, "no broker is reachable at its advertised address", fix: "check advertised.listeners and firewalls")
+    }
+    for (node, from) in state.connectionFailures {
+      self.note(.degraded, "node \(node) is unreachable from \(ClusterText.nodes(from)): other nodes lead in its place")
     }
     for failure in state.replicationFailures where alive.contains(failure.leader) {
       self.note(

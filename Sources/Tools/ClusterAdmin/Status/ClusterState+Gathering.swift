@@ -71,6 +71,9 @@ extension ClusterState {
         self.latencies[broker.id] = probe?.latency
         // Brokers that advertise the same address share one probe.
         self.replicationFailures += description.replicationFailures.filter { $0.follower == broker.id }
+        // A broker that reaches none of several others may be at fault itself. The controller decides that.
+        let (unverified, others) = (description.unverifiedBrokers, description.brokers.count { $0.isFenced != true } - 1)
+        if broker.isFenced != true, unverified.count < max(2, others) { self.unverifiedBrokers.formUnion(unverified) }
       } else {
         self.probeFailures[broker.id] = probe?.failure?.description ?? "no response"
         if broker.isFenced != true, !live.contains(broker.id) { self.unreachableBrokers.append(broker.id) }

@@ -155,6 +155,7 @@ package struct ClusterStatusReport {
       ("state", .string(self.standing(broker))), ("reachable", .bool(self.state.probeFailures[broker.id] == nil)),
       ("maintenance", ClusterText.json(load?.isInMaintenance)), ("demotion", load?.demotion.map(HistoryJSON.measurement) ?? .null),
       ("load", load?.json ?? .null),
+      ("unreachableFrom", ClusterText.json(load?.unreachableFrom)),
       ("decommissioning", ClusterText.json(load?.placement.isDecommissioning)), ("cordoned", ClusterText.json(load?.placement.isCordoned)),
     ])
   }

@@ -116,7 +116,18 @@ struct FaultCheck {
   /// An idle partition keeps its ISR although its follower cannot connect.
   private mutating func checkLinks() {
     let serving = self.state.cluster.brokers.filter { $0.isFenced != true && self.state.liveNodes.contains($0.id) }.map(\.id)
-    let pairs = Set(self.state.replicationFailures.map { [$0.follower, $0.leader].sorted() }).filter { $0.allSatisfy(serving.contains) }
+    let failures = self.state.connectionFailures
+    var links = self.state.replicationFailures.map { [$0.follower, $0.leader] }.filter { link in !failures.contains { $0.node == link[1] } }
+    for (node, from) in failures {
+      let mutual = from.filter { other in failures.contains { $0.node == other && $0.from.contains(node) } }
+      links += mutual.map { [$0, node] }
+      guard mutual != from else { continue }
+      self.causes.append(
+        Diagnosis(
+          kind: .notReachable, node: node, problem: "node \(node) is running, but \(ClusterText.nodes(from)) cannot connect to it",
+          advice: "if it has a new address, wait until DNS returns that; otherwise check its advertised listeners and firewalls"))
+    }
+    let pairs = Set(links.map { $0.sorted() }).filter { $0.allSatisfy(serving.contains) }
     for pair in pairs.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
       self.causes.append(
         Diagnosis(

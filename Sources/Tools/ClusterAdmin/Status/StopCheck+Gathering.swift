@@ -2,7 +2,7 @@ import KafkaClient
 
 extension StopCheck {
   package static func gather(_ node: Int32, _ configuration: ClientConfiguration, probeTimeout: Duration) async throws(KafkaError) -> Self {
-    let state = try await ClusterState.gather(configuration, probeTimeout: probeTimeout, inspectsBrokers: false)
+    var state = try await ClusterState.gather(configuration, probeTimeout: probeTimeout, inspectsBrokers: false)
     guard let baseline = try? state.quorum.get(), let source = state.source else { return StopCheck(node, state, current: [], hosted: []) }
     var hosted: [String] = []
     // A fenced broker is in no ISR, so stopping it takes nothing from a hidden topic.
@@ -23,6 +23,7 @@ extension StopCheck {
       }
       let voters = quorum.voters.filter(isCurrent).map(\.id)
       let current = Set(voters + quorum.observers.filter(isCurrent).map(\.id))
+      state.quorum = .success(quorum)
       let check = StopCheck(node, state, current: current, hosted: hosted, observers: current.subtracting(voters))
       if check.canStop || expected.allSatisfy(current.contains) || .now >= deadline { return check }
       try? await Task.sleep(for: .milliseconds(100))

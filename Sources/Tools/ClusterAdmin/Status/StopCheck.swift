@@ -35,7 +35,9 @@ package struct StopCheck {
       self.unknowns.append("node \(node) hosts topics that cannot be described; the check needs DESCRIBE on every topic")
     }
     let stopping = brokers.filter { $0.isInControlledShutdown == true }.map(\.id)
-    let survivors = current.subtracting(stopping + state.unreachableBrokers + [node])
+    // Such a node still follows and votes, but it could not take over if one more node failed, and clients may not reach it either.
+    let unreachable = state.unverifiedBrokers.union(state.connectionFailures.map(\.node)).intersection(current).subtracting([node])
+    let survivors = current.subtracting(stopping + state.unreachableBrokers + unreachable + [node])
     let voters = quorum.voters.map(\.id).filter(survivors.subtracting(observers).contains)
     if voters.count * 2 <= quorum.voters.count {
       self.blockers.append(
@@ -44,6 +46,9 @@ package struct StopCheck {
     }
     let serving = survivors.intersection(brokers.filter { $0.isFenced != true }.map(\.id))
     for topic in state.topics { self.check(topic, minimum: state.minInSyncReplicas[topic.name], serving) }
+    if !self.blockers.isEmpty {
+      self.blockers.insert(contentsOf: unreachable.sorted().map { "node \($0) does not count until the others can connect to it" }, at: 0)
+    }
   }
 
   private mutating func check(_ topic: TopicDescription, minimum: Int?, _ serving: Set<Int32>) {

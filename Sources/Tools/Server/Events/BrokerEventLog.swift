@@ -53,6 +53,9 @@ struct BrokerEventLog: BrokerEvents {
       self.log.warning(
         "cannot connect to the leader to replicate: check inter.broker.listener.name, advertised.listeners and firewalls",
         metadata: ["leader": "\(leader)", "reason": "\(reason)"])
+    case .brokerUnreachable(let broker, let reason):
+      self.log.warning(
+        "cannot connect to broker \(broker): if it has a new address, DNS may still return the old one", metadata: ["reason": "\(reason)"])
     case .leaderReachable(let leader): self.log.info("connected to the leader, replication resumed", metadata: ["leader": "\(leader)"])
     case .promptingClients(let lost, let count):
       self.log.info(
@@ -251,10 +254,12 @@ struct BrokerEventLog: BrokerEvents {
       self.log.info("\(event)")
     case .partitionChanged(let partition, let change): self.log.debug("\(partition): \(PartitionLogText.message(change))")
     case .quorum(.conflict(let conflict)): self.log.warning("\(conflict.explanation)")
+    case .quorum(.resigned(_, .unreachable(let voter))):
+      self.log.warning("the active controller hands over: voter \(voter) cannot connect to it")
     case .quorum(let trace): self.log.debug("quorum: \(QuorumLogText.message(trace))")
     case .steppedDown, .brokerFenced, .cleanUpFailed, .uncleanElectionGaveUp, .initialUsersDelayed: self.log.warning("\(event)")
     case .aclsNotEnforced: self.log.warning("\(event)")
-    case .demotionEnded, .maintenanceChanged, .decommissionChanged, .cordonChanged: self.log.info("\(event)")
+    case .demotionEnded, .maintenanceChanged, .decommissionChanged, .cordonChanged, .reachabilityChanged: self.log.info("\(event)")
     case .brokerDemoted, .handingOver: self.log.warning("\(event)")
     case .snapshotFailed, .snapshotRefused, .commitDelayed, .failed: self.log.error("\(event)")
     }

@@ -85,6 +85,7 @@ enum QuorumLogText {
     case .restarted: "this node restarted"
     case .shutDown: "this node is shutting down"
     case .handedOver: "this node is slow"
+    case .unreachable(let voter): "voter \(voter) cannot connect to this node"
     case .quorumLost: "a majority of the voters stopped fetching"
     case .removed: "this node is no longer a voter"
     case .higherTerm: "another node reported a higher epoch"
@@ -98,6 +99,7 @@ enum QuorumLogText {
     case .leaderIsHeard(let leader): "leader \(leader) is still responding"
     case .logIsBehind(let end): "the candidate's log is behind the local log (\(Self.describe(end)))"
     case .isLeading: "this node is the leader"
+    case .candidateIsUnreachable: "this node cannot connect to the candidate"
     case .isNewcomer(let voters): "this node started with an empty disk and must first compare logs with voters \(voters)"
     }
   }

@@ -135,10 +135,11 @@ public struct BrokerHeartbeat: ControllerRequest {
   private func relieve(on state: ControllerMachine) -> Decision<Void> {
     let sweep = PartitionSweep.removing([self.nodeID], .diskFull, on: state) { id, state, planner in
       guard let partition = state.image.partition(id), !state.hasRoom(partition, on: self.nodeID) else { return false }
-      let others = partition.inSyncReplicas.count { other in
+      let others = partition.inSyncReplicas.filter { other in
         other != self.nodeID && state.image.isActive(other) && state.hasRoom(partition, on: other)
       }
-      return others >= max(planner.rules(id.topicID)?.minInSyncReplicas ?? 1, (partition.assignedReplicas.count + 1) / 2)
+      if state.image.restrictions.wouldLoseReachability(from: partition.leader, to: others) { return false }
+      return others.count >= max(planner.rules(id.topicID)?.minInSyncReplicas ?? 1, (partition.assignedReplicas.count + 1) / 2)
     }
     return Decision(sweep, (), on: state)
   }

@@ -217,6 +217,12 @@ public struct BrokerSessions: Sendable, Equatable {
     return self.now - since
   }
 
+  /// The time since the broker's last heartbeat or its registration; nil if it has no session.
+  func silence(of id: NodeID) -> Duration? {
+    guard let contact = self.contacts[id], !contact.isDead, let end = contact.end else { return nil }
+    return end == .distantFuture ? .zero : self.timeout(isKafka: contact.isKafka) - (end - self.now)
+  }
+
   /// When the session of a broker ends that was just heard of.
   private func end(of contact: Contact) -> Instant {
     contact.incarnationID == self.own ? .distantFuture : self.now + self.timeout(isKafka: contact.isKafka)

@@ -57,7 +57,7 @@ struct RestrictionEnforcer: Sendable {
     guard var plan = planner.plan(id, .slowBroker), plan.partition.hasLeader else { return nil }
     let (partition, restrictions) = (plan.partition, state.image.restrictions)
     let old = restrictions[partition.leader]
-    if !old.isInMaintenance, self.pinned[id] != nil { return nil }
+    if !old.isInMaintenance, !old.isUnreachable, self.pinned[id] != nil { return nil }
     if settings.mutates(.movesLeaderOutOfISR) { plan.inSyncReplicas = partition.assignedReplicas }
     // In the order of the assignment, where `apus cluster drain --leaders-only` puts a broker last.
     var leader = partition.leader
@@ -75,7 +75,9 @@ struct RestrictionEnforcer: Sendable {
     plan.election = .chosen(leader)
     plan.inSyncReplicas.removeAll { evicted.contains($0) }
     guard var change = plan.change() else { return nil }
-    if leader != partition.leader, old.isInMaintenance {
+    if old.isUnreachable, !restrictions[leader].isUnreachable {
+      change.reason = .unreachableLeader
+    } else if leader != partition.leader, old.isInMaintenance {
       change.reason = .maintenance
     } else {
       change.cause = leader == partition.leader ? restrictions[evicted[0]].demotion : old.demotion

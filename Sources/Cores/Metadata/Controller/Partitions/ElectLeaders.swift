@@ -84,6 +84,9 @@ public struct ElectLeaders: RetriableRequest {
       if partition.hasLeader, state.image.restrictions[partition.preferredLeader].isInMaintenance {
         throw ApiError(.preferredLeaderNotAvailable, "Broker \(partition.preferredLeader) is in maintenance.")
       }
+      if state.image.restrictions.wouldLoseReachability(from: partition.leader, to: [partition.preferredLeader]) {
+        throw ApiError(.preferredLeaderNotAvailable, "Other brokers cannot connect to broker \(partition.preferredLeader).")
+      }
       var plan = planner.plan(id, .preferredElection)
       plan?.election = .preferred
       guard let change = plan?.change() else { throw ApiError(.preferredLeaderNotAvailable) }
@@ -160,6 +163,7 @@ public struct BalanceLeaders: ControllerRequest {
     var found: [TopicIDPartition] = []
     for broker in state.image.brokers where found.count <= Self.countMax && self.isWarm(broker, state) {
       let restriction = state.image.restrictions[broker.nodeID]
+      if restriction.isUnreachable { continue }
       if restriction.isInMaintenance || (restriction.demotion != nil && restriction.slowDirectories.isEmpty) { continue }
       for id in state.index.reclaimable(broker.nodeID) {
         if found.count > Self.countMax { break }

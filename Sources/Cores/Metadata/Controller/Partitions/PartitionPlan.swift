@@ -124,6 +124,9 @@ struct PartitionPlan {
     let isEnough = inSync.count >= min(self.minInSyncReplicas, target.count, known.count)
     let isDone = self.isMutated(.reassignmentEndsEarly) || (isEnough && awaited.allSatisfy { inSync.contains($0) })
     guard !target.isEmpty, !inSync.isEmpty, isDone else { return false }
+    // A leader that the reassignment removes stays until a reachable replica can succeed it.
+    let leader = self.partition.leader
+    if self.isClean(leader), self.restrictions.wouldLoseReachability(from: leader, to: inSync) { return false }
     self.assignedReplicas = target
     self.inSyncReplicas = inSync
     self.addingReplicas = []

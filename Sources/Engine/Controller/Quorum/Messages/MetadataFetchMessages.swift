@@ -14,6 +14,7 @@ extension Wire.FetchRequest {
     self.minBytes = 0
     self.maxBytes = request.bytesMax
     self.sessionEpoch = -1
+    self.readRound = Int64(clamping: request.readRound)
     self.topics = [
       .init(
         topic: QuorumTopic.name, topicId: QuorumTopic.id,
@@ -48,6 +49,7 @@ extension Wire.FetchRequest {
       highWatermark: partition.highWatermark == .max ? nil : LogIndex(max(0, partition.highWatermark)),
       waitMax: .milliseconds(Int64(self.maxWaitMs)), bytesMax: bytesMax)
     request.lastTermStamp = partition.lastFetchedEpochStamp < 0 ? nil : partition.lastFetchedEpochStamp
+    request.readRound = UInt64(clamping: self.readRound)
     return request
   }
 }
@@ -64,6 +66,8 @@ extension FetchResponse {
       partition.highWatermark = fetch.highWatermark == .zero ? -1 : fetch.highWatermark.rawValue
       partition.lastStableOffset = partition.highWatermark
       partition.logStartOffset = fetch.logStart.rawValue
+      self.readRound = Int64(clamping: fetch.readRound)
+      self.unreachableVoters = fetch.unreachableVoters.map { $0.rawValue }
       switch fetch.content {
       case .nothing, .entries: break
       case .diverging(let end): partition.divergingEpoch = .init(epoch: end.term.rawValue, endOffset: end.index.rawValue)
@@ -95,11 +99,10 @@ extension FetchResponse {
     } else {
       content = .nothing
     }
-    return IncomingAnswer(
-      status,
-      .fetch(
-        FetchAnswer(
-          highWatermark: LogIndex(max(0, partition.highWatermark)), logStart: LogIndex(max(0, partition.logStartOffset)),
-          content: content)))
+    var fetch = FetchAnswer(
+      highWatermark: LogIndex(max(0, partition.highWatermark)), logStart: LogIndex(max(0, partition.logStartOffset)), content: content)
+    fetch.readRound = UInt64(clamping: self.readRound)
+    fetch.unreachableVoters = self.unreachableVoters.map { NodeID($0) }
+    return IncomingAnswer(status, .fetch(fetch))
   }
 }

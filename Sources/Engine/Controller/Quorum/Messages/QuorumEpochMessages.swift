@@ -34,6 +34,7 @@ extension BeginQuorumEpochRequest {
 extension BeginQuorumEpochResponse {
   init(_ answer: OutgoingAnswer) {
     self.init(errorCode: answer.status.topLevelError)
+    self.cannotReachLeader = answer.cannotReachLeader
     if answer.status.isTopLevel { return }
     self.topics = [
       .init(
@@ -53,7 +54,9 @@ extension BeginQuorumEpochResponse {
     if self.errorCode != .none { return IncomingAnswer(QuorumStatus(error: self.errorCode, term: .zero)) }
     guard let partition = self.topics.first?.partitions.first, self.topics[0].topicName == QuorumTopic.name else { throw .otherTopic }
     let endpoint = self.nodeEndpoints.first { $0.nodeId == partition.leaderId }.map { Address(host: $0.host, port: $0.port) }
-    return IncomingAnswer(QuorumStatus(partition.errorCode, leader: partition.leaderId, epoch: partition.leaderEpoch, endpoint))
+    var answer = IncomingAnswer(QuorumStatus(partition.errorCode, leader: partition.leaderId, epoch: partition.leaderEpoch, endpoint))
+    answer.cannotReachLeader = self.cannotReachLeader
+    return answer
   }
 }
 

@@ -26,6 +26,7 @@ final class ElectionProcess<Algorithm: ElectionAlgorithm>: Sendable {
     var channels: [NodeID: EventLoopFuture<any Channel>] = [:]
     // What a test has done to its wires.
     var hearsNot: Set<NodeID> = []
+    var unreachable: Set<NodeID> = []
     var isNotHeardBy: Set<NodeID> = []
     var lossPerMille = 0
     var tailPerMille = 0
@@ -75,7 +76,7 @@ final class ElectionProcess<Algorithm: ElectionAlgorithm>: Sendable {
   // MARK: - What is wrong with its wires
 
   /// `cut HEARS-NOT IS-NOT-HEARD-BY`, each ids by commas or `-`; `wires LOSS TAIL NANOSECONDS`, both per mille; `drift PARTS-PER-MILLION`;
-  /// `disk NANOSECONDS`: the delay of each sync; `count`: say how much was sent.
+  /// `disk NANOSECONDS`: the delay of each sync; `unreachable IDS`: they get only responses; `count`: say how much was sent.
   func obey(_ line: String) {
     let words = line.split(separator: " ").map(String.init)
     @Sendable func nodes(_ text: String) -> Set<NodeID> { Set(text.split(separator: ",").compactMap { Int32($0) }.map { NodeID($0) }) }
@@ -83,6 +84,7 @@ final class ElectionProcess<Algorithm: ElectionAlgorithm>: Sendable {
       self.state.withLock { state in
         switch words.first {
         case "cut" where words.count == 3: (state.hearsNot, state.isNotHeardBy) = (nodes(words[1]), nodes(words[2]))
+        case "unreachable" where words.count == 2: state.unreachable = nodes(words[1])
         case "wires" where words.count == 4:
           (state.lossPerMille, state.tailPerMille) = (Int(words[1]) ?? 0, Int(words[2]) ?? 0)
           state.tail = .nanoseconds(Int64(words[3]) ?? 0)
@@ -220,6 +222,7 @@ final class ElectionProcess<Algorithm: ElectionAlgorithm>: Sendable {
       }
       state.messageCount += 1
       state.byteCount += count
+      if !message.isResponse, state.unreachable.contains(peer) { return nil }
       if state.isNotHeardBy.contains(peer) || Int.random(in: 0..<1000) < state.lossPerMille { return nil }
       let draw = Double.random(in: 0..<1)
       return Int.random(in: 0..<1000) < state.tailPerMille ? state.tail * (draw * draw * draw) : .zero

@@ -161,6 +161,7 @@ struct ProcessCluster: ElectionCluster {
       let hearsNot = others.filter { !self.network.reaches($0, node) || self.nodes[$0].isSilenced }
       self.tell(node, "cut \(list(hearsNot)) \(list(others.filter { !self.network.reaches(node, $0) }))")
       let quality = self.network.quality
+      self.tell(node, "unreachable \(list(self.network.unreachable))")
       self.tell(node, "wires \(quality.lossPerMille) \(quality.tailPerMille) \(quality.tail.wholeNanoseconds)")
     }
   }

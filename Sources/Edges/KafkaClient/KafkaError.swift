@@ -27,6 +27,8 @@ public struct KafkaError: Error, Hashable, Sendable, CustomStringConvertible {
   /// What, why and what next.
   public var message: String
   private var isTLSFailure: Bool = false
+  /// The client stopped waiting for a broker because the cluster has replaced it.
+  private(set) var isAbandonment: Bool = false
 
   public init(_ kind: Kind, _ message: String) { (self.kind, self.message) = (kind, message) }
 
@@ -56,6 +58,22 @@ public struct KafkaError: Error, Hashable, Sendable, CustomStringConvertible {
 
   /// True if the principal lacks a permission.
   public var isAuthorizationFailure: Bool { self.code?.deniedResource != nil }
+
+  /// True for what a client sees between the loss of a leader or coordinator and its successor's first response.
+  var isFailover: Bool {
+    switch self.code {
+    case .leaderNotAvailable, .notLeaderOrFollower, .fencedLeaderEpoch, .unknownLeaderEpoch, .offsetNotAvailable, .notController,
+      .notCoordinator, .coordinatorNotAvailable, .coordinatorLoadInProgress, .concurrentTransactions:
+      true
+    default: self.kind == .connection
+    }
+  }
+
+  static func abandoned(_ address: BrokerAddress) -> KafkaError {
+    var error = KafkaError(.connection, "\(address) is not responding, and the cluster has failed over")
+    error.isAbandonment = true
+    return error
+  }
 
   package static func tlsFailure(_ message: String, kind: Kind = .invalidArgument) -> KafkaError {
     var error = KafkaError(kind, message)

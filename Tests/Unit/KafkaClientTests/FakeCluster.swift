@@ -29,6 +29,10 @@ final class FakeCluster: Sendable {
     var leaderEpoch: Int32 = 0
     /// The cluster goes on without these, and does not name them.
     var fenced: Set<Int32> = []
+    /// Metadata responses name them all the same; DescribeCluster responses do not.
+    var listsFenced = false
+    /// These accept connections, and read nothing.
+    var frozen: Set<Int32> = []
     /// Cut off from the controllers: they go on to tell that they lead, as at first.
     var stale: Set<Int32> = []
     var topicExists = true
@@ -82,6 +86,8 @@ final class FakeCluster: Sendable {
   func stop() async {
     for channel in self.channels.withLock({ $0 }) { try? await channel.close() }
   }
+
+  func address(of node: Int32) -> BrokerAddress { BrokerAddress(host: "127.0.0.1", port: self.state.withLock { $0.ports[node]! }) }
 
   var configuration: ClientConfiguration {
     let port = self.state.withLock { $0.ports[1]! }
@@ -150,6 +156,7 @@ private final class FakeConnection: ChannelInboundHandler {
   }
 
   private func handle(_ frame: ByteBuffer, _ context: ChannelHandlerContext) throws {
+    if self.cluster.state.withLock({ $0.frozen.contains(self.node) }) { return self.isHolding = true }
     var reader = WireReader(frame)
     let header = try RequestHeader(from: &reader)
     let api = ApiKey(rawValue: header.apiKey)!
@@ -181,7 +188,8 @@ private final class FakeConnection: ChannelInboundHandler {
     case .apiVersions: answer(self.apiVersions(.none), version: version)
     case .metadata:
       if case .closeAfterwards? = misbehaviour { return context.close(promise: nil) }
-      answer(self.metadata(), version: version)
+      answer(refusal.map { MetadataResponse(errorCode: $0.code) } ?? self.metadata(), version: version)
+    case .describeCluster: answer(self.describeCluster(), version: version)
     case .initProducerId: answer(InitProducerIdResponse(errorCode: refusal?.code ?? .none, producerId: 77), version: version)
     case .produce:
       let request = try ProduceRequest(from: &reader, version: version)
@@ -220,11 +228,16 @@ private final class FakeConnection: ChannelInboundHandler {
       brokerIncarnationId: .init(high: 1, low: 1))
   }
 
+  private func describeCluster() -> DescribeClusterResponse {
+    let ports = self.cluster.state.withLock { state in state.ports.filter { !state.fenced.contains($0.key) } }
+    return DescribeClusterResponse(brokers: ports.map { .init(brokerId: $0.key, host: "127.0.0.1", port: Int32($0.value)) })
+  }
+
   private func metadata() -> MetadataResponse {
     self.cluster.state.withLock { state in
       let isStale = state.stale.contains(self.node)
       let (leader, leaderEpoch) = isStale ? (self.node, 0) : (state.leader, state.leaderEpoch)
-      let ports = state.ports.filter { isStale || !state.fenced.contains($0.key) }
+      let ports = state.ports.filter { isStale || state.listsFenced || !state.fenced.contains($0.key) }
       let code: ErrorCode = state.topicExists ? .none : .unknownTopicOrPartition
       var response = MetadataResponse(
         brokers: ports.sorted { $0.key < $1.key }.map { .init(nodeId: $0.key, host: "127.0.0.1", port: Int32($0.value)) },

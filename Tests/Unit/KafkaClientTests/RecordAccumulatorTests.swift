@@ -77,20 +77,31 @@ import Testing
     #expect(self.drain(&accumulator, at: 0).isEmpty, "the second is still open")
   }
 
-  /// What is under way to a former leader may have been written: a sixth batch would make the new leader forget the first.
-  @Test func aNewLeaderGetsNoMoreThanItRemembers() {
+  /// What is under way to a former leader may have to be sent again, and must then come first.
+  @Test(arguments: [true, false]) func aNewLeaderGetsNothingWhileBatchesAreInFlightToTheOldOne(idempotent: Bool) {
+    var accumulator = self.make(linger: .zero, idempotent: idempotent)
+    self.append(&accumulator, "a")
+    let underWay = self.drain(&accumulator, at: 0)
+    accumulator.setLeader(2, of: 0)
+    self.append(&accumulator, "b")
+    #expect(accumulator.readyLeaders(now: self.at(0)) == [])
+    #expect(accumulator.complete(underWay[0], .refused(KafkaError(.connection, "lost"), promptly: false), now: self.at(1)) == nil)
+    var batches: [ProducerBatch<Int>] = []
+    for _ in 0..<2 { accumulator.drain(leader: 2, byteCountMax: 1 << 20, now: self.at(1), into: &batches) }
+    #expect(batches.map(\.id) == [0, 1], "in order, and without a backoff")
+  }
+
+  /// A sixth batch would make the leader forget the first, which may have to be sent again.
+  @Test func aLeaderGetsNoMoreThanItRemembers() {
     var accumulator = self.make(linger: .zero)
     var underWay: [ProducerBatch<Int>] = []
-    for number in 0..<5 {
+    for number in 0..<6 {
       self.append(&accumulator, "\(number)")
       underWay += self.drain(&accumulator, at: 0)
     }
     #expect(underWay.count == 5)
-    accumulator.setLeader(2, of: 0)
-    self.append(&accumulator, "5")
-    #expect(accumulator.readyLeaders(now: self.at(0)) == [])
     #expect(accumulator.complete(underWay[0], .written(baseOffset: 0, logAppendTime: -1), now: self.at(1)) != nil)
-    #expect(accumulator.readyLeaders(now: self.at(1)) == [2])
+    #expect(accumulator.readyLeaders(now: self.at(1)) == [1])
   }
 
   @Test func aRecordLargerThanABatchTravelsAlone() {
@@ -221,11 +232,24 @@ import Testing
     var now: Int64 = 0
     for wait in [100, 200, 400, 400] as [Int64] {
       let batch = self.drain(&accumulator, at: now)[0]
-      #expect(accumulator.complete(batch, .refused(self.notLeader, promptly: false), now: self.at(now)) == nil)
+      #expect(accumulator.complete(batch, .refused(KafkaError(.notEnoughReplicas), promptly: false), now: self.at(now)) == nil)
       #expect(accumulator.nextDeadline(now: self.at(now)) == self.at(now + wait))
       #expect(self.drain(&accumulator, at: now + wait - 1).isEmpty)
       now += wait
     }
+  }
+
+  /// With few attempts allowed, each one waits the usual time.
+  @Test(arguments: [(Int.max, 10), (5, 100)]) func aFailoverIsRetriedSoonAndANewLeaderAtOnce(attempts: Int, wait: Int) {
+    var accumulator = self.make(linger: .zero, attempts: attempts)
+    self.append(&accumulator, "a")
+    let batch = self.drain(&accumulator, at: 0)[0]
+    #expect(accumulator.complete(batch, .refused(self.notLeader, promptly: false), now: self.at(0)) == nil)
+    accumulator.setLeader(-1, of: 0)
+    accumulator.setLeader(1, of: 0)
+    #expect(accumulator.nextDeadline(now: self.at(0)) == self.at(Int64(wait)))
+    accumulator.setLeader(2, of: 0)
+    #expect(accumulator.readyLeaders(now: self.at(0)) == [2])
   }
 
   @Test func whatTheBrokerKnowsAlreadyIsDelivered() throws {

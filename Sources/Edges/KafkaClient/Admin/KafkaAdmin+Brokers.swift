@@ -1,12 +1,13 @@
 import AccessControl
 import Model
+import NIOCore
 import Wire
 
 extension KafkaAdmin {
   /// The ids in fresh metadata, in order.
   package func liveBrokers() async throws(KafkaError) -> [Int32] {
     try await self.refresh([])
-    return try await self.metadata().brokers.keys.sorted()
+    return try await self.cluster.onLoop { [cluster] in cluster.eventLoop.makeSucceededFuture(cluster.liveNodes) }
   }
 
   /// The API versions and features of a broker, or with nil of any broker.

@@ -11,18 +11,17 @@ extension KafkaAdmin {
   ///
   /// - Parameter coordinator: only those that this broker coordinates; nil: all of the cluster.
   public func listGroups(coordinator: Int32? = nil) async throws(KafkaError) -> [GroupListing] {
-    try await self.refresh([])
-    var groups: [GroupListing] = []
-    let all = try await self.metadata().brokers.keys.sorted()
-    for node in coordinator.map({ [$0] }) ?? all {
-      let response = try await self.cluster.retrying("list groups") { () throws(KafkaError) in
-        let response = try await self.cluster.send(ListGroupsRequest(), to: .node(node))
-        if response.errorCode != .none { throw KafkaError(response.errorCode, about: "groups of broker \(node)") }
-        return response
-      }
-      groups += response.groups.map {
-        GroupListing(name: $0.groupId, state: $0.groupState, type: $0.groupType, protocolType: $0.protocolType)
-      }
+    func list(_ node: Int32) async throws(KafkaError) -> [GroupListing] {
+      let response = try await self.cluster.send(ListGroupsRequest(), to: .node(node))
+      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "groups of broker \(node)") }
+      return response.groups.map { GroupListing(name: $0.groupId, state: $0.groupState, type: $0.groupType, protocolType: $0.protocolType) }
+    }
+    let groups: [GroupListing]
+    if let coordinator {
+      try await self.refresh([])
+      groups = try await self.cluster.retrying("list groups") { () throws(KafkaError) in try await list(coordinator) }
+    } else {
+      groups = try await self.onEveryBroker("list groups", list)
     }
     return groups.sorted { $0.name < $1.name }
   }

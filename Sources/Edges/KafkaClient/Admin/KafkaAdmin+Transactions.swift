@@ -45,12 +45,8 @@ extension KafkaAdmin {
   /// All transactional ids of the cluster, by name.
   /// - Parameter states: only those in one of these.
   public func listTransactions(states: [String] = [], producers: [Int64] = []) async throws(KafkaError) -> [TransactionListing] {
-    try await self.refresh([])
-    var transactions: [TransactionListing] = []
-    for node in try await self.metadata().brokers.keys.sorted() {
-      transactions += try await self.cluster.retrying("list transactions") { () throws(KafkaError) -> [TransactionListing] in
-        try await self.transactions(coordinatedBy: node, states: states, producers: producers)
-      }
+    let transactions = try await self.onEveryBroker("list transactions") { node throws(KafkaError) in
+      try await self.transactions(coordinatedBy: node, states: states, producers: producers)
     }
     return transactions.sorted { $0.id < $1.id }
   }

@@ -253,18 +253,26 @@ public final class KafkaAdmin: Sendable {
 
   /// The log directories of the given brokers (nil: all), with the replicas of the given topics (nil: all) in them.
   public func describeLogDirectories(brokers: [Int32]? = nil, topics: [TopicPartition]? = nil) async throws(KafkaError) -> [LogDirectory] {
-    let nodes: [Int32]
-    if let brokers { nodes = brokers } else { nodes = try await self.describeCluster().brokers.map(\.id) }
     var request = DescribeLogDirsRequest()
     request.topics = topics.map { topics in
       Self.grouped(topics).map { .init(topic: $0.topic, partitions: $0.partitions.map(\.partition)) }
     }
-    var directories: [LogDirectory] = []
-    for node in nodes {
-      if brokers != nil { try await self.refreshIfUnknown(node) }
-      let response = try await self.cluster.retrying("describe log directories") { () throws(KafkaError) in
+    let operation = "describe log directories"
+    var responses: [(node: Int32, response: DescribeLogDirsResponse)] = []
+    if brokers == nil {
+      responses = try await self.onEveryBroker(operation) { node throws(KafkaError) in
+        [(node: node, response: try await self.cluster.send(request, to: .node(node)))]
+      }
+    }
+    for node in brokers ?? [] {
+      try await self.refreshIfUnknown(node)
+      let response = try await self.cluster.retrying(operation) { () throws(KafkaError) in
         try await self.cluster.send(request, to: .node(node))
       }
+      responses.append((node, response))
+    }
+    var directories: [LogDirectory] = []
+    for (node, response) in responses {
       if response.errorCode != .none { throw KafkaError(response.errorCode, about: "log directories of broker \(node)", needs: .describe) }
       for result in response.results {
         if result.errorCode != .none { throw KafkaError(result.errorCode, about: "log directory \(result.logDir) of broker \(node)") }
@@ -301,6 +309,20 @@ extension KafkaAdmin {
         if let topics { for topic in topics { cluster.forget(topic: topic) } }
         return cluster.refreshMetadata(topics: topics.map(Set.init))
       }
+    }
+  }
+
+  /// Calls `body` for each live broker, in order. After a retriable error it starts over, because a broker may have been fenced.
+  @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+  func onEveryBroker<Element: Sendable>(
+    _ operation: String, _ body: (Int32) async throws(KafkaError) -> [Element]
+  ) async throws(KafkaError) -> [Element] {
+    try await self.cluster.retrying(operation) { () throws(KafkaError) -> [Element] in
+      var results: [Element] = []
+      for node in try await self.cluster.onLoop({ [cluster] in cluster.refreshMetadata(topics: []).map { cluster.liveNodes } }) {
+        results += try await body(node)
+      }
+      return results
     }
   }
 

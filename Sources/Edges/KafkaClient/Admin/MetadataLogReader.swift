@@ -37,6 +37,15 @@ public struct MetadataLogReader {
   /// Throws `UNKNOWN_TOPIC_OR_PARTITION` or another refusal where the cluster's brokers do not serve the log.
   public mutating func next(wait: Duration) async throws(KafkaError) -> Page {
     let connection = try await self.connect()
+    do throws(KafkaError) { return try await self.next(wait: wait, on: connection) } catch {
+      // The broker was lost, or it closed the connection because another one was.
+      guard error.kind == .connection else { throw error }
+    }
+    let other = try await self.connect()
+    return try await self.next(wait: wait, on: other)
+  }
+
+  private mutating func next(wait: Duration, on connection: BrokerConnection) async throws(KafkaError) -> Page {
     var request = FetchRequest(
       replicaId: -1, maxWaitMs: Int32(clamping: wait.wholeMilliseconds), minBytes: 1, maxBytes: Self.fetchBytesMax)
     (request.sessionId, request.sessionEpoch) = (0, -1)

@@ -16,8 +16,11 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
     var correlationID: Int32
     /// Only a partition's leader can answer it.
     var isForLeader: Bool
-    /// It has taken longer than it should.
-    var suspectAt: NIODeadline
+    /// How long a healthy broker may hold the response back.
+    var expectedWait: TimeAmount
+    /// When it was sent, plus any time for which the broker throttles the connection.
+    var sentAt: NIODeadline
+    var isLongWait: Bool
     var deadline: NIODeadline
     var complete: Completion
   }
@@ -58,7 +61,18 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
   /// The broker closed the connection at the first request after ApiVersions, as a SASL listener does without a login.
   private(set) var mayRequireSASL: Bool = false
 
-  private init(_ address: BrokerAddress, _ configuration: ClientConfiguration, on eventLoop: any EventLoop) {
+  /// Completes `open`.
+  private var opening: EventLoopPromise<BrokerConnection>?
+  /// When bytes last arrived, or else when the connection was asked for.
+  private(set) var lastHeard: NIODeadline = .now()
+  /// Somebody who can use no other broker waits for it to open.
+  var isRequired: Bool = false
+  /// Runs with `overdueAt` when the connection begins to wait for a response.
+  var onWait: ((NIODeadline) -> Void)?
+  /// The correlation id of the last request of `sendLongWait`.
+  private var longWaitID: Int32?
+
+  init(_ address: BrokerAddress, _ configuration: ClientConfiguration, on eventLoop: any EventLoop) {
     (self.address, self.configuration, self.eventLoop) = (address, configuration, eventLoop)
     self.frames = FrameSplitter(frameByteCountMax: configuration.responseByteCountMax)
   }
@@ -68,13 +82,29 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
   public static func connect(
     to address: BrokerAddress, _ configuration: ClientConfiguration, on eventLoop: any EventLoop
   ) -> EventLoopFuture<BrokerConnection> {
-    self.connect(to: address, configuration, on: eventLoop, checksForSASL: false)
+    eventLoop.flatSubmit { BrokerConnection(address, configuration, on: eventLoop).open(notBefore: .distantPast, checksForSASL: false) }
   }
 
-  static func connect(
-    to address: BrokerAddress, _ configuration: ClientConfiguration, on eventLoop: any EventLoop, checksForSASL: Bool
-  ) -> EventLoopFuture<BrokerConnection> {
-    let connection = BrokerConnection(address, configuration, on: eventLoop)
+  /// See `connect`. The future never completes before this call returns.
+  func open(notBefore: NIODeadline, checksForSASL: Bool) -> EventLoopFuture<BrokerConnection> {
+    let promise = self.eventLoop.makePromise(of: BrokerConnection.self)
+    self.opening = promise
+    self.eventLoop.scheduleTask(deadline: max(notBefore, .now())) {
+      guard self.failure == nil else { return }
+      self.establish(checksForSASL: checksForSASL).whenComplete { self.opening.take()?.completeWith($0) }
+    }
+    return promise.futureResult
+  }
+
+  /// Like `close`, but also fails `open` at once, even during a name lookup.
+  func abandon(_ reason: KafkaError) {
+    let opening = self.opening.take()
+    self.close(reason)
+    opening?.fail(reason)
+  }
+
+  private func establish(checksForSASL: Bool) -> EventLoopFuture<BrokerConnection> {
+    let (connection, address, configuration, eventLoop) = (self, self.address, self.configuration, self.eventLoop)
     return ClientBootstrap(group: eventLoop)
       .connectTimeout(.nanoseconds(configuration.connectTimeout.wholeNanoseconds))
       .channelOption(ChannelOptions.tcpOption(.tcp_nodelay), value: 1)
@@ -83,6 +113,7 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
         ChannelOptions.recvAllocator, value: AdaptiveRecvByteBufferAllocator(minimum: 1024, initial: 16384, maximum: 1 << 20))
       .channelInitializer { channel in
         channel.eventLoop.makeCompletedFuture {
+          if let failure = connection.failure { throw failure }
           connection.channel = channel
           // A broker that is busy may let records wait for long before it reads them.
           try channel.endsWhenCut(after: min(configuration.requestTimeout, .seconds(10)))
@@ -124,11 +155,20 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
   public var pendingCount: Int { self.pending.count + self.held.count }
   /// Whether the oldest of them has taken suspiciously long. Whoever gives a request more time than `requestTimeout` expects that it may
   /// take so much longer.
-  public var isSilent: Bool { self.pending.first.map { $0.suspectAt < .now() } ?? false }
+  public var isSilent: Bool { self.overdueAt.map { $0 <= .now() } ?? false }
+  /// When the broker's silence becomes suspicious. Nil: it owes nothing. A broker that works off a backlog is not silent.
+  var overdueAt: NIODeadline? {
+    if self.opening != nil { return self.lastHeard + Self.patience }
+    return self.pending.first.map { max($0.sentAt, self.lastHeard) + $0.expectedWait + Self.patience }
+  }
+  /// Whether the broker may be holding a response back, and with it all later ones.
+  var isWaitingAtBroker: Bool { self.pending.contains { $0.expectedWait > .zero } }
+  /// Whether the oldest request is one of `sendLongWait`.
+  var isInLongWait: Bool { self.pending.first?.isLongWait ?? false }
   /// Whether only a partition's leader can answer the oldest of them.
   public var owesLeader: Bool { self.pending.first?.isForLeader ?? false }
-  /// Somewhat longer than a fetch waits for records by default.
-  private static let patience = TimeAmount.milliseconds(600)
+  /// Added to the default `fetch.max.wait.ms`, this is Apus's default broker session.
+  private static let patience: TimeAmount = .milliseconds(200)
   public var isOpen: Bool { self.failure == nil && self.channel?.isActive == true }
 
   /// Sends `request` in the highest common version (not above `limit`) and decodes the answer.
@@ -175,6 +215,14 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
     return promise.futureResult
   }
 
+  /// Sends a request that a healthy broker answers at any time within `timeout`, such as JoinGroup. It is overdue as early as a default
+  /// fetch, so that a lost broker is noticed before the timeout.
+  @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+  func sendLongWait<Request: ApiRequest>(_ request: Request, timeout: Duration) -> EventLoopFuture<Request.Response> {
+    self.longWaitID = self.nextCorrelationID
+    return self.send(request, timeout: timeout)
+  }
+
   /// The number for the next request; give it to `write` together with the frame that carries it.
   public func takeCorrelationID() -> Int32 {
     defer { self.nextCorrelationID = self.nextCorrelationID == .max ? 0 : self.nextCorrelationID + 1 }
@@ -203,11 +251,13 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
       let now = NIODeadline.now()
       let usual = self.configuration.requestTimeout
       let deadline = now + .nanoseconds((timeout ?? usual).wholeNanoseconds)
-      let suspectAt = now + Self.patience + .nanoseconds(max(.zero, (timeout ?? usual) - usual).wholeNanoseconds)
+      let isLongWait = request.correlationID == self.longWaitID
+      let expectedWait = isLongWait ? .milliseconds(500) : max(.zero, (timeout ?? usual) - usual)
       self.pending.append(
         PendingRequest(
-          correlationID: request.correlationID, isForLeader: request.isForLeader, suspectAt: suspectAt, deadline: deadline,
-          complete: complete))
+          correlationID: request.correlationID, isForLeader: request.isForLeader, expectedWait: .nanoseconds(expectedWait.wholeNanoseconds),
+          sentAt: now, isLongWait: isLongWait, deadline: deadline, complete: complete))
+      if self.pending.count == 1 { self.reportWait() }
       self.armTimer(for: deadline)
       for piece in frame { channel.write(piece, promise: nil) }
     } else {
@@ -222,6 +272,10 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
     channel.flush()
   }
 
+  private func reportWait() {
+    if let onWait = self.onWait, let overdueAt = self.overdueAt { onWait(overdueAt) }
+  }
+
   // MARK: Throttling and login
 
   /// Honours a response's throttle time. The broker reads nothing meanwhile, so requests in flight get that much more time.
@@ -230,7 +284,7 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
     let delay = self.gate.throttle(milliseconds: milliseconds, now: .now())
     for index in self.pending.indices {
       self.pending[index].deadline = self.pending[index].deadline + delay
-      self.pending[index].suspectAt = self.pending[index].suspectAt + delay
+      self.pending[index].sentAt = max(self.pending[index].sentAt, self.lastHeard) + delay
     }
   }
 
@@ -271,11 +325,13 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
 
   // MARK: Negotiation
 
+  static var versionsRequest: ApiVersionsRequest { ApiVersionsRequest(clientSoftwareName: "apus", clientSoftwareVersion: "0.1.0") }
+
   /// Asks for the broker's versions, newest form first: a broker that does not know it answers in the oldest form, with the range it knows
   /// (KIP-511).
   private func negotiate(version: Int16) -> EventLoopFuture<Void> {
     let promise = self.eventLoop.makePromise(of: Void.self)
-    let request = ApiVersionsRequest(clientSoftwareName: "apus", clientSoftwareVersion: "0.1.0")
+    let request = Self.versionsRequest
     let correlationID = self.takeCorrelationID()
     let frame = RequestFrame.encode(
       request, version: version, correlationID: correlationID, clientID: self.configuration.clientID, records: [])
@@ -309,6 +365,7 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
   // MARK: Receiving
 
   public func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+    self.lastHeard = .now()
     self.frames.receive(self.unwrapInboundIn(data))
     while self.failure == nil {
       switch self.frames.next() {
@@ -343,6 +400,8 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
       throw KafkaError(.malformed, "\(self.address) sent a response with unexpected correlation id \(correlationID)")
     }
     self.pending.removeFirst()
+    if request.isLongWait { self.longWaitID = nil }
+    self.reportWait()
     if self.stage == .negotiated { self.stage = .serving }
     request.complete(.success(body))
     self.releaseHeld()

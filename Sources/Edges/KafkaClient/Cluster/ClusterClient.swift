@@ -32,33 +32,31 @@ public final class ClusterClient: @unchecked Sendable {
   /// If set, every request goes to this address and is tried once. Set it before the first request.
   var pinnedAddress: BrokerAddress?
 
-  private var slots: [BrokerAddress: ConnectionSlot] = [:]
+  let pool: ConnectionPool
+  /// Extra connections for metadata during a failover, while every connection of `pool` has a request that others would wait behind.
+  private let sidePool: ConnectionPool
+  private var sideCleanup: Scheduled<Void>?
+  private(set) lazy var failover: FailoverWatch = FailoverWatch(self)
+  var roster: BrokerRoster = BrokerRoster()
   private var generator: SeededGenerator
   private(set) var topicsOfInterest: Set<String> = []
   private var refreshing: (future: EventLoopFuture<Void>, topics: Set<String>?)?
   private var refreshedAt: NIODeadline?
   private var isClosed = false
   private var watch = ConnectivityWatch()
-  var silence = SilenceWatch()
-  /// The addresses of all brokers that the cluster ever named.
-  private var namedAddresses: Set<BrokerAddress> = []
   /// Who was asked for metadata last.
   private var lastAsked: BrokerAddress?
-
-  /// The connection to one address: there, on its way, or to be tried again after a while.
-  private struct ConnectionSlot {
-    var connection: BrokerConnection?
-    var connecting: EventLoopFuture<BrokerConnection>?
-    var backoff: Backoff
-    var notBefore: NIODeadline = .uptimeNanoseconds(0)
-    /// The next connection finds out whether the last one was closed for lack of a login.
-    var checksForSASL: Bool = false
-  }
+  private var needsBootstrap: Bool = false
+  private var activeController: BrokerAddress?
 
   public init(_ configuration: ClientConfiguration, on eventLoop: any EventLoop = MultiThreadedEventLoopGroup.singleton.next()) {
     (self.configuration, self.eventLoop) = (configuration, eventLoop)
     var system = SystemRandomNumberGenerator()
     self.generator = SeededGenerator(seed: system.next())
+    self.pool = ConnectionPool(configuration, on: eventLoop)
+    self.sidePool = ConnectionPool(configuration, on: eventLoop)
+    self.pool.onEvent = { [weak self] in self?.handle($1, at: $0) }
+    for pool in [self.pool, self.sidePool] { pool.onWait = { [weak self] in self?.failover.check(at: $0) } }
   }
 
   /// A wait with this client's own jitter.
@@ -86,88 +84,69 @@ public final class ClusterClient: @unchecked Sendable {
     guard let broker = self.metadata.brokers[node] else {
       return self.eventLoop.makeFailedFuture(KafkaError(.connection, "broker \(node) is not in the cluster metadata"))
     }
-    return self.connection(to: broker.address)
+    return self.pool.connection(to: broker.address, isRequired: true)
   }
 
   /// The open connection to a broker, if there is one now.
   public func openConnection(to node: Int32) -> BrokerConnection? {
-    guard let broker = self.metadata.brokers[node], let connection = self.slots[broker.address]?.connection, connection.isOpen
-    else { return nil }
-    return connection
+    self.metadata.brokers[node].flatMap { self.pool.openConnection(to: $0.address) }
   }
 
-  private func connection(to address: BrokerAddress) -> EventLoopFuture<BrokerConnection> {
-    self.eventLoop.preconditionInEventLoop()
-    if self.isClosed { return self.eventLoop.makeFailedFuture(KafkaError(.closed, "the client is closed")) }
-    let fresh = Backoff(base: self.configuration.reconnectBackoff, maximum: self.configuration.reconnectBackoffMax)
-    var slot = self.slots[address] ?? ConnectionSlot(backoff: fresh)
-    if let connection = slot.connection, connection.isOpen { return self.eventLoop.makeSucceededFuture(connection) }
-    if let connecting = slot.connecting { return connecting }
-    let checksForSASL = slot.checksForSASL
-    let attempt =
-      slot.notBefore > .now()
-      ? self.eventLoop.scheduleTask(deadline: slot.notBefore) {}.futureResult.flatMap {
-        BrokerConnection.connect(to: address, self.configuration, on: self.eventLoop, checksForSASL: checksForSASL)
-      }
-      : BrokerConnection.connect(to: address, self.configuration, on: self.eventLoop, checksForSASL: checksForSASL)
-    slot.connecting = attempt
-    slot.connection = nil
-    self.slots[address] = slot
-    attempt.whenComplete { self.finishedConnecting(to: address, $0) }
-    return attempt
-  }
-
-  private func finishedConnecting(to address: BrokerAddress, _ result: Result<BrokerConnection, any Error>) {
-    self.slots[address]?.connecting = nil
-    switch result {
-    case .success(let connection):
-      if self.isClosed { return connection.close(KafkaError(.closed, "the client is closed")) }
-      self.slots[address]?.connection = connection
-      self.slots[address]?.backoff.reset()
-      if self.pinnedAddress == nil { self.watchForSilence() }
-      connection.onClose = { [weak self, weak connection] reason, wasBusy in
-        guard let self else { return }
-        self.slots[address]?.checksForSASL = connection?.mayRequireSASL == true
-        self.wait(beforeReconnectingTo: address)
-        self.tell(self.watch.closed(address, reason, wasBusy: wasBusy, isNamed: self.isNamed(address), now: MonotonicClock.now()))
-      }
-      self.tell(self.watch.connected(to: address))
-    case .failure(let error):
-      if KafkaError(wrapping: error).isRetriable { self.slots[address]?.checksForSASL = false }
-      self.wait(beforeReconnectingTo: address)
-      self.tell(self.watch.failed(address, KafkaError(wrapping: error), isNamed: self.isNamed(address), now: MonotonicClock.now()))
+  private func handle(_ event: ConnectionPool.Event, at address: BrokerAddress) {
+    let (isNamed, now) = (self.isNamed(address), MonotonicClock.now())
+    switch event {
+    case .connected: self.tell(self.watch.connected(to: address))
+    case .failed(let error): self.tell(self.watch.failed(address, error, isNamed: isNamed, now: now))
+    case .closed(let reason, let wasBusy): self.tell(self.watch.closed(address, reason, wasBusy: wasBusy, isNamed: isNamed, now: now))
     }
   }
 
-  private func wait(beforeReconnectingTo address: BrokerAddress) {
-    guard let wait = self.slots[address]?.backoff.next(using: &self.generator) else { return }
-    self.slots[address]?.connection = nil
-    self.slots[address]?.notBefore = .now() + .nanoseconds(wait.wholeNanoseconds)
+  var watchedConnections: [BrokerConnection] { self.pool.watched + self.sidePool.watched }
+
+  /// Whether there can be another broker to ask about one that does not respond.
+  var knowsSeveralAddresses: Bool { self.pinnedAddress == nil && (self.roster.addressCount != 1 || self.configuration.bootstrap.count > 1) }
+
+  /// The brokers in the metadata, in order, without those that are known to have been fenced since.
+  var liveNodes: [Int32] {
+    self.metadata.brokers.values.filter { !self.roster.isFenced($0.address, now: .now()) }.map { $0.nodeID }.sorted()
   }
 
-  var openConnections: [BrokerConnection] { self.slots.values.compactMap(\.connection).filter(\.isOpen) }
-
-  /// Whether the cluster goes on without the broker that has the oldest request of this connection: it names it no more, though it did, or
-  /// the request is for a leader, and it leads nothing that is of interest.
-  func isAbandoned(_ connection: BrokerConnection) -> Bool {
-    guard let broker = self.metadata.brokers.values.first(where: { $0.address == connection.address }) else {
-      return self.namedAddresses.contains(connection.address)
-    }
-    if !connection.owesLeader { return false }
-    return !self.metadata.topics.values.contains { $0.partitions.contains { $0?.leader == broker.nodeID } }
-  }
-
-  /// An open connection with little to do, or else the first address that answers: known brokers, then the bootstrap list. Brokers that owe
-  /// an answer for long come last, and so does the one at `last`.
+  /// An open connection with little to do, or else the first address that answers: known brokers, then the bootstrap list. The broker at
+  /// `last` comes after the others, and brokers that are silent or fenced come last.
   public func anyConnection(last: BrokerAddress? = nil) -> EventLoopFuture<BrokerConnection> {
-    if let pinnedAddress { return self.connection(to: pinnedAddress) }
-    let avoided = self.openConnections.filter { $0.address == last || $0.isSilent }.map(\.address)
-    let open = self.openConnections.filter { !avoided.contains($0.address) }
+    if let pinnedAddress { return self.pool.connection(to: pinnedAddress) }
+    let open = self.pool.open.filter { !self.roster.isUnlisted($0.address) && self.rank($0.address, last: last, in: self.pool) == 0 }
     if let connection = open.min(by: { $0.pendingCount < $1.pendingCount }) { return self.eventLoop.makeSucceededFuture(connection) }
-    var addresses = self.metadata.brokers.values.map(\.address).shuffled(using: &self.generator)
-    for address in self.configuration.bootstrap where !addresses.contains(address) { addresses.append(address) }
-    addresses = addresses.filter { !avoided.contains($0) } + avoided
-    return ConnectionRace(addresses, on: self.eventLoop) { self.connection(to: $0) }.run()
+    return self.race(in: self.pool, last: last, headStart: .milliseconds(250))
+  }
+
+  /// A connection on which a request waits behind no other. Opens an extra one if necessary.
+  func idleConnection(last: BrokerAddress?) -> EventLoopFuture<BrokerConnection> {
+    self.sideCleanup?.cancel()
+    self.sideCleanup = self.eventLoop.scheduleTask(in: .seconds(10)) { [weak self] in
+      for connection in self?.sidePool.open ?? [] { connection.close(KafkaError(.connection, "the connection is no longer needed")) }
+    }
+    // An address that the cluster does not name could be another name of the silent broker.
+    let main = self.pool.open.filter { self.isNamed($0.address) && self.rank($0.address, last: last, in: self.pool) == 0 }
+    let side = self.sidePool.open.filter { $0.address != last && !self.roster.isFenced($0.address, now: .now()) }
+    if let idle = (side + main).first(where: { $0.pendingCount == 0 }) { return self.eventLoop.makeSucceededFuture(idle) }
+    return self.race(in: self.sidePool, last: last, headStart: .milliseconds(100))
+  }
+
+  /// Orders addresses by how likely they are to respond with current metadata. 0 is best.
+  private func rank(_ address: BrokerAddress, last: BrokerAddress?, in pool: ConnectionPool) -> Int {
+    if pool.isStalled(address) || self.roster.isFenced(address, now: .now()) { return 3 }
+    return self.pool.isStalled(address) ? 2 : address == last ? 1 : 0
+  }
+
+  private func race(
+    in pool: ConnectionPool, last: BrokerAddress?, headStart: TimeAmount, prefersBootstrap: Bool = false
+  ) -> EventLoopFuture<BrokerConnection> {
+    let (brokers, bootstrap) = (self.metadata.brokers.values.map(\.address).shuffled(using: &self.generator), self.configuration.bootstrap)
+    var seen: Set<BrokerAddress> = []
+    let addresses = (prefersBootstrap ? bootstrap + brokers : brokers + bootstrap).filter { seen.insert($0).inserted }
+    let ranked = addresses.map { (address: $0, rank: self.rank($0, last: last, in: pool)) }.sorted { $0.rank < $1.rank }
+    return ConnectionRace(ranked.map { $0.address }, headStart: headStart, on: self.eventLoop) { pool.connection(to: $0) }.run()
   }
 
   public func connection(to target: Target) -> EventLoopFuture<BrokerConnection> {
@@ -194,10 +173,10 @@ public final class ClusterClient: @unchecked Sendable {
   public func close() {
     guard !self.isClosed else { return }
     self.isClosed = true
-    self.stopWatching()
-    let slots = self.slots
-    self.slots = [:]
-    for slot in slots.values { slot.connection?.close(KafkaError(.closed, "the client was closed")) }
+    self.failover.stop()
+    self.sideCleanup?.cancel()
+    self.pool.close()
+    self.sidePool.close()
   }
 
   // MARK: Metadata
@@ -229,9 +208,9 @@ public final class ClusterClient: @unchecked Sendable {
       let over = refreshing.future.flatMapError { _ in self.eventLoop.makeSucceededVoidFuture() }
       return over.flatMap { self.refreshMetadata(topics: topics, elsewhere: elsewhere) }
     }
-    let future = self.anyConnection(last: elsewhere ? self.lastAsked : nil).flatMap {
+    let future = self.metadataConnection(elsewhere: elsewhere).flatMap {
       self.lastAsked = $0.address
-      return self.configuration.asksControllers ? self.askForControllers(on: $0) : self.askForMetadata(topics, on: $0)
+      return self.askForMetadata(topics, on: $0)
     }
     self.refreshing = (future, topics)
     future.whenComplete { result in
@@ -244,7 +223,22 @@ public final class ClusterClient: @unchecked Sendable {
     return future
   }
 
+  private func metadataConnection(elsewhere: Bool) -> EventLoopFuture<BrokerConnection> {
+    if self.needsBootstrap, self.pinnedAddress == nil {
+      self.needsBootstrap = false
+      return self.race(in: self.pool, last: nil, headStart: .milliseconds(100), prefersBootstrap: true)
+    }
+    guard elsewhere else { return self.anyConnection() }
+    let last = self.lastAsked
+    let isAfterFailure = !self.metadataIsStale && self.knowsSeveralAddresses
+    return self.anyConnection(last: last).flatMap { connection in
+      // A fetch that waits for records would delay the response by up to `fetch.max.wait.ms`.
+      isAfterFailure && connection.isWaitingAtBroker ? self.idleConnection(last: last) : self.eventLoop.makeSucceededFuture(connection)
+    }
+  }
+
   func askForMetadata(_ topics: Set<String>?, on connection: BrokerConnection) -> EventLoopFuture<Void> {
+    if self.configuration.asksControllers { return self.askForControllers(on: connection) }
     let version: Int16
     do throws(KafkaError) {
       version = try connection.versions.version(of: MetadataRequest.self)
@@ -257,12 +251,24 @@ public final class ClusterClient: @unchecked Sendable {
     if version == 0, topics == nil { request.topics = [] }
     request.allowAutoTopicCreation = self.allowsTopicCreation
     return connection.send(request).flatMapThrowing { response in
+      if response.errorCode == .rebootstrapRequired { throw self.rebootstrap(after: connection) }
       if response.errorCode != .none { throw KafkaError(response.errorCode, about: "metadata") }
       // A broker that has just started may know nobody yet; an answer without brokers would cut us off.
       if response.brokers.isEmpty { throw KafkaError(.leaderNotAvailable, "the cluster metadata lists no brokers yet; try again") }
       self.metadata.merge(response, namesAllTopics: topics == nil)
-      self.namedAddresses.formUnion(self.metadata.brokers.values.map(\.address))
+      self.updateRoster()
     }
+  }
+
+  private func updateRoster() {
+    self.roster.observe(listed: Dictionary(self.metadata.brokers.values.map { ($0.address, $0.nodeID) }) { $1 }, now: .now())
+  }
+
+  /// Makes the next metadata request go to the bootstrap list (KIP-1102). Unlike the Java client this one keeps its connections: closing
+  /// them would repeat the requests in flight.
+  private func rebootstrap(after connection: BrokerConnection) -> KafkaError {
+    self.needsBootstrap = true
+    return KafkaError(.connection, "\(connection.address) asked the client to bootstrap again (REBOOTSTRAP_REQUIRED)")
   }
 
   private func askForControllers(on connection: BrokerConnection) -> EventLoopFuture<Void> {
@@ -275,6 +281,11 @@ public final class ClusterClient: @unchecked Sendable {
       }
       if response.brokers.isEmpty { throw KafkaError(.leaderNotAvailable, "the controller list is not available yet; try again") }
       self.metadata.merge(controllers: response)
+      self.updateRoster()
+      // Controllers are never fenced. One that has lost the leadership has been replaced all the same.
+      guard let active = self.metadata.brokers[response.controllerId]?.address else { return }
+      if let former = self.activeController, former != active { self.roster.markFenced(former, now: .now()) }
+      self.activeController = active
     }
   }
 
@@ -335,7 +346,8 @@ public final class ClusterClient: @unchecked Sendable {
   ) async throws(KafkaError) -> Value {
     let start = NIODeadline.now()
     let deadline = start + .nanoseconds(self.configuration.operationTimeout.wholeNanoseconds)
-    let connectionDeadline = min(deadline, start + .nanoseconds(self.configuration.unreachableTimeout.wholeNanoseconds))
+    let unreachableTimeout = TimeAmount.nanoseconds(self.configuration.unreachableTimeout.wholeNanoseconds)
+    var connectionDeadline = min(deadline, start + unreachableTimeout)
     var backoff = Backoff(base: self.configuration.retryBackoff, maximum: self.configuration.retryBackoffMax)
     var system = SystemRandomNumberGenerator()
     var generator = SeededGenerator(seed: system.next())
@@ -344,7 +356,9 @@ public final class ClusterClient: @unchecked Sendable {
         return try await attempt()
       } catch {
         guard error.isRetriable, self.pinnedAddress == nil else { throw error }
-        let wait = backoff.next(using: &generator)
+        let wait = backoff.next(after: error, now: MonotonicClock.now(), using: &generator)
+        // Some broker has just responded, however long the operation has taken so far.
+        if error.code != nil || error.isAbandonment { connectionDeadline = min(deadline, .now() + unreachableTimeout) }
         let next = NIODeadline.now() + .nanoseconds(wait.wholeNanoseconds)
         if error.kind == .connection, next > connectionDeadline { throw error }
         if next > deadline {

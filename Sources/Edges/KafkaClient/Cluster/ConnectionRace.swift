@@ -4,8 +4,7 @@ import NIOCore
 /// is cut off, or a process that stands still, would else cost the whole time that a connection may take (as RFC 8305 does for one host's
 /// addresses). Belongs to one event loop.
 final class ConnectionRace {
-  private static var headStart: TimeAmount { .milliseconds(250) }
-
+  private let headStart: TimeAmount
   private let eventLoop: any EventLoop
   private let connect: (BrokerAddress) -> EventLoopFuture<BrokerConnection>
   private let promise: EventLoopPromise<BrokerConnection>
@@ -15,7 +14,11 @@ final class ConnectionRace {
   private var failure = KafkaError(.invalidArgument, "no broker address is known")
 
   /// - Parameter connect: also the connections that come too late stay with whoever gave this.
-  init(_ addresses: [BrokerAddress], on eventLoop: any EventLoop, connect: @escaping (BrokerAddress) -> EventLoopFuture<BrokerConnection>) {
+  init(
+    _ addresses: [BrokerAddress], headStart: TimeAmount, on eventLoop: any EventLoop,
+    connect: @escaping (BrokerAddress) -> EventLoopFuture<BrokerConnection>
+  ) {
+    self.headStart = headStart
     self.rest = addresses[...]
     self.eventLoop = eventLoop
     self.connect = connect
@@ -34,7 +37,7 @@ final class ConnectionRace {
       return
     }
     self.runningCount += 1
-    let timer = self.eventLoop.assumeIsolated().scheduleTask(in: Self.headStart) { self.next() }
+    let timer = self.eventLoop.assumeIsolated().scheduleTask(in: self.headStart) { self.next() }
     self.connect(address).assumeIsolated().whenComplete { result in
       timer.cancel()
       self.runningCount -= 1

@@ -14,8 +14,15 @@ final class LeaderLinks: @unchecked Sendable {
   private(set) var isStopped = false
   /// Brokers to which a connection is being made.
   private var connecting: Set<Int32> = []
+  /// Brokers whose last connection attempt failed.
+  private var unreachable: Set<Int32> = []
   private var metadataBackoff: Backoff
   private var isAskingForMetadata = false
+  /// The wait after a metadata request.
+  private var metadataPause: Scheduled<Void>?
+  /// When the current series of metadata requests began, and when its last pause ended.
+  private var search: (since: Instant, last: Instant)?
+  private var lastLoss: Instant?
   private var timer: Scheduled<Void>?
 
   init(_ cluster: ClusterClient) {
@@ -50,10 +57,14 @@ final class LeaderLinks: @unchecked Sendable {
   func knows(_ leader: Int32) -> Bool { self.cluster.metadata.brokers[leader] != nil }
 
   func connect(to leader: Int32) {
+    // A successor can be elected at any time while the next attempt waits for its backoff.
+    if self.unreachable.contains(leader) { self.askForMetadata() }
     guard self.connecting.insert(leader).inserted else { return }
     self.cluster.connection(to: leader).whenComplete { result in
       self.connecting.remove(leader)
+      self.unreachable.remove(leader)
       if case .failure(let error) = result {
+        self.unreachable.insert(leader)
         self.record(KafkaError(wrapping: error), leader: leader)
         // It may have moved, or another may lead by now.
         self.askForMetadata()
@@ -68,11 +79,31 @@ final class LeaderLinks: @unchecked Sendable {
     self.cluster.refreshMetadata(elsewhere: true).whenComplete { result in
       if case .failure(let error) = result { self.record(KafkaError(wrapping: error), leader: nil) }
       // The next question waits, so that a cluster without a leader is not asked in a circle.
-      self.cluster.eventLoop.scheduleTask(in: self.cluster.delay(&self.metadataBackoff)) {
-        self.isAskingForMetadata = false
+      self.metadataPause = self.cluster.eventLoop.scheduleTask(in: self.nextMetadataPause()) {
+        (self.isAskingForMetadata, self.metadataPause) = (false, nil)
+        self.search?.last = MonotonicClock.now()
         self.pump()
       }
     }
+  }
+
+  private func nextMetadataPause() -> TimeAmount {
+    let (now, base, maximum) = (MonotonicClock.now(), self.cluster.configuration.retryBackoff, self.cluster.configuration.retryBackoffMax)
+    let since = self.search.flatMap { now - $0.last <= maximum * 2 ? $0.since : nil } ?? now
+    self.search = (since, now)
+    let early = Backoff.duringFailover(elapsed: now - since, base: base, maximum: maximum)
+    return min(self.cluster.delay(&self.metadataBackoff), .nanoseconds(early.wholeNanoseconds))
+  }
+
+  /// A request failed without a response. If its leader was lost, the search for a successor must not wait for an earlier search's pause.
+  func requestFailed(_ error: KafkaError) {
+    let now = MonotonicClock.now()
+    let maximum = self.cluster.configuration.retryBackoffMax
+    guard error.kind == .connection, self.lastLoss.map({ now - $0 > maximum * 2 }) ?? true else { return self.lastLoss = now }
+    (self.lastLoss, self.search) = (now, nil)
+    guard let pause = self.metadataPause.take() else { return }
+    pause.cancel()
+    self.isAskingForMetadata = false
   }
 
   private func record(_ failure: KafkaError, leader: Int32?) {

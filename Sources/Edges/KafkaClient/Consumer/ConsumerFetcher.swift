@@ -248,7 +248,9 @@ final class ConsumerFetcher: @unchecked Sendable {
       group.connection.send(request, notAbove: hasIDs ? .max : 12, timeout: wait, isForLeader: true).whenComplete { result in
         self.fetching.remove(group.leader)
         switch result {
-        case .failure(let error): self.fail(group.work.map { ($0, KafkaError(wrapping: error), false) })
+        case .failure(let error):
+          self.links.requestFailed(KafkaError(wrapping: error))
+          self.fail(group.work.map { ($0, KafkaError(wrapping: error), false) })
         case .success(let response): self.fetched(group.work, response)
         }
         self.pump()

@@ -274,7 +274,7 @@ public struct ConsumerState: Sendable {
       reading.unknownSince = nil
     }
     reading.stall = PartitionStall(since: reading.stall?.since ?? now, reason: error)
-    if !promptly { reading.notBefore = now + reading.backoff.next(using: &generator) }
+    if !promptly { reading.notBefore = now + reading.backoff.next(after: error, now: now, using: &generator) }
   }
 
   /// No request could be sent for the partition.

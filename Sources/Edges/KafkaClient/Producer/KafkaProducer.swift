@@ -166,7 +166,7 @@ public final class KafkaProducer: Sendable {
         failure.code == .unknownTopicOrPartition ? self.configuration.unknownTopicTimeout
         : failure.kind == .connection ? min(self.configuration.client.unreachableTimeout, self.configuration.blockTimeout)
         : self.configuration.blockTimeout
-      let wait = backoff.next(using: &generator)
+      let wait = backoff.next(after: failure, now: MonotonicClock.now(), using: &generator)
       guard failure.isRetriable, MonotonicClock.now() + wait <= start + patience else {
         self.cluster.eventLoop.execute { [cluster] in cluster.unfollow(topic) }
         throw failure

@@ -28,6 +28,8 @@ public struct ProducerBatch<Waiter: Sendable>: Sendable {
   public var isClosed = false
   /// How often it was handed out for sending.
   public var attempts = 0
+  /// The attempts that failed during a failover. They do not lengthen the backoff after other errors.
+  var failoverAttempts: Int = 0
   /// Set when it is first handed out, if the producer is idempotent; kept when it is sent again.
   public var identity: ProducerIdentity?
   public var baseSequence: Int32 = -1

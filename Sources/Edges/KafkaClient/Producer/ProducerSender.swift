@@ -21,6 +21,8 @@ final class ProducerSender: @unchecked Sendable {
   private var generator: SeededGenerator
   private var isAskingForIdentity = false
   private var identityBackoff: Backoff
+  /// With acks=0: when each leader may next be asked for a sign of life.
+  private var nextPing: [Int32: NIODeadline] = [:]
 
   init(_ configuration: ProducerConfiguration, _ cluster: ClusterClient, onDelivery: (@Sendable (DeliveredBatch) -> Void)?) {
     (self.configuration, self.cluster, self.onDelivery) = (configuration, cluster, onDelivery)
@@ -31,6 +33,14 @@ final class ProducerSender: @unchecked Sendable {
     self.links.pump = { [weak self] in self?.pump() }
     self.links.onAuthenticationFailure = { [weak self] in self?.discard($0, leader: $1) }
     self.cluster.onMetadata = { [weak self] in self?.metadataChanged() }
+    // Without idempotence a retry can write a duplicate. That is not worth it while the batch could only go to the same broker again.
+    if !configuration.idempotence, configuration.acknowledgement != .none {
+      self.cluster.failover.mayAbandon = { [weak self] broker in
+        var hasNewLeader = false
+        self?.access { hasNewLeader = $0.accumulator.hasNewLeader(forBatchesSentTo: broker) }
+        return hasNewLeader
+      }
+    }
   }
 
   /// From any thread: there is something to look at.
@@ -110,6 +120,15 @@ final class ProducerSender: @unchecked Sendable {
       }
       self.pump()
     }
+    if !expectsAnswer { self.ping(leader, on: connection) }
+  }
+
+  /// With acks=0 no response is ever overdue, so a frozen leader would go unnoticed. A small request now and then makes it owe one.
+  private func ping(_ leader: Int32, on connection: BrokerConnection) {
+    let now = NIODeadline.now()
+    guard connection.pendingCount == 0, self.nextPing[leader, default: now] <= now, self.cluster.knowsSeveralAddresses else { return }
+    self.nextPing[leader] = now + .milliseconds(400)
+    _ = connection.send(BrokerConnection.versionsRequest, isForLeader: true)
   }
 
   private func encode(_ batch: inout Batch) throws {
@@ -147,6 +166,7 @@ final class ProducerSender: @unchecked Sendable {
 
   private func sendFailed(_ batches: [Batch], _ error: KafkaError) {
     self.links.lastFailure = error
+    self.links.requestFailed(error)
     self.complete(batches.map { ($0, .refused(error, promptly: false)) })
     if error.isRetriable { self.links.askForMetadata() }
   }
@@ -286,7 +306,8 @@ final class ProducerSender: @unchecked Sendable {
         // Nothing can be sent ever: a broker before 0.11, or one that does not allow it.
         self.discard(failure)
       }
-      self.cluster.eventLoop.scheduleTask(in: self.cluster.delay(&self.identityBackoff)) {
+      let wait = failure.map { self.identityBackoff.next(after: $0, now: MonotonicClock.now(), using: &self.generator) } ?? .zero
+      self.cluster.eventLoop.scheduleTask(in: .nanoseconds(wait.wholeNanoseconds)) {
         self.isAskingForIdentity = false
         self.pump()
       }

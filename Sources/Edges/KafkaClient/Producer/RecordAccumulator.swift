@@ -16,6 +16,10 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
     var leader: Int32 = -1
     var queue: Deque<ProducerBatch<Waiter>> = []
     var inFlightCount = 0
+    /// The broker that got the last batch, and so all that are in flight.
+    var sentTo: Int32 = -1
+    /// When the current leader first failed a batch because of a failover.
+    var failoverSince: Instant?
     var retryNotBefore = Instant.origin
     /// A batch came back: the others under way must come back, too, before anything else leaves.
     var isRecovering = false
@@ -27,6 +31,8 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
     var byteCount = 0
     /// Records taken so far.
     var recordCount = 0
+
+    var hasNewLeader: Bool { self.leader >= 0 && self.leader != self.sentTo }
   }
 
   public enum AppendOutcome: Hashable, Sendable {
@@ -75,7 +81,19 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
   }
 
   public func partition(of slot: Int) -> TopicPartition { self.slots[slot].partition }
-  public mutating func setLeader(_ leader: Int32, of slot: Int) { self.slots[slot].leader = leader }
+
+  /// A new leader ends the backoff that the previous one caused.
+  public mutating func setLeader(_ leader: Int32, of slot: Int) {
+    guard self.slots[slot].leader != leader else { return }
+    self.slots[slot].leader = leader
+    if self.slots[slot].hasNewLeader { (self.slots[slot].retryNotBefore, self.slots[slot].failoverSince) = (.origin, nil) }
+  }
+
+  /// Whether a batch in flight to `broker` could be sent to another leader.
+  func hasNewLeader(forBatchesSentTo broker: Int32) -> Bool {
+    self.slots.contains { $0.inFlightCount > 0 && $0.sentTo == broker && $0.hasNewLeader }
+  }
+
   /// Bytes that wait for the partition: what the partitioner weighs.
   public func queuedByteCount(of slot: Int) -> Int { self.slots[slot].byteCount }
   public var slotCount: Int { self.slots.count }
@@ -156,9 +174,10 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
   private func isReady(_ index: Int, now: Instant) -> Bool {
     guard let head = self.slots[index].queue.first else { return false }
     if self.slots[index].isRecovering && self.slots[index].inFlightCount > 0 { return false }
+    // Batches in flight to a former leader may have to be sent again. Later ones must not overtake them.
+    if self.slots[index].inFlightCount > 0 && self.slots[index].hasNewLeader { return false }
     if self.slots[index].retryNotBefore > now { return false }
     if self.limits.isIdempotent {
-      // Of those under way to a former leader it may hear again: then they would be duplicates that no broker recognises.
       if self.slots[index].inFlightCount >= Self.rememberedBatches { return false }
       guard let identity = self.identity else { return false }
       let isStuck = self.slots[index].inFlightCount > 0 || self.slots[index].identity == identity
@@ -185,6 +204,7 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
       batch.isClosed = true
       batch.attempts += 1
       self.slots[index].inFlightCount += 1
+      self.slots[index].sentTo = leader
       self.slots[index].isRecovering = false
       batches.append(batch)
     }
@@ -247,16 +267,26 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
     self.slots[index].inFlightCount -= 1
     switch outcome {
     case .written(let baseOffset, let logAppendTime):
+      self.slots[index].failoverSince = nil
       return self.report(batch, .success((baseOffset, logAppendTime)))
     case .refused(let error, _) where error.code == .duplicateSequenceNumber:
       // The broker has it from an earlier attempt whose answer was lost, too long ago to remember the offset.
       _ = error
       return self.report(batch, .success((-1, -1)))
     case .refused(let error, let promptly):
+      var batch = batch
+      // Quick retries would use up a low limit before the failover has ended.
+      let isQuick = error.isFailover && self.limits.attemptsMax >= 100
+      if isQuick { batch.failoverAttempts += 1 }
       if let report = self.refuse(batch, error, now: now) { return report }
-      if !promptly {
-        let doublings = min(batch.attempts - 1, 20)
-        let wait = min(self.limits.retryBackoff * (1 << doublings), self.limits.retryBackoffMax)
+      if !promptly, !self.slots[index].hasNewLeader {
+        let (base, maximum) = (self.limits.retryBackoff, self.limits.retryBackoffMax)
+        let since = self.slots[index].failoverSince ?? now
+        if isQuick { self.slots[index].failoverSince = since }
+        let wait =
+          isQuick
+          ? Backoff.duringFailover(elapsed: now - since, base: base, maximum: maximum)
+          : min(base * (1 << min(batch.attempts - batch.failoverAttempts - 1, 20)), maximum)
         self.slots[index].retryNotBefore = now + .nanoseconds(Int64(Double(wait.wholeNanoseconds) * jitter))
       }
       return nil

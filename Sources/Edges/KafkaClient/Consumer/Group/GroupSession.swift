@@ -227,7 +227,9 @@ struct GroupSession: Sendable {
       rebalanceTimeoutMs: rebalance, memberId: self.member, groupInstanceId: self.group.instanceID, protocolType: "consumer",
       protocols: [.init(name: RangeAssignor.name, metadata: RangeAssignor.subscription(self.topics))])
     let joined = try await self.cluster.withCoordinator(of: self.group.name, "join", needs: .read) { node throws(KafkaError) in
-      try await self.sendAwaitingOthers(request, to: node)
+      let response = try await self.sendAwaitingOthers(request, to: node)
+      try self.checkCoordinator(response.errorCode)
+      return response
     }
     if joined.errorCode == .memberIdRequired {
       self.member = joined.memberId
@@ -241,7 +243,9 @@ struct GroupSession: Sendable {
     self.sharedOut = [:]
     if joined.leader == self.member { sync.assignments = try await self.assignments(joined) }
     let answer = try await self.cluster.withCoordinator(of: self.group.name, "join") { [sync] node throws(KafkaError) in
-      try await self.sendAwaitingOthers(sync, to: node)
+      let response = try await self.sendAwaitingOthers(sync, to: node)
+      try self.checkCoordinator(response.errorCode)
+      return response
     }
     if answer.errorCode != .none { throw KafkaError(answer.errorCode, about: "group \(self.group.name)", needs: .read) }
     consumer.note(member: self.member, epoch: joined.generationId)
@@ -261,7 +265,7 @@ struct GroupSession: Sendable {
     let connection = try await self.cluster.onLoop { [cluster] in cluster.connection(to: node) }
     let result = await withTaskCancellationHandler { () async -> Result<Request.Response, KafkaError> in
       do throws(KafkaError) {
-        return .success(try await self.cluster.onLoop { connection.send(request, timeout: patience) })
+        return .success(try await self.cluster.onLoop { connection.sendLongWait(request, timeout: patience) })
       } catch {
         return .failure(error)
       }
@@ -320,8 +324,16 @@ struct GroupSession: Sendable {
     let request = HeartbeatRequest(
       groupId: self.group.name, generationId: self.epoch, memberId: self.member, groupInstanceId: self.group.instanceID)
     return try await self.cluster.withCoordinator(of: self.group.name, "heartbeat for group") { node throws(KafkaError) in
-      try await self.cluster.send(request, to: .node(node)).errorCode
+      let code = try await self.cluster.send(request, to: .node(node)).errorCode
+      try self.checkCoordinator(code)
+      return code
     }
+  }
+
+  /// Throws if the group is moving to another coordinator, so that `withCoordinator` repeats the request.
+  private func checkCoordinator(_ code: ErrorCode) throws(KafkaError) {
+    let error = KafkaError(code, about: "group \(self.group.name)")
+    if error.isFailover { throw error }
   }
 
   // MARK: The end

@@ -45,7 +45,7 @@ build-apus: ## build only .build/release/apus
 	@.ci/setup build
 	$(RELEASE) --product apus
 
-demo: build-apus ## build, start three nodes, kill the leader and show that nothing is lost
+demo: build-apus ## build, start three nodes, kill one leader, freeze another, and show that nothing is lost
 	@Tests/Demo/demo.sh
 
 # The release build often has work for only one core, so the debug build and the compute-bound tests run beside it.

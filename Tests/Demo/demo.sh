@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# `make demo`: starts three nodes, kills a leader under load, measures the pause and checks that nothing is lost.
+# `make demo`: starts three nodes, kills one leader and freezes another under load, measures the pauses and checks that nothing is lost.
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -62,7 +62,45 @@ wait_until_ready() {
 }
 
 current_leader() { largest leader "$(apus cluster leaders --topic file --brief --json)"; }
-writer_is_active() { [ -n "$(apus consume load --from-beginning --exit-at-end --count 1)" ]; }
+writer_is_active() { [ -n "$(apus consume "$1" --from-beginning --exit-at-end --count 1)" ]; }
+
+# fail_leader SIGNAL TOPIC LINES: signals the file's leader while a writer writes to TOPIC, then sends LINES of the file.
+# Sets `victim`, and `summary` to the results.
+fail_leader() {
+  local writer report signalled_at failover_ms successor role=""
+  run "apus topic create $2 --partitions 3"
+  echo "\$ apus verify $2 --duration 5m --json &    # 1,000 numbered records per second, to one partition on each node"
+  "$binary" verify "$2" --duration 5m --json >"$work/report.json" 2>"$work/writer.log" &
+  writer=$!
+  wait_for "the writer" writer_is_active "$2"
+  sleep 1
+  run "apus cluster leaders --topic $2"
+  victim=$(current_leader)
+  [[ $(apus cluster status --json || true) =~ \"quorum\":\{\"leader\":$victim, ]] && role=", also the active controller,"
+  [ "$1" != KILL ] || disown "${pids[victim]}"
+  signalled_at=${EPOCHREALTIME//[!0-9]/}
+  run "kill -$1 ${pids[victim]}    # node $victim, the file's leader"
+  run "sed -n $3p $file | apus produce file"
+  failover_ms=$(((${EPOCHREALTIME//[!0-9]/} - signalled_at) / 1000))
+  sleep 1
+  # On SIGTERM, `apus verify` stops writing and checks the log against what was acknowledged.
+  kill -TERM "$writer"
+  wait "$writer" || fail "apus verify failed: $(<"$work/report.json")"
+  report=$(<"$work/report.json")
+  echo "apus verify found every acknowledged record, once and in order."
+  successor=$(current_leader)
+  run "apus cluster explain file 0"
+  summary="  Leader:    node $victim$role failed, node $successor took over
+  Writer:    longest pause $(largest longestPauseMs "$report") ms; $(largest acknowledged "$report") records acknowledged, \
+$(largest lost "$report") lost, $(largest duplicated "$report") duplicated, $(largest reordered "$report") reordered
+  Failover:  $failover_ms ms until a new \`apus produce\` had sent its part of the file, including its startup"
+}
+
+show_healthy_cluster() {
+  wait_for "a healthy cluster" apus cluster status --timeout 2s
+  echo '$ apus cluster status'
+  cat "$work/wait.log"
+}
 
 clean_up() {
   local status=$? pid
@@ -92,46 +130,31 @@ for node in 1 2 3; do wait_until_ready "$node"; done
 run "export APUS_BOOTSTRAP=127.0.0.1:${ports[0]},127.0.0.1:${ports[1]},127.0.0.1:${ports[2]}"
 wait_for "a healthy cluster" apus cluster status --timeout 2s
 
-heading "Send the first half of a file: three replicas, acks=all, synced to disk"
+heading "Send the first third of a file: three replicas, acks=all, synced to disk"
 line_count=$(wc -l <"$file")
+third=$((line_count / 3))
 run "apus topic create file --partitions 1"
-run "head -n $((line_count / 2)) $file | apus produce file"
+run "head -n $third $file | apus produce file"
 
-heading "Start a writer: 1,000 numbered records per second, to one partition on each node"
-run "apus topic create load --partitions 3"
-echo '$ apus verify load --duration 5m --json &'
-"$binary" verify load --duration 5m --json >"$work/report.json" 2>"$work/writer.log" &
-writer=$!
-wait_for "the writer" writer_is_active
-sleep 1
-run "apus cluster leaders"
-
-victim=$(current_leader)
-heading "Kill node $victim, the file's leader, and send the second half"
-disown "${pids[victim]}"
-killed_at=${EPOCHREALTIME//[!0-9]/}
-run "kill -9 ${pids[victim]}"
-run "tail -n +$((line_count / 2 + 1)) $file | apus produce file"
-failover_ms=$(((${EPOCHREALTIME//[!0-9]/} - killed_at) / 1000))
-sleep 1
-successor=$(current_leader)
-run "apus cluster explain file 0"
-
-heading "Read everything back from the two remaining nodes"
-run "apus consume file --from-beginning --exit-at-end | cmp - $file"
-echo "The file is identical."
-# On SIGTERM, `apus verify` stops writing and checks the log against what was acknowledged.
-kill -TERM "$writer"
-wait "$writer" || fail "apus verify failed: $(<"$work/report.json")"
-report=$(<"$work/report.json")
-echo "apus verify found every acknowledged record, once and in order."
+heading "A process crashes: kill the file's leader under load, and send the second third"
+fail_leader KILL crash "$((third + 1)),$((2 * third))"
+crash_summary=$summary
 
 heading "Restart node $victim: it catches up and rejoins the ISR"
 start_node "$victim"
 wait_until_ready "$victim"
-wait_for "a healthy cluster" apus cluster status --timeout 2s
-echo '$ apus cluster status'
-cat "$work/wait.log"
+show_healthy_cluster
+
+heading "A host is lost: freeze the file's leader, so that no connection closes, and send the rest"
+fail_leader STOP freeze "$((2 * third + 1)),$line_count"
+
+heading "Read the file back from the two remaining nodes"
+run "apus consume file --from-beginning --exit-at-end | cmp - $file"
+echo "The file is identical."
+
+heading "Resume node $victim: it catches up and rejoins the ISR"
+run "kill -CONT ${pids[victim]}"
+show_healthy_cluster
 
 heading "Stop the cluster"
 kill -TERM "${pids[@]}"
@@ -141,15 +164,12 @@ for node in 1 2 3; do
 done
 
 heading "Result"
-pause_ms=$(largest longestMs "$report")
-# `apus verify` records only pauses above 100 ms.
-if [ "$pause_ms" -gt 0 ]; then pause="longest pause $pause_ms ms"; else pause="no pause above 100 ms"; fi
 cat <<TEXT
-Leader:    node $victim was killed, node $successor took over
-Failover:  $failover_ms ms from the kill until the second half was acknowledged, including client startup
-Writer:    $(largest acknowledged "$report") records acknowledged, $(largest lost "$report") lost, \
-$(largest duplicated "$report") duplicated, $(largest reordered "$report") reordered; $pause
-File:      all $line_count lines came back as they were sent
+Crashed process (SIGKILL)
+$crash_summary
+Lost host (SIGSTOP), detected after broker.session.timeout.ms
+$summary
+All $line_count lines of the file came back as they were sent. Clients and timeouts had their default settings.
 
 Next: \`make cluster\` starts three nodes and leaves them running. README.md shows what to try.
 TEXT

@@ -23,10 +23,12 @@ def test_demo():
     done = subprocess.run([ROOT / "Tests/Demo/demo.sh"], capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "came back as they were sent" in done.stdout and done.stdout.count("exit 0") == 3
-    old, new = re.search(r"Leader: +node (\d) was killed, node (\d) took over", done.stdout).groups()
-    assert old != new
-    assert re.search(r"Failover: +[1-9]\d* ms", done.stdout), done.stdout
-    assert re.search(r"Writer: +[1-9]\d* records acknowledged, 0 lost, 0 duplicated, 0 reordered", done.stdout), done.stdout
+    for fault in ["Crashed process", "Lost host"]:
+        leader, writer, failover = re.search(rf"^{fault}.*\n(.*)\n(.*)\n(.*)", done.stdout, re.MULTILINE).groups()
+        old, new = re.search(r"Leader: +node (\d).* failed, node (\d) took over", leader).groups()
+        assert old != new
+        assert re.search(r"longest pause [1-9]\d* ms; [1-9]\d* records acknowledged, 0 lost, 0 duplicated, 0 reordered", writer), writer
+        assert re.search(r"Failover: +[1-9]\d* ms", failover), failover
     assert not Path(re.search(r"Data directory: (.+) \(", done.stdout)[1]).exists()
 
 

@@ -47,9 +47,11 @@ import Testing
     for _ in 0..<9 { _ = ledger.send() }
     ledger.settle(0..<1, isAcknowledged: true, due: self.at(0), now: self.at(100))
     #expect(ledger.interruptions.isEmpty, "100 ms are allowed")
+    #expect(ledger.longestPause == .zero, "the first acknowledgement ends no pause")
     ledger.settle(1..<2, isAcknowledged: true, due: self.at(200), now: self.at(500))
     ledger.settle(2..<4, isAcknowledged: true, due: self.at(300), now: self.at(510))
     #expect(ledger.interruptions == [self.at(200)...self.at(500)], "the last waited for long, but others were acknowledged meanwhile")
+    #expect(ledger.longestPause == .milliseconds(300))
     ledger.settle(4..<5, isAcknowledged: false, due: self.at(1000), now: self.at(1150))
     ledger.settle(5..<6, isAcknowledged: false, due: self.at(1010), now: self.at(1300))
     ledger.settle(6..<7, isAcknowledged: true, due: self.at(1020), now: self.at(1400))

@@ -36,6 +36,8 @@ struct PartitionLedger {
   /// Times in which writing was interrupted. Each begins with the last acknowledgement, or when the next record was due, and ends with the
   /// next acknowledgement, or the last failure. Records that take long, but keep coming, interrupt nothing.
   private(set) var interruptions: [ClosedRange<Instant>] = []
+  /// The longest wait for an acknowledgement, however short. The wait for the first one, which includes connecting, does not count.
+  private(set) var longestPause: Duration = .zero
   private var lastAcknowledged = Instant.origin
 
   var sentCount: Int { self.fates.count }
@@ -64,6 +66,7 @@ struct PartitionLedger {
     }
     if isAcknowledged { self.acknowledgedCount += records.count } else { self.failedCount += records.count }
     let start = max(due, self.lastAcknowledged)
+    if self.lastAcknowledged != .origin { self.longestPause = max(self.longestPause, now - start) }
     if now - start > Self.patience { self.noteInterruption(start...now) }
     if isAcknowledged { self.lastAcknowledged = now }
   }

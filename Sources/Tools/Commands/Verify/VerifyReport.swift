@@ -33,6 +33,7 @@ struct VerifyReport {
       JSONValue.object([
         ("partition", .integer(Int64(number))), ("interruptions", .integer(Int64(ledger.interruptions.count))),
         ("longestMs", .integer(Int64(ledger.longestInterruption.wholeMilliseconds))),
+        ("longestPauseMs", .integer(Int64(ledger.longestPause.wholeMilliseconds))),
         ("totalMs", .integer(Int64(ledger.interruptedTime.wholeMilliseconds))),
         ("duplicates", .array(ledger.duplicates.map { .array([.integer($0.first), .integer($0.second)]) })),
       ])

@@ -52,6 +52,7 @@ def test_lint(values):
     ({"controllers": 2}, "controllers"),
     ({"replicas": 1}, "at least controllers"),
     ({"external": {"enabled": True}}, "for each replica"),
+    ({"external": {"type": "ClusterIP", "externalTrafficPolicy": "Local"}}, "needs the type LoadBalancer or NodePort"),
     ({"auth": {"acls": True}}, "needs auth.secretName"),
     ({"tls": {"clientAuth": "required"}}, "needs tls.secretName"),
     ({"ports": {"client": 9093}}, "must all differ"),
@@ -91,10 +92,27 @@ def test_each_external_service_leads_to_the_broker_that_advertises_it():
     assert [name for name, item in objects.items() if wanted <= item["metadata"]["labels"].items()] == [("Service", "apus-headless")]
 
 
-@pytest.mark.parametrize("values, wait", [({}, 180), ({"safeStopWaitSeconds": 0}, 0), ({"controllers": 1}, 0)])
-def test_the_wait_before_a_stop_extends_the_grace_period(values, wait):
+def test_an_added_external_broker_restarts_no_pod():
+    three = render({"external": {**EXTERNAL, "brokers": EXTERNAL["brokers"][:3]}})
+    four = render({"replicas": 4, "external": {**EXTERNAL, "externalTrafficPolicy": "Local"}})
+    assert pod_template(three) == pod_template(four)
+    moved = EXTERNAL["brokers"][:2] + EXTERNAL["brokers"][3:]
+    assert pod_template(three) != pod_template(render({"external": {**EXTERNAL, "brokers": moved}}))
+    assert [each["Service", "apus-0-external"]["spec"].get("externalTrafficPolicy") for each in (three, four)] == [None, "Local"]
+
+
+@pytest.mark.parametrize("values, wait, missing_wait", [
+    ({}, 180, 2592000),
+    pytest.param({"missingNodeWaitSeconds": None}, 180, 2592000, id="reused-values"),
+    ({"missingNodeWaitSeconds": 0}, 180, 0),
+    ({"safeStopWaitSeconds": 0}, 0, 0),
+    ({"controllers": 1}, 0, 0),
+])
+def test_the_wait_before_a_stop_extends_the_grace_period(values, wait, missing_wait):
     spec = pod_template(render(values))["spec"]
-    assert (spec["terminationGracePeriodSeconds"], "lifecycle" in spec["containers"][0]) == (120 + wait, wait > 0)
+    (container,) = spec["containers"]
+    assert (spec["terminationGracePeriodSeconds"], "lifecycle" in container) == (120 + wait + missing_wait, wait > 0)
+    assert [container[probe]["terminationGracePeriodSeconds"] for probe in ("startupProbe", "livenessProbe")] == [120 + wait] * 2
 
 
 def test_the_longest_release_name_gives_valid_names():
@@ -107,7 +125,7 @@ class Pod:
     def __init__(self, objects, secrets, number, root):
         spec = pod_template(objects)["spec"]
         (self.container,) = spec["containers"]
-        self.address, self.root, self.process = f"127.0.6.1{number}", root, None
+        self.address, self.root, self.process, self.hook = f"127.0.6.1{number}", root, None, None
         volumes = {volume["name"]: volume for volume in spec["volumes"]}
         for mount in self.container["volumeMounts"]:
             directory, volume = Path(f"{root}{mount['mountPath']}"), volumes.get(mount["name"], {})
@@ -132,7 +150,17 @@ class Pod:
         (self.root / "apus").symlink_to(Path(BINARY).resolve())
         words = self.container["lifecycle"]["preStop"]["exec"]["command"]
         command = [self.localize(word.replace("${POD_NAME}", "$(POD_NAME)"), number) for word in words]
-        return subprocess.Popen(command, env=self.environment | {"POD_NAME": f"apus-{number}", "PATH": f"{self.root}:{os.defpath}"})
+        variables = {"POD_NAME": f"apus-{number}", "PATH": f"{self.root}:{os.defpath}", "TMPDIR": f"{self.root}/tmp"}
+        self.hook = subprocess.Popen(command, env=self.environment | variables)
+        return self.hook
+
+    def is_held(self, checks=3):
+        """Whether the running hook repeats its check this often. Checks are at least a second apart."""
+        status = self.root / "tmp/stop-status"
+        for _ in range(checks):
+            status.unlink(missing_ok=True)
+            wait_until(lambda: status.exists() or self.hook.poll() is not None, "the hook has checked")
+        return self.hook.poll() is None
 
     def passes(self, probe):
         assert self.process.poll() is None, "the node exited"
@@ -150,7 +178,7 @@ class Pod:
 def pods():
     pods = []
     yield pods
-    for process in [pod.process for pod in pods if pod.process]:
+    for process in [process for pod in pods for process in (pod.process, pod.hook) if process]:
         process.kill()
         process.wait()
 
@@ -199,12 +227,11 @@ def test_the_rendered_nodes_form_a_cluster_and_restart_in_turn(values, pods, tmp
         apus("produce", "orders", input=pod.address, environment=client)
         pod.process.terminate()
         assert pod.process.wait(120) == 0
-        with following.pre_stop() as hook:
-            if pod is pods[1]:
-                with pytest.raises(subprocess.TimeoutExpired):
-                    hook.wait(3)
-            pod.start()
-        assert hook.returncode == 0
+        hook = following.pre_stop()
+        if pod is pods[1]:
+            assert following.is_held()
+        pod.start()
+        assert hook.wait(120) == 0
         wait_until(lambda pod=pod: pod.passes("readinessProbe") and is_healthy(), "the pod is back")
     outside = ["--bootstrap", f"{hosts[1]}:{ports['external']}"]
     assert apus("consume", "orders", "--from-beginning", "--exit-at-end", *outside, environment=client).stdout.split() == hosts[::-1]
@@ -215,3 +242,38 @@ def test_the_rendered_nodes_form_a_cluster_and_restart_in_turn(values, pods, tmp
         assert apus("topic", "list", "--timeout", "1s", *outside, environment=anonymous, check=False).returncode == 1
     if values is SECURED:
         assert apus("topic", "list", environment=client | {"APUS_USERNAME": "guest"}).stdout == ""
+
+
+@pytest.mark.long
+def test_a_pod_outlasts_its_wait_only_while_another_node_is_missing(pods, tmp_path):
+    ports = dict(zip(["client", "controller", "internal", "external", "http"], free_ports(5), strict=True))
+    objects = render({"replicas": 4, "ports": ports, "safeStopWaitSeconds": 1})
+    pods += [Pod(objects, {}, number, tmp_path / str(number)) for number in range(4)]
+    for pod in pods:
+        pod.start()
+    wait_until(lambda: all(pod.passes("readinessProbe") for pod in pods), "all pods are ready")
+    client = {"APUS_BOOTSTRAP": pods[0].environment["APUS_BOOTSTRAP"]}
+
+    def stop(pod):
+        pod.process.terminate()
+        assert pod.process.wait(120) == 0
+
+    # Node 3 has no vote and no replica, so `can-stop` alone would let a second node go.
+    stop(pods[3])
+    hook = pods[2].pre_stop()
+    assert pods[2].is_held(4)
+    (pods[2].root / "tmp/stop-now").touch()
+    assert hook.wait(60) == 0, "the operator overrides the wait"
+    hook = pods[2].pre_stop()
+    assert pods[2].is_held(2)
+    pods[3].start()
+    assert hook.wait(120) == 0
+
+    apus("topic", "create", "single", "--partitions", "4", "--replication-factor", "1", environment=client)
+    wait_until(lambda: apus("cluster", "can-stop", "2", environment=client, check=False).returncode == 1, "node 2 hosts an only replica")
+    assert pods[2].pre_stop().wait(120) == 1, "no wait gives a topic a spare replica"
+
+    stop(pods[0])
+    stop(pods[1])
+    assert pods[0].pre_stop().wait(120) == 1, "a broker that is down has nothing to keep up"
+    assert pods[2].pre_stop().wait(120) == 1, "a cluster without a quorum may need the restart"

@@ -2,4 +2,4 @@ apiVersion: v2
 name: apus
 description: A cluster of Apus, a Kafka-compatible message broker
 type: application
-version: 0.1.0
+version: 0.2.0

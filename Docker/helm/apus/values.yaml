@@ -26,6 +26,7 @@ ports:
   http: 9644
 
 persistence:
+  # To raise it later, follow the steps that `helm upgrade` prints.
   size: 20Gi
   # Empty: the default class.
   storageClass: ""
@@ -52,6 +53,8 @@ external:
   brokers: []
   annotations: {}
   loadBalancerSourceRanges: []
+  # Cluster or Local. Local keeps the clients' addresses, for ACLs by host. Empty: Kubernetes' default, Cluster.
+  externalTrafficPolicy: ""
 
 # required: one pod per topology domain. preferred: pods may share one, as on a test cluster.
 antiAffinity: required
@@ -64,11 +67,13 @@ podDisruptionBudget:
   enabled: true
   maxUnavailable: 1
 
-# The pause between the pods of a rolling update, in which replicas rejoin the ISR.
+# The pause between the pods of a rolling update. Older Kubernetes versions ignore it; the waits below do not depend on it.
 minReadySeconds: 30
-# How long a pod delays its shutdown until the quorum and min.insync.replicas hold without it. 0 turns the check off.
+# How long a deleted pod keeps serving while another node is down or catching up: 30 days.
+missingNodeWaitSeconds: 2592000
+# How long it waits if stopping is unsafe for another reason, such as a topic with one replica. 0 turns both waits off.
 safeStopWaitSeconds: 180
-# The time for the shutdown itself, after that wait.
+# The time for the shutdown itself, after those waits.
 terminationGracePeriodSeconds: 120
 # The time that log recovery may take.
 startupTimeoutSeconds: 1800

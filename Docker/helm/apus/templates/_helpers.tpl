@@ -19,6 +19,17 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
+{{/* A single voter can never stop safely, and its topics default to one replica. */}}
+{{- define "apus.safeStopWait" -}}
+{{ gt (int .Values.controllers) 1 | ternary (int .Values.safeStopWaitSeconds) 0 }}
+{{- end }}
+
+{{/* `helm upgrade --reuse-values` does not bring the defaults of new values. */}}
+{{- define "apus.missingNodeWait" -}}
+{{- $seconds := hasKey .Values "missingNodeWaitSeconds" | ternary .Values.missingNodeWaitSeconds 2592000 }}
+{{- eq (include "apus.safeStopWait" .) "0" | ternary 0 (int $seconds) }}
+{{- end }}
+
 {{/* The rules that the values schema cannot express. */}}
 {{- define "apus.validate" -}}
 {{- $values := .Values }}
@@ -27,6 +38,9 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 {{- if and $values.external.enabled (lt (len $values.external.brokers) (int $values.replicas)) }}
   {{- fail "external.brokers needs a host and a port for each replica" }}
+{{- end }}
+{{- if and $values.external.externalTrafficPolicy (eq $values.external.type "ClusterIP") }}
+  {{- fail "external.externalTrafficPolicy needs the type LoadBalancer or NodePort" }}
 {{- end }}
 {{- if and $values.auth.acls (not $values.auth.secretName) }}
   {{- fail "auth.acls needs auth.secretName" }}

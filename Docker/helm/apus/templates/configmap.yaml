@@ -7,6 +7,7 @@ metadata:
   labels: {{- include "apus.labels" . | nindent 4 }}
 data:
   controllers: {{ .Values.controllers | quote }}
+  externalRevision: {{ include "apus.externalRevision" . | quote }}
   {{- range until (int .Values.replicas) }}
   {{ include "apus.name" $ }}-{{ . }}.properties: |
     {{- include "apus.properties" (list $ .) | nindent 4 }}

@@ -40,6 +40,9 @@ metadata:
   annotations: {{- merge (dict) ($broker.annotations | default dict) $external.annotations | toYaml | nindent 4 }}
 spec:
   type: {{ $external.type }}
+  {{- with $external.externalTrafficPolicy }}
+  externalTrafficPolicy: {{ . }}
+  {{- end }}
   # Cluster metadata, not the readiness probe, tells clients when to use this broker.
   publishNotReadyAddresses: true
   {{- with $external.loadBalancerSourceRanges }}

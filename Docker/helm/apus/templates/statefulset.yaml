@@ -1,8 +1,12 @@
 {{- include "apus.validate" . }}
+{{- include "apus.validateUpgrade" . }}
 {{- $name := include "apus.name" . }}
 {{- $scheme := empty .Values.tls.secretName | ternary "HTTP" "HTTPS" }}
-{{- /* A single voter can never stop safely, and its topics default to one replica. */}}
-{{- $stopWait := gt (int .Values.controllers) 1 | ternary (int .Values.safeStopWaitSeconds) 0 }}
+{{- $stopWait := include "apus.safeStopWait" . | int }}
+{{- $missingWait := include "apus.missingNodeWait" . | int }}
+{{- $gracePeriod := add .Values.terminationGracePeriodSeconds $stopWait }}
+{{- $config := list (include "apus.externalRevision" .) }}
+{{- range until (int .Values.controllers) }}{{ $config = append $config (include "apus.properties" (list $ .)) }}{{ end }}
 {{- $secrets := dict "tls" .Values.tls.secretName "auth" .Values.auth.secretName -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -13,7 +17,8 @@ metadata:
 spec:
   serviceName: {{ $name }}-headless
   replicas: {{ .Values.replicas }}
-  # No pod is ready before the quorum has formed, so they must start together.
+  # No pod is ready before the quorum has formed, so they must start together. With this policy a rolling update deletes a pod even
+  # while another is down. The preStop hook keeps the deleted pod's broker running.
   podManagementPolicy: Parallel
   minReadySeconds: {{ .Values.minReadySeconds }}
   selector:
@@ -23,12 +28,12 @@ spec:
       labels: {{- include "apus.selector" . | nindent 8 }}
       annotations:
         # A changed configuration restarts the pods. A changed number of replicas does not.
-        checksum/config: {{ print (include "apus.properties" (list . 0)) (toJson .Values.external.brokers) | sha256sum | quote }}
+        checksum/config: {{ toJson $config | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ add .Values.terminationGracePeriodSeconds $stopWait }}
+      terminationGracePeriodSeconds: {{ add $gracePeriod $missingWait }}
       securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
       nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
       tolerations: {{- toYaml .Values.tolerations | nindent 8 }}
@@ -79,37 +84,42 @@ spec:
               containerPort: {{ $port }}
             {{- end }}
           # /healthz does not depend on other nodes, so a pod that waits for the quorum is not restarted.
+          # A broker that fails these probes must not get the pod's long grace period.
           startupProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: {{ div .Values.startupTimeoutSeconds 5 }}
+            terminationGracePeriodSeconds: {{ $gracePeriod }}
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: {{ $gracePeriod }}
           readinessProbe:
             httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 5
             timeoutSeconds: 5
           {{- if $stopWait }}
-          # Delays SIGTERM until the other nodes can do without this one. If the wait runs out, the pod stops anyway.
+          # The script is part of the pod, because a rollback could take it out of the ConfigMap.
           lifecycle:
             preStop:
               exec:
                 command:
                   - sh
                   - -c
-                  - >-
-                    exec apus cluster can-stop "${POD_NAME##*-}" --wait {{ $stopWait }}s --timeout 5s
-                    --bootstrap "${POD_NAME}.{{ include "apus.domain" . }}:{{ .Values.ports.internal }}"
+                  - |
+                    set -- {{ $stopWait }} {{ $missingWait }} --timeout 5s
+                    {{- printf " --bootstrap \"${POD_NAME}.%s:%v\"" (include "apus.domain" .) .Values.ports.internal }}
                     {{- if .Values.tls.secretName }}
-                    --tls-ca /etc/apus/tls/ca.crt --tls-cert /etc/apus/tls/tls.crt --tls-key /etc/apus/tls/tls.key
+                    set -- "$@" --tls-ca /etc/apus/tls/ca.crt --tls-cert /etc/apus/tls/tls.crt --tls-key /etc/apus/tls/tls.key
                     {{- end }}
                     {{- if .Values.auth.secretName }}
-                    --sasl-mechanism SCRAM-SHA-512 --username apus-node --password-file /etc/apus/auth/node-password
+                    set -- "$@" --sasl-mechanism SCRAM-SHA-512 --username apus-node --password-file /etc/apus/auth/node-password
                     {{- end }}
+                    {{- /* Without comments, so that rewording one restarts no pod. */}}
+                    {{- regexReplaceAll "(?m)^ *(#.*)?\r?\n" (.Files.Get "files/pre-stop.sh") "" | replace "\r" "" | trim | nindent 20 }}
           {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext:

@@ -47,7 +47,8 @@ let clusterConfigs: [ConfigDefinition] = leaderPolicyConfigs + [
     """
     How long Metadata responses still list a broker after it fails or is stopped, in milliseconds. The delay lets clients switch to the \
     new leaders before they abandon pending requests to that broker. librdkafka stalls for a second if the broker disappears \
-    immediately, and also if an unreachable broker stays listed for long. Specific to Apus; 0 gives Kafka's behavior.
+    immediately, and also if an unreachable broker stays listed for long. With client.prompt.enable, librdkafka sees a broker whose \
+    process has ended ten times as long. Specific to Apus; 0 gives Kafka's behavior.
     """),
   .broker("client.prompt.enable", .boolean, "true",
     """

@@ -3,6 +3,7 @@ import Base
 import Environment
 import Metadata
 import Model
+import Replication
 import Wire
 
 /// Metadata: which topics there are and who leads them; creates what is missing if it may.
@@ -79,7 +80,8 @@ final class MetadataApis<Env: Environment>: Sendable {
     let doubted = self.doubts.doubted()
     let endpoints = catalog.endpoints(listener: context.client.listener)
     var response = MetadataResponse()
-    let listed = catalog.listedEndpoints(listener: context.client.listener, now: self.node.environment.now())
+    let isLibrdkafka = self.prompts?.library(of: context.client.connectionID) == .librdkafka
+    let listed = catalog.listedEndpoints(listener: context.client.listener, now: self.node.environment.now(), isLibrdkafka: isLibrdkafka)
     response.brokers = listed.map { .init(nodeId: $0.nodeID.rawValue, host: $0.host, port: $0.port, rack: $0.rack) }
     response.clusterId = catalog.image.clusterID
     // Which broker a client sends what only a controller does; any broker passes it on, so this one will do.

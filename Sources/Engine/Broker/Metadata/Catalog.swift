@@ -106,9 +106,9 @@ final class Catalog<Env: Environment>: Sendable {
   }
 
   /// The brokers that Metadata lists: `endpoints`, and those that were fenced a moment ago.
-  func listedEndpoints(listener: String, now: Instant) -> [BrokerEndpoint] {
+  func listedEndpoints(listener: String, now: Instant, isLibrdkafka: Bool) -> [BrokerEndpoint] {
     self.image.brokers.compactMap { broker in
-      guard !broker.isFenced || self.lingering.contains(broker.nodeID, now: now) else { return nil }
+      guard !broker.isFenced || self.lingering.contains(broker.nodeID, now: now, isLibrdkafka: isLibrdkafka) else { return nil }
       return BrokerEndpoint(broker, listener: listener)
     }
   }

@@ -93,6 +93,10 @@ final class ClientPrompts<Env: Environment>: Sendable {
     }
   }
 
+  func library(of connectionID: UInt64) -> ClientLibrary? {
+    self.shard(connectionID).clients.withLock { $0[connectionID]?.machine.library }
+  }
+
   func disconnected(_ connectionID: UInt64) { _ = self.shard(connectionID).clients.withLock { $0.removeValue(forKey: connectionID) } }
 
   /// Keeps no name that is too long to be a topic's.

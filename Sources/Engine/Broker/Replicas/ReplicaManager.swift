@@ -79,7 +79,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
     }
     var lingering = catalog.lingering
     lingering.follow(
-      delta.changedBrokers, from: catalog.image, to: image, now: self.node.environment.now(),
+      delta, from: catalog.image, to: image, now: self.node.environment.now(),
       linger: self.node.config.cluster.fencedBrokerLinger)
     self.publish(catalog.updated(image: image, removing: delta.removedTopics, adding: hosted, lingering: lingering))
   }

@@ -32,3 +32,10 @@ def test_slow_disk(tmp_path):
 @pytest.mark.serial
 def test_even_load(tmp_path):
     assert "| Demotions |" in report("even-load", tmp_path, "--directory", tmp_path, "--seconds=12")
+
+
+@pytest.mark.long
+@pytest.mark.serial
+def test_busy_failover(tmp_path):
+    rows = [line for line in report("busy-failover", tmp_path, "--directory", tmp_path, "--quick", "--size=30").splitlines() if " of 3 |" in line]
+    assert len(rows) == 7

@@ -285,6 +285,7 @@ public final class Broker<Env: Environment>: RequestHandler {
   public var measures: BrokerMeasures {
     BrokerMeasures(
       partitions: self.partitionMeasures, offlineCount: self.shared.cache.catalog.offlinePartitionCount,
+      pendingLogCount: self.brokerServer?.replicas.logWork.count ?? 0,
       directories: self.shared.logs.directories.forPartitions.map { $0.measures },
       traffic: self.brokerServer?.apis.traffic.measures ?? TrafficMeasures(),
       waitingFetchCount: self.shared.apis.connectionWaits.count)
@@ -318,11 +319,17 @@ public final class Broker<Env: Environment>: RequestHandler {
     self.channel.close()
     self.shared.logs.stop()
     self.brokerServer?.closeConnections()
-    self.shared.metadata.afterChanges { self.shared.logs.whenIdle { self.closeLogs(began, done) } }
+    let closeLogs: @Sendable () -> Void = { self.shared.logs.whenIdle { self.closeLogs(began, done) } }
+    self.shared.metadata.afterChanges {
+      // A log that is not deleted now would be a stray at the next start.
+      if let broker = self.brokerServer { broker.replicas.logWork.afterJobs(closeLogs) } else { closeLogs() }
+    }
   }
 
   private func closeLogs(_ began: Instant, _ done: @escaping @Sendable () -> Void) {
-    let isClean = self.shared.logs.closePartitions(isLoaded: self.brokerServer?.isLoaded ?? true)
+    let areClosed = self.shared.logs.closePartitions(isLoaded: self.brokerServer?.isLoaded ?? true)
+    // A log that awaits its deletion was not closed.
+    let isClean = areClosed && self.brokerServer?.replicas.logWork.hasDeletions != true
     self.brokerServer?.coordinators.resign()
     self.controller.close { error in
       if let error { self.node.events.record(.metadataCloseFailed(error)) }

@@ -99,26 +99,28 @@ extension ControllerDriver {
     state.backlog = CommittedBacklog()
     let (clusterID, published) = (state.image.clusterID, state.isLoaded ? state.image : nil)
     aftermath.append {
+      // The file is read on the lane that installs newer snapshots. Decoding takes much longer, and commits need that lane's syncs.
       self.environment.submit(to: .metadata) {
-        do throws(ControllerLoadError) {
-          let image = try self.readSnapshot(at: end, epoch, clusterID: clusterID)
-          let (machine, delta) = (self.machine(of: image), published.map { MetadataDelta(from: $0, to: image) })
-          self.quorum.performAfterTruncation { self.step { self.applySnapshot(machine, delta, end: end, &$0, &$1) } }
+        do throws(MetadataLogError) {
+          let records = try self.quorum.snapshotRecords(endOffset: end, epoch: epoch)
+          self.environment.submit(to: .snapshots) { self.decodeSnapshot(records, end: end, clusterID: clusterID, after: published) }
         } catch {
-          self.quorum.perform { self.step { self.fail(error, &$0, &$1) } }
+          self.quorum.perform { self.step { self.fail(.log(error), &$0, &$1) } }
         }
       }
     }
   }
 
-  /// Blocks.
-  private func readSnapshot(at end: Offset, _ epoch: LeaderEpoch, clusterID: String) throws(ControllerLoadError) -> MetadataImage {
-    let records: [ByteBuffer]
-    do throws(MetadataLogError) { records = try self.quorum.snapshotRecords(endOffset: end, epoch: epoch) } catch { throw .log(error) }
-    let image = try MetadataImage.decoding(snapshot: records, end: end, clusterID: clusterID)
-    // The log may raise a level that is too low. `finishLoading` checks the result.
-    if image.metadataVersion > MetadataVersion.latest { throw .metadataVersion(image.metadataVersion) }
-    return image
+  private func decodeSnapshot(_ records: [ByteBuffer], end: Offset, clusterID: String, after published: MetadataImage?) {
+    do throws(ControllerLoadError) {
+      let image = try MetadataImage.decoding(snapshot: records, end: end, clusterID: clusterID)
+      // The log may raise a level that is too low. `finishLoading` checks the result.
+      if image.metadataVersion > MetadataVersion.latest { throw .metadataVersion(image.metadataVersion) }
+      let (machine, delta) = (self.machine(of: image), published.map { MetadataDelta(from: $0, to: image) })
+      self.quorum.performAfterTruncation { self.step { self.applySnapshot(machine, delta, end: end, &$0, &$1) } }
+    } catch {
+      self.quorum.perform { self.step { self.fail(error, &$0, &$1) } }
+    }
   }
 
   /// Does nothing if a newer snapshot is being loaded. `delta` is nil until the first image has been published.

@@ -82,8 +82,12 @@ public enum WorkLane: Hashable, Sendable {
   case controller
   /// Opening of partition logs at start, several workers at once. Afterwards only for the last write of the directory rosters.
   case loading(worker: Int)
-  /// Applying metadata changes: creating and removing partitions, and changing their leaders.
+  /// Applying metadata changes, in memory only: every leader change waits for what runs here.
   case partitions
+  /// Creating and deleting the logs of partitions.
+  case logWork
+  /// Decoding of metadata snapshots, so that the metadata log is synced meanwhile.
+  case snapshots
   /// Fetches of sealed segments or of records outside the page cache, and timestamp searches. Several workers at once.
   case reading(worker: Int)
   /// Rewriting of segments, several workers at once. At the lowest priority: nothing waits for it.

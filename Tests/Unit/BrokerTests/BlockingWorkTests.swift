@@ -76,7 +76,7 @@ struct BlockingWorkTests {
     node.environment.release(.partitions)
     node.environment.settle()
     for each in pending { #expect(try each.response()?.topics.first?.errorCode == ErrorCode.none) }
-    #expect(calls.all.filter { $0.operation == .createDirectory }.map(\.lane) == [.partitions, .partitions])
+    #expect(calls.all.filter { $0.operation == .createDirectory }.map(\.lane) == [.logWork, .logWork])
     #expect(try node.produce("t", ["a"]).errorCode == .none)
     try node.stop()
     #expect(calls.outsideLanes == [])
@@ -95,13 +95,14 @@ struct BlockingWorkTests {
     let calls = self.observe(node)
     node.environment.hold(.background)
     #expect(try node.ask(DeleteTopicsRequest(topics: [.init(name: "t")], timeoutMs: 1_000)).responses.first?.errorCode == ErrorCode.none)
-    #expect(calls.all.filter { $0.lane == .partitions }.map(\.operation) == Array(repeating: .rename, count: 12))
+    #expect(calls.all.filter { $0.lane == .logWork }.map(\.operation) == Array(repeating: .rename, count: 12))
     try node.createTopic("t", partitions: 12)
     #expect(!isCheckpointed())
-    #expect(calls.all.count { $0.lane == .partitions && $0.operation == .sync } <= 6, "five checkpoint files and their directory")
+    #expect(calls.all.count { $0.lane == .logWork && $0.operation == .sync } <= 6, "five checkpoint files and their directory")
     node.environment.release(.background)
     node.environment.advance(by: .seconds(70))
     #expect(calls.all.contains { $0.operation == .remove })
+    #expect(!calls.all.contains { $0.lane == .partitions })
     #expect(calls.outsideLanes == [])
   }
 

@@ -21,6 +21,7 @@ extension Broker {
   func noteRegistration(_ epoch: BrokerEpoch) { self.server.noteRegistration(epoch) }
   func connect(to controller: any ControllerChannel) { self.server.replicator.connect(to: controller) }
   func apply(_ image: MetadataImage, _ delta: MetadataDelta) { self.server.publisher.publish(image, delta) }
+  func finishLogWork() { while self.server.replicas.runLogWork() {} }
   func leaseRenewed() { self.server.replicator.leaseRenewed() }
   func startBackgroundWork() { self.server.startBackgroundWork() }
   func writeCheckpoints() { self.shared.logs.writeCheckpoints() }

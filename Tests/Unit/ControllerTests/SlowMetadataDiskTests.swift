@@ -49,6 +49,26 @@ import VirtualWorld
     try cluster.wait { responses.allSatisfy { $0.value == false } }
   }
 
+  @Test func aVoterAcknowledgesCommitsWhileItDecodesItsSnapshot() throws {
+    let cluster = try Cluster(seed: 4, voters: 3) { $0.snapshots.bytes = 1 }
+    try cluster.addBroker(NodeID(1))
+    try cluster.ask(CreateTopics([.init("a")]))
+    cluster.world.run(for: .milliseconds(200))
+    let active = try cluster.waitForActive()
+    let followers = cluster.voters.filter { $0 != active.id }
+    cluster.kill(followers[0])
+    let restarted = try cluster.start(followers[0])
+    restarted.environment.setOpeningLatency(WorkLatency(5_000_000_000...5_000_000_000))
+    cluster.world.run(for: .milliseconds(200))
+    cluster.kill(followers[1])
+    let end = active.controller.quorum.logEndOffset
+    _ = active.run(registration(node: 7, incarnation: 1))
+    try cluster.wait(.seconds(1)) { active.image.offset >= end }
+    #expect(restarted.loaded.value == nil)
+    try cluster.wait { restarted.image.offset >= end }
+    #expect(restarted.image.topic("a") != nil)
+  }
+
   /// With one topic the deposed controller truncates its log. With 150 it needs a snapshot.
   @Test(arguments: [1, 150]) func catchingUpBlocksOnlyWorkLanes(topics: Int) throws {
     let cluster = try Cluster(seed: 3, voters: 3) { setup in

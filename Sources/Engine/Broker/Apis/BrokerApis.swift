@@ -42,7 +42,7 @@ final class BrokerApis<Env: Environment>: Sendable {
     let (rejector, groups, transactions) = (common.rejector, coordinators.groups, coordinators.transactions)
     (self.node, self.common, self.markerWriter) = (node, common, coordinators.markerWriter)
 
-    let controllerClient = ControllerClient(node: node, channel: channel, metadata: shared.metadata)
+    let controllerClient = ControllerClient(node: node, channel: channel, metadata: shared.metadata, logWork: replicas.logWork)
     let producerIDs = ProducerIDBlock(node: node, controllerClient: controllerClient)
     self.forwarding = ForwardingManager(node: node, channel: channel, controllerClient: controllerClient)
     self.topicCreator = TopicCreator(node: node, cache: cache, controllerClient: controllerClient, forwarding: self.forwarding)

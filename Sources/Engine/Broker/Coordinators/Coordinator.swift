@@ -45,7 +45,7 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
   /// What makes it the coordinator of something.
   struct Trade: Sendable {
     var make: @Sendable (_ seed: UInt64, _ now: Instant) -> Machine
-    /// Called when the log was read, just before the machine begins.
+    /// Called when the log was read, just before the machine begins, and again before it serves.
     var prepare: @Sendable (inout Machine) -> Void = { _ in }
     var interpret: @Sendable (Machine.Effect) -> CoordinatorStep
     /// Bytes of the log that are read at once.
@@ -162,11 +162,13 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
       self.events.record(.coordinatorNotLoaded(self.partition.topicPartition, reason: "\(error)"))
       return self.loadAgain(term)
     }
+    // Without the lock, which leader changes need: this visits every group or transaction.
+    var effects: [Machine.Effect] = []
+    self.trade.prepare(&machine)
+    machine.begin(now: self.environment.now(), time: self.environment.wallClock(), into: &effects)
     let aftermath = self.state.withLock { state -> Aftermath in
       guard state.isLeading, state.term == term, state.machine == nil else { return Aftermath() }
-      var effects: [Machine.Effect] = []
       self.trade.prepare(&machine)
-      machine.begin(now: self.environment.now(), time: self.environment.wallClock(), into: &effects)
       state.machine = machine
       state.written = end
       if !state.postponed.isEmpty { self.wake(after: .zero, &state) }
@@ -252,6 +254,11 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
       return self.run([turn], &state)
     }
     self.finish(aftermath)
+  }
+
+  /// Like `postpone`, for a turn that takes too long for the caller's thread.
+  func postponeOnLane(_ turn: @escaping Turn) {
+    if self.isLeading { self.environment.submit(to: self.loadingLane) { self.postpone(turn) } }
   }
 
   private func run(_ turns: [Turn], _ state: inout State) -> Aftermath {

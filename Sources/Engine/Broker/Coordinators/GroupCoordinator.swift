@@ -55,6 +55,6 @@ extension Coordinator where Machine == GroupMachine<GroupReply> {
 
   /// What groups have committed of these topics goes with them, as soon as that can be written.
   func topicsDeleted(_ names: [String]) {
-    self.postpone { machine, now, time, effects in machine.topicsDeleted(names, now: now, time: time, into: &effects) }
+    self.postponeOnLane { machine, now, time, effects in machine.topicsDeleted(names, now: now, time: time, into: &effects) }
   }
 }

@@ -2,12 +2,15 @@ import Environment
 import Metadata
 import Model
 import Storage
+import Synchronization
 
 /// Deletes logs: renames them at once, and removes the files when no reader can need them.
 final class LogRemover<Env: Environment>: Sendable {
   private let node: NodeContext<Env>
   private let directories: ServedDirectories<Env>
   private let background: BackgroundWork<Env>
+  /// Logs that were renamed since the last `completeDeletions`.
+  private let renamed: Mutex<[(name: TopicPartition, home: ServedDirectory<Env>, removal: DirectoryRemoval<Env.Disk>)]> = Mutex([])
 
   init(node: NodeContext<Env>, directories: ServedDirectories<Env>, background: BackgroundWork<Env>) {
     self.node = node
@@ -15,6 +18,7 @@ final class LogRemover<Env: Environment>: Sendable {
     self.background = background
   }
 
+  /// Renames the partition's directory. `completeDeletions` has to follow, as after `deleteUnopened`.
   func delete(_ partition: Partition<Env>, telling code: ErrorCode = .unknownTopicOrPartition) {
     self.delete(partition.topicPartition, partition.topicID) { () throws(StorageError) in
       try partition.delete(id: self.node.randomID(), telling: code)
@@ -47,19 +51,27 @@ final class LogRemover<Env: Environment>: Sendable {
       guard let removal else { return }
       home.noteRename()
       self.node.events.record(.partitionDeleted(name, topicID: topicID))
-      self.remove(removal)
-      // Leader changes queue behind a deletion, so it syncs nothing. The first of these writes covers all partitions deleted so far.
-      self.background.soon {
-        do throws(StorageError) { try home.store.writeCheckpoints() } catch {
-          self.node.events.record(.backgroundWorkFailed(what: "removing the checkpoints of \(name)", cause: error))
-        }
-      }
+      self.renamed.withLock { $0.append((name, home, removal)) }
     } catch {
       // A directory that belongs to no topic is set aside by the next start, or when one of this name is made. A replica that comes
       // back goes on with it where it is: anywhere else it would have to wait for the rename that has just failed.
       if home.health.hasFailed { self.directories.forget(name) }
       self.node.events.record(.backgroundWorkFailed(what: "deleting \(name)", cause: error))
     }
+  }
+
+  /// Removes the deleted logs from the checkpoint files, with one write for each log directory, and then schedules their removal.
+  func completeDeletions() {
+    let renamed = self.renamed.withLock { exchange(&$0, with: []) }
+    for directory in self.directories.forPartitions {
+      guard let name = renamed.first(where: { $0.home === directory })?.name else { continue }
+      self.background.soon {
+        do throws(StorageError) { try directory.store.writeCheckpoints() } catch {
+          self.node.events.record(.backgroundWorkFailed(what: "removing the checkpoints of \(name)", cause: error))
+        }
+      }
+    }
+    for log in renamed { self.remove(log.removal) }
   }
 
   /// Deletes the renamed files of removed segments when no reader can need them any more.

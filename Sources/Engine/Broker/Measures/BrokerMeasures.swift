@@ -38,6 +38,8 @@ public struct BrokerMeasures: Sendable {
   public var partitions: [Partition]
   /// Partitions that belong here and could not be opened.
   public var offlineCount: Int
+  /// Logs that wait to be created or deleted.
+  public var pendingLogCount: Int
   public var directories: [LogDirectory]
   public var traffic: TrafficMeasures
   /// Fetches that wait for records.

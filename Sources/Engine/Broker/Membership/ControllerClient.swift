@@ -7,11 +7,13 @@ final class ControllerClient<Env: Environment>: Sendable {
   private let node: NodeContext<Env>
   private let channel: QuorumChannel<Env>
   private let metadata: MetadataSubscription
+  private let logWork: LogWorkQueue<Env>
 
-  init(node: NodeContext<Env>, channel: QuorumChannel<Env>, metadata: MetadataSubscription) {
+  init(node: NodeContext<Env>, channel: QuorumChannel<Env>, metadata: MetadataSubscription, logWork: LogWorkQueue<Env>) {
     self.node = node
     self.channel = channel
     self.metadata = metadata
+    self.logWork = logWork
   }
 
   /// Has the active controller decide `request`, whoever that is in the course of `timeout`.
@@ -19,10 +21,11 @@ final class ControllerClient<Env: Environment>: Sendable {
     _ request: Request, timeout: Duration, isUndecided: @escaping @Sendable (Request.Response) -> Bool,
     answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
   ) {
-    // Whoever asked looks at the outcome next, and here.
+    // Whoever asked looks at the outcome next, and here. That includes the logs of a topic that it created or deleted.
+    let position = self.logWork.position
     RepeatedCall(
       request, timeout: timeout, channel: self.channel, environment: self.node.environment, isUndecided: isUndecided,
-      answer: { result in self.metadata.afterChanges { answer(result) } }
+      answer: { result in self.metadata.afterChanges { self.logWork.afterJobs(since: position) { answer(result) } } }
     ).start()
   }
 }

@@ -14,6 +14,8 @@ final class HostedTopic<Env: Environment>: Sendable {
     case hosted(Partition<Env>)
     /// Its replicas are on other brokers.
     case elsewhere
+    /// It belongs here, and its log waits in the `LogWorkQueue`.
+    case pending(PendingReplica)
     /// It belongs here and could not be opened.
     /// - canPass: opening it is tried again.
     case offline(canPass: Bool)
@@ -39,7 +41,7 @@ final class HostedTopic<Env: Environment>: Sendable {
     self.offlineCount = slots.count { slot in
       switch slot {
       case .offline, .held: true
-      case .hosted, .elsewhere: false
+      case .hosted, .elsewhere, .pending: false
       }
     }
     self.config = config
@@ -51,7 +53,7 @@ final class HostedTopic<Env: Environment>: Sendable {
     guard id.rawValue >= 0, Int(id.rawValue) < self.slots.count else { return .failure(.init(code: .unknownTopicOrPartition)) }
     switch self.slots[Int(id.rawValue)] {
     case .hosted(let partition): return .success(partition)
-    case .elsewhere: return .failure(.init(code: .notLeaderOrFollower))
+    case .elsewhere, .pending: return .failure(.init(code: .notLeaderOrFollower))
     case .offline, .held: return .failure(.init(code: .kafkaStorageError))
     }
   }

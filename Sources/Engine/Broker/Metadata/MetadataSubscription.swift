@@ -6,8 +6,8 @@ import Synchronization
 
 /// Stands between the controller, which reports from its start on, and the broker, which cannot act before it has loaded its partitions.
 ///
-/// Changes arrive on the control thread and are applied in order on a work lane. Applying one takes partition locks and may create or
-/// remove files, and votes and heartbeats must not wait for either.
+/// Changes arrive on the control thread and are applied in order on a work lane. Applying one takes partition locks, and votes and
+/// heartbeats must not wait for those.
 final class MetadataSubscription: MetadataListener {
   private enum Work: Sendable {
     case change(MetadataImage, MetadataDelta)

@@ -38,9 +38,9 @@ final class PartitionFactory<Env: Environment>: Sendable {
     }
   }
 
-  /// Makes a partition's log and begins to serve it. What an earlier topic of this name left is set aside.
+  /// Makes a partition's log; `assignRole` has to follow. What an earlier topic of this name left is set aside.
   func createLog(
-    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ metadata: MetadataImage, _ config: TopicConfig
+    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ config: TopicConfig
   ) throws(StorageError) -> Partition<Env> {
     let settings = self.topicSettings.settings(config)
     let assigned = image.directory(of: self.node.config.nodeID)
@@ -60,19 +60,18 @@ final class PartitionFactory<Env: Environment>: Sendable {
       guard case .alreadyExists = error else { throw error }
       guard let objection = try StrayLogs<Env>.objection(to: partition, in: directory, of: topicID) else {
         // Its own: the replica was here before, and its log goes on.
-        return try self.loadLog(partition, topicID, image, metadata, config)
+        return try self.loadLog(partition, topicID, image, config)
       }
       do throws(DiskError) { try self.strays.setAside(partition, in: directory, reason: objection) } catch { throw .disk(error) }
       log = try create()
     }
     self.node.events.record(.partitionCreated(partition, topicID: topicID))
-    return self.serve(log, in: directory, topicID, image, metadata, settings, highWatermark: nil)
+    return self.partition(of: log, in: directory, topicID, image, settings, highWatermark: nil)
   }
 
-  /// Opens a partition's log and begins to serve it.
+  /// Opens a partition's log; `assignRole` has to follow.
   func loadLog(
-    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ metadata: MetadataImage, _ config: TopicConfig,
-    mustBeComplete: Bool = false
+    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ config: TopicConfig, mustBeComplete: Bool = false
   ) throws(StorageError) -> Partition<Env> {
     let settings = self.topicSettings.settings(config)
     let directory = self.directories.home(of: partition)
@@ -89,27 +88,29 @@ final class PartitionFactory<Env: Environment>: Sendable {
     }
     if report.isWorthTelling { self.node.events.record(.logRecovered(report)) }
     let highWatermark = directory.store.checkpointedHighWatermark(of: partition)
-    return self.serve(log, in: directory, topicID, image, metadata, settings, highWatermark: highWatermark)
+    return self.partition(of: log, in: directory, topicID, image, settings, highWatermark: highWatermark)
   }
 
-  /// Puts a log into service as the image says.
-  private func serve(
-    _ log: PartitionLog<Env.Disk>, in directory: ServedDirectory<Env>, _ topicID: KafkaUUID, _ image: PartitionImage,
-    _ metadata: MetadataImage, _ settings: PartitionSettings, highWatermark: Offset?
+  private func partition(
+    of log: PartitionLog<Env.Disk>, in directory: ServedDirectory<Env>, _ topicID: KafkaUUID, _ image: PartitionImage,
+    _ settings: PartitionSettings, highWatermark: Offset?
   ) -> Partition<Env> {
     // Loaded here, on a lane, so that no produce or fetch has to. If it fails, the first request that needs it tries again and reports why.
     var log = log
     _ = try? log.producerTable()
-    let partition = Partition(
+    return Partition(
       topicID: topicID, log: log, image: image, settings: settings, checkpointedHighWatermark: highWatermark,
       surroundings: self.replicator.surroundings(directory))
+  }
+
+  /// Makes a partition the leader or a follower. Uses no disk.
+  func assignRole(_ partition: Partition<Env>, _ image: PartitionImage, _ metadata: MetadataImage) {
     partition.apply(image) { self.standings(of: image, metadata) }
     self.tellDirectory(of: partition, image)
-    return partition
   }
 
   /// Sees to it that the controller knows where the partition lies.
-  func tellDirectory(of partition: Partition<Env>, _ image: PartitionImage) {
+  private func tellDirectory(of partition: Partition<Env>, _ image: PartitionImage) {
     let (known, own) = (image.directory(of: self.node.config.nodeID), partition.surroundings.directory.id)
     // Also with one directory: after a start on another disk, only the controller knows that the replica was not there.
     guard known != own else { return }
@@ -117,7 +118,7 @@ final class PartitionFactory<Env: Environment>: Sendable {
   }
 
   /// Where the brokers with a replica of the partition stand, for its leader.
-  func standings(of partition: PartitionImage, _ image: MetadataImage) -> [BrokerStanding] {
+  private func standings(of partition: PartitionImage, _ image: MetadataImage) -> [BrokerStanding] {
     partition.assignedReplicas.compactMap { image.broker($0) }.map { BrokerStanding($0, in: image) }
   }
 }

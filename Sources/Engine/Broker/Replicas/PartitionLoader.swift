@@ -120,13 +120,15 @@ final class PartitionLoader<Env: Environment>: Sendable {
     if let replica = held[name] { return .held(replica) }
     if let error = unreadable[name] { return .offline(canPass: error.canPass) }
     let hold = { (error: StorageError) in self.missing.hold(name, topic.id, ifIncomplete: error) }
-    return self.factory.slot(of: name, hold: hold) { () throws(StorageError) in
-      guard present.contains(name) else { return try self.factory.createLog(name, topic.id, partition, image, config) }
+    let slot = self.factory.slot(of: name, hold: hold) { () throws(StorageError) in
+      guard present.contains(name) else { return try self.factory.createLog(name, topic.id, partition, config) }
       // One that could not be read or renamed is still there.
       let assigned = partition.directory(of: self.node.config.nodeID)
       try self.strays.setTwinsAside(of: name, topic.id, in: self.directories.home(of: name), assigned: assigned)
       let mustBeComplete = self.missing.mustBeComplete(partition, in: image)
-      return try self.factory.loadLog(name, topic.id, partition, image, config, mustBeComplete: mustBeComplete)
+      return try self.factory.loadLog(name, topic.id, partition, config, mustBeComplete: mustBeComplete)
     }
+    if case .hosted(let hosted) = slot { self.factory.assignRole(hosted, partition, image) }
+    return slot
   }
 }

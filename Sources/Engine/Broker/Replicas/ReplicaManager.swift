@@ -8,8 +8,11 @@ import Synchronization
 
 /// Decides which partitions this broker hosts. It is the only writer of a broker's `MetadataCache`, one change at a time.
 ///
-/// `partitionReplaced` receives the topic of a partition that was reopened or moved, under the change lock.
+/// Leader changes need the change lock, so no disk is used under it.
+///
+/// `partitionReplaced` receives the topic of a partition that was created, reopened or moved, under the change lock.
 final class ReplicaManager<Env: Environment>: Sendable {
+  let logWork: LogWorkQueue<Env> = LogWorkQueue()
   private let node: NodeContext<Env>
   private let cache: MetadataCache<Env>
   private let directories: ServedDirectories<Env>
@@ -25,7 +28,8 @@ final class ReplicaManager<Env: Environment>: Sendable {
   /// Held while the catalog is made anew: partitions come and go one change at a time.
   private let changing = Mutex<Void>(())
   private let offlineRetries = OfflineRetries()
-  /// The partition that is being opened once more, without `changing` but while its files belong to nobody else. Set with `changing`.
+  /// The offline partition that the background lane reopens or moves, without `changing`. Nobody else touches files of this name, and
+  /// `logWork` has no job for it. Set with `changing`.
   private let reopening = Mutex<TopicPartition?>(nil)
 
   init(
@@ -60,7 +64,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
     for partition in self.cache.catalog.hostedPartitions where partition.hasFailed { self.openAnew(partition.key) }
   }
 
-  /// Creates and deletes partitions, makes them leaders or followers, and then publishes the new image to requests.
+  /// Makes partitions leaders or followers, and then publishes the new image to requests. Logs are created and deleted afterwards.
   func applyLeaderChanges(_ update: MetadataUpdate) {
     let (catalog, image, delta) = (self.cache.catalog, update.image, update.delta)
     let (topics, changes, reconfigured) = (update.changedTopics, update.leaderChanges, update.reconfigured)
@@ -82,6 +86,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
       delta, from: catalog.image, to: image, now: self.node.environment.now(),
       linger: self.node.config.cluster.fencedBrokerLinger)
     self.publish(catalog.updated(image: image, removing: delta.removedTopics, adding: hosted, lingering: lingering))
+    if self.logWork.commit() { self.scheduleLogWork() }
   }
 
   /// Tells partitions whose leaders stay of their ISR, and all of the brokers that changed.
@@ -134,23 +139,23 @@ final class ReplicaManager<Env: Environment>: Sendable {
     switch slot {
     case .hosted(let hosted):
       if isHere {
-        hosted.apply(partition) { self.factory.standings(of: partition, image) }
+        self.factory.assignRole(hosted, partition, image)
         if partition.leader == self.node.config.nodeID {
           // A new leader takes them for silent until they fetch, and thousands may begin at once.
           for node in partition.assignedReplicas where self.followerSessions.hears(node) { hosted.silenceChanged(node, isSilent: false) }
         }
-        self.factory.tellDirectory(of: hosted, partition)
         return nil
       }
       // Reassigned to others, who have all of it: nobody needs what is here. The partition goes on, and so do its clients.
-      self.remover.delete(hosted, telling: .notLeaderOrFollower)
+      self.remove(.hosted(hosted), name, topicID, config, telling: .notLeaderOrFollower)
       return .elsewhere
-    case .offline, .held:
+    case .pending, .offline, .held:
+      // It gets its role when its log is open.
       if isHere { return nil }
-      if self.reopening.withLock({ $0 != name }) { self.remover.deleteUnopened(name, topicID, config) }
+      if let slot { self.remove(slot, name, topicID, config, telling: .notLeaderOrFollower) }
       return .elsewhere
     case .elsewhere, nil:
-      if isHere { return self.create(name, topicID, partition, image, config) }
+      if isHere { return self.create(name, topicID, partition, config) }
       return slot == nil ? .elsewhere : nil
     }
   }
@@ -165,13 +170,13 @@ final class ReplicaManager<Env: Environment>: Sendable {
   }
 
   private func create(
-    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ metadata: MetadataImage, _ config: TopicConfig
+    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ config: TopicConfig
   ) -> HostedTopic<Env>.Slot {
     // An earlier topic's partition of this name is being opened, and goes when that has ended: this one is made with the next try.
     if self.reopening.withLock({ $0 == partition }) { return .offline(canPass: true) }
-    return self.factory.slot(of: partition) { () throws(StorageError) in
-      try self.factory.createLog(partition, topicID, image, metadata, config)
-    }
+    let replica = PendingReplica(name: partition, topicID: topicID, assignment: image, config: config)
+    self.logWork.add(.create(replica))
+    return .pending(replica)
   }
 
   private func delete(_ topic: TopicImage, _ catalog: Catalog<Env>) {
@@ -179,18 +184,87 @@ final class ReplicaManager<Env: Environment>: Sendable {
     for (index, slot) in hosted.slots.enumerated() {
       let name = TopicPartition(topic.name, PartitionID(Int32(index)))
       self.fetchers.turnGoesOn()
-      switch slot {
-      case .elsewhere: continue
-      case .hosted(let partition): self.remover.delete(partition)
-      // What is being opened is deleted by whoever opens it.
-      case .offline, .held: if self.reopening.withLock({ $0 != name }) { self.remover.deleteUnopened(name, topic.id, hosted.config) }
-      }
+      self.remove(slot, name, topic.id, hosted.config, telling: .unknownTopicOrPartition)
+    }
+  }
+
+  /// Takes a replica out of service at once, and queues the deletion of its log.
+  private func remove(
+    _ slot: HostedTopic<Env>.Slot, _ name: TopicPartition, _ topicID: KafkaUUID, _ config: TopicConfig, telling code: ErrorCode
+  ) {
+    switch slot {
+    case .elsewhere: break
+    case .pending(let replica): self.logWork.cancel(replica)
+    case .hosted(let partition):
+      partition.resign(code)
+      self.logWork.add(.delete(partition, code))
+    // What is being opened is deleted by whoever opens it.
+    case .offline, .held: if self.reopening.withLock({ $0 != name }) { self.logWork.add(.deleteUnopened(name, topicID: topicID, config)) }
     }
   }
 
   private func publish(_ catalog: Catalog<Env>) {
     self.cache.publish(catalog)
     self.failLatecomers()
+  }
+
+  // MARK: - Creating and deleting logs
+
+  private func scheduleLogWork() { self.node.environment.submit(to: .logWork) { if self.runLogWork() { self.scheduleLogWork() } } }
+
+  /// Runs one batch of `logWork`, and returns whether there is more. Blocks.
+  func runLogWork() -> Bool {
+    var created: [(replica: PendingReplica, slot: HostedTopic<Env>.Slot)] = []
+    for job in self.logWork.beginBatch() {
+      switch job {
+      case .create(let replica):
+        if replica.isCancelled { continue }
+        let slot = self.factory.slot(of: replica.name) { () throws(StorageError) in
+          try self.factory.createLog(replica.name, replica.topicID, replica.assignment, replica.config)
+        }
+        created.append((replica, slot))
+      case .delete(let partition, let code): self.remover.delete(partition, telling: code)
+      case .deleteUnopened(let name, let topicID, let config): self.remover.deleteUnopened(name, topicID, config)
+      }
+    }
+    if !created.isEmpty {
+      // Before the next batch, which may need their names.
+      for (replica, slot) in self.changing.withLock({ _ in self.publishCreated(created) }) {
+        if case .hosted(let partition) = slot {
+          self.remover.delete(partition)
+        } else {
+          self.remover.deleteUnopened(replica.name, replica.topicID, replica.config)
+        }
+      }
+      self.retryOfflinePartitions()
+    }
+    if !self.logWork.isDeletionNext { self.remover.completeDeletions() }
+    return self.logWork.endBatch()
+  }
+
+  /// Gives new partitions the role and the configuration that they have by now. Returns those that were cancelled meanwhile.
+  private func publishCreated(
+    _ created: [(replica: PendingReplica, slot: HostedTopic<Env>.Slot)]
+  ) -> [(replica: PendingReplica, slot: HostedTopic<Env>.Slot)] {
+    let catalog = self.cache.catalog
+    var changed: [(topic: HostedTopic<Env>, slots: [HostedTopic<Env>.Slot])] = []
+    self.fetchers.inOneTurn {
+      for (replica, slot) in created where !replica.isCancelled {
+        let id = replica.name.partition
+        guard let topic = catalog.topic(.id(replica.topicID)), let image = catalog.image.topic(topic.id)?[id] else { continue }
+        if case .hosted(let partition) = slot {
+          if topic.config != replica.config { partition.configure(self.topicSettings.settings(topic.config)) }
+          self.factory.assignRole(partition, self.node.environment.makes(.assignsOutdatedRole) ? replica.assignment : image, catalog.image)
+        }
+        let place = changed.firstIndex { $0.topic === topic } ?? changed.count
+        if place == changed.count { changed.append((topic, topic.slots)) }
+        changed[place].slots[Int(id.rawValue)] = slot
+      }
+      let topics = changed.map { HostedTopic(name: $0.topic.name, id: $0.topic.id, slots: $0.slots, config: $0.topic.config) }
+      self.publish(catalog.updated(image: catalog.image, removing: [], adding: topics))
+    }
+    for (topic, _) in changed { self.partitionReplaced(topic.name) }
+    return created.filter { $0.replica.isCancelled }
   }
 
   // MARK: - Offline partitions
@@ -228,23 +302,42 @@ final class ReplicaManager<Env: Environment>: Sendable {
 
   /// Tries once. What fails as before is not said again. A recovery may take long, so that changes of the metadata go on meanwhile.
   private func reopen(_ topicID: KafkaUUID, _ id: PartitionID) {
-    let begun = self.changing.withLock { _ -> (hosted: HostedTopic<Env>, image: PartitionImage, metadata: MetadataImage)? in
+    let begun = self.changing.withLock { _ -> (hosted: HostedTopic<Env>, image: PartitionImage)? in
       let catalog = self.cache.catalog
       guard let hosted = catalog.topic(.id(topicID)), let image = catalog.image.topic(topicID)?[id],
         hosted.retriablePartitions.contains(id), self.isOver(TopicIDPartition(topicID, id), image)
       else { return nil }
       self.reopening.withLock { $0 = TopicPartition(hosted.name, id) }
-      return (hosted, image, catalog.image)
+      return (hosted, image)
     }
     guard let begun else { return }
     let name = TopicPartition(begun.hosted.name, id)
     let result = Result { () throws(StorageError) in
-      try self.factory.createLog(name, topicID, begun.image, begun.metadata, begun.hosted.config)
+      try self.factory.createLog(name, topicID, begun.image, begun.hosted.config)
     }
-    self.changing.withLock { _ in
+    self.endReopening(name, topicID, begun.hosted.config, opened: try? result.get()) { hosted, image in
+      self.publishReopened(name, in: hosted, image, result, begun.hosted.config)
+    }
+  }
+
+  /// Clears `reopening`. If the replica still belongs here, `publish` runs under the change lock. Otherwise its log is deleted. Blocks.
+  private func endReopening(
+    _ name: TopicPartition, _ topicID: KafkaUUID, _ config: TopicConfig, opened: Partition<Env>? = nil,
+    publish: (HostedTopic<Env>, PartitionImage) -> Void = { _, _ in }
+  ) {
+    let isWanted = self.changing.withLock { _ in
+      let catalog = self.cache.catalog
+      guard let hosted = catalog.topic(.id(topicID)), let image = catalog.image.topic(topicID)?[name.partition],
+        hosted.retriablePartitions.contains(name.partition)
+      else { return false }
       self.reopening.withLock { $0 = nil }
-      self.publishReopened(name, topicID, result, begun.hosted.config)
+      publish(hosted, image)
+      return true
     }
+    if isWanted { return }
+    if let opened { self.remover.delete(opened) } else { self.remover.deleteUnopened(name, topicID, config) }
+    self.remover.completeDeletions()
+    self.changing.withLock { _ in self.reopening.withLock { $0 = nil } }
   }
 
   /// Whether another partition may take the place of one that was closed. If not yet, it is opened as soon as that is so.
@@ -261,23 +354,18 @@ final class ReplicaManager<Env: Environment>: Sendable {
     return false
   }
 
-  /// Puts a partition that was opened in its place, if there is still one for it.
+  /// Puts a partition that was opened in its place.
   private func publishReopened(
-    _ name: TopicPartition, _ topicID: KafkaUUID, _ result: Result<Partition<Env>, StorageError>, _ config: TopicConfig
+    _ name: TopicPartition, in hosted: HostedTopic<Env>, _ image: PartitionImage, _ result: Result<Partition<Env>, StorageError>,
+    _ config: TopicConfig
   ) {
     let (catalog, id) = (self.cache.catalog, name.partition)
-    guard let hosted = catalog.topic(.id(topicID)), let image = catalog.image.topic(topicID)?[id], hosted.retriablePartitions.contains(id)
-    else {
-      // The topic was deleted meanwhile.
-      if case .success(let partition) = result { return self.remover.delete(partition) }
-      return self.remover.deleteUnopened(name, topicID, config)
-    }
     let slot: HostedTopic<Env>.Slot
     switch result {
     case .success(let partition):
       // As the metadata is now.
       if hosted.config != config { partition.configure(self.topicSettings.settings(hosted.config)) }
-      partition.apply(image) { self.factory.standings(of: image, catalog.image) }
+      self.factory.assignRole(partition, image, catalog.image)
       self.tellStandings(of: image.assignedReplicas, catalog.image, [partition])
       slot = .hosted(partition)
     case .failure(let error):
@@ -362,49 +450,51 @@ final class ReplicaManager<Env: Environment>: Sendable {
     _ partition: Partition<Env>, to target: ServedDirectory<Env>, _ copy: PartitionCopy<Env.Disk>, wasCut: () -> Bool
   ) -> Result<Void, StorageError> {
     let name = partition.topicPartition
-    var diskFailure: StorageError?
-    let result = self.changing.withLock { _ -> Result<Void, StorageError> in
+    let config = self.changing.withLock { _ -> TopicConfig? in
       let catalog = self.cache.catalog
       guard !self.node.isShuttingDown, let hosted = catalog.topic(.id(partition.topicID)),
         case .success(let current) = hosted.partition(name.partition), current === partition
-      else { return .failure(.notFound(path: partition.surroundings.directory.store.directory(of: name))) }
-      // Whosever it is: in the target it would be given this log's checkpoints.
-      do throws(StorageError) { try self.strays.setTwinsAside(of: name, in: partition.surroundings.directory) { _ in false } } catch {
-        return .failure(error)
-      }
+      else { return nil }
+      self.reopening.withLock { $0 = name }
       let away = hosted.replacing(name.partition, with: .offline(canPass: true))
       self.publish(catalog.updated(image: catalog.image, removing: [], adding: [away]))
-      // Once it is closed, and before anybody else changes what this broker hosts.
-      defer { self.partitionReplaced(name.topic) }
-      let old = partition.surroundings.directory.store
-      do throws(StorageError) {
-        let highWatermark = partition.highWatermark
-        defer { self.offlineRetries.ended(partition.key, partition.ending) }
-        try partition.close(isToMove: true)
-        old.noteHighWatermark(highWatermark, of: name)
-        if wasCut() { throw .offline(path: name.description, reason: "it was truncated during the move") }
-        try copy.finish()
-        // Of two logs a start takes the one that the controller knows of. That is the old one until it is told, so that has to be gone for
-        // good before anything is written to the new one.
-        let removal = old.removal(of: name, id: self.node.randomID(), delay: hosted.config.fileDeleteDelay)
-        do throws(StorageError) {
-          if let error = try removal.mark() {
-            self.node.events.record(.backgroundWorkFailed(what: "removing the checkpoints of \(name)", cause: error))
-          }
-        } catch {
-          try copy.withdraw()
-          throw error
-        }
-        self.directories.settle(name, in: target)
-        do throws(StorageError) { try removal.sync() } catch { diskFailure = error }
-        self.remover.remove(removal)
-        return .success(())
-      } catch {
-        // What was appended last may be in memory only, and the log is opened again as one that was closed in good order.
-        do throws(StorageError) { try old.syncEverything() } catch { diskFailure = error }
-        return .failure(error)
-      }
+      // It misses the leader changes from here on.
+      partition.resign(.notLeaderOrFollower)
+      self.partitionReplaced(name.topic)
+      return hosted.config
     }
+    guard let config else { return .failure(.notFound(path: partition.surroundings.directory.store.directory(of: name))) }
+    let old = partition.surroundings.directory.store
+    var (result, diskFailure): (Result<Void, StorageError>, StorageError?) = (.success(()), nil)
+    do throws(StorageError) {
+      let highWatermark = partition.highWatermark
+      defer { self.offlineRetries.ended(partition.key, partition.ending) }
+      try partition.close(isToMove: true)
+      old.noteHighWatermark(highWatermark, of: name)
+      if wasCut() { throw .offline(path: name.description, reason: "it was truncated during the move") }
+      // Whosever it is: in the target it would be given this log's checkpoints.
+      try self.strays.setTwinsAside(of: name, in: partition.surroundings.directory) { _ in false }
+      try copy.finish()
+      // Of two logs a start takes the one that the controller knows of. That is the old one until it is told, so that has to be gone for
+      // good before anything is written to the new one.
+      let removal = old.removal(of: name, id: self.node.randomID(), delay: config.fileDeleteDelay)
+      do throws(StorageError) {
+        if let error = try removal.mark() {
+          self.node.events.record(.backgroundWorkFailed(what: "removing the checkpoints of \(name)", cause: error))
+        }
+      } catch {
+        try copy.withdraw()
+        throw error
+      }
+      self.directories.settle(name, in: target)
+      do throws(StorageError) { try removal.sync() } catch { diskFailure = error }
+      self.remover.remove(removal)
+    } catch {
+      result = .failure(error)
+      // What was appended last may be in memory only, and the log is opened again as one that was closed in good order.
+      do throws(StorageError) { try old.syncEverything() } catch { diskFailure = error }
+    }
+    self.endReopening(name, partition.topicID, config)
     // Without the lock: the controller, which is told, may be in this process and have news for this very broker.
     if let diskFailure { partition.surroundings.directory.health.report(diskFailure, of: partition.key) }
     if self.node.isShuttingDown { return result }

@@ -26,7 +26,7 @@ struct ReplicaMove<Env: Environment>: Sendable {
   /// The lane of all moves: one at a time.
   private static var lane: WorkLane { .rewriting(worker: 1_000) }
   private static var retryInterval: Duration { .seconds(1) }
-  /// What is copied while the partition is out of service, and all changes of partitions wait: more only if it always comes to more.
+  /// What is copied while the partition is out of service: more only if it always comes to more.
   private static var lastByteCountMax: Int64 { 4 << 20 }
   private static var roundsMax: Int { 5 }
 

@@ -11,6 +11,7 @@ import Synchronization
 final class BrokerServer<Env: Environment>: Sendable {
   let apis: BrokerApis<Env>
   let publisher: BrokerMetadataPublisher<Env>
+  let replicas: ReplicaManager<Env>
   let replicator: Replicator<Env>
   let coordinators: CoordinatorManager<Env>
   private let node: NodeContext<Env>
@@ -19,7 +20,6 @@ final class BrokerServer<Env: Environment>: Sendable {
   private let lease: ServingLease
   private let membership: BrokerLifecycleManager<Env>
   private let directoryAssignments: DirectoryAssignments<Env>
-  private let replicas: ReplicaManager<Env>
   private let loader: PartitionLoader<Env>
   private let loadReporter: LoadReporter<Env>
   private let controlledShutdown: ControlledShutdown<Env>

@@ -54,7 +54,7 @@ public enum FaultKind: String, Sendable, Hashable, CaseIterable {
   case rot
   /// A machine comes back with an empty disk, at a moment when the others have all that was on the old one.
   case newDisk = "new-disk"
-  /// Nodes take long to open their logs, as where there is much to recover, while the metadata go on.
+  /// Nodes take long to open, create and delete logs and to decode snapshots, while the metadata go on.
   case slowOpening = "slow-opening"
   /// Controllers do within seconds what they do after minutes or days: balance leaders, give up the targets of moves, and delete the
   /// metadata log behind their snapshots.

@@ -80,7 +80,7 @@ public final class WorldNode: Environment {
   /// Makes blocking work slower or quicker from now on.
   public func setLatency(_ latency: WorkLatency) { self.state.withLock { $0.latency = latency } }
 
-  /// Makes the opening of logs take as long as where there is much in them; nil: as long as all work.
+  /// Sets how long it takes to open, create or delete logs and to decode a snapshot; nil: as long as all work.
   public func setOpeningLatency(_ latency: WorkLatency?) { self.state.withLock { $0.openingLatency = latency } }
 
   /// Whether this life goes on.
@@ -126,8 +126,10 @@ public final class WorldNode: Environment {
   public func submit(to lane: WorkLane, _ body: @escaping @Sendable () -> Void) {
     if lane == .controller { return self.yieldControl(body) }
     let range = self.state.withLock { state -> ClosedRange<Int64> in
-      if case .loading = lane, let opening = state.openingLatency { return opening.range }
-      return state.latency.range
+      switch lane {
+      case .loading, .logWork, .snapshots: (state.openingLatency ?? state.latency).range
+      default: state.latency.range
+      }
     }
     let body = self.disk.probe.attributing(to: lane, body)
     let latency = self.world.draw(range)

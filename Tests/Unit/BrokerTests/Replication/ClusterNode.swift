@@ -22,6 +22,7 @@ final class ClusterNode: Sendable {
   let epoch: BrokerEpoch
   private let client: TestClient
   private let followed: Mutex<(image: MetadataImage, count: Int)>
+  private let hasSlowLogWork: Atomic<Bool> = Atomic(false)
 
   /// - Parameter machine: of the world; it must be dead or off.
   init(
@@ -80,7 +81,15 @@ final class ClusterNode: Sendable {
       }
       return (followed.image, delta)
     }
-    if !delta.isEmpty { self.broker.apply(image, delta) }
+    if delta.isEmpty { return }
+    self.broker.apply(image, delta)
+    if !self.hasSlowLogWork.load(ordering: .relaxed) { self.broker.finishLogWork() }
+  }
+
+  /// From now on each batch of creations or deletions, and each load of a coordinator, takes `seconds`. Otherwise `follow` waits for logs.
+  func slowLogWork(seconds: Int64) {
+    self.hasSlowLogWork.store(true, ordering: .relaxed)
+    self.environment.setOpeningLatency(WorkLatency(seconds * 1_000_000_000...seconds * 1_000_000_000))
   }
 
   // MARK: - Clients

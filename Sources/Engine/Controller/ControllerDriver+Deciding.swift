@@ -15,8 +15,9 @@ public struct HeartbeatOutcome: Hashable, Sendable {
 
 // Requests, and what the active controller makes of them.
 extension ControllerDriver {
-  /// Decides a request and carries it out. `completion` is called once, on the control line, when the outcome is committed and published,
-  /// or was refused: with NOT_CONTROLLER where this node does not decide, or no longer did before the outcome was known.
+  /// Decides a request and carries it out. `completion` is called once, when the outcome is committed and published, or was refused: with
+  /// NOT_CONTROLLER where this node does not decide, or no longer did before the outcome was known. That is on the control line, or on the
+  /// controller lane for a large admin request.
   public func submit<Request: ControllerRequest>(
     _ request: Request, completion: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
   ) {
@@ -104,8 +105,10 @@ extension ControllerDriver {
   }
 
   /// Reads the state, such that everything is in it that was answered before the call, and nothing that may be lost.
+  /// If `size`, in partitions, exceeds a slice, `body` and `completion` run on the controller lane.
   public func read<Value: Sendable>(
-    _ body: @escaping @Sendable (ControllerMachine) -> Value, completion: @escaping @Sendable (Result<Value, ApiError>) -> Void
+    _ body: @escaping @Sendable (ControllerMachine) -> Value, size: @escaping @Sendable (ControllerMachine) -> Int = { _ in 0 },
+    completion: @escaping @Sendable (Result<Value, ApiError>) -> Void
   ) {
     self.quorum.confirmRead { confirmed in
       if case .failure(let error) = confirmed {
@@ -115,8 +118,12 @@ extension ControllerDriver {
       self.quorum.perform {
         self.step { state, aftermath in
           guard self.isReady(&state, &aftermath, completion), let machine = state.active?.machine else { return }
-          let value = body(machine)
-          self.answer(&state, &aftermath) { error in completion(error.map { .failure($0) } ?? .success(value)) }
+          let isLarge = size(machine) > machine.settings.sliceSize
+          self.answer(&state, &aftermath) { error in
+            if let error { return completion(.failure(error)) }
+            if isLarge { return self.environment.submit(to: .controller) { completion(.success(body(machine))) } }
+            completion(.success(body(machine)))
+          }
         }
       }
     }
@@ -233,6 +240,7 @@ extension ControllerDriver {
 
   private func events(from old: MetadataImage, to new: MetadataImage, _ delta: MetadataDelta) -> [ControllerEvent] {
     var events: [ControllerEvent] = []
+    events.reserveCapacity(delta.transitions.count)
     for id in delta.changedBrokers {
       let before = old.broker(id)
       guard let broker = new.broker(id) else {

@@ -104,7 +104,12 @@ extension ControllerDriver {
     if !slice.tail.isEmpty, let excess = self.quorum.excess(of: slice.tail.map { $0.encoded }) {
       throw ApiError(excess.code, "The change could not be written: \(excess.reason)")
     }
-    let completion = slice.completion
+    var onCommit = slice.completion
+    if let complete = onCommit, slice.request.schedule.priority == .admin, slice.request.schedule.size > self.setup.settings.sliceSize {
+      // The response is as large as the request.
+      onCommit = { error in self.environment.submit(to: .controller) { complete(error) } }
+    }
+    let completion = onCommit
     var (batches, writtenCount) = (slice.part.batches, 0)
     if batches.isEmpty, let completion { return self.answer(&state, &aftermath, completion) }
     while !batches.isEmpty {

@@ -201,6 +201,22 @@ private struct QueueHarness {
     #expect(world.index.inSyncCount(NodeID(1)) > QueueHarness.sliceSize && world.answered == [])
   }
 
+  @Test(arguments: ["a", "b", "c"]) func busyTopicsAndCoordinatorsGetASmallFirstSlice(_ busy: String) throws {
+    var world = try QueueHarness()
+    let ids = try ["a", "b", "c", "__consumer_offsets"].map { try world.harness.createTopic($0, [1, 2, 3]) }
+    let id = try #require(ids.first { $0.topicID == world.image.topicID(busy) })
+    var heartbeat = world.heartbeat(1)
+    heartbeat.report = LoadReport()
+    heartbeat.report?.partitions = [.init(id: id, rates: .init(bytesIn: 1))]
+    world.harness.machine.heard(heartbeat, now: world.harness.now, into: &world.harness.effects)
+    world.harness.outlive(2, 3, 4, 5)
+    try world.add(world.fencing(1))
+    world.turn()
+    #expect(world.harness.delta.changedPartitions.sorted() == [id, ids[3]].sorted())
+    world.drain()
+    #expect(world.index.inSyncCount(NodeID(1)) == 0)
+  }
+
   @Test func aChangeOfOneSliceIsOneBatch() throws {
     var world = try QueueHarness(sliceSize: 1_000)
     let count = world.index.inSyncCount(NodeID(1))

@@ -56,7 +56,8 @@ final class FindCoordinatorApi<Env: Environment>: Sendable {
     self.topicCreator.with(topic) { error in
       if let error { return respond { failure($0, ApiError(.coordinatorNotAvailable, error.message)) } }
       let leaders = Set(keys.compactMap { self.cache.coordinator(of: $0, topic) }).subtracting([self.node.config.nodeID, .none])
-      self.doubts.whenCertain(of: leaders) { respond { self.coordinator(of: $0, topic, context) } }
+      let ids = self.cache.catalog.image.topicID(topic.rawValue).map { [$0] }
+      self.doubts.whenCertain(of: leaders, in: ids) { respond { self.coordinator(of: $0, topic, context) } }
     }
   }
 

@@ -42,7 +42,9 @@ final class MetadataApis<Env: Environment>: Sendable {
     let missing = asksForAll ? [] : self.missingTopics(names).filter { context.mayList(.topic, $0) }
     let mayCreate = request.allowAutoTopicCreation && self.node.config.autoCreateTopics && !topics.contains { $0.topicId != .zero }
     if missing.isEmpty || !mayCreate {
-      return self.doubts.whenCertain(of: self.otherLeaders(namedBy: request, asksForAll: asksForAll)) {
+      let image = self.cache.catalog.image
+      let ids = asksForAll ? nil : topics.compactMap { $0.topicId == .zero ? image.topicID($0.name ?? "") : $0.topicId }
+      return self.doubts.whenCertain(of: self.otherLeaders(namedBy: request, asksForAll: asksForAll), in: ids) {
         context.respond(self.metadataResponse(context, request, asksForAll: asksForAll))
       }
     }

@@ -133,7 +133,8 @@ final class PartitionAdminApis<Env: Environment>: Sendable {
         context.respond(response)
       }
     }
-    self.controller.read({ (query.answer(from: $0), $0.replicaCounts) }, completion: { call.complete($0) })
+    self.controller.read(
+      { (query.answer(from: $0), $0.replicaCounts) }, size: { $0.index.reassigning.count }, completion: { call.complete($0) })
   }
 
   private func describeControllers(

@@ -1,5 +1,6 @@
 import Base
 import Environment
+import Metadata
 import Model
 import Replication
 import Synchronization
@@ -22,6 +23,8 @@ final class LeaderDoubts<Env: Environment>: Sendable {
   /// One answer.
   private struct Waiting: Sendable {
     let leaders: [NodeID]
+    /// The topics that it describes; nil for all.
+    let topics: [KafkaUUID]?
     let operation: DelayedOperation<Env, Void>
   }
 
@@ -64,6 +67,20 @@ final class LeaderDoubts<Env: Environment>: Sendable {
     for waiting in ready { waiting.operation.complete(()) }
   }
 
+  /// A large fencing takes several changes. Releases the responses whose topics have their new leaders already.
+  func leadersChanged(in image: MetadataImage) {
+    let doubted = self.doubted()
+    if doubted.isEmpty { return }
+    var isClear: [KafkaUUID: Bool] = [:]
+    for waiting in self.state.withLock({ $0.waiting }) where !waiting.operation.isCompleted {
+      let isReady = waiting.topics?.allSatisfy { id in
+        if isClear[id] == nil { isClear[id] = image.topic(id)?.partitions.contains { doubted.contains($0.leader) } != true }
+        return isClear[id] == true
+      }
+      if isReady == true { waiting.operation.complete(()) }
+    }
+  }
+
   /// Those of whom clients are not to be told as leaders.
   func doubted() -> Set<NodeID> {
     if self.isEmpty.load(ordering: .acquiring) { return [] }
@@ -75,12 +92,12 @@ final class LeaderDoubts<Env: Environment>: Sendable {
   ///
   /// The end of a dead broker's connections is heard of by its clients in the same moment as here, and the quickest of them would be
   /// answered before it is: hence a short wait before anybody is trusted.
-  func whenCertain(of leaders: Set<NodeID>, _ answer: @escaping @Sendable () -> Void) {
+  func whenCertain(of leaders: Set<NodeID>, in topics: [KafkaUUID]?, _ answer: @escaping @Sendable () -> Void) {
     if leaders.isEmpty { return answer() }
-    _ = self.environment.schedule(after: Self.hearingDelay) { self.whenSettled(leaders, answer) }
+    _ = self.environment.schedule(after: Self.hearingDelay) { self.whenSettled(leaders, topics, answer) }
   }
 
-  private func whenSettled(_ leaders: Set<NodeID>, _ answer: @escaping @Sendable () -> Void) {
+  private func whenSettled(_ leaders: Set<NodeID>, _ topics: [KafkaUUID]?, _ answer: @escaping @Sendable () -> Void) {
     if self.isEmpty.load(ordering: .acquiring) { return answer() }
     let now = self.environment.now()
     let waiting = self.state.withLock { state -> (Waiting, until: Instant)? in
@@ -88,7 +105,7 @@ final class LeaderDoubts<Env: Environment>: Sendable {
       guard let last = doubted.map(\.1).max(), now < last + Self.waitMax else { return nil }
       // Those whose time was up went without a word.
       state.waiting.removeAll { $0.operation.isCompleted }
-      let waiting = Waiting(leaders: doubted.map(\.0), operation: DelayedOperation(timeoutResult: (), answer))
+      let waiting = Waiting(leaders: doubted.map(\.0), topics: topics, operation: DelayedOperation(timeoutResult: (), answer))
       state.waiting.append(waiting)
       return (waiting, last + Self.waitMax)
     }

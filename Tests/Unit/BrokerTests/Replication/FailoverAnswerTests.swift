@@ -41,6 +41,23 @@ struct FailoverAnswerTests {
     #expect(try self.leader(pending.response()) == 2)
   }
 
+  @Test("During a fencing of several slices, Metadata waits only for the topics that it describes")
+  func waitsForItsOwnSlice() throws {
+    let cluster = try self.cluster()
+    try cluster.createTopic("u", number: 2)
+    cluster.run(.milliseconds(100))
+    cluster.kill(1)
+    cluster.run(.milliseconds(5))
+    let first = cluster[2].send(self.metadata())
+    let second = cluster[3].send(MetadataRequest(topics: [.init(name: "t"), .init(name: "u")], allowAutoTopicCreation: false))
+    cluster.run(.milliseconds(5))
+    var change = PartitionChange()
+    (change.leader, change.inSyncReplicas, change.reason) = (NodeID(2), [NodeID(2), NodeID(3)], .brokerFenced)
+    try cluster.commit([.partitionChange(TopicIDPartition(TestCluster.topicID(1), PartitionID(0)), change)])
+    cluster.run(.milliseconds(10))
+    #expect(try self.leader(first.response()) == 2 && !second.isAnswered)
+  }
+
   @Test("A client that asks in the very moment of the death is not sent back to the dead leader")
   func sameMoment() throws {
     let cluster = try self.cluster()

@@ -110,6 +110,8 @@ public struct BrokerSessions: Sendable, Equatable {
   private var suspects: [NodeID] = []
   /// The brokers of a joint fencing that the log has begun and not finished. A new controller fences none before it knows of all.
   var partlyFenced: [NodeID] = []
+  /// The partitions in each broker's last load report. Their topics get new leaders first.
+  var busiestPartitions: [NodeID: [LoadReport.Partition]] = [:]
   var mutant: ControllerMutant?
 
   public init() {}
@@ -252,7 +254,7 @@ public struct BrokerSessions: Sendable, Equatable {
   }
 
   mutating func unregistered(_ id: NodeID) {
-    self.contacts[id] = nil
+    (self.contacts[id], self.busiestPartitions[id]) = (nil, nil)
     self.partlyFenced.removeAll { $0 == id }
   }
 

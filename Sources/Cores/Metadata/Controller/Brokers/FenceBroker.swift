@@ -98,7 +98,7 @@ func fencing(
   }
   let ids = brokers.map(\.broker.nodeID)
   var sweep = PartitionSweep.removing(ids, reason, closing: records(isFenced: true, hasCause: true), on: state)
-  if ids.contains(where: { state.index.ledCount($0) > 0 }) { sweep.milestone = (ids.count, records(isFenced: nil, hasCause: false)) }
+  if ids.contains(where: { state.index.ledCount($0) > 0 }) { sweep.afterLeaders = records(isFenced: nil, hasCause: false) }
   var decision = Decision(sweep, (), atomicTail: ids.count, on: state)
   if ids.count > 1, !decision.isPlanned || decision.records.count > state.settings.sliceSize {
     decision.records.insert(contentsOf: records(isFenced: nil, hasCause: true), at: 0)

@@ -205,7 +205,7 @@ extension PartitionPlan {
     }
   }
 
-  private var isReassigning: Bool { !self.addingReplicas.isEmpty || !self.removingReplicas.isEmpty }
+  var isReassigning: Bool { !self.addingReplicas.isEmpty || !self.removingReplicas.isEmpty }
 
   /// Whether none of the other replicas is known to hold anything.
   private func hasNothingElsewhere(than replicas: [NodeID]) -> Bool {

@@ -73,10 +73,7 @@ struct PartitionPlan {
   }
 
   /// Nil: nothing is to be changed.
-  func change() -> PartitionChange? {
-    var plan = self
-    return plan.build()
-  }
+  consuming func change() -> PartitionChange? { self.build() }
 
   private mutating func build() -> PartitionChange? {
     var change = PartitionChange()
@@ -84,7 +81,7 @@ struct PartitionPlan {
     // One that only puts the replicas in another order has nothing to wait for.
     let onlyReorders =
       self.reason == .reassignmentStarted && !self.partition.isReassigning && self.addingReplicas.isEmpty && self.removingReplicas.isEmpty
-    let before = self.partition.inSyncReplicas + self.partition.eligibleLeaderReplicas
+    let before = self.isReassigning ? self.partition.inSyncReplicas + self.partition.eligibleLeaderReplicas : []
     if self.completesReassignment(alsoCurrent: before) || onlyReorders { change.reason = .reassignmentCompleted }
     self.inSyncReplicas.removeAll { !self.assignedReplicas.contains($0) }
     self.planEligible()
@@ -116,7 +113,7 @@ struct PartitionPlan {
   ///
   /// - Parameter alsoCurrent: replicas besides the planned ISR that are known to have every committed record.
   private mutating func completesReassignment(alsoCurrent: [NodeID]) -> Bool {
-    if self.addingReplicas.isEmpty && self.removingReplicas.isEmpty { return false }
+    if !self.isReassigning { return false }
     let target = self.assignedReplicas.filter { !self.removingReplicas.contains($0) }
     let inSync = self.inSyncReplicas.filter { !self.removingReplicas.contains($0) }
     let awaited = self.removingReplicas.count > self.addingReplicas.count ? target : self.addingReplicas
@@ -143,6 +140,7 @@ struct PartitionPlan {
     if self.targetReplicationFactor != self.partition.targetReplicationFactor {
       change.targetReplicationFactor = self.targetReplicationFactor
     }
+    if change.assignedReplicas == nil, self.directories.isEmpty, self.partition.directories.count == self.assignedReplicas.count { return }
     let directories = self.assignedReplicas.map { node -> KafkaUUID in
       if let given = self.directories.first(where: { $0.node == node }) { return given.directory }
       return self.partition.isReplica(node) ? self.partition.directory(of: node) : self.newDirectory(node)

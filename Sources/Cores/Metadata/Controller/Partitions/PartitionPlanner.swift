@@ -82,13 +82,16 @@ struct PartitionPlanner {
     let isThere = self.mayLead
     self.mayLead = { !brokers.contains($0) && isThere($0) }
     defer { self.mayLead = isThere }
-    return partitions.compactMap { id in
-      guard var plan = self.plan(id, reason) else { return nil }
+    var records: [MetadataChange] = []
+    records.reserveCapacity(partitions.count)
+    for id in partitions {
+      guard var plan = self.plan(id, reason) else { continue }
       if let unclean { plan.uncleanReplica = unclean }
       plan.unconfirmedReplica = unconfirmed
       if !mutates(self.state.mutant, .fencedStaysInSync) { plan.inSyncReplicas.removeAll { brokers.contains($0) } }
-      return plan.change().map { .partitionChange(id, $0) }
+      if let change = plan.change() { records.append(.partitionChange(id, change)) }
     }
+    return records
   }
 }
 

@@ -39,7 +39,7 @@ public struct DecisionQueue: Sendable {
   static var waitingCountMax: Int { 10_000 }
   static var stepsPerTurnMax: Int { 100 }
   /// Slices wait while this many records are uncommitted. That bounds the work of publishing one commit.
-  static var uncommittedMax: Int { 10_000 }
+  static var uncommittedMax: Int { 5_000 }
   /// A fencing is committed after everything before it in the log, so admin requests wait earlier.
   static var adminUncommittedMax: Int { 2_000 }
 

@@ -8,8 +8,12 @@ struct PartitionSweep: Sendable {
   private let plan: Plan
   /// The records that complete the change. They come last, so a controller that finds only a prefix still has the change to do.
   var closing: [MetadataChange]
-  /// Records that follow the first `setCount` sets, unless the same slice finishes the sweep.
-  var milestone: (setCount: Int, records: [MetadataChange])?
+  /// Records that follow the last leader change, unless the same slice finishes the sweep.
+  var afterLeaders: [MetadataChange] = []
+  /// How many of the sets have leader changes.
+  private var leaderSetCount: Int = 0
+  /// The size of the first slice, if it is to be smaller than the others.
+  private var urgentCount: Int?
 
   init(_ sets: [PartitionSet], closing: [MetadataChange] = [], plan: @escaping Plan) {
     (self.scan, self.closing, self.plan) = (PartitionScan(sets), closing, plan)
@@ -18,11 +22,10 @@ struct PartitionSweep: Sendable {
   var isFinished: Bool { self.scan.isFinished }
 
   mutating func planSlice(on state: ControllerMachine) -> [MetadataChange] {
-    let partitions = self.scan.next(state.settings.sliceSize)
+    let partitions = self.scan.next(self.urgentCount.take() ?? state.settings.sliceSize)
     let records = partitions.isEmpty ? [] : self.plan(partitions, state)
-    guard let milestone, !self.isFinished, self.scan.finishedSetCount >= milestone.setCount else { return records }
-    self.milestone = nil
-    return records + milestone.records
+    if self.isFinished || self.scan.finishedSetCount < self.leaderSetCount { return records }
+    return records + exchange(&self.afterLeaders, with: [])
   }
 }
 
@@ -32,11 +35,35 @@ extension PartitionSweep {
     _ brokers: [NodeID], _ reason: PartitionChangeReason, closing: [MetadataChange] = [], on state: ControllerMachine,
     where isAffected: (@Sendable (TopicIDPartition, ControllerMachine, inout PartitionPlanner) -> Bool)? = nil
   ) -> PartitionSweep {
-    PartitionSweep(state.index.leadersFirst(brokers), closing: closing) { partitions, state in
+    let urgent = Self.urgentPartitions(of: brokers, on: state)
+    var sweep = PartitionSweep([urgent] + state.index.leadersFirst(brokers), closing: closing) { partitions, state in
       var planner = PartitionPlanner(state)
       let affected = isAffected.map { isAffected in partitions.filter { isAffected($0, state, &planner) } } ?? partitions
       return planner.remove(brokers, from: affected, reason)
     }
+    (sweep.leaderSetCount, sweep.urgentCount) = (1 + brokers.count, urgent.isEmpty ? nil : urgent.count)
+    return sweep
+  }
+
+  /// What the brokers lead of the coordinators' topics and of their busiest topics, at most a slice. None if one slice covers everything.
+  ///
+  /// Whole topics, because a client's Metadata response waits until no partition of its topics has a failed leader.
+  private static func urgentPartitions(of brokers: [NodeID], on state: ControllerMachine) -> PartitionSet {
+    var urgent: PartitionSet = []
+    guard brokers.reduce(0, { $0 + state.index.inSyncCount($1) }) > state.settings.sliceSize else { return urgent }
+    let coordinators = InternalTopic.allCases.compactMap { state.image.topicID($0.rawValue) }
+    for broker in brokers {
+      let led = state.index.led(broker)
+      var seen: Set<KafkaUUID> = []
+      for topic in coordinators + (state.sessions.busiestPartitions[broker] ?? []).map(\.id.topicID) where seen.insert(topic).inserted {
+        for id in led.suffix(after: TopicIDPartition(topic, PartitionID(-1))) {
+          if urgent.count == state.settings.sliceSize { return urgent }
+          if id.topicID != topic { break }
+          urgent.insert(id)
+        }
+      }
+    }
+    return urgent
   }
 
   /// Each leaderless partition gets a leader if it can have one without loss.

@@ -51,6 +51,10 @@ extension ElectUncleanLeader {
   public func schedule(on state: ControllerMachine) -> RequestSchedule { RequestSchedule(priority: .partitions) }
 }
 
+extension ReportUnreachableBrokers {
+  public func schedule(on state: ControllerMachine) -> RequestSchedule { RequestSchedule(priority: .partitions) }
+}
+
 extension AllocateProducerIDs {
   public func schedule(on state: ControllerMachine) -> RequestSchedule { RequestSchedule(priority: .partitions) }
 }

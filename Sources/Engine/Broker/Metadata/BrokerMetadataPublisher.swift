@@ -30,7 +30,7 @@ final class BrokerMetadataPublisher<Env: Environment>: Sendable {
       { update in coordinators.partitionsChanged(of: (update.changedTopics + update.delta.removedTopics).map { $0.name }) },
       // Releases the Metadata responses that waited for a failed broker's successors.
       { doubts.settled($0.delta.changedBrokers) },
-      { if $0.delta.transitions.contains(where: { $0.reason == .brokerFenced && $0.leaderChanged }) { doubts.leadersChanged(in: $0.image) } },
+      { if $0.movesFencedLeaders { doubts.leadersChanged(in: $0.image) } },
       { prompts?.apply($0) },
       // A failed broker can leave thousands of ISRs. Clients that look for the new leaders must not wait for those.
       { replicas.applyIsrChanges($0) },

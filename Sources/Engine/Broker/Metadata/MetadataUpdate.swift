@@ -30,6 +30,8 @@ struct MetadataUpdate: Sendable {
     self.changedTopics = touched.compactMap { image.topic($0) }.ordered { $0.name < $1.name }
   }
 
+  var movesFencedLeaders: Bool { self.delta.transitions.contains { $0.reason == .brokerFenced && $0.leaderChanged } }
+
   var changesBrokerConfig: Bool { self.delta.changedConfigs.contains { self.concernsThisBroker($0) } }
 
   /// Whether topics, partition counts or group configurations changed.

@@ -70,6 +70,13 @@ struct GroupSession: Sendable {
     self.armed = (self.end, desk.timers.insert(timer, at: self.end))
   }
 
+  /// Lengthens a session that a new coordinator has just begun, by itself or by 10 s if that is less. A client of a coordinator that froze
+  /// may look for another only after a whole session. Kafka allows for this by chance: it takes 9 s to move the coordinator.
+  mutating func addFailoverGrace(at now: Instant) { self.end = self.end + min(self.end - now, .seconds(10)) }
+
+  /// Undoes an `extend` that brought the end forward.
+  mutating func keep(until end: Instant) { self.end = max(self.end, end) }
+
   /// The timer has fired. Whether the session is over; else the timer is set again.
   mutating func isOver<Token>(_ timer: GroupTimer, _ desk: inout GroupDesk<Token>) -> Bool {
     self.armed = nil

@@ -10,6 +10,7 @@ extension GroupMachine {
     if let error = self.objection(to: request) { return self.desk.answer(token, GroupRequest.commit(request).refusal(error)) }
     // Who commits lives.
     if !request.id.member.isEmpty { self.classicGroups[group]?.extendSession(of: request.id.member, &self.desk) }
+    self.consumerGroups[group]?.noteCommit(by: request.id)
     let expireTime = request.retention.map { Timestamp(self.desk.time.rawValue + $0.wholeMilliseconds) } ?? .none
     var answer: [TopicOffsets<PartitionError>] = []
     for topic in request.topics {
@@ -39,7 +40,12 @@ extension GroupMachine {
       if id.generation < 0, group.isEmpty || (request.producer != nil && id.member.isEmpty) { return nil }
       let isOld = !request.knowsMissingGroups && request.producer == nil
       if isOld, let member = group.members[id.member], member.subscription.classic == nil { return .unsupportedVersion }
-      return self.objection(to: id, in: group)
+      return self.objection(to: id, in: group) { member in
+        request.topics.allSatisfy { topic in
+          let topicID: KafkaUUID = topic.topicID ?? self.desk.topics[topic.topic]?.id ?? .zero
+          return topic.partitions.allSatisfy { member.delivery.acceptsCommitWithPreviousEpoch(to: TopicIDPartition(topicID, $0.partition)) }
+        }
+      }
     }
     if let group = self.classicGroups[id.group] { return group.objection(toCommitBy: id, isTransactional: request.producer != nil) }
     // A group of which only offsets are known has no generations.
@@ -47,17 +53,19 @@ extension GroupMachine {
     return request.knowsMissingGroups && self.offsets[id.group] == nil ? .groupIdNotFound : .illegalGeneration
   }
 
-  /// A member speaks in its present epoch.
-  private func objection(to id: GroupMemberID, in group: ConsumerGroup) -> ErrorCode? {
+  /// A member speaks in its present epoch. The response with that epoch may be lost or in flight, so the previous one can be allowed.
+  private func objection(to id: GroupMemberID, in group: ConsumerGroup, allowsPreviousEpoch: (ConsumerMember) -> Bool) -> ErrorCode? {
     if let error = group.objection(to: id) { return error.code }
-    let member = group.members[id.member]
-    return member?.current.epoch == id.generation ? nil : member?.subscription.classic == nil ? .staleMemberEpoch : .illegalGeneration
+    let member: ConsumerMember = group.members[id.member]!
+    if member.current.epoch == id.generation { return nil }
+    if member.subscription.classic != nil { return .illegalGeneration }
+    return member.current.isPrevious(id.generation) && allowsPreviousEpoch(member) ? nil : .staleMemberEpoch
   }
 
   mutating func fetch(_ request: FetchOffsets, _ token: Token) {
     let group = request.id.group
     if !request.id.member.isEmpty, request.id.generation >= 0, let consumers = self.consumerGroups[group],
-      let error = self.objection(to: request.id, in: consumers)
+      let error = self.objection(to: request.id, in: consumers, allowsPreviousEpoch: { _ in true })
     {
       return self.desk.answer(token, .fetch(error, []))
     }

@@ -74,8 +74,14 @@ public struct GroupMachine<Token: Sendable>: Sendable {
   /// The log was read: from now on the groups are served.
   public mutating func begin(now: Instant, time: Timestamp, into effects: inout [GroupEffect<Token>]) {
     self.turn(now, time, &effects) { machine in
-      for group in machine.classicGroups.sortedNames { machine.classicGroups[group]!.resume(&machine.desk) }
-      for group in machine.consumerGroups.sortedNames { machine.consumerGroups[group]!.resume(&machine.desk) }
+      for group in machine.classicGroups.sortedNames {
+        machine.classicGroups[group]!.resume(&machine.desk)
+        machine.classicGroups[group]!.awaitMembersAfterFailover(at: now)
+      }
+      for group in machine.consumerGroups.sortedNames {
+        machine.consumerGroups[group]!.resume(&machine.desk)
+        machine.consumerGroups[group]!.awaitMembersAfterFailover(at: now)
+      }
       machine.dropOffsetsOfMissingTopics()
       machine.scheduleRetention()
     }

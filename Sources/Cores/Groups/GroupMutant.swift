@@ -10,4 +10,8 @@ public enum GroupMutant: String, Hashable, Sendable, CaseIterable {
   case forgetsGenerations
   /// A partition is assigned to all members of a consumer group.
   case assignsToAll
+  /// A heartbeat with the previous epoch is fenced unless it lists the member's partitions.
+  case fencesRepeatedHeartbeat
+  /// An assignment whose response was lost is not sent again.
+  case sendsAssignmentOnce
 }

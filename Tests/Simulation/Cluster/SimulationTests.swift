@@ -42,7 +42,9 @@ struct SimulationTests {
     var options = Self.options
     options.load = .groups
     let coverage = Self.run(200..<203, options)
-    for mark in [.kill, .groupAssigned, .offsetCommitted] as [Coverage.Mark] { #expect(coverage[mark] > 0, "no \(mark.name)") }
+    for mark in [.kill, .groupAssigned, .offsetCommitted, .heartbeatDropped] as [Coverage.Mark] {
+      #expect(coverage[mark] > 0, "no \(mark.name)")
+    }
   }
 
   @Test("What applications write in transactions is read as a whole, once, or never", .enabled(if: Campaign.isLong))

@@ -228,6 +228,20 @@ import Testing
     #expect(story.describe()?.state == "Empty", "sessions go on there")
   }
 
+  @Test("A member that notices a frozen coordinator only after its session timeout keeps its place", arguments: [false, true])
+  func silentFailover(hadRefusals: Bool) throws {
+    let story = GroupStory()
+    let members = try story.stable(2)
+    story.failOver()
+    if hadRefusals { story.machine.writableAgain(now: story.now) }
+    story.pass(.seconds(19))
+    #expect(story.heartbeat(members[0], 1) == ErrorCode.none)
+    story.pass(.seconds(2))
+    #expect(story.describe()?.members.map(\.id) == [members[0]], "the grace ends")
+    story.pass(.seconds(9))
+    #expect(story.describe()?.state == "Empty", "later sessions have the usual length")
+  }
+
   @Test("Bad requests are refused with Kafka's errors, and leave no group behind")
   func refusals() throws {
     let story = GroupStory { $0.membersMax = 1 }

@@ -96,10 +96,17 @@ extension ClassicGroup {
     if self.members.count > desk.settings.membersMax { self.rebalance("the group is larger than group.max.size", &desk) }
   }
 
+  mutating func awaitMembersAfterFailover(at now: Instant) {
+    for id in self.members.keys { self.update(id) { $0.session.addFailoverGrace(at: now) } }
+  }
+
   /// Requests could not be heard for a while: nobody is silent, or late with joining or with asking for its assignment. Who waits to join
   /// sends no heartbeats, and has its time already.
   mutating func extendDeadlines(_ desk: inout GroupDesk<Token>) {
-    for member in self.members.values where member.join == nil { self.extendSession(of: member.id, &desk) }
+    for member in self.members.values where member.join == nil {
+      self.extendSession(of: member.id, &desk)
+      self.update(member.id) { $0.session.keep(until: member.session.end) }
+    }
     // The first members of an empty group wait for nobody in particular.
     if self.joinTimer != nil, self.initialPatience == nil {
       desk.cancel(&self.joinTimer)

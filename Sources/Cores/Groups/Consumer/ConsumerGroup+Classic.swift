@@ -60,6 +60,7 @@ extension ConsumerGroup {
   /// SyncGroup.
   mutating func sync<Token>(_ request: SyncGroup, _ desk: inout GroupDesk<Token>) -> SyncAnswer {
     if let error = self.classicObjection(to: request.id) { return SyncAnswer(error: error) }
+    self.extendSession(of: request.id.member, &desk)
     let member = self.members[request.id.member]!
     // The group has changed since it joined. Who gives something up has joined for that, and is told what it keeps.
     if member.current.epoch < self.epoch, member.current.state != .unrevokedPartitions {

@@ -49,25 +49,31 @@ struct ConsumerGroup: Sendable {
   ) -> Result<ConsumerHeartbeatAnswer, ApiError> {
     if request.id.generation < 0 { return self.leave(request.id, &desk) }
     let id: String
-    switch request.id.generation == 0 ? self.enter(request, classic, &desk) : self.known(request) {
+    switch request.id.generation == 0 ? self.enter(request, classic, &desk) : self.known(request, desk.mutant) {
     case .success(let member): id = member
     case .failure(let error): return .failure(error)
     }
     let before = self.members[id]!.current.assigned
+    let hasMissedEpoch: Bool = self.members[id]!.current.isPrevious(request.id.generation)
     if self.members[id]!.subject != request.subject {
       self.members[id]!.subject = request.subject
       if self.members[id]!.subscription.pattern != nil { self.topicsEdition = nil }
     }
-    if self.subscribe(id, request, classic, &desk) || self.topicsEdition != desk.topics.edition { self.refresh(&desk) }
+    let hasNewSubscription: Bool = self.subscribe(id, request, classic, &desk)
+    if hasNewSubscription || self.topicsEdition != desk.topics.edition { self.refresh(&desk) }
     if self.epoch > self.assignmentEpoch { self.assign(&desk) }
-    self.reconcile(id, request.owned, &desk)
+    // A member is never more than one epoch behind, however many responses are lost.
+    if !hasMissedEpoch { self.reconcile(id, request.owned, hasNewSubscription: hasNewSubscription, &desk) }
     self.extendSession(of: id, &desk)
     let current = self.members[id]!.current
     // Who tells everything has lost what it was told, or is new.
-    let tellsAll = request.id.generation == 0 || (request.rebalanceTimeout != nil && request.topics != nil && request.owned != nil)
+    let isFull: Bool = request.rebalanceTimeout != nil && (request.topics != nil || request.pattern != nil) && request.owned != nil
+    let tellsAll = request.id.generation == 0 || isFull
     // The answer that told this member its partitions may have been lost.
     let hasOthers = request.owned.map { $0 != current.assigned } ?? false
-    let isToldAgain = tellsAll || hasOthers || current.assigned != before
+    if let owned = request.owned { self.members[id]!.delivery.noteReport(owned, current) }
+    let isAcknowledged: Bool = self.members[id]!.delivery.isAcknowledged(current) || desk.mutant == .sendsAssignmentOnce
+    let isToldAgain = tellsAll || hasOthers || current.assigned != before || !isAcknowledged
     return .success(
       ConsumerHeartbeatAnswer(
         member: id, epoch: current.epoch, assigned: isToldAgain ? current.assigned : nil,
@@ -78,13 +84,13 @@ struct ConsumerGroup: Sendable {
   private var pauseOfWaiting: Duration { max(.milliseconds(100), .microseconds(500) * self.members.count) }
 
   /// The member that goes on under its id, if its epoch is one that it can have.
-  private func known(_ request: ConsumerHeartbeat) -> Result<String, ApiError> {
+  private func known(_ request: ConsumerHeartbeat, _ mutant: GroupMutant?) -> Result<String, ApiError> {
     if let error = self.objection(to: request.id) { return .failure(error) }
     let (id, epoch) = (request.id.member, request.id.generation)
     let current = self.members[id]!.current
     if epoch == current.epoch { return .success(id) }
-    // The answer with the new epoch was lost.
-    if epoch == current.previousEpoch, epoch < current.epoch, request.owned?.isSubset(of: current.assigned) == true { return .success(id) }
+    // The answer with the new epoch was lost. Without a list, the member owns what it did when the epoch changed.
+    if current.isPrevious(epoch), request.owned?.allSatisfy(current.holds) ?? (mutant != .fencesRepeatedHeartbeat) { return .success(id) }
     return .failure(ApiError(
       .fencedMemberEpoch,
       "The member epoch is \(epoch), expected \(current.epoch). The member must abandon all its partitions and rejoin."))
@@ -272,12 +278,16 @@ struct ConsumerGroup: Sendable {
     return allowed.max { a, b in votes.count { $0 == a } < votes.count { $0 == b } } ?? .uniform
   }
 
-  private mutating func reconcile<Token>(_ id: String, _ owned: Set<TopicIDPartition>?, _ desk: inout GroupDesk<Token>) {
+  private mutating func reconcile<Token>(
+    _ id: String, _ owned: Set<TopicIDPartition>?, hasNewSubscription: Bool, _ desk: inout GroupDesk<Token>
+  ) {
     let member = self.members[id]!
-    let next = member.current.next(towards: member.target, self.assignmentEpoch, owned: owned) {
+    let next = member.current.next(towards: member.target, self.assignmentEpoch, owned: owned, hasNewSubscription: hasNewSubscription) {
       self.owners[$0] == nil || desk.mutant == .assignsToAll
     }
     if next == member.current { return }
+    if owned == nil, !hasNewSubscription, self.members[id]!.delivery.repeats(member.current, before: next) { return }
+    self.members[id]!.delivery.noteStep(from: member.current, to: next)
     self.setCurrent(of: id, next)
     desk.write(.consumerAssignment(group: self.id, id, next))
     self.timeRevocation(of: id, &desk)
@@ -312,6 +322,10 @@ struct ConsumerGroup: Sendable {
   private mutating func release(_ id: String) {
     guard let current = self.members[id]?.current else { return }
     for partition in current.assigned.union(current.revoking) where self.owners[partition] == id { self.owners[partition] = nil }
+  }
+
+  mutating func noteCommit(by id: GroupMemberID) {
+    if self.members[id.member]?.current.epoch == id.generation { self.members[id.member]!.delivery.noteCommitWithCurrentEpoch() }
   }
 
   // MARK: Leaving
@@ -421,10 +435,16 @@ struct ConsumerGroup: Sendable {
     if targets != Set(all) { (self.isAssignmentStale, self.topicsEdition) = (true, nil) }
   }
 
+  mutating func awaitMembersAfterFailover(at now: Instant) {
+    for id in self.members.keys { self.members[id]!.session.addFailoverGrace(at: now) }
+  }
+
   /// Requests could not be heard for a while: nobody is silent, or late with giving up what others are to have.
   mutating func extendDeadlines<Token>(_ desk: inout GroupDesk<Token>) {
     for id in self.members.keys {
+      let end: Instant = self.members[id]!.session.end
       self.extendSession(of: id, &desk)
+      self.members[id]!.session.keep(until: end)
       if self.members[id]!.revocationTimer == nil { continue }
       desk.cancel(&self.members[id]!.revocationTimer)
       self.startRevocationTimer(of: id, &desk)

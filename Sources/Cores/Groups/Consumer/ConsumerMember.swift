@@ -68,6 +68,7 @@ struct ConsumerMember: Sendable {
   var subject: AclSubject?
   /// The topics that match its pattern and that it may describe. Used only with an authorizer.
   var visibleMatches: [String]?
+  var delivery: AssignmentDelivery = AssignmentDelivery()
 }
 
 extension ConsumerAssignmentRecord {
@@ -75,29 +76,32 @@ extension ConsumerAssignmentRecord {
   ///
   /// - Parameters:
   ///   - owned: what the member says it has; nil: nothing new.
+  ///   - hasNewSubscription: the member has just changed its subscription, and must not keep other topics while it revokes.
   ///   - isFree: whether nobody has the partition or is giving it up.
   func next(
-    towards target: Set<TopicIDPartition>, _ targetEpoch: Int32, owned: Set<TopicIDPartition>?, isFree: (TopicIDPartition) -> Bool
+    towards target: Set<TopicIDPartition>, _ targetEpoch: Int32, owned: Set<TopicIDPartition>?, hasNewSubscription: Bool,
+    isFree: (TopicIDPartition) -> Bool
   ) -> ConsumerAssignmentRecord {
     func mayStillHave(_ partitions: Set<TopicIDPartition>) -> Bool { owned.map { !$0.isDisjoint(with: partitions) } ?? true }
-    var epoch = self.epoch
-    switch self.state {
-    case .stable: if epoch == targetEpoch { return self }
-    case .unrevokedPartitions:
-      if mayStillHave(self.revoking) { return self }
-      // What was asked of it is done.
-      epoch += 1
-    case .unreleasedPartitions: break
-    }
+    if self.state == .stable, self.epoch == targetEpoch { return self }
+    let isRevoking: Bool = self.state == .unrevokedPartitions && mayStillHave(self.revoking)
+    if isRevoking, !hasNewSubscription { return self }
     let kept = self.assigned.intersection(target)
-    let revoking = self.assigned.subtracting(target)
+    let revoking = self.assigned.subtracting(target).union(isRevoking ? self.revoking : [])
+    // The epoch stays until the member has nothing left to revoke.
     if !revoking.isEmpty, mayStillHave(revoking) {
-      return self.moved(to: epoch, .unrevokedPartitions, kept, revoking)
+      return self.moved(to: self.epoch, .unrevokedPartitions, kept, revoking)
     }
     let missing = target.subtracting(kept)
-    let free = missing.filter(isFree)
+    let free = missing.filter { isFree($0) || self.revoking.contains($0) }
     return self.moved(to: targetEpoch, free.count == missing.count ? .stable : .unreleasedPartitions, kept.union(free), [])
   }
+
+  /// Whether a member that missed the response with the current epoch would send `epoch`.
+  func isPrevious(_ epoch: Int32) -> Bool { epoch == self.previousEpoch && epoch > 0 && epoch < self.epoch }
+
+  /// Whether the partition is assigned to the member, or the member is still revoking it.
+  func holds(_ partition: TopicIDPartition) -> Bool { self.assigned.contains(partition) || self.revoking.contains(partition) }
 
   private func moved(
     to epoch: Int32, _ state: ConsumerMemberState, _ assigned: Set<TopicIDPartition>, _ revoking: Set<TopicIDPartition>

@@ -28,6 +28,9 @@ final class SimMember: Sendable {
     /// Commits that have not been answered: nothing is given up before.
     var openCommits = 0
     var isStopped = false
+    var heartbeats: HeartbeatCheck = HeartbeatCheck()
+    /// What the coordinator has confirmed to have heard; nil: the next heartbeat lists the partitions in any case.
+    var reported: Set<TopicPartition>?
   }
 
   private let client: SimClient
@@ -95,8 +98,8 @@ final class SimMember: Sendable {
 
   private func beginAnew(keeping keepsID: Bool) {
     let id = self.state.withLock { state in
-      defer { (state.epoch, state.owned) = (0, []) }
-      defer { if !keepsID { state.id = "" } }
+      defer { (state.epoch, state.owned, state.reported) = (0, [], nil) }
+      defer { if !keepsID { (state.id, state.heartbeats) = ("", HeartbeatCheck()) } }
       return state.id
     }
     self.book.forget(id)
@@ -138,13 +141,17 @@ final class SimMember: Sendable {
       guard let id = view.topics[topic]?.id else { return nil }
       return .init(topicId: id, partitions: state.owned.filter { $0.topic == topic }.map(\.partition.rawValue).sorted())
     }
+    if state.reported == state.owned { request.topicPartitions = nil }
     if state.epoch == 0 {
       request.rebalanceTimeoutMs = 5_000
       request.subscribedTopicNames = Set(self.book.partitions.map(\.topic)).sorted()
     }
+    let listsPartitions: Bool = request.topicPartitions != nil
     peer.call(request, timeout: .seconds(2)) { result in
-      guard case .success(let response) = result else { return self.failed(nil) }
-      guard response.errorCode == .none else { return self.failed(response.errorCode) }
+      guard case .success(let response) = result else {
+        self.state.withLock { $0.heartbeats.noteUnanswered(listedPartitions: listsPartitions) }
+        return self.retryHeartbeat(after: nil)
+      }
       var partitions = self.state.withLock { $0.owned }
       if let assignment = response.assignment {
         let names = self.client.view
@@ -152,9 +159,28 @@ final class SimMember: Sendable {
           topic.partitions.compactMap { number in names.name(of: topic.topicId).map { TopicPartition($0, PartitionID(number)) } }
         })
       }
+      let isChanged: Bool = partitions != state.owned
+      let violation: String? = self.state.withLock { $0.heartbeats.check(response) }
+      if let violation { self.client.board.violate(.lostResponses, "\(state.id) of \(self.group) in epoch \(state.epoch) \(violation)") }
+      guard response.errorCode == .none else { return self.retryHeartbeat(after: response.errorCode) }
+      // Mostly those responses are dropped that change something.
+      if self.client.random(isChanged || response.memberEpoch != state.epoch ? 0...2 : 0...30) == 0 {
+        self.client.board.count(.heartbeatDropped)
+        self.state.withLock { $0.heartbeats.noteDropped(isChanged: isChanged) }
+        return self.retryHeartbeat(after: ErrorCode.none)
+      }
+      self.state.withLock { $0.reported = state.owned }
       self.take(partitions, in: response.memberEpoch)
       self.again()
     }
+  }
+
+  /// Java lists its partitions after any failure. librdkafka repeats a request that timed out as it was.
+  ///
+  /// - Parameter error: nil if no response came, and `none` if the response was dropped.
+  private func retryHeartbeat(after error: ErrorCode?) {
+    if self.client.random(0...1) == 0 { self.state.withLock { $0.reported = nil } }
+    if error == ErrorCode.none { self.again(after: 20...200) } else { self.failed(error) }
   }
 
   // MARK: The members assign

@@ -12,7 +12,7 @@ public struct Coverage: Sendable, Hashable {
     // What the clients saw.
     case sent, resent, acknowledged, acknowledgedByLeader, refused, disconnected, duplicateAnswer, staleAnswer, followedHint
     case read, readAgain, latestAsked, latestRefused, lostUnacknowledged, lostLeaderAcknowledged, keptTwice, sequenceGap
-    case groupAssigned, offsetCommitted, transactionCommitted, transactionAborted, writerFenced, committedRead
+    case groupAssigned, offsetCommitted, transactionCommitted, transactionAborted, writerFenced, committedRead, heartbeatDropped
     // Lasting conditions.
     case timedFailover, replicaMoved, directoryFailed, deletedByAge, deletedBySize, consumerReset, followerReset
     case securityCreated, securityRemoved, accessGranted, accessRevoked, accessDenied

@@ -1,0 +1,43 @@
+import Model
+
+/// What the coordinator knows about the responses that reached a KIP-848 member. It is not stored: a new coordinator assumes none did.
+///
+/// Any response can be lost. Java and franz-go then send a full heartbeat. librdkafka repeats the heartbeat that timed out, which usually
+/// does not list its partitions.
+struct AssignmentDelivery: Sendable {
+  private static let repeatsMax: Int = 3
+
+  /// The partitions that the member listed last, as far as it holds them.
+  private var reported: Set<TopicIDPartition>?
+  private var repeatCount: Int = 0
+  /// The partitions that the member kept when its epoch last changed. Empty once it has committed offsets with the new epoch.
+  private var retained: Set<TopicIDPartition> = []
+
+  /// - Parameter current: the assignment after the heartbeat.
+  mutating func noteReport(_ owned: Set<TopicIDPartition>, _ current: ConsumerAssignmentRecord) {
+    // Sharing the storage makes the comparison in `isAcknowledged` free.
+    self.reported = owned == current.assigned ? current.assigned : owned.filter(current.holds)
+    self.repeatCount = 0
+  }
+
+  /// Until then, every response carries the assignment.
+  func isAcknowledged(_ current: ConsumerAssignmentRecord) -> Bool { self.reported == current.assigned }
+
+  /// Whether to send `current` once more instead of `next`, for a heartbeat without partitions. A member that missed `current` would see no
+  /// change in `next`, and would never acknowledge the revocation.
+  mutating func repeats(_ current: ConsumerAssignmentRecord, before next: ConsumerAssignmentRecord) -> Bool {
+    guard next.assigned != current.assigned, next.assigned == self.reported, self.repeatCount < Self.repeatsMax else { return false }
+    self.repeatCount += 1
+    return true
+  }
+
+  mutating func noteStep(from old: ConsumerAssignmentRecord, to new: ConsumerAssignmentRecord) {
+    self.retained = new.epoch == old.epoch ? self.retained.filter(new.holds) : old.assigned.intersection(new.assigned)
+  }
+
+  /// A late commit with the previous epoch must not overwrite this one.
+  mutating func noteCommitWithCurrentEpoch() { self.retained = [] }
+
+  /// Whether no other member can have owned the partition since the previous epoch.
+  func acceptsCommitWithPreviousEpoch(to partition: TopicIDPartition) -> Bool { self.retained.contains(partition) }
+}

@@ -317,7 +317,7 @@ private struct QueueHarness {
   @Test func uncommittedRecordsHoldBackAllButTheFirstSliceOfAFencing() throws {
     var world = try QueueHarness()
     world.uncommitted = DecisionQueue.adminUncommittedMax
-    try world.add(SetMaintenance(nodeID: NodeID(3), isEnabled: true), "admin")
+    try world.add(SetBrokerMode(.maintenance, nodeID: NodeID(3), isEnabled: true), "admin")
     #expect(world.turn().isEmpty && !world.queue.wantsTurn(uncommitted: world.uncommitted))
     world.uncommitted = DecisionQueue.uncommittedMax
     world.harness.outlive(2, 3, 4, 5)
@@ -330,7 +330,7 @@ private struct QueueHarness {
 
   @Test func theQueueAndItsTurnsAreBounded() throws {
     var world = try QueueHarness(sliceSize: 1_000)
-    let request = SetMaintenance(nodeID: NodeID(3), isEnabled: false)
+    let request = SetBrokerMode(.maintenance, nodeID: NodeID(3), isEnabled: false)
     for _ in 0..<DecisionQueue.waitingCountMax { try world.add(request) }
     #expect(try #require(throws: ApiError.self) { try world.add(request) }.code == .throttlingQuotaExceeded)
     try world.add(world.heartbeat(1), "heartbeat")

@@ -109,7 +109,7 @@ struct LeaderPolicyTests {
 
   @Test func aManualElectionDoesNotOutlastTheDemotion() throws {
     var (world, _) = try self.slowWorld([1, 2])
-    try world.run(SetMaintenance(nodeID: NodeID(3), isEnabled: true))
+    try world.run(SetBrokerMode(.maintenance, nodeID: NodeID(3), isEnabled: true))
     try world.run(ElectLeaders(electionType: 0, nil))
     world.latencies = [:]
     try world.pass(20)
@@ -142,24 +142,24 @@ struct LeaderPolicyTests {
     var world = try PolicyWorld()
     let id = try world.add([1, 2, 3])
     try world.add([1])
-    try world.run(SetMaintenance(nodeID: NodeID(1), isEnabled: true))
+    try world.run(SetBrokerMode(.maintenance, nodeID: NodeID(1), isEnabled: true))
     try world.replaceController()
     try world.pass(30)
     try world.run(ElectLeaders(electionType: 0, nil))
     #expect(world.leaders == [2, 1] && world[id].inSyncReplicas == nodes(1, 2, 3))
     try world.harness.heartbeat(2, try #require(world.harness.image.broker(NodeID(2))).epoch, fence: true)
     #expect(world.leaders == [3, 1])
-    try world.run(SetMaintenance(nodeID: NodeID(1), isEnabled: false))
+    try world.run(SetBrokerMode(.maintenance, nodeID: NodeID(1), isEnabled: false))
     try world.pass(1)
     #expect(world.leaders == [1, 1])
-    #expect(throws: ApiError.self) { try world.run(SetMaintenance(nodeID: NodeID(9), isEnabled: true)) }
+    #expect(throws: ApiError.self) { try world.run(SetBrokerMode(.maintenance, nodeID: NodeID(9), isEnabled: true)) }
   }
 
   @Test func manyPartitionsMoveInSlices() throws {
     var world = try PolicyWorld()
     let assignments: [CreateTopics.Topic.Assignment] = (0..<1_200).map { .init(partition: PartitionID($0), replicas: nodes(1, 2)) }
     try world.run(CreateTopics([.init("wide", assignments: assignments)], validateOnly: false))
-    try world.run(SetMaintenance(nodeID: NodeID(1), isEnabled: true))
+    try world.run(SetBrokerMode(.maintenance, nodeID: NodeID(1), isEnabled: true))
     try world.pass(1)
     #expect(world.ledCounts == [0, 1_200, 0] && world.violations == [])
   }

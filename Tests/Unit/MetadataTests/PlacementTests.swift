@@ -44,7 +44,7 @@ import Testing
 
   @Test func errorsNameTheBan() throws {
     var harness = try self.cluster(3)
-    try harness.run(SetDecommissioning(nodeID: NodeID(3), isEnabled: true))
+    try harness.run(SetBrokerMode(.decommissioning, nodeID: NodeID(3), isEnabled: true))
     let topics: [CreateTopics.Topic] = [
       .init("a", replicationFactor: 3), .init("b", assignments: [.init(partition: PartitionID(0), replicas: nodes(1, 3))]),
     ]
@@ -59,7 +59,7 @@ import Testing
   @Test func existingReplicasCanBeReordered() throws {
     var harness = try self.cluster(3)
     _ = try harness.createTopic("t", [3, 1])
-    try harness.run(SetDecommissioning(nodeID: NodeID(3), isEnabled: true))
+    try harness.run(SetBrokerMode(.decommissioning, nodeID: NodeID(3), isEnabled: true))
     #expect(try harness.run(AlterPartitionReassignments([.init("t", PartitionID(0), nodes(1, 3))]))[0].error == nil)
   }
 
@@ -68,7 +68,7 @@ import Testing
     let id = try harness.createTopic("t", [1])
     _ = try harness.createTopic("other", [3, 4])
     try harness.run(AlterPartitionReassignments([.init("t", PartitionID(0), nodes(2))]))
-    try harness.run(SetDecommissioning(nodeID: NodeID(3), isEnabled: true))
+    try harness.run(SetBrokerMode(.decommissioning, nodeID: NodeID(3), isEnabled: true))
     try harness.fence(2)
     try harness.run(GiveUpReassignmentTargets(nodes(2)))
     #expect(harness.image.partition(id)?.addingReplicas == nodes(4))
@@ -76,7 +76,7 @@ import Testing
 
   @Test func aDecommissionOutlastsARestartAndEndsWithTheRegistration() throws {
     var harness = try self.cluster(2)
-    try harness.run(SetDecommissioning(nodeID: NodeID(2), isEnabled: true))
+    try harness.run(SetBrokerMode(.decommissioning, nodeID: NodeID(2), isEnabled: true))
     try harness.fence(2)
     try harness.addBroker(2, incarnation: 2)
     #expect(harness.image.placementBan(of: NodeID(2)) == .decommissioning)
@@ -127,7 +127,7 @@ extension ClusterWorld {
   mutating func changeBan() {
     let (id, isEnabled) = (self.anyBroker(), self.chance(40))
     if self.chance(50) {
-      guard case .success = self.run(SetDecommissioning(nodeID: id, isEnabled: isEnabled)) else { return }
+      guard case .success = self.run(SetBrokerMode(.decommissioning, nodeID: id, isEnabled: isEnabled)) else { return }
       if isEnabled { self.decommissioned.insert(id) } else { self.decommissioned.remove(id) }
     } else {
       let change = IncrementalAlterConfigs.Change(CordonedLogDirectories.key, .set, isEnabled ? "*" : "")

@@ -101,13 +101,11 @@ final class PartitionAdminApis<Env: Environment>: Sendable {
           AlterPartitionReassignmentsResponse(errorMessage: nil, maintenanceApplied: isMaintenance, decommissionApplied: !isMaintenance))
       }
     }
-    if isMaintenance {
-      let change = SetMaintenance(nodeID: NodeID(request.maintenanceBrokerId), isEnabled: request.inMaintenance)
-      self.decisions.decideOnCurrentState(change, for: context, answer: answer)
-    } else {
-      let change = SetDecommissioning(nodeID: NodeID(request.decommissionBrokerId), isEnabled: request.decommissioning)
-      self.decisions.decideOnCurrentState(change, for: context, answer: answer)
-    }
+    let change: SetBrokerMode =
+      isMaintenance
+      ? SetBrokerMode(.maintenance, nodeID: NodeID(request.maintenanceBrokerId), isEnabled: request.inMaintenance)
+      : SetBrokerMode(.decommissioning, nodeID: NodeID(request.decommissionBrokerId), isEnabled: request.decommissioning)
+    self.decisions.decideOnCurrentState(change, for: context, answer: answer)
   }
 
   func handleListPartitionReassignments(_ context: RequestContext<Env>, _ request: ListPartitionReassignmentsRequest) {

@@ -41,9 +41,9 @@ struct ControllerBench {
 
   private mutating func runLeaderPolicy() throws {
     try self.time("balance") { try $0.advance(seconds: 60, &$1) }
-    try self.time(nil, SetMaintenance(nodeID: NodeID(50), isEnabled: true))
+    try self.time(nil, SetBrokerMode(.maintenance, nodeID: NodeID(50), isEnabled: true))
     try self.time("maintenance") { try $0.advance(seconds: 10, &$1) }
-    try self.time(nil, SetMaintenance(nodeID: NodeID(50), isEnabled: false))
+    try self.time(nil, SetBrokerMode(.maintenance, nodeID: NodeID(50), isEnabled: false))
     try self.time("preferred") { bench, timing in
       var written = -1
       while timing.records > written {
@@ -90,9 +90,9 @@ struct ControllerBench {
     try self.time("reassign", AlterPartitionReassignments(moves))
     try self.time("create", CreateTopics([.init("new", numPartitions: Int32(Self.requestSize), replicationFactor: 3)]))
     try self.time("delete", DeleteTopics(topics.suffix(topics.count / 10).map { .init(name: $0.name) }))
-    try self.time(nil, SetMaintenance(nodeID: NodeID(40), isEnabled: true))
+    try self.time(nil, SetBrokerMode(.maintenance, nodeID: NodeID(40), isEnabled: true))
     try self.time(nil) { try $0.advance(seconds: 10, &$1) }
-    try self.time(nil, SetMaintenance(nodeID: NodeID(40), isEnabled: false))
+    try self.time(nil, SetBrokerMode(.maintenance, nodeID: NodeID(40), isEnabled: false))
     try self.time("elect", ElectLeaders(electionType: ElectLeaders.ElectionType.preferred.rawValue, nil))
   }
 

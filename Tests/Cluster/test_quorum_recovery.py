@@ -232,6 +232,40 @@ def test_a_brokers_copy_rebuilds_the_only_controller(make, tmp_path):
     assert read(two, "orders") == list(range(30))
 
 
+def test_a_recovery_names_what_it_cannot_read(make, tmp_path):
+    """Root can read any file, so a directory takes the place of a file, and the reverse."""
+    one = make(1).start()
+    node = one.nodes[1]
+    create(one, "orders", 1, partitions=2)
+    write(one, "orders", range(20))
+    one.wait_replicated("orders")
+    node.stop()
+    (tmp_path / "file").write_text("")
+    directories = ["--set", f"log.dirs={node.data},{tmp_path / 'new disk'}"]
+    assert json.loads(recover(node, *directories, "--json").stdout)["warnings"] == []
+    broken = [node.data / "apus-directories", *(node.data / f"orders-{number}" / "partition.metadata" for number in range(2))]
+    for path in broken:
+        path.rename(path.with_name("saved"))
+        path.mkdir()
+    directories[1] += f",{tmp_path / 'file'}"
+    preview = recover(node, *directories).stdout.splitlines()
+    report = json.loads(recover(node, *directories, "--confirm", "--json").stdout)
+    assert report["recovered"]
+    for warnings in (preview, report["warnings"]):
+        for words in [
+            (f"partitions in {node.data} may become strays", "partition.metadata", "and 1 more"),
+            (f"partitions in {tmp_path / 'file'} may become strays", "not a directory"),
+            (f"cannot detach {node.data} ", str(broken[0]), "apus storage detach"),
+        ]:
+            assert sum(all(word in line for word in words) for line in warnings) == 1, (words, warnings)
+    for path in broken:
+        path.rmdir()
+        path.with_name("saved").rename(path)
+    apus("storage", "detach", node.data, "--yes")
+    node.start()
+    assert read(one, "orders") == list(range(20))
+
+
 @pytest.mark.long
 def test_brokers_that_were_ahead_keep_their_records(make, tmp_path):
     four = make(4, controllers=1)

@@ -10,7 +10,7 @@ import Raft
 package struct QuorumRecoveryReport {
   let copies: [MetadataCopy]
   let source: MetadataCopy
-  let warnings: [String]
+  var warnings: [String]
   /// Partition directories that the source does not know.
   let strays: [String]
   /// Why `--confirm` would be rejected.

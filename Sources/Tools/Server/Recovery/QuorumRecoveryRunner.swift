@@ -47,7 +47,10 @@ package struct QuorumRecoveryRunner {
     if let config = self.node?.broker, report.obstacle == nil {
       report.plan = (config.nodeID, try QuorumRecovery(from: report.source, copies: report.copies, config: config))
     }
-    guard isConfirmed else { return report }
+    guard isConfirmed else {
+      report.warnings += self.detachDirectories(from: report.source.identity.clusterID, isPreview: true)
+      return report
+    }
     guard let path = self.node?.broker.metadataLogDirectory, let recovery = report.plan?.recovery else {
       throw CommandFailure("\(report.obstacle ?? "cannot recover"). Nothing was changed")
     }
@@ -58,26 +61,40 @@ package struct QuorumRecoveryRunner {
     }
     // The node may be running with another metadata log directory.
     for other in self.node?.broker.logDirectories ?? [] {
-      if (try? self.disk.kind(of: other + "/" + LogDirectoryFile.lock)) != nil { try self.lock(other) }
+      do { if try self.disk.kind(of: other + "/" + LogDirectoryFile.lock) != nil { try self.lock(other) } } catch let error as DiskError {
+        report.warnings.append("cannot check that \(other) is not in use: \(error)")
+      }
     }
     var generator = SystemRandomNumberGenerator()
     report.backup = try recovery.write(on: self.disk, newDirectoryID: .random(using: &generator), now: Timestamp(WallClock.milliseconds()))
     report.isDone = true
-    try self.detachDirectories(from: report.source.identity.clusterID)
+    report.warnings += self.detachDirectories(from: report.source.identity.clusterID, isPreview: false)
     return report
   }
 
   /// Lets the controller's directories start with other metadata and voters than they last ran with, as `apus storage detach` does.
-  private func detachDirectories(from clusterID: String) throws {
-    guard let config = self.node?.broker else { return }
-    for path in [config.metadataLogDirectory] + config.logDirectories {
-      guard var roster = try? DirectoryLayout.Directory(path, on: self.disk).roster, roster.owner.nodeID == config.nodeID,
-        roster.owner.clusterID == clusterID, !roster.isDetached
-      else { continue }
-      (roster.voters, roster.entries) = ([], [])
-      try roster.write(in: path, on: self.disk)
-      try self.disk.syncDirectory(path)
+  /// A failed data disk must not prevent a recovery, so errors are returned as warnings.
+  private func detachDirectories(from clusterID: String, isPreview: Bool) -> [String] {
+    guard let config = self.node?.broker else { return [] }
+    var warnings: [String] = []
+    for path in Self.distinct([config.metadataLogDirectory] + config.logDirectories) {
+      do throws(DiskError) {
+        guard var roster = try DirectoryRoster.read(in: path, on: self.disk), roster.owner.nodeID == config.nodeID,
+          roster.owner.clusterID == clusterID, !roster.isDetached, !isPreview
+        else { continue }
+        (roster.voters, roster.entries) = ([], [])
+        try roster.write(in: path, on: self.disk)
+        try self.disk.syncDirectory(path)
+      } catch {
+        warnings.append("cannot detach \(path) from the old quorum: \(error). Repair it, then run `apus storage detach` on it")
+      }
     }
+    return warnings
+  }
+
+  private static func distinct(_ paths: [String]) -> [String] {
+    var seen: Set<String> = []
+    return paths.map(Self.logDirectory).filter { seen.insert($0).inserted }
   }
 
   private mutating func lock(_ path: String) throws {
@@ -90,8 +107,8 @@ package struct QuorumRecoveryRunner {
 
   private mutating func survey() throws -> QuorumRecoveryReport {
     let own: String? = self.node.map { Self.logDirectory($0.broker.metadataLogDirectory) }
-    var (paths, copies, warnings) = ([String](), [MetadataCopy](), [String]())
-    for path in [own, self.chosen].compactMap({ $0 }) + self.directories where !paths.contains(path) { paths.append(path) }
+    let paths: [String] = Self.distinct([own, self.chosen].compactMap { $0 } + self.directories)
+    var (copies, warnings) = ([MetadataCopy](), [String]())
     for path in paths {
       // Taking the lock would create its file. A copy on a read-only file system cannot be in use.
       if try self.disk.kind(of: path + "/" + LogDirectoryFile.lock) != nil, path == own || self.disk.isWritable(path) {
@@ -114,8 +131,8 @@ package struct QuorumRecoveryRunner {
     if let other = copies.first(where: { $0.identity.clusterID != source.identity.clusterID }) {
       throw CommandFailure(Self.otherCluster(other.path, other.identity, source))
     }
-    let logDirectories: [String] = paths + (self.node?.broker.logDirectories ?? [])
-    return QuorumRecoveryReport(copies: copies, source: source, warnings: warnings, strays: self.strays(in: logDirectories, source.image))
+    let strays: [String] = self.strays(in: paths + (self.node?.broker.logDirectories ?? []), source.image, warnings: &warnings)
+    return QuorumRecoveryReport(copies: copies, source: source, warnings: warnings, strays: strays)
   }
 
   private static func otherCluster(_ path: String, _ identity: MetaProperties, _ source: MetadataCopy) -> String {
@@ -123,18 +140,34 @@ package struct QuorumRecoveryRunner {
       + "leave out or move away the wrong one"
   }
 
-  /// The partitions on disk that the metadata does not know.
-  private func strays(in directories: [String], _ image: MetadataImage) -> [String] {
+  /// The partitions on disk that the metadata does not know. Adds a warning for each directory that is not fully readable.
+  private func strays(in directories: [String], _ image: MetadataImage, warnings: inout [String]) -> [String] {
     var found: Set<String> = []
-    for directory in directories {
-      for entry in (try? self.disk.list(directory)) ?? [] where entry.kind == .directory {
-        guard let partition = LogFileName.partition(ofDirectory: entry.name), partition.topic != TopicName.clusterMetadata else { continue }
-        let text: String? = try? SmallFile.readText("\(directory)/\(entry.name)/\(LogFileName.partitionMetadata)", on: self.disk)
-        guard let id = text.flatMap({ PartitionMetadataFile.topicID(of: $0) }) else { continue }
-        if image.topic(id)?[partition.partition] == nil { found.insert(entry.name) }
+    for directory in Self.distinct(directories) {
+      var errors: [DiskError] = []
+      do throws(DiskError) {
+        for entry in try self.disk.list(directory) where entry.kind == .directory {
+          do throws(DiskError) {
+            if try self.isStray(entry.name, in: directory, image) { found.insert(entry.name) }
+          } catch { errors.append(error) }
+        }
+      } catch {
+        // The directory of a new disk does not exist yet.
+        if error.kind != .notFound { errors.append(error) }
       }
+      guard let first = errors.first else { continue }
+      let more: String = errors.count > 1 ? ", and \(errors.count - 1) more" : ""
+      warnings.append("more partitions in \(directory) may become strays: \(first)\(more)")
     }
     return found.sorted()
+  }
+
+  private func isStray(_ name: String, in directory: String, _ image: MetadataImage) throws(DiskError) -> Bool {
+    guard let partition = LogFileName.partition(ofDirectory: name), partition.topic != TopicName.clusterMetadata,
+      let text = try SmallFile.readText("\(directory)/\(name)/\(LogFileName.partitionMetadata)", on: self.disk),
+      let id = PartitionMetadataFile.topicID(of: text)
+    else { return false }
+    return image.topic(id)?[partition.partition] == nil
   }
 
   /// Why the recovery cannot be confirmed as it is.

@@ -75,6 +75,14 @@ private struct QueueHarness {
     return turns
   }
 
+  /// More than a session passes in which only these brokers send heartbeats. In one leap, the controller would take itself to be stalled.
+  mutating func endSessions(except survivors: Int32...) {
+    for _ in 0..<20 {
+      _ = self.harness.session(.timeAdvanced, after: .seconds(1))
+      for id in survivors { self.harness.machine.heard(self.heartbeat(id), now: self.harness.now, into: &self.harness.effects) }
+    }
+  }
+
   /// The next controller has only the log.
   mutating func failOver() {
     var machine = ControllerMachine(image: MetadataImage(clusterID: self.image.clusterID), settings: self.harness.machine.settings, seed: 2)
@@ -107,7 +115,7 @@ private struct QueueHarness {
     switch operation {
     case .fence, .fenceTogether, .crash, .unregister:
       return { world in
-        if operation == .fenceTogether { world.harness.outlive(4, 5) } else { world.harness.outlive(2, 3, 4, 5) }
+        if operation == .fenceTogether { world.endSessions(except: 4, 5) } else { world.endSessions(except: 2, 3, 4, 5) }
         if operation == .crash { return try world.add(MachineHarness.registration(1, incarnation: 2)) }
         if operation == .unregister { return try world.add(UnregisterBroker(nodeID: NodeID(1))) }
         try world.add(world.fencing(1))
@@ -117,7 +125,7 @@ private struct QueueHarness {
     case .failedDirectory: heartbeat.offlineDirectories = [MachineHarness.directory(1)]
     case .fullDisk: heartbeat.fullDirectories = [MachineHarness.directory(1)]
     case .unfence, .lowerMinimum, .disableEligible:
-      if operation == .unfence { world.harness.outlive() } else { world.harness.outlive(4, 5) }
+      if operation == .unfence { world.endSessions() } else { world.endSessions(except: 4, 5) }
       try world.harness.fence(1)
       heartbeat = world.heartbeat(1)
       if operation == .lowerMinimum {
@@ -192,7 +200,7 @@ private struct QueueHarness {
   @Test func leadersMoveFirstAndBrokersHearOfIt() throws {
     var world = try QueueHarness()
     let led = world.index.ledCount(NodeID(1))
-    world.harness.outlive(2, 3, 4, 5)
+    world.endSessions(except: 2, 3, 4, 5)
     try world.add(world.fencing(1))
     world.turn()
     #expect(world.index.ledCount(NodeID(1)) == led - QueueHarness.sliceSize && world.harness.delta.changedBrokers.isEmpty)
@@ -209,7 +217,7 @@ private struct QueueHarness {
     heartbeat.report = LoadReport()
     heartbeat.report?.partitions = [.init(id: id, rates: .init(bytesIn: 1))]
     world.harness.machine.heard(heartbeat, now: world.harness.now, into: &world.harness.effects)
-    world.harness.outlive(2, 3, 4, 5)
+    world.endSessions(except: 2, 3, 4, 5)
     try world.add(world.fencing(1))
     world.turn()
     #expect(world.harness.delta.changedPartitions.sorted() == [id, ids[3]].sorted())
@@ -220,7 +228,7 @@ private struct QueueHarness {
   @Test func aChangeOfOneSliceIsOneBatch() throws {
     var world = try QueueHarness(sliceSize: 1_000)
     let count = world.index.inSyncCount(NodeID(1))
-    world.harness.outlive(2, 3, 4, 5)
+    world.endSessions(except: 2, 3, 4, 5)
     try world.add(world.fencing(1))
     #expect(world.drain().map(\.count) == [count + 1])
   }
@@ -228,13 +236,13 @@ private struct QueueHarness {
   /// Fenced alone, the dead broker would leave partitions to one that is only silent, and they would wait for that one.
   @Test func theNextControllerStillFencesThemTogether() throws {
     var world = try QueueHarness(minInSync: 1)
-    world.harness.outlive(4, 5)
+    world.endSessions(except: 4, 5)
     try world.add(world.fencing(1))
     world.turn()
     world.failOver()
     let epoch = try #require(world.image.broker(NodeID(1))?.epoch)
     #expect(world.harness.session(.probeFailed(NodeID(1), epoch, .refused)) == [])
-    world.harness.outlive(4, 5)
+    world.endSessions(except: 4, 5)
     try world.add(world.fencing(1))
     world.drain()
     #expect(world.image.brokers.map(\.isFenced) == [true, true, true, false, false])
@@ -244,10 +252,10 @@ private struct QueueHarness {
 
   @Test func aSecondFailureJoinsTheFencingInProgress() throws {
     var world = try QueueHarness()
-    world.harness.outlive(2, 3, 4, 5)
+    world.endSessions(except: 2, 3, 4, 5)
     try world.add(world.fencing(1), "1")
     world.turn()
-    world.harness.outlive(3, 4, 5)
+    world.endSessions(except: 3, 4, 5)
     try world.add(world.fencing(2), "2")
     let start = world.harness.log.count
     world.drain()
@@ -261,7 +269,7 @@ private struct QueueHarness {
     try world.add(AlterPartitionReassignments([.init("t", PartitionID(0), nodes(3, 4, 5))]), "reassign")
     try world.add(DeleteTopics([.init(name: "t")]), "delete")
     #expect(world.turn().isEmpty && world.offloaded.count == 1)
-    world.harness.outlive(2, 3, 4, 5)
+    world.endSessions(except: 2, 3, 4, 5)
     try world.add(world.fencing(1), "fence")
     #expect(world.turn().count == QueueHarness.sliceSize)
     world.drain()
@@ -283,7 +291,7 @@ private struct QueueHarness {
   @Test func aBrokerThatDiedWhileItsHeartbeatWaitedStaysFenced() throws {
     var world = try QueueHarness()
     try self.prepare(.unfence, &world)(&world)
-    world.harness.outlive()
+    world.endSessions()
     world.drain()
     #expect(world.image.broker(NodeID(1))?.isFenced == true)
   }
@@ -291,12 +299,12 @@ private struct QueueHarness {
   @Test func aBrokerThatIsBeingFencedGetsNoLease() throws {
     var world = try QueueHarness()
     let committed = world.harness.nextOffset
-    world.harness.outlive(2, 3, 4, 5)
+    world.endSessions(except: 2, 3, 4, 5)
     try world.add(world.fencing(1))
     world.turn()
     #expect(nodes(1, 2).map { world.queue.holdsHeartbeats(of: $0, committed: committed) } == [true, false])
     // It is heard again, so the interrupted fencing ends. The partitions that it lost are not committed yet.
-    world.harness.outlive(1, 3, 4, 5)
+    world.endSessions(except: 1, 3, 4, 5)
     try world.add(world.fencing(2))
     world.drain()
     #expect(world.image.isActive(NodeID(1)) && world.queue.holdsHeartbeats(of: NodeID(1), committed: committed))
@@ -320,7 +328,7 @@ private struct QueueHarness {
     try world.add(SetBrokerMode(.maintenance, nodeID: NodeID(3), isEnabled: true), "admin")
     #expect(world.turn().isEmpty && !world.queue.wantsTurn(uncommitted: world.uncommitted))
     world.uncommitted = DecisionQueue.uncommittedMax
-    world.harness.outlive(2, 3, 4, 5)
+    world.endSessions(except: 2, 3, 4, 5)
     try world.add(world.fencing(1), "fence")
     #expect(world.turn().count == QueueHarness.sliceSize && world.turn().isEmpty && world.queue.wantsTurn(uncommitted: 0))
     world.uncommitted = 0
@@ -342,7 +350,7 @@ private struct QueueHarness {
     var world = try QueueHarness(sliceSize: 5)
     try world.harness.run(IncrementalAlterConfigs([.init(.topic("t"), [.init("unclean.leader.election.enable", .set, "true")])]))
     try world.harness.heartbeat(1, world.heartbeat(1).epoch, fence: true)
-    world.harness.outlive(1)
+    world.endSessions(except: 1)
     try world.harness.fence(2)
     try world.harness.unfence(1)
     var (upkeep, rounds) = (ControllerUpkeep(), [Int]())

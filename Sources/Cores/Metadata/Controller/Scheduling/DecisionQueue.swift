@@ -98,7 +98,7 @@ public struct DecisionQueue: Sendable {
       self.offloadCount += 1
       return .offload(OffloadedRequest(number: self.offloadCount, request: request, state: state, nextOffset: nextOffset))
     }
-    self.spend(request.schedule.size, on: state)
+    if request.schedule.size > 0 { self.spend(request.schedule.size, on: state) }
     return self.begin(request, request.decide(state, nextOffset), on: state)
   }
 

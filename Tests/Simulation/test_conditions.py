@@ -124,7 +124,7 @@ def test_security_changes_survive_faults_and_are_enforced(roles):
 
 
 def test_default_clients_resume_after_a_leader_falls_silent():
-    coverage = passing("--seed 1 --seeds 4 --seconds 15 --load varied --faults kill,pause --conditions silent-host")[-1]["coverage"]
+    coverage = passing("--seed 1 --seeds 4 --seconds 20 --load varied --faults kill,pause --conditions silent-host")[-1]["coverage"]
     assert coverage["silent-host"] >= 3
 
 

@@ -82,9 +82,9 @@
       MutantCase("leavesKafkaFormat", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.adopted]), quick: true),
       MutantCase("skipsKafkaValidation", 1..<12, faults: [.restart, .isolate], load: .varied, conditions: Conditions([.adopted])),
       // Client prompts.
-      MutantCase("promptsNobody", 1..<4, seconds: 10, faults: [], load: .varied, conditions: Conditions([.silentHost]), quick: true),
-      MutantCase("promptsEverybody", 1..<4, seconds: 10, faults: [], load: .varied, conditions: Conditions([.silentHost])),
-      MutantCase("rejectsPlainProducers", 1..<4, seconds: 10, faults: [], load: .varied, conditions: Conditions([.silentHost])),
+      MutantCase("promptsNobody", 1..<4, seconds: 20, faults: [], load: .varied, conditions: Conditions([.silentHost]), quick: true),
+      MutantCase("promptsEverybody", 1..<4, seconds: 20, faults: [], load: .varied, conditions: Conditions([.silentHost])),
+      MutantCase("rejectsPlainProducers", 1..<4, seconds: 20, faults: [], load: .varied, conditions: Conditions([.silentHost])),
       // The write-ahead log.
       MutantCase("leavesWriteAheadUnsynced", 1..<5, faults: [.power], quick: true),
       MutantCase("reusesWriteAheadEarly", 1..<5, faults: [.power], quick: true),

@@ -79,7 +79,7 @@ public final class Worker {
     double lastCommit = 0;
     while (true) {
       try {
-        for (ConsumerRecord<String, String> record : consumer.poll(Duration.ofMillis(100))) {
+        for (ConsumerRecord<String, String> record : consumer.poll(Duration.ofMillis(interval > 0 ? (long) (interval * 1000) : 1000))) {
           finish("consume", record.partition(), record.offset(), Double.parseDouble(record.value()), null);
           positions.put(new TopicPartition(topic, record.partition()), new OffsetAndMetadata(record.offset() + 1));
         }

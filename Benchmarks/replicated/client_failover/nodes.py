@@ -10,7 +10,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -26,7 +25,7 @@ from raw import Connection, header, string
 
 from .network import NODES, Hosts, Loopback
 
-FIND_COORDINATOR, DESCRIBE_QUORUM = 10, 55
+OFFSET_COMMIT, FIND_COORDINATOR, DESCRIBE_QUORUM = 8, 10, 55
 TIMEOUT_SECONDS = 240
 
 
@@ -130,14 +129,16 @@ class Brokers:
         error, node = struct.unpack_from(">hi", self.nodes[1].request(header(FIND_COORDINATOR, 0) + string(group)))
         return None if error else int(node)
 
-    def group_on(self, coordinator: int, prefix: str) -> str:
-        """A group ID whose coordinator is this node."""
-        for number in count():
-            if self.coordinator(group := f"{prefix}-{number}") == coordinator:
-                return group
-            if number > 1000:
-                break
-        raise processes.Failed(f"node {coordinator} coordinates no group")
+    def create_group(self, coordinator: int, prefix: str, topic: str, partitions: list[int]) -> str:
+        """Commits offset 0 for a group of this coordinator. Without a commit, a default consumer that rejoins would skip to the end."""
+        names = (f"{prefix}-{number}" for number in range(1000))
+        if not (group := next((name for name in names if self.coordinator(name) == coordinator), None)):
+            raise processes.Failed(f"node {coordinator} coordinates no group")
+        request = header(OFFSET_COMMIT, 2) + string(group) + struct.pack(">ihqi", -1, 0, -1, 1) + string(topic)
+        request += struct.pack(">i", len(partitions)) + b"".join(struct.pack(">iqh", partition, 0, 0) for partition in partitions)
+        # The response ends with the last partition's error code.
+        wait_until(lambda: self.nodes[coordinator].request(request).endswith(b"\0\0"), f"node {coordinator} commits for {group}")
+        return group
 
     def admin(self) -> Any:
         return AdminClient({"bootstrap.servers": self.bootstrap, "log_level": 0})

@@ -54,7 +54,7 @@ def make_parser(description: str | None) -> argparse.ArgumentParser:
     add("--victim", choices=("any", "broker", "controller"), default="any", help="any: the active controller in one round of three")
     add("--stale-dns", type=float, default=30, metavar="SECONDS", help="how long a name keeps its old address (default: 30)")
     choose("--clients", LIBRARIES, LIBRARIES, "libraries; java needs KAFKA_HOME")
-    choose("--profiles", PROFILES, PROFILES, "client settings")
+    choose("--profiles", PROFILES, PROFILES, "client settings; beside default clients, tuned ones use only the first scope")
     choose("--roles", ROLES, ROLES, "two kinds of producer and two group protocols")
     choose("--scopes", SCOPES, SCOPES[:2], "a client uses one partition of the failing node, one of each node, or one of another node")
     choose("--coordinators", COORDINATORS, COORDINATORS, "whether the failing node is a consumer's coordinator")
@@ -105,10 +105,12 @@ def parse(description: str | None, arguments: list[str]) -> argparse.Namespace:
     if "java" in options.clients and not (home and shutil.which("javac")):
         options.skipped["java"] = "javac is not installed" if home else "KAFKA_HOME is not set"
         options.clients = [library for library in options.clients if library != "java"]
+    # Both profiles with all scopes would saturate two cores.
+    scopes = {"default": options.scopes, "tuned": options.scopes[:1] if "default" in options.profiles else options.scopes}
     options.client_list = options.copies * [
         client
         for profile in options.profiles
-        for client in combinations(options.clients, profile, options.roles, options.scopes, options.coordinators)
+        for client in combinations(options.clients, profile, options.roles, scopes[profile], options.coordinators)
     ]
     if not options.client_list:
         parser.error(f"no client matches these options{''.join(f'; {name}: {why}' for name, why in options.skipped.items())}")

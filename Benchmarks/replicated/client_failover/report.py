@@ -81,6 +81,7 @@ def write_report(directory: Path) -> Path:
         f"Cells are pauses in seconds, p50 / p90 / maximum, and the share of samples that resumed within {TARGET_SECONDS} s.",
         "A sample is one client's longest gap between two acknowledgements, deliveries or commits in one round.",
         "`>` marks a client that was still waiting when the round ended. `none` is the pause without a fault.",
+        "Without idempotence, producers may duplicate and reorder records, and aiokafka defaults to `acks=1`, which may lose them.",
         "`Docs/benchmarks.md` explains the faults, the clients and their settings.",
         "",
         *table(systems),

@@ -68,7 +68,8 @@ class Round:
         name, group, interval = f"{client.label}-{index}", "", self.options.interval
         if not client.is_producer:
             is_lost = client.coordinator == "lost"
-            group = self.brokers.group_on(self.victim if is_lost else random.choice(self.survivors), f"{self.name}-{name}")
+            coordinator = self.victim if is_lost else random.choice(self.survivors)
+            group = self.brokers.create_group(coordinator, f"{self.name}-{name}", self.topic(client), self.partitions(client))
             interval = self.options.commit_interval if is_lost else 0
         return Task(
             id=index,
@@ -164,7 +165,7 @@ class Round:
                     if operation == "produce":
                         anomalies.add(numbers, stored[index, partition])
                     elif operation == "consume":
-                        anomalies.add(range(numbers[0], max(numbers)), numbers)
+                        anomalies.add(range(max(numbers)), numbers)
                 pause = max(longest_gap(events, begin, end) for events in streams)
                 resumed = (index, operation) not in stalled
                 samples.append(self.sample(client, operation, pause, resumed, sum(map(len, streams)), failed, anomalies))

@@ -40,6 +40,10 @@ class Task:
     settings: dict[str, Any]
     debug: bool
 
+    @property
+    def poll_seconds(self) -> float:
+        return self.interval or 1
+
     def record(self, operation: str, partition: int, number: int, began: float) -> None:
         events.append(f"{self.id} {operation} {partition} {number} {began:.4f} {time.monotonic():.4f}\n")
 
@@ -121,7 +125,7 @@ def librdkafka_consumer(task: Task) -> None:
     consumer = Consumer({"group.id": task.group, "on_commit": committed, **librdkafka_settings(task)})
     consumer.subscribe([task.topic])
     while True:
-        if (message := consumer.poll(0.1)) is not None:
+        if (message := consumer.poll(task.poll_seconds)) is not None:
             if message.error():
                 log.warning("%s: %s", task.name, message.error())
             else:
@@ -174,7 +178,7 @@ def kafka_python_consumer(task: Task) -> None:
     consumer = kafka_python_client(partial(KafkaConsumer, task.topic, group_id=task.group), task)
     while True:
         try:
-            for records in consumer.poll(100).values():
+            for records in consumer.poll(int(task.poll_seconds * 1000)).values():
                 for record in records:
                     commits.consumed(record.partition, record.offset, record.value)
         except KafkaError as error:
@@ -214,7 +218,7 @@ async def aiokafka_consumer(task: Task) -> None:
     await consumer.start()
     while True:
         try:
-            for records in (await consumer.getmany(timeout_ms=100)).values():
+            for records in (await consumer.getmany(timeout_ms=int(task.poll_seconds * 1000))).values():
                 for record in records:
                     commits.consumed(record.partition, record.offset, record.value)
         except KafkaError as error:

@@ -25,6 +25,7 @@ from harness import conditions, processes
 # isort: split
 from lab import unavailable
 
+INCOMPLETE = "- **Incomplete run.**"
 PACKAGES = {"librdkafka": "confluent-kafka", "kafka-python": "kafka-python", "aiokafka": "aiokafka"}
 
 
@@ -52,7 +53,7 @@ def measure(options: argparse.Namespace, system: str, network: Hosts | Loopback,
     """Saves the results after each round, so that an interrupted run can be reported."""
     saved = Results.load(options.output, system) if options.append else Results([], [])
     kept = [sample for sample in saved.samples if sample.fault not in options.faults]
-    described = list(dict.fromkeys([*(saved.conditions if kept else []), *describe(options, system)]))
+    described = [line for line in dict.fromkeys([*(saved.conditions if kept else []), *describe(options, system)]) if line != INCOMPLETE]
     samples: list[Sample] = []
     logs = (options.logs or scratch / "logs").resolve() / system
     with make_brokers(options, system, network, scratch / system, logs) as brokers:
@@ -67,7 +68,7 @@ def measure(options: argparse.Namespace, system: str, network: Hosts | Loopback,
                 if options.each:
                     print(*client_lines(found), "", sep="\n", flush=True)
                 samples += found
-                Results([*described, "- **Incomplete run.**"], kept + samples).save(options.output, system)
+                Results([*described, INCOMPLETE], kept + samples).save(options.output, system)
     Results(described, kept + samples).save(options.output, system)
     print("", *summary_lines(samples, DETAIL if options.detail else KIND), "", sep="\n", flush=True)
     return samples

@@ -82,10 +82,11 @@ def test_the_table_merges_saved_systems_and_starts_without_a_fault(tmp_path):
     Results([], [replace(SAMPLE, pause=35, duplicated=2)]).save(tmp_path, "kafka")
     lines = table({system: Results.load(tmp_path, system).samples for system in ("apus", "kafka")})
     assert [[cell.strip(" *") for cell in line.split("|")[1:-1]] for line in lines][2:] == [
-        ["none", "all", "all", "0.10 / 0.10 / 0.10 (100% of 1)", "0 / 0 / 0", "", ""],
-        ["cut", "all", "all", "1.00 / 1.00 / 1.00 (100% of 1)", "0 / 0 / 0", "35 / 35 / 35 (0% of 1)", "0 / 2 / 0"],
-        ["cut", "raw requests", "produce", "0.70 / 0.70 / 0.70 (100% of 1)", "", "", ""],
-        ["cut", "java", "produce", "1.00 / 1.00 / 1.00 (100% of 1)", "0 / 0 / 0", "35 / 35 / 35 (0% of 1)", "0 / 2 / 0"],
+        ["none", "all", "all", "0.10 / 0.10 / 0.10 (100% of 1)", ""],
+        ["none", "java", "produce", "0.10 / 0.10 / 0.10 (100% of 1)", ""],
+        ["cut", "all", "all", "1.00 / 1.00 / 1.00 (100% of 1)", "35 / 35 / 35 (0% of 1); 2 duplicated"],
+        ["cut", "raw", "produce", "0.70 / 0.70 / 0.70 (100% of 1)", ""],
+        ["cut", "java", "produce", "1.00 / 1.00 / 1.00 (100% of 1)", "35 / 35 / 35 (0% of 1); 2 duplicated"],
     ]
 
 

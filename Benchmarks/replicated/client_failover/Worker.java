@@ -107,8 +107,8 @@ public final class Worker {
       }
     } catch (Exception error) {
       error.printStackTrace();
-      System.err.println(task.get("name").asText() + " stopped: " + error);
-      Runtime.getRuntime().halt(1);
+      System.err.println(task.get("name").asText() + " crashed: " + error);
+      finish("crash", 0, 0, 0, null);
     }
   }
 

@@ -169,7 +169,7 @@ class Brokers:
         if any(len(isr) < len(replicas) for _, replicas, isr in partitions.values()):
             return False
         if all(leader == replicas[0] for leader, replicas, _ in partitions.values()):
-            return True
+            return self.controller() in NODES
         admin = self.admin()
         with suppress(KafkaException):
             admin.elect_leaders(ElectionType.PREFERRED).result()

@@ -33,7 +33,7 @@ def plot(systems: dict[str, list[Sample]], path: Path) -> None:
                     panel.plot([p50.pause, p90.pause], [y, y], color=color, linewidth=3, solid_capstyle="butt")
                     panel.plot(p50.pause, y, "o", color=color, markersize=5)
                     if not worst.resumed:
-                        panel.plot(worst.pause, y, ">", color=color, markersize=5)
+                        panel.plot(worst.pause * 1.2, y, ">", color=color, markersize=5)
         for style, width, label in ("o", 0, "p50"), ("-", 3, "to p90"), ("-", 0.8, "to maximum"), (">", 0, "still waiting"):
             panel.plot([], [], style, color=INK, linewidth=width, markersize=5, label=label)
         panel.axvline(TARGET_SECONDS, color=INK, linewidth=0.8, linestyle=":", label=f"{TARGET_SECONDS} s")

@@ -2,7 +2,8 @@
 
 import json
 from collections.abc import Iterator
-from dataclasses import asdict, astuple, dataclass, fields
+from dataclasses import astuple, dataclass, fields
+from itertools import product
 from pathlib import Path
 
 from .clients import LIBRARIES, PROFILES
@@ -11,6 +12,7 @@ from .history import Sample
 from .plot import plot
 from .summary import TARGET_SECONDS, grouped, shown_pauses, shown_share, totals
 
+ANOMALIES = ("lost", "duplicated", "reordered")
 OPERATIONS = ("produce", "consume", "commit")
 
 
@@ -36,37 +38,28 @@ class Results:
         (directory / f"failover-{system}.json").write_text(f'{head[:-1]}, "samples": [\n{rows}\n]}}\n')
 
 
-def row_filters() -> Iterator[tuple[list[str], dict[str, object]]]:
-    """The labels of each row, and the fields that select its samples."""
-    for fault in FAULTS:
-        yield [f"**{fault}**", "**all**", "**all**"], {"fault": fault}
-        if fault != "none":
-            yield [fault, "raw requests", "produce"], {"fault": fault, "library": "raw"}
-            for library in LIBRARIES:
-                for operation in OPERATIONS:
-                    yield [fault, library, operation], {"fault": fault, "library": library, "operation": operation}
+def cell(samples: list[Sample]) -> str:
+    if not samples:
+        return ""
+    found = [f"; {total} {name}" for name, total in zip(ANOMALIES, totals(samples, *ANOMALIES), strict=True) if total != "0"]
+    return f"{' / '.join(shown_pauses(samples))} ({shown_share(samples)} of {len(samples)}){''.join(found)}"
 
 
 def table(systems: dict[str, list[Sample]]) -> Iterator[str]:
-    profiles = [profile for profile in PROFILES if any(sample.profile == profile for samples in systems.values() for sample in samples)]
-    titles = ["Fault", "Client", "Operation"]
-    for system in systems:
-        titles += [*(f"{system}, {profile} clients" for profile in profiles), f"{system}: lost / duplicated / reordered"]
-    yield f"| {' | '.join(titles)} |"
-    yield "|" + "---|" * len(titles)
-    records = {system: [(asdict(sample), sample) for sample in samples] for system, samples in systems.items()}
-    for labels, wanted in row_filters():
-        cells = []
-        for pairs in records.values():
-            samples = [sample for record, sample in pairs if wanted.items() <= record.items()]
-            clients = [sample for sample in samples if sample.library != "raw"]
-            by_profile = grouped(samples if "library" in wanted else clients, ("profile",))
-            for group in (by_profile.get((profile,)) for profile in profiles):
-                cells.append(f"{' / '.join(shown_pauses(group))} ({shown_share(group)} of {len(group)})" if group else "")
-            has_records = any(sample.operation != "commit" for sample in clients)
-            cells.append(" / ".join(totals(clients, "lost", "duplicated", "reordered")) if has_records else "")
-        if any(cells):
-            yield f"| {' | '.join([*labels, *cells])} |"
+    columns = {
+        f"{system}, {profile} clients": of_profile
+        for system, samples in systems.items()
+        for profile in PROFILES
+        if (of_profile := [sample for sample in samples if sample.profile == profile])
+    }
+    yield f"| Fault | Client | Operation | {' | '.join(columns)} |"
+    yield "|" + "---|" * (3 + len(columns))
+    by_fault = [grouped((sample for sample in samples if sample.library != "raw"), ("fault",)) for samples in columns.values()]
+    by_kind = [grouped(samples, ("fault", "library", "operation")) for samples in columns.values()]
+    for fault in FAULTS:
+        rows = [[f"**{fault}**", "**all**", "**all**", *(cell(groups[fault,]) for groups in by_fault)]]
+        rows += [[*key, *(cell(groups[key]) for groups in by_kind)] for key in product([fault], ("raw", *LIBRARIES), OPERATIONS)]
+        yield from (f"| {' | '.join(row)} |" for row in rows if any(row[3:]))
 
 
 def write_report(directory: Path) -> Path:
@@ -81,13 +74,15 @@ def write_report(directory: Path) -> Path:
         f"Cells are pauses in seconds, p50 / p90 / maximum, and the share of samples that resumed within {TARGET_SECONDS} s.",
         "A sample is one client's longest gap between two acknowledgements, deliveries or commits in one round.",
         "`>` marks a client that was still waiting when the round ended. `none` is the pause without a fault.",
+        "A cell also counts lost, duplicated and reordered records, if there were any. `raw` is the cluster without a client library.",
         "Without idempotence, producers may duplicate and reorder records, and aiokafka defaults to `acks=1`, which may lose them.",
         "`Docs/benchmarks.md` explains the faults, the clients and their settings.",
         "",
         *table(systems),
     ]
     for system, found in results.items():
-        lines += ["", f"## Conditions: {system}", "", *found.conditions]
+        rounds = [f"{fault} {max(each.round for each in group)}" for (fault,), group in grouped(found.samples, ("fault",)).items()]
+        lines += ["", f"## Conditions: {system}", "", *found.conditions, f"- Rounds: {', '.join(rounds)}"]
     path = directory / "failover.md"
     path.write_text("\n".join(lines) + "\n")
     return path

@@ -3,6 +3,7 @@
 
 import argparse
 import random
+import sys
 import time
 from collections import defaultdict
 from contextlib import ExitStack
@@ -40,6 +41,7 @@ class Round:
         self.clients: list[Client] = options.client_list
         self.workers: list[Worker] = []
         self.events: dict[tuple[int, str, int], list[Event]] = defaultdict(list)
+        self.has_fault = False
         brokers.settle()
         self.controller = brokers.controller()
         others = [node for node in NODES if node != self.controller]
@@ -89,6 +91,12 @@ class Round:
         for worker in self.workers:
             for index, operation, partition, event in worker.new_events():
                 self.events[index, operation, partition].append(event)
+                if operation == "crash":
+                    message = f"{self.clients[index].label}-{index} crashed: {worker.service.log_end()}"
+                    # Before the fault, the cause is a setting. After it, a crash is a result: the client never resumes.
+                    if not self.has_fault:
+                        raise processes.Failed(message)
+                    print(message, file=sys.stderr)
 
     def wait_for_clients(self, moment: float, deadline: float) -> set[tuple[int, str]]:
         """Waits until every client completes operations that began after `moment`. Returns those that do not by the deadline."""
@@ -127,7 +135,7 @@ class Round:
             self.start_clients(running)
             role = "the active controller" if self.victim == self.controller else "not the controller"
             print(f"{datetime.now(UTC):%H:%M:%S.%f} UTC {self.name}: node {self.victim}, {role}", flush=True)
-            begin = time.monotonic()
+            begin, self.has_fault = time.monotonic(), True
             with FAULTS[self.fault].apply(Target(self.brokers, self.victim, self.options.stale_dns)):
                 applied = time.monotonic()
                 moment = max(applied, begin + WATCH_SECONDS)
@@ -162,7 +170,12 @@ class Round:
                 for partition, events in enumerate(streams):
                     numbers = [event.number for event in events]
                     failed += sum(event.ended > begin for event in self.events[index, f"{operation}-failed", partition])
-                    if operation == "produce":
+                    if client.role == "non-idempotent":
+                        # While the clients start, a busy machine can cause timeouts. Their duplicates are not the fault's.
+                        early = {event.number for event in events if event.ended < begin}
+                        values = stored[index, partition]
+                        anomalies.add(numbers, sorted(early.intersection(values)) + [value for value in values if value not in early])
+                    elif operation == "produce":
                         anomalies.add(numbers, stored[index, partition])
                     elif operation == "consume":
                         anomalies.add(range(max(numbers)), numbers)

@@ -8,13 +8,13 @@ NUMBER is a produced record's value, or a consumed record's offset. A consumed r
 import asyncio
 import json
 import logging
-import os
 import random
 import sys
 import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 from itertools import count
@@ -230,21 +230,21 @@ async def aiokafka_consumer(task: Task) -> None:
             pending.add_done_callback(lambda done: commits.finish(done.exception()))
 
 
+@contextmanager
+def reporting_crash(task: Task) -> Iterator[None]:
+    try:
+        yield
+    except Exception:
+        log.exception("%s crashed", task.name)
+        task.record("crash", 0, 0, 0)
+
+
 async def run_aiokafka(tasks: list[Task]) -> None:
-    await asyncio.gather(*((aiokafka_consumer if task.group else aiokafka_producer)(task) for task in tasks))
+    async def run(task: Task) -> None:
+        with reporting_crash(task):
+            await (aiokafka_consumer if task.group else aiokafka_producer)(task)
 
-
-def start_thread(name: str, work: Callable[[], object]) -> None:
-    """An exception that a client does not handle ends the worker, and with it the benchmark."""
-
-    def run() -> None:
-        try:
-            work()
-        except Exception:
-            log.exception("%s stopped", name)
-            os._exit(1)
-
-    threading.Thread(target=run, name=name, daemon=True).start()
+    await asyncio.gather(*map(run, tasks))
 
 
 def main() -> None:
@@ -254,13 +254,14 @@ def main() -> None:
     level = logging.DEBUG if tasks[0].debug else logging.WARNING
     logging.basicConfig(level=level, format="%(asctime)s %(levelname)s [%(threadName)s] %(name)s: %(message)s")
     if library == "aiokafka":
-        start_thread(library, lambda: asyncio.run(run_aiokafka(tasks)))
+        threading.Thread(target=asyncio.run, args=[run_aiokafka(tasks)], daemon=True).start()
     else:
         roles = {"librdkafka": (librdkafka_producer, librdkafka_consumer), "kafka-python": (kafka_python_producer, kafka_python_consumer)}
         # Threads that import one package at the same time can see it half initialized.
         __import__("confluent_kafka" if library == "librdkafka" else "kafka")
         for task in tasks:
-            start_thread(task.name, partial(roles[library][bool(task.group)], task))
+            work = reporting_crash(task)(roles[library][bool(task.group)])
+            threading.Thread(target=work, args=[task], name=task.name, daemon=True).start()
     with open(output, "a") as file:
         while True:
             time.sleep(0.1)

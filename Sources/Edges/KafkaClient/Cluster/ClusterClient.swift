@@ -104,7 +104,7 @@ public final class ClusterClient: @unchecked Sendable {
   var watchedConnections: [BrokerConnection] { self.pool.watched + self.sidePool.watched }
 
   /// Whether there can be another broker to ask about one that does not respond.
-  var knowsSeveralAddresses: Bool { self.pinnedAddress == nil && (self.roster.addressCount != 1 || self.configuration.bootstrap.count > 1) }
+  var knowsSeveralAddresses: Bool { self.pinnedAddress == nil && max(self.roster.addressCount, self.configuration.bootstrap.count) > 1 }
 
   /// The brokers in the metadata, in order, without those that are known to have been fenced since.
   var liveNodes: [Int32] {

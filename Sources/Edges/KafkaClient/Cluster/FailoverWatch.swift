@@ -19,7 +19,6 @@ final class FailoverWatch: @unchecked Sendable {
   private var nextPoll: NIODeadline = .distantPast
   private var lastAsked: BrokerAddress?
   private var lastThorough: NIODeadline = .distantPast
-  private var isConnecting: Bool = false
 
   init(_ cluster: ClusterClient) { self.cluster = cluster }
 
@@ -69,11 +68,8 @@ final class FailoverWatch: @unchecked Sendable {
   }
 
   private func poll(_ cluster: ClusterClient, isThorough: Bool) {
-    if self.isConnecting { return }
-    self.isConnecting = true
     cluster.idleConnection(last: isThorough ? self.lastAsked : nil).whenComplete { result in
-      self.isConnecting = false
-      // A previous poll that has had no response must not get more behind it.
+      // Polls that waited for the same connection share one request, and none queues behind an unanswered one.
       guard case .success(let source) = result, source.pendingCount == 0 else { return }
       self.lastAsked = source.address
       self.refresh(cluster, from: source, isThorough: isThorough).whenSuccess { didRefresh in

@@ -45,6 +45,7 @@ public struct BrokerReachability: Sendable {
   private static let fastRetryTime: Duration = .seconds(60)
 
   private var targets: [Target] = []
+  private var lastHeartbeatResponse: Instant?
 
   public init() {}
 
@@ -79,11 +80,14 @@ public struct BrokerReachability: Sendable {
     }
   }
 
-  /// A replica fetcher has been without a connection to this broker for a while. That counts as one failed probe.
+  /// A replica fetcher has been without a connection to this broker for a while.
   public mutating func replicationFailed(from id: NodeID, now: Instant) {
     guard let index = self.targets.firstIndex(where: { $0.broker.id == id }), self.targets[index].check == nil else { return }
-    self.targets[index].check = Check(since: now, probeAt: now, failureCount: 1)
+    self.targets[index].check = Check(since: now, probeAt: now)
   }
+
+  /// The controller has responded, so this broker is not cut off itself.
+  public mutating func heartbeatSucceeded(now: Instant) { self.lastHeartbeatResponse = now }
 
   /// The brokers to probe now. Each probe must end with `probeEnded`.
   public mutating func takeProbes(now: Instant) -> [Broker] {
@@ -102,6 +106,11 @@ public struct BrokerReachability: Sendable {
     else { return false }
     if hasResponded {
       self.targets[index].check = nil
+      return false
+    }
+    // A broker that is cut off must not report healthy leaders when it returns.
+    if !check.followsRestart, !check.hasFailed, self.lastHeartbeatResponse.map({ now > $0 + Self.failureTime }) ?? true {
+      self.targets[index].check = Check(since: now, probeAt: now + Self.retryInterval)
       return false
     }
     let isSlow: Bool = self.targets[index].broker.isFenced || now >= check.since + Self.fastRetryTime

@@ -109,6 +109,18 @@ import Testing
     #expect(survivor.machine.role == .leader)
   }
 
+  @Test(arguments: [false, true]) func aFollowerReportsFailingFetchesButNotItsOwnPause(wasPaused: Bool) {
+    var follower = Replica(2)
+    follower.follow(1, term: 1)
+    if wasPaused { follower.now = follower.now + .seconds(10) }
+    for _ in 0..<(wasPaused ? 0 : 10) {
+      follower.live(.seconds(1))
+      follower.follow(1, term: 1)
+    }
+    let response = follower.ask(.beginQuorum(Replica.begin(1, 1)))
+    #expect(response?.cannotReachLeader == !wasPaused)
+  }
+
   @Test func aLeaderHandsOverIfAVoterCannotConnectToIt() throws {
     var leader = self.leader()
     var answer = IncomingAnswer(QuorumStatus(term: Term(1), leader: NodeID(1)))

@@ -14,7 +14,8 @@ import Testing
 
   /// Ends the probes that are due, and returns how many there were.
   @discardableResult
-  private func probe(_ machine: inout BrokerReachability, at milliseconds: Int, responds: Bool) -> Int {
+  private func probe(_ machine: inout BrokerReachability, at milliseconds: Int, responds: Bool, isCutOff: Bool = false) -> Int {
+    if !isCutOff { machine.heartbeatSucceeded(now: self.at(milliseconds)) }
     let probes = machine.takeProbes(now: self.at(milliseconds))
     for probe in probes { _ = machine.probeEnded(probe, hasResponded: responds, now: self.at(milliseconds)) }
     return probes.count
@@ -47,6 +48,15 @@ import Testing
     #expect(machine.unreachable(at: self.at(1_300)) == [self.id], "that was the previous process")
     _ = machine.probeEnded(probes[0], hasResponded: true, now: self.at(1_300))
     #expect(machine.unreachable(at: self.at(1_300)).isEmpty)
+  }
+
+  @Test func aBrokerThatWasCutOffReportsNobody() {
+    var machine = self.verified()
+    machine.replicationFailed(from: self.id, now: self.at(5_000))
+    for time in [5_000, 6_000, 7_000, 8_000] { #expect(self.probe(&machine, at: time, responds: false, isCutOff: true) == 1) }
+    // This probe began before the network healed.
+    self.probe(&machine, at: 9_500, responds: false)
+    #expect(machine.unreachable(at: self.at(9_500)).isEmpty)
   }
 
   @Test func aRunningBrokerIsReportedOnlyAfterLastingFailures() {

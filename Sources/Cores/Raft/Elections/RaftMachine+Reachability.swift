@@ -52,11 +52,9 @@ extension RaftMachine {
 
   // MARK: A leader that only some voters reach
 
-  /// Whether this follower's fetches have failed for a while.
+  /// Whether this follower's fetches have failed for a while. One failure is not enough, because a pause of this process causes one.
   var cannotReachLeader: Bool {
-    guard self.role == .follower, self.installing == nil, let since = self.reachability.silentSince(self.following.leader) else {
-      return false
-    }
+    guard self.following.failedFetchCount > 1, let since = self.reachability.silentSince(self.following.leader) else { return false }
     return self.now >= max(since, self.following.since) + self.requestTimeout * 2
   }
 

@@ -60,6 +60,8 @@ struct Following: Hashable, Sendable {
   var since: Instant = .origin
   /// The latest `FetchAnswer.readRound` of this leader.
   var readRound: UInt64 = 0
+  /// Since the last successful one.
+  var failedFetchCount: Int = 0
   var silence = SilenceDetector(timeout: .zero, heard: .origin)
   /// Whether the leader itself was heard, rather than heard of (KIP-996: until then a pre-vote does it no harm).
   var hasHeard = false

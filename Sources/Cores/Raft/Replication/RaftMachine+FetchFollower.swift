@@ -87,6 +87,7 @@ extension RaftMachine {
   }
 
   private mutating func takeLeaderState(from fetch: FetchAnswer<EntryRun>) {
+    self.following.failedFetchCount = 0
     self.following.readRound = max(self.following.readRound, fetch.readRound)
     self.reachability.replace(with: fetch.unreachableVoters.filter { self.log.voters.contains(node: $0) }, now: self.now)
   }
@@ -106,6 +107,7 @@ extension RaftMachine {
   /// What a fetch that failed says of the leader. A connection that broke proves nothing, and is a reason to ask at once. Where nobody
   /// listens any more the silence need not be waited out: this replica stands, after a pause in which another may come before it.
   mutating func noteFailedFetch(_ failure: CallFailure) {
+    self.following.failedFetchCount += 1
     switch failure {
     case .unanswered: break
     case .broken:

@@ -25,6 +25,7 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
     var failed: @Sendable (BrokerLifecycleFailure) -> Void
     var cordonedDirectories: @Sendable () -> [KafkaUUID]
     var unreachableBrokers: @Sendable () -> [NodeID]
+    var heartbeatSucceeded: @Sendable () -> Void
   }
   /// How this broker registers.
   struct Identity: Sendable {
@@ -224,6 +225,7 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
         case .failure: .noAnswer
         }
       if case .success(let response) = result { self.loadReports.request(level: response.loadReportLevel) }
+      if case .answered = outcome { hooks?.heartbeatSucceeded() }
       self.tell(.heartbeatEnded(heartbeat.number, outcome))
     }
   }

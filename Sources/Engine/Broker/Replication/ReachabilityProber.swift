@@ -44,6 +44,8 @@ final class ReachabilityProber<Env: Environment>: Sendable {
     }
   }
 
+  func heartbeatSucceeded() { self.state.withLock { $0.machine.heartbeatSucceeded(now: self.node.environment.now()) } }
+
   func close() {
     self.state.withLock { state in
       state.isClosed = true

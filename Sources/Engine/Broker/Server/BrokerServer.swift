@@ -127,7 +127,8 @@ final class BrokerServer<Env: Environment>: Sendable {
           self.controlledShutdown.goOnLeaving()
         },
         cordonedDirectories: { self.logs.directories.forPartitions.filter { $0.isCordoned.load(ordering: .relaxed) }.map { $0.id } },
-        unreachableBrokers: { self.replicator.reachability.unreachable }))
+        unreachableBrokers: { self.replicator.reachability.unreachable },
+        heartbeatSucceeded: { self.replicator.reachability.heartbeatSucceeded() }))
   }
 
   /// Every incarnation of this broker's has an epoch of its own, which leaders and the controller tell it by.

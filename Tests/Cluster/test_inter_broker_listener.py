@@ -1,5 +1,6 @@
 """Which listener brokers replicate over, and how they report a leader that they cannot reach."""
 
+from contextlib import ExitStack
 from urllib.request import urlopen
 
 import pytest
@@ -65,7 +66,15 @@ def test_controller_uses_the_fallback(tmp_path):
 
 @pytest.mark.long
 def test_followers_that_cannot_connect_are_reported(tmp_path):
-    with two_listeners(tmp_path, {"PLAINTEXT": True, "BROKEN": False}, {"inter.broker.listener.name": "BROKEN"}) as cluster:
+    cluster = two_listeners(tmp_path, {"PLAINTEXT": True, "BROKEN": False}, {"inter.broker.listener.name": "BROKEN"})
+    with ExitStack() as stack:
+        stack.callback(cluster.end)
+        # Such a cluster does not become healthy: the brokers report each other even before there is a topic.
+        for node in cluster.nodes.values():
+            node.spawn()
+        for node in cluster.nodes.values():
+            node.wait_until_ready()
+        cluster.wait_for_metadata()
         cluster.apus("topic", "create", "orders", "--partitions", 3)
         nodes = cluster.nodes.values()
         cluster.wait_until(lambda: any(map(unreachable_leaders, nodes)), "the metric counts a leader")

@@ -112,8 +112,8 @@ import Testing
   @Test(arguments: [false, true]) func aFollowerReportsFailingFetchesButNotItsOwnPause(wasPaused: Bool) {
     var follower = Replica(2)
     follower.follow(1, term: 1)
-    if wasPaused { follower.now = follower.now + .seconds(10) }
-    for _ in 0..<(wasPaused ? 0 : 10) {
+    if wasPaused { follower.now = follower.now + .seconds(15) }
+    for _ in 0..<(wasPaused ? 0 : 15) {
       follower.live(.seconds(1))
       follower.follow(1, term: 1)
     }

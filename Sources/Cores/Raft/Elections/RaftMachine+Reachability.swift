@@ -52,10 +52,11 @@ extension RaftMachine {
 
   // MARK: A leader that only some voters reach
 
-  /// Whether this follower's fetches have failed for a while. One failure is not enough, because a pause of this process causes one.
+  /// Whether this follower's fetches have failed for much longer than it would follow a leader that it does not hear. One failure is not
+  /// enough, because a pause of this process causes one.
   var cannotReachLeader: Bool {
     guard self.following.failedFetchCount > 1, let since = self.reachability.silentSince(self.following.leader) else { return false }
-    return self.now >= max(since, self.following.since) + self.requestTimeout * 2
+    return self.now >= max(since, self.following.since) + max(self.requestTimeout * 2, self.config.fetchTimeout * 6)
   }
 
   /// Resigns because `voter` cannot fetch from this leader. The fault may be that voter's own, so repeated handovers back off.

@@ -163,7 +163,7 @@ package struct ClusterHealth {
       self.note(.unavailable, "no broker is reachable at its advertised address", fix: "check advertised.listeners and firewalls")
     }
     for (node, from) in state.connectionFailures {
-      self.note(.degraded, "node \(node) is unreachable from \(ClusterText.nodes(from)): other nodes lead in its place")
+      self.note(.degraded, "node \(node) is unreachable from \(ClusterText.nodes(from)): it leads only where no other node can")
     }
     for failure in state.replicationFailures where alive.contains(failure.leader) {
       self.note(

@@ -102,7 +102,8 @@ class Bench:
         self.settle()
         led = [number for number, each in self.cluster.partitions(TOPIC).items() if each["leader"] == self.victim]
         probe = Probe(self.cluster.bootstrap, TOPIC, range(PARTITIONS), CLIENTS["tuned"]).start()
-        time.sleep(0.5)
+        # Until the load reports show the controller which partitions are busy.
+        time.sleep(1.3)
         was_under_way = work()()
         began = time.monotonic()
         self.cluster.nodes[self.victim].kill()
@@ -118,7 +119,7 @@ class Bench:
 @contextlib.contextmanager
 def bench(root: Path, settings: dict[str, object] | None = None) -> Iterator[Bench]:
     # Only kills are measured, which need no session. Leaders must not move for being busy.
-    steady = {"broker.session.timeout.ms": 9_000, "controller.quorum.fetch.timeout.ms": 4_000, "slow.broker.detection.enable": "false"}
+    steady = {"broker.session.timeout.ms": 9_000, "controller.quorum.fetch.timeout.ms": 4_000, "slow.broker.detection.ms": 600_000}
     with tempfile.TemporaryDirectory(dir=root) as directory, Cluster(directory, 3, {**steady, **(settings or {})}) as cluster:
         yield Bench(cluster)
 

@@ -95,15 +95,11 @@ final class ReplicaManager<Env: Environment>: Sendable {
     if partitions.isEmpty && brokers.isEmpty { return }
     let catalog = self.cache.catalog
     let topics = partitions.keys.compactMap { image.topic($0) }.ordered { $0.name < $1.name }
-    self.fetchers.inOneTurn {
-      // Not even looked for where nobody has to be told.
-      if !brokers.isEmpty { self.tellStandings(of: brokers, image, catalog.hostedPartitions) }
-      for topic in topics {
-        // The objects that stand for them stay.
-        if let existing = catalog.topic(.id(topic.id)) {
-          _ = self.host(topic, image, existing.config, existing, partitions[topic.id] ?? [])
-        }
-      }
+    // Not in a turn of the fetchers: these changes start no fetch, and those of other partitions would wait.
+    if !brokers.isEmpty { self.tellStandings(of: brokers, image, catalog.hostedPartitions) }
+    for topic in topics {
+      // The objects that stand for them stay.
+      if let existing = catalog.topic(.id(topic.id)) { _ = self.host(topic, image, existing.config, existing, partitions[topic.id] ?? []) }
     }
   }
 

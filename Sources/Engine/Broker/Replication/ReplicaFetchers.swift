@@ -207,7 +207,8 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
     for fetcher in fetchers { fetcher.turnEnded() }
   }
 
-  private static var turnMax: Duration { .milliseconds(10) }
+  /// Each `acks=all` write can take this much longer while thousands of partitions change their leaders.
+  private static var turnMax: Duration { .milliseconds(2) }
 
   /// Where the brokers are reached by other brokers. Those that are gone, or elsewhere now, lose their connection.
   func update(_ brokers: [BrokerRegistration], listener: String) {

@@ -111,6 +111,9 @@ extension LeaderMachine {
     return follower.standing.map { fetch.brokerEpoch != $0.brokerEpoch } ?? (fetch.brokerEpoch < follower.brokerEpoch)
   }
 
+  /// Whether a fetch of the follower is waiting for this partition.
+  public func hasWaitingFetch(of node: NodeID) -> Bool { self.index(of: node).map { self.followers[$0].parkedAt != nil } ?? false }
+
   /// Whether the follower's fetch should be answered at once, for the sake of the high watermark or the log start.
   public func owesOffsets(to node: NodeID) -> Bool {
     guard self.mutant != .withholdsHighWatermark, let index = self.index(of: node) else { return false }

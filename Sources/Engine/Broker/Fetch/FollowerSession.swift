@@ -251,8 +251,9 @@ final class FollowerSession<Env: Environment>: Expirable {
           continue
         }
         guard request.isFull || read.hasNews else {
-          // Woken for nothing: another connection of the same follower waits in this one's place. Two must not wake each other for ever.
-          if look.isWoken { self.leave(look) } else { self.watch(look, from: look.target.interest.fetchOffset) }
+          // Woken for nothing. Another connection of the same follower may wait in this one's place, and two must not wake each other for
+          // ever. Or the wake-up is late, and its news went out already: then the next records must still wake this session.
+          self.watch(look, from: look.target.interest.fetchOffset, yields: look.isWoken)
           continue
         }
         byteCount += read.byteCount
@@ -347,9 +348,10 @@ final class FollowerSession<Env: Environment>: Expirable {
   /// Looks at it again with the next request.
   private func leave(_ look: Look) { self.state.withLock { $0.told.append(look.slot) } }
 
-  private func watch(_ look: Look, from offset: Offset) {
+  private func watch(_ look: Look, from offset: Offset, yields: Bool = false) {
     guard case .success(let partition) = look.target.partition else { return }
-    partition.awaitFollowerFetch(.follower(self, look.slot), self.replica.node, from: offset)
+    let waiter: Waiter<Env> = .follower(self, look.slot)
+    guard partition.awaitFollowerFetch(waiter, self.replica.node, from: offset, yields: yields) else { return self.leave(look) }
     // Forgotten, or over, while it was being watched.
     let isWanted = self.state.withLock { state in
       !state.isOver && look.slot < state.slots.count && state.slots[look.slot]?.interest.key == look.target.interest.key

@@ -86,11 +86,15 @@ extension Partition {
   }
 
   /// Wakes `waiter` when there is something for the follower at or after `offset`, or other offsets that it should know.
-  func awaitFollowerFetch(_ waiter: Waiter<Env>, _ node: NodeID, from offset: Offset) {
-    self.step { state, effects in
+  ///
+  /// - Parameter yields: does nothing, and returns false, if another fetch of this follower is waiting. Otherwise that one is woken.
+  func awaitFollowerFetch(_ waiter: Waiter<Env>, _ node: NodeID, from offset: Offset, yields: Bool) -> Bool {
+    self.step { state, effects -> Bool in
       // It may wait here already, and would wake itself.
       self.handle(Machine.Input.cancelFetch(waiter), &state, &effects)
+      if yields, state.leader.hasWaitingFetch(of: node) { return false }
       self.handle(Machine.Input.awaitFollowerFetch(waiter, node, from: offset), &state, &effects)
+      return true
     }
   }
 

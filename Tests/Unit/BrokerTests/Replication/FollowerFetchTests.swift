@@ -1,11 +1,12 @@
 import Base
-import Broker
 import Metadata
 import Model
 import Replication
 import Testing
 import VirtualWorld
 import Wire
+
+@testable import Broker
 
 /// Fetch as a replica asks it, request by request, of a leader whose followers are not there.
 @Suite("Fetches of followers")
@@ -144,6 +145,23 @@ struct FollowerFetchTests {
     let data = try #require(try self.ask(self.request(from: 2, leaderEpoch: 1, lastEpoch: 0)).onlyPartition)
     #expect(data.errorCode == .none && data.divergingEpoch.epoch == 0 && data.divergingEpoch.endOffset == 1)
     #expect(try data.values() == [])
+  }
+
+  /// Wake-ups are delivered outside the partition's lock, so on several threads one can arrive after its news has been sent.
+  @Test("A fetch that was woken for nothing is still woken by the next record")
+  func lateWakeUp() throws {
+    let first = try self.ask(self.request())
+    let parked = self.cluster[1].send(self.request([], sessionID: first.sessionId, sessionEpoch: 1))
+    self.cluster.run(.milliseconds(20))
+    let server = try #require(self.cluster[1].broker.brokerServer)
+    let session = try #require(server.replicator.followerSessions.session(connectionID: 1))
+    // The partition forgets a waiter when it decides to wake it.
+    let partition = try self.cluster[1].broker.shared.cache.catalog.partition(.id(self.topic), PartitionID(0)).get()
+    partition.cancelFetch(.follower(session, 0))
+    session.wake(0)
+    #expect(!parked.isAnswered)
+    #expect(try self.cluster.produce(["a"], acks: 1)?.errorCode == ErrorCode.none)
+    #expect(try self.cluster.wait(parked, .milliseconds(5))?.onlyPartition?.values() == ["a"])
   }
 
   @Test("A change of leader wakes a parked fetch")

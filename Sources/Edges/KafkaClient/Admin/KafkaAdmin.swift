@@ -330,7 +330,7 @@ extension KafkaAdmin {
     if try await self.metadata().brokers[node] == nil { try await self.refresh([]) }
   }
 
-  func metadata() async throws(KafkaError) -> ClusterMetadata {
+  package func metadata() async throws(KafkaError) -> ClusterMetadata {
     try await self.cluster.onLoop { [cluster] in cluster.eventLoop.makeSucceededFuture(cluster.metadata) }
   }
 

@@ -24,6 +24,9 @@ package struct PartitionMeasures {
     for (partition, result) in try await admin.listOffsets(leaders.mapValues { _ in .latest }) {
       measures[partition, default: PartitionMeasures()].end = try? result.get().offset
     }
+    // A leader may have been replaced while the offsets were listed.
+    let current = try await admin.metadata()
+    for id in leaders.keys { leaders[id] = current.partition(id.partition, of: id.topic).flatMap { $0.leader >= 0 ? $0.leader : nil } }
     // Sizes are a courtesy: a broker that does not tell them does not make the rest worthless.
     let directories = (try? await admin.describeLogDirectories(brokers: Set(leaders.values).sorted(), topics: Array(leaders.keys))) ?? []
     for directory in directories {

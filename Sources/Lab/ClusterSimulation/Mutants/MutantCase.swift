@@ -103,8 +103,8 @@
       MutantCase("losesOpenOffsets", 20..<24, load: .transactions),
       MutantCase("mixesAssignments", 20..<24, load: .groups),
       MutantCase("forgetsGenerations", 20..<24, load: .groups),
-      MutantCase("fencesRepeatedHeartbeat", 1..<7, seconds: 20, faults: [], load: .migration, quick: true),
-      MutantCase("sendsAssignmentOnce", 1..<7, seconds: 20, faults: [], load: .migration),
+      MutantCase("fencesRepeatedHeartbeat", 1..<13, seconds: 60, faults: [], load: .migration, quick: true),
+      MutantCase("sendsAssignmentOnce", 1..<13, seconds: 60, faults: [], load: .migration),
       MutantCase("assignsToAll", 20..<24, load: .groups, quick: true),
       // Transactions'.
       MutantCase("completesEarly", 51..<70, load: .transactions),

@@ -56,7 +56,8 @@ import Wire
   }
 
   @Test func oneSyncCommitsAllThatWaited() throws {
-    let node = try LoneController(MemoryDisk())
+    // So that all requests fit into one step.
+    let node = try LoneController(MemoryDisk()) { $0.settings.sliceSize = 10_000 }
     try node.addBroker()
     node.journal.clear()
     let syncs = node.environment.disk.syncCount

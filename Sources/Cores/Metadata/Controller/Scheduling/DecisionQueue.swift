@@ -98,7 +98,6 @@ public struct DecisionQueue: Sendable {
       self.offloadCount += 1
       return .offload(OffloadedRequest(number: self.offloadCount, request: request, state: state, nextOffset: nextOffset))
     }
-    if request.schedule.size > 0 { self.spend(request.schedule.size, on: state) }
     return self.begin(request, request.decide(state, nextOffset), on: state)
   }
 
@@ -153,8 +152,10 @@ public struct DecisionQueue: Sendable {
     _ request: QueuedRequest, _ result: Result<Decision<QueuedRequest.Completion>, ApiError>, on state: ControllerMachine
   ) -> Step {
     switch result {
-    case .success(let decision): self.slice(of: Current(request: request, decision: decision), on: state)
-    case .failure(let error): .reject(request, error)
+    case .success(let decision): return self.slice(of: Current(request: request, decision: decision), on: state)
+    case .failure(let error):
+      self.spend(request.schedule.size, on: state)
+      return .reject(request, error)
     }
   }
 
@@ -169,7 +170,7 @@ public struct DecisionQueue: Sendable {
     }
     // A slice can visit many partitions and change none.
     let isFull = current.hasBegun || !decision.isEmpty
-    self.spend(isFull ? state.settings.sliceSize : slice.part.records.count, on: state)
+    self.spend(isFull ? state.settings.sliceSize : max(slice.part.records.count, current.request.schedule.size), on: state)
     return .write(slice)
   }
 

@@ -67,7 +67,7 @@ writer_is_active() { [ -n "$(apus consume "$1" --from-beginning --exit-at-end --
 # fail_leader SIGNAL TOPIC LINES: signals the file's leader while a writer writes to TOPIC, then sends LINES of the file.
 # Sets `victim`, and `summary` to the results.
 fail_leader() {
-  local writer report signalled_at failover_ms successor role=""
+  local writer status report signalled_at failover_ms successor role=""
   run "apus topic create $2 --partitions 3"
   echo "\$ apus verify $2 --duration 5m --json &    # 1,000 numbered records per second, to one partition on each node"
   "$binary" verify "$2" --duration 5m --json >"$work/report.json" 2>"$work/writer.log" &
@@ -75,8 +75,9 @@ fail_leader() {
   wait_for "the writer" writer_is_active "$2"
   sleep 1
   run "apus cluster leaders --topic $2"
+  status=$(apus cluster status --json || true)
   victim=$(current_leader)
-  [[ $(apus cluster status --json || true) =~ \"quorum\":\{\"leader\":$victim, ]] && role=", also the active controller,"
+  [[ $status =~ \"quorum\":\{\"leader\":$victim, ]] && role=" (also the active controller)"
   [ "$1" != KILL ] || disown "${pids[victim]}"
   signalled_at=${EPOCHREALTIME//[!0-9]/}
   run "kill -$1 ${pids[victim]}    # node $victim, the file's leader"

@@ -82,7 +82,7 @@ import Testing
       kinds == [
         "metadata.version", "eligible.leader.replicas.version", "transaction.version", "broker 1 fenced false", "broker 2 fenced false",
         "a.b", "partition 0", "z", "partition 0", "partition 1", "topic a.b retention.ms",
-        "broker <default> min.insync.replicas", "producers -1 -1 1000",
+        "broker <default> min.insync.replicas", "producers -1 -1 2000",
       ])
     #expect(Array(MetadataSnapshot(MetadataImage(clusterID: "c"))).isEmpty)
   }

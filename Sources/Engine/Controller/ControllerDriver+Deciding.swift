@@ -64,6 +64,10 @@ extension ControllerDriver {
         state.active?.machine.sessions.hasKafkaVoters = hasKafkaVoters
         state.active?.machine.heard(request, now: self.environment.now(), into: &effects)
         self.carryOut(effects, &state, &aftermath)
+        if state.active?.unelected.contains(request.nodeID) == true, state.image.broker(request.nodeID)?.epoch == request.epoch {
+          state.active?.unelected.removeAll { $0 == request.nodeID }
+          self.decide(ElectOfflineLeaders(), &state, &aftermath) { _ in }
+        }
         let session = state.active?.machine.sessions.timeout(of: request.nodeID) ?? self.setup.session
         if let report = request.report, let machine = state.active?.machine {
           state.active?.policy.receive(report, from: request.nodeID, epoch: request.epoch, on: machine, now: self.environment.now())
@@ -168,6 +172,7 @@ extension ControllerDriver {
     let firstRecords = machine.activationRecords(hasOpenTransaction: state.transaction.isOpen)
     state.active = Active(
       epoch: epoch, machine: machine, committed: machine, upkeep: upkeep, elections: UncleanElections(answerTimeout: self.probeTimeout))
+    state.active?.unelected = machine.sessions.partlyFenced
     self.configurePolicy(&state.active!)
     aftermath.append { self.listener.controllerEvent(.becameActive(epoch: epoch, took: now - since)) }
     if !firstRecords.isEmpty { self.appendOwn(firstRecords, &state, &aftermath) }

@@ -43,6 +43,8 @@ public final class ControllerDriver<Env: Environment>: Sendable {
     var committed: ControllerMachine
     var decisions: DecisionQueue = DecisionQueue()
     var isWaitingForTurn: Bool = false
+    /// The brokers of an inherited joint fencing. The elections at activation left them out, and are repeated when one is heard.
+    var unelected: [NodeID] = []
     var pending: [Pending] = []
     var upkeep: ControllerUpkeep
     var policy: LeaderPolicy = LeaderPolicy()

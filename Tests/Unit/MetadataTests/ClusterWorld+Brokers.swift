@@ -91,6 +91,10 @@ extension ClusterWorld {
     var effects: [BrokerSessions.Effect] = []
     self.harness.machine.heard(request, now: self.now, into: &effects)
     self.carryOut(effects)
+    if self.unelected.contains(id), self.image.broker(id)?.epoch == epoch {
+      self.run(ElectOfflineLeaders())
+      if !self.harness.machine.sessions.partlyFenced.contains(id) { self.unelected.removeAll { $0 == id } }
+    }
     switch self.run(request) {
     case .failure(let error) where error.code == .notController: self.count("heartbeat without an answer")
     case .failure:

@@ -38,11 +38,11 @@ extension ClusterWorld {
       isWrong(assigned.count > 1 && inSync.contains { !self.image.isActive($0) }, "somebody in the ISR is not active"),
       isWrong(
         !partition.hasLeader && !self.isCutOff
-          && inSync.union(eligible).subtracting(partition.unconfirmedReplicas).contains { self.image.isActive($0) },
+          && inSync.union(eligible).subtracting(partition.unconfirmedReplicas + self.unelected).contains { self.image.isActive($0) },
         "nobody leads it, and somebody could"),
       isWrong(
         !partition.hasLeader && !self.isCutOff && partition.eligibleLeaderReplicas == partition.lastKnownEligibleLeaderReplicas
-          && eligible.count == 1 && self.image.isActive(partition.eligibleLeaderReplicas[0]),
+          && eligible.count == 1 && self.image.isActive(partition.eligibleLeaderReplicas[0]) && eligible.isDisjoint(with: self.unelected),
         "its last leader is back, nobody else could have anything, and it does not lead"),
     ]
     for wrong in wrongs.compactMap({ $0 }) { self.fail(wrong) }

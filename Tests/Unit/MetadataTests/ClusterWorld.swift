@@ -73,6 +73,8 @@ struct ClusterWorld {
   let mutant: ControllerMutant?
   /// What the last controller began is not at its end.
   var isCutOff = false
+  /// The brokers of a joint fencing that was cut off. They are elected only once this controller has heard them.
+  var unelected: [NodeID] = []
   /// Leaders serve by their leases. Where they do not, what is committed is still safe as long as nobody is elected uncleanly.
   let usesLeases: Bool
 
@@ -229,6 +231,7 @@ struct ClusterWorld {
     if machine.image != old.image { self.fail("another controller sees another image") }
     if machine.index != old.index { self.fail("another controller has another index") }
     self.harness.machine = machine
+    self.unelected = machine.sessions.partlyFenced
     self.elections = UncleanElections()
     self.upkeep.activate(now: self.now)
     machine.sessions.handle(.activated(machine.image.brokers, afterStop: afterStop), now: self.now, into: &effects)

@@ -250,6 +250,20 @@ private struct QueueHarness {
     for id in world.index.leaderless { #expect(world.image.partition(id)?.eligibleLeaderReplicas.sorted() == nodes(1, 2, 3)) }
   }
 
+  @Test func aBrokerOfAnUnfinishedJointFencingIsElectedOnlyOnceItIsHeard() throws {
+    var world = try QueueHarness()
+    world.endSessions(except: 4, 5)
+    try world.add(world.fencing(1))
+    world.turn()
+    world.failOver()
+    let leaderless = world.index.leaderless
+    try world.harness.run(ElectOfflineLeaders())
+    #expect(!leaderless.isEmpty && world.index.leaderless == leaderless)
+    world.endSessions(except: 2, 4, 5)
+    try world.harness.run(ElectOfflineLeaders())
+    #expect(leaderless.allSatisfy { world.image.partition($0)?.leader == NodeID(2) })
+  }
+
   @Test func aSecondFailureJoinsTheFencingInProgress() throws {
     var world = try QueueHarness()
     world.endSessions(except: 2, 3, 4, 5)

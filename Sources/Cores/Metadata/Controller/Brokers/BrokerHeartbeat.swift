@@ -149,6 +149,7 @@ extension ControllerMachine {
   /// Notes a heartbeat, before it is decided on. One that names another epoch than the present one is no sign of life.
   public mutating func heard(_ heartbeat: BrokerHeartbeat, now: Instant, into effects: inout [BrokerSessions.Effect]) {
     guard self.image.broker(heartbeat.nodeID)?.epoch == heartbeat.epoch else { return }
+    self.sessions.partlyFenced.removeAll { $0 == heartbeat.nodeID }
     if let busiest = heartbeat.report?.partitions, busiest.count <= LoadReport.partitionsMax {
       self.sessions.busiestPartitions[heartbeat.nodeID] = busiest
     }

@@ -109,7 +109,7 @@ public struct BrokerSessions: Sendable, Equatable {
   /// Whose connections ended while this node was not active.
   private var suspects: [NodeID] = []
   /// The brokers of a joint fencing that the log has begun and not finished. A new controller fences none before it knows of all.
-  var partlyFenced: [NodeID] = []
+  public internal(set) var partlyFenced: [NodeID] = []
   /// The partitions in each broker's last load report. Their topics get new leaders first.
   var busiestPartitions: [NodeID: [LoadReport.Partition]] = [:]
   var mutant: ControllerMutant?

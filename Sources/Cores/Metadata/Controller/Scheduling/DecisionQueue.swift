@@ -142,8 +142,8 @@ public struct DecisionQueue: Sendable {
   private mutating func interrupt(_ current: Current, on state: ControllerMachine) {
     self.abandon(on: state)
     self.waiting[current.request.schedule.priority.rawValue].insert(current.request, at: 0)
-    // An unfencing begins with the broker's record. Decided again, it would not elect the remaining leaders.
-    guard current.hasBegun, current.request.schedule.priority == .membership else { return }
+    // Decided again, an unfencing would not elect the remaining leaders, and a fencing ends if its broker is heard meanwhile.
+    guard current.hasBegun, current.request.schedule.broker != nil else { return }
     let elections = QueuedRequest(ElectOfflineLeaders(), on: state) { _ in }
     self.waiting[elections.schedule.priority.rawValue].insert(elections, at: 0)
   }

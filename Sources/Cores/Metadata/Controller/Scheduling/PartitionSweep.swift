@@ -74,8 +74,9 @@ extension PartitionSweep {
     let own = newcomer.map { state.index.assigned($0) }.flatMap { $0.count < state.index.leaderlessCount ? $0 : nil }
     return PartitionSweep([own ?? state.index.leaderless]) { partitions, state in
       var planner = PartitionPlanner(state)
-      let isThere = planner.mayLead
-      planner.mayLead = { $0 == newcomer || isThere($0) }
+      // Elected from the ELR, one broker of an unfinished joint fencing could displace the others there.
+      let (isThere, doubted) = (planner.mayLead, state.sessions.partlyFenced)
+      planner.mayLead = { $0 == newcomer || isThere($0) && !doubted.contains($0) }
       return partitions.compactMap { id in
         // Without a new leader nothing is changed: who is in the ISR and the ELR was settled when the last one went.
         guard state.index.leaderless.contains(id), let change = planner.plan(id, reason)?.change(), let leader = change.leader,

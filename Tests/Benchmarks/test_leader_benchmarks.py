@@ -37,5 +37,4 @@ def test_even_load(tmp_path):
 @pytest.mark.long
 @pytest.mark.serial
 def test_busy_failover(tmp_path):
-    rows = [line for line in report("busy-failover", tmp_path, "--directory", tmp_path, "--quick", "--size=30").splitlines() if " of 3 |" in line]
-    assert len(rows) == 7
+    assert report("busy-failover", tmp_path, "--directory", tmp_path, "--quick", "--size=30").count(" of 3 |") == 7

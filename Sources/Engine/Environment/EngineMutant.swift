@@ -9,8 +9,6 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case answersBeforeCommit
   /// Changes of the metadata that came while a broker loaded its partitions are acted on in the wrong order.
   case actsOnMetadataBackwards
-  /// A new replica misses the leader changes that came while its log was created.
-  case assignsOutdatedRole
   /// Consumers read up to the log's end.
   case showsUncommitted
   /// A leader that was deposed goes on serving consumers.

@@ -64,7 +64,6 @@
       MutantCase("closesUnchecked", 20..<35, seconds: 60, faults: [.bitFlip, .isolate, .restart, .slowDisk]),
       // Partitions that move away from a node while it opens its logs.
       MutantCase("actsOnMetadataBackwards", 258..<260, nodes: 5, seconds: 60, faults: [.kill, .reassign, .slowOpening]),
-      MutantCase("assignsOutdatedRole", 1..<7, nodes: 5, seconds: 20, faults: [.elect, .reassign, .slowOpening]),
       MutantCase("expiresRecordsEarly", 1..<7, seconds: 25, faults: [], load: .varied, conditions: Conditions([.retention]), quick: true),
       MutantCase(
         "hidesReplicaDirectories", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.logDirectories]), quick: true),

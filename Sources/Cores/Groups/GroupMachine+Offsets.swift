@@ -40,10 +40,14 @@ extension GroupMachine {
       if id.generation < 0, group.isEmpty || (request.producer != nil && id.member.isEmpty) { return nil }
       let isOld = !request.knowsMissingGroups && request.producer == nil
       if isOld, let member = group.members[id.member], member.subscription.classic == nil { return .unsupportedVersion }
-      return self.objection(to: id, in: group) { member in
+      return self.objection(to: id, in: group) { member, isPreviousEpoch in
         request.topics.allSatisfy { topic in
           let topicID: KafkaUUID = topic.topicID ?? self.desk.topics[topic.topic]?.id ?? .zero
-          return topic.partitions.allSatisfy { member.delivery.acceptsCommitWithPreviousEpoch(to: TopicIDPartition(topicID, $0.partition)) }
+          return topic.partitions.allSatisfy {
+            let partition = TopicIDPartition(topicID, $0.partition)
+            if isPreviousEpoch { return member.delivery.acceptsCommitWithPreviousEpoch(to: partition) }
+            return !member.delivery.hasReleased(partition) || !group.isOwned(partition)
+          }
         }
       }
     }
@@ -54,18 +58,21 @@ extension GroupMachine {
   }
 
   /// A member speaks in its present epoch. The response with that epoch may be lost or in flight, so the previous one can be allowed.
-  private func objection(to id: GroupMemberID, in group: ConsumerGroup, allowsPreviousEpoch: (ConsumerMember) -> Bool) -> ErrorCode? {
+  private func objection(
+    to id: GroupMemberID, in group: ConsumerGroup, allows: (ConsumerMember, _ isPreviousEpoch: Bool) -> Bool
+  ) -> ErrorCode? {
     if let error = group.objection(to: id) { return error.code }
     let member: ConsumerMember = group.members[id.member]!
-    if member.current.epoch == id.generation { return nil }
-    if member.subscription.classic != nil { return .illegalGeneration }
-    return member.current.isPrevious(id.generation) && allowsPreviousEpoch(member) ? nil : .staleMemberEpoch
+    let isClassic: Bool = member.subscription.classic != nil
+    let isPreviousEpoch: Bool = !isClassic && member.current.isPrevious(id.generation)
+    if member.current.epoch == id.generation || isPreviousEpoch, allows(member, isPreviousEpoch) { return nil }
+    return isClassic ? .illegalGeneration : .staleMemberEpoch
   }
 
   mutating func fetch(_ request: FetchOffsets, _ token: Token) {
     let group = request.id.group
     if !request.id.member.isEmpty, request.id.generation >= 0, let consumers = self.consumerGroups[group],
-      let error = self.objection(to: request.id, in: consumers, allowsPreviousEpoch: { _ in true })
+      let error = self.objection(to: request.id, in: consumers, allows: { _, _ in true })
     {
       return self.desk.answer(token, .fetch(error, []))
     }

@@ -72,6 +72,24 @@ private final class LossyGroup {
 }
 
 @Suite("KIP-848 members whose heartbeat responses are lost") struct LostResponseTests {
+  @Test("A late commit of a member that keeps its epoch cannot overwrite that of the partition's next owner")
+  func lateCommit() throws {
+    let group = LossyGroup()
+    try group.join("a")
+    let epoch = try #require(group.epochs["a"])
+    try group.join("b")
+    try group.beat("a")
+    try group.join("c")
+    let kept = try #require(group.owned["a"])
+    try group.beat("a")
+    try group.beat("b")
+    let released = try #require(group.owned["b"]?.first)
+    #expect(group.epochs["a"] == epoch && !kept.contains(released))
+    #expect(group.commit("a", released, epoch: epoch) == .staleMemberEpoch)
+    // It may still commit what it is revoking.
+    for partition in kept { #expect(group.commit("a", partition, epoch: epoch) == ErrorCode.none) }
+  }
+
   @Test("A member that revokes twice in a row keeps its epoch, and is not fenced for a lost response", arguments: [false, true])
   func twoRevocations(failsOver: Bool) throws {
     let group = LossyGroup()

@@ -12,6 +12,8 @@ struct AssignmentDelivery: Sendable {
   private var repeatCount: Int = 0
   /// The partitions that the member kept when its epoch last changed. Empty once it has committed offsets with the new epoch.
   private var retained: Set<TopicIDPartition> = []
+  /// The partitions that the member gave up in its current epoch, which stays while it revokes others.
+  private var released: Set<TopicIDPartition> = []
 
   /// - Parameter current: the assignment after the heartbeat.
   mutating func noteReport(_ owned: Set<TopicIDPartition>, _ current: ConsumerAssignmentRecord) {
@@ -33,10 +35,14 @@ struct AssignmentDelivery: Sendable {
 
   mutating func noteStep(from old: ConsumerAssignmentRecord, to new: ConsumerAssignmentRecord) {
     self.retained = new.epoch == old.epoch ? self.retained.filter(new.holds) : old.assigned.intersection(new.assigned)
+    self.released = new.epoch == old.epoch ? self.released.union(old.revoking).filter { !new.holds($0) } : []
   }
 
   /// A late commit with the previous epoch must not overwrite this one.
   mutating func noteCommitWithCurrentEpoch() { self.retained = [] }
+
+  /// A commit for it may be late, and must not overwrite the next owner's.
+  func hasReleased(_ partition: TopicIDPartition) -> Bool { self.released.contains(partition) }
 
   /// Whether no other member can have owned the partition since the previous epoch.
   func acceptsCommitWithPreviousEpoch(to partition: TopicIDPartition) -> Bool { self.retained.contains(partition) }

@@ -324,6 +324,8 @@ struct ConsumerGroup: Sendable {
     for partition in current.assigned.union(current.revoking) where self.owners[partition] == id { self.owners[partition] = nil }
   }
 
+  func isOwned(_ partition: TopicIDPartition) -> Bool { self.owners[partition] != nil }
+
   mutating func noteCommit(by id: GroupMemberID) {
     if self.members[id.member]?.current.epoch == id.generation { self.members[id.member]!.delivery.noteCommitWithCurrentEpoch() }
   }

@@ -78,9 +78,8 @@ final class GroupBook: Sendable {
     self.state.withLock { state in
       var progress = state.progress[partition] ?? Progress()
       progress.acknowledged = max(progress.acknowledged, offset)
-      // What arrives now from an earlier epoch is refused, unless its sender is still in that epoch because it revokes twice in a row.
-      let epochs: Set<Int32> = Set(state.present.values.map(\.epoch))
-      progress.doubtful.removeAll { $0.epoch < epoch && !epochs.contains($0.epoch) }
+      // What arrives now from an earlier epoch is refused.
+      progress.doubtful.removeAll { $0.epoch < epoch }
       state.progress[partition] = progress
     }
   }

@@ -104,8 +104,11 @@ final class SimDefaultClient: Sendable {
     peer.call(request, timeout: Self.timeout) { result in
       let answer = (try? result.get())?.responses.first?.partitionResponses.first
       self.state.withLock { state in
-        guard answer?.errorCode == ErrorCode.none else { return state.lines[index].next = min(state.lines[index].next, number) }
-        if answer?.baseOffset != number { state.disordered.insert(index) }
+        if answer?.errorCode != ErrorCode.none {
+          state.lines[index].next = min(state.lines[index].next, number)
+        } else if answer?.baseOffset != number {
+          state.disordered.insert(index)
+        }
       }
       self.complete(index, answer?.errorCode)
     }

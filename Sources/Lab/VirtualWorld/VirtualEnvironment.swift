@@ -76,6 +76,9 @@ public final class VirtualEnvironment: Environment {
     while let body = self.takeWork() { body() }
   }
 
+  /// Runs without the clock moving.
+  public func yieldControl(_ body: @escaping Body) { self.submit(to: .controller, body) }
+
   /// Runs the next piece of submitted work. False if there is none.
   @discardableResult
   public func step() -> Bool {

@@ -34,6 +34,7 @@ struct AssignmentDelivery: Sendable {
   }
 
   mutating func noteStep(from old: ConsumerAssignmentRecord, to new: ConsumerAssignmentRecord) {
+    // Filtering gives the same set in any order.
     self.retained = new.epoch == old.epoch ? self.retained.filter(new.holds) : old.assigned.intersection(new.assigned)
     self.released = new.epoch == old.epoch ? self.released.union(old.revoking).filter { !new.holds($0) } : []
   }

@@ -21,7 +21,9 @@ struct MutantTests {
   static let seedsMax: UInt64 = 100
 
   static let cases: [Case] = [
-    Case(mutant: .skipsLogMatching, name: "skips the log-matching check", properties: ["log matching", "high watermark"]),
+    Case(
+      mutant: .skipsLogMatching, name: "skips the log-matching check",
+      properties: ["log matching", "high watermark", "state machine safety"]),
     Case(mutant: .forgetsVote, name: "votes twice after a restart", properties: ["one vote per term"]),
     Case(mutant: .sendsBeforePersist, name: "sends before it persists", properties: ["persist before send"]),
     Case(mutant: .commitsEarlierTerms, name: "commits entries of earlier terms by counting", properties: ["commitment"]),

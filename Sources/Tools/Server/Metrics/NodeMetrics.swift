@@ -123,7 +123,6 @@ struct NodeMetrics: Sendable {
         "apus_under_min_isr_partitions", .gauge, "Partitions led by this broker whose ISR size is below min.insync.replicas.",
         all.count(where: \.isUnderMinInSync)),
       MetricFamily("apus_offline_replicas", .gauge, "Replicas that could not be opened.", measures.offlineCount),
-      MetricFamily("apus_pending_logs", .gauge, "Partition logs that wait to be created or deleted.", measures.pendingLogCount),
     ]
   }
 

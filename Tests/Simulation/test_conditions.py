@@ -107,9 +107,9 @@ def test_slow_brokers_are_demoted_and_return():
 
 @pytest.mark.parametrize("cluster", ["--nodes 3", "--roles separate"])
 def test_nodes_at_new_addresses_lead_nothing_and_pause_nothing(cluster):
-    options = f"--seed 1 --seeds 2 --seconds 20 --load varied {cluster} --conditions new-addresses"
-    assert {"timed-restart", "unreachable-voter-needed"} <= set(passing(f"{options} --faults none")[-1]["coverage"])
-    assert "new-address" in passing(f"{options} --faults kill,rolling")[-1]["coverage"]
+    options = f"--seed 1 --seeds 2 --load varied {cluster} --conditions new-addresses"
+    assert {"timed-restart", "unreachable-voter-needed"} <= set(passing(f"{options} --seconds 20 --faults none")[-1]["coverage"])
+    assert "new-address" in passing(f"{options} --seconds 35 --faults kill,rolling")[-1]["coverage"]
 
 
 def test_retention_overtakes_consumers_and_followers():
@@ -124,7 +124,7 @@ def test_security_changes_survive_faults_and_are_enforced(roles):
 
 
 def test_default_clients_resume_after_a_leader_falls_silent():
-    coverage = passing("--seed 1 --seeds 4 --seconds 20 --load varied --faults kill,pause --conditions silent-host")[-1]["coverage"]
+    coverage = passing("--seed 1 --seeds 4 --seconds 30 --load varied --faults kill,pause --conditions silent-host")[-1]["coverage"]
     assert coverage["silent-host"] >= 3
 
 

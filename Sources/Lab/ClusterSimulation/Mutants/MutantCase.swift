@@ -42,12 +42,12 @@
       // The engine's.
       MutantCase("leavesQuorumStateUnsynced", 20..<24, faults: Self.most, quick: true),
       MutantCase("showsUncommitted", 20..<24, faults: Self.most, quick: true),
-      MutantCase("tellsLatestTooEarly", 24..<34, faults: Self.most),
+      MutantCase("tellsLatestTooEarly", 37..<47, faults: Self.most),
       MutantCase("ignoresDivergence", 24..<34, faults: Self.most),
       MutantCase("keepsDivergingTail", 20..<24, faults: Self.most, quick: true),
       MutantCase("leavesDirectoriesUnsynced", 20..<24, faults: Self.most, quick: true),
-      MutantCase("forgetsProducers", 12..<15, faults: [.kill, .power], quick: true),
-      MutantCase("recoversUnchecked", 17..<27, faults: [.power, .bitFlip]),
+      MutantCase("forgetsProducers", 15..<20, faults: [.kill, .power], quick: true),
+      MutantCase("recoversUnchecked", 35..<45, faults: [.power, .bitFlip]),
       MutantCase("trustsPageCache", 10..<30, nodes: 1, faults: [.diskError, .power, .powerAtWrite, .kill, .restart]),
       MutantCase(
         "tellsOlderWatermark", 200..<230, seconds: 60, faults: [.power, .kill, .blackout, .elect, .restart],
@@ -95,7 +95,7 @@
       MutantCase("forgetsAborted", 20..<24, load: .transactions),
       MutantCase("trustsTransactions", 20..<24, load: .transactions),
       MutantCase(
-        "countsMarkersEarly", 118..<158, nodes: 1, seconds: 60, faults: [.powerAtWrite, .power, .slowDisk], load: .transactions),
+        "countsMarkersEarly", 309..<349, nodes: 1, seconds: 60, faults: [.powerAtWrite, .power, .slowDisk], load: .transactions),
       MutantCase("forgetsMarkers", 1..<20, load: .transactions),
       // Groups'.
       MutantCase("countsOpenOffsets", 24..<30, load: .transactions),

@@ -10,6 +10,7 @@ from apus_process import BINARY
 SLOW = "--seconds 75 --load varied --faults all --conditions slow-network,slow-sync"
 STORAGE = "--seconds 75 --load mixed --roles separate --faults all --conditions log-dirs,retention"
 RETENTION = "--seconds 60 --load mixed --faults all --conditions log-dirs,retention"
+RETENTION_AND_MISTAKES = "--seconds 75 --load mixed --faults all --conditions log-dirs,retention,mistakes"
 
 # Seeds with conditions that once failed, and their options.
 REGRESSIONS = [
@@ -50,6 +51,8 @@ REGRESSIONS = [
     # The same with an empty directory in its place.
     (9301017, "--seconds 75 --load mixed --faults all --conditions security,leader-policy,mistakes"),
     (9301312, "--seconds 75 --load mixed --faults all --conditions mistakes"),
+    # A single node crashed again while it started. Its replicas left the ISR without a last known leader, and were never elected.
+    *((seed, f"{RETENTION_AND_MISTAKES} --nodes 1") for seed in (9301862, 9301871, 9301873, 9301899)),
 ]
 
 

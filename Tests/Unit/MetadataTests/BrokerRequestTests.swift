@@ -78,6 +78,17 @@ import Testing
     }
   }
 
+  @Test func anOnlyReplicaLeadsAgainAfterACrashDuringStartup() throws {
+    var harness = MachineHarness()
+    try harness.addBroker(1)
+    let id = try harness.createTopic("a", [1])
+    let epoch = try harness.run(MachineHarness.registration(1, incarnation: 2))
+    _ = try harness.run(AssignReplicasToDirectories(nodeID: NodeID(1), epoch: epoch, [.init(id, MachineHarness.directory(1))]))
+    try #require(harness.image.partition(id)?.hasLeader == false)
+    try harness.addBroker(1, incarnation: 3)
+    #expect(harness.image.partition(id)?.leader == NodeID(1))
+  }
+
   @Test func aCleanRestartDoesNot() throws {
     var harness = MachineHarness()
     let epoch = try harness.addBroker(1)

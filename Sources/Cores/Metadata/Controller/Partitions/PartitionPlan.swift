@@ -177,6 +177,9 @@ struct PartitionPlan {
       self.lastKnown = []
     } else if self.inSyncReplicas.isEmpty && self.partition.hasLeader {
       self.lastKnown = [self.partition.leader]
+    } else if self.inSyncReplicas.isEmpty && self.partition.inSyncReplicas.count == 1 && self.lastKnown.isEmpty {
+      // An only replica can lose its leadership while its broker starts, and leave the ISR later.
+      self.lastKnown = self.partition.inSyncReplicas
     }
     self.lastKnown.removeAll { !self.assignedReplicas.contains($0) || $0 == self.emptiedReplica }
   }

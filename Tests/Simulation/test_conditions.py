@@ -53,6 +53,10 @@ REGRESSIONS = [
     (9301312, "--seconds 75 --load mixed --faults all --conditions mistakes"),
     # A single node crashed again while it started. Its replicas left the ISR without a last known leader, and were never elected.
     *((seed, f"{RETENTION_AND_MISTAKES} --nodes 1") for seed in (9301862, 9301871, 9301873, 9301899)),
+    # Retention read a sealed segment that the simulator had damaged, which the checker did not count as an injected fault.
+    (9301597, "--seconds 75 --load mixed --faults all --conditions retention,leader-policy"),
+    # The checker froze a broker while another was still unreachable.
+    (9301780, "--seconds 75 --load mixed --faults all --conditions security,silent-host,new-addresses"),
 ]
 
 

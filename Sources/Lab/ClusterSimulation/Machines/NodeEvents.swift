@@ -159,7 +159,7 @@ struct NodeEvents: BrokerEvents {
     case .partitionOffline where self.node.isMistaken, .logDirectoryFailed where self.node.isMistaken: return nil
     // The second process with a voter's ID stops.
     case .controller(.failed) where self.node.settings.otherHost != nil, .failed where self.node.settings.otherHost != nil: return nil
-    case .readFailed(_, _, cause: .corrupt), .damageFound, .damageRemains:
+    case .readFailed(_, _, cause: .corrupt), .backgroundWorkFailed(_, cause: .corrupt), .damageFound, .damageRemains:
       return self.node.hasRotted || self.node.hadDiskTrouble(self.life) ? nil : (.process, "no disk fault was injected: \(event)")
     case .partitionOffline, .logDirectoryFailed, .checkpointFailed, .backgroundWorkFailed, .flushDeferred, .appendRefused, .readFailed,
       .rewritingFailed, .metadataCloseFailed, .controller(.failed), .controller(.commitDelayed), .controller(.snapshotFailed),

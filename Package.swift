@@ -16,6 +16,10 @@ let core: [SwiftSetting] = common + [.strictMemorySafety()]
 let mutants: [SwiftSetting] = [.define("APUS_MUTANTS", .when(configuration: .debug))]
 /// For build tools: optimizing them takes longer than running them.
 let unoptimized: [SwiftSetting] = [.unsafeFlags(["-Onone"])]
+/// The Makefile asks for this where glibc supports it. The default linker, gold, cannot do it.
+let packedRelocations: [LinkerSetting] =
+  Context.environment["APUS_PACK_RELOCATIONS"] == "1"
+  ? [.unsafeFlags(["-use-ld=lld", "-Xlinker", "-z", "-Xlinker", "pack-relative-relocs"])] : []
 
 let nioCore: Target.Dependency = .product(name: "NIOCore", package: "swift-nio")
 let nioPosix: Target.Dependency = .product(name: "NIOPosix", package: "swift-nio")
@@ -173,7 +177,7 @@ let package = Package(
         "ClusterAdmin", "LoadGenerator", "AccessControl", "TLS", "SASL", argumentParser, logging, nioCore],
       path: "Sources/Tools/Commands", swiftSettings: common),
     .executableTarget(name: "apus", dependencies: ["BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "Server", argumentParser],
-      path: "Sources/Tools/apus", swiftSettings: common),
+      path: "Sources/Tools/apus", swiftSettings: common, linkerSettings: packedRelocations),
     .executableTarget(name: "apus-lab",
       dependencies: ["Base", "Model", "JSON", "Election", "Metadata", "ClusterSimulation", "ElectionLab", "BuildInfo", "CommandSupport",
         "Controller",

@@ -27,7 +27,8 @@ def sealed(cluster):
 def fill(cluster, count):
     """Leaves sealed segments, and a last record in the write-ahead log."""
     cluster.apus("topic", "create", "big", "--partitions", 1)
-    values = write(cluster, "big", count) + write(cluster, "big", 1)
+    # A record that starts a segment bypasses the write-ahead log. Of two single records, only one can.
+    values = write(cluster, "big", count) + write(cluster, "big", 1) + write(cluster, "big", 1)
     cluster.wait_until(lambda: len(sealed(cluster)) >= count // 110 and list(cluster.directory.glob("*/apus-1.wal")), "sealing")
     return values + write(cluster, "big", 1, "last")
 

@@ -75,7 +75,24 @@ def test_every_page_is_linked_from_the_readme_or_the_architecture():
 
 @pytest.mark.parametrize("page", [page for page in PAGES if page not in GENERATED])
 def test_word_limit(page):
-    assert len(read(page).split()) <= WORD_LIMITS.get(page, 3000)
+    """The changelog grows with every release, so its limit holds for each section."""
+    parts = read(page).split("\n## ") if page == "CHANGELOG.md" else [read(page)]
+    assert max(len(part.split()) for part in parts) <= WORD_LIMITS.get(page, 3000)
+
+
+def test_the_changelog_has_a_section_for_each_release():
+    headings = re.findall(r"^## (.+)$", read("CHANGELOG.md"), re.MULTILINE)
+    assert headings[-2:] == ["0.1.0 (commit 4534aab)", "0.1.0 (commit 309f17b)"]
+
+
+@pytest.mark.parametrize(("file", "pattern"), [
+    ("CHANGELOG.md", r"^## (.+)$"),
+    ("Docker/helm/apus/Chart.yaml", r'^appVersion: "(.+)"$'),
+    ("Sources/Edges/KafkaClient/Cluster/BrokerConnection.swift", r'clientSoftwareVersion: "(.+?)"'),
+])
+def test_every_copy_of_the_version_is_current(file, pattern):
+    [version] = re.findall(r'let version: String = "(.+)"', read("Sources/Tools/BuildInfo/BuildInfo.swift"))
+    assert re.search(pattern, read(file), re.MULTILINE)[1] == version
 
 
 def test_make_targets_named_in_the_manual_exist():

@@ -325,7 +325,7 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
 
   // MARK: Negotiation
 
-  static var versionsRequest: ApiVersionsRequest { ApiVersionsRequest(clientSoftwareName: "apus", clientSoftwareVersion: "0.1.0") }
+  static var versionsRequest: ApiVersionsRequest { ApiVersionsRequest(clientSoftwareName: "apus", clientSoftwareVersion: "0.2.0") }
 
   /// Asks for the broker's versions, newest form first: a broker that does not know it answers in the oldest form, with the range it knows
   /// (KIP-511).

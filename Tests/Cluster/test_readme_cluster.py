@@ -47,6 +47,7 @@ def test_the_cluster_of_the_readme(tmp_path):
     output = run_page("README.md", tmp_path)
     assert ": healthy" in output and re.search(r"^\s*2000$", output, re.MULTILINE), output
     assert "exit 1: 0 is healthy" in output and "its process is dead" in output
+    assert re.search(r"leader 1 -> [23]", output), output
 
 
 @pytest.mark.parametrize("page", [page for page in PAGES if page != "README.md" and blocks(page, "sh cluster")])

@@ -37,7 +37,7 @@ up() {
 
 Three nodes are running, with their data in $data. Try:
   export APUS_BOOTSTRAP=$bootstrap
-  $apus topic create orders --partitions 12
+  $apus topic create orders --replica-assignment 1:2:3,2:3:1,3:1:2
   $apus cluster leaders --topic orders
   $apus cluster leaders --watch &            # follow leader changes
   kill -9 \$(cat $data/node-1.pid)            # force a failover

@@ -104,39 +104,39 @@ cluster-down: ## stop the brokers of `make cluster`; their data stays
 
 failover: build-apus ## how long clients pause when a broker fails; BENCH=--quick or --help; KAFKA_HOME adds Java and Kafka
 	@.ci/setup test
-	.build/venv/bin/python Benchmarks/replicated/failover_bench.py $(BENCH)
+	Benchmarks/run failover $(BENCH)
 
 elections: build ## compare election algorithms under the same faults; overwrites Benchmarks/elections/report
 	@.ci/setup test
-	.build/venv/bin/python Benchmarks/elections/report.py
+	Benchmarks/run elections
 
 bench: build-apus ## the workload matrix, then bench-replicated; BENCH=--quick for a 3-minute matrix; BENCH=--compare beside NATS and RabbitMQ; BENCH="--peer NAME=HOST:PORT"
 	@.ci/setup $(if $(findstring --compare,$(BENCH))$(findstring --beside,$(BENCH)),bench,test)
-	.build/venv/bin/python Benchmarks/matrix/run.py $(BENCH)
-	$(if $(BENCH),,.build/venv/bin/python Benchmarks/replicated/bench.py)
+	Benchmarks/run matrix $(BENCH)
+	$(if $(BENCH),,Benchmarks/run replicated)
 
 bench-replicated: build-apus ## three replicas with and without fsync, against the targets; BENCH=--quick or --help; KAFKA_HOME adds Kafka
 	@.ci/setup test
-	.build/venv/bin/python Benchmarks/replicated/bench.py $(BENCH)
+	Benchmarks/run replicated $(BENCH)
 
 bench-security: build-apus ## the cost of TLS, SASL and ACLs, and the accuracy of quotas; BENCH=--help
 	@.ci/setup test
-	.build/venv/bin/python Benchmarks/replicated/security_bench.py $(BENCH)
+	Benchmarks/run security $(BENCH)
 
 bench-slow-disk: build-apus ## latency with one slow disk; KAFKA_HOME adds Kafka; overwrites Benchmarks/results/slow-disk.md
 	@.ci/setup test
-	.build/venv/bin/python Benchmarks/replicated/slow_disk_bench.py $(BENCH)
+	Benchmarks/run slow-disk $(BENCH)
 
 bench-even-load: build-apus ## ten minutes of saturating load must demote no broker; overwrites Benchmarks/results/even-load.md
 	@.ci/setup test
-	.build/venv/bin/python Benchmarks/replicated/even_load_bench.py $(BENCH)
+	Benchmarks/run even-load $(BENCH)
 
 bench-controller: build ## the controller core with up to 1,000,000 partitions; overwrites Benchmarks/results/controller.md
 	@.ci/setup test
-	.build/venv/bin/python Benchmarks/replicated/controller_bench.py $(BENCH)
+	Benchmarks/run controller $(BENCH)
 
 bench-reference: build-apus ## compare the broker's CPU time with a plain C server's
-	Benchmarks/standard.sh
+	Benchmarks/run reference
 
 image: $(if $(filter prebuilt,$(BINARY_FROM)),build) ## the images `apus`, `apus-kafka` and, for the test bed, `apus-bed`; BINARY_FROM=prebuilt takes the release build of this machine
 	@[ "$(BINARY_FROM)" != prebuilt ] || Docker/stage

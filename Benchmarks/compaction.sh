@@ -43,7 +43,7 @@ printf 'Compacted %s GB to %s GB in %s s (the last %s s idle), using %.0f CPU s.
   "$before" "$(memory)" >"$work/summary"
 settings="KEYS=$keys VALUE_BYTES=$value_bytes BUFFER=$buffer${SEGMENT_BYTES:+ SEGMENT_BYTES=$SEGMENT_BYTES}${AT_REST:+ AT_REST=$AT_REST}"
 {
-  "$root/Benchmarks/conditions.py" 'Log compaction' "$settings Benchmarks/compaction.sh" "$work"
+  "$root/Benchmarks/conditions.py" 'Log compaction' "$settings Benchmarks/run compaction" "$work"
   cat "$work/summary"
 } | tee "$root/Benchmarks/results/compaction.md"
 grep ' compacted ' "$work/log" || true

@@ -43,6 +43,8 @@ def hardware() -> str:
 
 def own_command() -> str:
     """The command that repeats the running script from the root of the checkout."""
+    if name := os.environ.get("BENCHMARK_NAME"):
+        return shlex.join(["Benchmarks/run", name, *sys.argv[1:]])
     return shlex.join([".build/venv/bin/python", os.path.relpath(Path(sys.argv[0]).resolve(), ROOT), *sys.argv[1:]])
 
 

@@ -1,23 +1,19 @@
 """Measures the group coordinator on three brokers: heartbeat cost, 100,000 groups, failover. Overwrites Benchmarks/results/groups.md.
 
-    .build/venv/bin/python Benchmarks/groups.py [--groups N] [--heartbeats N]
+    Benchmarks/run groups [--groups N] [--heartbeats N]
 """
 
 import argparse
 import os
 import struct
-import sys
 import tempfile
 import time
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent
-sys.path[:0] = [str(ROOT / "Tests/Clients"), str(ROOT / "Tests/Cluster")]
-
-import conditions  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from raw import Connection, header, string  # noqa: E402
-from test_groups import coordinator_partition  # noqa: E402
+from Benchmarks import conditions
+from Harness.cluster import Cluster
+from Harness.coordinators import coordinator_partition
+from Harness.raw import Connection, header, string
 
 # Requests on the way at one time.
 WINDOW = 500

@@ -104,7 +104,7 @@ beside() {
 beside >"$work/beside"
 
 {
-  "$root/Benchmarks/conditions.py" 'Segment compression' "MIB=$mib ROUNDS=$rounds SECONDS_EACH=$seconds Benchmarks/storage.sh" "$work"
+  "$root/Benchmarks/conditions.py" 'Segment compression' "MIB=$mib ROUNDS=$rounds SECONDS_EACH=$seconds Benchmarks/run storage" "$work"
   printf '## By kind of data\n\n%s MiB of values each, made by `apus bench produce --contents`, in batches of 16 KiB before compression. One consumer;\n' "$mib"
   printf 'the broker was restarted%s.\n\n' "$([ "$cold" = yes ] && echo ' and the page cache dropped' || echo ' (the page cache could not be dropped)')"
   printf '| data | producer codec | MB before | MB after | compression, CPU s/GB | fetch before (rate, CPU) | fetch after |\n|---|---|---|---|---|---|---|\n'

@@ -2,7 +2,7 @@ import itertools
 
 import pytest
 
-from apus_process import BINARY, Apus
+from Harness.apus_process import BINARY, Apus
 from engine import NoEngine, find_engine, why_prebuilt_does_not_run
 
 

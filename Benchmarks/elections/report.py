@@ -13,10 +13,8 @@ import sys
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
-
-import conditions  # noqa: E402
-import figures  # noqa: E402
+from Benchmarks import conditions
+from Benchmarks.elections import figures
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent

@@ -8,7 +8,7 @@ matplotlib.use("Agg")
 import matplotlib.pyplot as plt
 from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter
 
-from metrics import CPU_RECORDS, END_TO_END, READ, RECORDS, WRITTEN, of
+from Benchmarks.matrix.metrics import CPU_RECORDS, END_TO_END, READ, RECORDS, WRITTEN, of
 
 # Stands for the colour of text, which the viewer's style decides.
 INK = "#010203"

@@ -7,13 +7,13 @@ import subprocess
 import time
 import uuid
 
-from apus_process import BINARY
-from cluster import Cluster
+from Harness.apus_process import BINARY
+from Harness.cluster import Cluster
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
 from kafka.record.default_records import DefaultRecordBatchBuilder
-from processes import BOUND, PATIENCE, START_SECONDS, Failed, listener, run
-from raw import Connection, header, produce_error, produce_v3, string
+from Benchmarks.matrix.processes import BOUND, PATIENCE, START_SECONDS, Failed, listener, run
+from Harness.raw import Connection, header, produce_error, produce_v3, string
 
 # Metrics and console are on, as they are by default, but each node has a port of its own.
 HTTP = {"http.listener": "127.0.0.1:0"}

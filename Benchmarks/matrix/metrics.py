@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Callable
 
-from runs import figure
+from Benchmarks.matrix.runs import figure
 
 
 def payload_bytes(run, phase):

@@ -8,8 +8,8 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
-from cluster import free_ports
-from processes import PATIENCE, START_SECONDS, Failed, Service, run
+from Harness.cluster import free_ports
+from Benchmarks.matrix.processes import PATIENCE, START_SECONDS, Failed, Service, run
 
 # Of no interest to anybody: the other workloads are about Apus.
 ONLY_COMPARED = "only part of the comparison"

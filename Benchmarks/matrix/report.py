@@ -2,10 +2,10 @@
 
 import datetime
 
-import figures
-from metrics import CLIENT, COLUMNS, CPU_BYTES, END_TO_END, FIRST_RECORD, IDLE, MEMORY, READ, WRITTEN, of
-from other_brokers import ONLY_COMPARED
-from plan import BASE
+from Benchmarks.matrix import figures
+from Benchmarks.matrix.metrics import CLIENT, COLUMNS, CPU_BYTES, END_TO_END, FIRST_RECORD, IDLE, MEMORY, READ, WRITTEN, of
+from Benchmarks.matrix.other_brokers import ONLY_COMPARED
+from Benchmarks.matrix.plan import BASE
 
 
 def shown(value):

@@ -19,17 +19,12 @@ import tempfile
 import time
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-# The tests know how to start a cluster and how to speak Kafka's protocol by hand.
-sys.path[:0] = [str(ROOT / "Tests/Clients"), str(ROOT / "Tests/Cluster")]
-
-import plan  # noqa: E402
-import report  # noqa: E402
-from apus_process import BINARY  # noqa: E402
-from kafka_brokers import Apus, Peer  # noqa: E402
-from other_brokers import Nats, RabbitMQ  # noqa: E402
-from processes import Failed, cpu_seconds, resident_mib  # noqa: E402
-from runs import Runs  # noqa: E402
+from Benchmarks.matrix import plan, report
+from Benchmarks.matrix.kafka_brokers import Apus, Peer
+from Benchmarks.matrix.other_brokers import Nats, RabbitMQ
+from Benchmarks.matrix.processes import Failed, cpu_seconds, resident_mib
+from Benchmarks.matrix.runs import Runs
+from Harness.apus_process import BINARY, ROOT
 
 BUILD = ROOT / ".build"
 LOAD = ROOT / "Benchmarks/Load"

@@ -5,13 +5,16 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
-from commit_stages import scrape, stage_medians
-from failover_run import measure_failover
-from harness import Cluster, SlowDisk, free_ports, processes
-from history_reader import reading_history, write_history
-from load_client import LoadClient
-from metering import measure_load, wait_until_idle
-from workloads import SYNC_DELAY_MS, Workload
+from Benchmarks.matrix import processes
+from Benchmarks.replicated.commit_stages import scrape, stage_medians
+from Benchmarks.replicated.failover_run import measure_failover
+from Benchmarks.replicated.history_reader import reading_history, write_history
+from Benchmarks.replicated.load_client import LoadClient
+from Benchmarks.replicated.metering import measure_load, wait_until_idle
+from Benchmarks.replicated.workloads import SYNC_DELAY_MS, Workload
+from Harness.cluster import Cluster
+from Harness.ports import free_ports
+from Harness.slow_sync import SlowDisk
 
 
 @dataclass(frozen=True)

@@ -18,14 +18,17 @@ from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 
-from apus_system import ApusSystem
-from bench_options import parse
-from harness import SlowDisk, conditions, processes, shown
-from kafka_system import KafkaSystem
-from latency_plot import curve_points, plot
-from samples import Sample, Samples
-from tables import render
-from workloads import CURVE, SYNC_DELAY_MS
+from Benchmarks import conditions
+from Benchmarks.matrix import processes
+from Benchmarks.matrix.report import shown
+from Benchmarks.replicated.apus_system import ApusSystem
+from Benchmarks.replicated.bench_options import parse
+from Benchmarks.replicated.kafka_system import KafkaSystem
+from Benchmarks.replicated.latency_plot import curve_points, plot
+from Benchmarks.replicated.samples import Sample, Samples
+from Benchmarks.replicated.tables import render
+from Benchmarks.replicated.workloads import CURVE, SYNC_DELAY_MS
+from Harness.slow_sync import SlowDisk
 
 Run = tuple[Sample, Callable[[], dict[str, float]]]
 

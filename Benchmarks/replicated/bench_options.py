@@ -5,9 +5,10 @@ import math
 import os
 from pathlib import Path
 
-from harness import BINARY, conditions
-from kafka_nodes import START, STORAGE
-from workloads import GROUPS, WORKLOADS
+from Benchmarks import conditions
+from Benchmarks.replicated.kafka_nodes import START, STORAGE
+from Benchmarks.replicated.workloads import GROUPS, WORKLOADS
+from Harness.apus_process import BINARY
 
 ROUNDS, SECONDS = 3, 5
 

@@ -1,4 +1,3 @@
-# mypy: disable-error-code="import-not-found"
 """Kills a leader while the brokers are busy with other work, and compares a producer's pause with that in an idle cluster."""
 
 import contextlib
@@ -11,11 +10,12 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from harness import Cluster, conditions, processes
-from leader_runs import option_parser, table, write_report
-
-from probe import CLIENTS, Probe
-from raw import Connection, header, string
+from Benchmarks import conditions
+from Benchmarks.matrix import processes
+from Benchmarks.replicated.leader_runs import option_parser, table, write_report
+from Harness.cluster import Cluster
+from Harness.probe import CLIENTS, Probe
+from Harness.raw import Connection, header, string
 
 TOPIC, PARTITIONS = "probe", 12
 TARGET = 3

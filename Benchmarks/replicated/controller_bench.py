@@ -8,8 +8,9 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from harness import BINARY, conditions
-from leader_runs import table, write_report
+from Benchmarks import conditions
+from Benchmarks.replicated.leader_runs import table, write_report
+from Harness.apus_process import BINARY
 
 PHASES = {
     "replay": "Replay all partitions",
@@ -36,7 +37,7 @@ PHASES = {
 
 
 def measure(partitions: int) -> dict[str, Any]:
-    command = [BINARY.with_name("apus-lab"), "controller-bench", f"--partitions={partitions}"]
+    command = [str(BINARY.with_name("apus-lab")), "controller-bench", f"--partitions={partitions}"]
     done = subprocess.run(command, stdout=subprocess.PIPE)
     if done.returncode != 0:
         sys.exit(f"apus-lab controller-bench failed with {partitions} partitions")

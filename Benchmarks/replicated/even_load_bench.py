@@ -9,8 +9,21 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from harness import BINARY, Cluster, conditions, processes
-from leader_runs import TOPIC, create_topic, event_table, events_since, moves_leader, option_parser, positive, table, write_report
+from Benchmarks import conditions
+from Benchmarks.matrix import processes
+from Benchmarks.replicated.leader_runs import (
+    TOPIC,
+    create_topic,
+    event_table,
+    events_since,
+    moves_leader,
+    option_parser,
+    positive,
+    table,
+    write_report,
+)
+from Harness.apus_process import BINARY
+from Harness.cluster import Cluster
 
 SAMPLE_SECONDS = 5
 RESTART_SECONDS = 30

@@ -1,4 +1,3 @@
-# mypy: disable-error-code="import-not-found"
 """Measures how long unmodified clients pause when a broker fails, and audits their records. Docs/benchmarks.md has the method.
 
 Exits with 1 if an acknowledged record is lost, a consumer skips a record, or an idempotent producer's records are duplicated or reordered.
@@ -11,19 +10,18 @@ import tempfile
 from importlib.metadata import version
 from pathlib import Path
 
-from client_failover.faults import FAULTS
-from client_failover.history import Sample
-from client_failover.network import Hosts, Loopback
-from client_failover.nodes import ApusBrokers, Brokers, KafkaBrokers
-from client_failover.options import parse
-from client_failover.report import Results, write_report
-from client_failover.rounds import Round
-from client_failover.summary import DETAIL, KIND, client_lines, shown_pauses, shown_share, summary_lines
-from client_failover.workers import compile_java
-from harness import conditions, processes
-
-# isort: split
-from lab import unavailable
+from Benchmarks import conditions
+from Benchmarks.matrix import processes
+from Benchmarks.replicated.client_failover.faults import FAULTS
+from Benchmarks.replicated.client_failover.history import Sample
+from Benchmarks.replicated.client_failover.network import Hosts, Loopback
+from Benchmarks.replicated.client_failover.nodes import ApusBrokers, Brokers, KafkaBrokers
+from Benchmarks.replicated.client_failover.options import parse
+from Benchmarks.replicated.client_failover.report import Results, write_report
+from Benchmarks.replicated.client_failover.rounds import Round
+from Benchmarks.replicated.client_failover.summary import DETAIL, KIND, client_lines, shown_pauses, shown_share, summary_lines
+from Benchmarks.replicated.client_failover.workers import compile_java
+from Harness.lab import unavailable
 
 INCOMPLETE = "- **Incomplete run.**"
 PACKAGES = {"librdkafka": "confluent-kafka", "kafka-python": "kafka-python", "aiokafka": "aiokafka"}

@@ -1,11 +1,12 @@
-"""Measures the write pause after a fault, with `Tests/Cluster/failover.py`."""
+"""Measures the write pause after a fault, with `Benchmarks/producer_failover.py`."""
 
 import json
 import sys
 import tempfile
 from pathlib import Path
 
-from harness import conditions, processes
+from Benchmarks import conditions
+from Benchmarks.matrix import processes
 
 # With three, SIGTERM reaches the active controller once.
 FAULTS_PER_RUN = 3
@@ -14,7 +15,7 @@ FAULTS_PER_RUN = 3
 def measure_failover(binary: Path, root: Path, fault: str) -> dict[str, float]:
     with tempfile.TemporaryDirectory(dir=root) as directory:
         output = Path(directory, "result.json")
-        command = [sys.executable, conditions.ROOT / "Tests/Cluster/failover.py", "--client", "tuned", "--faults", fault]
+        command = [sys.executable, conditions.ROOT / "Benchmarks/producer_failover.py", "--client", "tuned", "--faults", fault]
         command += ["--rounds", FAULTS_PER_RUN, "--directory", directory, "--json", output]
         service = processes.Service(command, Path(directory, "log"), {"BROKER_BINARY": str(binary)})
         try:

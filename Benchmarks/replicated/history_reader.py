@@ -8,9 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 
-from harness import BINARY, processes
-from load_client import LoadClient
-from workloads import Workload
+from Benchmarks.matrix import processes
+from Benchmarks.replicated.load_client import LoadClient
+from Benchmarks.replicated.workloads import Workload
+from Harness.apus_process import BINARY
 
 # About 140 MB of log lines.
 RECORDS = 500_000

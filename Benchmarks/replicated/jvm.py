@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from harness import processes
+from Benchmarks.matrix import processes
 
 
 def compiler_threads(pids: list[int]) -> dict[int, float]:

@@ -7,9 +7,11 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from confluent_kafka import KafkaException  # type: ignore[import-not-found]
-from confluent_kafka.admin import AdminClient  # type: ignore[import-not-found]
-from harness import free_ports, processes
+from confluent_kafka import KafkaException
+from confluent_kafka.admin import AdminClient
+
+from Benchmarks.matrix import processes
+from Harness.ports import free_ports
 
 STORAGE, START = "bin/kafka-storage.sh", "bin/kafka-server-start.sh"
 DAY_MS = 86_400_000

@@ -10,12 +10,13 @@ from functools import cached_property
 from pathlib import Path
 from statistics import median
 
-from harness import BINARY, processes
-from jvm import compiler_seconds_since, compiler_threads, prioritizing_compilers, resumed
-from kafka_nodes import kafka_cluster
-from load_client import LoadClient
-from metering import measure_load, wait_until_idle
-from workloads import BULK, LIVE, Workload
+from Benchmarks.matrix import processes
+from Benchmarks.replicated.jvm import compiler_seconds_since, compiler_threads, prioritizing_compilers, resumed
+from Benchmarks.replicated.kafka_nodes import kafka_cluster
+from Benchmarks.replicated.load_client import LoadClient
+from Benchmarks.replicated.metering import measure_load, wait_until_idle
+from Benchmarks.replicated.workloads import BULK, LIVE, Workload
+from Harness.apus_process import BINARY
 
 WARM_CPU_SECONDS = 100
 WARM_STEP_SECONDS = 2

@@ -1,12 +1,11 @@
-# mypy: disable-error-code="import-not-found"
 """The plot of end-to-end latency against throughput."""
 
 import math
 from itertools import product
 from pathlib import Path
 
-from samples import Samples
-from workloads import CURVE, SUSTAINED_SHARE, Workload
+from Benchmarks.replicated.samples import Samples
+from Benchmarks.replicated.workloads import CURVE, SUSTAINED_SHARE, Workload
 
 SYSTEMS = {"apus": ("Apus", "#3b82f6"), "baseline": ("Apus baseline", "#8b949e"), "kafka": ("Kafka", "#f59e0b")}
 KAFKA_POLICIES = {"fsync": "flush.messages=1", "os": "as shipped"}
@@ -30,7 +29,7 @@ def plot(samples: Samples, path: Path) -> list[str]:
     if not curves:
         return []
     # Importing matplotlib takes seconds.
-    from figures import INK, plain, plt, save
+    from Benchmarks.matrix.figures import INK, plain, plt, save
 
     figure, panels = plt.subplots(1, 2, figsize=(11, 4.4), sharey=True)
     for panel, rank in zip(panels, ("p50", "p99"), strict=True):

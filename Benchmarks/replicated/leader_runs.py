@@ -7,7 +7,9 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from harness import BINARY, conditions, processes
+from Benchmarks import conditions
+from Benchmarks.matrix import processes
+from Harness.apus_process import BINARY
 
 TOPIC, PARTITIONS = "leaders", 6
 

@@ -6,7 +6,7 @@ import os
 import sys
 import time
 
-from confluent_kafka import Producer  # type: ignore[import-not-found]
+from confluent_kafka import Producer
 
 
 def produce(options: argparse.Namespace) -> dict[str, float]:

@@ -8,8 +8,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from harness import BINARY, processes
-from workloads import IN_FLIGHT, Workload
+from Benchmarks.matrix import processes
+from Benchmarks.replicated.workloads import IN_FLIGHT, Workload
+from Harness.apus_process import BINARY
 
 
 @dataclass(frozen=True)
@@ -41,7 +42,7 @@ class LoadClient:
             options |= {"record-bytes": workload.record_bytes, "batch-bytes": workload.batch_bytes, "seconds": seconds}
             options["producers"] = workload.connections // workload.brokers
         else:
-            command = [BINARY, "bench", "produce", "--json", *(["--combine-partitions"] if self.combines_partitions else [])]
+            command = [str(BINARY), "bench", "produce", "--json", *(["--combine-partitions"] if self.combines_partitions else [])]
             options |= {"record-size": workload.record_bytes, "batch-size": workload.batch_bytes, "duration": f"{seconds * 1000:.0f}ms"}
             options |= {"acks": "all", "connections": workload.connections, "readers": workload.readers}
             if workload.rate:

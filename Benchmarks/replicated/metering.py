@@ -4,9 +4,9 @@ import os
 import time
 from typing import Any
 
-from harness import processes
-from load_client import LoadClient
-from workloads import Workload
+from Benchmarks.matrix import processes
+from Benchmarks.replicated.load_client import LoadClient
+from Benchmarks.replicated.workloads import Workload
 
 IDLE_CORES_PER_BROKER = 0.1
 

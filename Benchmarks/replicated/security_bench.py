@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
-from harness import conditions
-from security_runs import QUOTA_BYTES, Setup, measure_failover_ms, measure_quota_rates, measure_throughput
-from workloads import BULK, WORKLOADS
+from Benchmarks import conditions
+from Benchmarks.replicated.security_runs import QUOTA_BYTES, Setup, measure_failover_ms, measure_quota_rates, measure_throughput
+from Benchmarks.replicated.workloads import BULK, WORKLOADS
 
 PLAINTEXT = Setup("plaintext")
 SASL = Setup("SCRAM", "SASL_PLAINTEXT")

@@ -1,4 +1,3 @@
-# mypy: disable-error-code="import-not-found"
 """The measurements of the security benchmark. Each starts a new cluster."""
 
 import statistics
@@ -10,18 +9,17 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from harness import BINARY, Cluster
-from load_client import LoadClient
-from metering import measure_load, wait_until_idle
-from workloads import Workload
-
-# isort: split
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AclBinding, AdminClient
 
-import failover
-import probe
-from secure_cluster import SecureCluster, password_of
+from Benchmarks import producer_failover as failover
+from Benchmarks.replicated.load_client import LoadClient
+from Benchmarks.replicated.metering import measure_load, wait_until_idle
+from Benchmarks.replicated.workloads import Workload
+from Harness import probe
+from Harness.apus_process import BINARY
+from Harness.cluster import Cluster
+from Harness.secure_cluster import SecureCluster, password_of
 
 SCRAM = "SCRAM-SHA-256"
 QUOTA_BYTES = 2_000_000

@@ -1,4 +1,3 @@
-# mypy: disable-error-code="import-not-found"
 """Plots produce latency while one of three disks turns slow and recovers. KAFKA_HOME adds Kafka, with and without syncs."""
 
 import argparse
@@ -11,9 +10,24 @@ from statistics import median
 from threading import Timer
 
 from confluent_kafka import Producer
-from harness import Cluster, SlowDisk, conditions, processes
-from kafka_nodes import kafka_cluster
-from leader_runs import PARTITIONS, TOPIC, apus, create_topic, event_table, events_since, option_parser, positive, table, write_report
+
+from Benchmarks import conditions
+from Benchmarks.matrix import processes
+from Benchmarks.replicated.kafka_nodes import kafka_cluster
+from Benchmarks.replicated.leader_runs import (
+    PARTITIONS,
+    TOPIC,
+    apus,
+    create_topic,
+    event_table,
+    events_since,
+    option_parser,
+    positive,
+    table,
+    write_report,
+)
+from Harness.cluster import Cluster
+from Harness.slow_sync import SlowDisk
 
 SLOW_NODE = 3
 REACTION_SECONDS = 10
@@ -69,7 +83,7 @@ def measure_kafka(home: Path, directory: Path, disk: SlowDisk, options: argparse
 
 def plot(runs: dict[str, Run], options: argparse.Namespace) -> None:
     # Importing matplotlib takes seconds.
-    from figures import INK, plain, plt, save
+    from Benchmarks.matrix.figures import INK, plain, plt, save
 
     figure, panel = plt.subplots(figsize=(11, 4.4))
     panel.axvspan(options.before, options.before + options.slow, color=INK, alpha=0.07, linewidth=0)

@@ -2,10 +2,11 @@
 
 import math
 
-from harness import Figure, shown
-from samples import Samples
-from targets import Ratio, all_targets, divide, evaluate, verdict
-from workloads import CURVE, SUSTAINED_SHARE, SYNC_DELAY_MS, WORKLOADS
+from Benchmarks.matrix.report import shown
+from Benchmarks.matrix.runs import Figure
+from Benchmarks.replicated.samples import Samples
+from Benchmarks.replicated.targets import Ratio, all_targets, divide, evaluate, verdict
+from Benchmarks.replicated.workloads import CURVE, SUSTAINED_SHARE, SYNC_DELAY_MS, WORKLOADS
 
 SYSTEMS = ("apus", "baseline", "kafka")
 RESOURCES = {"cores": "Broker cores", "peak_mib": "Peak MiB"}

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import partial
 
-from samples import Samples
+from Benchmarks.replicated.samples import Samples
 
 THROUGHPUT_WORKLOADS = ("bulk", "wide", "small")
 RATE, CPU = "mb_per_second", "cpu_seconds_per_gb"

@@ -24,7 +24,7 @@ class Workload:
     client: Literal["apus", "librdkafka"] | None = "apus"
     # What another consumer reads from another topic meanwhile.
     history: Literal["cold", "sealed"] | None = None
-    # A fault of Tests/Cluster/failover.py, which brings its own load.
+    # A fault of Benchmarks/producer_failover.py, which brings its own load.
     fault: str | None = None
     policies: tuple[str, ...] = ("fsync", "os")
     includes_kafka: bool = True

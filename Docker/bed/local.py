@@ -1,4 +1,4 @@
-"""The bed without Docker: three processes, each in a network namespace of its own, on the bridge of Tests/Cluster/lab.py. This machine
+"""The bed without Docker: three processes, each in a network namespace of its own, on the bridge of Harness/lab.py. This machine
 is the client: it has an interface on the same bridge, the only thing of its own network that is touched."""
 
 import contextlib
@@ -7,15 +7,12 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 from pathlib import Path
 
 from bed.commands import Refusal, run
+from Harness import lab
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "Tests/Cluster"))
-import lab  # noqa: E402
-
 DIRECTORY = Path(os.environ.get("BED_DIRECTORY", ROOT / "apus-bed"))
 BINARY = Path(os.environ.get("BROKER_BINARY", ROOT / ".build/release/apus")).absolute()
 LIBRARY = ROOT / ".build/image/faults.so"

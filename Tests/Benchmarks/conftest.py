@@ -1,13 +1,9 @@
 import shutil
 import subprocess
-import sys
-from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "Benchmarks/matrix"))
-sys.path.append(str(ROOT / "Benchmarks/replicated"))
+from Harness.apus_process import ROOT
 
 
 @pytest.fixture(scope="session")

@@ -7,9 +7,9 @@ from urllib.request import urlopen
 
 import pytest
 
-from apus_process import apus
-from cluster import Cluster
-from ports import free_ports
+from Harness.apus_process import apus
+from Harness.cluster import Cluster
+from Harness.ports import free_ports
 
 COMBINE = "--combine-partitions"
 

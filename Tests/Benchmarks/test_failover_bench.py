@@ -6,16 +6,15 @@ import sys
 from dataclasses import replace
 
 import pytest
-from client_failover.clients import Client
-from client_failover.history import Anomalies, Event, Sample, has_resumed, longest_gap
-from client_failover.options import parse
-from client_failover.report import Results, table
-from client_failover.summary import shown_pauses, shown_share
 
-from apus_process import ROOT
-from lab import unavailable
+from Benchmarks.replicated.client_failover.clients import Client
+from Benchmarks.replicated.client_failover.history import Anomalies, Event, Sample, has_resumed, longest_gap
+from Benchmarks.replicated.client_failover.options import parse
+from Benchmarks.replicated.client_failover.report import Results, table
+from Benchmarks.replicated.client_failover.summary import shown_pauses, shown_share
+from Harness.apus_process import ROOT
+from Harness.lab import unavailable
 
-BENCHMARKS = ROOT / "Benchmarks/replicated"
 KAFKA_HOME = os.environ.get("KAFKA_HOME", "")
 SAMPLE = Sample("cut", 1, "java", "default", "idempotent", "one", "", "produce", 1.0, True, 50, 0, 0, 0, 0)
 
@@ -26,7 +25,7 @@ def skip_without_hosts():
 
 
 def run(directory, *arguments, kafka_home=""):
-    command = [sys.executable, BENCHMARKS / "failover_bench.py", "--rounds=1", "--directory", directory, "--output", directory, *arguments]
+    command = [ROOT / "Benchmarks/run", "failover", "--rounds=1", "--directory", directory, "--output", directory, *arguments]
     done = subprocess.run(command, capture_output=True, text=True, env={**os.environ, "KAFKA_HOME": kafka_home}, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return (directory / "failover.md").read_text()
@@ -129,7 +128,7 @@ def test_a_moved_node_resolves_to_its_old_address_for_all_others_until_it_is_pub
     skip_without_hosts()
     script = """
 import pathlib, socket, subprocess, sys
-from client_failover.network import Hosts
+from Benchmarks.replicated.client_failover.network import Hosts
 
 def show():
     command = ["getent", "ahostsv4", hosts.name(2)]
@@ -145,7 +144,7 @@ try:
 except ConnectionRefusedError:
     print("the new address responds")
 """
-    output = subprocess.check_output([sys.executable, "-c", script, tmp_path], cwd=BENCHMARKS, text=True)
+    output = subprocess.check_output([sys.executable, "-c", script, tmp_path], cwd=ROOT, text=True)
     assert output.splitlines() == [".2 .2 12", "12 12 12", "the new address responds"]
 
 

@@ -2,16 +2,14 @@
 
 import os
 import subprocess
-import sys
 
 import pytest
 
-from apus_process import ROOT
+from Harness.apus_process import ROOT
 
 
 def report(name, directory, *arguments):
-    script = ROOT / f"Benchmarks/replicated/{name.replace('-', '_')}_bench.py"
-    subprocess.run([sys.executable, script, "--out", directory, *arguments], check=True, env={**os.environ, "KAFKA_HOME": ""})
+    subprocess.run([ROOT / "Benchmarks/run", name, "--out", directory, *arguments], check=True, env={**os.environ, "KAFKA_HOME": ""})
     return (directory / f"{name}.md").read_text()
 
 

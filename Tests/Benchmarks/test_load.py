@@ -4,10 +4,10 @@ import json
 import re
 import subprocess
 
-import other_brokers
-import plan
+from Benchmarks.matrix import other_brokers
+from Benchmarks.matrix import plan
 import pytest
-from processes import Failed
+from Benchmarks.matrix.processes import Failed
 
 PROTOCOLS = ["nats", "rabbitmq"]
 

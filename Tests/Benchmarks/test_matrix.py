@@ -8,15 +8,15 @@ import subprocess
 import sys
 import time
 
-import plan
+from Benchmarks.matrix import plan
 import pytest
-import run as matrix
-from apus_process import BINARY, ROOT, Apus
-from runs import Figure
+from Benchmarks.matrix import run as matrix
+from Harness.apus_process import BINARY, ROOT, Apus
+from Benchmarks.matrix.runs import Figure
 
 
 def start(output, *arguments, binary=BINARY):
-    command = [sys.executable, ROOT / "Benchmarks/matrix/run.py", "--quick", "--seconds", "0.2", "--output", output, *arguments]
+    command = [ROOT / "Benchmarks/run", "matrix", "--quick", "--seconds", "0.2", "--output", output, *arguments]
     return subprocess.Popen([*map(str, command)], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
                             env={**os.environ, "BROKER_BINARY": str(binary)})
 

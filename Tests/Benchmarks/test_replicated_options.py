@@ -2,10 +2,12 @@
 
 from contextlib import ExitStack
 
-import bench
 import pytest
-from bench_options import parse
-from harness import BINARY, conditions
+
+from Benchmarks import conditions
+from Benchmarks.replicated import bench
+from Benchmarks.replicated.bench_options import parse
+from Harness.apus_process import BINARY
 
 
 @pytest.fixture(autouse=True)

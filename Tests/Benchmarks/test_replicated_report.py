@@ -4,14 +4,15 @@ import math
 from collections import Counter
 
 import pytest
-from commit_stages import stage_medians
-from kafka_system import is_warm
-from latency_plot import curve_points
-from metering import figures_of
-from samples import Sample, Samples
-from tables import render
-from targets import evaluate, verdict
-from workloads import CURVE
+
+from Benchmarks.replicated.commit_stages import stage_medians
+from Benchmarks.replicated.kafka_system import is_warm
+from Benchmarks.replicated.latency_plot import curve_points
+from Benchmarks.replicated.metering import figures_of
+from Benchmarks.replicated.samples import Sample, Samples
+from Benchmarks.replicated.tables import render
+from Benchmarks.replicated.targets import evaluate, verdict
+from Benchmarks.replicated.workloads import CURVE
 
 
 def sample(workload, policy="fsync", system="apus", **figures):

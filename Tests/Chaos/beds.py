@@ -6,8 +6,8 @@ import subprocess
 import sys
 import time
 
-from apus_process import BINARY, ROOT
-from cluster import free_ports
+from Harness.apus_process import BINARY, ROOT
+from Harness.cluster import free_ports
 
 CHAOS = ROOT / "Docker/chaos"
 # How the network looks to a node can be asked only there.
@@ -37,7 +37,7 @@ print(*concurrent.futures.ThreadPoolExecutor(count).map(ask, range(count)))
 class Bed:
     def __init__(self, environment, inside=()):
         """inside: what a command of this machine has to begin with to reach the bed."""
-        self.environment, self.inside = {**os.environ, "PYTHONPATH": str(ROOT / "Docker"), **environment}, list(inside)
+        self.environment, self.inside = {**os.environ, "PYTHONPATH": f"{ROOT}:{ROOT}/Docker", **environment}, list(inside)
 
     def run(self, *command, input=None, timeout=300):
         return subprocess.run([*self.inside, *map(str, command)], input=input, capture_output=True, text=True, timeout=timeout,

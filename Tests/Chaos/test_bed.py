@@ -11,7 +11,7 @@ import time
 import pytest
 
 from beds import CHAOS, Bed, in_containers
-from lab import unavailable
+from Harness.lab import unavailable
 
 pytestmark = pytest.mark.timeout(900)
 

@@ -8,10 +8,10 @@ import time
 
 import pytest
 
-from apus_process import BINARY
 from bed.faults import FAULTS
 from beds import Bed
-from lab import unavailable
+from Harness.apus_process import BINARY
+from Harness.lab import unavailable
 
 # Fault: its arguments, the kinds of diagnosis that count, and what their text must say. {victim} is never the active controller.
 CAUSES = {

@@ -5,9 +5,9 @@ import re
 
 import pytest
 
-from apus_process import BINARY
 from beds import Bed
-from lab import unavailable
+from Harness.apus_process import BINARY
+from Harness.lab import unavailable
 
 
 @pytest.mark.long

@@ -11,8 +11,8 @@ import uuid
 
 import pytest
 
-from apus_process import BINARY, Apus, apus
-from batches import batch, produce
+from Harness.apus_process import BINARY, Apus, apus
+from Harness.batches import batch, produce
 
 DAY, START = 86_400_000, 1_700_000_000_000
 

@@ -15,8 +15,8 @@ import pytest
 from kafka.record.default_records import DefaultRecordBatchBuilder
 from kafka.record.util import calc_crc32c
 
-from apus_process import apus
-from raw import Connection, api_versions, header, produce_error, produce_v3, string
+from Harness.apus_process import apus
+from Harness.raw import Connection, api_versions, header, produce_error, produce_v3, string
 
 CORRUPT_MESSAGE, REQUEST_TIMED_OUT, UNSUPPORTED_VERSION, KAFKA_STORAGE_ERROR, INVALID_RECORD = 2, 7, 35, 56, 87
 INVALID_REQUEST, DELEGATION_TOKEN_REQUEST_NOT_ALLOWED = 42, 64

@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 from kafka.record.util import calc_crc32c
 
-from apus_process import BINARY, apus
-from batches import produce, varint
-from raw import Connection, header, string
+from Harness.apus_process import BINARY, apus
+from Harness.batches import produce, varint
+from Harness.raw import Connection, header, string
 
 NOON = 1_709_294_400_000  # 2024-03-01T12:00:00Z
 

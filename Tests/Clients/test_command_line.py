@@ -7,8 +7,8 @@ import time
 
 import pytest
 
-from apus_process import BINARY, apus
-from raw import Connection, header, string
+from Harness.apus_process import BINARY, apus
+from Harness.raw import Connection, header, string
 
 
 class Running:

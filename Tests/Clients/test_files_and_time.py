@@ -14,10 +14,10 @@ import pytest
 import pyzstd
 from confluent_kafka import KafkaError
 
-from apus_process import ROOT, apus
-from batches import batch, linked_blocks, one_frame, produce, two_frames
+from Harness.apus_process import ROOT, apus
+from Harness.batches import batch, linked_blocks, one_frame, produce, two_frames
+from Harness.raw import Connection
 from inter_node import ask
-from raw import Connection
 from test_librdkafka import create, producer_for, read, send
 from test_storage import alter, consumer_watermarks, wait_until
 

@@ -16,7 +16,7 @@ from confluent_kafka.admin import (
     ResourceType,
 )
 
-from apus_process import apus
+from Harness.apus_process import apus
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 

@@ -7,11 +7,12 @@ from urllib.request import urlopen
 
 import pytest
 
-import stalled_clients as stalled
-from cluster import Cluster
-from ports import free_ports
-from raw import Connection, api_versions, header, string
-from stalled_clients import MIB, TOPIC, wait_until
+from Harness import stalled_clients as stalled
+from Harness.cluster import Cluster
+from Harness.ports import free_ports
+from Harness.raw import Connection, api_versions, header, string
+from Harness.stalled_clients import MIB, TOPIC
+from Harness.waiting import wait_until
 
 
 def assert_closed(connection, node, reason):

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from apus_process import apus
+from Harness.apus_process import apus
 
 
 @pytest.mark.parametrize("records", [1, 1000])

@@ -13,7 +13,7 @@ from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 from kafka import KafkaConsumer
 from kafka.structs import TopicPartition as KafkaPythonPartition
 
-from apus_process import Apus, apus
+from Harness.apus_process import Apus, apus
 from damage import damage_the_middle
 from test_librdkafka import admin_for, create, producer_for, read, send
 

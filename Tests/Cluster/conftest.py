@@ -1,6 +1,6 @@
 import pytest
 
-from cluster import Cluster
+from Harness.cluster import Cluster
 
 
 @pytest.hookimpl(hookwrapper=True)

@@ -10,8 +10,8 @@ from pathlib import Path
 from confluent_kafka import Consumer, TopicPartition
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 
-from apus_process import ROOT, Apus, apus
-from batches import batch, linked_blocks, produce, two_frames
+from Harness.apus_process import ROOT, Apus, apus
+from Harness.batches import batch, linked_blocks, produce, two_frames
 from test_librdkafka import admin_for, create, producer_for, send
 from test_storage import SOON, wait_until
 

@@ -1,6 +1,6 @@
 """Writes Tests/Golden/second-release.tar.xz, log directories of commit 4534aab (format version 2), and defines what they hold.
 
-BROKER_BINARY=$(Tests/Cluster/build-first-release.sh 4534aab) PYTHONPATH=Tests/Clients:Tests/Migration:Tests/Security \\
+BROKER_BINARY=$(Tests/Cluster/build-first-release.sh 4534aab) PYTHONPATH=Tests/Clients:Tests/Migration \\
   .build/venv/bin/python Tests/Cluster/second_release.py
 
 native     A killed node with two log directories. Its last records exist only in the write-ahead logs.
@@ -15,10 +15,10 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from apus_process import ROOT, Apus, apus
-from batches import batch
+from Harness.apus_process import ROOT, Apus, apus
+from Harness.batches import batch
+from Harness.raw import Connection, produce_error, produce_v3
 from kafka_cluster import APUS, KafkaCluster
-from raw import Connection, produce_error, produce_v3
 from test_librdkafka import create
 from test_storage import wait_until
 from workload import SETTINGS, Workload, add_sasl_listeners

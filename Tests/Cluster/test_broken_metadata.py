@@ -7,7 +7,7 @@ import struct
 import pytest
 from kafka.record.util import calc_crc32c
 
-from cluster import STEADY, Cluster
+from Harness.cluster import STEADY, Cluster
 
 VICTIM = 3
 HEADER_BYTES = 61

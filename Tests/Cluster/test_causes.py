@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from apus_process import BINARY, Apus, apus
-from cluster import STEADY, Cluster
+from Harness.apus_process import BINARY, Apus, apus
+from Harness.cluster import STEADY, Cluster
 
 
 def doctor(address):

@@ -9,10 +9,10 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from kafka.record.util import calc_crc32c
 
-from batches import batch
-from cluster import STEADY, Cluster
-from raw import header, produce_error, produce_v3, string
-from secure_cluster import SecureCluster
+from Harness.batches import batch
+from Harness.cluster import STEADY, Cluster
+from Harness.raw import header, produce_error, produce_v3, string
+from Harness.secure_cluster import SecureCluster
 
 SETTINGS = STEADY | {"broker.session.timeout.ms": 2_500, "replica.silence.time.max.ms": 9_000, "group.initial.rebalance.delay.ms": 0}
 NOT_LEADER, REBOOTSTRAP_REQUIRED = 6, 129

@@ -7,8 +7,8 @@ from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import NewTopic
 from kafka.errors import KafkaConnectionError
 
-from apus_process import Apus
-from cluster import STEADY, Cluster
+from Harness.apus_process import Apus
+from Harness.cluster import STEADY, Cluster
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from cluster import Cluster
+from Harness.cluster import Cluster
 
 
 @pytest.fixture

@@ -8,8 +8,8 @@ import time
 import pytest
 from confluent_kafka.admin import AdminClient, ConfigResource
 
-from apus_process import BINARY, apus
-from cluster import STEADY, Cluster
+from Harness.apus_process import BINARY, apus
+from Harness.cluster import STEADY, Cluster
 
 
 @pytest.fixture(scope="module")

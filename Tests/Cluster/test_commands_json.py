@@ -2,7 +2,7 @@
 
 import json
 
-from apus_process import apus
+from Harness.apus_process import apus
 
 
 def test_offsets_that_are_set(broker, topic):

@@ -3,9 +3,9 @@
 import json
 from types import SimpleNamespace
 
-from apus_process import apus
+from Harness.apus_process import apus
 from inter_node import ask
-from raw import Connection
+from Harness.raw import Connection
 
 INVALID_REQUEST, MISMATCHED_ENDPOINT_TYPE, UNSUPPORTED_ENDPOINT_TYPE = 42, 114, 115
 

@@ -6,8 +6,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from apus_process import BINARY, apus
-from cluster import STEADY, Cluster
+from Harness.apus_process import BINARY, apus
+from Harness.cluster import STEADY, Cluster
 
 RECORDS = "".join(f"{number}\n" for number in range(100))
 

@@ -93,7 +93,7 @@ def test_a_broker_whose_metadata_hang_gives_up_what_it_leads(cluster, topic, tmp
 def test_a_single_broker_ends_and_comes_back(start, topic, tmp_path, failing_disk):
     trigger = tmp_path / "broken"
     running = start(environment={"LD_PRELOAD": str(failing_disk), "FAILING_DISK_TRIGGER": str(trigger)})
-    from apus_process import apus
+    from Harness.apus_process import apus
     apus("topic", "create", topic, "--bootstrap", running.address)
     apus("produce", topic, "--bootstrap", running.address, input="kept\n")
     trigger.touch()

@@ -1,17 +1,17 @@
-"""A few rounds of each fault of `failover.py`: that nothing acknowledged is lost, and that the times are not absurd. The measurement
-itself, with many rounds, is `make failover`."""
+"""A few rounds of each fault of `producer_failover.py`: that nothing acknowledged is lost, and that the times are not absurd. The measurement
+itself, with many rounds, is `Benchmarks/run producer-failover`."""
 
 import json
 import os
 import subprocess
-import sys
-from pathlib import Path
 
 import pytest
 
-from failover import FAULTS
-from lab import unavailable
+from Benchmarks.producer_failover import FAULTS
+from Harness.apus_process import ROOT
+from Harness.lab import unavailable
 
+RUN = ROOT / "Benchmarks/run"
 ROUNDS = int(os.environ.get("FAILOVER_ROUNDS", 1))
 # Of one partition, in any round. Far above what is measured, for a loaded machine must not fail the test, but below what a client that
 # waits for a node that is gone would show: its own wait for an answer is a minute, and Kafka's session of a broker 9 s.
@@ -23,7 +23,7 @@ pytestmark = pytest.mark.serial
 def run(tmp_path, *arguments):
     out = tmp_path / "failover.json"
     done = subprocess.run(
-        [sys.executable, str(Path(__file__).with_name("failover.py")), "--rounds", str(ROUNDS), "--json", str(out), *arguments],
+        [RUN, "producer-failover", "--rounds", str(ROUNDS), "--json", str(out), *arguments],
         capture_output=True, text=True, timeout=900)
     assert done.returncode == 0, done.stdout + done.stderr
     print(done.stdout)
@@ -59,10 +59,9 @@ def test_one_broker(tmp_path):
 
 @pytest.mark.long
 def test_every_partition_of_many_takes_a_record_again():
-    script = Path(__file__).with_name("failover_of_all.py")
     faults = ["none", "kill-leader-and-controller"]
     done = subprocess.run(
-        [sys.executable, script, "--partitions", "300", "--rounds", "1", "--faults", *faults], capture_output=True, text=True, timeout=240)
+        [RUN, "failover-of-all", "--partitions", "300", "--rounds", "1", "--faults", *faults], capture_output=True, text=True, timeout=240)
     assert done.returncode == 0, done.stdout + done.stderr
     rows = [line.strip("| ").split(" | ") for line in done.stdout.splitlines()[2:]]
     assert [row[:2] for row in rows] == [[fault, "1"] for fault in faults] and all(float(row[-1]) < LIMIT_MS for row in rows)

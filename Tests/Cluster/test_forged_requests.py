@@ -8,9 +8,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster import STEADY, Cluster
+from Harness.cluster import STEADY, Cluster
 from inter_node import ZERO_ID, ask, header, request, uuid
-from raw import Connection
+from Harness.raw import Connection
 from test_voters import update_feature
 
 ERRORS = {

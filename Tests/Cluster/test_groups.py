@@ -12,6 +12,7 @@ import pytest
 from confluent_kafka import Producer
 
 from group_members import LIBRARIES
+from Harness.coordinators import coordinator_partition
 
 # Sessions as short as they may be here, and no long wait for the first members: the tests are about what happens, not about how long.
 SETTINGS = {
@@ -346,14 +347,6 @@ def test_offsets_outlive_their_coordinator(group, library, options, brokers):
     everybody.produce(1)
     everybody.drain()
     assert late.read == {partition: {10} for partition in everybody.partitions}
-
-
-def coordinator_partition(group, count):
-    """As Kafka finds it: Java's hash of the name."""
-    value = 0
-    for character in group:
-        value = (value * 31 + ord(character)) & 0xFFFFFFFF
-    return abs(value - (1 << 32) if value >= 1 << 31 else value) % count
 
 
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])

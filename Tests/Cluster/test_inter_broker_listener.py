@@ -5,8 +5,8 @@ from urllib.request import urlopen
 
 import pytest
 
-from cluster import Cluster
-from ports import free_ports
+from Harness.cluster import Cluster
+from Harness.ports import free_ports
 
 
 def two_listeners(directory, names, settings=None):

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from apus_process import apus
-from batches import batch, produce
+from Harness.apus_process import apus
+from Harness.batches import batch, produce
 from second_release import SEGMENT, log_dirs, numbered, write
 from test_librdkafka import create
 from test_storage import wait_until

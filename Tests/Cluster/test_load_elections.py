@@ -2,7 +2,7 @@
 
 import pytest
 
-from load_elections import fencing_count, measure, quorum_epoch
+from Harness.load_elections import fencing_count, measure, quorum_epoch
 
 
 @pytest.mark.long

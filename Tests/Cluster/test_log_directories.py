@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from apus_process import apus
-from failover_of_all import write_to_all
+from Harness.apus_process import apus
 from inter_node import ask
-from probe import CLIENTS, Probe, check
-from raw import Connection
+from Harness.probe import CLIENTS, Probe, check
+from Harness.raw import Connection
+from Harness.raw_producer import write_to_all
 
 DISKS = ("one", "two", "three")
 

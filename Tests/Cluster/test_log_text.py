@@ -7,8 +7,8 @@ import urllib.request
 import pytest
 from confluent_kafka import Consumer
 
-from apus_process import apus
-from cluster import Cluster, free_ports
+from Harness.apus_process import apus
+from Harness.cluster import Cluster, free_ports
 
 # A case or struct with a payload, a module-qualified type, a bare camelCase case that is not a field name, or an empty optional.
 SWIFT_DUMP = re.compile(r"\w\(|\b[A-Z]\w+\.[A-Z]\w+|\b[a-z]+(?:[A-Z][a-z]*)+\b(?!=)|\bnil\b")

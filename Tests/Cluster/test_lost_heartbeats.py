@@ -8,7 +8,7 @@ import threading
 
 import pytest
 
-from cluster import Cluster
+from Harness.cluster import Cluster
 from test_groups import Group
 
 CONSUMER_GROUP_HEARTBEAT = 68

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from apus_process import Apus, apus
+from Harness.apus_process import Apus, apus
 
 RECORDS = [str(number) for number in range(40)]
 

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from apus_process import BINARY
+from Harness.apus_process import BINARY
 
 ABANDONED = "is not responding, and the cluster has failed over"
 

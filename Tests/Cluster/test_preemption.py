@@ -4,7 +4,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from apus_process import apus
+from Harness.apus_process import apus
 
 
 def test_a_ready_broker_is_not_fenced_by_its_first_heartbeat(start, tmp_path):

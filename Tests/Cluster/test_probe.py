@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-import probe
+from Harness import probe
 
 
 def partition(acknowledged, offsets=None, sent=None):

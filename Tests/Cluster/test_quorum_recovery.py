@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
-from apus_process import BINARY, apus
-from cluster import STEADY, Cluster, Node
-from ports import free_ports
+from Harness.apus_process import BINARY, apus
+from Harness.cluster import STEADY, Cluster, Node
+from Harness.ports import free_ports
 from procedure import Procedure
 
 METADATA = "__cluster_metadata-0"

@@ -5,8 +5,8 @@ import time
 import urllib.error
 import urllib.request
 
-from apus_process import Apus
-from ports import free_ports
+from Harness.apus_process import Apus
+from Harness.ports import free_ports
 
 
 def readiness(port):

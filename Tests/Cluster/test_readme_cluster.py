@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from apus_process import BINARY, ROOT
+from Harness.apus_process import BINARY, ROOT
 from manual import PAGES, blocks
 
 SCRIPT = ROOT / "Tests/Cluster/three.sh"

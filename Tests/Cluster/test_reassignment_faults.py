@@ -8,9 +8,9 @@ import time
 import pytest
 from confluent_kafka import Producer
 
-from apus_process import BINARY
-from cluster import Cluster
-from probe import CLIENTS, Probe, check
+from Harness.apus_process import BINARY
+from Harness.cluster import Cluster
+from Harness.probe import CLIENTS, Probe, check
 
 PARTITIONS = 4
 # Records of 1 kB in each of them at the beginning: more than one fetch takes, because a throttle holds back only the next.

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from probe import CLIENTS, INTERVAL, PYTHON_CLIENTS, Probe, check
+from Harness.probe import CLIENTS, INTERVAL, PYTHON_CLIENTS, Probe, check
 
 # Five nodes take more time than every run of all tests should: ROLLING_NODES=3,5.
 COUNTS = [int(count) for count in os.environ.get("ROLLING_NODES", "3").split(",")]

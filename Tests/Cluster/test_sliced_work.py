@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-from apus_process import BINARY
-from cluster import Cluster
+from Harness.apus_process import BINARY
+from Harness.cluster import Cluster
 
 
 def test_a_broker_leaves_and_returns_slice_by_slice(tmp_path):

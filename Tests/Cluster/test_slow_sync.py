@@ -1,10 +1,10 @@
-"""Real nodes make progress on slow disks. The simulator checks the time bounds, and slow_sync.py measures them."""
+"""Real nodes make progress on slow disks. The simulator checks the time bounds, and Benchmarks/slow_sync.py measures them."""
 
 import pytest
 from confluent_kafka.admin import AdminClient
 
-from cluster import Cluster
-from slow_sync import TOPIC, SlowDisk, connect, recovery_seconds, write_to_all
+from Harness.cluster import Cluster
+from Harness.slow_sync import TOPIC, SlowDisk, connect, recovery_seconds, write_to_all
 
 
 @pytest.mark.long_except("400")

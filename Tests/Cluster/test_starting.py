@@ -5,7 +5,7 @@ import asyncio
 from aiokafka import AIOKafkaProducer
 from confluent_kafka import Producer
 
-from raw import Connection, header
+from Harness.raw import Connection, header
 
 
 def leave_one_starting(nodes):

@@ -11,8 +11,8 @@ from urllib.request import urlopen
 
 import pytest
 
-from apus_process import BINARY
-from ports import free_ports
+from Harness.apus_process import BINARY
+from Harness.ports import free_ports
 
 OFFSETS, TRANSACTIONS = "__consumer_offsets", "__transaction_state"
 

@@ -10,7 +10,7 @@ import pytest
 from confluent_kafka import TopicPartition
 
 import first_release
-from apus_process import Apus, apus
+from Harness.apus_process import Apus, apus
 from log_files import contents
 from second_release import FOREVER, SEGMENT, extract, log_dirs, numbered, write
 from test_librdkafka import create, producer_for, send

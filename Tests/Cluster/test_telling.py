@@ -8,8 +8,8 @@ import time
 
 import pytest
 
-from apus_process import Apus, apus
-from cluster import STEADY, Cluster, free_ports
+from Harness.apus_process import Apus, apus
+from Harness.cluster import STEADY, Cluster, free_ports
 
 
 @pytest.fixture(scope="module")

@@ -7,8 +7,8 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
-from cluster import Cluster
-from raw import Connection, header, string
+from Harness.cluster import Cluster
+from Harness.raw import Connection, header, string
 
 OFFSETS, TRANSACTIONS = INTERNAL = ("__consumer_offsets", "__transaction_state")
 PARTITIONS = {"offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3}

@@ -10,9 +10,9 @@ import pytest
 from confluent_kafka import KafkaException, Producer
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
-from apus_process import BINARY, apus
-from cluster import STEADY, Cluster
-from raw import Connection, header, produce_error, produce_v3, string
+from Harness.apus_process import BINARY, apus
+from Harness.cluster import STEADY, Cluster
+from Harness.raw import Connection, header, produce_error, produce_v3, string
 from test_groups import SETTINGS
 from test_transactions import PARTITIONS, values_of
 

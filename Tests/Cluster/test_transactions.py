@@ -14,8 +14,9 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
+from Harness.coordinators import coordinator_partition
 from processors import LIBRARIES
-from test_groups import SETTINGS, coordinator_partition
+from test_groups import SETTINGS
 
 PARTITIONS = 6
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from cluster import Cluster
-from lab import Lab, free_network, run, unavailable
+from Harness.cluster import Cluster
+from Harness.lab import Lab, free_network, run, unavailable
 
 pytestmark = pytest.mark.serial
 

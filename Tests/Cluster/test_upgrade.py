@@ -9,10 +9,10 @@ from confluent_kafka import TopicPartition
 from confluent_kafka.admin import ConfigResource
 
 import first_release as old
-from apus_process import BINARY, Apus, apus
-from batches import batch, produce
-from cluster import Cluster
-from probe import CLIENTS, Probe, check
+from Harness.apus_process import BINARY, Apus, apus
+from Harness.batches import batch, produce
+from Harness.cluster import Cluster
+from Harness.probe import CLIENTS, Probe, check
 from test_librdkafka import admin_for, create, producer_for, read, send
 from test_storage import SOON, alter, wait_until
 

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 from inter_node import Decoder, ask, encode
-from raw import Connection, header
+from Harness.raw import Connection, header
 
 AUTO_JOIN = {"controller.quorum.auto.join.enable": "true"}
 

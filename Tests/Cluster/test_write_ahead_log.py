@@ -4,8 +4,8 @@ import os
 
 import pytest
 
-from apus_process import BINARY, Apus, apus
-from batches import batch, produce
+from Harness.apus_process import BINARY, Apus, apus
+from Harness.batches import batch, produce
 from test_librdkafka import create
 from test_storage import wait_until
 

@@ -3,7 +3,7 @@ import shutil
 import pytest
 from playwright.sync_api import expect, sync_playwright
 
-from cluster import STEADY, Cluster, free_ports
+from Harness.cluster import STEADY, Cluster, free_ports
 
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
 # Others may be busy on this machine.

@@ -11,9 +11,9 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
 from playwright.sync_api import expect
 
-from cluster import STEADY
 from console_http import basic, bearer, https_settings, request
-from secure_cluster import SecureCluster, password_of
+from Harness.cluster import STEADY
+from Harness.secure_cluster import SecureCluster, password_of
 
 SAME_ORIGIN = {"X-Apus-Console": "1"}
 ROUTES = [

@@ -3,8 +3,8 @@
 import pytest
 from playwright.sync_api import expect
 
-from cluster import Cluster
-from ports import free_ports
+from Harness.cluster import Cluster
+from Harness.ports import free_ports
 
 pytestmark = [pytest.mark.serial, pytest.mark.long]
 

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from apus_process import Apus, apus
+from Harness.apus_process import Apus, apus
 
 
 def get(cluster, path, **headers):

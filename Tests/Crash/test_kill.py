@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
 
-from apus_process import apus
+from Harness.apus_process import apus
 
 ROUNDS = int(os.environ.get("KILL_ROUNDS", 20))
 

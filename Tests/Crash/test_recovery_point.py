@@ -3,7 +3,7 @@
 import re
 import time
 
-from apus_process import apus
+from Harness.apus_process import apus
 
 RECOVERED = re.compile(r"log recovered .*?end=(?P<end>\d+).*?from=(?P<point>\d+).*?partition=(?P<partition>\S+).*?scannedBytes=(?P<bytes>\d+)")
 

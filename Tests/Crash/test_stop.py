@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from apus_process import BINARY, apus
-from ports import free_ports
+from Harness.apus_process import BINARY, apus
+from Harness.ports import free_ports
 from test_kill import Load, payload, read_all
 
 

@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from apus_process import BINARY, ROOT
-from cluster import Cluster
+from Harness.apus_process import BINARY, ROOT
+from Harness.cluster import Cluster
 from manual import PAGES, anchors, blocks, code, links, read
-from raw import Connection, api_versions
+from Harness.raw import Connection, api_versions
 
 GENERATED = {"Docs/cli.md", "Docs/configuration.md"}
 WORD_LIMITS = {"README.md": 900, "CHANGELOG.md": 800}

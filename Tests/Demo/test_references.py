@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from apus_process import BINARY, ROOT
+from Harness.apus_process import BINARY, ROOT
 
 
 def generate(*arguments, binary=BINARY):

@@ -2,7 +2,7 @@
 
 import re
 
-from apus_process import ROOT
+from Harness.apus_process import ROOT
 
 
 def environment_of(stage):

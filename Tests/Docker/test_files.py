@@ -12,10 +12,10 @@ import pytest
 import yaml
 from confluent_kafka.admin import AdminClient
 
-from apus_process import BINARY, READY, ROOT
+from Harness.apus_process import BINARY, READY, ROOT
 from engine import runtime_packages, why_prebuilt_does_not_run, works
-from ports import free_ports
-from stalled_clients import wait_until
+from Harness.ports import free_ports
+from Harness.waiting import wait_until
 
 DOCKERFILE = (ROOT / "Docker/Dockerfile").read_text().replace("\\\n", " ")
 STAGES = {name: text for name, text in re.findall(r"^FROM \S+ AS (\w+)\n(.*?)(?=^FROM|\Z)", DOCKERFILE, re.MULTILINE | re.DOTALL)}

@@ -13,11 +13,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from apus_process import BINARY, ROOT, apus
-from certificates import Authority
 from dockerfile import environment_of
-from ports import free_ports
-from stalled_clients import wait_until
+from Harness.apus_process import BINARY, ROOT, apus
+from Harness.certificates import Authority
+from Harness.ports import free_ports
+from Harness.waiting import wait_until
 
 CHART = ROOT / "Docker/helm/apus"
 HELM = shutil.which(ROOT / ".build/helm/bin/helm") or shutil.which("helm")

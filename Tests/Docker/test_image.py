@@ -7,8 +7,8 @@ import time
 
 import pytest
 
-from apus_process import BINARY
-from cluster import free_ports
+from Harness.apus_process import BINARY
+from Harness.cluster import free_ports
 from engine import run
 
 IMAGE, NAME = "apus-test", f"apus-test-{os.getpid()}"

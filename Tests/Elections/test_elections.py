@@ -6,11 +6,10 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 
 import pytest
 
-from apus_process import BINARY, ROOT
+from Harness.apus_process import BINARY, ROOT
 
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
 
@@ -129,7 +128,7 @@ def test_the_page_in_a_browser(tmp_path):
 @pytest.mark.long
 def test_the_quick_report(tmp_path):
     done = subprocess.run(
-        [sys.executable, ROOT / "Benchmarks/elections/report.py", "--quick", "--binary", BINARY, "--output", tmp_path],
+        [ROOT / "Benchmarks/run", "elections", "--quick", "--binary", BINARY, "--output", tmp_path],
         capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stderr
     report = (tmp_path / "README.md").read_text()

@@ -8,9 +8,9 @@ import time
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from apus_process import BINARY, ROOT
-from cluster import free_ports
-from stalled_clients import wait_until
+from Harness.apus_process import BINARY, ROOT
+from Harness.cluster import free_ports
+from Harness.waiting import wait_until
 
 # No toolchain, and no variables of the test run or of an outer make.
 PLAIN_ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}

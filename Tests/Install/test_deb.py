@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from apus_process import ROOT
+from Harness.apus_process import ROOT
 from installation import PLAIN_ENVIRONMENT, background, check_file_survives_leader_kill, check_lab_commands, make, run
 
 UNIT = "usr/lib/systemd/system/apus.service"

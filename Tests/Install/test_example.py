@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from apus_process import ROOT
+from Harness.apus_process import ROOT
 from installation import build_environment, code_blocks, publish, run
 
 EXAMPLE = ROOT / "Examples/ProduceConsume"

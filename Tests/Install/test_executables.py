@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from apus_process import BINARY, ROOT
+from Harness.apus_process import BINARY, ROOT
 
 
 def run(*command, **options):

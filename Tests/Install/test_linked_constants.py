@@ -9,7 +9,7 @@ from collections import defaultdict
 import pytest
 from elftools.elf.elffile import ELFFile
 
-from apus_process import BINARY
+from Harness.apus_process import BINARY
 
 WEAK_LITERAL = re.compile(r"^(.+): (\$s\S+Tv\d*_?r?) V ", re.MULTILINE)
 

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from apus_process import BINARY, ROOT
+from Harness.apus_process import BINARY, ROOT
 from installation import background, build_environment, check_file_survives_leader_kill, check_lab_commands, make, publish, run
 
 MODES = {

@@ -9,8 +9,8 @@ from contextlib import contextmanager
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from cluster import Cluster
-from lab import Lab, run
+from Harness.cluster import Cluster
+from Harness.lab import Lab, run
 
 TOPIC = "orders"
 EVEN = [[1, 2, 3], [2, 3, 1], [3, 1, 2]] * 2

@@ -10,8 +10,8 @@ import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
-from apus_process import BINARY
-from cluster import STEADY, Cluster
+from Harness.apus_process import BINARY
+from Harness.cluster import STEADY, Cluster
 
 SETTINGS = {**STEADY, "slow.broker.detection.enable": "false"}
 BALANCE = ("cluster", "balance", "--sample", "0s")

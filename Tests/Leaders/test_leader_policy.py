@@ -10,10 +10,11 @@ import pytest
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 
 import policy_scenarios
-from cluster import Cluster
-from lab import Lab, unavailable
+from Harness.apus_process import ROOT
+from Harness.cluster import Cluster
+from Harness.lab import Lab, unavailable
+from Harness.slow_sync import SlowDisk
 from policy_scenarios import EVEN, TIMEOUTS, TOPIC, Writer, create_topic, is_relieved, led_counts, route_around, slow_syncs, starved
-from slow_sync import SlowDisk
 
 FAST = {"slow.broker.detection.ms": 2_000, "slow.broker.min.latency.ms": 200, "leader.imbalance.check.interval.seconds": 1}
 
@@ -59,7 +60,7 @@ def test_a_lossy_link(tmp_path):
         pytest.skip(reason)
     with Lab(4) as lab:
         command = [*lab.inside(4), sys.executable, policy_scenarios.__file__, lab.prefix, tmp_path]
-        subprocess.run(command, env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}, check=True)
+        subprocess.run(command, env={**os.environ, "PYTHONPATH": str(ROOT)}, check=True)
 
 
 @pytest.mark.long

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from apus_process import ROOT
+from Harness.apus_process import ROOT
 
 LINT_FILES = [".ci/lint", ".ci/lint-setup", ".ci/lint-requirements.txt", ".ci/new_files.py", ".ci/mypy.ini", ".ruff.toml", ".swift-format"]
 OLD = "import os\n" + "".join(f"old_{n} = {n}\n" for n in range(40))

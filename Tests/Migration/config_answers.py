@@ -1,6 +1,6 @@
 """Which config values Kafka 4.2 accepts. With KAFKA_HOME set, this script records its answers in the fixture:
 
-PYTHONPATH=Tests/Clients:Tests/Cluster .build/venv/bin/python Tests/Migration/config_answers.py
+.build/venv/bin/python Tests/Migration/config_answers.py
 """
 
 import json
@@ -8,9 +8,9 @@ import struct
 import tempfile
 from pathlib import Path
 
+from Harness.raw import Connection, header, string
 from kafka_cluster import KAFKA
 from log_files import stopped_kafka
-from raw import Connection, header, string
 
 FIXTURE = Path(__file__).with_name("fixtures") / "kafka-4.2.1-config-answers.jsonl"
 # The resource type and name of each scope.

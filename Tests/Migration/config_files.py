@@ -4,7 +4,7 @@ import json
 
 from confluent_kafka.admin import ConfigResource
 
-from apus_process import Apus, apus
+from Harness.apus_process import Apus, apus
 
 
 def file_node(path, data, *arguments):

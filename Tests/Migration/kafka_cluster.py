@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import Cluster, Node
+from Harness.cluster import Cluster, Node
 
 KAFKA_HOME = os.environ.get("KAFKA_HOME")
 KAFKA, APUS = "kafka", "apus"

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from confluent_kafka import Consumer, KafkaException, Producer
 
-from apus_process import BINARY
+from Harness.apus_process import BINARY
 from kafka_cluster import java_command
 
 PARTITIONS = range(6)

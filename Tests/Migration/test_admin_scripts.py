@@ -5,9 +5,9 @@ import re
 
 import pytest
 
-from cluster import STEADY
+from Harness.cluster import STEADY
+from Harness.secure_cluster import AUTHORIZER
 from kafka_cluster import APUS, KafkaCluster, kafka_script, needs_kafka
-from secure_cluster import AUTHORIZER
 
 pytestmark = [needs_kafka, pytest.mark.long]
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from apus_process import apus
+from Harness.apus_process import apus
 from kafka_cluster import APUS, KAFKA, needs_kafka
 from log_files import EXPORT_REQUIRED, read, stopped_kafka
 

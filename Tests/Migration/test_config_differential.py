@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from apus_process import apus
 from config_files import check, described, file_node
+from Harness.apus_process import apus
+from Harness.ports import free_ports
 from kafka_cluster import CLUSTER_ID, KAFKA_HOME, java_command, needs_kafka
-from ports import free_ports
 
 pytestmark = [needs_kafka, pytest.mark.long]
 

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
-from apus_process import apus
 from config_files import check, described, file_node
-from ports import free_ports
+from Harness.apus_process import apus
+from Harness.ports import free_ports
 
 
 def sample(name, directory, node=1):

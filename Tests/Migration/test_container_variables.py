@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from apus_process import BINARY, READY, ROOT, apus
 from dockerfile import environment_of
-from ports import free_ports
-from stalled_clients import wait_until
+from Harness.apus_process import BINARY, READY, ROOT, apus
+from Harness.ports import free_ports
+from Harness.waiting import wait_until
 
 STORES = ROOT / "Tests/Security/stores"
 CLUSTER, APACHE_CLUSTER = "MkU3OEVBNTcwNTJENDM2Qk", "5L6g3nShT-eMCtK--X86sw"

@@ -13,13 +13,13 @@ from confluent_kafka import KafkaException, Producer
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 from cryptography.hazmat.primitives import serialization
 
-from apus_process import apus
-from certificates import Authority
-from cluster import STEADY, Cluster
+from Harness.apus_process import apus
+from Harness.certificates import Authority
+from Harness.cluster import STEADY, Cluster
+from Harness.ports import free_ports
+from Harness.raw import header
 from kafka_cluster import APUS, KafkaCluster, needs_kafka
 from log_files import stopped_kafka, store_broker_configs
-from ports import free_ports
-from raw import header
 
 KEYSTORE = "listener.name.ssl.ssl.keystore.location"
 CLIENT_AUTH = "listener.name.ssl.ssl.client.auth"

@@ -9,7 +9,7 @@ import time
 import pytest
 from confluent_kafka import Consumer, TopicPartition
 
-from apus_process import BINARY, apus
+from Harness.apus_process import BINARY, apus
 from kafka_cluster import APUS, KAFKA, KafkaCluster, needs_kafka
 from log_files import EXPORT_REQUIRED, SEALING, contents, read, stopped_kafka, write
 from workload import SETTINGS, Workload, add_sasl_listeners

@@ -9,9 +9,9 @@ import pytest
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from cluster import STEADY
+from Harness.cluster import STEADY
+from Harness.ports import free_ports
 from kafka_cluster import APUS, KafkaCluster, java_command, needs_kafka, write_properties
-from ports import free_ports
 from workload import results
 
 pytestmark = [needs_kafka, pytest.mark.long, pytest.mark.timeout(600)]

@@ -10,8 +10,8 @@ import pytest
 from kafka.record.default_records import DefaultRecordBatchBuilder
 from kafka.record.legacy_records import LegacyRecordBatchBuilder
 
-from apus_process import apus
-from cluster import Cluster
+from Harness.apus_process import apus
+from Harness.cluster import Cluster
 from kafka_cluster import APUS, KAFKA, needs_kafka
 from log_files import EXPORT_REQUIRED, contents, read, stopped_kafka, store_broker_configs, write
 

@@ -5,11 +5,11 @@ import shlex
 
 import pytest
 
-from apus_process import apus
 from config_answers import accepts, recorded
+from Harness.apus_process import apus
+from Harness.raw import Connection
 from kafka_cluster import APUS, KAFKA, KafkaCluster
 from log_files import stopped_kafka, store_broker_configs
-from raw import Connection
 from test_migration_metadata import SNAPSHOT_BYTES, needs_kafka_4, status
 
 BACK_TO = [APUS, pytest.param(KAFKA, marks=needs_kafka_4)]

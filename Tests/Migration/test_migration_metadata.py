@@ -8,7 +8,7 @@ import pytest
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 
-from apus_process import apus
+from Harness.apus_process import apus
 from kafka_cluster import APUS, CLUSTER_ID, KAFKA, KAFKA_HOME, KafkaCluster, needs_kafka
 from workload import SETTINGS, Workload, add_sasl_listeners, results
 

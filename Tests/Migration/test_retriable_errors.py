@@ -4,10 +4,10 @@ import socket
 import struct
 from types import SimpleNamespace
 
+from Harness.raw import Connection, header
+from Harness.secure_cluster import AUTHORIZER
 from kafka_cluster import APUS, CLUSTER_ID, KafkaCluster, kafka_script, needs_kafka
 from log_files import stopped_kafka
-from raw import Connection, header
-from secure_cluster import AUTHORIZER
 
 BROKER_NOT_AVAILABLE, NOT_CONTROLLER = 8, 41
 # The nodes connect as User:ANONYMOUS, so they depend on the ACLs.

@@ -9,9 +9,9 @@ from contextlib import contextmanager
 
 import pytest
 
+from Harness.secure_cluster import SecureCluster
 from kafka_cluster import APUS, KAFKA, KafkaCluster, needs_kafka
 from rolling_workload import Workload
-from secure_cluster import SecureCluster
 
 pytestmark = [needs_kafka, pytest.mark.long, pytest.mark.timeout(900)]
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from apus_process import apus
+from Harness.apus_process import apus
 from kafka_cluster import APUS, KAFKA, KAFKA_HOME, KafkaCluster, needs_kafka
 from workload import SETTINGS, Workload, add_sasl_listeners
 

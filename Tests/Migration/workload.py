@@ -9,10 +9,10 @@ from confluent_kafka.admin import AdminClient, ConfigResource, ConfigSource, New
 from confluent_kafka.admin import UserScramCredentialUpsertion as Upsertion
 from kafka.record.util import calc_crc32c
 
-from batches import batch
-from ports import free_ports
-from raw import Connection, produce_v3
-from secure_cluster import AUTHORIZER
+from Harness.batches import batch
+from Harness.ports import free_ports
+from Harness.raw import Connection, produce_v3
+from Harness.secure_cluster import AUTHORIZER
 
 FOREVER = 2**63 - 1
 YEAR_2100 = 4_102_444_800_000

@@ -1,6 +1,6 @@
 """Writes fixtures/kafka-VERSION-crashed.tar.xz: the directory of a killed Kafka node, and what that node had served.
 
-KAFKA_HOME=... PYTHONPATH=Tests/Clients:Tests/Cluster:Tests/Security .build/venv/bin/python Tests/Migration/write_fixture.py VERSION
+KAFKA_HOME=... .build/venv/bin/python Tests/Migration/write_fixture.py VERSION
 """
 
 import json

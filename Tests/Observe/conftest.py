@@ -3,9 +3,9 @@ import time
 
 import pytest
 
-from apus_process import ROOT
-from certificates import Authority
-from cluster import Cluster, free_ports
+from Harness.apus_process import ROOT
+from Harness.certificates import Authority
+from Harness.cluster import Cluster, free_ports
 from trouble import make_trouble
 from watching import Prometheus, scrape
 

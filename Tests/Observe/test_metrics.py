@@ -3,7 +3,7 @@
 import re
 import subprocess
 
-from apus_process import ROOT
+from Harness.apus_process import ROOT
 from watching import Scraped
 
 ROW = re.compile(r"^\| `(\w+)` \| (\w+) \| ([^|]+) \|([^|]*)\| ([^|]+) \|$", re.MULTILINE)

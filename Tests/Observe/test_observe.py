@@ -6,7 +6,7 @@ import subprocess
 
 import yaml
 
-from apus_process import ROOT
+from Harness.apus_process import ROOT
 from watching import DRILL, OBSERVE
 
 RULES = yaml.safe_load((OBSERVE / "rules/apus.yml").read_text())["groups"][0]["rules"]

@@ -10,7 +10,7 @@ import urllib.request
 
 import yaml
 
-from apus_process import ROOT
+from Harness.apus_process import ROOT
 
 OBSERVE = ROOT / "Docker/observe"
 # For the dashboard's list of alerts, as nothing else is to fire.

@@ -17,7 +17,7 @@ import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 
-from apus_process import BINARY, apus
+from Harness.apus_process import BINARY, apus
 from manual import section_blocks
 
 PAGE = "Docs/procedures.md"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster import STEADY, Cluster
+from Harness.cluster import STEADY, Cluster
 from procedure import TOPIC, Procedure
 
 

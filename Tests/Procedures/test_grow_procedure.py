@@ -8,8 +8,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from apus_process import BINARY, Apus, apus
-from cluster import STEADY, Cluster
+from Harness.apus_process import BINARY, Apus, apus
+from Harness.cluster import STEADY, Cluster
 from procedure import TOPIC, Procedure
 
 INTERNAL = ("__consumer_offsets", "__transaction_state")

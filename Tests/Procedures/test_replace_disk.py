@@ -2,7 +2,7 @@
 
 import shutil
 
-from cluster import Cluster
+from Harness.cluster import Cluster
 from procedure import Procedure
 
 

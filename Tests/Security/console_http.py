@@ -6,8 +6,8 @@ import ssl
 from contextlib import closing
 from http.client import HTTPSConnection
 
-from ports import free_ports
-from secure_cluster import password_of
+from Harness.ports import free_ports
+from Harness.secure_cluster import password_of
 
 
 def https_settings():

@@ -4,8 +4,8 @@ import time
 import urllib.request
 from contextlib import contextmanager
 
-from ports import free_ports
-from probe import CLIENTS, Probe, check
+from Harness.ports import free_ports
+from Harness.probe import CLIENTS, Probe, check
 
 
 def http_listeners(count):

@@ -7,7 +7,7 @@ import uuid
 import confluent_kafka
 import kafka
 
-from raw import header, string
+from Harness.raw import header, string
 
 
 def handshake(connection, mechanism, version=1):

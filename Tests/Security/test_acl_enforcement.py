@@ -10,8 +10,8 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 from confluent_kafka.admin import AclBinding, AdminClient, NewTopic
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
-from raw import Connection, header, string
-from secure_cluster import USERS, SecureCluster, jaas
+from Harness.raw import Connection, header, string
+from Harness.secure_cluster import USERS, SecureCluster, jaas
 
 TOPIC_DENIED = KafkaError.TOPIC_AUTHORIZATION_FAILED
 

@@ -1,7 +1,7 @@
 """`apus cluster can-stop` must not pass because ACLs hide a partition."""
 
-from cluster import STEADY
-from secure_cluster import SecureCluster
+from Harness.cluster import STEADY
+from Harness.secure_cluster import SecureCluster
 
 
 def test_missing_permissions_block(tmp_path):

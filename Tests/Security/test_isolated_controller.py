@@ -3,9 +3,9 @@
 import select
 import struct
 
-from cluster import STEADY
-from raw import header, string
-from secure_cluster import SecureCluster
+from Harness.cluster import STEADY
+from Harness.raw import header, string
+from Harness.secure_cluster import SecureCluster
 
 ANY = 1
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from secure_cluster import SecureCluster
+from Harness.secure_cluster import SecureCluster
 
 KAFKA_HOME = os.environ.get("KAFKA_HOME")
 RECORDS = ["record 0", "record 1", "record 2"]

@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from apus_process import Apus, apus
-from ports import free_ports
-from secure_cluster import AUTHORIZER, jaas
-from stalled_clients import wait_until
+from Harness.apus_process import Apus, apus
+from Harness.ports import free_ports
+from Harness.secure_cluster import AUTHORIZER, jaas
+from Harness.waiting import wait_until
 
 STORES = Path(__file__).parent / "stores"
 PROVIDERS = "org.apache.kafka.common.config.provider"

@@ -10,9 +10,9 @@ import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from cluster import Cluster, free_ports
-from raw import Connection, api_versions, header
-from secure_cluster import SecureCluster
+from Harness.cluster import Cluster, free_ports
+from Harness.raw import Connection, api_versions, header
+from Harness.secure_cluster import SecureCluster
 
 RATE = 500_000
 VALUE = os.urandom(5_000)

@@ -9,10 +9,10 @@ import confluent_kafka
 import kafka
 import pytest
 
-from cluster import STEADY
-from raw import api_versions, header
+from Harness.cluster import STEADY
+from Harness.raw import api_versions, header
+from Harness.secure_cluster import SecureCluster, jaas
 from sasl_clients import authenticate, handshake, kafka_python_round_trip, kcat_round_trip, librdkafka_round_trip
-from secure_cluster import SecureCluster, jaas
 
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 ALICE = "\0alice\0alice-secret"

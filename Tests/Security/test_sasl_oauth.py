@@ -6,12 +6,12 @@ import time
 import pytest
 from kafka.net.sasl.oauth import AbstractTokenProvider
 
-from apus_process import apus
-from certificates import Authority
-from cluster import STEADY
+from Harness.apus_process import apus
+from Harness.certificates import Authority
+from Harness.cluster import STEADY
+from Harness.secure_cluster import SecureCluster
 from identity_provider import ALGORITHMS, IdentityProvider, SigningKey
 from sasl_clients import authenticate, handshake, kafka_python_round_trip, librdkafka_round_trip
-from secure_cluster import SecureCluster
 
 MODULE = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required"
 

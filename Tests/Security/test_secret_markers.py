@@ -10,10 +10,10 @@ from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 from cryptography.hazmat.primitives import serialization
 
-from apus_process import apus
-from cluster import STEADY
 from console_http import basic, bearer, https_settings, request
-from secure_cluster import USERS, SecureCluster, password_of
+from Harness.apus_process import apus
+from Harness.cluster import STEADY
+from Harness.secure_cluster import USERS, SecureCluster, password_of
 
 SALT = b"salt-of-carol-1234"
 SALTED = hashlib.pbkdf2_hmac("sha256", b"MARKER-initial", SALT, 4096)

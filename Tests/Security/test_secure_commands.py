@@ -15,12 +15,12 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
-from apus_process import BINARY, Apus
-from certificates import Authority
-from cluster import STEADY
+from Harness.apus_process import BINARY, Apus
+from Harness.certificates import Authority
+from Harness.cluster import STEADY
+from Harness.ports import free_ports
+from Harness.secure_cluster import SecureCluster, password_of
 from identity_provider import SigningKey
-from ports import free_ports
-from secure_cluster import SecureCluster, password_of
 
 
 def run(*arguments, code=0, env=None, stdin="", **more):

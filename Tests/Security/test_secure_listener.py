@@ -11,10 +11,10 @@ from contextlib import ExitStack
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
+from Harness.ports import free_ports
+from Harness.raw import Connection, api_versions, header, string
+from Harness.secure_cluster import SecureCluster, jaas, password_of
 from node_observation import http_listeners, metric
-from ports import free_ports
-from raw import Connection, api_versions, header, string
-from secure_cluster import SecureCluster, jaas, password_of
 
 MIB = 1 << 20
 

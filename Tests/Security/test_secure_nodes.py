@@ -8,10 +8,10 @@ from contextlib import ExitStack
 import pytest
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from certificates import Authority
-from cluster import STEADY
+from Harness.certificates import Authority
+from Harness.cluster import STEADY
+from Harness.secure_cluster import SecureCluster, jaas
 from node_observation import http_listeners, metric, writing
-from secure_cluster import SecureCluster, jaas
 
 SCRAM = "SCRAM-SHA-512"
 EXPIRY = "apus_tls_certificate_expiry_timestamp_seconds"

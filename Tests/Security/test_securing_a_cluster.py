@@ -2,10 +2,10 @@
 
 import pytest
 
-from cluster import STEADY
+from Harness.cluster import STEADY
+from Harness.ports import free_ports
+from Harness.secure_cluster import AUTHORIZER, SecureCluster, jaas, password_of
 from node_observation import writing
-from ports import free_ports
-from secure_cluster import AUTHORIZER, SecureCluster, jaas, password_of
 
 SCRAM = "SCRAM-SHA-512"
 

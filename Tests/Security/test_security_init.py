@@ -10,10 +10,10 @@ import pytest
 from confluent_kafka.admin import AdminClient
 from cryptography import x509
 
-from apus_process import Apus, apus
+from Harness.apus_process import Apus, apus
+from Harness.ports import free_ports
+from Harness.waiting import wait_until
 from manual import blocks
-from ports import free_ports
-from stalled_clients import wait_until
 
 
 def contents(directory):

@@ -18,10 +18,10 @@ from kafka.protocol.admin import (
     DescribeUserScramCredentialsResponse,
 )
 
-from apus_process import BINARY, apus
-from cluster import STEADY, Cluster
-from raw import header, string
-from secure_cluster import SecureCluster, password_of
+from Harness.apus_process import BINARY, apus
+from Harness.cluster import STEADY, Cluster
+from Harness.raw import header, string
+from Harness.secure_cluster import SecureCluster, password_of
 
 SHA256 = rd.ScramMechanism.SCRAM_SHA_256
 SALT = b"salt-marker"

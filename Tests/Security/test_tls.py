@@ -12,12 +12,12 @@ from confluent_kafka import Producer
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519
 
-from apus_process import Apus, apus
-from certificates import Authority
-from ports import free_ports
-from raw import Connection, api_versions, header
-from secure_cluster import SecureCluster
-from stalled_clients import wait_until
+from Harness.apus_process import Apus, apus
+from Harness.certificates import Authority
+from Harness.ports import free_ports
+from Harness.raw import Connection, api_versions, header
+from Harness.secure_cluster import SecureCluster
+from Harness.waiting import wait_until
 
 STORES = Path(__file__).parent / "stores"
 EC, RSA = (SimpleNamespace(certificate=STORES / f"{name}.crt", key=STORES / f"{name}.key") for name in ("ec", "rsa"))

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from apus_process import BINARY
+from Harness.apus_process import BINARY
 
 SLOW = "--seconds 75 --load varied --faults all --conditions slow-network,slow-sync"
 STORAGE = "--seconds 75 --load mixed --roles separate --faults all --conditions log-dirs,retention"

@@ -11,7 +11,7 @@ from collections import Counter
 
 import pytest
 
-from apus_process import BINARY
+from Harness.apus_process import BINARY
 
 # What there was to go wrong when the seeds were found: with more, another seed is another story.
 FIRST = ["clock", "crash-at-write", "cut", "disk-error", "full-disk", "isolate", "kill", "pause", "power", "power-at-write", "reset",

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from apus_process import ROOT
+from Harness.apus_process import ROOT
 from test_conditions import REGRESSIONS
 from test_seeds import OPEN, SEEDS
 

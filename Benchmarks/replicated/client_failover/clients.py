@@ -1,14 +1,10 @@
-# mypy: disable-error-code="import-not-found"
 """Which clients run in a round, and their settings."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import product
 
-import harness  # noqa: F401
-
-# isort: split
-from probe import CLIENTS
+from Harness.probe import CLIENTS
 
 LIBRARIES = ("librdkafka", "java", "kafka-python", "aiokafka")
 PRODUCER_ROLES = ("idempotent", "non-idempotent")

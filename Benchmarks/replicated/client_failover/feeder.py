@@ -1,16 +1,14 @@
-# mypy: disable-error-code="import-not-found"
 """Writes the records that the consumers read."""
 
 import threading
 import time
 from contextlib import suppress
 
+from Harness.batches import batch
+from Harness.raw import Connection, produce_error, produce_v3
+
 from .history import Event
 from .nodes import Brokers, Node
-
-# isort: split
-from batches import batch
-from raw import Connection, produce_error, produce_v3
 
 RETRY_SECONDS = 0.02
 

@@ -1,4 +1,3 @@
-# mypy: disable-error-code="import-not-found"
 """Where the nodes run: on hosts with their own names and addresses, or on the loopback interface."""
 
 import ctypes
@@ -7,10 +6,8 @@ import socket
 import threading
 from pathlib import Path
 
-from harness import free_ports
-
-# isort: split
-from lab import Lab, run
+from Harness.lab import Lab, run
+from Harness.ports import free_ports
 
 NODES = (1, 2, 3)
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
@@ -20,7 +17,7 @@ class Loopback:
     """Needs no privileges, and cannot cut a node off or change its address."""
 
     def __init__(self) -> None:
-        self.ports: dict[int, tuple[int, int]] = {node: tuple(free_ports(2)) for node in NODES}
+        self.ports = {node: (free_ports(1)[0], free_ports(1)[0]) for node in NODES}
 
     def name(self, node: int) -> str:
         return "127.0.0.1"

@@ -1,4 +1,3 @@
-# mypy: disable-error-code="import-not-found"
 """Three nodes of Apus or Kafka, which the benchmark starts, stops and inspects in the same way."""
 
 import signal
@@ -13,15 +12,13 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from harness import processes
-from kafka_nodes import START, kafka_environment, node_settings, storage_tool, write_properties
-
-# isort: split
 from confluent_kafka import ElectionType, KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from metadata_view import metadata_view
-from raw import Connection, header, string
+from Benchmarks.matrix import processes
+from Benchmarks.replicated.kafka_nodes import START, kafka_environment, node_settings, storage_tool, write_properties
+from Harness.metadata_view import metadata_view
+from Harness.raw import Connection, header, string
 
 from .network import NODES, Hosts, Loopback
 

@@ -1,4 +1,3 @@
-# mypy: disable-error-code="import-not-found"
 """The command line of the failover benchmark."""
 
 import argparse
@@ -8,8 +7,9 @@ import shutil
 from contextlib import suppress
 from pathlib import Path
 
-from harness import BINARY, conditions
-from kafka_nodes import START, STORAGE
+from Benchmarks import conditions
+from Benchmarks.replicated.kafka_nodes import START, STORAGE
+from Harness.apus_process import BINARY
 
 from .clients import CONSUMER_ROLES, COORDINATORS, LIBRARIES, PRODUCER_ROLES, PROFILES, SCOPES, combinations
 from .faults import FAULTS

@@ -1,9 +1,8 @@
-# mypy: disable-error-code="import-not-found"
 """The plot of the clients' pauses."""
 
 from pathlib import Path
 
-from latency_plot import SYSTEMS
+from Benchmarks.replicated.latency_plot import SYSTEMS
 
 from .clients import LIBRARIES, PROFILES
 from .faults import FAULTS
@@ -14,7 +13,7 @@ from .summary import TARGET_SECONDS, grouped, percentile
 def plot(systems: dict[str, list[Sample]], path: Path) -> None:
     """One panel per profile and one row per fault and library. A dot is p50, a thick line reaches p90, and a thin one the maximum."""
     # Importing matplotlib takes seconds.
-    from figures import INK, logarithmic, plt, save
+    from Benchmarks.matrix.figures import INK, logarithmic, plt, save
 
     groups = {system: grouped(samples, ("profile", "fault", "library")) for system, samples in systems.items()}
     keys = {key for of_system in groups.values() for key in of_system if key[2] in LIBRARIES}

@@ -1,4 +1,3 @@
-# mypy: disable-error-code="import-not-found"
 """One round: new topics and clients, a fault, its repair, and an audit of the records."""
 
 import argparse
@@ -11,7 +10,8 @@ from dataclasses import astuple
 from datetime import UTC, datetime
 from pathlib import Path
 
-from harness import processes
+from Benchmarks.matrix import processes
+from Harness.probe import read_all
 
 from .clients import Client
 from .faults import FAULTS, Target
@@ -21,9 +21,6 @@ from .network import NODES
 from .nodes import Brokers
 from .worker import Task
 from .workers import Worker
-
-# isort: split
-from probe import read_all
 
 # A record's value is its producer's index times this, plus a sequence number.
 VALUES_PER_CLIENT = 10_000_000

@@ -1,4 +1,3 @@
-# mypy: disable-error-code="import-not-found, import-untyped"
 """Runs the clients of one Python library until it is killed: `worker.py LIBRARY PLAN EVENTS`. Worker.java does the same for Java.
 
 PLAN is a JSON list of `Task`. Each line of EVENTS is `CLIENT OPERATION PARTITION NUMBER BEGAN ENDED`, with times of the monotonic clock.

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
 
-from harness import processes
+from Benchmarks.matrix import processes
 
 from .history import Event
 from .worker import Task

@@ -7,7 +7,7 @@ import socket
 FIRST, END, BLOCK = 10_000, 32_000, 500
 
 
-def claim_block():
+def claim_block() -> tuple[socket.socket, range]:
     """Reserves a block of ports among concurrent test processes, by holding its first port."""
     for first in range(FIRST, END, BLOCK):
         try:
@@ -21,7 +21,7 @@ _claim, _block = claim_block()
 _candidates = itertools.cycle(_block)
 
 
-def is_free(port):
+def is_free(port: int) -> bool:
     try:
         socket.create_server(("127.0.0.1", port)).close()
     except OSError:
@@ -29,7 +29,7 @@ def is_free(port):
     return True
 
 
-def free_ports(count):
+def free_ports(count: int) -> list[int]:
     """Unused ports. A port is handed out again only after all others of this process's block."""
     ports = list(itertools.islice(filter(is_free, itertools.islice(_candidates, len(_block))), count))
     assert len(ports) == count, f"fewer than {count} free ports in {_block}"

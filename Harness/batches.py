@@ -1,16 +1,18 @@
 """Record batches built by hand, with timestamps and LZ4 frames that client libraries do not produce."""
 
 import struct
+from collections.abc import Callable, Sequence
 
 import lz4.frame
 from kafka.record.util import calc_crc32c
 
-from raw import Connection, produce_error, produce_v3
+from Harness.apus_process import Apus
+from Harness.raw import Connection, produce_error, produce_v3
 
 LZ4 = 3
 
 
-def varint(number):
+def varint(number: int) -> bytes:
     """The zigzag encoding of a non-negative number."""
     number, encoded = number << 1, b""
     while number > 0x7F:
@@ -18,7 +20,7 @@ def varint(number):
     return encoded + bytes([number])
 
 
-def batch(records, timestamp=-1, lz4_encoder=None):
+def batch(records: Sequence[tuple[bytes, bytes]], timestamp: int = -1, lz4_encoder: Callable[[bytes], bytes] | None = None) -> bytes:
     """A batch of (key, value) pairs."""
     body = b""
     for index, (key, value) in enumerate(records):
@@ -29,22 +31,22 @@ def batch(records, timestamp=-1, lz4_encoder=None):
     return struct.pack(">qiibI", 0, len(checked) + 9, -1, 2, calc_crc32c(checked)) + checked
 
 
-def produce(broker, topic, records):
+def produce(broker: Apus, topic: str, records: bytes) -> int:
     """Sends a batch to partition 0 and returns the error code."""
     with Connection(broker) as connection:
         connection.send(produce_v3(topic, records))
-        return produce_error(connection.receive()[1])
+        return int(produce_error(connection.receive()[1]))
 
 
-def one_frame(data, **options):
-    return lz4.frame.compress(data, block_linked=False, **options)
+def one_frame(data: bytes, **options: object) -> bytes:
+    return bytes(lz4.frame.compress(data, block_linked=False, **options))
 
 
-def linked_blocks(data):
+def linked_blocks(data: bytes) -> bytes:
     # The one-shot function would mark a single block as independent.
     with lz4.frame.LZ4FrameCompressor(block_linked=True) as compressor:
-        return compressor.begin() + compressor.compress(data) + compressor.flush()
+        return b"".join([compressor.begin(), compressor.compress(data), compressor.flush()])
 
 
-def two_frames(data):
+def two_frames(data: bytes) -> bytes:
     return one_frame(data[:10]) + one_frame(data[10:])

@@ -6,8 +6,8 @@ for full ISRs and preferred leaders, injects the fault, waits until every partit
 the longest time between two acknowledgements of a partition. At the end every acknowledged record must be readable, exactly once and in
 order if the producer is idempotent.
 
-  python Tests/Cluster/failover.py --rounds 30 --json failover.json
-  python Tests/Cluster/failover.py --single          one broker, killed and started again
+  Benchmarks/run producer-failover --rounds 30 --json failover.json
+  Benchmarks/run producer-failover --single          one broker, killed and started again
 """
 
 import argparse
@@ -23,14 +23,11 @@ import threading
 import time
 from pathlib import Path
 
-sys.path[:0] = [str(Path(__file__).resolve().parent), str(Path(__file__).resolve().parent.parent / "Clients")]
-sys.path.append(str(Path(__file__).resolve().parents[2] / "Benchmarks"))
-
-import conditions  # noqa: E402
-from apus_process import Apus, apus  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from lab import Lab, unavailable  # noqa: E402
-from probe import CLIENTS, INTERVAL, PYTHON_CLIENTS, Probe, check  # noqa: E402
+from Benchmarks import conditions
+from Harness.apus_process import Apus, apus
+from Harness.cluster import Cluster
+from Harness.lab import Lab, unavailable
+from Harness.probe import CLIENTS, INTERVAL, PYTHON_CLIENTS, Probe, check
 
 TOPIC = "failover"
 

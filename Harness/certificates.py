@@ -1,13 +1,15 @@
-"""A certificate authority for tests."""
+"""A certificate authority for tests and benchmarks."""
 
 import datetime
 import ipaddress
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric.types import CertificateIssuerPrivateKeyTypes as PrivateKey
 
 PEM = serialization.Encoding.PEM
 
@@ -21,7 +23,7 @@ class Identity:
     keystore: Path
 
 
-def alternative_name(host):
+def alternative_name(host: str) -> x509.GeneralName:
     try:
         return x509.IPAddress(ipaddress.ip_address(host))
     except ValueError:
@@ -29,7 +31,7 @@ def alternative_name(host):
 
 
 class Authority:
-    def __init__(self, directory, name="ca"):
+    def __init__(self, directory: str | Path, name: str = "ca") -> None:
         self.directory = Path(directory)
         self.directory.mkdir(parents=True, exist_ok=True)
         self.key = ec.generate_private_key(ec.SECP256R1())
@@ -37,16 +39,23 @@ class Authority:
         self.certificate = self.directory / f"{name}.crt"
         self.certificate.write_bytes(self.sign(self.subject, self.key, 3650, x509.BasicConstraints(ca=True, path_length=None)))
 
-    def sign(self, subject, key, days, extension):
+    def sign(self, subject: x509.Name, key: PrivateKey, days: float, extension: x509.ExtensionType) -> bytes:
         now = datetime.datetime.now(datetime.UTC)
         builder = x509.CertificateBuilder(
             self.subject, subject, key.public_key(), x509.random_serial_number(),
             now - datetime.timedelta(days=30), now + datetime.timedelta(days=days),
         )
         builder = builder.add_extension(extension, critical=isinstance(extension, x509.BasicConstraints))
-        return builder.sign(self.key, hashes.SHA256()).public_bytes(PEM)
+        return bytes(builder.sign(self.key, hashes.SHA256()).public_bytes(PEM))
 
-    def issue(self, name, subject=None, hosts=("127.0.0.1", "localhost"), days=365, key=None):
+    def issue(
+        self,
+        name: str,
+        subject: str | None = None,
+        hosts: Iterable[str] = ("127.0.0.1", "localhost"),
+        days: float = 365,
+        key: PrivateKey | None = None,
+    ) -> Identity:
         """Negative `days` give an expired certificate."""
         key = key or ec.generate_private_key(ec.SECP256R1())
         names = x509.SubjectAlternativeName([alternative_name(host) for host in hosts])

@@ -1,26 +1,13 @@
-#!/usr/bin/env python3
-"""Counts the controller elections and broker fencings that load alone causes in a cluster of three nodes.
+"""Rounds of writing at full speed and deleting the topic, and the elections and fencings that they cause."""
 
-Each round creates a topic with 12 partitions and 3 replicas, writes to it at full speed for 4 s and deletes it.
-Deleted topics stay on disk for a minute, so a round starts only when there is enough free space.
-
-Exits with 1 if there was an election, a fencing or a failed command.
-"""
-
-import argparse
 import json
 import re
 import shutil
-import sys
 import tempfile
 import time
 from dataclasses import dataclass, field
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).parents[1] / "Clients"))
-
-import apus_process
-from cluster import Cluster
+from Harness.cluster import Cluster
 
 TOPIC = "load"
 # /tmp is often in memory.
@@ -38,11 +25,11 @@ class Outcome:
     failures: list[str] = field(default_factory=list)
 
 
-def quorum_epoch(cluster):
+def quorum_epoch(cluster: Cluster) -> int:
     """Waits for a quorum leader and returns its epoch. Every election raises the epoch by one, whether or not it is won."""
-    quorum = {}
+    quorum: dict[str, int] = {}
 
-    def has_leader():
+    def has_leader() -> bool:
         quorum.update(cluster.status().get("quorum") or {})
         return quorum.get("leader") is not None
 
@@ -50,11 +37,11 @@ def quorum_epoch(cluster):
     return quorum["epoch"]
 
 
-def fencing_count(cluster):
+def fencing_count(cluster: Cluster) -> int:
     return sum(1 for node in cluster.nodes.values() for line in list(node.log) if FENCING.search(line))
 
 
-def run_round(cluster, policy, outcome):
+def run_round(cluster: Cluster, policy: str, outcome: Outcome) -> None:
     commands = [
         f"topic create {TOPIC} --partitions 12 --replication-factor 3 --config flush.policy={policy}",
         f"bench produce --topic {TOPIC} --duration 4s --connections 12 --record-size 1000 --acks all --json",
@@ -69,12 +56,12 @@ def run_round(cluster, policy, outcome):
             outcome.produced_bytes += json.loads(done.stdout)["bytes"]
 
 
-def measure(seconds, policy, directory=DEFAULT_DIRECTORY):
+def measure(seconds: float, policy: str, directory: str = DEFAULT_DIRECTORY) -> tuple[Outcome, str]:
     """Runs rounds for `seconds`, and at least one. Returns the outcome and the nodes' logs."""
     outcome = Outcome()
     with tempfile.TemporaryDirectory(prefix="apus-load-", dir=directory) as data, Cluster(data) as cluster:
 
-        def has_space():
+        def has_space() -> bool:
             # Three replicas of a round twice as large as the average, and a margin for disk.reserve.bytes.
             return shutil.disk_usage(data).free > 6 * outcome.produced_bytes / max(outcome.rounds, 1) + (4 << 30)
 
@@ -87,30 +74,3 @@ def measure(seconds, policy, directory=DEFAULT_DIRECTORY):
         outcome.fencings = fencing_count(cluster) - fencings
         outcome.failures += [f"node {number} exited" for number, node in cluster.nodes.items() if not node.is_running]
         return outcome, cluster.log_text()
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--binary", type=Path, default=apus_process.BINARY, help="the apus executable")
-    parser.add_argument("--seconds", type=float, default=300, help="how long to start new rounds (default: %(default)s)")
-    parser.add_argument("--policy", choices=["os", "fsync"], default="os", help="flush.policy of the topic (default: %(default)s)")
-    parser.add_argument("--directory", default=DEFAULT_DIRECTORY, help="a directory on the disk to test (default: %(default)s)")
-    parser.add_argument("--logs", type=Path, help="write the nodes' logs to this file")
-    options = parser.parse_args()
-    if not options.binary.is_file():
-        parser.error(f"--binary: {options.binary} is not a file")
-    apus_process.BINARY = options.binary.resolve()
-    outcome, logs = measure(options.seconds, options.policy, options.directory)
-    if options.logs:
-        options.logs.write_text(logs)
-    for failure in outcome.failures:
-        print(failure, file=sys.stderr)
-    print(
-        f"policy={options.policy} rounds={outcome.rounds} produced_mb={outcome.produced_bytes // 10**6} "
-        f"elections={outcome.elections} fencings={outcome.fencings} failed_commands={len(outcome.failures)}"
-    )
-    return 1 if outcome.elections or outcome.fencings or outcome.failures else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -10,13 +10,13 @@ from datetime import datetime, timezone
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
 
-from python_client import PythonClient
+from Harness.python_client import PythonClient
 
 # What users set. `default` is librdkafka's own but for acks=all, which is its default as well. `idempotent` adds what makes each record be
 # there once and in order. `tuned` does not wait long before it tries again: librdkafka's own waits are 100 ms before a retry, and 100 ms and
 # up before it connects again. Nor does it wait for a minute for the answer of a node that has gone without a word: no broker can tell it,
 # and it looks for requests that are overdue once a second only. By then it should know who leads instead: it asks four times a second.
-CLIENTS = {
+CLIENTS: dict[str, dict[str, object]] = {
     "default": {"acks": "all"},
     "idempotent": {"acks": "all", "enable.idempotence": True},
     "tuned": {

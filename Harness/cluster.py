@@ -7,10 +7,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 
-from apus_process import Apus, apus
-from metadata_view import metadata_view
-from ports import free_ports
-from raw import Connection
+from Harness.apus_process import Apus, apus
+from Harness.metadata_view import metadata_view
+from Harness.ports import free_ports
+from Harness.raw import Connection
 
 # For tests that expect no election and no fencing but those they cause. With the defaults, a stall of a second causes both.
 STEADY = {

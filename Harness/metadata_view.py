@@ -1,15 +1,21 @@
 """The metadata that one broker has applied. Each broker applies a change at its own pace."""
 
 import struct
+from collections.abc import Callable
+from typing import TypeVar
 
 from kafka.protocol.metadata import MetadataResponse
 
-from raw import Connection, header
+from Harness.raw import Connection, header
 
 METADATA, CREATE_TOPICS = 3, 19
 
+Node = TypeVar("Node")
+# The leader, replicas and ISR, by topic and partition.
+Partitions = dict[tuple[str, int], tuple[int, list[int], list[int]]]
 
-def metadata_view(node, connect=Connection):
+
+def metadata_view(node: Node, connect: Callable[[Node], Connection] = Connection) -> tuple[set[int], Partitions]:
     """The brokers and partitions that the node lists, once it has applied the changes that it has received."""
     with connect(node) as connection:
         # A broker applies its queued changes before it responds to a forwarded request. This one creates no topic.

@@ -1,0 +1,1 @@
+"""The measuring scripts. `Benchmarks/run` lists and starts them."""

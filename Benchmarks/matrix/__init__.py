@@ -1,0 +1,1 @@
+"""The workload matrix, and the comparison with other brokers."""

@@ -1,0 +1,1 @@
+"""The benchmarks of replication, failover, leadership and security."""

@@ -1,0 +1,1 @@
+../../Benchmarks/stalled_clients.py

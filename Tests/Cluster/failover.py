@@ -1,0 +1,1 @@
+../../Benchmarks/producer_failover.py

@@ -1,0 +1,1 @@
+../../Benchmarks/failover_of_all.py

@@ -1,0 +1,1 @@
+../../Benchmarks/load_elections.py

@@ -1,0 +1,1 @@
+../../Benchmarks/slow_sync.py

@@ -115,7 +115,7 @@ bench: build-apus ## the workload matrix, then bench-replicated; BENCH=--quick f
 	Benchmarks/run matrix $(BENCH)
 	$(if $(BENCH),,Benchmarks/run replicated)
 
-bench-replicated: build-apus ## three replicas with and without fsync, against the targets; BENCH=--quick or --help; KAFKA_HOME adds Kafka
+bench-replicated: build-apus ## three replicas with and without fsync; BENCH=--quick or --help; KAFKA_HOME adds Kafka
 	@.ci/setup test
 	Benchmarks/run replicated $(BENCH)
 

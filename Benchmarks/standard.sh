@@ -59,27 +59,17 @@ start_reference() {
 }
 rss_mib() { awk '/^VmRSS/ { printf "%.0f", $2 / 1024 }' "/proc/$broker/status"; }
 
-# bench COMMAND...: one run of `apus bench`, shown; left in $work/last as well.
+# bench COMMAND...: one run of `apus bench`, shown.
 bench() {
   printf '`apus bench %s`\n\n```\n' "$*"
-  "$apus" bench "$@" --bootstrap "$address" --broker-pid "$broker" | tee "$work/last"
+  "$apus" bench "$@" --bootstrap "$address" --broker-pid "$broker"
   printf '```\n\n'
 }
-# note FIGURE VALUE: keeps a value under a name; `values`, `median` and `highest` give what was kept.
+# note FIGURE VALUE: keeps a value under a name; `values` and `median` give what was kept.
 note() { echo "$2" >>"$work/figures/$1"; }
 values() { paste -sd' ' "$work/figures/$1"; }
 median() { sort -g "$work/figures/$1" | awk '{ v[NR] = $1 } END { print NR % 2 ? v[(NR + 1) / 2] : (v[NR / 2] + v[NR / 2 + 1]) / 2 }'; }
-highest() { sort -g "$work/figures/$1" | tail -1; }
 ratio() { awk -v a="$1" -v b="$2" 'BEGIN { printf "%.9g", a / b }'; }
-# target WHAT REACHED LIMIT UNIT: a line of the first table; reached is right below the limit (or at it, for a ratio). Ratios are
-# compared as they are, and shown with three digits.
-target() {
-  local verdict reached=$2
-  [ "$4" != x ] || reached=$(printf '%.3f' "$2")
-  verdict=$(awk -v a="$2" -v b="$3" -v unit="$4" 'BEGIN { print (unit == "x" ? a <= b : a < b) ? "met" : "**not met**" }')
-  printf '| %s | %s %s | %s %s | %s |\n' "$1" "$reached" "$4" "$([ "$4" = x ] && echo "at most $3" || echo "below $3")" "$4" "$verdict" \
-    >>"$work/targets"
-}
 
 # compared SERVER CASE KIND ARGUMENTS...: one run of one side; keeps its CPU seconds per GB and its throughput.
 compared() {
@@ -130,7 +120,6 @@ compare() {
     c=$(median "reference-$case-$cpu") os=$(median "os-$case-$cpu") fsync=$(median "fsync-$case-$cpu")
     printf '| %s | %.3f | %.3f | %.2f | %.3f | %.2f |\n' \
       "${names[$case]}" "$c" "$os" "$(ratio "$os" "$c")" "$fsync" "$(ratio "$fsync" "$c")"
-    target "CPU per GB, \`flush.policy=os\`: ${names[$case]}, against the C reference" "$(ratio "$os" "$c")" 1.5 x
   done
   printf '\n| each round | server | CPU s/GB | MB/s |\n|---|---|---|---|\n'
   for case in "${cases[@]}"; do
@@ -153,12 +142,10 @@ starts() {
     stop
   done
   printf -- '- start on an empty directory to `ready`: %s ms\n- idle RSS: %s MiB\n' "$(values empty-ready)" "$(values empty-rss)"
-  target 'start on an empty directory to `ready`, `flush.policy=fsync`, median of 5' "$(median empty-ready)" 100 ms
-  target 'idle RSS, `flush.policy=fsync`, highest of 5' "$(highest empty-rss)" 40 MiB
 }
 
 policies() {
-  local policy acks percentile
+  local policy acks
   for policy in os fsync; do
     start "$policy" flush.policy=$policy log.retention.check.interval.ms=3600000
     heading "flush.policy=$policy: produce"
@@ -170,15 +157,10 @@ policies() {
     heading "flush.policy=$policy: latency of a synchronous produce"
     for acks in 1 all; do
       bench latency --topic latency-$acks --record-size 1KiB --acks $acks --duration "${seconds}s"
-      for percentile in p50 p99; do
-        note "latency-$policy-$percentile" "$(sed -nE "s/.* $percentile ([0-9.]+) .*/\1/p" "$work/last")"
-      done
     done
     stop
     rm -rf "${work:?}/$policy"
   done
-  target 'synchronous produce of 1 KiB, `flush.policy=os`, p50 (the worse of acks=1 and all)' "$(highest latency-os-p50)" 0.15 ms
-  target 'synchronous produce of 1 KiB, `flush.policy=os`, p99 (the worse of acks=1 and all)' "$(highest latency-os-p99)" 1 ms
 }
 
 many_partitions() {
@@ -187,23 +169,16 @@ many_partitions() {
   start many
   # One request may write 10,000 metadata records, and a topic is a record too.
   for half in 1 2; do "$apus" topic create "many-$half" --partitions 5000 --bootstrap "$address" >&2; done
-  note many-rss "$(rss_mib)"
   printf -- '- RSS after topic creation: %s MiB\n' "$(rss_mib)"
   stop
   start many
-  note many-rss "$(rss_mib)"
-  note many-ready "$ready_ms"
   printf -- '- restart after a clean stop to `ready`: %s ms; RSS: %s MiB\n' "$ready_ms" "$(rss_mib)"
   kill -9 "$broker"
   wait "$broker" 2>/dev/null || true
   broker=
   start many
-  note many-rss "$(rss_mib)"
-  note many-ready "$ready_ms"
   printf -- '- restart after `kill -9` to `ready`: %s ms; RSS: %s MiB\n' "$ready_ms" "$(rss_mib)"
   stop
-  target '10,000 idle partitions, `flush.policy=fsync`: RSS, highest of three' "$(highest many-rss)" 1024 MiB
-  target '10,000 idle partitions, `flush.policy=fsync`: restart to `ready`, the slower of clean and killed' "$(highest many-ready)" 3000 ms
 }
 
 # Swift's toolchain brings a C compiler, if there is no other.
@@ -222,8 +197,7 @@ mkdir -p "$(dirname "$results")"
 {
   "$root/Benchmarks/conditions.py" 'Single broker' "ROUNDS=$rounds SECONDS_EACH=$seconds make bench-reference" "$work"
   printf 'Warm-up: %s MiB of free memory touched in %s s.\n' "$touched_mib" "$touch_seconds"
-  printf '\n## Targets\n\n| | measured | target | |\n|---|---|---|---|\n'
-  cat "$work/targets" "$work/details"
+  cat "$work/details"
 } >"$work/results.md"
 mv "$work/results.md" "$results"
 cat "$results"

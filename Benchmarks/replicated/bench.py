@@ -26,7 +26,7 @@ from Benchmarks.replicated.bench_options import parse
 from Benchmarks.replicated.kafka_system import KafkaSystem
 from Benchmarks.replicated.latency_plot import curve_points, plot
 from Benchmarks.replicated.samples import Sample, Samples
-from Benchmarks.replicated.tables import render
+from Benchmarks.replicated.tables import render, target_table
 from Benchmarks.replicated.workloads import CURVE, SYNC_DELAY_MS
 from Harness.slow_sync import SlowDisk
 
@@ -106,7 +106,7 @@ def write_report(output: Path) -> None:
     samples = load(output / "runs.jsonl")
     tables = render(samples)
     (output / "README.md").write_text("\n".join([(output / "conditions.txt").read_text(), *plot(samples, output / "latency.svg"), *tables]))
-    print("\n".join(tables))
+    print("\n".join([*tables, *target_table(samples)]))
 
 
 def main() -> int:

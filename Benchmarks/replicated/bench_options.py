@@ -21,7 +21,7 @@ def parse(description: str | None, arguments: list[str]) -> argparse.Namespace:
     add("--only", nargs="+", action="extend", choices=names, metavar="NAME", help=f"workloads or groups to run: {', '.join(names)}")
     add("--rounds", type=int, help=f"how often each workload runs (default: {ROUNDS})")
     add("--seconds", type=float, help=f"how long each run lasts (default: {SECONDS})")
-    add("--baseline", type=Path, metavar="BINARY", help="a second Apus binary to measure in turns")
+    add("--baseline", type=Path, metavar="BINARY", help="a second Apus binary to measure in turns; the committed report is left alone")
     add("--separate-partitions", action="store_true", help="send one partition per request")
     add("--warm-minutes", type=float, default=15, help="time limit for warming Kafka, once per run (default: 15)")
     add("--directory", help="where brokers keep their data; must be on a disk (default: .build)")
@@ -51,5 +51,5 @@ def parse(description: str | None, arguments: list[str]) -> argparse.Namespace:
     grouped = [workload for name in options.only or [] for workload in GROUPS.get(name, [])]
     options.workloads = [workload for workload in WORKLOADS if workload in grouped or workload.name in (options.only or names)]
     is_short = options.quick or options.rounds < ROUNDS or options.seconds < SECONDS
-    options.is_full = not (is_short or options.only or options.separate_partitions)
+    options.is_full = not (is_short or options.only or options.separate_partitions or options.baseline)
     return options

@@ -18,7 +18,6 @@ from Harness.probe import CLIENTS, Probe
 from Harness.raw import Connection, header, string
 
 TOPIC, PARTITIONS = "probe", 12
-TARGET = 3
 
 # Starts the work, and returns a function that tells whether it is still under way.
 Work = Callable[[], Callable[[], bool]]
@@ -261,7 +260,7 @@ def main() -> None:
         *conditions.header("Failover in a busy cluster", conditions.own_command(), root),
         f"Three nodes. A tuned librdkafka producer writes to {PARTITIONS} partitions every 5 ms with `acks=all`, and a leader is killed.",
         "The pause is the longest gap between acknowledgements in its partitions. A round counts if the work was under way at the kill.",
-        f"The ratio compares the median with the first row's; the target is at most {TARGET}.",
+        "The ratio compares the median with the first row's.",
         "",
         *table(rows),
     ]

@@ -75,7 +75,7 @@ def main() -> None:
         "100 brokers, three replicas, 100 partitions per topic. Each broker reports up to 128 busy partitions per second.",
         "Times cover deciding, encoding and replaying the records once, without disk or network. A step is the work of the control",
         "thread between two chances to serve a heartbeat; the total also includes the worker thread. Memory is that of one core;",
-        f"a running controller needs more. Each value is the median of {options.rounds} runs.",
+        f"a running controller needs more. Values are medians; rounds: {options.rounds}.",
         "",
         *section("Memory, MiB", "mib", {"memory": "Peak resident size"}, 0),
         *section("Total time, ms", "total_ms", PHASES, 1),

@@ -5,7 +5,7 @@ import math
 from Benchmarks.matrix.report import shown
 from Benchmarks.matrix.runs import Figure
 from Benchmarks.replicated.samples import Samples
-from Benchmarks.replicated.targets import Ratio, all_targets, divide, evaluate, verdict
+from Benchmarks.replicated.targets import Ratio, all_targets, comparisons, divide, evaluate, is_measured, verdict
 from Benchmarks.replicated.workloads import CURVE, SUSTAINED_SHARE, SYNC_DELAY_MS, WORKLOADS
 
 SYSTEMS = ("apus", "baseline", "kafka")
@@ -27,12 +27,21 @@ def spread(values: list[float]) -> str:
     return f"{shown(figure.median)}" + (f" ({shown(figure.least)}-{shown(figure.most)})" if len(values) > 1 else "")
 
 
+def shown_ratios(ratios: list[Ratio]) -> str:
+    return " or ".join("-" if math.isnan(ratio.value) else f"{ratio.value:.2f}" for ratio in ratios)
+
+
 def outcome(ratios: list[Ratio]) -> str:
-    values = " or ".join("-" if math.isnan(ratio.value) else f"{ratio.value:.2f}" for ratio in ratios)
-    return f"{values}, {verdict(ratios)}" if ratios else "not measured"
+    return f"{shown_ratios(ratios)}, {verdict(ratios)}" if ratios else "not measured"
+
+
+def ratio_table(samples: Samples) -> list[str]:
+    rows = [[name, ratios[0].withheld or shown_ratios(ratios)] for name, ratios in comparisons(samples).items() if is_measured(ratios)]
+    return table("Ratios", ["Ratio of medians, with `fsync` unless stated", "Apus"], rows)
 
 
 def target_table(samples: Samples) -> list[str]:
+    """For judging a change. It is printed, and is not part of the report."""
     results = {system: evaluate(samples, system) for system in ("apus", "baseline") if any(each.system == system for each in samples)}
     rows = []
     for name, ratios in all_targets(samples, "apus").items():
@@ -89,7 +98,7 @@ def render(samples: Samples) -> list[str]:
         if each.error
     ]
     return [
-        *target_table(samples),
+        *ratio_table(samples),
         *backlog_table(samples),
         *disk_table(samples),
         *workload_table(samples, "Throughput", unlimited, THROUGHPUT | PRODUCER | RESOURCES),

@@ -91,12 +91,20 @@ def against_baseline(samples: Samples, system: str) -> Iterator[Target]:
     yield "kill-leader: p50 pause against the baseline", [Ratio(value, at_most=1)]
 
 
+def comparisons(samples: Samples) -> dict[str, list[Ratio]]:
+    """The ratios that describe Apus without a target or another version of it."""
+    return dict(target for group in (against_kafka, cost_of_fsync, cost_of_scale) for target in group(samples, "apus"))
+
+
 def all_targets(samples: Samples, system: str) -> dict[str, list[Ratio]]:
     groups = [cost_of_fsync, cost_of_scale, against_kafka, cost_of_shutdown, *([] if system == "baseline" else [against_baseline])]
     return dict(target for group in groups for target in group(samples, system))
 
 
+def is_measured(ratios: list[Ratio]) -> bool:
+    return any(ratio.withheld or not math.isnan(ratio.value) for ratio in ratios)
+
+
 def evaluate(samples: Samples, system: str) -> dict[str, list[Ratio]]:
     """The targets for which something was measured."""
-    found = all_targets(samples, system).items()
-    return {name: ratios for name, ratios in found if any(ratio.withheld or not math.isnan(ratio.value) for ratio in ratios)}
+    return {name: ratios for name, ratios in all_targets(samples, system).items() if is_measured(ratios)}

@@ -31,6 +31,10 @@ def test_only_a_full_run_replaces_the_result(arguments):
     assert parse(None, arguments.split()).is_full == (not arguments)
 
 
+def test_a_run_with_a_baseline_leaves_the_result_alone():
+    assert not parse(None, ["--baseline", str(BINARY)]).is_full
+
+
 def rejection(capsys, *arguments):
     with pytest.raises(SystemExit):
         parse(None, list(arguments))

@@ -10,7 +10,7 @@ from Benchmarks.replicated.kafka_system import is_warm
 from Benchmarks.replicated.latency_plot import curve_points
 from Benchmarks.replicated.metering import figures_of
 from Benchmarks.replicated.samples import Sample, Samples
-from Benchmarks.replicated.tables import render
+from Benchmarks.replicated.tables import render, target_table
 from Benchmarks.replicated.targets import evaluate, verdict
 from Benchmarks.replicated.workloads import CURVE
 
@@ -74,7 +74,8 @@ def test_the_report_shows_ranges_backlogs_and_failures():
     samples += [sample("librdkafka", records_per_second=150), sample("live", records_per_second=700)]
     text = "\n".join(render(samples))
     assert "| bulk | fsync | apus | 200 (100-400) |" in text
-    assert "| - or 0.25, not measured |" in text
+    assert "| - or 0.25 |" in text and "Target" not in text
+    assert "| - or 0.25, not measured |" in "\n".join(target_table(samples))
     assert "| fsync | apus | 0.75 |" in text
     assert "| live | fsync | apus | 1 | 700 |" in text
     assert "| bulk | os | apus | 2 | no leader |" in text
@@ -90,9 +91,10 @@ def test_kafka_is_warm_once_its_rate_is_flat_and_every_jvm_has_run_long_enough()
 
 def test_no_ratio_is_published_against_a_cold_kafka():
     samples = Samples([sample("bulk", mb_per_second=150), sample("bulk", "os", "kafka", mb_per_second=10, is_warm=False)])
-    text = "\n".join(render(samples))
-    assert "| bulk: throughput against Kafka, both as shipped | at least 1 | -, Kafka is not warm |\n" in text
-    assert "| wide: throughput against Kafka, both as shipped | at least 1 | not measured |" in text
+    text, targets = "\n".join(render(samples)), "\n".join(target_table(samples))
+    assert "| bulk: throughput against Kafka, both as shipped | Kafka is not warm |\n" in text
+    assert "| bulk: throughput against Kafka, both as shipped | at least 1 | -, Kafka is not warm |\n" in targets
+    assert "| wide: throughput against Kafka, both as shipped | at least 1 | not measured |" in targets
     assert "| bulk | os | kafka (not warm) |" in text
 
 

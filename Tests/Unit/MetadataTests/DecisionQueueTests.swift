@@ -225,6 +225,26 @@ private struct QueueHarness {
     #expect(world.index.inSyncCount(NodeID(1)) == 0)
   }
 
+  @Test func theFirstSliceAlsoShrinksBusyISRsAndIsCommittedAlone() throws {
+    var world = try QueueHarness()
+    let followed = try world.harness.createTopic("followed", [2, 1, 3])
+    let apart = try world.harness.createTopic("apart", [2, 3, 4])
+    _ = try world.harness.createTopic("idle", [2, 1, 3])
+    var heartbeat = world.heartbeat(2)
+    heartbeat.report = LoadReport()
+    heartbeat.report?.partitions = [apart, followed].map { .init(id: $0, rates: .init(bytesIn: 1)) }
+    world.harness.machine.heard(heartbeat, now: world.harness.now, into: &world.harness.effects)
+    world.endSessions(except: 2, 3, 4, 5)
+    try world.add(world.fencing(1))
+    #expect(world.turn().count == 1 && world.image.partition(followed)?.inSyncReplicas == nodes(2, 3))
+    world.uncommitted = 1
+    #expect(world.turn().isEmpty && !world.queue.wantsTurn(uncommitted: 1))
+    world.uncommitted = 0
+    #expect(world.turn().count == QueueHarness.sliceSize)
+    world.uncommitted = QueueHarness.sliceSize
+    #expect(world.turn().count == QueueHarness.sliceSize)
+  }
+
   @Test func aChangeOfOneSliceIsOneBatch() throws {
     var world = try QueueHarness(sliceSize: 1_000)
     let count = world.index.inSyncCount(NodeID(1))

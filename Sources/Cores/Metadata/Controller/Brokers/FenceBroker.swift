@@ -103,7 +103,7 @@ func fencing(
   if ids.count > 1, !decision.isPlanned || decision.records.count > state.settings.sliceSize {
     decision.records.insert(contentsOf: records(isFenced: nil, hasCause: true), at: 0)
   }
-  decision.fencedBrokers = ids
+  (decision.fencedBrokers, decision.commitsFirstSliceAlone) = (ids, sweep.beginsWithUrgentSlice)
   return decision
 }
 

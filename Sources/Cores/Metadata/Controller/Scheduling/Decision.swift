@@ -19,6 +19,8 @@ public struct Decision<Response: Sendable>: Sendable {
   private var sweep: PartitionSweep?
   /// The brokers that are fenced together.
   var fencedBrokers: [NodeID] = []
+  /// The second slice waits until the first is committed. Otherwise every node would work on both before it publishes the first.
+  var commitsFirstSliceAlone: Bool = false
 
   init(_ records: [MetadataChange], _ response: Response, isDivisible: Bool = false, atomicTail: Int = 0) {
     (self.records, self.response, self.isDivisible, self.atomicTail) = (records, response, isDivisible, atomicTail)
@@ -47,7 +49,7 @@ public struct Decision<Response: Sendable>: Sendable {
   func responding<Other>(_ response: Other) -> Decision<Other> {
     var other = Decision<Other>([], response)
     (other.records, other.isDivisible, other.atomicTail) = (self.records, self.isDivisible, self.atomicTail)
-    (other.sweep, other.fencedBrokers) = (self.sweep, self.fencedBrokers)
+    (other.sweep, other.fencedBrokers, other.commitsFirstSliceAlone) = (self.sweep, self.fencedBrokers, self.commitsFirstSliceAlone)
     return other
   }
 

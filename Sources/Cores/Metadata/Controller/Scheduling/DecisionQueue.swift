@@ -31,6 +31,7 @@ public struct DecisionQueue: Sendable {
     /// Nil while another thread decides.
     var decision: Decision<QueuedRequest.Completion>?
     var hasBegun: Bool = false
+    var awaitsCommit: Bool = false
 
     var brokers: [NodeID] { (self.request.schedule.broker.map { [$0] } ?? []) + (self.decision?.fencedBrokers ?? []) }
   }
@@ -130,7 +131,7 @@ public struct DecisionQueue: Sendable {
   }
 
   private func canProceed(_ uncommitted: Int) -> Bool {
-    if let current = self.current { return current.decision != nil && uncommitted < Self.uncommittedMax }
+    if let current = self.current { return current.decision != nil && uncommitted < (current.awaitsCommit ? 1 : Self.uncommittedMax) }
     switch self.nextPriority {
     case nil: return false
     case .fencing, .membership: return true
@@ -166,7 +167,8 @@ public struct DecisionQueue: Sendable {
     if decision.isEmpty {
       slice.completion = decision.response
     } else {
-      self.current = Current(request: current.request, decision: decision, hasBegun: true)
+      let awaitsCommit: Bool = slice.isFirst && decision.commitsFirstSliceAlone
+      self.current = Current(request: current.request, decision: decision, hasBegun: true, awaitsCommit: awaitsCommit)
     }
     // A slice can visit many partitions and change none.
     let isFull = current.hasBegun || !decision.isEmpty

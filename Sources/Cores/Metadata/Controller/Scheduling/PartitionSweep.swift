@@ -20,6 +20,7 @@ struct PartitionSweep: Sendable {
   }
 
   var isFinished: Bool { self.scan.isFinished }
+  var beginsWithUrgentSlice: Bool { self.urgentCount != nil }
 
   mutating func planSlice(on state: ControllerMachine) -> [MetadataChange] {
     let partitions = self.scan.next(self.urgentCount.take() ?? state.settings.sliceSize)
@@ -45,18 +46,17 @@ extension PartitionSweep {
     return sweep
   }
 
-  /// What the brokers lead of the coordinators' topics and of their busiest topics, at most a slice. None if one slice covers everything.
+  /// The brokers' partitions in the coordinators' topics and in busy topics, at most a slice. None if one slice covers everything.
   ///
-  /// Whole topics, because a client's Metadata response waits until no partition of its topics has a failed leader.
+  /// Whole topics, because a client's Metadata response waits until no partition of its topics has a failed leader. Followed partitions
+  /// too, because a produce request that waits for the failed follower holds up every later response on its connection.
   private static func urgentPartitions(of brokers: [NodeID], on state: ControllerMachine) -> PartitionSet {
     var urgent: PartitionSet = []
     guard brokers.reduce(0, { $0 + state.index.inSyncCount($1) }) > state.settings.sliceSize else { return urgent }
-    let coordinators = InternalTopic.allCases.compactMap { state.image.topicID($0.rawValue) }
-    for broker in brokers {
-      let led = state.index.led(broker)
-      var seen: Set<KafkaUUID> = []
-      for topic in coordinators + (state.sessions.busiestPartitions[broker] ?? []).map(\.id.topicID) where seen.insert(topic).inserted {
-        for id in led.suffix(after: TopicIDPartition(topic, PartitionID(-1))) {
+    let topics: [KafkaUUID] = Self.urgentTopics(of: brokers, on: state)
+    for partitions in state.index.leadersFirst(brokers) {
+      for topic in topics {
+        for id in partitions.suffix(after: TopicIDPartition(topic, PartitionID(-1))) {
           if urgent.count == state.settings.sliceSize { return urgent }
           if id.topicID != topic { break }
           urgent.insert(id)
@@ -64,6 +64,21 @@ extension PartitionSweep {
       }
     }
     return urgent
+  }
+
+  /// The coordinators' topics, then those that the brokers reported as busy, then those that other leaders replicate to the brokers.
+  private static func urgentTopics(of brokers: [NodeID], on state: ControllerMachine) -> [KafkaUUID] {
+    var topics: [KafkaUUID] = InternalTopic.allCases.compactMap { state.image.topicID($0.rawValue) }
+    var seen: Set<KafkaUUID> = Set(topics)
+    for leader in brokers + state.image.brokers.map(\.nodeID).filter({ !brokers.contains($0) }) {
+      for busy in state.sessions.busiestPartitions[leader] ?? [] where !seen.contains(busy.id.topicID) {
+        if topics.count >= state.settings.sliceSize { return topics }
+        guard state.image.partition(busy.id)?.inSyncReplicas.contains(where: brokers.contains) == true else { continue }
+        seen.insert(busy.id.topicID)
+        topics.append(busy.id.topicID)
+      }
+    }
+    return topics
   }
 
   /// Each leaderless partition gets a leader if it can have one without loss.

@@ -12,12 +12,23 @@ public struct BrokerDoubts: Sendable, Equatable {
   public var doubtMax: Duration
   /// When each lost its connection. Those that were doubted for long enough stay, so that the next failure to connect is no new doubt.
   private var since: [NodeID: Instant] = [:]
+  /// When background work last began to pause.
+  private var pausedAt: Instant?
 
   public init(doubtMax: Duration) { self.doubtMax = doubtMax }
 
   /// A connection with the broker ended, or could not be made.
   public mutating func connectionEnded(with node: NodeID, now: Instant) {
-    if self.since[node] == nil { self.since[node] = now }
+    guard self.since[node] == nil else { return }
+    self.since[node] = now
+    if self.pausedAt.map({ now >= $0 + .seconds(1) }) ?? true { self.pausedAt = now }
+  }
+
+  /// How much longer background work should leave the CPU and the disk to a failover. It pauses for 150 ms at most once a second, so
+  /// connections that keep breaking cannot starve it.
+  public func backgroundPause(now: Instant) -> Duration? {
+    guard let end = self.pausedAt.map({ $0 + .milliseconds(150) }), now < end else { return nil }
+    return end - now
   }
 
   /// The broker answered, or the metadata of it changed. Returns whether it was noted.

@@ -23,6 +23,20 @@ struct BrokerDoubtsTests {
     #expect(!isNotedAgain)
   }
 
+  @Test("A new doubt pauses background work, also beyond its end, and at most once a second")
+  func backgroundPause() {
+    var doubts = BrokerDoubts(doubtMax: .seconds(1))
+    #expect(doubts.backgroundPause(now: self.start) == nil)
+    var paused: [Int64] = []
+    for time in stride(from: Int64(0), to: 2_000, by: 100) {
+      doubts.connectionEnded(with: self.one, now: self.start + .milliseconds(time))
+      _ = doubts.settled(self.one)
+      if doubts.backgroundPause(now: self.start + .milliseconds(time)) != nil { paused.append(time) }
+    }
+    #expect(paused == [0, 100, 1_000, 1_100])
+    #expect(doubts.backgroundPause(now: self.start + .milliseconds(1_100)) == .milliseconds(50))
+  }
+
   @Test("A doubt runs out, and further failures to connect do not begin a new one until the broker was heard of")
   func runsOut() {
     var doubts = BrokerDoubts(doubtMax: .seconds(1))

@@ -47,6 +47,9 @@ final class LeaderDoubts<Env: Environment>: Sendable {
     }
   }
 
+  /// See `BrokerDoubts.backgroundPause`.
+  var backgroundPause: Duration? { self.state.withLock { $0.doubts.backgroundPause(now: self.environment.now()) } }
+
   /// The brokers answered, or the catalog that was just published has something new of them. Cheap where nobody is doubted.
   func settled(_ nodes: some Sequence<NodeID>) {
     if self.isEmpty.load(ordering: .acquiring) { return }

@@ -24,6 +24,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
   private let factory: PartitionFactory<Env>
   private let missing: MissingReplicas<Env>
   private let followerSessions: FollowerSessions<Env>
+  private let doubts: LeaderDoubts<Env>
   private let partitionReplaced: @Sendable (String) -> Void
   /// Held while the catalog is made anew: partitions come and go one change at a time.
   private let changing = Mutex<Void>(())
@@ -35,7 +36,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
   init(
     node: NodeContext<Env>, cache: MetadataCache<Env>, directories: ServedDirectories<Env>, background: BackgroundWork<Env>,
     fetchers: ReplicaFetchers<Env>, strays: StrayLogs<Env>, remover: LogRemover<Env>, topicSettings: TopicSettings<Env>,
-    factory: PartitionFactory<Env>, missing: MissingReplicas<Env>, followerSessions: FollowerSessions<Env>,
+    factory: PartitionFactory<Env>, missing: MissingReplicas<Env>, followerSessions: FollowerSessions<Env>, doubts: LeaderDoubts<Env>,
     partitionReplaced: @escaping @Sendable (String) -> Void
   ) {
     self.node = node
@@ -49,6 +50,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
     self.factory = factory
     self.missing = missing
     self.followerSessions = followerSessions
+    self.doubts = doubts
     self.partitionReplaced = partitionReplaced
   }
 
@@ -206,7 +208,13 @@ final class ReplicaManager<Env: Environment>: Sendable {
 
   // MARK: - Creating and deleting logs
 
-  private func scheduleLogWork() { self.node.environment.submit(to: .logWork) { if self.runLogWork() { self.scheduleLogWork() } } }
+  private func scheduleLogWork() {
+    if !self.node.isShuttingDown, let pause = self.doubts.backgroundPause {
+      _ = self.node.environment.schedule(after: pause) { self.scheduleLogWork() }
+      return
+    }
+    self.node.environment.submit(to: .logWork) { if self.runLogWork() { self.scheduleLogWork() } }
+  }
 
   /// Runs one batch of `logWork`, and returns whether there is more. Blocks.
   func runLogWork() -> Bool {

@@ -41,7 +41,7 @@ final class BrokerServer<Env: Environment>: Sendable {
     let replicas = ReplicaManager(
       node: node, cache: cache, directories: logs.directories, background: logs.background, fetchers: replicator.fetchers,
       strays: logs.strays, remover: logs.remover, topicSettings: topicSettings, factory: factory, missing: missing,
-      followerSessions: replicator.followerSessions, partitionReplaced: { coordinators.partitionsChanged(of: [$0]) })
+      followerSessions: replicator.followerSessions, doubts: doubts, partitionReplaced: { coordinators.partitionsChanged(of: [$0]) })
 
     (self.node, self.controller, self.logs, self.lease) = (node, shared.controller, logs, lease)
     (self.membership, self.directoryAssignments) = (membership, directoryAssignments)

@@ -83,6 +83,8 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case rejectsPlainProducers
   /// Heartbeats omit the brokers that this broker cannot connect to.
   case hidesUnreachableBrokers
+  /// A new replica misses the leader changes that come while its log is being created.
+  case keepsRoleOfNewReplica
 }
 
 extension Environment {

@@ -258,7 +258,8 @@ final class ReplicaManager<Env: Environment>: Sendable {
         guard let topic = catalog.topic(.id(replica.topicID)), let image = catalog.image.topic(topic.id)?[id] else { continue }
         if case .hosted(let partition) = slot {
           if topic.config != replica.config { partition.configure(self.topicSettings.settings(topic.config)) }
-          self.factory.assignRole(partition, image, catalog.image)
+          let isStale = self.node.environment.makes(.keepsRoleOfNewReplica)
+          self.factory.assignRole(partition, isStale ? replica.assignment : image, catalog.image)
         }
         let place = changed.firstIndex { $0.topic === topic } ?? changed.count
         if place == changed.count { changed.append((topic, topic.slots)) }

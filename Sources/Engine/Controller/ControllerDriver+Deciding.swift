@@ -217,6 +217,7 @@ extension ControllerDriver {
     for pending in active.pending[..<count] {
       if let (machine, delta) = pending.published {
         let image = machine.image
+        if delta.removedPartitionCount > self.setup.settings.sliceSize { DeferredRelease.free(active.committed, in: self.environment) }
         active.committed = machine
         let events = self.events(from: state.image, to: image, delta)
         state.image = image

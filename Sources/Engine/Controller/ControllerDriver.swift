@@ -178,6 +178,7 @@ public final class ControllerDriver<Env: Environment>: Sendable {
       defer { published.image = image }
       return published.image
     }
+    if delta.removedPartitionCount > self.setup.settings.sliceSize { DeferredRelease.free(old, in: self.environment) }
     if delta.aclsChanged, image.hasKafkaOrigin, old.acls.isEmpty, !image.acls.isEmpty, self.setup.broker.security.authorizer == nil {
       self.listener.controllerEvent(.aclsNotEnforced)
     }

@@ -7,6 +7,7 @@ public struct MetadataDelta: Sendable, Hashable {
   public var createdTopics: UniqueList<KafkaUUID> = []
   /// As they were; not in the new image.
   public var removedTopics: [TopicImage] = []
+  public var removedPartitionCount: Int { self.removedTopics.reduce(0) { $0 + $1.partitions.count } }
   /// New or changed, of topics in the new image.
   public var changedPartitions: UniqueList<TopicIDPartition> = []
   /// Every single change of a partition, in the order of the log: what is told to people, not what is acted on.

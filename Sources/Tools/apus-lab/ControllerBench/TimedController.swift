@@ -31,6 +31,8 @@ struct TimedController {
   var policy: LeaderPolicy
   var now: Instant = .origin
   private var queue: DecisionQueue = DecisionQueue()
+  /// The state before a large deletion, which `DeferredRelease` frees on another thread.
+  private var retired: ControllerMachine?
 
   init(_ machine: ControllerMachine, _ policy: LeaderPolicy) { (self.machine, self.policy) = (machine, policy) }
 
@@ -47,6 +49,9 @@ struct TimedController {
         try self.carryOut(step, &start, &timing)
       }
       timing.add(since: start)
+      start = .now
+      self.retired = nil
+      timing.add(since: start, isStep: false)
       (start, turns) = (.now, turns + 1)
     }
   }
@@ -71,6 +76,7 @@ struct TimedController {
     if replayed == nil { withExtendedLifetime(records.map { $0.encoded }) {} }
     let delta = if let replayed { self.machine.adopt(replayed) } else { self.machine.replay(decided: records, at: self.nextOffset) }
     self.policy.changed(delta, on: self.machine, now: self.now)
+    if delta.removedPartitionCount > self.machine.settings.sliceSize { self.retired = committed }
   }
 
   private mutating func carryOut(_ step: DecisionQueue.Step, _ start: inout ContinuousClock.Instant, _ timing: inout StepTiming) throws {

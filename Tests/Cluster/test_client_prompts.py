@@ -15,7 +15,7 @@ from Harness.raw import header, produce_error, produce_v3, string
 from Harness.secure_cluster import SecureCluster
 
 SETTINGS = STEADY | {"broker.session.timeout.ms": 2_500, "replica.silence.time.max.ms": 9_000, "group.initial.rebalance.delay.ms": 0}
-NOT_LEADER, REBOOTSTRAP_REQUIRED = 6, 129
+NOT_LEADER, TOPIC_AUTHORIZATION_FAILED, REBOOTSTRAP_REQUIRED = 6, 29, 129
 RECORD = batch([(b"", b"x")])
 PROMPTING = "prompting clients to refresh their metadata"
 
@@ -34,8 +34,8 @@ class Scene:
         cluster.apus("topic", "create", "apart", "--replica-assignment", rows[1])
         cluster.wait_for_metadata()
 
-    def connect(self, software, node=None):
-        connection = self.cluster.connect(node or self.survivor)
+    def connect(self, software, node=None, **login):
+        connection = self.cluster.connect(node or self.survivor, **login)
         names = b"".join(bytes([len(text) + 1]) + text.encode() for text in software)
         connection.send(header(18, 3) + b"\0" + names + b"\0")
         assert connection.receive()[1][:2] == b"\0\0"
@@ -139,6 +139,15 @@ def test_a_closed_producer_has_a_response_for_every_appended_record_and_others_a
 
 
 @pytest.mark.long
+def test_a_prompt_does_not_reveal_who_led_a_forbidden_topic(tmp_path):
+    with scene(tmp_path, kind=SecureCluster, protocol="SASL_PLAINTEXT") as it:
+        allowed, forbidden = (it.connect(("librdkafka", "2.16.0"), user=user) for user in ("admin", "alice"))
+        assert (produce(allowed), produce(forbidden)) == (0, TOPIC_AUTHORIZATION_FAILED)
+        it.victim.pause()
+        it.cluster.wait_until(lambda: select.select([allowed.socket], [], [], 0)[0], "the allowed producer is prompted")
+        assert produce(forbidden) == TOPIC_AUTHORIZATION_FAILED
+
+
 def test_idle_producers_are_disconnected_at_the_configured_rate(tmp_path):
     with scene(tmp_path, {"client.prompt.reconnect.rate": 50}) as it:
         connections = [it.connect(("librdkafka", "2.16.0")) for _ in range(400)]

@@ -57,9 +57,11 @@ public struct ConnectionPromptMachine<Topic: Hashable & Sendable>: Sendable {
   // MARK: Requests
 
   /// A request named the topic. Nil stands for all topics.
-  public mutating func use(_ topic: Topic?) {
+  ///
+  /// - Parameter isVisible: whether the client may describe the topic. Otherwise a prompt would tell it who led the topic.
+  public mutating func use(_ topic: Topic?, isVisible: (Topic) -> Bool = { _ in true }) {
     if self.usesAllTopics { return }
-    if let topic, self.topics.contains(topic) { return }
+    if let topic, self.topics.contains(topic) || !isVisible(topic) { return }
     if let topic, self.topics.count < Self.topicsMax { return self.topics.append(topic) }
     (self.topics, self.usesAllTopics) = ([], true)
   }

@@ -47,7 +47,7 @@ final class BrokerApis<Env: Environment>: Sendable {
     self.forwarding = ForwardingManager(node: node, channel: channel, controllerClient: controllerClient)
     self.topicCreator = TopicCreator(node: node, cache: cache, controllerClient: controllerClient, forwarding: self.forwarding)
 
-    self.prompts = ClientPrompts(node: node, connectionWaits: common.connectionWaits)
+    self.prompts = ClientPrompts(node: node, cache: cache, connectionWaits: common.connectionWaits)
 
     let appender = ProduceAppender(node: node, cache: cache, traffic: self.traffic, rejector: rejector)
     let transactionalAppender = TransactionalAppender(node: node, cache: cache, appender: appender, verifier: coordinators.verifier)

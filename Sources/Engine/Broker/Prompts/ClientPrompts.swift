@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import Environment
 import Metadata
@@ -34,15 +35,16 @@ final class ClientPrompts<Env: Environment>: Sendable {
   private static var promptsPerTick: Int { 250 }
 
   private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
   private let connectionWaits: ConnectionWaits
   private let shards: [Shard] = (0..<16).map { _ in Shard() }
   private let budget: Mutex<ReconnectBudget>
   private let sweep: Mutex<Sweep>
 
   /// Nil if `client.prompt.enable` is off.
-  init?(node: NodeContext<Env>, connectionWaits: ConnectionWaits) {
+  init?(node: NodeContext<Env>, cache: MetadataCache<Env>, connectionWaits: ConnectionWaits) {
     guard node.config.cluster.promptsClients else { return nil }
-    (self.node, self.connectionWaits) = (node, connectionWaits)
+    (self.node, self.cache, self.connectionWaits) = (node, cache, connectionWaits)
     self.budget = Mutex(ReconnectBudget(perSecond: node.config.cluster.promptReconnectRate))
     self.sweep = Mutex(Sweep(detector: BrokerLossDetector(nodeID: node.config.nodeID, config: node.config.cluster)))
   }
@@ -62,7 +64,7 @@ final class ClientPrompts<Env: Environment>: Sendable {
   func interceptProduce(_ context: RequestContext<Env>, _ request: ProduceRequest) -> Bool {
     let (now, batches) = (self.node.environment.now(), ProducedBatches(request))
     let prompt: Machine.Prompt? = self.withMachine(context) { machine in
-      for topic in request.topicData { machine.use(context.version >= 13 ? .id(topic.topicId) : Self.reference(topic.name)) }
+      for topic in request.topicData { self.use(context.version >= 13 ? .id(topic.topicId) : .name(topic.name), &machine, context) }
       return machine.produce(batches.kind, continuesSequence: batches.continuesSequence, now: now) { self.mayReconnect($0, now: now) }
     }
     guard let prompt else { return false }
@@ -78,7 +80,7 @@ final class ClientPrompts<Env: Environment>: Sendable {
   func rejectsFetch(_ context: RequestContext<Env>, _ request: FetchRequest) -> Bool {
     let now: Instant = self.node.environment.now()
     return self.withMachine(context) { machine in
-      for topic in request.topics { machine.use(context.version >= 13 ? .id(topic.topicId) : Self.reference(topic.topic)) }
+      for topic in request.topics { self.use(context.version >= 13 ? .id(topic.topicId) : .name(topic.topic), &machine, context) }
       return machine.fetch(now: now) == .reject
     }
   }
@@ -88,7 +90,7 @@ final class ClientPrompts<Env: Environment>: Sendable {
     let now: Instant = self.node.environment.now()
     return self.withMachine(context) { machine in
       if request.topics == nil { machine.use(nil) }
-      for topic in request.topics ?? [] { machine.use(topic.name.map { Self.reference($0) } ?? .id(topic.topicId)) }
+      for topic in request.topics ?? [] { self.use(topic.name.map { .name($0) } ?? .id(topic.topicId), &machine, context) }
       return machine.metadata(now: now)
     }
   }
@@ -99,8 +101,15 @@ final class ClientPrompts<Env: Environment>: Sendable {
 
   func disconnected(_ connectionID: UInt64) { _ = self.shard(connectionID).clients.withLock { $0.removeValue(forKey: connectionID) } }
 
-  /// Keeps no name that is too long to be a topic's.
-  private static func reference(_ name: String) -> TopicReference { .name(name.utf8.count < 256 ? name : "") }
+  private func use(_ topic: TopicReference, _ machine: inout Machine, _ context: RequestContext<Env>) {
+    machine.use(topic) { topic in
+      switch topic {
+      // No topic has a longer name, so none is kept.
+      case .name(let name): name.utf8.count < 256 && context.mayList(.topic, name)
+      case .id: context.access == nil || self.cache.catalog.topic(topic).map { context.mayList(.topic, $0.name) } == true
+      }
+    }
+  }
 
   private func shard(_ connectionID: UInt64) -> Shard { self.shards[Int(connectionID % UInt64(self.shards.count))] }
 

@@ -12,12 +12,11 @@ struct ExpectedHeaders: Hashable, Sendable {
   /// From here on each batch goes on where the one in front of it ends. Below, compaction may have left gaps.
   var wholeFrom: Offset
   var leaderEpochs: LeaderEpochCache
-  /// Kafka may have stored the epochs below `wholeFrom`, and it does not keep them equal to those of the batches.
-  var hasKafkaOrigin: Bool = false
+  var format: LogFormat
 
   /// The leader epoch that the batch at `offset` must have; nil if that is not certain.
   func epoch(at offset: Offset) -> LeaderEpoch? {
-    self.hasKafkaOrigin && offset < self.wholeFrom ? nil : self.leaderEpochs.epoch(at: offset)
+    !self.format.epochsMatchCompactedBatches && offset < self.wholeFrom ? nil : self.leaderEpochs.epoch(at: offset)
   }
 }
 

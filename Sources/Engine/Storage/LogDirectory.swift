@@ -43,16 +43,13 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   /// Logs that were opened or made.
   private let opened = Mutex<Set<TopicPartition>>([])
 
-  /// Kafka must be able to start on the directory after any crash: no sealing, no write-ahead log, and Kafka's swap files.
-  public var keepsKafkaFormat: Bool {
-    get { self.isKafkaFormat.load(ordering: .acquiring) }
-    set { self.isKafkaFormat.store(newValue, ordering: .releasing) }
+  /// Changes while the directory is open, when a migration begins or ends.
+  public var format: LogFormat {
+    LogFormat(keepsKafkaFormat: self.isKafkaFormat.load(ordering: .acquiring), hasKafkaOrigin: self.isFromKafka.load(ordering: .acquiring))
   }
-  private let isKafkaFormat: Atomic<Bool> = Atomic(false)
-
-  /// Kafka may have written part of the logs. Unlike `keepsKafkaFormat`, this outlasts the migration.
-  public var hasKafkaOrigin: Bool { self.isFromKafka.load(ordering: .acquiring) }
+  public func keepKafkaFormat(_ keeps: Bool) { self.isKafkaFormat.store(keeps, ordering: .releasing) }
   public func noteKafkaOrigin() { self.isFromKafka.store(true, ordering: .releasing) }
+  private let isKafkaFormat: Atomic<Bool> = Atomic(false)
   private let isFromKafka: Atomic<Bool> = Atomic(false)
 
   /// Opens the directory for this process alone, creating it if it is missing.
@@ -97,7 +94,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
       path: path, disk: disk, metaProperties: metaProperties, marker: markerText, synced: synced, files: files, checkpoints: checkpoints,
       names: names, lock: lock, fileSystem: fileSystem, external: external, notices: notices, writeAhead: writeAhead, replay: replay,
       mutant: mutant)
-    store.keepsKafkaFormat = isAdopted
+    store.keepKafkaFormat(isAdopted)
     if isAdopted { store.noteKafkaOrigin() }
     if markerText == nil {
       try replay.run(in: store) { (syncsEachFile: Bool) throws(StorageError) -> Bool in

@@ -148,8 +148,7 @@ extension PartitionLog {
 
   private mutating func writeWhatIsLeft() throws(StorageError) {
     let isWritten = self.recoveryPoint >= self.logEndOffset && !self.leaderEpochsChanged && self.pendingSnapshots.isEmpty
-    // After a clean shutdown, Kafka takes a segment's largest timestamp from its time index.
-    if isWritten, !self.hasStaleIndexes, !self.store.keepsKafkaFormat { return }
+    if isWritten, !self.hasStaleIndexes, !self.store.format.completesIndexesOnClose { return }
     try self.segments[self.activeIndex].complete()
     for index in self.segments.indices {
       try onDisk { () throws(DiskError) in
@@ -172,8 +171,7 @@ extension PartitionLog {
         // Torn, it would cost the next start a walk through the whole log, so that it is synced where there is something to walk
         // through. An empty log notes its epoch anew at every start, and there may be thousands of those.
         let path = self.directory + "/" + LogFileName.leaderEpochCheckpoint
-        // Kafka cannot start with a torn one.
-        let mustSync = self.logEndOffset > self.segments[0].baseOffset || self.store.keepsKafkaFormat
+        let mustSync = self.logEndOffset > self.segments[0].baseOffset || !self.store.format.toleratesTornFiles
         try SmallFile.replace(path, with: Array(self.leaderEpochs.checkpointText.utf8), on: self.store.disk, synced: mustSync)
       }
     }

@@ -82,8 +82,9 @@ extension PartitionLog {
       try log.addSegment(now: now)
       log.unsyncedDirectories = [directory, store.path]
     }
-    // Kafka's clean shutdown file does not cover the metadata log, so adoption resets that log's recovery point.
-    let isUncovered = store.keepsKafkaFormat && topicPartition.topic == TopicName.clusterMetadata && recoveryPoint == .zero
+    // Adoption resets the metadata log's recovery point.
+    let isUncovered =
+      !store.format.cleanShutdownCoversMetadataLog && topicPartition.topic == TopicName.clusterMetadata && recoveryPoint == .zero
     var wasClean = store.wasClosedCleanly && !isRetry && !forcesRecovery && epochs != nil && !isUncovered
     if wasClean {
       do { try log.readCleanTail() } catch {

@@ -140,7 +140,13 @@ extension PartitionLog {
         try self.removeSnapshots { $0 > end }
         try onDisk { () throws(DiskError) in try self.store.disk.syncDirectory(self.directory) }
       }
-      try AdoptedLog.storeTruncatedEpochs(of: self)
+      if self.store.format.storesEpochsOnTruncation {
+        try onDisk { () throws(DiskError) in
+          let path = self.directory + "/" + LogFileName.leaderEpochCheckpoint
+          try SmallFile.replace(path, with: self.leaderEpochs.checkpointText, on: self.store.disk)
+          try self.store.disk.syncDirectory(self.directory)
+        }
+      }
       self.producers = .loaded(try self.rebuildProducers())
     } catch {
       // In service, it would pass for a log that was not cut.

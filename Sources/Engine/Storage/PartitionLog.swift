@@ -134,8 +134,7 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
       leaderEpochs: LeaderEpochCache(), producers: .loaded(ProducerTable(endOffset: startOffset)), snapshots: [])
     try onDisk { () throws(DiskError) in
       try disk.createDirectory(directory)
-      if let topicID, store.keepsKafkaFormat {
-        // A torn file would make Kafka take the log directory offline.
+      if let topicID, !store.format.toleratesTornFiles {
         try SmallFile.replace(directory + "/" + LogFileName.partitionMetadata, with: PartitionMetadataFile.text(topicID: topicID), on: disk)
       } else if let topicID {
         let file = try disk.open(directory + "/" + LogFileName.partitionMetadata, .create)
@@ -166,8 +165,7 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
   mutating func addSegment(now: Timestamp) throws(StorageError) {
     let segment = Segment(baseOffset: self.logEndOffset, directory: self.directory, files: self.store.files, isNew: true, now: now)
     try onDisk { () throws(DiskError) in
-      if self.store.keepsKafkaFormat {
-        // Kafka recovers a segment without an index before the earlier ones, and would store too late a start for its leader epoch.
+      if self.store.format.createsIndexesWithSegment {
         for slot in [segment.offsetIndex.slot, segment.timeIndex.slot] { try self.store.disk.open(slot.path, .create).truncate(to: 0) }
       }
       let file = try segment.log.open(.create)

@@ -90,7 +90,7 @@ struct CompactionSimulation {
       let store = try LogDirectory.open(
         disk: self.disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", openFilesMax: OpenFileLimit(8),
         generator: &self.generator)
-      store.keepsKafkaFormat = self.options.keepsKafkaFormat
+      store.keepKafkaFormat(self.options.keepsKafkaFormat)
       var log: PartitionLog<FaultyDisk>
       if try self.disk.kind(of: store.directory(of: self.partition)) == nil {
         guard self.durableEnd == 0 else { throw Failure(description: "the directory is gone") }

@@ -42,7 +42,7 @@ import VirtualWorld
     let markers = MigrationMarkers(metadataLogDirectory: "/data", on: disk)
     if try markers.needsAdoption("/data") { try KafkaDirectory("/data", on: disk).adopt(markers, newToken: KafkaUUID(high: 1, low: 1)) }
     let store = try WriteAheadFixture.open(disk)
-    #expect(store.keepsKafkaFormat)
+    #expect(store.format.keepsKafkaFormat)
     let (log, report) = try PartitionLog.open(in: store, topicPartition: self.partition, config: LogConfig(), now: Timestamp(0))
     try store.writeCheckpoints()
     return (log, store.notices + report.notices)

@@ -126,7 +126,7 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
   /// Commits the small flushes with one sync. Returns the others, and the leaders of the committed followers.
   private func flushToWriteAhead(_ batch: [Request]) -> (rest: [Request], leaders: [NodeID]) {
     let log = self.store.writeAhead
-    guard log.config.isEnabled, !self.store.keepsKafkaFormat else { return (batch, []) }
+    guard log.config.isEnabled, self.store.format.allowsWriteAhead else { return (batch, []) }
     let byteCounts = batch.map { $0.sealedOnly ? nil : $0.partition.writeAheadByteCount }
     var isDone = [Bool](repeating: false, count: batch.count)
     var begun: [(index: Int, ticket: FlushTicket<Env.Disk>)] = []

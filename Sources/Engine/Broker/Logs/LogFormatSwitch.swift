@@ -23,11 +23,11 @@ final class LogFormatSwitch<Env: Environment>: Sendable {
       for directory in self.directories.all where !directory.health.hasFailed {
         do throws(DiskError) {
           if image.isAdopted {
-            directory.store.keepsKafkaFormat = !self.node.environment.makes(.leavesKafkaFormat)
+            directory.store.keepKafkaFormat(!self.node.environment.makes(.leavesKafkaFormat))
             try markers.markAdopted(directory.path, newToken: self.node.randomID())
-          } else if directory.store.keepsKafkaFormat {
+          } else if directory.store.format.keepsKafkaFormat {
             try markers.markFinalized(directory.path)
-            directory.store.keepsKafkaFormat = false
+            directory.store.keepKafkaFormat(false)
           }
         } catch {
           isAdopted = nil

@@ -82,9 +82,8 @@ final class ServedDirectories<Env: Environment>: Sendable {
   func forgetReplaced() { self.formerDirectories.withLock { $0.removeAll { !self.missing.contains($0.path) } } }
 
   /// The broker epoch with which all of them were closed in good order; `unknown` if they were not (KIP-966).
-  /// Kafka writes no clean shutdown file to a separate metadata directory.
   var previousEpoch: BrokerEpoch {
-    self.common(\.cleanShutdownBrokerEpoch, of: self.metadata.store.keepsKafkaFormat ? self.forPartitions : self.all)
+    self.common(\.cleanShutdownBrokerEpoch, of: self.metadata.store.format.cleanShutdownCoversMetadataLog ? self.all : self.forPartitions)
   }
   /// The broker epoch since which all of them have whatever counted, however the broker stopped; `unknown` if that is not sure.
   var syncedEpoch: BrokerEpoch { self.common(\.syncedBrokerEpoch, of: self.all) }

@@ -10,7 +10,7 @@ extension PartitionLog {
     ExpectedHeaders(
       endOffset: index < self.activeIndex ? self.segments[index + 1].baseOffset : self.logEndOffset,
       wholeFrom: self.store.checkpoints.wholeFrom(self.topicPartition), leaderEpochs: self.leaderEpochs,
-      hasKafkaOrigin: self.store.hasKafkaOrigin)
+      format: self.store.format)
   }
 
   /// What is to be checked before `maxBytes` from `offset` on can be read; nil if nothing.

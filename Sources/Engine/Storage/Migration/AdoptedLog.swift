@@ -4,9 +4,6 @@ import Model
 
 /// The rules for a partition log that Kafka wrote, and may open again.
 enum AdoptedLog<Disk: DiskPort> {
-  /// Nil while the log has to stay readable by Kafka.
-  static func sealing(of log: PartitionLog<Disk>) -> SealingConfig? { log.store.keepsKafkaFormat ? nil : log.config.sealing }
-
   /// Moves the recovery point past Kafka's closed segments, on the first open after a crash of Kafka. Its followers leave compaction gaps
   /// between segments, which a later recovery would take for lost batches. Blocks.
   static func checkpointClosedSegments(of log: inout PartitionLog<Disk>) throws(StorageError) {
@@ -18,15 +15,5 @@ enum AdoptedLog<Disk: DiskPort> {
     try onDisk { () throws(DiskError) in try ticket.run() }
     log.completeCheckpoint(ticket)
     try log.store.checkpoints.write()
-  }
-
-  /// Kafka's recovery keeps stored epochs above the recovery point, so a truncation cannot leave them to the next checkpoint. Blocks.
-  static func storeTruncatedEpochs(of log: PartitionLog<Disk>) throws(StorageError) {
-    guard log.store.keepsKafkaFormat else { return }
-    try onDisk { () throws(DiskError) in
-      let path = log.directory + "/" + LogFileName.leaderEpochCheckpoint
-      try SmallFile.replace(path, with: log.leaderEpochs.checkpointText, on: log.store.disk)
-      try log.store.disk.syncDirectory(log.directory)
-    }
   }
 }

@@ -96,7 +96,7 @@ public struct DirectoryExport<Disk: DiskPort> {
   }
 
   private func closeLogs(of store: LogDirectory<Disk>, now: Timestamp, _ closed: ([StorageNotice]) -> Void) throws {
-    store.keepsKafkaFormat = true
+    store.keepKafkaFormat(true)
     let listing = try store.list()
     for path in listing.deleted { try self.disk.removeTree(path) }
     var notices = store.notices

@@ -89,11 +89,13 @@ extension PartitionLog {
 
   // MARK: Sealing
 
+  private var sealingConfig: SealingConfig? { self.store.format.allowsSealing ? self.config.sealing : nil }
+
   /// The first closed segment that is to be sealed; nil if there is none.
   ///
   /// - Parameter highWatermark: nothing at or above it is touched.
   public func sealingCandidate(highWatermark: Offset, now: Timestamp) -> Offset? {
-    guard let config = AdoptedLog.sealing(of: self), self.replacementMarker == nil, self.state == .online else { return nil }
+    guard let config = self.sealingConfig, self.replacementMarker == nil, self.state == .online else { return nil }
     let limit = min(highWatermark, self.recoveryPoint)
     for (segment, next) in zip(self.segments, self.segments.dropFirst()) {
       guard next.baseOffset <= limit else { return nil }
@@ -104,7 +106,7 @@ extension PartitionLog {
 
   /// The time until a closed segment is old enough to be sealed; nil if none waits for that.
   public func timeUntilSealing(now: Timestamp) -> Duration? {
-    guard let config = AdoptedLog.sealing(of: self) else { return nil }
+    guard let config = self.sealingConfig else { return nil }
     return self.segments.dropLast().compactMap { $0.timeUntilSealing(config, now: now) }.min()
   }
 
@@ -112,7 +114,7 @@ extension PartitionLog {
   public mutating func beginSealing(_ baseOffset: Offset, now: Timestamp) throws(StorageError) -> LogRewrite<Disk>? {
     try self.requireOnline()
     let index = self.segmentIndex(for: baseOffset)
-    guard let config = AdoptedLog.sealing(of: self), index < self.activeIndex, self.segments[index].baseOffset == baseOffset
+    guard let config = self.sealingConfig, index < self.activeIndex, self.segments[index].baseOffset == baseOffset
     else { return nil }
     let plan = self.rewritePlan(now)
     return LogRewrite(plan, .sealing(try SealingRound(plan, index, config)))
@@ -127,7 +129,7 @@ extension PartitionLog {
   func rewritePlan(_ now: Timestamp) -> RewritePlan<Disk> {
     RewritePlan(
       segments: self.segments, expectedAtEnd: self.expectedHeaders(of: self.activeIndex),
-      indexInterval: self.config.indexIntervalBytes, sealing: AdoptedLog.sealing(of: self), now: now, generation: self.gate.generation,
+      indexInterval: self.config.indexIntervalBytes, sealing: self.sealingConfig, now: now, generation: self.gate.generation,
       gate: self.gate, directory: self.directory, store: self.store, topicPartition: self.topicPartition)
   }
 }

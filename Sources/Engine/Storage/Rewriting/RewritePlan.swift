@@ -54,6 +54,6 @@ struct RewritePlan<Disk: DiskPort>: Sendable {
     SegmentReplacement(
       segment: segment, replaced: self.segments[start..<start + count].map { $0.baseOffset },
       endOffset: self.segments[start + count].baseOffset, generation: self.generation, gate: self.gate, directory: self.directory,
-      store: self.store, topicPartition: self.topicPartition, usesSwapFiles: self.store.keepsKafkaFormat && segment.sealed == nil)
+      store: self.store, topicPartition: self.topicPartition, usesSwapFiles: self.store.format.usesSwapFiles && segment.sealed == nil)
   }
 }

@@ -47,9 +47,8 @@ extension PartitionLog {
         baseOffset: earlier.baseOffset, lastOffset: earlier.lastOffset, maxTimestamp: earlier.timestamp,
         logStartOffset: self.logStartOffset, isDuplicate: true, didRoll: false)
     }
-    let didRoll = try self.rollIfNeeded(
-      for: header.totalByteCount, lastOffset: header.lastOffset, maxTimestamp: header.maxTimestamp, now: now)
-    try self.prepareForEnd(header)
+    let didRoll = try self.rollIfNeeded(for: header, now: now)
+    try self.segments.prepare(for: header)
     try self.write(header, body: batch, now: now)
     self.noteAppended(header, batch, now: now)
     return AppendResult(
@@ -92,11 +91,11 @@ extension PartitionLog {
     var rest = batches
     var unwritten = headers[...]
     while let next = unwritten.first {
-      let didRoll = try self.rollIfNeeded(for: next.totalByteCount, lastOffset: next.lastOffset, maxTimestamp: next.maxTimestamp, now: now)
+      let didRoll = try self.rollIfNeeded(for: next, now: now)
       result.didRoll = result.didRoll || didRoll
       let run = self.runWithoutRoll(unwritten, now: now)
       unwritten = unwritten[run.endIndex...]
-      for header in run { try self.prepareForEnd(header) }
+      for header in run { try self.segments.prepare(for: header) }
       var bytes = rest.readSlice(length: run.reduce(0) { $0 + $1.totalByteCount })!
       try self.write(next, body: bytes, now: now)
       for header in run {
@@ -110,7 +109,7 @@ extension PartitionLog {
 
   /// The first batch, and those after it that are certain to fit into the active segment. They share one write.
   private func runWithoutRoll(_ headers: ArraySlice<BatchHeader>, now: Timestamp) -> ArraySlice<BatchHeader> {
-    var rule = self.segments[self.activeIndex].rollRule
+    var rule = self.segments.active.rollRule
     for (index, header) in zip(headers.indices, headers) {
       let reason = rule.reason(
         toRollFor: header.totalByteCount, lastOffset: header.lastOffset, maxTimestamp: header.maxTimestamp, config: self.config, now: now)
@@ -180,92 +179,33 @@ extension PartitionLog {
     guard byteCount <= self.config.segmentBytes else { throw .batchTooLarge(byteCount: byteCount, limit: self.config.segmentBytes) }
   }
 
-  /// Writes a batch at the end of the active segment: `header` instead of the first 61 bytes of `body`, in one system call.
+  /// Writes to the active segment. The log goes offline if a failed write cannot be undone.
   private mutating func write(_ header: BatchHeader, body: ByteBuffer, now: Timestamp) throws(StorageError) {
-    let index = self.activeIndex
-    let position = self.segments[index].byteCount
-    let end = position + Int64(body.readableBytes)
-    let file = try onDisk { () throws(DiskError) in try self.segments[index].file() }
-    if self.config.reservesAhead,
-      let target = ReservationRule.reservation(
-        endPosition: end, reserved: self.segments[index].reservedByteCount, segmentBytes: self.config.segmentBytes)
-    {
-      // Only a hint: where it fails, the write itself says whether there is room.
-      do throws(DiskError) { try file.reserve(upTo: target) } catch {}
-      self.segments[index].reservedByteCount = target
-    }
-    var failure: DiskError?
-    body.withUnsafeReadableBytes { bytes in
-      withUnsafeTemporaryAllocation(byteCount: BatchHeader.byteCount, alignment: 8) { head in
-        header.write(to: head)
-        do throws(DiskError) {
-          try file.write(UnsafeRawBufferPointer(head), UnsafeRawBufferPointer(rebasing: bytes[BatchHeader.byteCount...]), at: position)
-        } catch {
-          failure = error
-        }
+    do throws(SegmentWriteFailure) { try self.segments.write(header, body: body, now: now) } catch {
+      switch error {
+      case .notBegun(let failure): throw .disk(failure)
+      case .undone(let failure):
+        if self.store.writeAhead.config.isEnabled { self.durability.requireSync(of: self.directory) }
+        throw .disk(failure)
+      case .torn(let failure, let undoing):
+        self.takeOffline("\(failure); cannot remove the partially written batch: \(undoing)")
+        throw .disk(failure)
       }
-    }
-    if let failure {
-      self.undoTornWrite(file, at: index, failure)
-      throw .disk(failure)
-    }
-    self.segments[index].byteCount = end
-    self.segments[index].trustedFrom = min(self.segments[index].trustedFrom, position)
-    self.segments[index].lastTouched = now
-    if self.config.holdsUnsyncedFiles, self.segments[index].unsyncedFile == nil { self.segments[index].unsyncedFile = file }
-  }
-
-  /// Cuts what a failed write may have left off the file.
-  private mutating func undoTornWrite(_ file: Disk.File, at index: Int, _ failure: DiskError) {
-    do throws(DiskError) {
-      try file.truncate(to: self.segments[index].byteCount)
-      self.segments[index].reservedByteCount = 0
-      // The cut has to be synced with what comes next, also if that is in another segment.
-      self.segments[index].syncedByteCount = min(self.segments[index].syncedByteCount, self.segments[index].byteCount - 1)
-      if self.store.writeAhead.config.isEnabled { self.requireDirectorySync() }
-    } catch {
-      self.takeOffline("\(failure); cannot remove the partially written batch: \(error)")
     }
   }
 
   /// Takes a batch that is in the file into indexes, epochs, producers and the end offset.
   private mutating func noteAppended(_ header: BatchHeader, _ batch: ByteBuffer, followedBy laterByteCount: Int = 0, now: Timestamp) {
-    let index = self.activeIndex
-    let position = self.segments[index].byteCount - Int64(header.totalByteCount + laterByteCount)
-    self.segments[index].note(header, at: position, interval: self.config.indexIntervalBytes)
-    // A leader that wrote nothing in its epoch, and follows now, gets records of earlier epochs where its own was to begin.
-    if header.partitionLeaderEpoch < self.leaderEpochs.latestEpoch ?? .unknown, self.leaderEpochs.truncate(toEnd: self.logEndOffset) {
-      self.leaderEpochsChanged = true
-    }
-    if header.partitionLeaderEpoch > self.leaderEpochs.latestEpoch ?? .unknown,
-      self.leaderEpochs.assign(header.partitionLeaderEpoch, startOffset: header.baseOffset)
-    {
-      self.leaderEpochsChanged = true
-    }
-    self.logEndOffset = header.nextOffset
-    self.recordProducer(header, batch, now: now)
+    self.epochs.noteBatch(of: header.partitionLeaderEpoch, at: header.baseOffset, logEndOffset: self.logEndOffset)
+    self.segments.noteAppended(header, followedBy: laterByteCount)
+    self.producers.record(header, batch, in: &self.segments, now: now)
   }
 
   // MARK: Rolling
 
   /// Closes the active segment if the rule says so. True if it did.
-  private mutating func rollIfNeeded(
-    for byteCount: Int, lastOffset: Offset, maxTimestamp: Timestamp, now: Timestamp
-  ) throws(StorageError) -> Bool {
-    let index = self.activeIndex
-    if self.segments[index].byteCount > 0, self.segments[index].firstTimestamp == nil {
-      do throws(StorageError) {
-        var cursor = try self.segments[index].cursor(from: 0, chunkByteCount: BatchHeader.byteCount)
-        self.segments[index].firstTimestamp = try cursor.peek()?.maxTimestamp ?? Timestamp.none
-      } catch {
-        // What is lost of old records is no reason to refuse new ones.
-        guard error.damage != nil else { throw error }
-        self.segments[index].firstTimestamp = Timestamp.none
-      }
-    }
-    let reason = self.segments[index].rollRule.reason(
-      toRollFor: byteCount, lastOffset: lastOffset, maxTimestamp: maxTimestamp, config: self.config, now: now)
-    guard reason != nil else { return false }
+  private mutating func rollIfNeeded(for header: BatchHeader, now: Timestamp) throws(StorageError) -> Bool {
+    guard try self.segments.needsRoll(for: header, now: now) else { return false }
     try self.rollActive(now: now)
     return true
   }
@@ -277,17 +217,10 @@ extension PartitionLog {
   }
 
   mutating func rollActive(now: Timestamp) throws(StorageError) {
-    let index = self.activeIndex
-    guard self.segments[index].baseOffset < self.logEndOffset else { return }
-    let snapshot = try self.producerSnapshotAtEnd()
+    guard self.activeSegmentBaseOffset < self.logEndOffset else { return }
+    let snapshot = try self.producers.snapshotAtEnd(of: &self.segments)
     try self.addSegment(now: now)
-    if let snapshot { self.pendingSnapshots.append(snapshot) }
-    // The new segment stands; indexes that cannot be written now stay in memory, and the next checkpoint tries again.
-    do { try self.segments[index].complete() } catch {
-      guard case .disk = error else { throw error }
-    }
-    self.segments[index].offsetIndex.dropMemory()
-    self.segments[index].timeIndex.dropMemory()
-    self.segments[index].transactionIndex.dropMemory()
+    if let snapshot { self.producers.snapshots.add(snapshot) }
+    try self.segments.finishRoll()
   }
 }

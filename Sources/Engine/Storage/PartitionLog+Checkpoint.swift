@@ -1,4 +1,3 @@
-import Base
 import Environment
 import LogCore
 import Model
@@ -12,14 +11,8 @@ public struct CheckpointTicket<Disk: DiskPort>: Sendable {
   let directory: String
   let files: [Disk.File]
   let indexes: [IndexMark]
-  let snapshots: [(offset: Offset, bytes: [UInt8])]
+  let snapshots: [ProducerSnapshots<Disk>.Pending]
   let leaderEpochs: String?
-  struct IndexMark {
-    var segment: Offset
-    var offsetIndexChanges: Int
-    var timeIndexChanges: Int
-    var transactionIndexChanges: Int
-  }
   /// Snapshots that newer ones make useless.
   let obsolete: [Offset]
   let disk: Disk
@@ -37,7 +30,7 @@ public struct CheckpointTicket<Disk: DiskPort>: Sendable {
   }
 
   private func writeFiles() throws(DiskError) {
-    for (offset, bytes) in self.snapshots { try SmallFile.replace(self.path(offset), with: bytes, on: self.disk) }
+    for snapshot in self.snapshots { try SmallFile.replace(self.path(snapshot.offset), with: snapshot.bytes, on: self.disk) }
     if let leaderEpochs {
       try SmallFile.replace(self.directory + "/" + LogFileName.leaderEpochCheckpoint, with: leaderEpochs, on: self.disk)
     }
@@ -54,74 +47,36 @@ extension PartitionLog {
   /// `LogDirectory.writeCheckpoints`.
   public mutating func beginCheckpoint() throws(StorageError) -> CheckpointTicket<Disk>? {
     try self.requireOnline()
-    return try self.beginCheckpoint(snapshotAtEnd: self.wantsSnapshot)
-  }
-
-  /// A table that is not empty is worth a snapshot, for else a recovery reads every header since the last roll.
-  private var wantsSnapshot: Bool {
-    guard case .loaded(let table) = self.producers else { return false }
-    return !table.isEmpty && self.snapshots.last != self.logEndOffset
+    return try self.beginCheckpoint(snapshotAtEnd: self.producers.wantsSnapshot(at: self.logEndOffset))
   }
 
   mutating func beginCheckpoint(snapshotAtEnd: Bool) throws(StorageError) -> CheckpointTicket<Disk>? {
     let isBehind = self.recoveryPoint < self.flushedOffset
-    guard isBehind || self.leaderEpochsChanged || !self.pendingSnapshots.isEmpty || snapshotAtEnd else { return nil }
-    var files: [Disk.File] = []
-    var indexes: [CheckpointTicket<Disk>.IndexMark] = []
-    for index in self.segments.indices {
-      let isActive = index == self.activeIndex
-      try onDisk { () throws(DiskError) in
-        if self.segments[index].offsetIndex.hasUnwritten { try self.segments[index].offsetIndex.write() }
-        if self.segments[index].timeIndex.hasUnwritten { try self.segments[index].timeIndex.write() }
-        if self.segments[index].transactionIndex.hasUnwritten { try self.segments[index].transactionIndex.write() }
-        if self.segments[index].offsetIndex.isUnsynced { files.append(try self.segments[index].offsetIndex.slot.open()) }
-        if self.segments[index].timeIndex.isUnsynced { files.append(try self.segments[index].timeIndex.slot.open()) }
-        if self.segments[index].transactionIndex.isUnsynced { files.append(try self.segments[index].transactionIndex.slot.open()) }
-      }
-      if self.segments[index].hasUnsyncedIndex {
-        indexes.append(
-          .init(
-            segment: self.segments[index].baseOffset, offsetIndexChanges: self.segments[index].offsetIndex.changeCount,
-            timeIndexChanges: self.segments[index].timeIndex.changeCount,
-            transactionIndexChanges: self.segments[index].transactionIndex.changeCount))
-      }
-      if !isActive {
-        self.segments[index].offsetIndex.dropMemory()
-        self.segments[index].timeIndex.dropMemory()
-        self.segments[index].transactionIndex.dropMemory()
-      }
-    }
-    if snapshotAtEnd, let snapshot = try self.producerSnapshotAtEnd() { self.pendingSnapshots.append(snapshot) }
-    let snapshots = self.pendingSnapshots.map { (offset: $0.offset, bytes: $0.bytes) }
-    // Kept: those at the start of a segment, which truncations go back to, and the two newest.
-    let known = (self.snapshots + snapshots.map { $0.offset }).ordered()
-    let bases = Set(self.segments.map { $0.baseOffset })
-    let obsolete = known.dropLast(2).filter { !bases.contains($0) }
+    guard isBehind || self.hasUnwrittenFiles || snapshotAtEnd else { return nil }
+    let (files, indexes) = try self.segments.writeIndexes()
+    if snapshotAtEnd { try self.addSnapshotAtEnd() }
+    let obsolete = self.producers.snapshots.obsolete(segmentBaseOffsets: Set(self.segments.all.map { $0.baseOffset }))
     return CheckpointTicket(
       recoveryPoint: self.store.makes(.checkpointsUnflushed) ? self.logEndOffset : self.flushedOffset, generation: self.gate.generation,
       gate: self.gate, directory: self.directory, files: files, indexes: indexes,
-      snapshots: snapshots, leaderEpochs: self.leaderEpochsChanged ? self.leaderEpochs.checkpointText : nil, obsolete: obsolete,
+      snapshots: self.producers.snapshots.pending, leaderEpochs: self.epochs.unwrittenText, obsolete: obsolete,
       disk: self.store.disk, writeAhead: self.store.writeAhead, topicPartition: self.topicPartition)
+  }
+
+  private var hasUnwrittenFiles: Bool { self.epochs.isUnwritten || !self.producers.snapshots.pending.isEmpty }
+
+  private mutating func addSnapshotAtEnd() throws(StorageError) {
+    if let snapshot = try self.producers.snapshotAtEnd(of: &self.segments) { self.producers.snapshots.add(snapshot) }
   }
 
   /// Takes note that a ticket's `run` returned, or `failed`: then the next one does it all again.
   public mutating func completeCheckpoint(_ ticket: CheckpointTicket<Disk>, failed: Bool = false) {
     // What was deleted is forgotten, and must not be remembered again.
     guard !failed, ticket.generation == self.gate.generation, self.state != .deleted else { return }
-    for mark in ticket.indexes {
-      let index = self.segmentIndex(for: mark.segment)
-      guard self.segments[index].baseOffset == mark.segment else { continue }
-      self.segments[index].offsetIndex.noteSynced(changeCount: mark.offsetIndexChanges)
-      self.segments[index].timeIndex.noteSynced(changeCount: mark.timeIndexChanges)
-      self.segments[index].transactionIndex.noteSynced(changeCount: mark.transactionIndexChanges)
-    }
-    let written = Set(ticket.snapshots.map { $0.offset })
-    self.pendingSnapshots.removeAll { written.contains($0.offset) }
-    let obsolete = Set(ticket.obsolete)
-    self.snapshots = Set(self.snapshots).union(written).subtracting(obsolete).ordered()
-    if ticket.leaderEpochs == self.leaderEpochs.checkpointText { self.leaderEpochsChanged = false }
-    if ticket.recoveryPoint > self.recoveryPoint {
-      self.recoveryPoint = min(ticket.recoveryPoint, self.logEndOffset)
+    self.segments.noteIndexesSynced(ticket.indexes)
+    self.producers.snapshots.completeCheckpoint(written: Set(ticket.snapshots.map { $0.offset }), removed: ticket.obsolete)
+    self.epochs.noteWritten(ticket.leaderEpochs)
+    if self.durability.completeCheckpoint(upTo: ticket.recoveryPoint, logEndOffset: self.logEndOffset) {
       self.store.checkpoints.setRecoveryPoint(self.recoveryPoint, of: self.topicPartition)
     }
   }
@@ -138,48 +93,24 @@ extension PartitionLog {
       self.takeOffline("it could not be closed: \(error)")
       throw error
     }
-    self.state = .offline(reason: "it was closed")
-    self.gate.end()
-    for index in self.segments.indices {
-      self.segments[index].unsyncedFile = nil
-      self.segments[index].release()
-    }
+    self.markClosed()
   }
 
   private mutating func writeWhatIsLeft() throws(StorageError) {
-    let isWritten = self.recoveryPoint >= self.logEndOffset && !self.leaderEpochsChanged && self.pendingSnapshots.isEmpty
-    if isWritten, !self.hasStaleIndexes, !self.store.format.completesIndexesOnClose { return }
-    try self.segments[self.activeIndex].complete()
-    for index in self.segments.indices {
-      try onDisk { () throws(DiskError) in
-        try self.segments[index].offsetIndex.write()
-        try self.segments[index].timeIndex.write()
-        try self.segments[index].transactionIndex.write()
-        // A snapshot may outlive a loss of power that comes before all is synced, and what it builds on has to, too.
-        if self.segments[index].transactionIndex.isUnsynced { try self.segments[index].transactionIndex.slot.open().sync() }
-      }
-    }
-    if self.logEndOffset > self.segments[0].baseOffset, let snapshot = try self.producerSnapshotAtEnd() {
-      self.pendingSnapshots.append(snapshot)
-    }
+    let isWritten = self.recoveryPoint >= self.logEndOffset && !self.hasUnwrittenFiles
+    if isWritten, !self.segments.all.contains(where: { $0.hasUnwrittenIndex }), !self.store.format.completesIndexesOnClose { return }
+    try self.segments.writeIndexesForClosing()
+    let hasRecords = self.logEndOffset > self.segments.baseOffset
+    if hasRecords { try self.addSnapshotAtEnd() }
     try onDisk { () throws(DiskError) in
-      for snapshot in self.pendingSnapshots {
-        let path = self.directory + "/" + LogFileName.name(snapshot.offset, .producerSnapshot)
-        try SmallFile.replace(path, with: snapshot.bytes, on: self.store.disk, synced: false)
-      }
-      if self.leaderEpochsChanged {
+      try self.producers.snapshots.writePending()
+      if self.epochs.isUnwritten {
         // Torn, it would cost the next start a walk through the whole log, so that it is synced where there is something to walk
         // through. An empty log notes its epoch anew at every start, and there may be thousands of those.
-        let path = self.directory + "/" + LogFileName.leaderEpochCheckpoint
-        let mustSync = self.logEndOffset > self.segments[0].baseOffset || !self.store.format.toleratesTornFiles
-        try SmallFile.replace(path, with: Array(self.leaderEpochs.checkpointText.utf8), on: self.store.disk, synced: mustSync)
+        try self.epochs.write(in: self.directory, on: self.store.disk, synced: hasRecords || !self.store.format.toleratesTornFiles)
       }
     }
-    if self.isExternal { try onDisk { () throws(DiskError) in try self.store.syncFiles(of: self.topicPartition) } }
+    if self.durability.isExternal { try onDisk { () throws(DiskError) in try self.store.syncFiles(of: self.topicPartition) } }
     self.store.checkpoints.setClosed(self.topicPartition, at: self.logEndOffset)
-  }
-
-  private var hasStaleIndexes: Bool {
-    self.segments.contains { $0.offsetIndex.hasUnwritten || $0.timeIndex.hasUnwritten || $0.transactionIndex.hasUnwritten }
   }
 }

@@ -40,22 +40,22 @@ extension PartitionLog {
   public mutating func beginFlush(sealedOnly: Bool = false) throws(StorageError) -> FlushTicket<Disk>? {
     try self.requireOnline()
     let end = sealedOnly ? self.activeSegmentBaseOffset : self.logEndOffset
-    guard end > self.flushedOffset || !self.unsyncedDirectories.isEmpty || self.isMetadataUnsynced else { return nil }
+    guard self.durability.needsFlush(upTo: end) else { return nil }
     var files: [Disk.File] = []
     var marks: [(segment: Offset, byteCount: Int64)] = []
-    for segment in self.segments where segment.isUnsynced && segment.baseOffset < end {
+    for segment in self.segments.all where segment.isUnsynced && segment.baseOffset < end {
       files.append(try onDisk { () throws(DiskError) in try segment.file() })
       marks.append((segment.baseOffset, segment.byteCount))
     }
-    if self.isMetadataUnsynced {
+    if self.durability.isMetadataUnsynced {
       let path = self.directory + "/" + LogFileName.partitionMetadata
       files.append(try onDisk { () throws(DiskError) in try self.store.disk.open(path, .readWrite) })
     }
-    let active = self.segments[self.activeIndex]
+    let active = self.segments.active
     let boundary = Boundary(offset: end, segmentBaseOffset: active.baseOffset, position: sealedOnly ? 0 : active.byteCount)
     var candidate: WriteAheadCandidate<Disk>?
-    if !sealedOnly, let topicID, self.unsyncedDirectories.isEmpty, files.count == 1, marks.first?.segment == active.baseOffset,
-      active.syncedByteCount >= 0, !self.isExternal
+    if !sealedOnly, let topicID = self.durability.writeAheadTopicID, files.count == 1, marks.first?.segment == active.baseOffset,
+      active.syncedByteCount >= 0
     {
       candidate = WriteAheadCandidate(
         partition: self.topicPartition, topicID: topicID, segmentBaseOffset: active.baseOffset, position: active.syncedByteCount,
@@ -63,15 +63,16 @@ extension PartitionLog {
         generation: self.gate.generation)
     }
     return FlushTicket(
-      endOffset: end, generation: self.gate.generation, directoryVersion: self.directoryVersion, boundary: boundary, marks: marks,
-      files: files, directories: self.unsyncedDirectories, store: self.store,
-      mayHaveEntries: self.topicPartition.topic != TopicName.clusterMetadata, isExternal: self.isExternal, writeAheadCandidate: candidate)
+      endOffset: end, generation: self.gate.generation, directoryVersion: self.durability.directoryVersion, boundary: boundary,
+      marks: marks, files: files, directories: self.durability.unsyncedDirectories, store: self.store,
+      mayHaveEntries: self.topicPartition.topic != TopicName.clusterMetadata, isExternal: self.durability.isExternal,
+      writeAheadCandidate: candidate)
   }
 
   /// The bytes that the next flush would copy to the write-ahead log; nil if it has to sync files.
   public var writeAheadByteCount: Int? {
-    guard self.topicID != nil, self.unsyncedDirectories.isEmpty, !self.isExternal else { return nil }
-    return Int(self.segments[self.activeIndex].byteCount - self.segments[self.activeIndex].syncedByteCount)
+    guard self.durability.writeAheadTopicID != nil else { return nil }
+    return Int(self.segments.active.byteCount - self.segments.active.syncedByteCount)
   }
 
   /// Takes note that a ticket's `run` returned. Returns the flushed offset as it is now.
@@ -81,16 +82,9 @@ extension PartitionLog {
     guard ticket.generation == self.gate.generation, case .online = self.state else { return self.flushedOffset }
     // Another thread's sync of the directory has failed: it may have lost the name of a new segment, and the ticket was not told.
     if self.hasFailedSync { return self.flushedOffset }
-    for mark in ticket.marks {
-      let index = self.segmentIndex(for: mark.segment)
-      guard self.segments[index].baseOffset == mark.segment else { continue }
-      self.segments[index].syncedByteCount = max(self.segments[index].syncedByteCount, mark.byteCount)
-      if !self.segments[index].isUnsynced { self.segments[index].unsyncedFile = nil }
-    }
-    self.isMetadataUnsynced = false
-    if ticket.directoryVersion == self.directoryVersion { self.unsyncedDirectories = [] }
-    if ticket.endOffset > self.flushedOffset { self.boundaries.rememberFlush(ticket.boundary) }
-    self.flushedOffset = max(self.flushedOffset, min(ticket.endOffset, self.logEndOffset))
+    self.segments.noteSynced(ticket.marks)
+    if ticket.endOffset > self.flushedOffset { self.segments.rememberFlush(ticket.boundary) }
+    self.durability.completeFlush(upTo: ticket.endOffset, directoryVersion: ticket.directoryVersion, logEndOffset: self.logEndOffset)
     return self.flushedOffset
   }
 }

@@ -44,50 +44,32 @@ extension PartitionLog {
       var rewrite = TailRewrite(disk: store.disk, files: store.files)
       try rewrite.run(directory, recoveryPoint: recoveryPoint, synced: true)
     }
-    var segments: [Segment<Disk>] = []
-    var hasExternalSegment = false
-    for base in files.logs {
-      var segment = Segment(
-        baseOffset: base, directory: directory, files: store.files, isNew: false, isSealed: files.sealed.contains(base), now: now)
-      let status = try onDisk { () throws(DiskError) in try store.disk.status(of: segment.log.path) }
-      if !store.covers(status) { hasExternalSegment = true }
-      if let modified = status.modificationTime, modified < now.rawValue {
-        segment.lastTouched = Timestamp(max(modified, 0))
-        segment.createdAt = segment.lastTouched
-      }
-      if let sealed = segment.sealed {
-        segment.byteCount = try sealed.byteCount()
-        segment.sealedByteCount = status.byteCount
-      } else {
-        segment.byteCount = status.byteCount
-      }
-      segments.append(segment)
-    }
     let checkpointedStart = store.checkpoints.logStartOffset(of: topicPartition)
-    let epochs = try Self.readLeaderEpochs(directory, store.disk, &report)
+    var segments = LocalSegments(of: topicPartition, in: store, config: config, endOffset: checkpointedStart)
+    let hasExternalSegment = try segments.load(files, now: now)
+    let epochs = try LeaderEpochHistory.read(in: directory, on: store.disk, report: &report)
     var log = PartitionLog(
-      topicPartition: topicPartition, store: store, config: config, segments: segments, logStartOffset: checkpointedStart,
-      logEndOffset: segments.last?.baseOffset ?? checkpointedStart, leaderEpochs: epochs ?? LeaderEpochCache(),
-      producers: .loaded(ProducerTable()), snapshots: files.snapshots)
-    log.isExternal = hasExternalSegment
-    if segments.last?.sealed != nil {
+      topicPartition: topicPartition, topicID: topicID, store: store, segments: segments, logStartOffset: checkpointedStart,
+      leaderEpochs: epochs ?? LeaderEpochCache(), producers: ProducerTable(), snapshots: files.snapshots)
+    if hasExternalSegment { log.durability.noteExternal() }
+    if segments.all.last?.sealed != nil {
       // The one behind it is lost: the log goes on in a new one.
-      log.logEndOffset = try log.segments[log.activeIndex].readTail()
+      try log.segments.recoverSealed(segments.activeIndex)
       try log.addSegment(now: now)
     }
-    if segments.isEmpty {
+    if segments.all.isEmpty {
       let reached = max(recoveryPoint, store.checkpoints.highWatermark(of: topicPartition) ?? .zero)
       if mustBeComplete, reached > checkpointedStart { throw .incomplete(path: directory, logEndOffset: .zero, syncedOffset: reached) }
       // The directory was made, and the process stopped before the log was.
       try log.addSegment(now: now)
-      log.unsyncedDirectories = [directory, store.path]
+      log.durability.requireSync(of: directory, in: store.path)
     }
     // Adoption resets the metadata log's recovery point.
     let isUncovered =
       !store.format.cleanShutdownCoversMetadataLog && topicPartition.topic == TopicName.clusterMetadata && recoveryPoint == .zero
     var wasClean = store.wasClosedCleanly && !isRetry && !forcesRecovery && epochs != nil && !isUncovered
     if wasClean {
-      do { try log.readCleanTail() } catch {
+      do { try log.segments.readCleanTail() } catch {
         guard let (path, reason) = error.damage else { throw error }
         // An index gets its file with its first entry, so a small segment may have none.
         let isSmall = log.activeSegmentByteCount <= config.indexIntervalBytes
@@ -102,19 +84,19 @@ extension PartitionLog {
       throw .incomplete(path: directory, logEndOffset: log.logEndOffset, syncedOffset: recoveryPoint)
     }
     if isRetry { try log.syncRetried() }
-    log.logStartOffset = max(checkpointedStart, log.segments[0].baseOffset)
+    log.start = LogStartOffsets(max(checkpointedStart, log.segments.baseOffset))
     if log.logStartOffset > log.logEndOffset {
       // The records up to there were deleted, and some of them lost besides: their offsets are not given again.
       try log.truncateFully(to: log.logStartOffset, now: now)
     }
-    try log.openProducers(wasClean: wasClean)
-    if log.leaderEpochs.truncate(toEnd: log.logEndOffset) { log.leaderEpochsChanged = true }
+    try log.producers.open(&log.segments, wasClean: wasClean)
+    log.epochs.truncate(toEnd: log.logEndOffset)
     if !wasClean { try AdoptedLog.checkpointClosedSegments(of: &log) }
     // If what was synced is missing: were the point left beyond the end, it would vouch for what is appended there next. Asked of the
     // file and not of the table in memory, which an attempt before this one may have changed without coming to write it.
     try store.checkpoints.lower(topicPartition, recoveryPoint: log.logEndOffset, logStartOffset: log.logStartOffset)
-    log.finishOpening()
-    log.topicID = topicID
+    log.segments.finishOpening()
+    log.durability.finishOpening(start: log.localLogStartOffset, end: log.logEndOffset)
     if let topicID { try log.completeMetadata(topicID) }
     try log.settle(placement)
     report.notices += log.takeNotices()
@@ -131,55 +113,7 @@ extension PartitionLog {
       try SmallFile.replace(
         self.directory + "/" + LogFileName.partitionMetadata, with: PartitionMetadataFile.text(topicID: topicID), on: self.store.disk)
     }
-    self.directoryVersion += 1
-    self.unsyncedDirectories = [self.directory, self.store.path]
-  }
-
-  private static func readLeaderEpochs(
-    _ directory: String, _ disk: Disk, _ report: inout RecoveryReport
-  ) throws(StorageError) -> LeaderEpochCache? {
-    let path = directory + "/" + LogFileName.leaderEpochCheckpoint
-    do throws(DiskError) {
-      guard let text = try SmallFile.readText(path, on: disk) else { return LeaderEpochCache() }
-      if let cache = LeaderEpochCache(checkpointText: text) { return cache }
-      report.notices.append(.fileRebuilt(path: path, reason: "it is not a leader epoch checkpoint of version 0"))
-    } catch {
-      guard error.isUnreadable else { throw .disk(error) }
-      report.notices.append(.fileRebuilt(path: path, reason: "\(error)"))
-    }
-    return nil
-  }
-
-  /// Finds the log's end behind the last entry of the last segment's index.
-  private mutating func readCleanTail() throws(StorageError) {
-    let index = self.activeIndex
-    guard self.segments[index].byteCount > 0 else {
-      self.segments[index].offsetIndex.reset()
-      self.segments[index].timeIndex.reset()
-      self.segments[index].resetTimes()
-      self.logEndOffset = self.segments[index].baseOffset
-      return
-    }
-    self.logEndOffset = try self.segments[index].readTail()
-    // Of other segments scrubbing sees to the list of aborted transactions.
-    _ = try self.segments[index].transactionIndex.walk(skippingWhile: { _ in false }) { _ in true }
-  }
-
-  private mutating func openProducers(wasClean: Bool) throws(StorageError) {
-    if wasClean, self.snapshots.last == self.logEndOffset {
-      self.producers = .stored(at: self.logEndOffset)
-    } else {
-      self.producers = .loaded(try self.rebuildProducers())
-    }
-  }
-
-  private mutating func finishOpening() {
-    for index in self.segments.indices {
-      self.segments[index].syncedByteCount = self.segments[index].byteCount
-      self.segments[index].release()
-    }
-    self.flushedOffset = self.logEndOffset
-    self.recoveryPoint = min(max(self.recoveryPoint, self.logStartOffset), self.logEndOffset)
+    self.durability.requireSync(of: self.directory, in: self.store.path)
   }
 }
 

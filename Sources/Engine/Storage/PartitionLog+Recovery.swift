@@ -8,38 +8,33 @@ extension PartitionLog {
   /// Checks everything from the recovery point on, as nothing behind it is known to have reached the disk, and cuts the log
   /// before the first bad batch.
   mutating func recover(rebuildingEpochs: Bool, report: inout RecoveryReport) throws(StorageError) {
-    let point = rebuildingEpochs ? self.segments[0].baseOffset : report.recoveryPoint
-    self.recoveryPoint = min(report.recoveryPoint, point)
+    let point = rebuildingEpochs ? self.segments.baseOffset : report.recoveryPoint
+    self.durability.beginRecovery(at: min(report.recoveryPoint, point))
     let gapsEnd = self.store.checkpoints.gapsEnd(of: self.topicPartition)
     let shortSegmentsEnd = self.store.checkpoints.shortSegmentsEnd(of: self.topicPartition)
-    var first = self.segmentIndex(for: point)
+    var first = self.segments.index(for: point)
     // What a failed write left at the end of a segment was cut off, and the cut may be lost where the next segment was begun after it.
     if first > 0, self.segments[first].baseOffset == point { first -= 1 }
     let epochsEnd = max(point, self.segments[first].baseOffset)
     // All of it is read again: what the checkpoint says may be of records that an emptied log had before.
-    if point <= self.segments[0].baseOffset { self.leaderEpochs = LeaderEpochCache() } else { self.leaderEpochs.truncate(toEnd: epochsEnd) }
+    var epochs = point <= self.segments.baseOffset ? LeaderEpochCache() : self.leaderEpochs
+    epochs.truncate(toEnd: epochsEnd)
     var scanner = SegmentScanner<Disk>(isCredulous: self.store.makes(.recoversUnchecked))
     var hasChanged = false
     var index = first
     while index < self.segments.count {
       if self.segments[index].sealed != nil {
-        // Whole and synced before it took its place, and each frame has a checksum of its own.
-        self.logEndOffset = index < self.activeIndex ? self.segments[index + 1].baseOffset : try self.segments[index].readTail()
-        if self.logEndOffset > epochsEnd { try self.readEpochs(of: index) }
+        try self.segments.recoverSealed(index)
+        if self.logEndOffset > epochsEnd { try self.readEpochs(of: index, into: &epochs) }
         index += 1
         continue
       }
-      let syncedEnd = index < self.activeIndex ? min(report.recoveryPoint, self.segments[index + 1].baseOffset) : report.recoveryPoint
-      let scan = try scanner.scan(
-        &self.segments[index], recoveryPoint: point, syncedEnd: syncedEnd, gapsEnd: gapsEnd, epochs: &self.leaderEpochs,
-        interval: self.config.indexIntervalBytes, report: &report)
-      self.logEndOffset = scan.nextOffset
+      let scan = try self.segments.recover(index, from: point, gapsEnd: gapsEnd, scanner: &scanner, epochs: &epochs, report: &report)
       let countBefore = self.segments.count
-      if let defect = scan.defect {
+      if scan.defect != nil {
         hasChanged = true
-        try self.cut(segment: index, at: scan.validEnd, defect: defect, report: &report)
         // One that goes on where this one ends lacks nothing: it was begun after a write here had failed.
-        if index == self.activeIndex || self.segments[index + 1].baseOffset != scan.nextOffset {
+        if index == self.segments.activeIndex || self.segments[index + 1].baseOffset != scan.nextOffset {
           try self.dropSegments(after: index, reason: "the previous segment was truncated", report: &report)
         }
       } else if index + 1 < self.segments.count, self.segments[index + 1].baseOffset > shortSegmentsEnd,
@@ -50,55 +45,39 @@ extension PartitionLog {
       }
       hasChanged = hasChanged || self.segments.count < countBefore
       report.logEndOffset = self.logEndOffset
-      if index < self.activeIndex { try self.segments[index].complete() }
+      if index < self.segments.activeIndex { try self.segments.complete(index) }
       index += 1
     }
-    self.leaderEpochsChanged = true
+    self.epochs.replace(with: epochs)
     if self.logEndOffset < report.recoveryPoint {
       report.notices.append(
         .syncedDataMissing(path: self.directory, recoveryPoint: report.recoveryPoint, logEndOffset: self.logEndOffset))
     }
     // A snapshot beyond the end tells of batches that are lost. Removed before the directory is synced: it must not come back.
     let end = self.logEndOffset
-    if self.snapshots.contains(where: { $0 > end }) {
+    if self.producers.snapshots.hasStored(above: end) {
       hasChanged = true
-      try self.removeSnapshots { $0 > end }
+      try self.producers.snapshots.removeFiles { $0 > end }
     }
     // What was read is durable since the directory was opened, unless an attempt before this one changed it: see `syncRetried`. What was
     // changed here is made so now: a loss of power must not bring back what was cut off, once something else has taken its place.
     if hasChanged { try self.syncRecovered(from: first) }
   }
 
-  private mutating func readEpochs(of index: Int) throws(StorageError) {
+  private mutating func readEpochs(of index: Int, into epochs: inout LeaderEpochCache) throws(StorageError) {
     var batches = try SurvivingBatches(of: self.segments[index])
-    while let (header, _) = try batches.next(of: &self.segments[index]) {
-      if header.partitionLeaderEpoch > self.leaderEpochs.latestEpoch ?? .unknown {
-        self.leaderEpochs.assign(header.partitionLeaderEpoch, startOffset: header.baseOffset)
+    while let (header, _) = try self.segments.next(&batches, in: index) {
+      if header.partitionLeaderEpoch > epochs.latestEpoch ?? .unknown {
+        epochs.assign(header.partitionLeaderEpoch, startOffset: header.baseOffset)
       }
     }
   }
 
-  private mutating func cut(
-    segment index: Int, at validEnd: Int64, defect: RecoveryScan.Defect, report: inout RecoveryReport
-  ) throws(StorageError) {
-    let removed = self.segments[index].byteCount - validEnd
-    report.removedByteCount += removed
-    report.notices.append(
-      .tailTruncated(path: self.segments[index].log.path, keptByteCount: validEnd, removedByteCount: removed, defect: defect))
-    try onDisk { () throws(DiskError) in try self.segments[index].log.open().truncate(to: validEnd) }
-    self.segments[index].byteCount = validEnd
-  }
-
   private mutating func dropSegments(after index: Int, reason: String, report: inout RecoveryReport) throws(StorageError) {
-    while self.activeIndex > index {
-      let segment = self.segments.removeLast()
-      report.removedByteCount += segment.byteCount
-      report.notices.append(.segmentRemoved(path: segment.log.path, reason: reason))
-      segment.release()
-      try onDisk { () throws(DiskError) in
-        // The log last: as long as it is there, the next start finds and drops the segment again.
-        for path in segment.paths.reversed() where try self.store.disk.kind(of: path) != nil { try self.store.disk.removeFile(path) }
-      }
+    while self.segments.activeIndex > index {
+      report.removedByteCount += self.segments.active.byteCount
+      report.notices.append(.segmentRemoved(path: self.segments.active.log.path, reason: reason))
+      try self.segments.removeLast()
     }
   }
 
@@ -190,9 +169,7 @@ struct SegmentScanner<Disk: DiskPort> {
     let fromStart = RecoveryScan(
       segmentBaseOffset: segment.baseOffset, position: 0, nextOffset: segment.baseOffset, wholeFrom: gapsEnd)
     guard recoveryPoint > segment.baseOffset else {
-      segment.offsetIndex.reset()
-      segment.timeIndex.reset()
-      segment.resetTimes()
+      segment.resetIndexes()
       return fromStart
     }
     do throws(StorageError) {
@@ -221,9 +198,7 @@ struct SegmentScanner<Disk: DiskPort> {
       guard let (path, reason) = error.damage else { throw error }
       // An index gets its file with its first entry, and a smaller segment has none.
       if segment.byteCount > interval { report.notices.append(.indexRebuilt(path: path, reason: reason)) }
-      segment.offsetIndex.reset()
-      segment.timeIndex.reset()
-      segment.resetTimes()
+      segment.resetIndexes()
       return fromStart
     }
   }

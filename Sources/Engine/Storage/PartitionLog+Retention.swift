@@ -102,28 +102,22 @@ extension PartitionLog {
   /// - Parameter highWatermark: nothing at or above it goes.
   public mutating func beginRetention(highWatermark: Offset, now: Timestamp) throws(StorageError) -> RetentionTicket<Disk>? {
     try self.requireOnline()
-    var summaries: [SegmentSummary] = []
-    for index in self.segments.indices {
-      let needsTime = self.config.retentionAge != nil && self.segments[index].byteCount > 0
-      summaries.append(
-        SegmentSummary(
-          baseOffset: self.segments[index].baseOffset, byteCount: self.segments[index].byteCount,
-          largestTimestamp: needsTime ? try self.largestTimestamp(in: index) : .none))
-    }
+    let summaries = try self.segments.summaries(withTimestamps: self.config.retentionAge != nil)
     let decision = RetentionRule.decide(
-      segments: summaries, logStartOffset: self.logStartOffset, logEndOffset: self.logEndOffset, highWatermark: highWatermark,
+      segments: summaries, logStartOffset: self.localLogStartOffset, logEndOffset: self.logEndOffset, highWatermark: highWatermark,
       config: self.config, now: now)
     guard !decision.reasons.isEmpty else { return nil }
     if decision.rollsActiveSegment { try self.rollActive(now: now) }
     // The producers of what goes are known from the snapshot at the first segment that stays, so that should be there first.
     var checkpoint: CheckpointTicket<Disk>?
-    if !self.pendingSnapshots.isEmpty {
+    if !self.producers.snapshots.pending.isEmpty {
       do throws(StorageError) { checkpoint = try self.beginCheckpoint(snapshotAtEnd: false) } catch {
         guard case .disk(let cause) = error, cause.kind == .noSpace else { throw error }
       }
     }
     return RetentionTicket(
-      generation: self.gate.generation, segments: zip(self.segments, decision.reasons).map { ($0.baseOffset, $1) }, checkpoint: checkpoint)
+      generation: self.gate.generation, segments: zip(self.segments.all, decision.reasons).map { ($0.baseOffset, $1) },
+      checkpoint: checkpoint)
   }
 
   /// Takes the segments of a ticket out of the log whose `run` returned `isCheckpointed`. Nil if they are no longer there: the log was
@@ -134,35 +128,17 @@ extension PartitionLog {
     guard case .online = self.state, ticket.generation == self.gate.generation else { return nil }
     if let checkpoint = ticket.checkpoint { self.completeCheckpoint(checkpoint, failed: !isCheckpointed) }
     let count = ticket.segments.count
-    guard count < self.segments.count, zip(self.segments, ticket.segments).allSatisfy({ $0.baseOffset == $1.baseOffset }) else {
+    guard count < self.segments.count, zip(self.segments.all, ticket.segments).allSatisfy({ $0.baseOffset == $1.baseOffset }) else {
       return nil
     }
-    let removed = Array(self.segments[..<count])
-    self.segments.removeFirst(count)
-    try self.moveLogStart(to: self.segments[0].baseOffset)
-    let firstBase = self.segments[0].baseOffset
-    var paths: [String] = []
-    for segment in removed {
-      segment.release()
-      paths += segment.paths
-    }
-    for offset in self.snapshots where offset < firstBase {
-      paths.append(self.directory + "/" + LogFileName.name(offset, .producerSnapshot))
-    }
-    self.snapshots.removeAll { $0 < firstBase }
-    self.flushedOffset = max(self.flushedOffset, min(firstBase, self.logEndOffset))
+    let removed = self.segments.takeFirst(count)
+    let firstBase = self.segments.baseOffset
+    self.moveLogStart(to: firstBase)
+    let paths = removed.flatMap { $0.paths } + self.producers.snapshots.takeFiles(below: firstBase)
+    self.durability.noteSegmentsRemoved(below: min(firstBase, self.logEndOffset))
     return SegmentRemoval(
       segments: ticket.segments, byteCount: removed.reduce(0) { $0 + $1.byteCount }, delay: self.config.fileDeleteDelay, paths: paths,
       disk: self.store.disk)
-  }
-
-  /// The youngest record's time in a segment; where records carry none, when the segment was last written.
-  mutating func largestTimestamp(in index: Int) throws(StorageError) -> Timestamp {
-    if !self.segments[index].knowsTimes {
-      try self.withIndexes(of: index) { segment throws(StorageError) in _ = try segment.readTail() }
-    }
-    let largest = self.segments[index].pacing.maxTimestamp
-    return largest.rawValue >= 0 ? largest : self.segments[index].lastTouched
   }
 
   /// DeleteRecords: nothing below `offset` can be read any more. The segments that held it go with the next retention.
@@ -172,23 +148,20 @@ extension PartitionLog {
     guard offset <= self.logEndOffset else {
       throw .offsetOutOfRange(requested: offset, logStartOffset: self.logStartOffset, logEndOffset: self.logEndOffset)
     }
-    try self.moveLogStart(to: offset)
+    self.moveLogStart(to: offset)
   }
 
-  private mutating func moveLogStart(to offset: Offset) throws(StorageError) {
-    guard offset > self.logStartOffset else { return }
-    self.logStartOffset = offset
-    self.recoveryPoint = max(self.recoveryPoint, min(offset, self.flushedOffset))
-    if self.leaderEpochs.truncate(toStart: offset) { self.leaderEpochsChanged = true }
+  private mutating func moveLogStart(to offset: Offset) {
+    guard self.start.advance(to: offset) else { return }
+    self.durability.noteLogStart(offset)
+    self.epochs.truncate(toStart: offset)
     self.store.checkpoints.setLogStartOffset(offset, of: self.topicPartition)
   }
 
   /// Ends the log for good. Its files stay where they are until the ticket's `mark`.
   /// - Parameter id: makes the new name of the directory unique.
   public mutating func delete(id: KafkaUUID) throws(StorageError) -> DirectoryRemoval<Disk> {
-    if case .deleted = self.state { throw .notFound(path: self.directory) }
-    self.state = .deleted
-    for segment in self.segments { segment.release() }
+    try self.markDeleted()
     return self.store.removal(of: self.topicPartition, id: id, delay: self.config.fileDeleteDelay, gate: self.gate)
   }
 }

@@ -18,8 +18,11 @@ import Records
 /// ```
 /// Tickets of one log are run in the order in which they were begun.
 ///
-/// Invariants: `logStartOffset <= logEndOffset`, `recoveryPoint <= flushedOffset <= logEndOffset`; segments ascend and the last
-/// one is active; every byte below `byteCount` of a segment belongs to a whole batch.
+/// The state belongs to parts that keep their own invariants: `LocalSegments`, `LogProducers`, `LeaderEpochHistory`, `LogDurability`,
+/// `LogStartOffsets` and `PendingReplacement`. This type orders the steps that involve several of them, and takes the log offline when one
+/// fails half way.
+///
+/// Invariants: `logStartOffset <= localLogStartOffset <= logEndOffset`, `recoveryPoint <= flushedOffset <= logEndOffset`.
 public struct PartitionLog<Disk: DiskPort>: Sendable {
   public enum State: Hashable, Sendable {
     case online
@@ -31,77 +34,48 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
 
   public let topicPartition: TopicPartition
   public let directory: String
-  /// May be changed at any time, from the next append on.
-  public var config: LogConfig
-  public internal(set) var state: State = .online
-
-  /// The first offset that can be read.
-  public internal(set) var logStartOffset: Offset
-  /// The offset the next batch gets.
-  public internal(set) var logEndOffset: Offset
-  /// Everything below is durable (exclusive).
-  public internal(set) var flushedOffset: Offset
-  /// After an unclean stop, what is below needs no check (exclusive).
-  public internal(set) var recoveryPoint: Offset
-  public internal(set) var leaderEpochs: LeaderEpochCache
-
+  public private(set) var state: State = .online
   let store: LogDirectory<Disk>
-  /// Nil: the log does not use the write-ahead log.
-  var topicID: KafkaUUID?
-  /// Its directory or one of its segments may be on another file system than the log directory. It then syncs its own files: neither the
-  /// write-ahead log nor a sync of the log directory's file system stands in for that.
-  var isExternal: Bool = false
-  /// Ascending by base offset, never empty. The last one is active.
-  var segments: [Segment<Disk>]
-  var producers: ProducerState
-  /// The table lacks what damaged batches from here on said: it is made anew once they have come from another replica.
-  var producersLackFrom: Offset?
-  /// Producer snapshots in the directory, ascending.
-  var snapshots: [Offset]
-  /// Snapshots taken at a roll that are still to be written.
-  var pendingSnapshots: [PendingSnapshot] = []
-  var leaderEpochsChanged = false
-  /// Directories with names that are not durable yet, innermost first.
-  var unsyncedDirectories: [String] = []
-  /// Counts the names added, so that a flush knows whether one came after it began.
-  var directoryVersion: UInt64 = 0
-  /// `partition.metadata` was written and not synced yet.
-  var isMetadataUnsynced = false
   /// Counts the truncations: a ticket from before one must not vouch for what came after.
   let gate = SnapshotGate()
-  /// The marker of a replacement of segments that is under way.
-  var replacementMarker: String?
-  var boundaries = BoundaryCache()
-  /// Transactions that ended and whose markers are not known to be committed, in the order of these.
-  var recentEnds: [EndedTransaction] = []
-  var pendingNotices: [StorageNotice] = []
+  var start: LogStartOffsets
+  var segments: LocalSegments<Disk>
+  var producers: LogProducers<Disk>
+  var epochs: LeaderEpochHistory
+  var durability: LogDurability
+  var replacement: PendingReplacement = PendingReplacement()
 
-  enum ProducerState: Sendable {
-    /// A snapshot at the log's end has the table; it is read when somebody asks.
-    case stored(at: Offset)
-    case loaded(ProducerTable)
+  /// May be changed at any time, from the next append on.
+  public var config: LogConfig {
+    get { self.segments.config }
+    set { self.segments.config = newValue }
   }
-  struct PendingSnapshot: Sendable {
-    var offset: Offset
-    var bytes: [UInt8]
-  }
+
+  /// The first offset that can be read: what clients and other replicas are told, and what DeleteRecords moves.
+  public var logStartOffset: Offset { self.start.readable }
+  /// The first offset that can be read from this disk: where reads, searches and retention of the segments begin.
+  public var localLogStartOffset: Offset { self.start.local }
+  /// The offset the next batch gets.
+  public var logEndOffset: Offset { self.segments.endOffset }
+  /// Everything below is durable (exclusive).
+  public var flushedOffset: Offset { self.durability.flushedOffset }
+  /// After an unclean stop, what is below needs no check (exclusive).
+  public var recoveryPoint: Offset { self.durability.recoveryPoint }
+  public var leaderEpochs: LeaderEpochCache { self.epochs.cache }
 
   init(
-    topicPartition: TopicPartition, store: LogDirectory<Disk>, config: LogConfig, segments: [Segment<Disk>], logStartOffset: Offset,
-    logEndOffset: Offset, leaderEpochs: LeaderEpochCache, producers: ProducerState, snapshots: [Offset]
+    topicPartition: TopicPartition, topicID: KafkaUUID?, store: LogDirectory<Disk>, segments: LocalSegments<Disk>, logStartOffset: Offset,
+    leaderEpochs: LeaderEpochCache, producers: ProducerTable, snapshots: [Offset]
   ) {
+    let directory = store.directory(of: topicPartition)
     self.topicPartition = topicPartition
-    self.directory = store.directory(of: topicPartition)
+    self.directory = directory
     self.store = store
-    self.config = config
+    self.start = LogStartOffsets(logStartOffset)
     self.segments = segments
-    self.logStartOffset = logStartOffset
-    self.logEndOffset = logEndOffset
-    self.flushedOffset = logEndOffset
-    self.recoveryPoint = logEndOffset
-    self.leaderEpochs = leaderEpochs
-    self.producers = producers
-    self.snapshots = snapshots
+    self.producers = LogProducers(producers, snapshots: ProducerSnapshots(stored: snapshots, in: directory, of: store), store: store)
+    self.epochs = LeaderEpochHistory(leaderEpochs)
+    self.durability = LogDurability(endOffset: segments.endOffset, topicID: topicID)
   }
 
   // MARK: Creation
@@ -130,8 +104,9 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
     try store.checkpoints.forget(topicPartition)
     try store.external.forget(topicPartition)
     var log = PartitionLog(
-      topicPartition: topicPartition, store: store, config: config, segments: [], logStartOffset: startOffset, logEndOffset: startOffset,
-      leaderEpochs: LeaderEpochCache(), producers: .loaded(ProducerTable(endOffset: startOffset)), snapshots: [])
+      topicPartition: topicPartition, topicID: topicID, store: store,
+      segments: LocalSegments(of: topicPartition, in: store, config: config, endOffset: startOffset), logStartOffset: startOffset,
+      leaderEpochs: LeaderEpochCache(), producers: ProducerTable(endOffset: startOffset), snapshots: [])
     try onDisk { () throws(DiskError) in
       try disk.createDirectory(directory)
       if let topicID, !store.format.toleratesTornFiles {
@@ -139,12 +114,11 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
       } else if let topicID {
         let file = try disk.open(directory + "/" + LogFileName.partitionMetadata, .create)
         try SmallFile.write(Array(PartitionMetadataFile.text(topicID: topicID).utf8), to: file, at: 0)
-        log.isMetadataUnsynced = true
+        log.durability.requireMetadataSync()
       }
     }
-    log.topicID = topicID
     try log.addSegment(now: now)
-    log.unsyncedDirectories = [directory, store.path]
+    log.durability.requireSync(of: directory, in: store.path)
     try log.settle(placement)
     store.endOpening(topicPartition)
     return log
@@ -153,73 +127,43 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
   /// Records whether the log's directory is a symbolic link or a mount point. Blocks.
   mutating func settle(_ placement: Placement) throws(StorageError) {
     guard placement != .plain else { return try self.store.external.forget(self.topicPartition) }
-    self.isExternal = true
+    self.durability.noteExternal()
     if self.store.external.contains(self.topicPartition) { return }
     // Whoever copied the log there may not have synced it. An error can be another program's; the syncs below report the log's own.
-    try? self.segments[self.activeIndex].log.open().syncFileSystem()
+    try? self.segments.active.log.open().syncFileSystem()
     try self.syncRetried()
     try self.store.external.insert(self.topicPartition)
   }
 
   /// Makes the file of a new active segment at the end of the log. If that fails the log is as before.
   mutating func addSegment(now: Timestamp) throws(StorageError) {
-    let segment = Segment(baseOffset: self.logEndOffset, directory: self.directory, files: self.store.files, isNew: true, now: now)
-    try onDisk { () throws(DiskError) in
-      if self.store.format.createsIndexesWithSegment {
-        for slot in [segment.offsetIndex.slot, segment.timeIndex.slot] { try self.store.disk.open(slot.path, .create).truncate(to: 0) }
-      }
-      let file = try segment.log.open(.create)
-      // A file of this name can only be what a failed roll or a crash left behind.
-      if try file.byteCount() > 0 { try file.truncate(to: 0) }
-    }
-    self.segments.append(segment)
-    self.requireDirectorySync()
-  }
-
-  /// The next flush syncs the segments and their directory, and bypasses the write-ahead log.
-  mutating func requireDirectorySync() {
-    self.directoryVersion += 1
-    if !self.unsyncedDirectories.contains(self.directory) { self.unsyncedDirectories.append(self.directory) }
+    try self.segments.add(now: now)
+    self.durability.requireSync(of: self.directory)
   }
 
   // MARK: What the owner may ask
 
   /// Of the segments that hold anything at or after `offset`: what is left once everything before is gone.
   public func byteCount(from offset: Offset) -> Int64 {
-    let first = self.segments.lastIndex { $0.baseOffset <= offset } ?? 0
-    return self.segments[first...].reduce(0) { $0 + $1.byteCount }
+    let first = self.segments.all.lastIndex { $0.baseOffset <= offset } ?? 0
+    return self.segments.all[first...].reduce(0) { $0 + $1.byteCount }
   }
 
   /// Bytes of records in all segments.
-  public var byteCount: Int64 { self.segments.reduce(0) { $0 + $1.byteCount } }
+  public var byteCount: Int64 { self.segments.all.reduce(0) { $0 + $1.byteCount } }
   /// What they take on the disk, where sealed segments are smaller.
-  public var storedByteCount: Int64 { self.segments.reduce(0) { $0 + $1.storedByteCount } }
+  public var storedByteCount: Int64 { self.segments.all.reduce(0) { $0 + $1.storedByteCount } }
   public var segmentCount: Int { self.segments.count }
   /// How often something was cut from the log or it was begun anew, since it was opened.
   public var cutCount: UInt64 { self.gate.generation }
-  public var activeSegmentBaseOffset: Offset { self.segments[self.activeIndex].baseOffset }
-  public var activeSegmentByteCount: Int64 { self.segments[self.activeIndex].byteCount }
+  public var activeSegmentBaseOffset: Offset { self.segments.active.baseOffset }
+  public var activeSegmentByteCount: Int64 { self.segments.active.byteCount }
   /// Bytes that a flush would make durable.
-  public var unflushedByteCount: Int64 { self.segments.reduce(0) { $0 + ($1.byteCount - $1.syncedByteCount) } }
-  public var hasUnflushed: Bool { self.flushedOffset < self.logEndOffset || !self.unsyncedDirectories.isEmpty }
+  public var unflushedByteCount: Int64 { self.segments.all.reduce(0) { $0 + ($1.byteCount - $1.syncedByteCount) } }
+  public var hasUnflushed: Bool { self.flushedOffset < self.logEndOffset || !self.durability.unsyncedDirectories.isEmpty }
 
   /// What was repaired since the last call: for the operator's log.
-  public mutating func takeNotices() -> [StorageNotice] {
-    defer { self.pendingNotices = [] }
-    return self.pendingNotices
-  }
-
-  var activeIndex: Int { self.segments.count - 1 }
-
-  /// The segment that holds `offset` or comes last before it.
-  func segmentIndex(for offset: Offset) -> Int {
-    var (low, high) = (0, self.segments.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if self.segments[middle].baseOffset <= offset { low = middle + 1 } else { high = middle }
-    }
-    return max(low - 1, 0)
-  }
+  public mutating func takeNotices() -> [StorageNotice] { self.segments.takeNotices() }
 
   // MARK: States
 
@@ -247,9 +191,21 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
     _ = self.store.beginOpening(self.topicPartition)
   }
 
+  mutating func markClosed() {
+    self.state = .offline(reason: "it was closed")
+    self.gate.end()
+    self.segments.close()
+  }
+
+  mutating func markDeleted() throws(StorageError) {
+    if case .deleted = self.state { throw .notFound(path: self.directory) }
+    self.state = .deleted
+    for segment in self.segments.all { segment.release() }
+  }
+
   /// Appends to the batch's leader epoch history: `epoch` begins at the log's end. Called when a replica becomes leader.
   public mutating func beginLeaderEpoch(_ epoch: LeaderEpoch) {
-    if self.leaderEpochs.assign(epoch, startOffset: self.logEndOffset) { self.leaderEpochsChanged = true }
+    self.epochs.begin(epoch, at: self.logEndOffset)
   }
 
   /// OffsetForLeaderEpoch: the largest known epoch not above `epoch` and where it ends; nil where Kafka answers "undefined".

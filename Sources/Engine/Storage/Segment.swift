@@ -1,7 +1,26 @@
 import Environment
 import LogCore
 import Model
+import NIOCore
 import Records
+
+/// Why a write to a segment failed, and what it left behind.
+enum SegmentWriteFailure: Error {
+  /// The file could not be opened.
+  case notBegun(DiskError)
+  /// What was written is cut off again. The cut is not synced.
+  case undone(DiskError)
+  /// The file may end in part of a batch.
+  case torn(DiskError, undoing: DiskError)
+}
+
+/// How often each index of a segment had been changed when a checkpoint began.
+struct IndexMark: Sendable {
+  let segment: Offset
+  fileprivate let offsetIndexChanges: Int
+  fileprivate let timeIndexChanges: Int
+  fileprivate let transactionIndexChanges: Int
+}
 
 /// One segment of a partition's log: its file, its indexes, and what is known of its contents.
 struct Segment<Disk: DiskPort>: Sendable {
@@ -16,11 +35,11 @@ struct Segment<Disk: DiskPort>: Sendable {
   /// Where the next batch goes: the bytes of the file that count.
   var byteCount: Int64 = 0
   /// How much of that is known to be durable.
-  var syncedByteCount: Int64 = 0
+  private(set) var syncedByteCount: Int64 = 0
   /// Of the file, if the segment is sealed.
   var sealedByteCount: Int64 = 0
   /// Up to where blocks were reserved; 0 if none were.
-  var reservedByteCount: Int64 = 0
+  private(set) var reservedByteCount: Int64 = 0
   /// Index pacing and youngest timestamp; for the active segment always true, for others when `knowsTimes`.
   var pacing = IndexPacing()
   var knowsTimes: Bool
@@ -34,7 +53,7 @@ struct Segment<Disk: DiskPort>: Sendable {
   /// It was tried to seal it, and it would not have shrunk.
   var resistsSealing = false
   /// Holds the file open while it has bytes that are not synced.
-  var unsyncedFile: Disk.File?
+  private(set) var unsyncedFile: Disk.File?
   /// From here on this process has written the file or checked it, which is enough to give it out.
   var trustedFrom: Int64
   /// What else of it was held against its checksums since the log was opened.
@@ -89,6 +108,97 @@ struct Segment<Disk: DiskPort>: Sendable {
       try self.content(), path: self.log.path, from: position, to: end ?? self.byteCount, chunkByteCount: chunkByteCount)
   }
 
+  func batch(_ header: BatchHeader, at position: Int64) throws(StorageError) -> ByteBuffer {
+    try self.content().buffer(at: position, count: header.totalByteCount)
+  }
+
+  /// The last batch boundary at or before `target`, which lies between `start` (a boundary) and `limit`. If the first batch goes
+  /// beyond `target`: its end with `minOneBatch`, otherwise nil.
+  mutating func boundary(atOrBefore target: Int64, from start: Int64, limit: Int64, minOneBatch: Bool) throws(StorageError) -> Boundary? {
+    var cursor = try self.cursor(atLast: { $0.position <= target && $0.position < limit }, upTo: limit)
+    if cursor.position < start { cursor = try self.cursor(from: start, to: limit) }
+    let origin = cursor.position
+    var last: BatchHeader?
+    do throws(StorageError) {
+      while let header = try cursor.peek(), cursor.position + Int64(header.totalByteCount) <= target {
+        last = header
+        _ = try cursor.next()
+      }
+    } catch {
+      // What lies in front of something damaged can be read.
+      guard error.damage != nil, last != nil else { throw error }
+    }
+    if let last { return Boundary(offset: last.nextOffset, segmentBaseOffset: self.baseOffset, position: cursor.position) }
+    // The batch at `origin` itself goes beyond the target, so `origin` is the boundary, if it is not where we start.
+    guard let first = try cursor.next() else { return nil }
+    if origin > start { return Boundary(offset: first.baseOffset, segmentBaseOffset: self.baseOffset, position: origin) }
+    guard minOneBatch else { return nil }
+    return Boundary(offset: first.nextOffset, segmentBaseOffset: self.baseOffset, position: cursor.position)
+  }
+
+  /// Holds the batches from `start` on against their checksums, those that begin in front of `end`, and notes which are right.
+  func check(
+    from start: Int64, upTo end: Int64, holding offset: Offset, _ expected: ExpectedHeaders
+  ) throws(StorageError) {
+    var reader = BatchReader(self, expected, from: start, holding: offset)
+    defer { self.checked?.insert(start..<reader.position) }
+    while reader.position < end, try reader.next() != nil {}
+  }
+
+  // MARK: Writing
+
+  /// Writes a batch at the end: `header` instead of the first 61 bytes of `body`, in one system call.
+  mutating func write(_ header: BatchHeader, body: ByteBuffer, config: LogConfig, now: Timestamp) throws(SegmentWriteFailure) {
+    let position = self.byteCount
+    let end = position + Int64(body.readableBytes)
+    let file: Disk.File
+    do throws(DiskError) { file = try self.file() } catch { throw .notBegun(error) }
+    if config.reservesAhead,
+      let target = ReservationRule.reservation(endPosition: end, reserved: self.reservedByteCount, segmentBytes: config.segmentBytes)
+    {
+      // Only a hint: where it fails, the write itself says whether there is room.
+      do throws(DiskError) { try file.reserve(upTo: target) } catch {}
+      self.reservedByteCount = target
+    }
+    var failure: DiskError?
+    body.withUnsafeReadableBytes { bytes in
+      withUnsafeTemporaryAllocation(byteCount: BatchHeader.byteCount, alignment: 8) { head in
+        header.write(to: head)
+        do throws(DiskError) {
+          try file.write(UnsafeRawBufferPointer(head), UnsafeRawBufferPointer(rebasing: bytes[BatchHeader.byteCount...]), at: position)
+        } catch {
+          failure = error
+        }
+      }
+    }
+    if let failure { throw self.undoTornWrite(file, failure) }
+    self.byteCount = end
+    self.trustedFrom = min(self.trustedFrom, position)
+    self.lastTouched = now
+    if config.holdsUnsyncedFiles, self.unsyncedFile == nil { self.unsyncedFile = file }
+  }
+
+  /// Cuts what a failed write may have left off the file.
+  private mutating func undoTornWrite(_ file: Disk.File, _ failure: DiskError) -> SegmentWriteFailure {
+    do throws(DiskError) { try file.truncate(to: self.byteCount) } catch { return .torn(failure, undoing: error) }
+    self.reservedByteCount = 0
+    // The cut has to be synced with what comes next, also if that is in another segment.
+    self.syncedByteCount = min(self.syncedByteCount, self.byteCount - 1)
+    return .undone(failure)
+  }
+
+  mutating func noteSynced(byteCount: Int64) {
+    self.syncedByteCount = max(self.syncedByteCount, byteCount)
+    if !self.isUnsynced { self.unsyncedFile = nil }
+  }
+
+  /// The file was cut at `position` and synced.
+  mutating func noteSyncedCut(to position: Int64) {
+    (self.byteCount, self.syncedByteCount, self.reservedByteCount) = (position, position, 0)
+  }
+
+  // MARK: Indexes
+
   /// Takes a batch into the indexes of a segment that `knowsTimes`. `byteCount` is not touched.
   mutating func note(_ header: BatchHeader, at position: Int64, interval: Int) {
     if position == 0 { self.firstTimestamp = header.maxTimestamp }
@@ -115,15 +225,31 @@ struct Segment<Disk: DiskPort>: Sendable {
     self.knowsTimes = true
   }
 
+  /// Forgets the entries of the offset and time indexes.
+  mutating func resetIndexes() {
+    self.offsetIndex.reset()
+    self.timeIndex.reset()
+    self.resetTimes()
+  }
+
   /// Makes the indexes anew from the batches' headers, but for those that are damaged.
   mutating func rebuildIndexes(interval: Int) throws(StorageError) {
     var new = self
-    new.offsetIndex.reset()
-    new.timeIndex.reset()
-    new.resetTimes()
+    new.resetIndexes()
     var batches = try SurvivingBatches(of: self)
     while let (header, position) = try batches.next(of: &self) { new.note(header, at: position, interval: interval) }
     self = new
+  }
+
+  mutating func readFirstTimestamp() throws(StorageError) {
+    do throws(StorageError) {
+      var cursor = try self.cursor(from: 0, chunkByteCount: BatchHeader.byteCount)
+      self.firstTimestamp = try cursor.peek()?.maxTimestamp ?? Timestamp.none
+    } catch {
+      // What is lost of old records is no reason to refuse new ones.
+      guard error.damage != nil else { throw error }
+      self.firstTimestamp = Timestamp.none
+    }
   }
 
   /// Learns what appending to the segment or judging its age needs, from the indexes and the headers behind their last entry.
@@ -169,6 +295,72 @@ struct Segment<Disk: DiskPort>: Sendable {
     .corrupt(path: self.offsetIndex.slot.path, position: 0, reason: reason)
   }
 
+  var hasUnwrittenIndex: Bool { self.offsetIndex.hasUnwritten || self.timeIndex.hasUnwritten || self.transactionIndex.hasUnwritten }
+  var hasUnsyncedIndex: Bool { self.offsetIndex.isUnsynced || self.timeIndex.isUnsynced || self.transactionIndex.isUnsynced }
+
+  mutating func writeIndexes() throws(DiskError) {
+    try self.offsetIndex.write()
+    try self.timeIndex.write()
+    try self.transactionIndex.write()
+  }
+
+  func openUnsyncedIndexes(into files: inout [Disk.File]) throws(DiskError) {
+    if self.offsetIndex.isUnsynced { files.append(try self.offsetIndex.slot.open()) }
+    if self.timeIndex.isUnsynced { files.append(try self.timeIndex.slot.open()) }
+    if self.transactionIndex.isUnsynced { files.append(try self.transactionIndex.slot.open()) }
+  }
+
+  var indexMark: IndexMark {
+    IndexMark(
+      segment: self.baseOffset, offsetIndexChanges: self.offsetIndex.changeCount, timeIndexChanges: self.timeIndex.changeCount,
+      transactionIndexChanges: self.transactionIndex.changeCount)
+  }
+
+  mutating func noteIndexesSynced(_ mark: IndexMark) {
+    self.offsetIndex.noteSynced(changeCount: mark.offsetIndexChanges)
+    self.timeIndex.noteSynced(changeCount: mark.timeIndexChanges)
+    self.transactionIndex.noteSynced(changeCount: mark.transactionIndexChanges)
+  }
+
+  mutating func dropIndexMemory() {
+    self.offsetIndex.dropMemory()
+    self.timeIndex.dropMemory()
+    self.transactionIndex.dropMemory()
+  }
+
+  /// What a damaged index says of the time before `offset`, if the segment's markers show that none of it is missing. So it is where a loss
+  /// of power has torn the entries that came since.
+  mutating func intactTransactions(before offset: Offset) throws(StorageError) -> [AbortedTransaction]? {
+    var whole: [AbortedTransaction] = []
+    while whole.count < (try self.transactionIndex.count()),
+      let next = try? self.transactionIndex.entry(at: whole.count), next.lastOffset < offset
+    {
+      whole.append(next)
+    }
+    var batches = try SurvivingBatches(of: self, passesDamage: false)
+    while let (header, place) = try batches.next(of: &self), header.baseOffset < offset {
+      guard header.attributes.isControl, header.baseOffset > whole.last?.lastOffset ?? .unknown else { continue }
+      if TransactionEnd(header, batch: try self.batch(header, at: place))?.isCommitted != true { return nil }
+    }
+    return whole
+  }
+
+  /// Removes the aborted transactions that ended at or after `offset` from the index, and what no entry can be.
+  mutating func cutTransactionIndex(before offset: Offset) throws(StorageError) {
+    var (count, previous) = (0, AbortedTransaction?.none)
+    _ = try self.transactionIndex.walk(skippingWhile: { _ in false }) { transaction in
+      // After a loss of power zeros may stand where entries were not synced.
+      guard transaction.firstOffset < transaction.lastOffset, transaction.lastOffset < offset,
+        previous.map({ transaction.follows($0) }) ?? true
+      else { return false }
+      (count, previous) = (count + 1, transaction)
+      return true
+    }
+    try self.transactionIndex.truncate(toCount: count)
+  }
+
+  // MARK: The files
+
   /// The log goes to a sealed file. Nothing was written to the other.
   mutating func seal(in directory: String, _ files: OpenFileCache<Disk>, suffix: String) {
     self.log = FileSlot(directory: directory, baseOffset: self.baseOffset, kind: .sealedLog, suffix: suffix, cache: files)
@@ -195,8 +387,6 @@ struct Segment<Disk: DiskPort>: Sendable {
     self.reservedByteCount = 0
   }
 
-  var hasUnsyncedIndex: Bool { self.offsetIndex.isUnsynced || self.timeIndex.isUnsynced || self.transactionIndex.isUnsynced }
-
   /// Takes over what is known of a segment with the same contents under other names, all of which is durable.
   mutating func adopt(_ other: Segment, lastTouched: Timestamp) {
     (self.byteCount, self.syncedByteCount, self.sealedByteCount) = (other.byteCount, other.byteCount, other.sealedByteCount)
@@ -214,6 +404,12 @@ struct Segment<Disk: DiskPort>: Sendable {
   }
 
   func release() { for slot in self.slots { slot.release() } }
+
+  /// Also gives up the file that is held for a sync.
+  mutating func close() {
+    self.unsyncedFile = nil
+    self.release()
+  }
 
   /// The segment's files, the log first.
   var slots: [FileSlot<Disk>] { [self.log, self.offsetIndex.slot, self.timeIndex.slot, self.transactionIndex.slot] }

@@ -3,13 +3,14 @@ import Environment
 import LogCore
 import Model
 
-/// A search by timestamp in a copy of a log, so that it needs no lock.
+/// A search by timestamp in a copy of a log's segments, so that it needs no lock.
 ///
 /// ```
 /// owner: beginSearch(for:upTo:)    lane: search.run()    owner: completeSearch(search)
 /// ```
 public struct TimestampSearch<Disk: DiskPort>: Sendable {
-  var log: PartitionLog<Disk>
+  var segments: LocalSegments<Disk>
+  let start: Offset
   let generation: UInt64
   let timestamp: Timestamp?
   let end: Offset
@@ -17,7 +18,8 @@ public struct TimestampSearch<Disk: DiskPort>: Sendable {
 
   /// Reads and decompresses batches. Blocks.
   public mutating func run() {
-    do throws(StorageError) { self.result = .success(try self.log.search(for: self.timestamp, upTo: self.end)) } catch {
+    let lookup = TimestampLookup<Disk>(start: self.start, end: self.end, decompressor: Decompressor())
+    do throws(StorageError) { self.result = .success(try lookup.find(self.timestamp, in: &self.segments)) } catch {
       self.result = .failure(error)
     }
   }
@@ -26,7 +28,9 @@ public struct TimestampSearch<Disk: DiskPort>: Sendable {
 extension PartitionLog {
   /// Begins to search below `end` for the first record at or after `timestamp`. With nil, for the record with the largest timestamp.
   public func beginSearch(for timestamp: Timestamp?, upTo end: Offset) -> TimestampSearch<Disk> {
-    TimestampSearch(log: self.copyForReading(), generation: self.gate.generation, timestamp: timestamp, end: end)
+    TimestampSearch(
+      segments: self.segments.copyForReading(), start: self.localLogStartOffset, generation: self.gate.generation, timestamp: timestamp,
+      end: end)
   }
 
   /// The result of a search that has run.
@@ -34,32 +38,27 @@ extension PartitionLog {
   /// Repeats the search if records were removed meanwhile, or if it found a damaged index, which only the log itself can replace. The
   /// first run has loaded most of what the second one reads.
   public mutating func completeSearch(_ search: TimestampSearch<Disk>) throws(StorageError) -> TimestampedOffset? {
-    var isValid =
-      search.generation == self.gate.generation && search.log.logStartOffset == self.logStartOffset && search.log.pendingNotices.isEmpty
-    for segment in search.log.segments {
-      let index = self.segmentIndex(for: segment.baseOffset)
-      if self.segments[index].log !== segment.log {
-        // The search may have reopened files that the log no longer has.
-        segment.release()
-        isValid = false
-      } else if isValid, case .success? = search.result, index < self.activeIndex, segment.knowsTimes, !self.segments[index].knowsTimes {
-        self.segments[index].resetTimes(segment.pacing)
-      }
-    }
-    if isValid, let result = search.result { return try result.get() }
-    return try self.search(for: search.timestamp, upTo: min(search.end, self.logEndOffset))
+    let isValid = search.generation == self.gate.generation && search.start == self.localLogStartOffset && search.segments.notices.isEmpty
+    let hasSucceeded = if case .success? = search.result { true } else { false }
+    let hasSameSegments = self.segments.reconcile(with: search.segments, keepsTimes: isValid && hasSucceeded)
+    if isValid, hasSameSegments, let result = search.result { return try result.get() }
+    return try self.lookup(upTo: min(search.end, self.logEndOffset), Decompressor()).find(search.timestamp, in: &self.segments)
   }
 
-  /// A copy to read records from. It has no producers, because sharing them would make the next append copy their table.
-  func copyForReading() -> PartitionLog {
-    var copy = self
-    copy.producers = .loaded(ProducerTable())
-    copy.pendingNotices = []
-    return copy
+  /// The first record, by offset, that is not older than `timestamp`; nil if there is none below `end`. Blocks.
+  public mutating func offset(
+    forTimestamp timestamp: Timestamp, upTo end: Offset, using decompressor: Decompressor
+  ) throws(StorageError) -> TimestampedOffset? {
+    try self.lookup(upTo: end, decompressor).find(timestamp, in: &self.segments)
   }
 
-  mutating func search(for timestamp: Timestamp?, upTo end: Offset) throws(StorageError) -> TimestampedOffset? {
-    guard let timestamp else { return try self.offsetOfMaxTimestamp(upTo: end, using: Decompressor()) }
-    return try self.offset(forTimestamp: timestamp, upTo: end, using: Decompressor())
+  /// The first of the records with the largest timestamp; nil if no record below `end` has one. Blocks.
+  public mutating func offsetOfMaxTimestamp(upTo end: Offset, using decompressor: Decompressor) throws(StorageError) -> TimestampedOffset?
+  {
+    try self.lookup(upTo: end, decompressor).find(nil, in: &self.segments)
+  }
+
+  private func lookup(upTo end: Offset, _ decompressor: Decompressor) -> TimestampLookup<Disk> {
+    TimestampLookup(start: self.localLogStartOffset, end: end, decompressor: decompressor)
   }
 }

@@ -97,11 +97,11 @@ public final class SegmentScrub<Disk: DiskPort>: Sendable {
 
   /// Finds out what the list should say. Blocks, and reads the segment once more: without the lock of the log's owner, from a copy.
   public func readTransactions(of log: PartitionLog<Disk>) throws(StorageError) {
-    var log = log
+    var (segments, producers) = (log.segments, log.producers)
     // Retention may have removed others in front of it since.
     let base = self.plan.segments[self.index].baseOffset
-    guard let index = log.segments.firstIndex(where: { $0.baseOffset == base }) else { return }
-    let transactions = try self.plan.whileCurrent { () throws(StorageError) in try log.markedTransactions(of: index) }
+    guard let index = segments.index(ofBaseOffset: base) else { return }
+    let transactions = try self.plan.whileCurrent { () throws(StorageError) in try producers.markedTransactions(of: index, in: &segments) }
     self.state.withLock { $0.transactions = transactions }
   }
 

@@ -27,20 +27,13 @@ extension PartitionLog {
   private mutating func compactionCandidate(
     below end: Offset, highWatermark: Offset, now: Timestamp
   ) throws(StorageError) -> CompactionCandidate? {
-    guard let config = self.config.compaction, self.segments.count > 1, self.replacementMarker == nil else { return nil }
+    guard let config = self.config.compaction, self.segments.count > 1, !self.replacement.isUnderWay else { return nil }
     try self.requireOnline()
     let compactedEnd = self.store.checkpoints.compactedEnd(of: self.topicPartition)
     var limit = min(highWatermark, end)
     if let unstable = try self.firstUnstableOffset(highWatermark: highWatermark) { limit = min(limit, unstable) }
-    if limit <= max(compactedEnd, self.segments[0].baseOffset) { return nil }
-    var summaries: [SegmentSummary] = []
-    for index in self.segments.indices {
-      let needsTime = config.minLag > .zero && self.segments[index].byteCount > 0
-      summaries.append(
-        SegmentSummary(
-          baseOffset: self.segments[index].baseOffset, byteCount: self.segments[index].byteCount,
-          largestTimestamp: needsTime ? try self.largestTimestamp(in: index) : .none))
-    }
+    if limit <= max(compactedEnd, self.segments.baseOffset) { return nil }
+    let summaries = try self.segments.summaries(withTimestamps: config.minLag > .zero)
     let oldest = try self.oldestTimestamp(from: compactedEnd)
     return CompactionRule.candidate(
       segments: summaries, compactedEnd: compactedEnd, limit: limit, oldestDirtyTimestamp: oldest, config: config, now: now)
@@ -48,7 +41,7 @@ extension PartitionLog {
 
   /// The time of the first batch of the first segment with records at or after `offset`; the file time if it has none.
   private func oldestTimestamp(from offset: Offset) throws(StorageError) -> Timestamp {
-    for index in self.segmentIndex(for: offset)..<self.segments.count where self.segments[index].byteCount > 0 {
+    for index in self.segments.index(for: offset)..<self.segments.count where self.segments[index].byteCount > 0 {
       var first = self.segments[index].firstTimestamp
       if first == nil {
         var cursor = try self.segments[index].cursor(from: 0)
@@ -95,9 +88,9 @@ extension PartitionLog {
   ///
   /// - Parameter highWatermark: nothing at or above it is touched.
   public func sealingCandidate(highWatermark: Offset, now: Timestamp) -> Offset? {
-    guard let config = self.sealingConfig, self.replacementMarker == nil, self.state == .online else { return nil }
+    guard let config = self.sealingConfig, !self.replacement.isUnderWay, self.state == .online else { return nil }
     let limit = min(highWatermark, self.recoveryPoint)
-    for (segment, next) in zip(self.segments, self.segments.dropFirst()) {
+    for (segment, next) in zip(self.segments.all, self.segments.all.dropFirst()) {
       guard next.baseOffset <= limit else { return nil }
       if segment.timeUntilSealing(config, now: now) == .zero { return segment.baseOffset }
     }
@@ -107,14 +100,13 @@ extension PartitionLog {
   /// The time until a closed segment is old enough to be sealed; nil if none waits for that.
   public func timeUntilSealing(now: Timestamp) -> Duration? {
     guard let config = self.sealingConfig else { return nil }
-    return self.segments.dropLast().compactMap { $0.timeUntilSealing(config, now: now) }.min()
+    return self.segments.all.dropLast().compactMap { $0.timeUntilSealing(config, now: now) }.min()
   }
 
   /// Begins to seal the segment that `sealingCandidate` has found. One rewrite at a time.
   public mutating func beginSealing(_ baseOffset: Offset, now: Timestamp) throws(StorageError) -> LogRewrite<Disk>? {
     try self.requireOnline()
-    let index = self.segmentIndex(for: baseOffset)
-    guard let config = self.sealingConfig, index < self.activeIndex, self.segments[index].baseOffset == baseOffset
+    guard let config = self.sealingConfig, let index = self.segments.index(ofBaseOffset: baseOffset), index < self.segments.activeIndex
     else { return nil }
     let plan = self.rewritePlan(now)
     return LogRewrite(plan, .sealing(try SealingRound(plan, index, config)))
@@ -122,13 +114,12 @@ extension PartitionLog {
 
   /// Remembers a segment that would not have shrunk, until the next start.
   public mutating func endSealing(_ report: SealingReport) {
-    let index = self.segmentIndex(for: report.baseOffset)
-    if report.storedByteCount == nil, self.segments[index].baseOffset == report.baseOffset { self.segments[index].resistsSealing = true }
+    if report.storedByteCount == nil { self.segments.noteIncompressible(baseOffset: report.baseOffset) }
   }
 
   func rewritePlan(_ now: Timestamp) -> RewritePlan<Disk> {
     RewritePlan(
-      segments: self.segments, expectedAtEnd: self.expectedHeaders(of: self.activeIndex),
+      segments: self.segments.all, expectedAtEnd: self.segments.expectedHeaders(of: self.segments.activeIndex, epochs: self.leaderEpochs),
       indexInterval: self.config.indexIntervalBytes, sealing: self.sealingConfig, now: now, generation: self.gate.generation,
       gate: self.gate, directory: self.directory, store: self.store, topicPartition: self.topicPartition)
   }

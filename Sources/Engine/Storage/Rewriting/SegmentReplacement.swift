@@ -121,9 +121,8 @@ extension PartitionLog {
   /// Takes note that a replacement is about to be committed: a truncation has to take it back. False if the log is not what it was when the
   /// new segment was written; it is to be abandoned then.
   public mutating func beginReplacement(_ replacement: SegmentReplacement<Disk>) -> Bool {
-    guard case .online = self.state, self.replacementMarker == nil, self.place(of: replacement) != nil else { return false }
-    self.replacementMarker = replacement.markerPath
-    return true
+    guard case .online = self.state, self.place(of: replacement) != nil else { return false }
+    return self.replacement.begin(markerPath: replacement.markerPath)
   }
 
   /// Puts a committed replacement in its place. Returns the removal of the files that are left over, marked already; nil if the log was
@@ -131,7 +130,7 @@ extension PartitionLog {
   public mutating func completeReplacement(_ replacement: SegmentReplacement<Disk>) throws(StorageError) -> SegmentRemoval<Disk>? {
     guard case .online = self.state, let place = self.place(of: replacement) else { return nil }
     let new = replacement.segment
-    let old = self.segments[place]
+    let old = self.segments.all[place]
     var segment = Segment(
       baseOffset: new.baseOffset, directory: self.directory, files: self.store.files, isNew: false, isSealed: new.sealed != nil,
       now: new.createdAt)
@@ -154,49 +153,22 @@ extension PartitionLog {
       self.takeOffline("cannot swap in a rewritten segment: \(error)")
       throw .disk(error)
     }
-    for segment in old { segment.release() }
-    self.segments.replaceSubrange(place, with: CollectionOfOne(segment))
-    self.boundaries.removeAll()
-    // Only once the damaged segment itself is whole: the batches since the last snapshot are read for it.
-    if let lacking = self.producersLackFrom, segment.baseOffset <= lacking, lacking < replacement.endOffset {
-      self.producers = .loaded(try self.rebuildProducers())
-    }
+    self.segments.replace(place, with: segment)
+    try self.producers.noteReplacement(from: segment.baseOffset, upTo: replacement.endOffset, in: &self.segments)
     return removal
   }
 
   /// Whether this one is still under way: no truncation has taken it back.
   public func isBeingReplaced(_ replacement: SegmentReplacement<Disk>) -> Bool {
     guard case .online = self.state else { return false }
-    return self.replacementMarker == replacement.markerPath && replacement.generation == self.gate.generation
+    return self.replacement.isUnderWay(markerPath: replacement.markerPath) && replacement.generation == self.gate.generation
   }
 
   /// The marker is gone, or is to be found by the next start.
-  public mutating func endReplacement() { self.replacementMarker = nil }
-
-  /// Before a truncation: a replacement that is under way must not bring back what is cut off. The gate is closed, so that none is
-  /// committed any more.
-  mutating func forgetReplacement() throws(StorageError) {
-    guard let marker = self.replacementMarker else { return }
-    try onDisk { () throws(DiskError) in
-      // First whatever of it is in place.
-      try self.gate.syncing { () throws(DiskError) in try self.store.syncDirectory(self.directory) }
-      if let swap = LogFileName.parse(String(marker.dropFirst(self.directory.count + 1).dropLast(SwapRecovery.suffix.count))) {
-        try SwapFiles(directory: self.directory, disk: self.store.disk, gate: self.gate).revoke(swap.offset)
-      }
-      try SegmentReplacement.remove(marker, self.store.disk)
-      try self.gate.syncing { () throws(DiskError) in try self.store.syncDirectory(self.directory) }
-    }
-    self.replacementMarker = nil
-  }
+  public mutating func endReplacement() { self.replacement.end() }
 
   private func place(of replacement: SegmentReplacement<Disk>) -> Range<Int>? {
     guard replacement.generation == self.gate.generation else { return nil }
-    let start = self.segmentIndex(for: replacement.segment.baseOffset)
-    let end = start + replacement.replaced.count
-    // The active one never goes.
-    guard end < self.segments.count, self.segments[end].baseOffset == replacement.endOffset,
-      zip(self.segments[start..<end], replacement.replaced).allSatisfy({ $0.baseOffset == $1 })
-    else { return nil }
-    return start..<end
+    return self.segments.place(of: replacement.replaced, from: replacement.segment.baseOffset, upTo: replacement.endOffset)
   }
 }

@@ -1,0 +1,211 @@
+import Environment
+import LogCore
+import Model
+import NIOCore
+import Records
+
+/// What a log's batches say about producers and their transactions.
+///
+/// The table describes the log up to its end. It is derived from the newest snapshot and the batches after it, and so is each segment's
+/// index of aborted transactions. The methods that read or repair those take the log's segments.
+struct LogProducers<Disk: DiskPort>: Sendable {
+  private enum Table: Sendable {
+    /// The snapshot at this offset has it, and no later batch has a producer. It is read on first use.
+    case stored(at: Offset)
+    case loaded(ProducerTable)
+  }
+
+  /// A transaction that ended in a segment, and the start of the first one that was still open.
+  private struct ReplayedEnd {
+    let transaction: EndedTransaction
+    let segment: Int
+    let firstOpenTransactionOffset: Offset?
+  }
+
+  var snapshots: ProducerSnapshots<Disk>
+  private var table: Table
+  /// The table lacks damaged batches of the segment with this base offset. It is rebuilt once that segment is repaired.
+  private var incompleteFrom: Offset?
+  /// Transactions whose markers are not known to be committed, in the order of the markers.
+  private var recentEnds: [EndedTransaction] = []
+  private let store: LogDirectory<Disk>
+
+  init(_ table: ProducerTable, snapshots: ProducerSnapshots<Disk>, store: LogDirectory<Disk>) {
+    self.table = .loaded(table)
+    self.snapshots = snapshots
+    self.store = store
+  }
+
+  // MARK: The table
+
+  var isLoaded: Bool { if case .loaded = self.table { true } else { false } }
+
+  /// After a clean stop, a snapshot at the log's end is left unread. Otherwise this rebuilds the table, and blocks.
+  mutating func open(_ segments: inout LocalSegments<Disk>, wasClean: Bool) throws(StorageError) {
+    guard wasClean, self.snapshots.newestStored == segments.endOffset else { return try self.rebuild(from: &segments) }
+    self.table = .stored(at: segments.endOffset)
+  }
+
+  /// Reads a snapshot the first time, if the log was closed cleanly.
+  mutating func table(of segments: inout LocalSegments<Disk>) throws(StorageError) -> ProducerTable {
+    switch self.table {
+    case .loaded(let table): return table
+    case .stored(let offset):
+      let stored = try self.snapshots.load(at: offset) { segments.report($0) }
+      let table = if let stored { stored } else { try self.rebuiltTable(from: &segments) }
+      self.table = .loaded(table)
+      return table
+    }
+  }
+
+  /// Takes in a batch that was appended to the active segment.
+  mutating func record(_ header: BatchHeader, _ batch: ByteBuffer, in segments: inout LocalSegments<Disk>, now: Timestamp) {
+    switch self.table {
+    case .stored:
+      if header.producerID.rawValue < 0 { return }
+      preconditionFailure("a producer's batch is checked against the table before it is appended")
+    case .loaded(var table):
+      // Moved out and back, so that the table is not copied.
+      self.table = .stored(at: .unknown)
+      let end = table.record(ProducerBatch(header, end: TransactionEnd(header, batch: batch)), at: now)
+      let firstOpen = table.firstOpenTransactionOffset
+      self.table = .loaded(table)
+      if let end {
+        self.note(ReplayedEnd(transaction: end, segment: segments.activeIndex, firstOpenTransactionOffset: firstOpen), &segments)
+      }
+    }
+  }
+
+  /// Returns how many producers expired. Does not load the table.
+  mutating func expire(now: Timestamp, after expiration: Duration) -> Int {
+    guard case .loaded(var table) = self.table else { return 0 }
+    self.table = .stored(at: .unknown)
+    defer { self.table = .loaded(table) }
+    return table.expire(now: now, after: expiration)
+  }
+
+  // MARK: Transactions
+
+  var hasRecentEnds: Bool { !self.recentEnds.isEmpty }
+
+  /// Markers below the high watermark are committed.
+  mutating func forgetEnds(below highWatermark: Offset) {
+    if !self.recentEnds.isEmpty { self.recentEnds.removeAll { $0.lastOffset < highWatermark } }
+  }
+
+  /// The start of the first transaction that is open, or whose marker is not below `highWatermark`.
+  mutating func firstUnstableOffset(of segments: inout LocalSegments<Disk>, highWatermark: Offset) throws(StorageError) -> Offset? {
+    self.forgetEnds(below: highWatermark)
+    var first = try self.table(of: &segments).firstOpenTransactionOffset
+    for end in self.recentEnds { first = min(first ?? end.firstOffset, end.firstOffset) }
+    return first
+  }
+
+  private mutating func note(_ end: ReplayedEnd, _ segments: inout LocalSegments<Disk>) {
+    self.recentEnds.append(end.transaction)
+    if end.transaction.isCommitted { return }
+    segments.noteAborted(AbortedTransaction(end.transaction, firstOpenTransactionOffset: end.firstOpenTransactionOffset), in: end.segment)
+  }
+
+  // MARK: Snapshots
+
+  /// A table that is not empty is worth a snapshot. Without one, a recovery reads every header since the last roll.
+  func wantsSnapshot(at end: Offset) -> Bool {
+    guard case .loaded(let table) = self.table else { return false }
+    return !table.isEmpty && self.snapshots.newestStored != end
+  }
+
+  /// A snapshot of the log's end, for `snapshots.add`. Nil if there is one already, or if the table is incomplete: that must not outlive
+  /// the process.
+  mutating func snapshotAtEnd(of segments: inout LocalSegments<Disk>) throws(StorageError) -> ProducerSnapshots<Disk>.Pending? {
+    guard self.snapshots.newest != segments.endOffset, self.incompleteFrom == nil else { return nil }
+    return .init(offset: segments.endOffset, bytes: ProducerSnapshot.encode(try self.table(of: &segments)))
+  }
+
+  // MARK: Rebuilding
+
+  /// Rebuilds the table, and the indexes of the transactions that were aborted since the snapshot that it starts from. Blocks.
+  mutating func rebuild(from segments: inout LocalSegments<Disk>) throws(StorageError) {
+    self.table = .loaded(try self.rebuiltTable(from: &segments))
+  }
+
+  /// The segments from `start` to below `end` were replaced. Rebuilds the table if it lacked their damaged batches, and blocks then.
+  mutating func noteReplacement(from start: Offset, upTo end: Offset, in segments: inout LocalSegments<Disk>) throws(StorageError) {
+    if let incomplete = self.incompleteFrom, start <= incomplete, incomplete < end { try self.rebuild(from: &segments) }
+  }
+
+  /// The aborted transactions whose markers a segment has, by the markers themselves. Blocks: it reads the segment, and those before it if
+  /// there is no snapshot of their end.
+  mutating func markedTransactions(of index: Int, in segments: inout LocalSegments<Disk>) throws(StorageError) -> [AbortedTransaction] {
+    var table = try self.storedTable(upTo: segments[index].baseOffset, of: &segments)
+    return try self.replay(segments.index(for: table.endOffset)..<index + 1, of: &segments, into: &table)
+      .filter { $0.segment == index && !$0.transaction.isCommitted }
+      .map { AbortedTransaction($0.transaction, firstOpenTransactionOffset: $0.firstOpenTransactionOffset) }
+  }
+
+  private mutating func rebuiltTable(from segments: inout LocalSegments<Disk>) throws(StorageError) -> ProducerTable {
+    if self.store.makes(.forgetsProducers) { return ProducerTable(endOffset: segments.endOffset) }
+    var table = try self.storedTable(upTo: segments.endOffset, of: &segments)
+    let replayed = segments.index(for: table.endOffset)..<segments.count
+    // The earlier entries were synced before the snapshot was written.
+    for index in replayed { try self.cutTransactionIndex(of: index, to: table.endOffset, in: &segments) }
+    self.recentEnds = []
+    self.incompleteFrom = nil
+    for end in try self.replay(replayed, of: &segments, into: &table, passesDamage: true) { self.note(end, &segments) }
+    table.advance(to: segments.endOffset)
+    return table
+  }
+
+  /// The table of the newest usable snapshot up to `offset`; without one, an empty table as of the first segment.
+  private mutating func storedTable(upTo offset: Offset, of segments: inout LocalSegments<Disk>) throws(StorageError) -> ProducerTable {
+    // A snapshot from before the first segment is worse than none: the batches that would bring it up to date are gone.
+    let start = segments.baseOffset
+    return try self.snapshots.loadNewest(from: start, through: offset) { segments.report($0) } ?? ProducerTable(endOffset: start)
+  }
+
+  /// Takes the batches from the table's end on into it, up to the end of the last of the segments. Returns the transactions that ended.
+  ///
+  /// - Parameter passesDamage: skips what cannot be read, and remembers that in `incompleteFrom`.
+  private mutating func replay(
+    _ indices: Range<Int>, of segments: inout LocalSegments<Disk>, into table: inout ProducerTable, passesDamage: Bool = false
+  ) throws(StorageError) -> [ReplayedEnd] {
+    var ends: [ReplayedEnd] = []
+    let start = table.endOffset
+    for index in indices where segments[index].byteCount > 0 {
+      var position: Int64 = 0
+      if start > segments[index].baseOffset {
+        do throws(StorageError) { position = try segments.position(of: start, in: index) } catch {
+          // The look-up met the damage. The loop below skips the earlier batches instead.
+          guard passesDamage, error.damagedFile != nil else { throw error }
+        }
+      }
+      var batches = try SurvivingBatches(of: segments[index], from: position, passesDamage: passesDamage)
+      while let (header, place) = try segments.next(&batches, in: index) {
+        if header.nextOffset <= start { continue }
+        let isMarker = header.attributes.isControl && !self.store.makes(.forgetsMarkers)
+        let end = isMarker ? TransactionEnd(header, batch: try segments[index].batch(header, at: place)) : nil
+        if let ended = table.record(ProducerBatch(header, end: end)) {
+          ends.append(ReplayedEnd(transaction: ended, segment: index, firstOpenTransactionOffset: table.firstOpenTransactionOffset))
+        }
+      }
+      if batches.hasPassedDamage { self.incompleteFrom = self.incompleteFrom ?? segments[index].baseOffset }
+    }
+    return ends
+  }
+
+  /// Removes the transactions that ended at or after `offset` from a segment's index. Replaces the index first if it is damaged.
+  private mutating func cutTransactionIndex(of index: Int, to offset: Offset, in segments: inout LocalSegments<Disk>) throws(StorageError) {
+    if offset <= segments[index].baseOffset { return try segments.clearTransactionIndex(of: index) }
+    do { try segments.cutTransactionIndex(of: index, before: offset) } catch {
+      guard let reason = error.damage?.reason else { throw error }
+      let transactions: [AbortedTransaction]
+      do throws(StorageError) { transactions = try self.markedTransactions(of: index, in: &segments) } catch {
+        // The records are damaged too, and only an open log gets them repaired.
+        guard error.damagedFile != nil, let intact = try segments.intactTransactions(of: index, before: offset) else { throw error }
+        transactions = intact
+      }
+      try segments.replaceTransactionIndex(of: index, with: transactions, reason: reason)
+      try segments.cutTransactionIndex(of: index, before: offset)
+    }
+  }
+}

@@ -108,7 +108,6 @@ extension LoadReport {
 extension Partition {
   /// The client traffic since the last call. Nil if there was none.
   fileprivate func takeTraffic() -> LoadReport.Partition? {
-    let counts = self.state.withLock { exchange(&$0.traffic, with: LoadReport.Rates()) }
-    return counts.requests == 0 ? nil : LoadReport.Partition(id: self.key, rates: counts)
+    self.state.withLock { $0.traffic.take() }.map { LoadReport.Partition(id: self.key, rates: $0) }
   }
 }

@@ -49,10 +49,10 @@ public struct BrokerMeasures: Sendable {
 extension Partition {
   var measures: BrokerMeasures.Partition {
     self.state.withLock { state in
-      let leads = state.follower == nil && state.leader.resignation == nil
+      let leads = state.replica.isActiveLeader
       return BrokerMeasures.Partition(
-        name: self.topicPartition, isLeader: leads, inSyncCount: leads ? state.leader.inSyncCount : 0,
-        replicaCount: state.leader.replicaCount, isUnderMinInSync: leads && state.leader.isUnderMinInSync,
+        name: self.topicPartition, isLeader: leads, inSyncCount: leads ? state.replica.leader.inSyncCount : 0,
+        replicaCount: state.replica.leader.replicaCount, isUnderMinInSync: leads && state.replica.leader.isUnderMinInSync,
         logStartOffset: state.log.logStartOffset, highWatermark: state.highWatermark, logEndOffset: state.log.logEndOffset,
         byteCount: state.log.byteCount, storedByteCount: state.log.storedByteCount)
     }

@@ -22,7 +22,7 @@ extension Partition {
 
   /// The epoch in which this broker leads the partition; nil: it does not, or the disk has failed.
   var ledEpoch: LeaderEpoch? {
-    self.state.withLock { $0.follower == nil && $0.isInService ? $0.leader.epoch : nil }
+    self.state.withLock { $0.role == .leader && $0.isInService ? $0.replica.leader.epoch : nil }
   }
 
   var logRange: (start: Offset, end: WrittenEnd) {
@@ -31,12 +31,14 @@ extension Partition {
 
   /// Why nobody may be told what the log says: others may write to it by now.
   func refusalToSpeak() -> ErrorCode? {
-    self.state.withLock { $0.leader.refusalToSpeak(now: self.environment.now(), lease: self.surroundings.lease.current) }
+    self.state.withLock { $0.replica.leader.refusalToSpeak(now: self.environment.now(), lease: self.surroundings.lease.current) }
   }
 
   /// Why a write would be refused now.
   func refusalOfWrite() -> ErrorCode? {
-    self.state.withLock { $0.leader.refusalOfProduce(needsAll: true, now: self.environment.now(), lease: self.surroundings.lease.current) }
+    self.state.withLock {
+      $0.replica.leader.refusalOfProduce(needsAll: true, now: self.environment.now(), lease: self.surroundings.lease.current)
+    }
   }
 
   /// Appends batches that were made here. Returns the offset behind them, up to which they have to be committed, and what is to be carried
@@ -47,7 +49,8 @@ extension Partition {
     _ batches: [ByteBuffer], unless objection: (inout State) throws(StorageError) -> ErrorCode? = { _ in nil }
   ) -> (Result<WrittenEnd, ErrorCode.Refusal>, Effects) {
     self.decide { state, effects in
-      if let refusal = state.leader.refusalOfProduce(needsAll: true, now: self.environment.now(), lease: self.surroundings.lease.current) {
+      let (now, lease) = (self.environment.now(), self.surroundings.lease.current)
+      if let refusal = state.replica.leader.refusalOfProduce(needsAll: true, now: now, lease: lease) {
         return .failure(.init(code: refusal))
       }
       var (didRoll, isTransactional, refusal) = (false, false, ErrorCode?.none)
@@ -58,7 +61,7 @@ extension Partition {
             throw .invalidBatch(reason: "it has no header")
           }
           let appended = try state.log.append(
-            header, batch: batch, leaderEpoch: state.leader.epoch, origin: .coordinator, now: self.environment.wallClock())
+            header, batch: batch, leaderEpoch: state.replica.leader.epoch, origin: .coordinator, now: self.environment.wallClock())
           didRoll = didRoll || appended.didRoll
           if header.attributes.isTransactional { isTransactional = true }
         }

@@ -5,12 +5,21 @@ import Replication
 import Storage
 import Synchronization
 
-/// A fetch response whose records can be appended only after a sync. A partition holds at most one.
+/// A fetch response whose records can be appended only after a sync.
 struct DeferredAppend: Sendable {
   var response: FetchAnswer
   var records: ByteBuffer
   /// Where the empty log has to restart, because the first batch begins before its start offset.
   var restartOffset: Offset?
+}
+
+/// Holds a partition's latest `DeferredAppend` until a lane takes it.
+struct DeferredAppendSlot: Sendable {
+  private var append: DeferredAppend?
+
+  /// Returns whether a lane has to be asked. One that was asked for an earlier append takes this one instead.
+  mutating func put(_ append: DeferredAppend) -> Bool { exchange(&self.append, with: append) == nil }
+  mutating func take() -> DeferredAppend? { self.append.take() }
 }
 
 // A follower appends on an event loop. In two cases it needs a sync first: the records have compaction gaps that no checkpoint records
@@ -24,8 +33,8 @@ extension Partition {
     let start = state.log.logStartOffset
     if start == state.log.logEndOffset, let first = Self.range(of: records)?.lowerBound, first < start { restartOffset = first }
     if restartOffset == nil, try !state.log.noteGaps(in: records, leaderEnd: response.highWatermark) { return false }
-    if state.deferredAppend == nil { effects.defersAppend = true }
-    state.deferredAppend = DeferredAppend(response: response, records: records, restartOffset: restartOffset)
+    let append = DeferredAppend(response: response, records: records, restartOffset: restartOffset)
+    if state.deferredAppend.put(append) { effects.defersAppend = true }
     return true
   }
 
@@ -53,7 +62,7 @@ extension Partition {
   }
 
   private static func isCurrent(_ append: DeferredAppend, _ state: State) -> Bool {
-    guard let follower = state.follower, follower.phase == .fetching else { return false }
+    guard let follower = state.replica.follower, follower.phase == .fetching else { return false }
     let position = append.response.position
     return follower.epoch == position.currentLeaderEpoch && follower.log.logEndOffset == position.fetchOffset
   }

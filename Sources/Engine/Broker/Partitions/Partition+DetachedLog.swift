@@ -4,17 +4,11 @@ import Replication
 import Storage
 import Synchronization
 
-/// Inputs that arrived while a partition's log was detached. They are handled when it is back.
-struct LogDetachment: Sendable {
-  var needsFlush = false
-  var leaderOffsets: LeaderOffsets?
-}
-
 // Truncating or closing a log takes several syncs, and event loops must not wait that long for the partition lock. A lane therefore
 // detaches the log: it changes a copy without the lock and then puts the copy in place. This happens only while the replica does not lead.
 //
 // Meanwhile `state.log` still has the old offsets, but its files must not be used and changes to it are lost. Event loops check
-// `state.detachment` and reject or postpone their work. Lanes wait, in `withAttachedLog` or `stepWithAttachedLog`.
+// `state.attachment` and reject or postpone their work. Lanes wait, in `withAttachedLog` or `stepWithAttachedLog`.
 extension Partition {
   /// The lane for the blocking work that this replica needs to go on fetching.
   var followerLane: WorkLane {
@@ -48,10 +42,10 @@ extension Partition {
     plan: (inout State) -> Plan?, work: (Plan, inout PartitionLog<Env.Disk>) throws(StorageError) -> Void,
     finish: (Plan, StorageError?, inout State, inout Effects) -> Void
   ) {
-    let outcome = self.detaching.withLock { _ -> (LogDetachment?, Effects)? in
+    let outcome = self.detaching.withLock { _ -> (LogAttachment.Postponed, Effects)? in
       let begun = self.state.withLock { state -> (plan: Plan, log: PartitionLog<Env.Disk>)? in
         guard let planned = plan(&state) else { return nil }
-        state.detachment = LogDetachment()
+        state.attachment.detach()
         return (planned, state.log)
       }
       // `begun` keeps removed segments open, so that their blocks are not freed under the lock.
@@ -60,18 +54,18 @@ extension Partition {
       var log = begun.log
       var failure: StorageError?
       do throws(StorageError) { try work(begun.plan, &log) } catch { failure = error }
-      return self.decide { state, effects -> LogDetachment? in
+      return self.decide { state, effects -> LogAttachment.Postponed in
         log.config = state.log.config
         if case .offline(let reason) = state.log.state { log.takeOffline(reason) }
         state.log = log
-        let postponed = state.detachment.take()
+        let postponed = state.attachment.attach()
         finish(begun.plan, failure, &state, &effects)
         return postponed
       }
     }
     guard let (postponed, effects) = outcome else { return }
     self.carryOut(effects)
-    if postponed?.needsFlush == true { self.surroundings.directory.syncer.request(self) }
-    if let offsets = postponed?.leaderOffsets { self.leaderOffsetsLearned(offsets) }
+    if postponed.needsFlush { self.surroundings.directory.syncer.request(self) }
+    if let offsets = postponed.leaderOffsets { self.leaderOffsetsLearned(offsets) }
   }
 }

@@ -8,12 +8,14 @@ import Synchronization
 // How a partition's records get to the disk.
 extension Partition {
   func scheduleFlush(after interval: Duration, _ state: inout State) {
-    if state.isFlushScheduled { return }
-    state.isFlushScheduled = true
+    if state.flushes.request(.timedFlush) { self.startFlushTimer(.timedFlush, after: interval) }
+  }
+
+  private func startFlushTimer(_ timer: FlushSchedule.Work, after interval: Duration) {
     _ = self.environment.schedule(after: interval) { [weak self] in
       guard let self else { return }
       let isNeeded = self.state.withLock { state in
-        state.isFlushScheduled = false
+        state.flushes.begin(timer)
         return state.log.state == .online && state.log.hasUnflushed
       }
       if isNeeded { self.surroundings.directory.syncer.request(self) }
@@ -35,17 +37,17 @@ extension Partition {
   }
 
   var writeAheadByteCount: Int? { self.state.withLock { $0.log.writeAheadByteCount } }
-  var followedLeader: NodeID? { self.state.withLock { $0.follower?.leader } }
+  var followedLeader: NodeID? { self.state.withLock { $0.replica.follower?.leader } }
 
   /// The part of a flush that blocks, to be done with others'. Nil: there is nothing to be done.
   func beginFlush(sealedOnly: Bool) -> FlushTicket<Env.Disk>? {
     do throws(StorageError) {
       let ticket = try self.state.withLock { state throws(StorageError) -> FlushTicket<Env.Disk>? in
-        if Self.postponesFlush(&state) { return nil }
+        if state.attachment.postponesFlush() { return nil }
         if !sealedOnly {
           var none = Effects()
           self.handle(Machine.Input.flushBegan, &state, &none)
-          if state.follower != nil { self.handle(Follower.Input.flushBegan, &state, &none) }
+          self.handle(Follower.Input.flushBegan, &state, &none)
         }
         // Closed or deleted since it was asked for: whoever did that has seen to what was appended.
         return state.log.state == .online ? try state.log.beginFlush(sealedOnly: sealedOnly) : nil
@@ -73,36 +75,25 @@ extension Partition {
     }
   }
 
-  /// The sync lane serves the whole directory, so it does not wait for a detached log. The flush is repeated when the log is back.
-  private static func postponesFlush(_ state: inout State) -> Bool {
-    state.detachment?.needsFlush = true
-    return state.detachment != nil
-  }
-
   private func noteFlushed(_ ticket: FlushTicket<Env.Disk>?) {
     self.step { state, effects in
-      if Self.postponesFlush(&state) { return }
-      state.isFlushDeferred = false
+      if state.attachment.postponesFlush() { return }
+      state.flushFailures.succeed()
       if let ticket { state.log.completeFlush(ticket) }
       let offset = state.log.flushedOffset
-      if state.follower != nil {
-        self.handle(Follower.Input.flushed(upTo: offset), &state, &effects)
-      } else {
-        self.handle(Machine.Input.flushed(upTo: offset), &state, &effects)
+      switch state.role {
+      case .leader: self.handle(Machine.Input.flushed(upTo: offset), &state, &effects)
+      case .follower: self.handle(Follower.Input.flushed(upTo: offset), &state, &effects)
       }
     }
   }
 
   /// The next checkpoint of the directory writes the point down; one that cannot be made is made by the next of all partitions.
   func scheduleCheckpoint() {
-    let isFirst = self.state.withLock { state in
-      defer { state.isCheckpointScheduled = true }
-      return !state.isCheckpointScheduled
-    }
-    guard isFirst else { return }
+    guard self.state.withLock({ $0.flushes.request(.checkpoint) }) else { return }
     self.environment.submit(to: .background) { [weak self] in
       guard let self else { return }
-      self.state.withLock { $0.isCheckpointScheduled = false }
+      self.state.withLock { $0.flushes.begin(.checkpoint) }
       do throws(StorageError) { try self.checkpoint() } catch {
         if !self.hasFailed { self.events.record(.backgroundWorkFailed(what: "checkpointing \(self.topicPartition)", cause: error)) }
       }
@@ -114,20 +105,9 @@ extension Partition {
 
   /// Nothing was synced and nothing is lost: whoever waits goes on waiting.
   private func deferFlush(_ cause: StorageError) {
-    let (isNews, mustSchedule) = self.state.withLock { state in
-      defer { (state.isFlushDeferred, state.isFlushRetryScheduled) = (true, true) }
-      return (!state.isFlushDeferred, !state.isFlushRetryScheduled)
-    }
+    let (isNews, mustSchedule) = self.state.withLock { ($0.flushFailures.fail(), $0.flushes.request(.flushRetry)) }
     if isNews { self.events.record(.flushDeferred(self.topicPartition, cause: cause)) }
     // Every append meanwhile may ask for a flush and have it put off, so one timer stands for all.
-    guard mustSchedule else { return }
-    _ = self.environment.schedule(after: Self.flushRetryInterval) { [weak self] in
-      guard let self else { return }
-      let isNeeded = self.state.withLock { state in
-        state.isFlushRetryScheduled = false
-        return state.log.state == .online && state.log.hasUnflushed
-      }
-      if isNeeded { self.surroundings.directory.syncer.request(self) }
-    }
+    if mustSchedule { self.startFlushTimer(.flushRetry, after: Self.flushRetryInterval) }
   }
 }

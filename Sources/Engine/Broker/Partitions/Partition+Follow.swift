@@ -21,18 +21,16 @@ enum LogCut: Hashable, Sendable {
 extension Partition {
   /// The replica's disk was full and has room again.
   func thereIsRoom() {
-    self.step { state, effects in
-      if state.follower != nil { self.handle(Follower.Input.thereIsRoom, &state, &effects) }
-    }
+    self.step { state, effects in self.handle(Follower.Input.thereIsRoom, &state, &effects) }
   }
 
-  /// Steps the follower, and does to the log what it says as far as that does not block.
+  /// Steps the follower, and does to the log what it says as far as that does not block. Does nothing in another role.
   ///
   /// - Parameter records: what came with the answer that is handled.
   func handle(_ input: Follower.Input, _ state: inout State, _ effects: inout Effects, records: ByteBuffer? = nil) {
-    guard state.follower != nil else { return }
+    guard state.role == .follower else { return }
     var made: [Follower.Effect] = []
-    state.follower!.handle(input, now: self.environment.now(), into: &made)
+    state.replica.handle(input, now: self.environment.now(), into: &made)
     // What became of the log is told when all effects of this input are noted, or an older position would follow a newer one.
     var outcomes: [Follower.Input] = []
     for effect in made {
@@ -48,10 +46,10 @@ extension Partition {
           effects.failure = error
         }
       case .truncate(let offset):
-        state.pendingCut = .end(offset)
+        state.replica.requestCut(.end(offset))
         effects.follower.append(effect)
       case .restart(let offset):
-        state.pendingCut = .restart(offset)
+        state.replica.requestCut(.restart(offset))
         effects.follower.append(effect)
       case .highWatermarkAdvanced(let offset):
         state.log.forgetEnds(below: offset)
@@ -64,17 +62,10 @@ extension Partition {
 
   /// Carries out what the follower asked for, one effect after the other, whichever threads asked.
   func deliver() {
-    let isFirst = self.state.withLock { state in
-      defer { state.isDelivering = true }
-      return !state.isDelivering
-    }
-    guard isFirst else { return }
+    guard self.state.withLock({ $0.outbox.beginDelivery() }) else { return }
     while true {
       let (effects, leader, epoch, isThrottled) = self.state.withLock { state in
-        let effects = state.outbox
-        state.outbox = []
-        if effects.isEmpty { state.isDelivering = false }
-        return (effects, state.follower?.leader ?? .none, state.follower?.epoch ?? .unknown, state.isHeldToQuota)
+        (state.outbox.take(), state.replica.follower?.leader ?? .none, state.replica.follower?.epoch ?? .unknown, state.isHeldToQuota)
       }
       if effects.isEmpty { return }
       for effect in effects { self.perform(effect, leader: leader, epoch: epoch, isThrottled: isThrottled) }
@@ -114,9 +105,9 @@ extension Partition {
     }
     let copied = self.step { state, effects -> Int in
       // The position is about to change. The follower fetches again when the log is back.
-      if state.detachment != nil { return 0 }
+      if state.attachment.isDetached { return 0 }
       // By what this very answer says of the leader, as Kafka.
-      let counts = state.isThrottledFollower && !state.isInSync && position.fetchOffset < answer.highWatermark
+      let counts = state.quotas.throttlesFollower(isInSync: state.replica.isInSync, isBehind: position.fetchOffset < answer.highWatermark)
       if data.divergingEpoch.endOffset >= 0 {
         let end = EpochEnd(epoch: LeaderEpoch(data.divergingEpoch.epoch), endOffset: Offset(data.divergingEpoch.endOffset))
         let own = state.log.endOffset(for: end.epoch).map { EpochEnd(epoch: $0.epoch, endOffset: $0.endOffset) }
@@ -146,17 +137,17 @@ extension Partition {
   /// Returns what became of it; nil if it was deferred.
   private func append(_ records: ByteBuffer, of answer: FetchAnswer, _ state: inout State, _ effects: inout Effects) -> Follower.Input? {
     // Nobody waits for it, and what room there is others need.
-    if !state.isInSync, self.surroundings.directory.reserve.isShort { return .appendFailed(.kafkaStorageError) }
+    if !state.replica.isInSync, self.surroundings.directory.reserve.isShort { return .appendFailed(.kafkaStorageError) }
     let now = self.environment.wallClock()
     do throws(StorageError) {
       if try self.deferIfBlocking(records, of: answer, &state, &effects) { return nil }
       var start = state.log.logStartOffset
       // The log may have restarted at a batch that holds the leader's log start offset. Ours is to begin there as well.
-      if start == state.log.logEndOffset { start = max(start, state.follower?.log.logStartOffset ?? start) }
+      if start == state.log.logEndOffset { start = max(start, state.replica.follower?.log.logStartOffset ?? start) }
       let appended = try state.log.appendAsFollower(records, leaderEnd: answer.highWatermark, now: now)
       if state.log.logStartOffset < start { try state.log.advanceLogStart(to: min(start, state.log.logEndOffset)) }
       if appended == nil { return .appendFailed(.corruptMessage) }
-      state.isRefusingAppends = false
+      state.appendFailures.succeed()
       if let interval = state.settings.flushInterval { self.scheduleFlush(after: interval, &state) }
       if appended?.didRoll == true { self.segmentClosed(state) }
       return .appended(endOffset: state.log.logEndOffset, lastEpoch: Self.lastEpoch(state.log))
@@ -171,12 +162,9 @@ extension Partition {
       effects.failure = error
       return .appendFailed(error.errorCode)
     }
-    if !state.isRefusingAppends {
-      state.isRefusingAppends = true
-      self.events.record(.appendRefused(self.topicPartition, cause: error))
-    }
+    if state.appendFailures.fail() { self.events.record(.appendRefused(self.topicPartition, cause: error)) }
     // Between two segments a part may be there already.
-    if let follower = state.follower, state.log.logEndOffset > follower.log.logEndOffset {
+    if let follower = state.replica.follower, state.log.logEndOffset > follower.log.logEndOffset {
       return .appended(endOffset: state.log.logEndOffset, lastEpoch: Self.lastEpoch(state.log))
     }
     return .appendFailed(error.errorCode)
@@ -187,7 +175,7 @@ extension Partition {
   /// Cuts what the leader does not have. Blocks, without the partition's lock: on `followerLane`.
   private func cut() {
     self.withDetachedLog { state -> LogCut? in
-      state.follower != nil && state.log.state == .online ? state.pendingCut.take() : nil
+      state.log.state == .online ? state.replica.takeCut() : nil
     } work: { cut, log throws(StorageError) in
       let now = self.environment.wallClock()
       switch cut {
@@ -216,8 +204,8 @@ extension Partition {
   /// What the leader said about where its log begins and ends.
   func leaderOffsetsLearned(_ offsets: LeaderOffsets) {
     self.step { state, effects in
-      if state.detachment == nil { return self.handle(Follower.Input.leaderOffsetsLearned(offsets), &state, &effects) }
-      if offsets.leaderEpoch == state.follower?.epoch { state.detachment?.leaderOffsets = offsets }
+      if !state.attachment.isDetached { return self.handle(Follower.Input.leaderOffsetsLearned(offsets), &state, &effects) }
+      if offsets.leaderEpoch == state.replica.follower?.epoch { state.attachment.postpone(offsets) }
     }
   }
 }

@@ -20,15 +20,15 @@ extension Partition {
     var failure: StorageError?
     let read = self.state.withLock { state -> FetchRead<File> in
       if let refusal = self.refusal(of: interest, for: consumer, &state) { return FetchRead(refusal) }
-      if state.detachment != nil { return FetchRead(.offsetNotAvailable) }
+      if state.attachment.isDetached { return FetchRead(.offsetNotAvailable) }
       let highWatermark = self.environment.makes(.showsUncommitted) ? state.log.logEndOffset : state.highWatermark
       var read = FetchRead<File>()
       read.highWatermark = highWatermark
       read.readableEnd = highWatermark
-      read.lastStableOffset = state.follower == nil ? state.leader.lastStableOffset : highWatermark
+      read.lastStableOffset = state.role == .leader ? state.replica.leader.lastStableOffset : highWatermark
       read.logStartOffset = state.log.logStartOffset
-      if let rack = consumer.rack, state.follower == nil,
-        let replica = state.leader.preferredReadReplica(
+      if let rack = consumer.rack, state.role == .leader,
+        let replica = state.replica.leader.preferredReadReplica(
           rack: rack.name, leaderRack: rack.leader, fetchOffset: interest.fetchOffset, spread: rack.spread)
       {
         read.preferredReadReplica = replica
@@ -44,8 +44,8 @@ extension Partition {
             return read
           }
         }
-        if state.follower == nil, !self.environment.makes(.showsUncommitted), !self.environment.makes(.tellsOlderWatermark) {
-          read.highWatermark = state.leader.highWatermark(forConsumerAt: interest.fetchOffset)
+        if state.role == .leader, !self.environment.makes(.showsUncommitted), !self.environment.makes(.tellsOlderWatermark) {
+          read.highWatermark = state.replica.leader.highWatermark(forConsumerAt: interest.fetchOffset)
         }
         if consumer.isReadCommitted {
           read.lastStableOffset = try Self.lastStableOffset(&state)
@@ -57,12 +57,9 @@ extension Partition {
         if consumer.isReadCommitted, !slice.isEmpty, !self.environment.makes(.forgetsAborted) {
           read.abortedTransactions = try state.log.abortedTransactions(from: interest.fetchOffset, upTo: slice.nextOffset)
         }
-        if state.isRefusingReads, slice.cold == nil { state.isRefusingReads = false }
+        if slice.cold == nil { state.readFailures.succeed() }
         read.take(slice)
-        if read.slice != nil {
-          state.traffic.bytesOut &+= Int64(read.byteCount)
-          state.traffic.requests &+= 1
-        }
+        if read.slice != nil { state.traffic.noteFetch(byteCount: read.byteCount) }
         read.hasMore = !slice.isEmpty && slice.nextOffset < read.readableEnd
         // Nothing more will come: who waited for it would be woken at once, again and again.
         if state.hasFailed, read.cold == nil {
@@ -82,23 +79,23 @@ extension Partition {
 
   /// Why a consumer's fetch is not served here: a follower serves those that may go to one (KIP-392). `inout` avoids a copy of the state.
   private func refusal(of interest: FetchInterest, for consumer: FetchingConsumer, _ state: inout State) -> ErrorCode? {
-    if let follower = state.follower, consumer.mayReadFollower, !self.environment.makes(.servesWhenDeposed) {
+    if let follower = state.replica.follower, consumer.mayReadFollower, !self.environment.makes(.servesWhenDeposed) {
       return follower.refusal(ofConsumerAt: interest.fetchOffset, currentLeaderEpoch: interest.currentLeaderEpoch)
     }
     if let refusal = self.refusal(ofEpoch: interest.currentLeaderEpoch, &state) { return refusal.code }
     // The clock and the lease are looked at only where they matter.
-    return state.leader.isCatchingUp
-      ? state.leader.refusalOfFetch(now: self.environment.now(), lease: self.surroundings.lease.current) : nil
+    return state.replica.leader.isCatchingUp
+      ? state.replica.leader.refusalOfFetch(now: self.environment.now(), lease: self.surroundings.lease.current) : nil
   }
 
   /// Holds the epoch a client names against ours (KIP-320), and tells whether the partition is gone.
   private func refusal(ofEpoch epoch: LeaderEpoch, _ state: inout State) -> ErrorCode.Refusal? {
     // After a failure of the disk, what was durable before stays readable; other resignations end the reading.
-    if let resignation = state.leader.resignation, resignation != .kafkaStorageError, !self.environment.makes(.servesWhenDeposed) {
+    if let resignation = state.replica.leader.resignation, resignation != .kafkaStorageError, !self.environment.makes(.servesWhenDeposed) {
       return .init(code: resignation)
     }
-    if epoch == .unknown || epoch == state.leader.epoch { return nil }
-    return .init(code: epoch < state.leader.epoch ? .fencedLeaderEpoch : .unknownLeaderEpoch)
+    if epoch == .unknown || epoch == state.replica.leader.epoch { return nil }
+    return .init(code: epoch < state.replica.leader.epoch ? .fencedLeaderEpoch : .unknownLeaderEpoch)
   }
 
   /// Answers ListOffsets. Blocks if the query `isSearch`.
@@ -114,23 +111,23 @@ extension Partition {
     var refusalIfNotFound: ErrorCode?
     // Nil: `search` has to run first.
     func attempt(_ state: inout State) -> Result<ListedOffset, ErrorCode.Refusal>? {
-      if !allowsFollower || state.follower == nil, let refusal = self.refusal(ofEpoch: currentLeaderEpoch, &state) {
+      if !allowsFollower || state.role == .leader, let refusal = self.refusal(ofEpoch: currentLeaderEpoch, &state) {
         return .failure(refusal)
       }
-      if state.detachment != nil { return .failure(.init(code: .offsetNotAvailable)) }
+      if state.attachment.isDetached { return .failure(.init(code: .offsetNotAvailable)) }
       var end = seesUncommitted ? state.log.logEndOffset : state.highWatermark
       func refusalOfLatest() -> ErrorCode? {
         if seesUncommitted || self.environment.makes(.tellsLatestTooEarly) { return nil }
-        return state.leader.refusalOfLatest(now: self.environment.now(), lease: self.surroundings.lease.current)
+        return state.replica.leader.refusalOfLatest(now: self.environment.now(), lease: self.surroundings.lease.current)
       }
       do throws(StorageError) {
         if isReadCommitted, !seesUncommitted { end = try Self.lastStableOffset(&state) }
         switch query {
         case .latest:
           if let refusal = refusalOfLatest() { return .failure(.init(code: refusal)) }
-          return .success(ListedOffset(offset: end, leaderEpoch: state.follower?.epoch ?? state.leader.epoch))
+          return .success(ListedOffset(offset: end, leaderEpoch: state.replica.epoch))
         case .earliest, .earliestLocal:
-          let start = state.log.logStartOffset
+          let start = if case .earliestLocal = query { state.log.localLogStartOffset } else { state.log.logStartOffset }
           return .success(ListedOffset(offset: start, leaderEpoch: state.log.leaderEpochs.epoch(at: start) ?? .unknown))
         // Nothing is tiered, which Kafka says with the offset -1.
         case .latestTiered, .earliestPendingUpload: return .success(ListedOffset())

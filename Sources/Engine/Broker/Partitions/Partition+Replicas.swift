@@ -32,10 +32,10 @@ extension Partition {
       let fetch = FollowerFetch(
         node: replica.node, brokerEpoch: replica.brokerEpoch, fetchOffset: interest.fetchOffset, logStartOffset: interest.logStartOffset,
         currentLeaderEpoch: interest.currentLeaderEpoch)
-      if let refusal = state.leader.refusal(of: fetch) { return FetchRead(refusal) }
+      if let refusal = state.replica.leader.refusal(of: fetch) { return FetchRead(refusal) }
       if interest.fetchOffset < state.log.logStartOffset { return FetchRead(.offsetOutOfRange) }
       var read = FetchRead<File>()
-      read.highWatermark = state.leader.highWatermark
+      read.highWatermark = state.replica.leader.highWatermark
       read.logStartOffset = state.log.logStartOffset
       if interest.lastFetchedEpoch != .unknown, !self.environment.makes(.ignoresDivergence) {
         guard let end = state.log.endOffset(for: interest.lastFetchedEpoch) else { return FetchRead(.offsetOutOfRange) }
@@ -47,14 +47,14 @@ extension Partition {
       // Beyond our end, and no epoch that tells where the logs part.
       if interest.fetchOffset > state.log.logEndOffset { return FetchRead(.offsetOutOfRange) }
       if isPosition { self.handle(Machine.Input.followerFetched(fetch), &state, &effects) }
-      let isThrottled = state.isThrottledLeader && !state.leader.waits(for: replica.node)
+      let isThrottled = state.quotas.throttlesLeader && !state.replica.leader.waits(for: replica.node)
       read.isHeldBack =
         isThrottled && interest.fetchOffset < state.log.logEndOffset && self.surroundings.leaderThrottle.isExceeded
       let end = read.isHeldBack ? interest.fetchOffset : state.log.logEndOffset
       do throws(StorageError) {
         let slice = try state.log.read(
           from: interest.fetchOffset, maxBytes: maxBytes, upTo: end, minOneBatch: takesOversizedBatch, isPatient: isPatient)
-        if state.isRefusingReads, slice.cold == nil { state.isRefusingReads = false }
+        if slice.cold == nil { state.readFailures.succeed() }
         read.take(slice)
         // Nothing was told yet: it is read again when that is in memory.
         if read.cold != nil { return read }
@@ -65,11 +65,11 @@ extension Partition {
         return FetchRead(self.readErrorCode(error))
       }
       read.logEndOffset = state.log.logEndOffset
-      read.owesOffsets = state.leader.owesOffsets(to: replica.node)
-      read.mayDelayOffsets = read.owesOffsets && read.slice == nil && state.leader.mayDelayOffsets(to: replica.node)
+      read.owesOffsets = state.replica.leader.owesOffsets(to: replica.node)
+      read.mayDelayOffsets = read.owesOffsets && read.slice == nil && state.replica.leader.mayDelayOffsets(to: replica.node)
       // The watermark may just have moved with this very fetch.
-      read.highWatermark = state.leader.highWatermark
-      read.lastStableOffset = state.leader.lastStableOffset
+      read.highWatermark = state.replica.leader.highWatermark
+      read.lastStableOffset = state.replica.leader.lastStableOffset
       // An answer with records may be one too many: where the follower has them already it passes over all that the answer says.
       if read.slice == nil, read.owesOffsets || mustTell { self.handle(Machine.Input.followerAnswered(replica.node), &state, &effects) }
       return read
@@ -92,7 +92,7 @@ extension Partition {
     self.step { state, effects -> Bool in
       // It may wait here already, and would wake itself.
       self.handle(Machine.Input.cancelFetch(waiter), &state, &effects)
-      if yields, state.leader.hasWaitingFetch(of: node) { return false }
+      if yields, state.replica.leader.hasWaitingFetch(of: node) { return false }
       self.handle(Machine.Input.awaitFollowerFetch(waiter, node, from: offset), &state, &effects)
       return true
     }

@@ -15,18 +15,18 @@ extension Partition {
   func apply(_ image: PartitionImage, standings: () -> [BrokerStanding]) {
     let registration = PartitionRegistration(image)
     func change(_ state: inout State, _ effects: inout Effects) -> BrokerEvent? {
-      state.areAllInSync = image.assignedReplicas.allSatisfy { image.inSyncReplicas.contains($0) }
+      state.replica.noteReplicas(areAllInSync: image.assignedReplicas.allSatisfy { image.inSyncReplicas.contains($0) })
       // A log whose disk failed neither leads nor follows, but knows who leads instead.
       if state.hasFailed {
         self.handle(Machine.Input.registrationChanged(registration), &state, &effects)
         return nil
       }
-      if state.isClosing, image.leader == self.node { return nil }
+      if state.replica.isClosing, image.leader == self.node { return nil }
       return image.leader == self.node
         ? self.lead(registration, standings, &state, &effects) : self.follow(registration, &state, &effects)
     }
     // In a new epoch the log end offset is reported or built upon, so a truncation has to finish first. An ISR change need not wait.
-    let keepsLeader = image.leader != self.node && self.state.withLock { $0.follower?.epoch == image.leaderEpoch }
+    let keepsLeader = image.leader != self.node && self.state.withLock { $0.replica.follower?.epoch == image.leaderEpoch }
     let event = keepsLeader ? self.step(change) : self.stepWithAttachedLog(change)
     if let event { self.events.record(event) }
   }
@@ -34,22 +34,18 @@ extension Partition {
   private func lead(
     _ registration: PartitionRegistration, _ standings: () -> [BrokerStanding], _ state: inout State, _ effects: inout Effects
   ) -> BrokerEvent? {
-    let isNew = state.follower != nil || registration.leaderEpoch > state.leader.epoch
+    let isNew = state.role == .follower || registration.leaderEpoch > state.replica.leader.epoch
     if isNew { state.log.beginLeaderEpoch(registration.leaderEpoch) }
-    if let follower = state.follower {
+    switch state.role {
+    case .follower:
+      let highWatermark = state.highWatermark
       self.handle(.stopped(.notLeaderOrFollower), &state, &effects)
-      state.follower = nil
-      state.pendingCut = nil
-      let positions = LogPositions(
-        logStartOffset: state.log.logStartOffset, logEndOffset: state.log.logEndOffset, flushedOffset: state.log.flushedOffset,
-        highWatermark: follower.log.highWatermark)
-      state.leader = Machine(
-        node: self.node, registration: registration, settings: state.settings.leader, log: positions, standings: standings(),
-        now: self.environment.now())
-      #if APUS_MUTANTS
-        state.leader.mutant = self.environment.mutant.flatMap { Mutant(rawValue: $0) }
-      #endif
-    } else {
+      var leader = Machine(
+        node: self.node, registration: registration, settings: state.settings.leader, log: state.positions(highWatermark: highWatermark),
+        standings: standings(), now: self.environment.now())
+      Self.injectMutant(into: &leader, self.environment)
+      state.replica.becomeLeader(leader)
+    case .leader:
       self.handle(Machine.Input.registrationChanged(registration), &state, &effects)
       // Of replicas that are new here the machine knows nothing yet.
       for standing in standings() { self.handle(Machine.Input.standingChanged(standing), &state, &effects) }
@@ -60,31 +56,25 @@ extension Partition {
       if state.log.knowsProducers { self.noteTransactions(&state, &effects) }
     }
     self.handle(Machine.Input.began, &state, &effects)
-    let leader = state.leader
+    let leader = state.replica.leader
     return isNew
       ? .becameLeader(
         self.topicPartition, leader.epoch, logEndOffset: leader.logEndOffset, highWatermark: leader.highWatermark) : nil
   }
 
   private func follow(_ registration: PartitionRegistration, _ state: inout State, _ effects: inout Effects) -> BrokerEvent? {
-    state.isInSync = registration.inSyncReplicas.contains(self.node)
     // Also a machine that has resigned hears of it, since it knows who leads instead.
     self.handle(Machine.Input.registrationChanged(registration), &state, &effects)
-    if state.follower == nil {
-      state.followings += 1
-      if state.leader.resignation == nil { self.handle(Machine.Input.resigned(.notLeaderOrFollower), &state, &effects) }
+    if state.role == .leader {
+      if state.replica.leader.resignation == nil { self.handle(Machine.Input.resigned(.notLeaderOrFollower), &state, &effects) }
       self.surroundings.proposals.withdraw(self.key)
-      let positions = LogPositions(
-        logStartOffset: state.log.logStartOffset, logEndOffset: state.log.logEndOffset, flushedOffset: state.log.flushedOffset,
-        highWatermark: state.leader.highWatermark)
-      state.follower = Follower(
-        node: self.node, settings: state.settings.follower, log: positions, lastEpoch: Self.lastEpoch(state.log))
-      #if APUS_MUTANTS
-        state.follower?.mutant = self.environment.mutant.flatMap { Mutant(rawValue: $0) }
-      #endif
+      var follower = Follower(
+        node: self.node, settings: state.settings.follower, log: state.positions(highWatermark: state.highWatermark),
+        lastEpoch: Self.lastEpoch(state.log))
+      Self.injectMutant(into: &follower, self.environment)
+      state.replica.becomeFollower(follower)
     }
-    // What was to be cut for an earlier leader, the next one asks for anew.
-    if let epoch = state.follower?.epoch, registration.leaderEpoch > epoch { state.pendingCut = nil }
+    state.replica.follow(registration)
     self.handle(Follower.Input.registrationChanged(registration), &state, &effects)
     return nil
   }
@@ -96,57 +86,46 @@ extension Partition {
   }
 
   /// Who leads instead of this broker, as far as the partition itself has heard (KIP-951).
-  var successor: LeaderHint? {
-    self.state.withLock { state in
-      guard let follower = state.follower else { return state.leader.successor }
-      return follower.leader == .none ? nil : LeaderHint(node: follower.leader, epoch: follower.epoch)
-    }
-  }
+  var successor: LeaderHint? { self.state.withLock { $0.replica.successor } }
 
   // MARK: - What a leader hears
 
   /// Of no interest to a follower, or where the broker holds no replica.
   func standingChanged(_ standing: BrokerStanding) {
     self.step { state, effects in
-      if state.follower == nil { self.handle(Machine.Input.standingChanged(standing), &state, &effects) }
+      if state.role == .leader { self.handle(Machine.Input.standingChanged(standing), &state, &effects) }
     }
   }
 
   func silenceChanged(_ node: NodeID, isSilent: Bool) {
     self.step { state, effects in
-      if state.follower == nil { self.handle(Machine.Input.silenceChanged(node, isSilent: isSilent), &state, &effects) }
+      if state.role == .leader { self.handle(Machine.Input.silenceChanged(node, isSilent: isSilent), &state, &effects) }
     }
   }
 
   func leaseRenewed() {
     self.step { state, effects in
-      if state.follower == nil { self.handle(Machine.Input.leaseRenewed, &state, &effects) }
+      if state.role == .leader { self.handle(Machine.Input.leaseRenewed, &state, &effects) }
     }
   }
 
   func proposalAnswered(_ answer: ProposalAnswer) {
     self.step { state, effects in
-      if state.follower == nil { self.handle(Machine.Input.proposalAnswered(answer), &state, &effects) }
+      if state.role == .leader { self.handle(Machine.Input.proposalAnswered(answer), &state, &effects) }
     }
   }
 }
 
-// The leader's one timer. It is set for the earliest deadline and left alone when that moves: it fires early then, and is set again. A
-// partition whose followers hold everything has none.
+// The leader's timer. A partition whose followers hold everything has none.
 extension Partition: Expirable {
   func arm(_ deadline: Instant, _ state: inout State) {
-    if let armed = state.armedFor, armed <= deadline { return }
-    state.armedFor = deadline
-    _ = self.surroundings.deadlines.add(self, deadline: deadline)
+    if state.leaderTimer.arm(for: deadline) { _ = self.surroundings.deadlines.add(self, deadline: deadline) }
   }
 
   func expire() {
     let now = self.environment.now()
     self.step { state, effects in
-      // An earlier deadline was set after this one: its own call comes, or came.
-      guard let armed = state.armedFor, armed <= now else { return }
-      state.armedFor = nil
-      guard state.follower == nil else { return }
+      guard state.leaderTimer.fire(now: now), state.role == .leader else { return }
       self.handle(Machine.Input.timerFired, &state, &effects)
     }
   }

@@ -36,13 +36,13 @@ struct TransactionalWriter: Sendable {
 extension Partition {
   /// Tells the leader where the first transaction begins that is not decided, if that is news to it.
   func noteTransactions(_ state: inout State, _ effects: inout Effects) {
-    guard state.follower == nil else { return }
+    guard state.role == .leader else { return }
     let first: Offset?
     // A snapshot that cannot be read now is asked for again by the next reader.
-    do throws(StorageError) { first = try state.log.firstUnstableOffset(highWatermark: state.leader.highWatermark) } catch { return }
-    if first == state.leader.firstUnstableOffset { return }
+    do throws(StorageError) { first = try state.log.firstUnstableOffset(highWatermark: state.highWatermark) } catch { return }
+    if first == state.replica.leader.firstUnstableOffset { return }
     let (now, lease) = (self.environment.now(), self.surroundings.lease.current)
-    state.leader.handle(.firstUnstableOffsetChanged(first), now: now, lease: lease, into: &effects.leader)
+    state.replica.handle(.firstUnstableOffsetChanged(first), now: now, lease: lease, into: &effects.leader)
   }
 
   /// Up to where a reader of committed records may read.
@@ -57,11 +57,11 @@ extension Partition {
   /// is open here, or the append itself says what is wrong.
   func verification(of producer: ProducerID, _ epoch: ProducerEpoch) -> TransactionVerification? {
     self.state.withLock { state in
-      guard state.follower == nil, state.leader.resignation == nil, let producers = try? state.log.producerTable(),
+      guard state.replica.isActiveLeader, let producers = try? state.log.producerTable(),
         producers[producer]?.hasOpenTransaction(in: epoch) != true
       else { return nil }
       let number = state.verifications.begin(producer, now: self.environment.now())
-      return TransactionVerification(leaderEpoch: state.leader.epoch, number: number)
+      return TransactionVerification(leaderEpoch: state.replica.leader.epoch, number: number)
     }
   }
 
@@ -82,7 +82,7 @@ extension Partition {
     // fault. It sends again, and then the coordinator is asked.
     case .unasked: return self.environment.makes(.trustsTransactions) ? nil : .notLeaderOrFollower
     case .verified(let verification):
-      if verification.leaderEpoch != state.leader.epoch { return .notLeaderOrFollower }
+      if verification.leaderEpoch != state.replica.leader.epoch { return .notLeaderOrFollower }
       if !state.verifications.stands(verification.number, for: producer), !self.environment.makes(.trustsTransactions) {
         return .notLeaderOrFollower
       }
@@ -94,7 +94,7 @@ extension Partition {
   /// Why nothing may be written here in the producer's transaction.
   func refusal(of writer: TransactionalWriter) -> ErrorCode? {
     self.state.withLock { state in
-      if state.detachment != nil { return .notLeaderOrFollower }
+      if state.attachment.isDetached { return .notLeaderOrFollower }
       do throws(StorageError) {
         if let producer = try state.log.producerTable()[writer.producerID], writer.epoch < producer.epoch { return .invalidProducerEpoch }
         return try self.refusal(ofTransactionOf: writer.producerID, writer.epoch, writer.proof, &state)
@@ -123,8 +123,8 @@ extension Partition {
   func producers() -> Result<[ProducerEntry], ErrorCode.Refusal> {
     self.state.withLock { state in
       // Followers respond too: `kafka-transactions.sh find-hanging` asks a broker about all its replicas.
-      let isReadableFollower = state.follower != nil && state.detachment == nil && !state.isClosing
-      if !isReadableFollower, let resignation = state.leader.resignation { return .failure(.init(code: resignation)) }
+      let isReadableFollower = state.role == .follower && !state.attachment.isDetached && !state.replica.isClosing
+      if !isReadableFollower, let resignation = state.replica.leader.resignation { return .failure(.init(code: resignation)) }
       do throws(StorageError) { return .success(try state.log.producerTable().sortedEntries) } catch {
         return .failure(.init(code: error.errorCode))
       }

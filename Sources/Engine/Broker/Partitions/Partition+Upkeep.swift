@@ -12,9 +12,9 @@ extension Partition {
   func deleteRecords(before offset: Int64, clientID: String?) -> Result<Offset, ErrorCode.Refusal> {
     var hasMoved = false
     let result: Result<Offset, ErrorCode.Refusal> = self.step { state, effects in
-      if let resignation = state.leader.resignation { return .failure(.init(code: resignation)) }
-      let target = offset == -1 ? state.leader.highWatermark : Offset(offset)
-      guard target >= .zero, target <= state.leader.highWatermark else { return .failure(.init(code: .offsetOutOfRange)) }
+      if let resignation = state.replica.leader.resignation { return .failure(.init(code: resignation)) }
+      let target = offset == -1 ? state.replica.leader.highWatermark : Offset(offset)
+      guard target >= .zero, target <= state.replica.leader.highWatermark else { return .failure(.init(code: .offsetOutOfRange)) }
       do throws(StorageError) {
         hasMoved = target > state.log.logStartOffset
         try state.log.advanceLogStart(to: target)
@@ -32,15 +32,14 @@ extension Partition {
 
   private func noteLogStart(_ state: inout State, _ effects: inout Effects) {
     let offset = state.log.logStartOffset
-    if state.follower != nil {
-      self.handle(Follower.Input.logStartAdvanced(to: offset), &state, &effects)
-    } else {
-      self.handle(Machine.Input.logStartAdvanced(to: offset), &state, &effects)
+    switch state.role {
+    case .leader: self.handle(Machine.Input.logStartAdvanced(to: offset), &state, &effects)
+    case .follower: self.handle(Follower.Input.logStartAdvanced(to: offset), &state, &effects)
     }
   }
 
   /// Where the log starts on every live replica.
-  var lowWatermark: Offset { self.state.withLock { $0.leader.lowWatermark } }
+  var lowWatermark: Offset { self.state.withLock { $0.replica.leader.lowWatermark } }
 
   func awaitLowWatermark(_ waiter: Waiter<Env>, _ offset: Offset) {
     self.step { state, effects in self.handle(Machine.Input.awaitLowWatermark(waiter, offset: offset), &state, &effects) }
@@ -145,7 +144,7 @@ extension Partition {
   ///
   /// - Parameter isToMove: one that is out of service is not closed, and this throws.
   func close(isToMove: Bool = false) throws(StorageError) {
-    self.state.withLock { $0.isClosing = true }
+    self.state.withLock { $0.replica.beginClosing() }
     self.resign(.notLeaderOrFollower)
     var failure: StorageError?
     self.withDetachedLog { state -> Void? in
@@ -166,9 +165,9 @@ extension Partition {
   var logEndOffset: Offset { self.state.withLock { $0.log.logEndOffset } }
   var activeSegmentBaseOffset: Offset { self.state.withLock { $0.log.activeSegmentBaseOffset } }
   /// Whether a thread is still running this partition's effects.
-  var isDelivering: Bool { self.state.withLock { $0.isDelivering } }
+  var isDelivering: Bool { self.state.withLock { $0.outbox.isDelivering } }
   /// How often the log was truncated; nil during a truncation.
-  var settledCutCount: UInt64? { self.state.withLock { $0.detachment == nil ? $0.log.cutCount : nil } }
+  var settledCutCount: UInt64? { self.state.withLock { $0.attachment.isDetached ? nil : $0.log.cutCount } }
 
   /// How often the log was truncated. Waits for a truncation that is under way.
   func awaitCutCount() -> UInt64 { self.withAttachedLog { $0.log.cutCount } }

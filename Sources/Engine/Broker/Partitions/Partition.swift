@@ -20,12 +20,18 @@ struct PartitionSettings: Sendable {
   /// Replicas of the topic that a replication quota holds for (KIP-73).
   var throttledLeaders = ThrottledReplicas.none
   var throttledFollowers = ThrottledReplicas.none
+
+  func quotas(of partition: PartitionID, on node: NodeID) -> ReplicaQuotas {
+    ReplicaQuotas(
+      throttlesLeader: self.throttledLeaders.contains(partition, on: node),
+      throttlesFollower: self.throttledFollowers.contains(partition, on: node))
+  }
 }
 
 /// One replica of a partition: its log, the machine of its role and who waits, behind one lock.
 ///
-/// While this broker leads the partition its `LeaderMachine` decides. While another does, or nobody, a `FollowerMachine` does, and the
-/// leader's machine is one that has resigned: it refuses, and knows who leads instead. Positions are carried from the one to the other.
+/// `State` consists of parts that keep their own invariants: the log, the role and its machines (`ReplicaState`), and the bookkeeping of
+/// work that runs outside the lock. This class passes the machines' effects to the log and to the rest of the broker.
 ///
 /// Whoever holds a request steps the state inline; effects run after unlocking, on the same thread. Calls do not block but for the page
 /// cache, except those that say so.
@@ -36,59 +42,58 @@ final class Partition<Env: Environment>: Sendable {
 
   struct State: Sendable {
     var log: PartitionLog<Env.Disk>
-    var leader: Machine
-    /// Nil while this broker leads.
-    var follower: Follower?
-    /// Counts how often this replica began to follow: what it wrote as a leader before may be gone since.
-    var followings: UInt64 = 0
-    /// What the follower is to cut off its log, on a lane.
-    var pendingCut: LogCut?
-    /// Set while a lane changes the log's files without the lock. `log` is a stale copy then: see `withDetachedLog`.
-    var detachment: LogDetachment?
-    /// The log is being closed, or is: this replica never leads again.
-    var isClosing = false
-    /// Fetched records that wait for a sync on a lane.
-    var deferredAppend: DeferredAppend?
-    /// Effects of the follower's that are to be carried out, in their order: two threads must not swap "fetch" and "stop fetching".
-    var outbox: [Follower.Effect] = []
-    var isDelivering = false
-    /// How it was left, once it is over.
-    var ending: PartitionEnding?
-    /// When the leader's timer is set for.
-    var armedFor: Instant?
-    var settings: PartitionSettings
-    var sampler: CommitSampler
-    /// Counts since the last load report.
-    var traffic: LoadReport.Rates = LoadReport.Rates()
-    /// The replication quotas hold for this replica, as a leader and as a follower, while it or the follower is not in sync.
-    var isThrottledLeader = false
-    var isThrottledFollower = false
-    /// So the controller says of all replicas.
-    var areAllInSync = false
-    /// The controller counts this follower as in sync.
-    var isInSync = false
-    var isFlushScheduled = false
+    /// While it is detached, `log` is a stale copy.
+    var attachment: LogAttachment = LogAttachment()
+    var replica: ReplicaState<Waiter<Env>>
+    var leaderTimer: LeaderTimer = LeaderTimer()
+    var outbox: EffectOutbox<Follower.Effect> = EffectOutbox()
+    var deferredAppend: DeferredAppendSlot = DeferredAppendSlot()
+    var flushes: FlushSchedule = FlushSchedule()
     var sequenceGaps = SequenceGaps()
     var verifications = TransactionVerifications()
-    /// The last append was refused by the disk; said once until one succeeds.
-    var isRefusingAppends = false
-    /// The last read found no descriptor for its file; said once until one succeeds.
-    var isRefusingReads = false
-    /// The last flush had to be put off; said once until one succeeds.
-    var isFlushDeferred = false
-    /// A timer is set that asks for the flush that was put off.
-    var isFlushRetryScheduled = false
-    /// The recovery point is about to be moved behind what was synced in the background.
-    var isCheckpointScheduled = false
+    var sampler: CommitSampler
+    var traffic: PartitionTraffic = PartitionTraffic()
+    /// Appends that the disk refused.
+    var appendFailures: FailureStreak = FailureStreak()
+    /// Reads and flushes that found no descriptor for their files.
+    var readFailures: FailureStreak = FailureStreak()
+    var flushFailures: FailureStreak = FailureStreak()
+    private(set) var settings: PartitionSettings
+    private(set) var quotas: ReplicaQuotas
 
+    init(log: PartitionLog<Env.Disk>, replica: ReplicaState<Waiter<Env>>, settings: PartitionSettings, sampler: CommitSampler) {
+      self.log = log
+      self.replica = replica
+      self.sampler = sampler
+      self.settings = settings
+      self.quotas = settings.quotas(of: log.topicPartition.partition, on: replica.leader.node)
+    }
+
+    var role: PartitionRole { self.replica.role }
     /// Up to where this replica may show the log to consumers.
-    var highWatermark: Offset { self.follower?.log.highWatermark ?? self.leader.highWatermark }
+    var highWatermark: Offset { self.replica.highWatermark }
     /// Whether this broker leads or follows: while it does, nothing ends that waits here.
-    var isInService: Bool { self.log.state == .online && !self.hasFailed && (self.follower != nil || self.leader.resignation == nil) }
+    var isInService: Bool { self.log.state == .online && !self.hasFailed && (self.role == .follower || self.replica.isActiveLeader) }
     /// What is copied here counts against the quota.
-    var isHeldToQuota: Bool { self.isThrottledFollower && !self.isInSync && self.follower?.isBehind == true }
+    var isHeldToQuota: Bool {
+      self.quotas.throttlesFollower(isInSync: self.replica.isInSync, isBehind: self.replica.follower?.isBehind == true)
+    }
     /// The log's disk failed: there is no way back into service.
-    var hasFailed: Bool { self.leader.resignation == .kafkaStorageError || self.follower?.phase == .failed }
+    var hasFailed: Bool { self.replica.hasFailed }
+
+    /// Where the log stands, for the machine of the next role.
+    func positions(highWatermark: Offset) -> LogPositions {
+      LogPositions(
+        logStartOffset: self.log.logStartOffset, logEndOffset: self.log.logEndOffset, flushedOffset: self.log.flushedOffset,
+        highWatermark: highWatermark)
+    }
+
+    /// The machines are told separately.
+    mutating func configure(_ settings: PartitionSettings) {
+      self.settings = settings
+      self.log.config = settings.log
+      self.quotas = settings.quotas(of: self.log.topicPartition.partition, on: self.replica.leader.node)
+    }
   }
 
   /// What a step brought about, to be carried out once the lock is released.
@@ -137,46 +142,45 @@ final class Partition<Env: Environment>: Sendable {
     var leader = Machine(node: surroundings.node, registration: registration, settings: settings.leader, log: positions, now: now)
     var none: [Machine.Effect] = []
     leader.handle(.resigned(.notLeaderOrFollower), now: now, lease: .none, into: &none)
-    let follower = Follower(node: surroundings.node, settings: settings.follower, log: positions, lastEpoch: Self.lastEpoch(log))
+    var follower = Follower(node: surroundings.node, settings: settings.follower, log: positions, lastEpoch: Self.lastEpoch(log))
+    Self.injectMutant(into: &leader, surroundings.environment)
+    Self.injectMutant(into: &follower, surroundings.environment)
+    let replica = ReplicaState(follower: follower, resignedLeader: leader)
     let sampler = CommitSampler(surroundings.directory.commitLatencies)
-    self.state = Mutex(State(log: log, leader: leader, follower: follower, settings: settings, sampler: sampler))
-    self.state.withLock { self.throttle(&$0) }
+    self.state = Mutex(State(log: log, replica: replica, settings: settings, sampler: sampler))
+  }
+
+  static func injectMutant(into leader: inout Machine, _ environment: Env) {
     #if APUS_MUTANTS
-      let mutant = surroundings.environment.mutant.flatMap { Mutant(rawValue: $0) }
-      self.state.withLock { state in (state.leader.mutant, state.follower!.mutant) = (mutant, mutant) }
+      leader.mutant = environment.mutant.flatMap { Mutant(rawValue: $0) }
+    #endif
+  }
+
+  static func injectMutant(into follower: inout Follower, _ environment: Env) {
+    #if APUS_MUTANTS
+      follower.mutant = environment.mutant.flatMap { Mutant(rawValue: $0) }
     #endif
   }
 
   /// A changed configuration takes effect with the next append.
   func configure(_ settings: PartitionSettings) {
     let (isThrottled, isReleased) = self.step { state, effects -> (Bool?, Bool) in
-      let old = state.settings
-      state.settings = settings
-      state.log.config = settings.log
-      if state.follower != nil {
-        if old.follower != settings.follower { self.handle(.settingsChanged(settings.follower), &state, &effects) }
-      } else if old.leader != settings.leader {
-        self.handle(.settingsChanged(settings.leader), &state, &effects)
+      let (old, oldQuotas) = (state.settings, state.quotas)
+      state.configure(settings)
+      switch state.role {
+      case .leader: if old.leader != settings.leader { self.handle(.settingsChanged(settings.leader), &state, &effects) }
+      case .follower: if old.follower != settings.follower { self.handle(.settingsChanged(settings.follower), &state, &effects) }
       }
-      let (wasThrottled, wasThrottledLeader) = (state.isHeldToQuota, state.isThrottledLeader)
-      self.throttle(&state)
-      return (state.isHeldToQuota == wasThrottled ? nil : state.isHeldToQuota, wasThrottledLeader && !state.isThrottledLeader)
+      let wasThrottled = oldQuotas.throttlesFollower(isInSync: state.replica.isInSync, isBehind: state.replica.follower?.isBehind == true)
+      return (state.isHeldToQuota == wasThrottled ? nil : state.isHeldToQuota, oldQuotas.throttlesLeader && !state.quotas.throttlesLeader)
     }
     if isReleased { self.surroundings.leaderThrottle.release() }
     if let isThrottled { self.surroundings.fetchers.throttle(self, isThrottled) }
   }
 
-  private func throttle(_ state: inout State) {
-    let id = self.topicPartition.partition
-    state.isThrottledLeader = state.settings.throttledLeaders.contains(id, on: self.node)
-    state.isThrottledFollower = state.settings.throttledFollowers.contains(id, on: self.node)
-  }
-
   /// Whether a read's failure is worth telling: one for want of a descriptor is, once.
   static func isNews(_ error: StorageError, _ state: inout State) -> Bool {
-    guard error.isTransient else { return true }
-    defer { state.isRefusingReads = true }
-    return !state.isRefusingReads
+    error.isTransient ? state.readFailures.fail() : true
   }
 
   // MARK: - Stepping
@@ -194,7 +198,7 @@ final class Partition<Env: Environment>: Sendable {
     self.state.withLock { state in
       var effects = Effects()
       let result = body(&state, &effects)
-      if !effects.follower.isEmpty { state.outbox += effects.follower }
+      if !effects.follower.isEmpty { state.outbox.add(effects.follower) }
       return (result, effects)
     }
   }
@@ -210,12 +214,13 @@ final class Partition<Env: Environment>: Sendable {
   /// Steps the leader.
   func handle(_ input: Machine.Input, _ state: inout State, _ effects: inout Effects) {
     let now = self.environment.now()
-    state.leader.handle(input, now: now, lease: self.surroundings.lease.current, into: &effects.leader)
+    state.replica.handle(input, now: now, lease: self.surroundings.lease.current, into: &effects.leader)
     if state.sampler.isSampling {
-      state.sampler.observe(input, highWatermark: state.leader.resignation == nil ? state.leader.highWatermark : nil, now: now)
+      let highWatermark = state.replica.leader.resignation == nil ? state.replica.leader.highWatermark : nil
+      state.sampler.observe(input, highWatermark: highWatermark, now: now)
     }
     if state.log.hasRecentEnds { self.noteTransactions(&state, &effects) }
-    if let deadline = state.leader.nextDeadline { self.arm(deadline, &state) }
+    if let deadline = state.replica.leader.nextDeadline { self.arm(deadline, &state) }
   }
 
   private func perform(_ effects: [Machine.Effect]) {
@@ -275,14 +280,12 @@ final class Partition<Env: Environment>: Sendable {
     }
   }
 
-  var ending: PartitionEnding? { self.state.withLock { $0.ending } }
-  var hasProposed: Bool { self.state.withLock { $0.leader.hasProposed } }
+  var ending: PartitionEnding? { self.state.withLock { $0.replica.ending } }
+  var hasProposed: Bool { self.state.withLock { $0.replica.leader.hasProposed } }
 
   private func end(_ code: ErrorCode, _ state: inout State, _ effects: inout Effects) {
-    state.pendingCut = nil
-    let proposalEnd = state.leader.hasProposed ? self.environment.now() + state.settings.leader.proposalLifetime : state.ending?.proposalEnd
-    state.ending = PartitionEnding(partitionEpoch: state.leader.partitionEpoch, proposalEnd: proposalEnd)
-    if state.follower != nil { self.handle(.stopped(code), &state, &effects) }
+    state.replica.end(proposalLifetime: state.settings.leader.proposalLifetime, now: self.environment.now())
+    self.handle(.stopped(code), &state, &effects)
     self.handle(.resigned(code), &state, &effects)
     self.surroundings.proposals.withdraw(self.key)
   }
@@ -293,7 +296,7 @@ final class Partition<Env: Environment>: Sendable {
   struct WrittenEnd: Sendable {
     var offset: Offset
     fileprivate var followings: UInt64
-    init(_ offset: Offset, _ state: State) { (self.offset, self.followings) = (offset, state.followings) }
+    init(_ offset: Offset, _ state: State) { (self.offset, self.followings) = (offset, state.replica.followings) }
   }
 
   /// Where a produced batch went.
@@ -323,15 +326,14 @@ final class Partition<Env: Environment>: Sendable {
     var failure: StorageError?
     let result: Result<Appended, ApiError> = self.step { state, effects in
       let (now, lease) = (self.environment.now(), self.surroundings.lease.current)
-      if let refusal = state.leader.refusalOfProduce(needsAll: needsAll, now: now, lease: lease) {
-        return .failure(ApiError(refusal, refusal == .notEnoughReplicas ? Self.tooFewReplicas(state.leader) : nil))
+      if let refusal = state.replica.leader.refusalOfProduce(needsAll: needsAll, now: now, lease: lease) {
+        return .failure(ApiError(refusal, refusal == .notEnoughReplicas ? Self.tooFewReplicas(state.replica.leader) : nil))
       }
       do throws(StorageError) {
         if header.attributes.isTransactional, let refusal = try self.refusal(of: header, proof, &state) { return .failure(refusal) }
         let appended = try self.write(header, batch.bytes, &state, admitsStrangers: admitsStrangers, now: now)
-        state.isRefusingAppends = false
-        state.traffic.bytesIn &+= Int64(batch.bytes.readableBytes)
-        state.traffic.requests &+= 1
+        state.appendFailures.succeed()
+        state.traffic.noteProduce(byteCount: batch.bytes.readableBytes)
         if !appended.isDuplicate {
           state.sequenceGaps.close(header.producerID)
           if header.attributes.isTransactional { self.noteTransactions(&state, &effects) }
@@ -345,13 +347,10 @@ final class Partition<Env: Environment>: Sendable {
           Appended(
             baseOffset: appended.baseOffset, logAppendTime: batch.logAppendTime == nil ? .none : appended.maxTimestamp,
             logStartOffset: appended.logStartOffset, end: WrittenEnd(required, state),
-            isCommitted: required <= state.leader.highWatermark, isDuplicate: appended.isDuplicate))
+            isCommitted: required <= state.replica.leader.highWatermark, isDuplicate: appended.isDuplicate))
       } catch {
         if error.isDeviceFailureOnOpen { state.log.takeOffline(error.description) }
-        if case .disk = error, !state.isRefusingAppends || state.log.state != .online {
-          state.isRefusingAppends = true
-          failure = error
-        }
+        if case .disk = error, state.appendFailures.fail() || state.log.state != .online { failure = error }
         if case .offline = error { failure = error }
         if case .producer(let refusal) = error, refusal.isGap,
           state.sequenceGaps.mayClose(header.producerID, header.producerEpoch, now: now)
@@ -369,7 +368,7 @@ final class Partition<Env: Environment>: Sendable {
   private func write(
     _ header: BatchHeader, _ bytes: ByteBuffer, _ state: inout State, admitsStrangers: Bool, now: Instant
   ) throws(StorageError) -> AppendResult {
-    let (epoch, time) = (state.leader.epoch, self.environment.wallClock())
+    let (epoch, time) = (state.replica.leader.epoch, self.environment.wallClock())
     do {
       return try state.log.append(header, batch: bytes, leaderEpoch: epoch, admitsStrangers: false, now: time)
     } catch {
@@ -391,13 +390,13 @@ final class Partition<Env: Environment>: Sendable {
   }
 
   /// Somebody waits for what was written to be committed.
-  var isAwaitingCommit: Bool { self.state.withLock { $0.follower == nil && $0.leader.isAwaitingCommit } }
+  var isAwaitingCommit: Bool { self.state.withLock { $0.role == .leader && $0.replica.leader.isAwaitingCommit } }
 
   /// Tells `waiter` when all up to `end` is committed, or that it may not be.
   func awaitCommit(_ waiter: Waiter<Env>, _ end: WrittenEnd) {
     self.step { state, effects in
       // Another has led meanwhile, and what is there now may be that one's.
-      guard state.followings == end.followings else { return effects.leader.append(.fail(waiter, .notLeaderOrFollower)) }
+      guard state.replica.followings == end.followings else { return effects.leader.append(.fail(waiter, .notLeaderOrFollower)) }
       self.handle(.awaitCommit(waiter, requiredOffset: end.offset), &state, &effects)
     }
   }
@@ -406,19 +405,23 @@ final class Partition<Env: Environment>: Sendable {
     self.step { state, effects in self.handle(.cancelCommit(waiter), &state, &effects) }
   }
 
+  /// Fails every produce that waits for its commit.
+  func failPendingCommits() { self.step { state, effects in state.replica.failPendingCommits(into: &effects.leader) } }
+
   // MARK: - Waiting fetches
 
   func awaitFetch(_ waiter: Waiter<Env>, from offset: Offset, isReadCommitted: Bool) {
     self.step { state, effects in
-      if state.follower != nil {
+      switch state.role {
+      case .follower:
         // A follower's reader of committed records waits for a marker, which comes with the watermark; unless more has become stable
         // since it read.
         var offset = offset
-        if isReadCommitted, state.detachment == nil, offset >= (try? Self.lastStableOffset(&state)) ?? offset {
+        if isReadCommitted, !state.attachment.isDetached, offset >= (try? Self.lastStableOffset(&state)) ?? offset {
           offset = max(offset, state.highWatermark)
         }
         self.handle(Follower.Input.awaitFetch(waiter, from: offset), &state, &effects)
-      } else {
+      case .leader:
         if isReadCommitted { self.noteTransactions(&state, &effects) }
         self.handle(Machine.Input.awaitFetch(waiter, from: offset, seesUncommitted: !isReadCommitted), &state, &effects)
       }
@@ -428,7 +431,7 @@ final class Partition<Env: Environment>: Sendable {
   func cancelFetch(_ waiter: Waiter<Env>) {
     self.step { state, effects in
       // It may have begun to wait in the other role.
-      if state.follower != nil { self.handle(Follower.Input.cancelFetch(waiter), &state, &effects) }
+      self.handle(Follower.Input.cancelFetch(waiter), &state, &effects)
       self.handle(Machine.Input.cancelFetch(waiter), &state, &effects)
     }
   }

@@ -71,7 +71,7 @@ final class Replicator<Env: Environment>: Sendable {
   func failPendingCommits() {
     self.node.environment.submit(to: .prompt) {
       for partition in self.cache.catalog.hostedPartitions {
-        partition.step { state, effects in state.leader.failPendingCommits(into: &effects.leader) }
+        partition.failPendingCommits()
       }
     }
   }

@@ -41,7 +41,7 @@ extension Partition {
   ) throws(StorageError) -> LogRewrite<Env.Disk>? {
     try self.withAttachedLog { state throws(StorageError) in
       try state.log.beginCompaction(
-        candidate, memory: memory, loadFactor: loadFactor, deletionGrace: state.areAllInSync ? .zero : Self.deletionGrace, now: now)
+        candidate, memory: memory, loadFactor: loadFactor, deletionGrace: state.replica.areAllInSync ? .zero : Self.deletionGrace, now: now)
     }
   }
 

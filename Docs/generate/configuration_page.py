@@ -1,7 +1,6 @@
 """Renders Docs/configuration.md from the output of `apus config-reference`."""
 
 from collections.abc import Iterator
-from fnmatch import fnmatchcase
 from typing import TypedDict
 
 from markup import escape, page, table
@@ -13,44 +12,12 @@ class Key(TypedDict):
     default: str | None
     validValues: str
     dynamic: bool
+    apusOnly: bool
     status: str
     reason: str
     synonyms: list[str]
     description: str
 
-
-# The definitions do not record which keys Kafka lacks. Add new ones here.
-APUS_ONLY = [
-    "broker.load.report.enable",
-    "client.prompt.*",
-    "cluster.bootstrap.enable",
-    "connection.authentication.timeout.ms",
-    "console.*",
-    "controller.max.records.per.step",
-    "disk.reserve.bytes",
-    "fenced.broker.linger.ms",
-    "flush.policy",
-    "http.listener",
-    "leader.balance.*",
-    "log.dir.generation.interval.ms",
-    "slow.broker.*",
-    "http.metrics.token",
-    "http.ssl.enable",
-    "java.security.auth.login.config",
-    "log.scrub.*",
-    "max.unauthenticated.connections",
-    "reassignment.target.timeout.ms",
-    "records.validation",
-    "replica.silence.time.max.ms",
-    "sasl.scram.initial.users*",
-    "segment.cache.bytes",
-    "segment.compression",
-    "segment.zstd.*",
-    "ssl.ca.location",
-    "ssl.certificate.location",
-    "ssl.key.location",
-    "ssl.reload.interval.ms",
-]
 
 INTRODUCTION = """\
 # Configuration reference
@@ -72,7 +39,8 @@ The first source that sets a broker key wins:
 4. `--set KEY=VALUE`. The last one for a key wins.
 5. An environment variable: `APUS_`, then the key in capitals with `_` for `.`.
 6. The Java properties file named by `--config`.
-7. The default.
+7. The `KAFKA_` variables of Kafka's container images.
+8. The default.
 
 ```console
 APUS_LOG_RETENTION_HOURS=24 apus start --config server.properties --set num.partitions=6
@@ -81,10 +49,13 @@ APUS_LOG_RETENTION_HOURS=24 apus start --config server.properties --set num.part
 Dynamic configs are set with IncrementalAlterConfigs, as by `kafka-configs.sh`, and stored in the metadata log. Keys that are not
 dynamic need a restart. Topic and group keys are all dynamic, and override their broker keys.
 
-- An unknown key or an invalid value stops the node at startup with exit code 78. The error suggests the closest known key.
-- So does an unknown `APUS_` variable. The exceptions are `APUS_LOG_LEVEL`, `APUS_BOOTSTRAP`, `APUS_CONTEXT`, `APUS_CONTEXTS`, and the
-  `APUS_PORT*` and `APUS_SERVICE_*` variables that Kubernetes sets.
-- A key that the file sets twice with different values is an error.
+- An invalid value stops the node at startup with exit code 78. Some values that Kafka accepts are
+  [adjusted](migration/configuration.md#values-that-apus-adjusts) instead, with a warning.
+- An unknown key in `--set` or in an `APUS_` variable also stops the node. The error suggests the closest known key. The exceptions are
+  `APUS_LOG_LEVEL`, the variables of the client commands, and the variables that Kubernetes sets for services.
+- An unknown key in the file or in a `KAFKA_` variable gives a warning. It stops the node only if ignoring it would
+  [weaken security or durability](migration/configuration.md#what-stops-a-start).
+- If the file sets a key twice, the last line counts.
 - An empty value restores the default, except that an empty `http.listener` disables HTTP.
 - If `http.listener` is not set and its default port is in use, the node starts without HTTP.
 - If `node.id` is not set, an existing data directory supplies it.
@@ -116,12 +87,13 @@ def reason_table(reference: dict[str, list[Key]], status: str) -> str:
 
 
 def apus_only_rows(reference: dict[str, list[Key]]) -> Iterator[list[str]]:
-    for pattern in APUS_ONLY:
-        names = [key["name"] for key in reference["broker"] if fnmatchcase(key["name"], pattern)]
-        if not names:
-            raise ValueError(f"APUS_ONLY lists {pattern}, which matches no broker key")
-        for name in names:
-            yield [f"`{name}`", ", ".join(scope for scope, keys in reference.items() if any(key["name"] == name for key in keys))]
+    scopes: dict[str, list[str]] = {}
+    for scope, keys in reference.items():
+        for key in keys:
+            if key["apusOnly"]:
+                scopes.setdefault(key["name"], []).append(scope)
+    for name in sorted(scopes):
+        yield [f"`{name}`", ", ".join(scopes[name])]
 
 
 def topic_keys(reference: dict[str, list[Key]]) -> Iterator[Key]:

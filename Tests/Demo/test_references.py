@@ -51,6 +51,7 @@ def test_the_cli_reference_has_the_options_that_help_shows(command):
         ("Topic keys", "| `segment.ms` | long | `604800000` | at least 1 | `log.roll.ms`, `log.roll.hours` |"),
         ("Group keys", "| `consumer.session.timeout.ms` | int | `45000` | at least 1 |"),
         ("Keys only Apus has", "| `flush.policy` | broker, topic |"),
+        ("Keys only Apus has", "| `log.wal.bytes` | broker |"),
         ("Keys accepted and ignored", "`num.io.threads`"),
         ("Keys accepted and ignored", "`preallocate`"),
         ("Unsupported keys", "`create.topic.policy.class.name`"),

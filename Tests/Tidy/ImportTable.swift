@@ -6,7 +6,8 @@ enum ImportTable {
   private static let ground = ["Base", "Model"]
   private static let formats = ["Compression", "JSON", "Records", "Wire"]
   private static let cores = [
-    "Election", "Raft", "ElectionVariants", "AccessControl", "Metadata", "Replication", "Groups", "Transactions", "LogCore",
+    "Election", "Raft", "ElectionVariants", "AccessControl", "Configuration", "Metadata", "Replication", "Groups", "Transactions",
+    "LogCore",
   ]
   private static let engine = ["Environment", "Storage", "Peers", "Controller", "Broker"]
   private static let edges = ["TLS", "SASL", "NIOServer", "NIONetwork", "PosixDisk", "Observability", "KafkaClient", "Console"]
@@ -21,7 +22,8 @@ enum ImportTable {
     "JSON": [],
     "Wire": ["Base", "Model", "NIOCore"],
     "AccessControl": ["Base", "Model", "Collections", "HashTreeCollections"],
-    "Metadata": ["Base", "Model", "Collections", "HashTreeCollections", "AccessControl"],
+    "Configuration": ["Base", "Model", "AccessControl"],
+    "Metadata": ["Base", "Model", "Collections", "HashTreeCollections", "AccessControl", "Configuration"],
     "Replication": ["Base", "Model", "Collections"],
     "Groups": ["Base", "Model", "Collections", "AccessControl"],
     "Transactions": ["Base", "Model", "AccessControl"],
@@ -33,8 +35,8 @@ enum ImportTable {
     "Storage": ["Base", "Model", "Records", "Compression", "LogCore", "Environment", "NIOCore", "Collections"],
     "Peers": ["Base", "Model", "Wire", "Environment", "NIOCore"],
     "Controller": [
-      "Base", "Model", "Compression", "JSON", "Wire", "Records", "Election", "Raft", "Metadata", "LogCore", "Storage", "Environment",
-      "Peers", "NIOCore", "AccessControl",
+      "Base", "Model", "Compression", "JSON", "Wire", "Records", "Election", "Raft", "Configuration", "Metadata", "LogCore", "Storage",
+      "Environment", "Peers", "NIOCore", "AccessControl",
     ],
     "Broker": Set(Self.ground + Self.formats + Self.cores + ["Environment", "Peers", "Storage", "Controller", "NIOCore", "Collections"]),
     "PosixDisk": ["Base", "Environment", "CPosix", "NIOCore"],
@@ -42,7 +44,7 @@ enum ImportTable {
     "SASL": ["Base", "Model", "JSON", "Wire", "NIOCore", "Crypto", "CryptoExtras", "AccessControl", "TLS", "NIOPosix", "NIOHTTP1"],
     "NIOServer": [
       "Base", "Model", "Wire", "Environment", "Broker", "NIONetwork", "NIOCore", "NIOPosix", "AccessControl", "TLS", "SASL", "NIOTLS",
-      "Metadata",
+      "Configuration",
     ],
     "NIONetwork": ["Base", "Wire", "Environment", "NIOCore", "NIOPosix", "TLS", "SASL", "NIOTLS"],
     "Observability": ["Base", "Model", "Environment", "CPosix", "Logging", "CoreMetrics"],
@@ -56,26 +58,26 @@ enum ImportTable {
     "WirePlugin": ["wiregen"],
     "CommitPlugin": [],
     "BuildInfo": [],
-    "CommandSupport": ["Metadata", "KafkaClient", "Observability", "ArgumentParser", "AccessControl"],
+    "CommandSupport": ["Configuration", "KafkaClient", "Observability", "ArgumentParser", "AccessControl"],
     "Server": Set(Self.production + ["BuildInfo", "CommandSupport", "Logging", "CoreMetrics", "NIOCore", "NIOPosix"]),
     // These three import neither Broker nor NIOServer, so that they compile in parallel with them.
     "ClusterAdmin": [
-      "Base", "Model", "Compression", "JSON", "Records", "Wire", "Metadata", "LogCore", "Controller", "NIONetwork", "Observability",
-      "KafkaClient", "Console", "CommandSupport", "NIOCore", "NIOPosix", "NIOHTTP1", "AccessControl", "TLS", "SASL",
+      "Base", "Model", "Compression", "JSON", "Records", "Wire", "Configuration", "Metadata", "LogCore", "Controller", "NIONetwork",
+      "Observability", "KafkaClient", "Console", "CommandSupport", "NIOCore", "NIOPosix", "NIOHTTP1", "AccessControl", "TLS", "SASL",
     ],
     "LoadGenerator": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "KafkaClient", "CommandSupport", "Histogram", "NIOCore", "NIOPosix",
       "AccessControl",
     ],
     "Commands": [
-      "Base", "Model", "Compression", "JSON", "Records", "Wire", "Metadata", "LogCore", "Environment", "Storage", "Controller",
-      "NIONetwork", "PosixDisk", "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport", "ClusterAdmin",
-      "LoadGenerator", "ArgumentParser", "Logging", "NIOCore", "AccessControl", "TLS", "SASL",
+      "Base", "Model", "Compression", "JSON", "Records", "Wire", "Configuration", "Metadata", "LogCore", "Environment", "Storage",
+      "Controller", "NIONetwork", "PosixDisk", "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport",
+      "ClusterAdmin", "LoadGenerator", "ArgumentParser", "Logging", "NIOCore", "AccessControl", "TLS", "SASL",
     ],
     "apus": ["BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "Server", "ArgumentParser"],
     "apus-lab": [
-      "Base", "Model", "JSON", "Election", "Metadata", "ClusterSimulation", "ElectionLab", "BuildInfo", "CommandSupport", "ArgumentParser",
-      "NIOCore", "NIOPosix", "Controller",
+      "Base", "Model", "JSON", "Election", "Configuration", "Metadata", "ClusterSimulation", "ElectionLab", "BuildInfo", "CommandSupport",
+      "ArgumentParser", "NIOCore", "NIOPosix", "Controller",
     ],
   ]
 

@@ -1,8 +1,8 @@
 import AccessControl
 import Base
 import Broker
+import Configuration
 import Environment
-import Metadata
 import NIOCore
 import NIONetwork
 import NIOPosix

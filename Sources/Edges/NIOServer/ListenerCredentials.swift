@@ -1,4 +1,4 @@
-import Metadata
+import Configuration
 import SASL
 import TLS
 

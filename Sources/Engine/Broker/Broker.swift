@@ -1,5 +1,6 @@
 import AccessControl
 import Base
+import Configuration
 import Controller
 import Environment
 import LogCore

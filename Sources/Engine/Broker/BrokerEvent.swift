@@ -1,7 +1,7 @@
+import Configuration
 import Controller
 import Environment
 import Groups
-import Metadata
 import Model
 import Replication
 import Storage

@@ -1,3 +1,4 @@
+import Configuration
 import Metadata
 import Model
 import Wire

@@ -1,5 +1,5 @@
+import Configuration
 import LogCore
-import Metadata
 
 extension LogConfig {
   /// What a topic's configuration means for the log of a partition.

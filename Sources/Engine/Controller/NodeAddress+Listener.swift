@@ -1,5 +1,5 @@
+import Configuration
 import Environment
-import Metadata
 
 extension NodeAddress {
   /// A listener from a broker's registration.

@@ -1,6 +1,6 @@
 import ArgumentParser
+import Configuration
 import KafkaClient
-import Metadata
 
 extension AsyncParsableCommand {
   /// Runs the subcommand that `arguments` name, or exits with a suggestion if there is no such subcommand.

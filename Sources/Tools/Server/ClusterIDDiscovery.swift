@@ -1,6 +1,6 @@
+import Configuration
 import KafkaClient
 import Logging
-import Metadata
 import Model
 
 /// Compares the cluster ID of a node that has no data with that of the controllers.

@@ -1,8 +1,8 @@
 import CommandSupport
+import Configuration
 import JSON
 import LogCore
 import Logging
-import Metadata
 import Model
 import NIOCore
 import Synchronization

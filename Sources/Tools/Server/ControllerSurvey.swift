@@ -1,5 +1,5 @@
+import Configuration
 import KafkaClient
-import Metadata
 import Model
 
 /// Asks the other controllers of a node's configuration for their cluster ID.

@@ -1,6 +1,6 @@
+import Configuration
 import Environment
 import LogCore
-import Metadata
 import Model
 import PosixDisk
 import Storage

@@ -1,7 +1,7 @@
+import Configuration
 import Dispatch
 import KafkaClient
 import Logging
-import Metadata
 import PosixDisk
 import Synchronization
 

@@ -1,8 +1,8 @@
 import Broker
 import CommandSupport
+import Configuration
 import Dispatch
 import Logging
-import Metadata
 import NIOServer
 import Synchronization
 import TLS
@@ -50,11 +50,11 @@ final class ListenerReconfigurer: ListenerReconfiguring {
   func validate(_ layers: BrokerConfigLayers, done: @escaping @Sendable (ConfigError?) -> Void) {
     guard self.waitingValidations.add(1, ordering: .relaxed).newValue <= Self.waitingValidationsMax else {
       self.waitingValidations.subtract(1, ordering: .relaxed)
-      return done(ConfigError("listeners", "Too many listener changes are waiting for validation; retry later."))
+      return done(ConfigError(Keys.network.listeners.name, "Too many listener changes are waiting for validation; retry later."))
     }
     self.queue.async {
       defer { self.waitingValidations.subtract(1, ordering: .relaxed) }
-      do { try self.check(layers) } catch { return done(ConfigError("listeners", self.message(error))) }
+      do { try self.check(layers) } catch { return done(ConfigError(Keys.network.listeners.name, self.message(error))) }
       done(nil)
     }
   }
@@ -195,7 +195,7 @@ final class ListenerReconfigurer: ListenerReconfiguring {
 
   private func open(_ listener: Listener, _ config: DynamicListenerConfig, _ applied: inout Applied) throws {
     guard let security = config.broker.security.listener(named: listener.name) else {
-      throw ConfigError("listeners", "listener \(listener.name) has no security protocol")
+      throw ConfigError(Keys.network.listeners.name, "listener \(listener.name) has no security protocol")
     }
     var loader = self.loader(config)
     let credentials = try loader.credentials(of: security)

@@ -2,10 +2,10 @@ import AccessControl
 import Base
 import Broker
 import CommandSupport
+import Configuration
 import Controller
 import Environment
 import Logging
-import Metadata
 import Model
 import NIOCore
 import NIONetwork

@@ -1,7 +1,7 @@
 import CommandSupport
+import Configuration
 import Environment
 import LogCore
-import Metadata
 import Model
 import PosixDisk
 
@@ -35,14 +35,14 @@ struct NodeConfig {
     }
     if let listen { try Self.checkAddress(listen) }
     let container = ContainerConfig(
-      environment: environment, file: text, arguments: arguments + (data.map { [(key: "log.dirs", value: $0)] } ?? []),
+      environment: environment, file: text, arguments: arguments + (data.map { [(key: Keys.node.logDirs.name, value: $0)] } ?? []),
       files: LocalContainerFiles())
     self.container = container
     do throws(StaticConfigError) {
       var settings = try StaticConfig(
         file: file.map { (name: $0, text: text ?? "") }, environment: environment, otherVariables: Self.otherVariables,
-        arguments: arguments, files: Files(), container: container)
-      if let data { try settings.set("log.dirs", data, origin: .derived("--data")) }
+        arguments: arguments, files: Files(), base: container.base)
+      if let data { try settings.set(Keys.node.logDirs.name, data, origin: .derived("--data")) }
       if let listen { try settings.listen(on: listen) }
       let config = try StartupConfig(settings, directories: Directories(disk: disk))
       (self.settings, self.broker, self.zooKeeper) = (config.settings, config.broker, config.zooKeeper)

@@ -1,10 +1,10 @@
 import Broker
 import BuildInfo
+import Configuration
 import Console
 import Dispatch
 import JSON
 import Logging
-import Metadata
 import Model
 import NIOCore
 import NIONetwork

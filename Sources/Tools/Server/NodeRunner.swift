@@ -1,5 +1,6 @@
 import Broker
 import CommandSupport
+import Configuration
 import Logging
 import Metadata
 import NIOServer

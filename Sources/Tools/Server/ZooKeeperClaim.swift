@@ -1,6 +1,6 @@
 import CommandSupport
+import Configuration
 import Environment
-import Metadata
 import PosixDisk
 
 /// Keeps two brokers of one ZooKeeper cluster from starting two clusters on this machine, when each file could be a single broker's.

@@ -1,8 +1,8 @@
 import AccessControl
 import Base
+import Configuration
 import Dispatch
 import FoundationEssentials
-import Metadata
 import Model
 import NIOCore
 import SASL

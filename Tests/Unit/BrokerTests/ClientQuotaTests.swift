@@ -1,5 +1,6 @@
 import AccessControl
 import Base
+import Configuration
 import Metadata
 import Model
 import NIOCore

@@ -1,7 +1,7 @@
 import Base
 import Broker
+import Configuration
 import Environment
-import Metadata
 import Model
 import NIOCore
 import Storage

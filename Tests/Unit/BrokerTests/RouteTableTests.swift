@@ -1,4 +1,4 @@
-import Metadata
+import Configuration
 import Model
 import NIOCore
 import Testing

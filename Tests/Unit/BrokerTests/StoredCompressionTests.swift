@@ -1,6 +1,6 @@
 import Base
 import Compression
-import Metadata
+import Configuration
 import Model
 import NIOCore
 import Records

@@ -3,6 +3,7 @@ import NIOCore
 import Records
 import Testing
 
+@testable import Configuration
 @testable import Controller
 @testable import Metadata
 

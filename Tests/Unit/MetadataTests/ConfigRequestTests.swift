@@ -1,6 +1,7 @@
 import Model
 import Testing
 
+@testable import Configuration
 @testable import Metadata
 
 @Suite struct ConfigRequestTests {

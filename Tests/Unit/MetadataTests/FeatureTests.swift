@@ -2,6 +2,7 @@ import Base
 import Model
 import Testing
 
+@testable import Configuration
 @testable import Metadata
 
 @Suite struct FeatureTests {

@@ -2,6 +2,7 @@ import AccessControl
 import Model
 import Testing
 
+@testable import Configuration
 @testable import Metadata
 
 @Suite struct MigrationTests {

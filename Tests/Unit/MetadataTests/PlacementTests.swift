@@ -3,6 +3,7 @@ import Model
 import TestSupport
 import Testing
 
+@testable import Configuration
 @testable import Metadata
 
 /// Decommissioned and cordoned brokers get no new replicas. The model also applies all checks of `ControllerModelTests`.

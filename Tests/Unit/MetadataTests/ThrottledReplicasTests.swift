@@ -1,6 +1,7 @@
 import Model
 import Testing
 
+@testable import Configuration
 @testable import Metadata
 
 @Suite("Throttled replicas and rates (KIP-73)")
@@ -31,13 +32,14 @@ struct ThrottledReplicasTests {
   @Test func rates() throws {
     var harness = MachineHarness()
     try harness.addBroker(1)
+    let key = Keys.replication.leaderReplicationThrottledRate
     let name = "leader.replication.throttled.rate"
     func alter(_ resource: ConfigResource, _ value: String?) throws -> ErrorCode? {
       try harness.run(IncrementalAlterConfigs([.init(resource, [.init(name, value == nil ? .delete : .set, value)])]))[0].error?.code
     }
     func rate() -> Int64? {
       let (defaults, own) = (harness.image.configs(of: .defaultBroker), harness.image.configs(of: .broker(NodeID(1))))
-      return BrokerConfigLayers(staticConfig: StaticConfig(), dynamicDefault: defaults, dynamicBroker: own).throttledRate(name)
+      return BrokerConfigLayers(staticConfig: StaticConfig(), dynamicDefault: defaults, dynamicBroker: own).throttledRate(key)
     }
     #expect(rate() == nil)
     #expect(try alter(.defaultBroker, "1000") == nil && rate() == 1000)
@@ -52,6 +54,6 @@ struct ThrottledReplicasTests {
   @Test func aRateInTheFileHasNoEffect() throws {
     var config = StaticConfig()
     try config.set("leader.replication.throttled.rate", "5")
-    #expect(BrokerConfigLayers(staticConfig: config).throttledRate("leader.replication.throttled.rate") == nil)
+    #expect(BrokerConfigLayers(staticConfig: config).throttledRate(Keys.replication.leaderReplicationThrottledRate) == nil)
   }
 }

@@ -1,5 +1,6 @@
 import AccessControl
 import Base
+import Configuration
 import Model
 
 /// The active controller's state: the image, and what decisions need besides it.
@@ -201,8 +202,8 @@ extension ControllerRequest {
 
 /// The names of configs that decide over partitions.
 enum ControllerConfig {
-  static let minInSyncReplicas = "min.insync.replicas"
-  static let uncleanLeaderElection = "unclean.leader.election.enable"
+  static let minInSyncReplicas = Keys.topic.minInSyncReplicas.name
+  static let uncleanLeaderElection = Keys.topic.uncleanLeaderElectionEnable.name
 }
 
 /// The records of one client's request, bounded as in Kafka so that one request cannot occupy the log.

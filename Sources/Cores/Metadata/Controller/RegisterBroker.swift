@@ -1,3 +1,4 @@
+import Configuration
 import Model
 
 /// A broker says that it is there, with a new incarnation or with new facts about the present one. A new incarnation is fenced until it
@@ -162,7 +163,7 @@ public struct RegisterBroker: ControllerRequest {
   private func syncs(_ topic: KafkaUUID, on state: ControllerMachine) -> Bool {
     let image = state.image
     let resources = [image.topic(topic).map { .topic($0.name) }, ConfigResource.broker(self.nodeID), .defaultBroker].compactMap { $0 }
-    let policy = resources.lazy.compactMap { image.configs(of: $0)["flush.policy"] }.first
+    let policy = resources.lazy.compactMap { image.configs(of: $0)[Keys.topic.flushPolicy.name] }.first
     return (policy ?? "fsync") == "fsync" || mutates(state.mutant, .unsyncedStaysEligible)
   }
 }

@@ -1,3 +1,4 @@
+import Configuration
 import Model
 
 /// Sets feature levels, all or none (KIP-584). Every registered broker and controller must support what is set.

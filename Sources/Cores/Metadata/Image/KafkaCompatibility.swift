@@ -1,15 +1,9 @@
 import AccessControl
+import Configuration
 import Model
 
 /// The metadata that Kafka does not accept. An adopted cluster never writes it, and `apus migrate export` replaces it.
 public enum KafkaCompatibility {
-  /// The topic configs and dynamic broker configs that Kafka does not have.
-  private static let apusOnlyPrefixes: [String] = [
-    "flush.policy", "leader.balance.", "records.validation", "segment.compression", "segment.zstd.", "slow.broker.",
-    "cordoned.log.dirs",  // Kafka 4.3 has it, and earlier versions do not.
-  ]
-  /// These follow a listener's prefix.
-  private static let apusOnlySuffixes: [String] = ["ssl.ca.location", "ssl.certificate.location", "ssl.key.location"]
   private static let segmentBytesMin: Int64 = 1 << 20
 
   static func isApusFeature(_ name: String) -> Bool { name.hasPrefix("apus.") }
@@ -31,14 +25,16 @@ public enum KafkaCompatibility {
 
   static func isApusOnly(_ kind: ConfigResource.Kind, _ name: String) -> Bool {
     guard kind == .topic || kind == .broker else { return false }
-    return Self.apusOnlyPrefixes.contains { name.hasPrefix($0) } || Self.apusOnlySuffixes.contains { name.hasSuffix($0) }
+    return ApusOnlyKeys.contains(name)
   }
 
   /// The nearest value in Kafka's range; nil if `value` is in that range.
   static func nearestValue(_ name: String, _ value: String?) -> String? {
     guard let value, let number = Int64(trimmed(value)) else { return nil }
-    if name == "segment.bytes" || name == "log.segment.bytes", number < Self.segmentBytesMin { return String(Self.segmentBytesMin) }
-    return name == "compression.gzip.level" && number == 0 ? "1" : nil
+    if name == Keys.topic.segmentBytes.name || name == Keys.topic.segmentBytes.brokerName, number < Self.segmentBytesMin {
+      return String(Self.segmentBytesMin)
+    }
+    return name == Keys.topic.compressionGzipLevel.name && number == 0 ? "1" : nil
   }
 }
 

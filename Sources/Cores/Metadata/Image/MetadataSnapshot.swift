@@ -1,4 +1,5 @@
 import AccessControl
+import Configuration
 import Model
 
 /// An image as records that give it again: the content of a snapshot of the metadata log, one record at a time.

@@ -1,3 +1,4 @@
+import Configuration
 import Metadata
 import Model
 import Wire
@@ -14,8 +15,8 @@ struct TopicCreationDefaults {
     guard let kind = InternalTopic(rawValue: name) else {
       // The controller's value counts only where the broker has none.
       return Topic(
-        name: name, numPartitions: self.staticConfig["num.partitions"] == nil ? -1 : self.config.numPartitions,
-        replicationFactor: self.staticConfig["default.replication.factor"] == nil ? -1 : self.config.defaultReplicationFactor)
+        name: name, numPartitions: self.staticConfig[Keys.requests.numPartitions] == nil ? -1 : self.config.numPartitions,
+        replicationFactor: self.staticConfig[Keys.requests.defaultReplicationFactor] == nil ? -1 : self.config.defaultReplicationFactor)
     }
     // An older controller treats the topic like any other, so the request spells out the defaults. Such a controller never grows the
     // topic, so combined nodes whose brokers have yet to register are counted too.

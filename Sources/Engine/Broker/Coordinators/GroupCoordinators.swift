@@ -1,4 +1,5 @@
 import AccessControl
+import Configuration
 import Environment
 import Groups
 import Metadata

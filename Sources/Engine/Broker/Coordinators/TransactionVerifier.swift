@@ -1,4 +1,5 @@
 import Base
+import Configuration
 import Environment
 import Metadata
 import Model

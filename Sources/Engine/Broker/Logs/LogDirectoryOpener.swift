@@ -1,7 +1,7 @@
 import Base
+import Configuration
 import Environment
 import LogCore
-import Metadata
 import Model
 import Storage
 

@@ -1,3 +1,4 @@
+import Configuration
 import Controller
 import Environment
 import Metadata
@@ -143,7 +144,7 @@ final class LogManager<Env: Environment>: Sendable {
   /// For the next registration, after a stop that nobody could prepare. A topic with a `flush.policy` of its own is the controller's care,
   /// which knows of it; it does not know what this node was started with.
   func noteSynced(since epoch: BrokerEpoch) {
-    guard self.node.staticConfig["flush.policy"] ?? "fsync" == "fsync" else { return }
+    guard self.node.staticConfig[Keys.topic.flushPolicy.brokerName] ?? "fsync" == "fsync" else { return }
     for directory in self.directories.all { self.noteSynced(since: epoch, in: directory, waited: nil) }
   }
 

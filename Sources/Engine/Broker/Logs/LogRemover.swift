@@ -1,5 +1,5 @@
+import Configuration
 import Environment
-import Metadata
 import Model
 import Storage
 import Synchronization

@@ -1,4 +1,5 @@
 import Base
+import Configuration
 import Controller
 import Environment
 import Metadata

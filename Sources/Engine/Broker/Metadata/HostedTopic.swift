@@ -1,8 +1,8 @@
 import Base
 import Compression
+import Configuration
 import Environment
 import LogCore
-import Metadata
 import Model
 import Records
 import Replication

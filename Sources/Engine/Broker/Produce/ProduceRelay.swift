@@ -1,5 +1,6 @@
 import AccessControl
 import Base
+import Configuration
 import Environment
 import Metadata
 import Model

@@ -1,4 +1,5 @@
 import Base
+import Configuration
 import Metadata
 import Model
 import Replication

@@ -1,6 +1,6 @@
 import Base
+import Configuration
 import Environment
-import Metadata
 import Replication
 
 extension ReplicaFetcherSettings {

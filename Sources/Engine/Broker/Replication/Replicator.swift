@@ -1,3 +1,4 @@
+import Configuration
 import Environment
 import Metadata
 import Model
@@ -51,8 +52,8 @@ final class Replicator<Env: Environment>: Sendable {
   /// The rates as they are set now. What waits for a quota that was raised goes on at once.
   func limitReplication(_ image: MetadataImage) {
     let layers = self.node.configLayers(image)
-    _ = self.leaderThrottle.limit(to: layers.throttledRate("leader.replication.throttled.rate"))
-    self.fetchers.limit(to: layers.throttledRate("follower.replication.throttled.rate"))
+    _ = self.leaderThrottle.limit(to: layers.throttledRate(Keys.replication.leaderReplicationThrottledRate))
+    self.fetchers.limit(to: layers.throttledRate(Keys.replication.followerReplicationThrottledRate))
     self.fetchers.resize(to: self.node.dynamicConfig.settings.replicaFetchers)
   }
 

@@ -1,6 +1,6 @@
 import AccessControl
+import Configuration
 import Environment
-import Metadata
 import NIOCore
 
 /// Whom a listener is for, and so which requests it takes.

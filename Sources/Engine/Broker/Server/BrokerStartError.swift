@@ -1,5 +1,5 @@
+import Configuration
 import Controller
-import Metadata
 import Replication
 import Storage
 

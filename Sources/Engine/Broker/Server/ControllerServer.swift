@@ -1,3 +1,4 @@
+import Configuration
 import Environment
 import Metadata
 import Model

@@ -1,4 +1,4 @@
-import Metadata
+import Configuration
 import Raft
 
 /// The timeouts that Kafka would use with this node's configuration: explicit settings, or else Kafka's defaults.
@@ -8,15 +8,15 @@ struct KafkaTimeouts: Sendable {
   let quorum: QuorumTimeouts
 
   init(_ cluster: ClusterConfig, staticConfig: StaticConfig) {
-    func value(_ key: String, _ configured: Duration, or seconds: Int) -> Duration {
+    func value(_ key: BrokerKey<Duration>, _ configured: Duration, or seconds: Int) -> Duration {
       staticConfig[key] == nil ? .seconds(seconds) : configured
     }
-    self.session = value("broker.session.timeout.ms", cluster.session, or: 9)
-    self.heartbeatInterval = min(value("broker.heartbeat.interval.ms", cluster.heartbeatInterval, or: 2), self.session / 4)
+    self.session = value(Keys.cluster.brokerSessionTimeoutMs, cluster.session, or: 9)
+    self.heartbeatInterval = min(value(Keys.cluster.brokerHeartbeatIntervalMs, cluster.heartbeatInterval, or: 2), self.session / 4)
     self.quorum = QuorumTimeouts(
-      election: value("controller.quorum.election.timeout.ms", cluster.electionTimeout, or: 1),
-      electionBackoffMax: value("controller.quorum.election.backoff.max.ms", cluster.electionBackoffMax, or: 1),
-      fetch: value("controller.quorum.fetch.timeout.ms", cluster.fetchTimeout, or: 2),
-      request: value("controller.quorum.request.timeout.ms", cluster.requestTimeout, or: 2))
+      election: value(Keys.cluster.quorumElectionTimeoutMs, cluster.electionTimeout, or: 1),
+      electionBackoffMax: value(Keys.cluster.quorumElectionBackoffMaxMs, cluster.electionBackoffMax, or: 1),
+      fetch: value(Keys.cluster.quorumFetchTimeoutMs, cluster.fetchTimeout, or: 2),
+      request: value(Keys.cluster.quorumRequestTimeoutMs, cluster.requestTimeout, or: 2))
   }
 }

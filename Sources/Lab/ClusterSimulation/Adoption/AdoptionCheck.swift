@@ -1,3 +1,4 @@
+import Configuration
 import LogCore
 import Metadata
 import Model

@@ -1,7 +1,7 @@
 import Base
+import Configuration
 import ElectionLab
 import LogCore
-import Metadata
 import Model
 
 /// A node's configuration, in the form that it is started with in production.

@@ -1,10 +1,11 @@
 import Base
+import Configuration
 import ElectionLab
 import Broker
 import Controller
+import Metadata
 import Raft
 import LogCore
-import Metadata
 import Model
 import Replication
 import Synchronization

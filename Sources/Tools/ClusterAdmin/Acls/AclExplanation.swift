@@ -1,5 +1,6 @@
 import AccessControl
 import CommandSupport
+import Configuration
 import JSON
 import KafkaClient
 
@@ -8,8 +9,8 @@ package struct AclExplanation {
   /// The host `*` stands for an address that no ACL names.
   package typealias Request = (subject: AclSubject, operation: AclOperation, type: AclResourceType, name: String)
 
-  private static let superUsersKey: String = "super.users"
-  private static let allowEveryoneKey: String = "allow.everyone.if.no.acl.found"
+  private static let superUsersKey: String = Keys.access.superUsers.name
+  private static let allowEveryoneKey: String = Keys.access.allowEveryoneIfNoACLFound.name
 
   private let request: Request
   /// Nil if the cluster has no authorizer.

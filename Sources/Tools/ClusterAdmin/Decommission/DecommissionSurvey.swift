@@ -1,4 +1,5 @@
 import CommandSupport
+import Configuration
 import KafkaClient
 import Wire
 
@@ -54,7 +55,7 @@ struct DecommissionSurvey {
     guard let least = free.min() else { return 0 }
     guard (0..<1 << 50).contains(least) else { return nil }
     // Without DESCRIBE_CONFIGS, the reserve is unknown.
-    let configs = try? await admin.describeConfigs(.broker(broker), names: ["disk.reserve.bytes"])
+    let configs = try? await admin.describeConfigs(.broker(broker), names: [Keys.log.diskReserveBytes.name])
     let reserve = configs?.first?.value.flatMap { Int64($0) } ?? 0
     return max(0, least - max(0, reserve)) * Int64(free.count)
   }

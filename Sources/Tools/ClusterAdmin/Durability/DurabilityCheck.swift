@@ -1,3 +1,4 @@
+import Configuration
 import KafkaClient
 
 /// Finds the durability settings that are configured but not in effect, and the changes that put them into effect.
@@ -52,7 +53,7 @@ struct DurabilityCheck {
     let running = quorum.observers.filter { quorum.silent($0, now: self.state.now) ?? .max < 5_000 && !voters.contains($0.id) }
     for (id, replicas) in Dictionary(grouping: running, by: \.id).sorted(by: { $0.key < $1.key }) {
       let endpoints = self.state.controllerEndpoints.filter { $0.node == id }
-      let roles = self.settings.brokers[id]?["process.roles"]?.value ?? "controller"
+      let roles = self.settings.brokers[id]?[Keys.cluster.processRoles.name]?.value ?? "controller"
       guard !endpoints.isEmpty, roles.contains("controller"), self.state.loads[id]?.placement.isDecommissioning != true,
         let directory = replicas.max(by: { $0.lastFetch ?? 0 < $1.lastFetch ?? 0 })?.directoryID
       else { continue }

@@ -1,3 +1,4 @@
+import Configuration
 import KafkaClient
 import Metadata
 
@@ -5,18 +6,19 @@ import Metadata
 ///
 /// "File" stands for all static configuration, including environment variables and `--set`.
 struct DurabilitySettings {
-  static let factor: String = "default.replication.factor"
-  static let minISR: String = "min.insync.replicas"
-  static let flush: String = "flush.policy"
-  static let unclean: String = "unclean.leader.election.enable"
-  static let voters: String = "controller.quorum.voters"
+  static let factor: String = Keys.requests.defaultReplicationFactor.name
+  static let minISR: String = Keys.topic.minInSyncReplicas.name
+  static let flush: String = Keys.topic.flushPolicy.name
+  static let unclean: String = Keys.topic.uncleanLeaderElectionEnable.name
+  static let voters: String = Keys.cluster.quorumVoters.name
   static let keys: [String] = [
-    Self.factor, Self.minISR, Self.flush, Self.unclean, "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
-    "transaction.state.log.min.isr",
+    Self.factor, Self.minISR, Self.flush, Self.unclean, Keys.groups.offsetsTopicReplicationFactor.name,
+    Keys.transactions.stateLogReplicationFactor.name,
+    Keys.transactions.stateLogMinISR.name,
   ]
   /// Those that can be set for the cluster and for a topic.
   static let dynamicKeys: [String] = [Self.minISR, Self.flush, Self.unclean]
-  static let brokerKeys: [String] = Self.keys + [Self.voters, "process.roles"]
+  static let brokerKeys: [String] = Self.keys + [Self.voters, Keys.cluster.processRoles.name]
 
   /// By broker.
   let brokers: [Int32: [String: LayeredConfig]]
@@ -55,7 +57,7 @@ struct DurabilitySettings {
     guard key != Self.minISR, let fallback = ConfigRegistry.brokerConfig(key)?.defaultValue else { return values }
     let isForControllers = IgnoredSettings.controllerDurabilityKeys.contains(key)
     for (id, configs) in self.brokers where values[id] == nil && configs[key] != nil {
-      if !isForControllers || configs["process.roles"]?.value.contains("controller") == true { values[id] = fallback }
+      if !isForControllers || configs[Keys.cluster.processRoles.name]?.value.contains("controller") == true { values[id] = fallback }
     }
     if let controller, isForControllers, values[controller.id] == nil { values[controller.id] = fallback }
     return values

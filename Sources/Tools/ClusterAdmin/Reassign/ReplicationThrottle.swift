@@ -1,11 +1,12 @@
+import Configuration
 import KafkaClient
 
 /// The limit on what a reassignment may copy, as Kafka's tools set it: a rate on every broker that takes part, and on each topic which
 /// replicas it holds for (KIP-73). It stays until it is taken off.
 package enum ReplicationThrottle {
-  private static let rates = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"]
-  private static let leaders = "leader.replication.throttled.replicas"
-  private static let followers = "follower.replication.throttled.replicas"
+  private static let rates = [Keys.replication.leaderReplicationThrottledRate.name, Keys.replication.followerReplicationThrottledRate.name]
+  private static let leaders = Keys.topic.leaderReplicationThrottledReplicas.name
+  private static let followers = Keys.topic.followerReplicationThrottledReplicas.name
 
   /// What is set on each topic: `partition:broker` pairs, of who sends and of who copies.
   static func topicConfigs(_ moves: ReassignmentMoves) -> [String: [String: ConfigChange]] {

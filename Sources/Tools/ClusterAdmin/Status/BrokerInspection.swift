@@ -1,3 +1,4 @@
+import Configuration
 import KafkaClient
 import Wire
 
@@ -15,7 +16,7 @@ package struct BrokerInspection: Sendable {
     package var isAlmostFull: Bool { self.usableByteCount >= 0 && self.usableByteCount < self.totalByteCount / 10 }
   }
 
-  private static let reserveKey: String = "disk.reserve.bytes"
+  private static let reserveKey: String = Keys.log.diskReserveBytes.name
 
   /// Why the broker did not respond.
   var failure: KafkaError?

@@ -1,3 +1,4 @@
+import Configuration
 import KafkaClient
 import Wire
 
@@ -39,7 +40,7 @@ extension ClusterState {
     if inspectsBrokers { state.inspections = await BrokerInspection.take(cluster.brokers, topics: topics, liveness, configuration) }
     if let configs = try? await admin.topicConfigs(topics.map(\.name), names: DurabilitySettings.dynamicKeys) {
       state.topicConfigs = configs
-      state.minInSyncReplicas = configs.compactMapValues { $0["min.insync.replicas"].flatMap { Int($0) } }
+      state.minInSyncReplicas = configs.compactMapValues { $0[Keys.topic.minInSyncReplicas.name].flatMap { Int($0) } }
     }
     let broker = cluster.brokers.first { $0.address == address } ?? cluster.brokers.first { state.latencies[$0.id] != nil }
     if let broker, topics.contains(where: \.isInternal) {

@@ -1,4 +1,5 @@
 import CommandSupport
+import Configuration
 import KafkaClient
 import Metadata
 import Wire
@@ -172,7 +173,9 @@ struct FaultCheck {
   }
 
   private mutating func checkElection() {
-    let controllers = self.state.inspections.filter { $0.value.configs?["process.roles"]?.value.contains("controller") == true }.keys
+    let controllers = self.state.inspections.filter {
+      $0.value.configs?[Keys.cluster.processRoles.name]?.value.contains("controller") == true
+    }.keys
     guard controllers.count > 1, self.state.inspections.values.allSatisfy({ $0.failure == nil }) else { return }
     self.causes.append(
       Diagnosis(

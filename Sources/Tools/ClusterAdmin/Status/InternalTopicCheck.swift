@@ -1,3 +1,4 @@
+import Configuration
 import JSON
 import KafkaClient
 
@@ -27,7 +28,7 @@ struct ClusterRepair: Equatable {
 struct InternalTopicCheck {
   private static let transactions = "__transaction_state"
   private static let configPrefixes = ["__consumer_offsets": "offsets.topic", Self.transactions: "transaction.state.log"]
-  private static let minISRKey = "transaction.state.log.min.isr"
+  private static let minISRKey = Keys.transactions.stateLogMinISR.name
 
   var topicConfigs: [String: [String: String]] = [:]
   var brokerConfigs: [ConfigEntry] = []
@@ -51,9 +52,9 @@ struct InternalTopicCheck {
           change: .init(topic: topic.name, configs: settings)))
     }
 
-    if let policy = configs["cleanup.policy"], policy != "compact" {
-      var settings = ["cleanup.policy": "compact"]
-      settings["segment.bytes"] = self.setting("\(prefix).segment.bytes").map { "\($0.value)" }
+    if let policy = configs[Keys.topic.cleanupPolicy.name], policy != "compact" {
+      var settings = [Keys.topic.cleanupPolicy.name: "compact"]
+      settings[Keys.topic.segmentBytes.name] = self.setting("\(prefix).segment.bytes").map { "\($0.value)" }
       let effect = policy.contains("delete") ? "retention deletes \(contents)" : "it grows without limit"
       alter(settings, because: "cleanup.policy=\(policy): \(effect)")
     }
@@ -71,15 +72,19 @@ struct InternalTopicCheck {
           growth: .init(topic: topic.name, factor: factor)))
     }
     guard topic.name == Self.transactions else { return repairs }
-    if let minISR = self.setting(Self.minISRKey), let current = configs["min.insync.replicas"].flatMap({ Int($0) }) {
+    if let minISR = self.setting(Self.minISRKey), let current = configs[Keys.topic.minInSyncReplicas.name].flatMap({ Int($0) }) {
       // By default, the topic stays writable with one replica down.
       let wanted = min(minISR.value, max(actual, factor) - (minISR.isExplicit ? 0 : 1))
       if current < wanted {
-        alter(["min.insync.replicas": "\(wanted)"], because: "min.insync.replicas=\(current) instead of \(wanted) (\(Self.minISRKey))")
+        alter(
+          [Keys.topic.minInSyncReplicas.name: "\(wanted)"],
+          because: "min.insync.replicas=\(current) instead of \(wanted) (\(Self.minISRKey))")
       }
     }
-    if configs["unclean.leader.election.enable"] == "true" {
-      alter(["unclean.leader.election.enable": "false"], because: "unclean.leader.election.enable=true: an election can lose \(contents)")
+    if configs[Keys.topic.uncleanLeaderElectionEnable.name] == "true" {
+      alter(
+        [Keys.topic.uncleanLeaderElectionEnable.name: "false"],
+        because: "unclean.leader.election.enable=true: an election can lose \(contents)")
     }
     return repairs
   }
@@ -93,7 +98,7 @@ struct InternalTopicCheck {
 extension InternalTopicCheck {
   /// Reads the configuration from `broker`. What it does not return is not checked.
   init(_ admin: KafkaAdmin, broker: Int32) async {
-    let topicKeys = ["cleanup.policy", "min.insync.replicas", "unclean.leader.election.enable"]
+    let topicKeys = [Keys.topic.cleanupPolicy.name, Keys.topic.minInSyncReplicas.name, Keys.topic.uncleanLeaderElectionEnable.name]
     let brokerKeys = Self.configPrefixes.values.flatMap { ["\($0).replication.factor", "\($0).segment.bytes"] } + [Self.minISRKey]
     self.init(
       topicConfigs: (try? await admin.topicConfigs(Self.configPrefixes.keys.sorted(), names: topicKeys)) ?? [:],

@@ -1,4 +1,5 @@
 import CommandSupport
+import Configuration
 import JSON
 import KafkaClient
 
@@ -42,10 +43,11 @@ package enum RetentionPreview {
       }
     }
     func limit(_ name: String) -> Int64? { value(name).flatMap { Int64($0) }.flatMap { $0 < 0 ? nil : $0 } }
-    let policies = (value("cleanup.policy") ?? "delete").split(separator: ",").map { $0.filter { $0 != " " } }
+    let policies = (value(Keys.topic.cleanupPolicy.name) ?? "delete").split(separator: ",").map { $0.filter { $0 != " " } }
     let isCompacted = policies.contains("compact")
     guard policies.contains("delete") else { return Limits(isCompacted: isCompacted) }
-    return Limits(milliseconds: limit("retention.ms"), byteCount: limit("retention.bytes"), isCompacted: isCompacted)
+    return Limits(
+      milliseconds: limit(Keys.topic.retentionMs.name), byteCount: limit(Keys.topic.retentionBytes.name), isCompacted: isCompacted)
   }
 
   /// Brokers have hours and minutes where topics have milliseconds.

@@ -1,5 +1,5 @@
 import CommandSupport
-import Metadata
+import Configuration
 
 /// A `--command-config` file, written for the Java client or for librdkafka.
 struct ClientProperties {

@@ -1,7 +1,7 @@
 import ArgumentParser
 import CommandSupport
+import Configuration
 import KafkaClient
-import Metadata
 
 /// `apus broker config`
 struct BrokerConfigCommand: AsyncParsableCommand {
@@ -56,8 +56,8 @@ struct BrokerConfigCommand: AsyncParsableCommand {
     }
     // Brokers accept settings for a listener that does not exist yet, so a typo would pass for a rotated certificate.
     let prefixed = names.filter { $0.hasPrefix("listener.name.") && DynamicBrokerConfig.needsBrokerID($0) }
-    guard !prefixed.isEmpty, !names.contains("listeners"),
-      let listeners = try? await admin.describeConfigs(in: self.scope(self.node), names: ["listeners"]).first?.value
+    guard !prefixed.isEmpty, !names.contains(Keys.network.listeners.name),
+      let listeners = try? await admin.describeConfigs(in: self.scope(self.node), names: [Keys.network.listeners.name]).first?.value
     else { return }
     let prefixes = (configList(listeners.lowercased()) + ["http"]).map { "listener.name.\($0.prefix { $0 != ":" })." }
     for name in prefixed where !prefixes.contains(where: { name.lowercased().hasPrefix($0) }) {

@@ -1,8 +1,8 @@
 import ArgumentParser
 import CommandSupport
+import Configuration
 import JSON
 import KafkaClient
-import Metadata
 
 /// The options that select and print configs.
 struct ConfigListOptions: ParsableArguments {
@@ -71,7 +71,7 @@ struct ConfigChangeOptions: ParsableArguments {
       if values[name] != nil { throw ValidationError("'\(name)' cannot be both set and deleted.") }
       changes[name] = .delete
     }
-    let retentionKeys = changes.keys.filter { $0.hasPrefix("log.retention.") || $0 == "log.cleanup.policy" }.sorted()
+    let retentionKeys = changes.keys.filter { $0.hasPrefix("log.retention.") || $0 == Keys.log.cleanupPolicy.name }.sorted()
     if let confirmation, confirmation.isNeeded, !self.validateOnly, !retentionKeys.isEmpty {
       try await admin.alterConfigs(in: scope, changes, validateOnly: true)
       let names = retentionKeys.joined(separator: ", ")
@@ -95,7 +95,7 @@ struct ConfigChangeOptions: ParsableArguments {
     var values: [String: String] = [:]
     for property in properties {
       // Such a line is probably the rest of a private key, which the broker's error would quote.
-      guard property.key.contains(".") || ["listeners", "root"].contains(property.key) else {
+      guard property.key.contains(".") || [Keys.network.listeners.name, "root"].contains(property.key) else {
         throw CommandFailure("\(path):\(property.line): not a config; if a value continues here, end its lines with \\")
       }
       values[property.key] = try ConfigUnits.convert(property.value, of: property.key)

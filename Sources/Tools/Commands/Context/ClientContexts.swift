@@ -1,7 +1,7 @@
 import CommandSupport
+import Configuration
 import FoundationEssentials
 import JSON
-import Metadata
 
 #if canImport(Glibc)
   import Glibc

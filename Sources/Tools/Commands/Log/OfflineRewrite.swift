@@ -1,11 +1,11 @@
 import ArgumentParser
 import ClusterAdmin
 import CommandSupport
+import Configuration
 import Controller
 import Environment
 import KafkaClient
 import LogCore
-import Metadata
 import Model
 import PosixDisk
 import Storage

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterAdmin
 import CommandSupport
+import Configuration
 import Controller
 import JSON
 import KafkaClient

@@ -1,5 +1,6 @@
 import ClusterAdmin
 import CommandSupport
+import Configuration
 import Controller
 import Environment
 import JSON
@@ -92,7 +93,7 @@ struct MigrationReport {
     let text = try SmallFile.readText(directory.path + "/" + LogDirectoryFile.logStartOffsets, on: PosixDisk())
     let starts = text.flatMap { CheckpointText.offsets(of: $0) } ?? [:]
     for partition in directory.contents.partitions {
-      let values = self.images.compactMap { $0.configs(of: .topic(partition.topic))["remote.storage.enable"] }
+      let values = self.images.compactMap { $0.configs(of: .topic(partition.topic))[Keys.topic.remoteStorageEnable.name] }
       guard values.contains(where: { $0.lowercased().filter { !$0.isWhitespace } == "true" }), let start = starts[partition],
         let local = try directory.contents.segments(of: partition).first?.baseOffset, start < local
       else { continue }

@@ -1,38 +1,27 @@
 import ArgumentParser
+import Configuration
 import JSON
-import Metadata
 
 /// `apus config-reference`: the configuration keys as JSON, from which `Docs/generate` writes `Docs/configuration.md`.
 struct ConfigReferenceCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "config-reference", abstract: "Print every configuration key as JSON.", shouldDisplay: false)
 
-  /// The registry matches these keys by prefix and does not list them.
-  private static let keyPatterns = ["config.providers.*", "listener.name.*", "rlmm.config.*", "rsm.config.*"]
-
   func run() {
-    let broker = ConfigRegistry.brokerConfigs + Self.keyPatterns.compactMap { ConfigRegistry.brokerConfig($0) }
+    let broker = ConfigRegistry.brokerConfigs + ConfigRegistry.brokerPatterns
     let topic = ConfigRegistry.topicConfigs.map { definition in
       Self.entry(definition, synonyms: ConfigRegistry.synonyms(ofTopicConfig: definition.name).map(\.name))
     }
-    let group = ConfigDescription.group(overrides: [:], BrokerConfigLayers(staticConfig: StaticConfig()))
     let reference = JSONValue.object([
       ("broker", .array(broker.map { Self.entry($0, synonyms: []) })),
       ("topic", .array(topic)),
-      ("group", .array(group.map { Self.groupEntry($0) })),
+      ("group", .array(ConfigRegistry.groupConfigs.map { Self.groupEntry($0) })),
     ])
     print(reference.text)
   }
 
-  /// A group key overrides the broker key `group.<name>`, and can be set only if that key has an effect.
-  private static func groupEntry(_ key: ConfigDescription) -> JSONValue {
-    var definition = ConfigDefinition(key.name, key.type, key.value, isDynamic: true, key.documentation)
-    guard let synonym = ConfigRegistry.brokerConfig("group.\(key.name)"), synonym.status == .used else {
-      definition.status = .unsupported("only consumer groups are supported")
-      return Self.entry(definition, synonyms: [])
-    }
-    definition.validator = synonym.validator
-    return Self.entry(definition, synonyms: [synonym.name])
+  private static func groupEntry(_ definition: ConfigDefinition) -> JSONValue {
+    Self.entry(definition, synonyms: definition.status == .used ? ["group.\(definition.name)"] : [])
   }
 
   /// - Parameter synonyms: the broker keys that supply the default, in order of precedence.
@@ -45,6 +34,7 @@ struct ConfigReferenceCommand: ParsableCommand {
       ("default", defaultValue),
       ("validValues", .string(Self.validValues(definition.validator))),
       ("dynamic", .bool(definition.isDynamic)),
+      ("apusOnly", .bool(definition.kafka == .lacks)),
       ("status", .string(status)),
       ("reason", .string(reason)),
       ("synonyms", .array(synonyms.map { .string($0) })),

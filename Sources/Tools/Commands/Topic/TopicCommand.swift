@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterAdmin
 import CommandSupport
+import Configuration
 import JSON
 import KafkaClient
 
@@ -166,11 +167,11 @@ struct TopicAlter: AsyncParsableCommand {
   /// Asks if retention would delete records after the change, or if the change turns compaction on.
   private func confirmDeletion(by changes: [String: ConfigChange], _ admin: KafkaAdmin) async throws {
     guard self.confirmation.isNeeded, !self.validateOnly, !self.dryRun,
-      ["retention.ms", "retention.bytes", "cleanup.policy"].contains(where: { changes[$0] != nil })
+      [Keys.topic.retentionMs.name, Keys.topic.retentionBytes.name, Keys.topic.cleanupPolicy.name].contains(where: { changes[$0] != nil })
     else { return }
     try await admin.alterConfigs(.topic(self.name), changes, validateOnly: true)
     let report = try? await RetentionPreview.report(self.name, after: changes, now: WallClock.milliseconds(), admin)
-    let compacts = self.config.contains { $0.name == "cleanup.policy" && $0.value.contains("compact") }
+    let compacts = self.config.contains { $0.name == Keys.topic.cleanupPolicy.name && $0.value.contains("compact") }
     guard compacts || report?.deletesRecords ?? true else { return }
     try self.confirmation.ask("This change can delete records of \(self.name). Apply it?", details: compacts ? [] : report?.lines ?? [])
   }

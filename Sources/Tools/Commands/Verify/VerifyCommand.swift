@@ -1,6 +1,7 @@
 import ArgumentParser
 import Base
 import CommandSupport
+import Configuration
 import Dispatch
 import JSON
 import KafkaClient
@@ -79,7 +80,7 @@ struct VerifyCommand: AsyncParsableCommand {
       }
       let known = try await self.onceKnown { try await admin.describeTopics([self.topic])[0].get() }
       if isNew, known.partitions.allSatisfy({ $0.replicas.count > 2 }) {
-        try await admin.alterConfigs(.topic(self.topic), ["min.insync.replicas": .set("2")])
+        try await admin.alterConfigs(.topic(self.topic), [Keys.topic.minInSyncReplicas.name: .set("2")])
       }
       let partitions = known.partitions.indices.map { TopicPartition(topic: self.topic, partition: Int32($0)) }
       starts = try await self.onceKnown {

@@ -1,5 +1,6 @@
 import AccessControl
 import Broker
+import Configuration
 import Console
 import JSON
 import KafkaClient

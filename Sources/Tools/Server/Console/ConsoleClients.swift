@@ -1,4 +1,5 @@
 import Broker
+import Configuration
 import Controller
 import KafkaClient
 import Logging

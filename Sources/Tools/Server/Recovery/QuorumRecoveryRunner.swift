@@ -1,4 +1,5 @@
 import CommandSupport
+import Configuration
 import Controller
 import Environment
 import KafkaClient

@@ -1,7 +1,7 @@
 import Base
+import Configuration
 import Dispatch
 import Logging
-import Metadata
 import Observability
 import Synchronization
 import TLS

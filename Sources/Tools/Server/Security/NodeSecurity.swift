@@ -1,9 +1,9 @@
 import AccessControl
 import Broker
+import Configuration
 import Environment
 import KafkaClient
 import Logging
-import Metadata
 import Model
 import NIONetwork
 import NIOServer
@@ -86,7 +86,7 @@ final class NodeSecurity: Sendable {
         "Controller listener \(listener.name) does not authenticate: anyone who reaches it can read SCRAM credentials and act as any "
           + "user. Set ssl.client.auth=required or use SASL")
     }
-    for listener in security.listeners where security.authorizer == nil && listener.value("super.users") == nil {
+    for listener in security.listeners where security.authorizer == nil && listener.value(Keys.access.superUsers) == nil {
       guard listener.securityProtocol != .plaintext, cluster.controllerListenerNames.contains(listener.name) else { continue }
       warnings.append("Every user of controller listener \(listener.name) can read SCRAM credentials: list the nodes in super.users")
     }

@@ -1,7 +1,7 @@
 import AccessControl
 import CommandSupport
+import Configuration
 import Logging
-import Metadata
 import Model
 import NIONetwork
 import NIOServer
@@ -66,7 +66,7 @@ struct SecurityLoader {
   /// `link` reports a login that is needed but invalid.
   private func role(of listener: ListenerSecurity, isController: Bool) -> SASLServer.Role {
     guard isController || listener.name == self.config.interBroker.listener.name else { return .client }
-    let key = isController ? "sasl.mechanism.controller.protocol" : "sasl.mechanism.inter.broker.protocol"
+    let key = isController ? Keys.sasl.mechanismControllerProtocol.name : Keys.sasl.mechanismInterBrokerProtocol.name
     guard let login = try? self.login(to: listener, SASLMechanism(configured: listener.value(key), key: key)) else { return .client }
     return isController ? .controller(login) : .interBroker(login)
   }
@@ -115,7 +115,7 @@ struct SecurityLoader {
 
   private func jaasFile(_ listener: ListenerSecurity) throws(SASLError) -> JAASFile? {
     let options = Process.environment.first { $0.name == "KAFKA_OPTS" }?.value ?? ""
-    guard let path = listener.value("java.security.auth.login.config") ?? JAASFile.path(inJavaOptions: options) else { return nil }
+    guard let path = listener.value(Keys.sasl.javaSecurityAuthLoginConfig) ?? JAASFile.path(inJavaOptions: options) else { return nil }
     return try JAASFile(path: path)
   }
 

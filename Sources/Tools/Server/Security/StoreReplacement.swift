@@ -1,4 +1,4 @@
-import Metadata
+import Configuration
 import TLS
 
 /// The stores of one listener under a new configuration: loaded, but not yet in use.
@@ -27,11 +27,11 @@ struct StoreReplacement {
 
   /// Rejects stores that would lock out clients or other nodes.
   func check() throws(ConfigError) {
-    func allows(_ key: String) -> Bool { (try? ConfigRegistry.brokerConfig(key)?.boolean(self.settings[key] ?? "false")) == true }
+    func allows(_ key: BrokerKey<Bool>) -> Bool { (try? key.definition.boolean(self.settings[key] ?? "false")) == true }
     for (old, new) in self.contexts {
       do throws(TLSError) {
         try new.checkNames(
-          replacing: old, allowsNewSubject: allows("ssl.allow.dn.changes"), allowsFewerNames: allows("ssl.allow.san.changes"))
+          replacing: old, allowsNewSubject: allows(Keys.ssl.allowDNChanges), allowsFewerNames: allows(Keys.ssl.allowSANChanges))
       } catch {
         throw ConfigError(self.listener, "listener \(self.listener): \(error)")
       }

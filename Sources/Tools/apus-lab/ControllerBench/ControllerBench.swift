@@ -1,4 +1,5 @@
 import Base
+import Configuration
 import JSON
 import Metadata
 import Model

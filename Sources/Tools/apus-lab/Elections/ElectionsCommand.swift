@@ -1,7 +1,7 @@
 import ArgumentParser
 import CommandSupport
+import Configuration
 import ElectionLab
-import Metadata
 
 /// `apus elections`: ways to choose a leader, side by side.
 struct ElectionsCommand: AsyncParsableCommand {

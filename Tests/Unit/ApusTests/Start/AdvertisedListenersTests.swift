@@ -1,4 +1,4 @@
-import Metadata
+import Configuration
 import NIOServer
 import Testing
 

@@ -1,7 +1,7 @@
 import AccessControl
 import Base
+import Configuration
 import Controller
-import Metadata
 import Model
 import NIOCore
 import Testing

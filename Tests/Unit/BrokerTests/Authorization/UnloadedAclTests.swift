@@ -1,4 +1,5 @@
 import AccessControl
+import Configuration
 import Metadata
 import Model
 import Testing

@@ -1,5 +1,6 @@
 import Base
 import Broker
+import Configuration
 import Environment
 import Metadata
 import Model

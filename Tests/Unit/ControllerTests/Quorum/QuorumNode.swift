@@ -1,7 +1,7 @@
 import Base
+import Configuration
 import Controller
 import Environment
-import Metadata
 import Model
 import NIOCore
 import Raft

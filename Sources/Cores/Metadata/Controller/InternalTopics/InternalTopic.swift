@@ -1,3 +1,4 @@
+import Configuration
 import Model
 
 /// A coordinator's topic, and the settings that it is created with on every path.
@@ -7,23 +8,28 @@ public enum InternalTopic: String, Sendable, CaseIterable {
   case offsets = "__consumer_offsets"
   case transactions = "__transaction_state"
 
-  private static let minInSyncKey = "transaction.state.log.min.isr"
-  private var keyPrefix: String { self == .offsets ? "offsets.topic." : "transaction.state.log." }
-  private var factorKey: String { self.keyPrefix + "replication.factor" }
+  private static let minInSyncKey = Keys.transactions.stateLogMinISR
+  private var keys: (partitions: BrokerKey<Int>, factor: BrokerKey<Int>, segmentBytes: BrokerKey<Int>) {
+    switch self {
+    case .offsets: (Keys.groups.offsetsTopicNumPartitions, Keys.groups.offsetsTopicReplicationFactor, Keys.groups.offsetsTopicSegmentBytes)
+    case .transactions:
+      (Keys.transactions.stateLogNumPartitions, Keys.transactions.stateLogReplicationFactor, Keys.transactions.stateLogSegmentBytes)
+    }
+  }
 
-  var defaultFactor: Int { Self.defaultValue(self.factorKey) }
+  var defaultFactor: Int { self.keys.factor.defaultValue }
   /// Nil if the topic uses the cluster's `min.insync.replicas`.
-  var defaultMinInSyncReplicas: Int? { self == .transactions ? Self.defaultValue(Self.minInSyncKey) : nil }
+  var defaultMinInSyncReplicas: Int? { self == .transactions ? Self.minInSyncKey.defaultValue : nil }
 
-  func explicitFactor(in config: StaticConfig) -> Int? { Self.number(config[self.factorKey]) }
+  func explicitFactor(in config: StaticConfig) -> Int? { Self.number(config[self.keys.factor]) }
 
   /// Fills in the configs that the topic always has, and the settings that `config` names explicitly.
   public func configured(_ requested: CreateTopics.Topic, by config: StaticConfig) -> CreateTopics.Topic {
     var topic = requested
-    topic.fill(partitions: Self.number(config[self.keyPrefix + "num.partitions"]), factor: self.explicitFactor(in: config))
-    topic.fill("cleanup.policy", "compact")
-    topic.fill("compression.type", self == .offsets ? "producer" : "uncompressed")
-    topic.fill("segment.bytes", config[self.keyPrefix + "segment.bytes"])
+    topic.fill(partitions: Self.number(config[self.keys.partitions]), factor: self.explicitFactor(in: config))
+    topic.fill(Keys.topic.cleanupPolicy.name, "compact")
+    topic.fill(Keys.topic.compressionType.name, self == .offsets ? "producer" : "uncompressed")
+    topic.fill(Keys.topic.segmentBytes.name, config[self.keys.segmentBytes])
     if self == .transactions {
       topic.fill(ControllerConfig.uncleanLeaderElection, "false")
       topic.fill(ControllerConfig.minInSyncReplicas, config[Self.minInSyncKey])
@@ -34,8 +40,8 @@ public enum InternalTopic: String, Sendable, CaseIterable {
   /// Fills in the defaults for a cluster of `brokerCount` brokers.
   public func withDefaults(_ requested: CreateTopics.Topic, brokerCount: Int) -> CreateTopics.Topic {
     var topic = requested
-    topic.fill(partitions: Self.defaultValue(self.keyPrefix + "num.partitions"), factor: max(1, min(self.defaultFactor, brokerCount)))
-    topic.fill("segment.bytes", String(Self.defaultValue(self.keyPrefix + "segment.bytes")))
+    topic.fill(partitions: self.keys.partitions.defaultValue, factor: max(1, min(self.defaultFactor, brokerCount)))
+    topic.fill(Keys.topic.segmentBytes.name, String(self.keys.segmentBytes.defaultValue))
     // On a single replica, the default minimum would block writes while the second replica catches up. `GrowInternalTopics` sets it later.
     let factor = topic.assignments.first?.replicas.count ?? Int(topic.replicationFactor)
     if let minimum = self.defaultMinInSyncReplicas, factor >= minimum { topic.fill(ControllerConfig.minInSyncReplicas, String(minimum)) }
@@ -54,7 +60,7 @@ public enum InternalTopic: String, Sendable, CaseIterable {
       throw ApiError(
         .invalidReplicationFactor,
         "\(topic.name) needs \(topic.replicationFactor) replicas, but only \(brokerCount) broker(s) are available. "
-          + "Start more brokers, or lower \(self.factorKey).\(state.placementBanNotes)")
+          + "Start more brokers, or lower \(self.keys.factor.name).\(state.placementBanNotes)")
     }
     let grows = topic.assignments.isEmpty && topic.replicationFactor == -1 && brokerCount < self.defaultFactor
     return (self.withDefaults(topic, brokerCount: brokerCount), grows ? Int16(self.defaultFactor) : 0)
@@ -62,11 +68,6 @@ public enum InternalTopic: String, Sendable, CaseIterable {
 
   /// Values were validated at startup.
   private static func number(_ text: String?) -> Int? { text.flatMap { Int(trimmed($0)) } }
-
-  private static func defaultValue(_ key: String) -> Int {
-    guard let value = Self.number(ConfigRegistry.brokerConfig(key)?.defaultValue) else { preconditionFailure("\(key) has no default") }
-    return value
-  }
 }
 
 extension CreateTopics.Topic {

@@ -1,3 +1,4 @@
+import Configuration
 import Model
 
 /// Plans the changes of one decision: what a partition's topic is configured to is looked up once for each topic.

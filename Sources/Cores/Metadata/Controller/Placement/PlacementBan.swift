@@ -1,4 +1,5 @@
 import Base
+import Configuration
 import Model
 
 /// Why a broker gets no new replicas. The replicas that it has keep working.

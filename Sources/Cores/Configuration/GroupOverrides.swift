@@ -1,0 +1,31 @@
+/// What is set for one consumer group alone (the GROUP resource): how its members report where the coordinator assigns.
+public struct GroupOverrides: Sendable {
+  private static let (heartbeat, session) = (Keys.group.consumerHeartbeatIntervalMs.name, Keys.group.consumerSessionTimeoutMs.name)
+
+  public let heartbeatInterval: Duration?
+  public let sessionTimeout: Duration?
+
+  /// Values that were checked when they were set.
+  public init(_ values: ConfigValues) {
+    self.heartbeatInterval = Keys.group.consumerHeartbeatIntervalMs.value(in: values)
+    self.sessionTimeout = Keys.group.consumerSessionTimeoutMs.value(in: values)
+  }
+
+  /// - Parameter broker: has what holds for all groups.
+  public static func validate(_ values: ConfigValues, over broker: BrokerConfigLayers) throws(ConfigError) {
+    for pair in values.pairs {
+      guard let definition = ConfigRegistry.groupConfigs.first(where: { $0.name == pair.name }) else {
+        throw ConfigError(pair.name, "Unknown group config name: \(pair.name)")
+      }
+      if definition.status != .used {
+        throw .invalid(pair.name, pair.value, "it would have no effect, as this version supports only consumer groups")
+      }
+      try definition.validate(pair.value)
+    }
+    func milliseconds(_ name: String) -> Int64? { (values[name] ?? broker.value("group.\(name)")).flatMap { Int64(trimmed($0)) } }
+    if let heartbeat = milliseconds(Self.heartbeat), let session = milliseconds(Self.session), heartbeat >= session {
+      let name = values[Self.heartbeat] == nil ? Self.session : Self.heartbeat
+      throw .invalid(name, values[name] ?? "", "\(Self.heartbeat) (\(heartbeat)) must be less than \(Self.session) (\(session))")
+    }
+  }
+}

@@ -15,7 +15,16 @@ from pathlib import Path
 
 # -l0 lifts the limit on the number of files that rename detection compares.
 FIND_RENAMES = ("--find-renames", "--no-rename-empty", "-l0")
-KIND_BY_SUFFIX = {".swift": "swift", ".py": "python", ".sh": "shell", ".bash": "shell"}
+KIND_BY_SUFFIX = {
+    ".swift": "swift",
+    ".py": "python",
+    ".sh": "shell",
+    ".bash": "shell",
+    ".js": "javascript",
+    ".mjs": "javascript",
+    ".c": "c",
+    ".h": "c",
+}
 
 
 def git(*arguments: str, index: Path | None = None) -> str:

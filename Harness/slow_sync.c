@@ -14,7 +14,7 @@ static int delayed(long call, int fd) {
     if (fscanf(file, "%ld", &ms) != 1) ms = 0;
     fclose(file);
     struct timespec left = {ms / 1000, ms % 1000 * 1000000};
-    while (ms > 0 && nanosleep(&left, &left) != 0) continue;
+    while (ms > 0 && nanosleep(&left, &left) != 0) {}
   }
   return (int)syscall(call, fd);
 }

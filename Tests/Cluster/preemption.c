@@ -2,7 +2,7 @@
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <pthread.h>
-#include <unistd.h>
+#include <time.h>
 
 #define REAL(name) ((__typeof__(&name))dlsym(RTLD_NEXT, #name))
 
@@ -15,7 +15,7 @@ int pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*
 
 int pthread_cond_signal(pthread_cond_t *condition) {
   int result = REAL(pthread_cond_signal)(condition);
-  if (has_created) usleep(100000);
+  if (has_created) nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
   has_created = 0;
   return result;
 }

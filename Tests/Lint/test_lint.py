@@ -8,9 +8,12 @@ import pytest
 
 from Harness.apus_process import ROOT
 
-LINT_FILES = [".ci/lint", ".ci/lint-setup", ".ci/lint-requirements.txt", ".ci/new_files.py", ".ci/mypy.ini", ".ruff.toml", ".swift-format"]
+LINT_FILES = [".ci/lint", ".ci/lint-setup", ".ci/lint-requirements.txt", ".ci/new_files.py", ".ci/mypy.ini"]
+LINT_FILES += [".biome.json", ".ruff.toml", ".swift-format"]
 OLD = "import os\n" + "".join(f"old_{n} = {n}\n" for n in range(40))
 NEW = "VALUE = 1\n"
+BAD_JAVASCRIPT = "export const {name} = misspelled;\n"
+BAD_C = "int {name}(void) {{\n  int values[2] = {{0, 1}};\n  return values[2];\n}}\n"
 
 
 class Repository:
@@ -55,6 +58,8 @@ def repo(tmp_path):
         shutil.copy(ROOT / name, repo.path / name)
     repo.write(".gitignore", ".build/\n")
     repo.write("old.py", OLD)
+    repo.write("old.js", BAD_JAVASCRIPT.format(name="old"))
+    repo.write("old.c", BAD_C.format(name="old"))
     repo.baseline = repo.commit()
     return repo
 
@@ -76,6 +81,13 @@ def test_scripts_are_recognized_by_their_interpreter(repo):
     for name, interpreter in {"a": "/bin/sh -e", "b": "/usr/bin/env bash", "c": "/usr/bin/env python3", "d": "/usr/bin/fish"}.items():
         repo.write(name, f"#!{interpreter}\n")
     assert repo.selected() == {"a": "shell", "b": "shell", "c": "python"}
+
+
+def test_javascript_and_c_are_recognized_by_their_suffix(repo):
+    kinds = {"a.js": "javascript", "b.mjs": "javascript", "c.c": "c", "d.h": "c"}
+    for name in [*kinds, "e.json"]:
+        repo.write(name, NEW)
+    assert repo.selected() == kinds
 
 
 def test_an_old_file_stays_exempt_through_moves_and_rewrites(repo):
@@ -143,15 +155,21 @@ def test_each_linter_reports_new_files_only(repo):
     subprocess.run([ROOT / ".ci/lint-setup"], check=True)
     (repo.path / ".build").mkdir()
     (repo.path / ".build/lint").symlink_to(tools)
-    assert repo.lint().returncode == 0
+    repo.write("good.js", "export const title = document.title;\n")
+    repo.write("good.h", "struct point {\n  int x;\n};\n")
+    done = repo.lint()
+    assert done.returncode == 0, done.stdout + done.stderr
+    repo.write("new.js", BAD_JAVASCRIPT.format(name="added"))
+    repo.write("new.c", BAD_C.format(name="added"))
     repo.write("new.swift", "let a = 1;\n")
     repo.write("Tests/test_new.py", "import os\n")
     repo.write("tool", "#!/usr/bin/env python3\ndef untyped(a):\n    return a\n")
     repo.write("script", "#!/bin/sh\necho $1\n")
     repo.write(".github/workflows/new.yml", "on: push\n")
     done = repo.lint()
-    assert done.returncode == 1 and "lint: failed: swift-format ruff mypy shellcheck actionlint" in done.stderr
+    assert done.returncode == 1 and "lint: failed: swift-format ruff mypy shellcheck actionlint biome cppcheck" in done.stderr
     output = done.stdout + done.stderr
-    for finding in ("DoNotUseSemicolons", "F401", "no-untyped-def", "SC2086", '"jobs" section is missing'):
+    findings = ["DoNotUseSemicolons", "F401", "no-untyped-def", "SC2086", '"jobs" section is missing']
+    for finding in [*findings, "noUndeclaredVariables", "arrayIndexOutOfBounds"]:
         assert finding in output
-    assert "old.py" not in output
+    assert not [name for name in ("old.py", "old.js", "old.c") if name in output]

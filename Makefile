@@ -37,7 +37,7 @@ SIM_SEEDS ?= 10000
 SWEEP_MINUTES ?= 60
 
 help: ## list the targets
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-16s %s\n", $$1, $$2 }'
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-18s %s\n", $$1, $$2 }'
 
 build: build-apus ## build .build/release/apus and apus-lab, the simulator and election harness
 	$(RELEASE) --product apus-lab
@@ -138,8 +138,7 @@ bench-controller: build ## the controller core with up to 1,000,000 partitions; 
 bench-reference: build-apus ## compare the broker's CPU time with a plain C server's
 	Benchmarks/run reference
 
-image: $(if $(filter prebuilt,$(BINARY_FROM)),build) ## the images `apus`, `apus-kafka` and, for the test bed, `apus-bed`; BINARY_FROM=prebuilt takes the release build of this machine
-	@[ "$(BINARY_FROM)" != prebuilt ] || Docker/stage
+image: $(if $(filter prebuilt,$(BINARY_FROM)),stage-image) ## the images `apus`, `apus-kafka` and, for the test bed, `apus-bed`; BINARY_FROM=prebuilt takes the release build of this machine
 	DOCKER_BUILDKIT=1 $(DOCKER) build $(IMAGE_ARGUMENTS) --file Docker/Dockerfile --tag apus .
 	DOCKER_BUILDKIT=1 $(DOCKER) build $(IMAGE_ARGUMENTS) --file Docker/Dockerfile --target kafka --tag apus-kafka .
 	DOCKER_BUILDKIT=1 $(DOCKER) build $(IMAGE_ARGUMENTS) --file Docker/Dockerfile --target bed --tag apus-bed .

@@ -1,10 +1,14 @@
 #!/usr/bin/env bash
 # Three brokers on this machine, each with a vote: `three.sh up` starts them and says how to use them, `three.sh down` stops them.
-# Their data stays in ./apus-cluster.
+# Their data stays in ./apus-cluster. The tarball has this script as bin/apus-local-cluster.
 set -euo pipefail
 
-root=$(cd "$(dirname "$0")/../.." && pwd)
-apus=${APUS:-$root/.build/release/apus}
+here=$(dirname "$(realpath "$0")")
+if [ -e "$here/apus" ]; then
+  apus=${APUS:-$here/apus} up_command="${0##*/} up" down_command="${0##*/} down"
+else
+  apus=${APUS:-${here%/*/*}/.build/release/apus} up_command="make cluster" down_command="make cluster-down"
+fi
 data=${CLUSTER_DATA:-$PWD/apus-cluster}
 voters=1@127.0.0.1:9093,2@127.0.0.1:9095,3@127.0.0.1:9097
 bootstrap=127.0.0.1:9092,127.0.0.1:9094,127.0.0.1:9096
@@ -26,7 +30,7 @@ start() {
 }
 
 up() {
-  [ -x "$apus" ] || { echo "three.sh: $apus is missing: build it with \`make build\`" >&2; exit 1; }
+  [ -x "$apus" ] || { echo "${0##*/}: $apus is missing: build it with \`make build\`" >&2; exit 1; }
   mkdir -p "$data"
   for node in 1 2 3; do running $node >/dev/null || start $node; done
   for _ in $(seq 300); do
@@ -42,20 +46,20 @@ Three nodes are running, with their data in $data. Try:
   $apus cluster leaders --watch &            # follow leader changes
   kill -9 \$(cat $data/node-1.pid)            # force a failover
   $apus cluster explain orders 0             # show each change and its cause
-  make cluster                               # restart the killed node
+  $(printf %-42s "$up_command") # restart the killed node
 Web console: http://127.0.0.1:9645/ (nodes 1 to 3 use ports 9644 to 9646)
 Logs: $data/node-*.log
-Stop the cluster with \`make cluster-down\`.
+Stop the cluster with \`$down_command\`.
 TEXT
       return
     fi
     for node in 1 2 3; do
-      running $node >/dev/null || { echo "three.sh: node $node exited. Last log lines:" >&2; tail -5 "$data/node-$node.log" >&2; exit 1; }
+      running $node >/dev/null || { echo "${0##*/}: node $node exited. Last log lines:" >&2; tail -5 "$data/node-$node.log" >&2; exit 1; }
     done
     sleep 0.1
   done
   cat "$data/status" >&2
-  echo "three.sh: the cluster is not healthy after 30 s" >&2
+  echo "${0##*/}: the cluster is not healthy after 30 s" >&2
   exit 1
 }
 
@@ -64,7 +68,7 @@ down() {
   for node in 1 2 3; do if pid=$(running $node); then kill "$pid" && pids+=("$pid"); fi; done
   for pid in ${pids[@]+"${pids[@]}"}; do
     for _ in $(seq 600); do kill -0 "$pid" 2>/dev/null || break; sleep 0.1; done
-    ! kill -0 "$pid" 2>/dev/null || { echo "three.sh: process $pid did not stop within 60 s" >&2; exit 1; }
+    ! kill -0 "$pid" 2>/dev/null || { echo "${0##*/}: process $pid did not stop within 60 s" >&2; exit 1; }
   done
   rm -f "$data"/node-*.pid
 }
@@ -72,5 +76,5 @@ down() {
 case "${1:-}" in
   up) up ;;
   down) down ;;
-  *) echo "usage: three.sh up|down" >&2; exit 64 ;;
+  *) echo "usage: ${0##*/} up|down" >&2; exit 64 ;;
 esac

@@ -12,6 +12,7 @@ from Harness.apus_process import BINARY, ROOT
 from Harness.cluster import free_ports
 from Harness.waiting import wait_until
 
+[VERSION] = re.findall(r'let version: String = "(.+)"', (ROOT / "Sources/Tools/BuildInfo/BuildInfo.swift").read_text())
 # No toolchain, and no variables of the test run or of an outer make.
 PLAIN_ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
 

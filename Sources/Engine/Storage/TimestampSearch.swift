@@ -53,8 +53,9 @@ extension PartitionLog {
   }
 
   /// The first of the records with the largest timestamp; nil if no record below `end` has one. Blocks.
-  public mutating func offsetOfMaxTimestamp(upTo end: Offset, using decompressor: Decompressor) throws(StorageError) -> TimestampedOffset?
-  {
+  public mutating func offsetOfMaxTimestamp(
+    upTo end: Offset, using decompressor: Decompressor
+  ) throws(StorageError) -> TimestampedOffset? {
     try self.lookup(upTo: end, decompressor).find(nil, in: &self.segments)
   }
 

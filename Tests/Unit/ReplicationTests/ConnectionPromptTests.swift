@@ -104,6 +104,21 @@ private struct Prompted {
     #expect(client.lose() == true)
   }
 
+  @Test(arguments: [ProducerKind.transactional, .idempotent(origin: 1)], [ClientLibrary.librdkafka, .java])
+  func onlyALibrdkafkaTransactionIsRejectedWhileTheBrokerIsListed(kind: ProducerKind, library: ClientLibrary) {
+    var client = Prompted(library)
+    _ = client.produce(kind)
+    client.lose(wait: .milliseconds(10)) { $0.rebootstrap = .always }
+    #expect(client.produce(kind, continues: false) == nil)
+    for _ in 0..<2 {
+      #expect(client.produce(kind) == (kind == .transactional && library == .librdkafka ? .reject : nil))
+      if library == .librdkafka { #expect(client.metadata() == false) }
+      client.now = client.now + .milliseconds(120)
+    }
+    #expect(client.produce(kind) == .reject)
+    #expect(client.produce(kind) == nil)
+  }
+
   @Test func onlyAProducerWithoutIdempotenceIsDisconnected() {
     var plain = Prompted(.librdkafka)
     _ = plain.produce(.plain)

@@ -3,7 +3,7 @@ import Model
 
 /// Decides whether, when and how the client of one connection is prompted to refresh its metadata after a `BrokerLoss`.
 ///
-/// A connection is prompted at most once for each loss. Docs/internals/client-prompts.md gives the reasons from the clients' sources.
+/// A connection is prompted at most once after the broker is unlisted. Docs/internals/client-prompts.md has the reasons.
 public struct ConnectionPromptMachine<Topic: Hashable & Sendable>: Sendable {
   public enum Prompt: Sendable, Hashable {
     /// Answer with NOT_LEADER_OR_FOLLOWER, without naming a leader.
@@ -79,6 +79,10 @@ public struct ConnectionPromptMachine<Topic: Hashable & Sendable>: Sendable {
     self.role = .producer(kind)
     self.usualGap = max(now - (self.lastProduce ?? now), .nanoseconds(self.usualGap.wholeNanoseconds / 16 * 15))
     self.lastProduce = now
+    // A transaction's next request waits for the lost broker, so this one may be the last. Its retries keep the client within reach.
+    if kind == .transactional, self.library == .librdkafka, continuesSequence, let start = self.pending?.start, now < start {
+      return .reject
+    }
     guard var pending = self.due(now), !pending.awaitsMetadata else { return nil }
     switch kind {
     case .unacknowledged: return nil

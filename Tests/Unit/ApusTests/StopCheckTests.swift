@@ -23,13 +23,14 @@ import Testing
   @Test(arguments: [1, 3, 7, 9] as [Int32]) func anyNodeOfAHealthyClusterCanStop(node: Int32) { #expect(self.check(node).canStop) }
 
   @Test func theQuorumMustRemain() {
-    #expect(self.check(8, down: [9]).blockers == ["the quorum needs 2 of 3 voters; up-to-date voters left: 7"])
+    let expected = "the quorum needs 2 of 3 voters; up-to-date voters left: node 7; down or behind: node 9"
+    #expect(self.check(8, down: [9]).blockers == [expected])
     #expect(self.check(9, down: [9]).canStop)
     #expect(self.check(1, down: [9]).canStop)
   }
 
   @Test func aVoterWithAReplacedDiskDoesNotCount() {
-    #expect(self.check(8, observers: [9]).blockers == ["the quorum needs 2 of 3 voters; up-to-date voters left: 7"])
+    #expect(self.check(8, observers: [9]).blockers == ["the quorum needs 2 of 3 voters; up-to-date voters left: node 7"])
     #expect(self.check(2, observers: [1, 2, 3, 9]).canStop)
   }
 
@@ -41,7 +42,8 @@ import Testing
     #expect(self.check(3) { $0.unverifiedBrokers = [3] }.canStop)
     var quorum = QuorumDescription(leader: 7, leaderEpoch: 1, highWatermark: 5, voters: [7, 8, 9].map { .init(id: $0, logEndOffset: 5) })
     quorum.voters[2].isUnreachable = true
-    #expect(self.check(7) { $0.quorum = .success(quorum) }.blockers.last == "the quorum needs 2 of 3 voters; up-to-date voters left: 8")
+    let expected = "the quorum needs 2 of 3 voters; up-to-date voters left: node 8"
+    #expect(self.check(7) { $0.quorum = .success(quorum) }.blockers.last == expected)
     #expect(self.check(1) { $0.quorum = .success(quorum) }.canStop)
   }
 

@@ -40,9 +40,11 @@ package struct StopCheck {
     let survivors = current.subtracting(stopping + state.unreachableBrokers + unreachable + [node])
     let voters = quorum.voters.map(\.id).filter(survivors.subtracting(observers).contains)
     if voters.count * 2 <= quorum.voters.count {
+      let behind = quorum.voters.map(\.id).filter { $0 != node && !current.contains($0) }
       self.blockers.append(
         "the quorum needs \(quorum.voters.count / 2 + 1) of \(quorum.voters.count) voters; "
-          + "up-to-date voters left: \(ClusterText.list(voters))")
+          + "up-to-date voters left: \(voters.isEmpty ? "none" : ClusterText.nodes(voters))"
+          + (behind.isEmpty ? "" : "; down or behind: \(ClusterText.nodes(behind))"))
     }
     let serving = survivors.intersection(brokers.filter { $0.isFenced != true }.map(\.id))
     for topic in state.topics { self.check(topic, minimum: state.minInSyncReplicas[topic.name], serving) }

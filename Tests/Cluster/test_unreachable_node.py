@@ -77,6 +77,13 @@ def test_it_leads_nothing_and_does_not_count_until_it_is_reached(nodes, lab):
 
 
 @pytest.mark.long
+def test_the_node_that_nobody_can_connect_to_can_stop(nodes, lab):
+    restart_unreachable(nodes, lab, 1)
+    run(*lab.inside(1), "iptables", "-w", "-A", "INPUT", "-p", "tcp", "--syn", "-j", "REJECT", "--reject-with", "icmp-host-unreachable")
+    assert "node 1 can stop" in nodes.apus("cluster", "can-stop", 1, "--wait", "30s").stdout
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("how", ["stop", "kill"])
 @pytest.mark.parametrize("role", ["active controller", "follower"])
 def test_writes_go_on_without_a_second_node(nodes, lab, role, how):

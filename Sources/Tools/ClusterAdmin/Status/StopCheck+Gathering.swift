@@ -1,15 +1,23 @@
+import AccessControl
 import KafkaClient
+import Model
 
 extension StopCheck {
   package static func gather(_ node: Int32, _ configuration: ClientConfiguration, probeTimeout: Duration) async throws(KafkaError) -> Self {
     var state = try await ClusterState.gather(configuration, probeTimeout: probeTimeout, inspectsBrokers: false)
     guard let baseline = try? state.quorum.get(), let source = state.source else { return StopCheck(node, state, current: [], hosted: []) }
+    let admin = KafkaAdmin(configuration, pinnedTo: source)
     var hosted: [String] = []
     // A fenced broker is in no ISR, so stopping it takes nothing from a hidden topic.
     if let broker = state.cluster.brokers.first(where: { $0.id == node }), broker.isFenced != true {
-      hosted = try await KafkaAdmin(configuration, pinnedTo: broker.address).hostedTopics()
+      do throws(KafkaError) { hosted = try await KafkaAdmin(configuration, pinnedTo: broker.address).hostedTopics() } catch {
+        // A node that nobody can connect to is often the one to restart.
+        guard error.isRetriable else { throw error }
+        if await Self.mayHideTopics(admin) {
+          return StopCheck(node, unknown: "node \(node) cannot be asked whether it hosts topics that ACLs hide: \(error)")
+        }
+      }
     }
-    let admin = KafkaAdmin(configuration, pinnedTo: source)
     let deadline = ContinuousClock.now + probeTimeout
     let start = baseline.voters.flatMap { [$0.lastFetch, $0.lastCaughtUp] }.compactMap { $0 }.max() ?? .max
     let expected = baseline.voters.map(\.id) + state.cluster.brokers.filter { $0.isFenced != true }.map(\.id)
@@ -28,5 +36,12 @@ extension StopCheck {
       if check.canStop || expected.allSatisfy(current.contains) || .now >= deadline { return check }
       try? await Task.sleep(for: .milliseconds(100))
     }
+  }
+
+  private static func mayHideTopics(_ admin: KafkaAdmin) async -> Bool {
+    do throws(KafkaError) { _ = try await admin.describeAcls(AclFilter(resourceType: .cluster)) } catch {
+      return error.code != .securityDisabled
+    }
+    return true
   }
 }

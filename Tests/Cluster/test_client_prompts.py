@@ -148,6 +148,18 @@ def test_a_prompt_does_not_reveal_who_led_a_forbidden_topic(tmp_path):
         assert produce(forbidden) == TOPIC_AUTHORIZATION_FAILED
 
 
+@pytest.mark.long
+def test_doctor_names_a_broker_that_keeps_falling_silent(tmp_path):
+    with scene(tmp_path) as it:
+        for count in range(1, 4):
+            assert "stability" not in it.cluster.apus("doctor", check=False).stdout
+            it.victim.pause()
+            it.cluster.wait_until(lambda count=count: it.survivor.log_text().count(") fenced") >= count, "the broker is fenced")
+            it.victim.resume()
+            it.cluster.wait_healthy()
+        assert "was fenced 3 times in the last 15 minutes" in it.cluster.apus("doctor", check=False).stdout
+
+
 def test_idle_producers_are_disconnected_at_the_configured_rate(tmp_path):
     with scene(tmp_path, {"client.prompt.reconnect.rate": 50}) as it:
         connections = [it.connect(("librdkafka", "2.16.0")) for _ in range(400)]

@@ -22,7 +22,9 @@ enum ClusterCheck {
         let attempt = Attempt(broker: broker, failure: state.probeFailures[broker.id], milliseconds: milliseconds)
         findings.append(Self.finding(attempt, bootstrap: configuration.bootstrap))
       }
-      return findings + Self.health(state)
+      let fencings = await RepeatedFencings.gather(state, configuration, timeout: probeTimeout)
+      let fix = "look for pauses, swapping or packet loss on its host, or raise broker.session.timeout.ms"
+      return findings + Self.health(state) + fencings.problems.map { .doubtful("stability", $0, fix: fix) }
     } catch {
       if error.isAuthenticationFailure { return [.bad("cluster", "\(error)", fix: "check --command-config, or --tls-ca and --username")] }
       if error.isAuthorizationFailure { return [.bad("cluster", "\(error)", fix: "grant the permission with `apus acl add`")] }

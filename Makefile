@@ -4,7 +4,8 @@ SHELL := bash
 .DEFAULT_GOAL := help
 .PHONY: help build build-apus demo test test-long lint docs sim sweep mutants elections run cluster cluster-down failover bench \
   bench-slow-disk bench-even-load bench-controller \
-  bench-replicated bench-security bench-reference micro image up down tidy fuzz clean test-swift test-compute build-tests
+  bench-replicated bench-security bench-reference micro image up down tidy fuzz clean test-swift test-compute build-tests \
+  test-live test-python test-serial
 
 # Docs/internals/build.md explains these flags. DEBUG_INFO=dwarf adds line numbers to backtraces and profiles.
 DEBUG_INFO ?= none
@@ -52,10 +53,15 @@ demo: build-apus ## build, start three nodes, kill one leader, freeze another, a
 # The release build often has work for only one core, so the debug build and the compute-bound tests run beside it.
 test: ## install what the tests need, and run the quick suite
 	@.ci/setup test
-	$(MAKE) --no-print-directory --jobs=2 build test-compute
-	$(SWIFT_TEST) --no-parallel --filter '$(LIVE)' $(REQUIRE_TESTS)
-	$(PYTEST) Tests -m '$(MARKERS) not serial' --numprocesses=$(TEST_JOBS) --dist=loadfile
-	$(PYTEST) Tests -m '$(MARKERS) serial'
+	@$(MAKE) --no-print-directory --jobs=2 timed-build timed-test-compute
+	@$(MAKE) --no-print-directory timed-test-live
+	@$(MAKE) --no-print-directory timed-test-python
+	@$(MAKE) --no-print-directory timed-test-serial
+
+timed-%:
+	@.ci/phase $* $(MAKE) --no-print-directory $*
+
+timed-test-compute: timed-build-tests
 
 test-long: ## run every test, with all seeds and the long campaigns
 	@.ci/setup long
@@ -67,6 +73,15 @@ test-swift: build-tests ## run the Swift tests that match FILTER
 
 test-compute: build-tests
 	$(SWIFT_TEST) --skip '$(LIVE)' $(REQUIRE_TESTS)
+
+test-live:
+	$(SWIFT_TEST) --no-parallel --filter '$(LIVE)' $(REQUIRE_TESTS)
+
+test-python:
+	$(PYTEST) Tests -m '$(MARKERS) not serial' --numprocesses=$(TEST_JOBS) --dist=loadfile
+
+test-serial:
+	$(PYTEST) Tests -m '$(MARKERS) serial'
 
 build-tests:
 	@.ci/setup build

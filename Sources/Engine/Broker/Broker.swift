@@ -280,6 +280,13 @@ public final class Broker<Env: Environment>: RequestHandler {
   /// Those of `measures` for which no disk is asked.
   public var partitionMeasures: [BrokerMeasures.Partition] { self.shared.cache.catalog.hostedPartitions.map { $0.measures } }
 
+  /// The hosted partitions that this broker's metadata does not assign to it. The simulator checks that there are none.
+  public var unassignedReplicas: [TopicPartition] {
+    let catalog = self.shared.cache.catalog
+    return catalog.hostedPartitions.filter { catalog.image.partition($0.key)?.isReplica(self.config.nodeID) != true }
+      .map { $0.topicPartition }
+  }
+
   /// The number of partition leaders that this broker follows but cannot connect to.
   public var unreachableLeaderCount: Int { self.brokerServer?.replicator.fetchers.unreachableLeaders.count ?? 0 }
 

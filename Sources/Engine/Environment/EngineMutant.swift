@@ -83,8 +83,8 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case rejectsPlainProducers
   /// Heartbeats omit the brokers that this broker cannot connect to.
   case hidesUnreachableBrokers
-  /// A new replica misses the leader changes that come while its log is being created.
-  case keepsRoleOfNewReplica
+  /// A replica is created and served although it was reassigned while its log was waiting to be created.
+  case createsCancelledReplicas
 }
 
 extension Environment {

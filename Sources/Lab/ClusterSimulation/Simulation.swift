@@ -98,6 +98,7 @@ public struct Simulation {
     guard (self.world.now - .origin).wholeMilliseconds % Self.diskInterval.wholeMilliseconds < Self.step.wholeMilliseconds else { return }
     self.cluster.quorumCheck.look(at: self.cluster.nodes)
     for node in self.cluster.nodes { node.lookAtPartitions() }
+    ReplicaCheck(cluster: self.cluster).checkAssignments()
     guard let image = self.cluster.metadataCheck.newest else { return }
     for node in self.cluster.nodes { node.recoveryCheck.look(at: image) }
     ReplicaCheck(cluster: self.cluster).checkInSync(image)

@@ -149,7 +149,9 @@ final class MetadataSubscription: MetadataListener {
         return state.backlog
       }
       guard let backlog else { return }
-      for (image, delta) in self.isBackwards ? backlog.reversed() : backlog where image.offset > offset { apply(image, delta) }
+      // The deliberate bug spares new topics: a change before their creation would trap instead of reaching a checker.
+      let isReversed = self.isBackwards && backlog.allSatisfy { $0.0.offset <= offset || $0.1.createdTopics.isEmpty }
+      for (image, delta) in isReversed ? backlog.reversed() : backlog where image.offset > offset { apply(image, delta) }
     }
   }
 }

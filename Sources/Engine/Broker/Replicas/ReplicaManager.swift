@@ -193,7 +193,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
   ) {
     switch slot {
     case .elsewhere: break
-    case .pending(let replica): self.logWork.cancel(replica)
+    case .pending(let replica): if !self.node.environment.makes(.createsCancelledReplicas) { self.logWork.cancel(replica) }
     case .hosted(let partition):
       partition.resign(code)
       self.logWork.add(.delete(partition, code))
@@ -259,8 +259,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
         guard let topic = catalog.topic(.id(replica.topicID)), let image = catalog.image.topic(topic.id)?[id] else { continue }
         if case .hosted(let partition) = slot {
           if topic.config != replica.config { partition.configure(self.topicSettings.settings(topic.config)) }
-          let isStale = self.node.environment.makes(.keepsRoleOfNewReplica)
-          self.factory.assignRole(partition, isStale ? replica.assignment : image, catalog.image)
+          self.factory.assignRole(partition, image, catalog.image)
         }
         let place = changed.firstIndex { $0.topic === topic } ?? changed.count
         if place == changed.count { changed.append((topic, topic.slots)) }

@@ -61,14 +61,6 @@ final class Ledger: Sendable {
     var inSync: [TopicPartition: InSync] = [:]
     /// Since when a broker has known that another leads, and in which epoch.
     var followings: [TopicPartition: [NodeID: (epoch: LeaderEpoch, time: Instant)]] = [:]
-    /// When a node last gave up its replica.
-    var removals: [TopicIDPartition: [NodeID: Removal]] = [:]
-  }
-
-  struct Removal: Sendable, Equatable {
-    var time: Instant
-    /// Tells those of one moment apart.
-    var number: Int
   }
 
   private let board: Board
@@ -187,15 +179,6 @@ final class Ledger: Sendable {
   }
 
   /// The node deletes what it has of the partition.
-  func removed(_ partition: TopicIDPartition, from node: NodeID, now: Instant) {
-    let removal = Removal(time: now, number: (self.lastRemoval(of: partition, from: node)?.number ?? 0) + 1)
-    self.state.withLock { $0.removals[partition, default: [:]][node] = removal }
-  }
-
-  func lastRemoval(of partition: TopicIDPartition, from node: NodeID) -> Removal? {
-    self.state.withLock { $0.removals[partition]?[node] }
-  }
-
   /// - Parameter topicID: by the node's metadata, for a partition that it has made without telling, as in a crash.
   func leads(_ partition: TopicPartition, of topicID: KafkaUUID?, in epoch: LeaderEpoch, _ node: NodeID, now: Instant) {
     let other: NodeID? = self.state.withLock { state in

@@ -1,4 +1,5 @@
 import Base
+import Broker
 import Metadata
 import Model
 import VirtualWorld
@@ -6,6 +7,14 @@ import VirtualWorld
 /// What the replicas of the partitions hold, read from the disks.
 struct ReplicaCheck: Sendable {
   let cluster: SimCluster
+
+  /// A broker serves only the replicas that its own metadata assigns to it.
+  func checkAssignments() {
+    for node in self.cluster.nodes {
+      guard let name = node.life?.broker?.unassignedReplicas.first else { continue }
+      return self.cluster.board.violate(.process, "node \(node.id) hosts \(name) although it is not an assigned replica")
+    }
+  }
 
   /// Everybody in the committed ISR has all that is committed, whatever happens to everybody else: on disk, where the topic asks for that.
   func checkInSync(_ image: MetadataImage) {

@@ -32,12 +32,8 @@ struct NodeEvents: BrokerEvents {
     case .registered(let epoch):
       guard let life = self.node.life, let broker = life.broker else { return }
       self.node.leaseCheck.registered(self.node.id, epoch, broker.lease, life.environment)
-    case .partitionCreated(let partition, let topicID):
-      self.node.ledger.holds(partition, of: topicID, self.node.id)
-      self.checkReplica(TopicIDPartition(topicID, partition.partition))
-    case .partitionDeleted(let partition, let topicID):
-      self.node.ledger.holds(partition, of: nil, self.node.id)
-      self.node.ledger.removed(TopicIDPartition(topicID, partition.partition), from: self.node.id, now: self.node.world.now)
+    case .partitionCreated(let partition, let topicID): self.node.ledger.holds(partition, of: topicID, self.node.id)
+    case .partitionDeleted(let partition, _): self.node.ledger.holds(partition, of: nil, self.node.id)
     case .becameLeader(let partition, let epoch, _, _):
       self.node.board.count(.partitionLeader)
       let image = self.node.life?.broker?.controller.image
@@ -110,21 +106,6 @@ struct NodeEvents: BrokerEvents {
       if change.reason == .reassignmentReplanned { self.node.board.count(.replanned) }
       if change.reason == .uncleanElection { self.node.board.count(.uncleanLeader) }
     default: break
-    }
-  }
-
-  /// A node acts on changes in their order: what it gives up and takes again in one moment is its, or given up once more soon.
-  private func checkReplica(_ partition: TopicIDPartition) {
-    let (node, life, removal) = (self.node, self.life, self.node.ledger.lastRemoval(of: partition, from: self.node.id))
-    @Sendable func isStray() -> Bool {
-      node.ledger.lastRemoval(of: partition, from: node.id) == removal
-        && node.life?.broker?.controller.image.partition(partition)?.isReplica(node.id) != true
-    }
-    guard removal?.time == node.world.now, isStray() else { return }
-    // Changes that were put off may still be on their way.
-    node.world.after(.seconds(5)) {
-      guard node.isCurrent(life), isStray() else { return }
-      node.board.violate(.process, "node \(node.id) removed \(partition), then recreated it although it is not an assigned replica")
     }
   }
 

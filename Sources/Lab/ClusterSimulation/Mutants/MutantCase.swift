@@ -85,7 +85,7 @@
       MutantCase("promptsEverybody", 1..<4, seconds: 20, faults: [], load: .varied, conditions: Conditions([.silentHost])),
       MutantCase("rejectsPlainProducers", 1..<4, seconds: 20, faults: [], load: .varied, conditions: Conditions([.silentHost])),
       // Logs that are created in the background.
-      MutantCase("createsCancelledReplicas", 1..<13, nodes: 5, faults: [.reassign, .slowOpening], load: .varied),
+      MutantCase("createsCancelledReplicas", 15..<75, nodes: 5, faults: [.reassign, .slowOpening], load: .varied),
       // The write-ahead log.
       MutantCase("leavesWriteAheadUnsynced", 1..<5, faults: [.power], quick: true),
       MutantCase("reusesWriteAheadEarly", 1..<5, faults: [.power], quick: true),

@@ -149,7 +149,7 @@ except ConnectionRefusedError:
 
 
 def test_default_clients_resume_after_a_kill(tmp_path):
-    arguments = "--faults=kill", "--profiles=default", "--scopes=one", "--coordinators=lost", "--set=group.initial.rebalance.delay.ms=0"
+    arguments = "--faults=kill", "--profiles=default", "--scopes=one", "--coordinators=lost"
     report = run(tmp_path, *arguments)
     samples = Results.load(tmp_path, "apus").samples
     operations = ("produce", "consume", "commit")

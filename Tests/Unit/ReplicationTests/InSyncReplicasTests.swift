@@ -303,6 +303,16 @@ struct InSyncReplicasTests {
     #expect(proposed(leader.fetch(3, 0)) == [1, 3])
   }
 
+  @Test("However often a replica was rejected, it is proposed again within eight seconds")
+  func rejectionBackoffIsBounded() {
+    var leader = LeaderHarness(inSync: [1])
+    _ = leader.fetch(2, 0)
+    for _ in 0..<6 {
+      _ = leader.does(refused(.ineligibleReplica))
+      #expect(proposed(leader.passWithTimer(.seconds(8))) == [1, 2])
+    }
+  }
+
   @Test("One that lags when it falls silent is no sign that this process slept")
   func silentLaggard() {
     var leader = LeaderHarness()

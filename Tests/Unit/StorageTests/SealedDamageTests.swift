@@ -41,4 +41,36 @@ struct SealedDamageTests {
     #expect(log.byteCount == Int64(damaged.bytes.count))
     #expect(try log.readAll() == damaged.bytes)
   }
+
+  @Test("Producer state is rebuilt from a snapshot in the middle of it")
+  func snapshotInsideADamagedSegment() throws {
+    var faulty = try FaultyLog(LogConfig(sealing: SealingConfig(lag: .zero, segmentByteCountMin: 1)))
+    let snapshot = faulty.path(LogFileName.name(Offset(5), .producerSnapshot))
+    func write(_ sequences: Range<Int32>, producer: Int64) throws {
+      for sequence in sequences {
+        let value = [UInt8](repeating: 1, count: 500)
+        try faulty.log.append(makeBatch(values: [value], producerID: producer, producerEpoch: 0, baseSequence: sequence))
+      }
+      try faulty.log.flush()
+      try faulty.log.checkpoint()
+    }
+    try write(0..<5, producer: 7)
+    let contents = try #require(faulty.disk.contents(of: snapshot))
+    try write(0..<5, producer: 8)
+    try faulty.log.roll(now: Timestamp(0))
+    try write(0..<1, producer: 9)
+    let isSealed = try faulty.log.sealNext(now: Timestamp(1 << 50))
+    try #require(isSealed)
+    faulty.disk.killProcess()
+    for name in faulty.disk.names(in: "/data/t-0") where LogFileName.parse(name)?.kind == .producerSnapshot {
+      try faulty.disk.removeFile(faulty.path(name))
+    }
+    try SmallFile.replace(snapshot, with: contents, on: faulty.disk)
+    faulty.disk.corrupt(Self.path, at: 30)
+    try faulty.reopen()
+    // One is known from the snapshot, the other from the segment after the damage.
+    for (producer, sequence) in [(7, 4), (9, 0)] as [(Int64, Int32)] {
+      #expect(try faulty.log.append(makeBatch(values: [[1]], producerID: producer, producerEpoch: 0, baseSequence: sequence)).isDuplicate)
+    }
+  }
 }

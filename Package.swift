@@ -257,7 +257,7 @@ let package = Package(
       swiftSettings: common + mutants),
     .testTarget(name: "ClusterSimulationTests",
       dependencies: ["Base", "Model", "Configuration", "Metadata", "Controller", "Broker", "VirtualWorld", "ClusterSimulation",
-        "TestSupport", "Environment", "Peers", "Raft", "Wire"],
+        "TestSupport", "Environment", "Peers", "Raft", "Storage", "Wire"],
       path: "Tests/Simulation/Cluster", swiftSettings: common + mutants),
     .testTarget(name: "Tidy", path: "Tests/Tidy", swiftSettings: common),
   ],

@@ -23,6 +23,15 @@ extension SimCluster {
     }
   }
 
+  /// Starts every node with these additional settings, and waits until all serve.
+  func startNodes(settings: [String] = []) throws {
+    for node in self.nodes {
+      node.reconfigure(settings, isMistaken: false)
+      node.begin()
+    }
+    try self.advance { self.nodes.allSatisfy { $0.servingBroker != nil } }
+  }
+
   /// Starts the nodes and creates one partition with three replicas and small segments.
   func startWithOnePartition() throws -> (name: TopicPartition, leader: NodeID) {
     let topic = SimulationPlan.Topic(

@@ -70,7 +70,8 @@ struct ReplicaRecoveryTests {
     #expect(cluster.inSync == [1, 2])
     cluster.disk(3).makeWell()
     cluster.run(.seconds(3))
-    #expect(cluster.inSync == [1, 2, 3])
+    #expect(cluster.inSync == [1, 2, 3], "\(cluster[3].events.all.suffix(4))")
+    #expect(try cluster.consume(from: 3).values == ["a", "b"])
   }
 
   @Test("A fetch position that was rejected before the broker knew that it leads counts in the session's next fetch")

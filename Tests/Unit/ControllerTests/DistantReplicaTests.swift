@@ -12,16 +12,17 @@ import VirtualWorld
   @Test func logComparisonsAllowForARoundTripThatGrewAfterTheElection() throws {
     let cluster = try Cluster(seed: 1, voters: 3) { ($0.raft.fetchTimeout, $0.raft.fetchWaitMax) = (.milliseconds(350), .milliseconds(70)) }
     let active = try cluster.waitForActive()
-    let distant = try #require(cluster.voters.first { $0 != active.id })
-    let epoch = try cluster.addBroker(active.id)
+    let distant = try #require(cluster.voters.last { $0 != active.id })
+    let leader = try cluster.start(NodeID(4)).id
+    let epoch = try cluster.addBroker(leader)
     try cluster.addBroker(distant)
-    try cluster.ask(CreateTopics([.init("t", assignments: [.init(partition: PartitionID(0), replicas: [active.id, distant])])]))
+    try cluster.ask(CreateTopics([.init("t", assignments: [.init(partition: PartitionID(0), replicas: [leader, distant])])]))
     let topic = try #require(active.image.topic("t"))
     let (id, partition) = (TopicIDPartition(topic.id, PartitionID(0)), topic.partitions[0])
     try cluster.ask(
       AlterPartition(
-        nodeID: active.id, epoch: epoch,
-        [.init(id, leaderEpoch: partition.leaderEpoch, partitionEpoch: partition.partitionEpoch, inSyncReplicas: [.init(active.id, epoch)])]
+        nodeID: leader, epoch: epoch,
+        [.init(id, leaderEpoch: partition.leaderEpoch, partitionEpoch: partition.partitionEpoch, inSyncReplicas: [.init(leader, epoch)])]
       ))
     cluster.nodes[distant]?.logEnds.withLock { $0[id] = (epoch: 0, end: 100) }
 
@@ -30,8 +31,9 @@ import VirtualWorld
     for (from, to) in [(near, far), (far, near)] { cluster.world.net.setLatency(from: from, to: to, oneWay...oneWay) }
     try cluster.wait(.seconds(5), for: "the round trip's measurement") { active.controller.quorum.networkAllowance > .milliseconds(300) }
 
-    try cluster.ask(FenceBroker(nodeID: active.id, epoch: epoch))
-    try #require(active.image.partition(id)?.hasLeader == false)
+    cluster.kill(leader)
+    active.controller.brokerConnectionLost(leader)
+    try cluster.wait(.seconds(1), for: "the fencing") { active.image.partition(id)?.hasLeader == false }
     active.controller.elect(ElectLeaders(electionType: ElectLeaders.ElectionType.unclean.rawValue, nil)) { _ in }
     cluster.world.run(for: .seconds(1))
     #expect(active.image.partition(id)?.leader == distant)

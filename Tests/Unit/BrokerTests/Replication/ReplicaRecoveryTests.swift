@@ -63,10 +63,10 @@ struct ReplicaRecoveryTests {
   func freeSpaceEndsTheBackoff() throws {
     let cluster = try self.cluster()
     cluster.disk(3).setCapacity(1)
-    try cluster.elect(1, inSync: [1, 2])
     #expect(try cluster.produce(["b"], acks: 1)?.errorCode == ErrorCode.none)
-    // The backoff has reached its maximum of 30 s by then.
+    try cluster.elect(1, inSync: [1, 2])
     cluster.run(.seconds(35))
+    #expect(cluster[3].events.contains { if case .replica(_, .fetchFailed(_, .seconds(30))) = $0 { true } else { false } })
     #expect(cluster.inSync == [1, 2])
     cluster.disk(3).makeWell()
     cluster.run(.seconds(3))

@@ -7,57 +7,8 @@ import pytest
 
 from Harness.apus_process import BINARY
 
-SLOW = "--seconds 75 --load varied --faults all --conditions slow-network,slow-sync"
-STORAGE = "--seconds 75 --load mixed --roles separate --faults all --conditions log-dirs,retention"
-RETENTION = "--seconds 60 --load mixed --faults all --conditions log-dirs,retention"
-RETENTION_AND_MISTAKES = "--seconds 75 --load mixed --faults all --conditions log-dirs,retention,mistakes"
-
-# Seeds with conditions that once failed, and their options.
-REGRESSIONS = [
-    # A leader that could not open its segment on a failed disk kept the partition.
-    (23, "--faults all --load varied --conditions log-dirs,retention"),
-    # Heartbeats stopped while the unfencing waited for a slow disk, so the broker was fenced again.
-    (27, "--faults all --load varied --conditions slow-sync,slow-network"),
-    (9296416, SLOW),
-    # The log comparison before an election timed out on a long round trip.
-    (9296406, SLOW),
-    (9296428, SLOW),
-    (9296439, SLOW),
-    # A restarted follower of an idle partition never learned the high watermark, so its retention stopped.
-    (9296463, STORAGE),
-    (9296481, STORAGE),
-    # The simulated metadata segment was too small to create the topics.
-    (9296474, STORAGE),
-    # A replica had moved to a directory that then failed. It was created again, empty, and elected.
-    (9296923, "--seconds 75 --load mixed --faults all --conditions log-dirs,retention"),
-    # An eligible replica that retention had emptied restarted at the leader's lower log start offset, and was elected.
-    (9296929, "--seconds 75 --load mixed --faults all --conditions log-dirs,retention"),
-    (9420225, RETENTION),
-    (9430025, RETENTION),
-    # A disk error during replay left records in apus-pending.wal, which the checker did not read.
-    (9410172, RETENTION),
-    (9420274, RETENTION),
-    (9430124, RETENTION),
-    (9430127, RETENTION),
-    (9430266, "--seconds 60 --load transactions"),
-    # A disk error interrupted retention, and the broker did not report its new log start offset.
-    (9296633, "--seconds 75 --load mixed --faults all --conditions retention"),
-    (9430226, RETENTION),
-    # A replaced controller woke from a pause and reported that a new credential did not exist.
-    (9300744, "--seconds 75 --load mixed --nodes 5 --faults all --conditions security"),
-    # A partition's directory was moved away after a power loss, and its records in the write-ahead log were discarded.
-    (18, "--nodes 1 --seconds 20 --faults kill,power --load varied --conditions mistakes"),
-    (22, "--seconds 20 --faults kill,power --load varied --conditions mistakes"),
-    # The same with an empty directory in its place.
-    (9301017, "--seconds 75 --load mixed --faults all --conditions security,leader-policy,mistakes"),
-    (9301312, "--seconds 75 --load mixed --faults all --conditions mistakes"),
-    # A single node crashed again while it started. Its replicas left the ISR without a last known leader, and were never elected.
-    *((seed, f"{RETENTION_AND_MISTAKES} --nodes 1") for seed in (9301862, 9301871, 9301873, 9301899)),
-    # Retention read a sealed segment that the simulator had damaged, which the checker did not count as an injected fault.
-    (9301597, "--seconds 75 --load mixed --faults all --conditions retention,leader-policy"),
-    # The checker froze a broker while another was still unreachable.
-    (9301780, "--seconds 75 --load mixed --faults all --conditions security,silent-host,new-addresses"),
-]
+# (seed, options) of each failure with conditions, until a unit test or a mutant guards its bug.
+REGRESSIONS = []
 
 
 def sim(options):
@@ -139,6 +90,32 @@ def test_an_adopted_cluster_stays_readable_by_kafka_until_it_is_finalized():
     reports = passing("--seed 1 --seeds 4 --seconds 35 --load varied --faults kill,power,power-at-write --conditions adopted")
     assert {"setting-accepted", "setting-rejected", "migration-finalized"} <= set(reports[-1]["coverage"])
     assert {"finalized" in report["world"] for report in reports[:-1]} == {False, True}
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        "--load varied --conditions slow-network,slow-sync",
+        "--load varied --conditions log-dirs,retention",
+        "--load mixed --conditions log-dirs,retention",
+        "--load mixed --conditions log-dirs,retention --roles separate",
+        "--load mixed --conditions log-dirs,retention,mistakes --nodes 1",
+        "--load mixed --conditions retention",
+        "--load mixed --conditions retention,leader-policy",
+        "--load mixed --conditions mistakes",
+        "--load mixed --conditions security --nodes 5",
+        "--load mixed --conditions security,leader-policy,mistakes",
+        "--load mixed --conditions security,silent-host,new-addresses",
+    ],
+)
+def test_conditions_combine_with_all_faults(options):
+    assert passing(f"--seed 1 --seeds 1 --seconds 45 --faults all {options}")[-1]["seeds"] == 1
+
+
+def test_a_leader_falls_silent_only_after_every_node_is_reachable_again():
+    report = passing("--seed 1 --seeds 1 --seconds 20 --load varied --faults none --conditions silent-host,new-addresses --verbose")[0]
+    steps = [step for line in report["trace"] for step in ("is reachable", "falls silent") if line.endswith(step)]
+    assert steps[-2:] == ["is reachable", "falls silent"]
 
 
 @pytest.mark.parametrize(("seed", "options"), REGRESSIONS)

@@ -3,7 +3,7 @@ import TestSupport
 import Testing
 
 /// Whole clusters, their clients and their troubles in virtual time. A seed that fails prints its story and the command that shows it
-/// again. `Tests/Simulation/test_seeds.py` has the seeds in which something was found once.
+/// again. `Tests/Simulation/test_seeds.py` runs every fault on the release build.
 @Suite("A cluster in trouble")
 struct SimulationTests {
   /// Runs seeds, tells of those that fail, and returns what all of them went through.

@@ -5,16 +5,18 @@ SHELL := bash
 .PHONY: help build build-apus demo test test-long lint docs sim sweep mutants elections run cluster cluster-down failover bench \
   bench-slow-disk bench-even-load bench-controller \
   bench-replicated bench-security bench-reference micro image up down tidy fuzz clean test-swift test-compute build-tests \
-  test-live test-python test-serial
+  test-live test-python test-serial dependencies test-release test-debug
 
 # Docs/internals/build.md explains these flags. DEBUG_INFO=dwarf adds line numbers to backtraces and profiles.
 DEBUG_INFO ?= none
 SWIFT_FLAGS := -debug-info-format $(DEBUG_INFO) --disable-index-store
-SWIFT_BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=67108864 swift build $(SWIFT_FLAGS)
+SWIFT_BUILD := $(if $(wildcard .ci/cc),CC='$(CURDIR)/.ci/cc') \
+  GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=67108864 swift build $(SWIFT_FLAGS)
 SMALL_BINARY := -Xswiftc -Xfrontend -Xswiftc -function-sections -Xswiftc -Xfrontend -Xswiftc -internalize-at-link \
   -Xcc -ffunction-sections -Xcc -fdata-sections -Xlinker --no-export-dynamic -Xlinker --icf=safe
 PACK_RELOCATIONS := $(shell getconf GNU_LIBC_VERSION 2>/dev/null | awk -F '[ .]' '{ print ($$2 * 100 + $$3 >= 236) }')
 RELEASE := APUS_PACK_RELOCATIONS=$(PACK_RELOCATIONS) $(SWIFT_BUILD) -c release --static-swift-stdlib -Xswiftc -cross-module-optimization $(if $(filter Linux,$(shell uname)),$(SMALL_BINARY))
+DEBUG_BUILD := $(SWIFT_BUILD) --scratch-path .build/tests
 SWIFT_TEST := swift test $(SWIFT_FLAGS) --scratch-path .build/tests --skip-build --disable-xctest --enable-swift-testing
 # `swift test` also succeeds when it runs nothing.
 REQUIRE_TESTS := 2>&1 | awk '{ print; fflush() } /Test run with [1-9]/ { ran = 1 } END { if (!ran) { print "no Swift test ran"; exit 1 } }'
@@ -28,8 +30,9 @@ IMAGE_ARGUMENTS = --build-arg BINARY_FROM=$(BINARY_FROM) --build-arg SOURCE_COMM
 
 # Tests with sockets and clocks of their own. They go apart from those that compute for seconds on end: Swift Testing runs all on as
 # many threads as there are processors, and a test that waits for its turn must not run out of time. They also run one at a time.
-LIVE := ^((KafkaClientTests|NIONetworkTests|NIOServerTests|ApusTests|ConsoleTests|ObservabilityTests)\.|BrokerTests\.FetcherChurnTests)
+LIVE := ^((KafkaClientTests|NIONetworkTests|NIOServerTests|ApusTests|ConsoleTests|ObservabilityTests)\.|BrokerTests\.FetcherChurnTests|SASLTests\.(LoginTests|OAuthTests))
 
+WHEN_IDLE = $(if $(shell command -v chrt),chrt --idle 0,nice -n 19)
 MARKERS := $(if $(LONG_TESTS),,not long and)
 # Python tests mostly wait, so there can be more of them than cores.
 TEST_JOBS ?= 3
@@ -50,13 +53,20 @@ build-apus: ## build only .build/release/apus
 demo: build-apus ## build, start three nodes, kill one leader, freeze another, and show that nothing is lost
 	@Tests/Demo/demo.sh
 
-# The release build often has work for only one core, so the debug build and the compute-bound tests run beside it.
+# The release build often has work for only one core, and the Python tests mostly wait. The debug build and its compute-bound tests
+# use the time that is left.
 test: ## install what the tests need, and run the quick suite
 	@.ci/setup test
-	@$(MAKE) --no-print-directory --jobs=2 timed-build timed-test-compute
+	@$(MAKE) --no-print-directory --jobs=2 test-release test-debug
 	@$(MAKE) --no-print-directory timed-test-live
-	@$(MAKE) --no-print-directory timed-test-python
 	@$(MAKE) --no-print-directory timed-test-serial
+
+# Tests that run make must not inherit the job server.
+test-release: timed-build
+	@MAKEFLAGS= $(MAKE) --no-print-directory timed-test-python
+
+test-debug:
+	@$(WHEN_IDLE) $(MAKE) --no-print-directory timed-test-compute
 
 timed-%:
 	@.ci/phase $* $(MAKE) --no-print-directory $*
@@ -85,7 +95,13 @@ test-serial:
 
 build-tests:
 	@.ci/setup build
-	$(SWIFT_BUILD) --scratch-path .build/tests --build-tests --disable-xctest
+	$(DEBUG_BUILD) --build-tests --disable-xctest
+
+# The debug build goes second, to take the objects of BoringSSL from ccache.
+dependencies:
+	@.ci/setup build
+	$(RELEASE) --target Dependencies
+	$(DEBUG_BUILD) --target Dependencies
 
 lint: ## lint the files added after the first release
 	@.ci/setup test

@@ -188,6 +188,10 @@ let package = Package(
       path: "Sources/Tools/apus-lab", swiftSettings: common + mutants),
 
     // Tests. One unit target per target; the others are named for what they prove.
+    .target(name: "Dependencies",
+      dependencies: [nioCore, nioPosix, nioHTTP1, nioSSL, nioEmbedded, nioTLS, crypto, cryptoExtras, x509, asn1, deque, hashTrees, heap,
+        orderedCollections, argumentParser, logging, metrics, histogram],
+      path: "Tests/Dependencies"),
     .target(name: "TestSupport", path: "Tests/Support", swiftSettings: common),
     .testTarget(name: "BaseTests", dependencies: ["Base", "Model"], path: "Tests/Unit/BaseTests", swiftSettings: common),
     .testTarget(name: "CompressionTests", dependencies: ["Base", "Compression"], path: "Tests/Unit/CompressionTests", swiftSettings: common),

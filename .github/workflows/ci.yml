@@ -26,4 +26,11 @@ jobs:
           # The lint step reads the history to find new files.
           fetch-depth: 0
       - uses: ./.github/actions/setup
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/apus
+            ~/.cache/ccache
+          key: dependencies-${{ hashFiles('Package.swift', 'Makefile') }}
+          restore-keys: dependencies-
       - run: .ci/run

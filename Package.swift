@@ -248,7 +248,7 @@ let package = Package(
     .testTarget(name: "ApusTests",
       dependencies: ["apus", "Base", "Model", "Compression", "JSON", "Records", "Wire", "Configuration", "Metadata", "LogCore",
         "NIOServer", "KafkaClient", "CommandSupport", "ClusterAdmin", "LoadGenerator", "Commands", "Server", "AccessControl", "SASL",
-        argumentParser, nioCore],
+        "TLS", argumentParser, nioCore],
       path: "Tests/Unit/ApusTests", swiftSettings: common),
     .testTarget(name: "RaftTests", dependencies: ["Base", "Model", "Election", "Raft"], path: "Tests/Unit/RaftTests",
       swiftSettings: common + mutants),

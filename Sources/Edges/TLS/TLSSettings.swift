@@ -10,6 +10,38 @@ public struct TLSSettings: Sendable, Hashable {
 
   public enum ClientAuth: String, Sendable { case none, requested, required }
 
+  /// Clients use this module, so it cannot import the broker's `Keys`. `SecurityKeyTests` checks these names against them.
+  package enum Key: String, CaseIterable, CustomStringConvertible {
+    case keystoreType = "ssl.keystore.type"
+    case keystoreLocation = "ssl.keystore.location"
+    case keystorePassword = "ssl.keystore.password"
+    case keystoreKey = "ssl.keystore.key"
+    case keystoreCertificateChain = "ssl.keystore.certificate.chain"
+    case keyPassword = "ssl.key.password"
+    case truststoreType = "ssl.truststore.type"
+    case truststoreLocation = "ssl.truststore.location"
+    case truststorePassword = "ssl.truststore.password"
+    case truststoreCertificates = "ssl.truststore.certificates"
+    case clientAuth = "ssl.client.auth"
+    case protocolVersion = "ssl.protocol"
+    case enabledProtocols = "ssl.enabled.protocols"
+    case cipherSuites = "ssl.cipher.suites"
+    case endpointIdentificationAlgorithm = "ssl.endpoint.identification.algorithm"
+    case principalMappingRules = "ssl.principal.mapping.rules"
+    case engineFactoryClass = "ssl.engine.factory.class"
+    case caLocation = "ssl.ca.location"
+    case certificateLocation = "ssl.certificate.location"
+    case keyLocation = "ssl.key.location"
+    // Only librdkafka has these.
+    case caPEM = "ssl.ca.pem"
+    case certificatePEM = "ssl.certificate.pem"
+    case keyPEM = "ssl.key.pem"
+    case certificateVerification = "enable.ssl.certificate.verification"
+    case crlLocation = "ssl.crl.location"
+
+    package var description: String { self.rawValue }
+  }
+
   /// The private key, with its certificate chain unless `certificateChain` is set.
   public var keystore: Source?
   public var certificateChain: Source?
@@ -26,13 +58,7 @@ public struct TLSSettings: Sendable, Hashable {
   var protocols: ProtocolOptions = ProtocolOptions()
 
   /// Every key that `init(lookup:)` reads.
-  public static let keys: [String] = [
-    "ssl.keystore.type", "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.key", "ssl.keystore.certificate.chain",
-    "ssl.key.password", "ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.certificates",
-    "ssl.client.auth", "ssl.protocol", "ssl.enabled.protocols", "ssl.cipher.suites", "ssl.endpoint.identification.algorithm",
-    "ssl.principal.mapping.rules", "ssl.engine.factory.class", "ssl.ca.location", "ssl.certificate.location", "ssl.key.location",
-    "ssl.ca.pem", "ssl.certificate.pem", "ssl.key.pem", "enable.ssl.certificate.verification", "ssl.crl.location",
-  ]
+  public static let keys: [String] = Key.allCases.map { $0.rawValue }
 
   public init(caFile: String? = nil, certificateFile: String? = nil, keyFile: String? = nil, keyPassword: Secret? = nil) {
     self.truststore = caFile.map { .file($0) }
@@ -43,43 +69,43 @@ public struct TLSSettings: Sendable, Hashable {
 
   /// Reads Kafka's and librdkafka's keys. `lookup` returns nil for a key that is not set.
   public init(lookup: (String) -> String?) throws(TLSError) {
-    func text(_ key: String) -> String? { lookup(key).map { trimmed($0[...]) }.flatMap { $0.isEmpty ? nil : $0 } }
-    func source(_ keys: String...) throws(TLSError) -> Source? {
+    func text(_ key: Key) -> String? { lookup(key.rawValue).map { trimmed($0[...]) }.flatMap { $0.isEmpty ? nil : $0 } }
+    func source(_ keys: Key...) throws(TLSError) -> Source? {
       let found = keys.compactMap { key in text(key).map { (key: key, value: $0) } }
       guard let (key, value) = found.first else { return nil }
       guard found.count == 1 else { throw TLSError("\(key) and \(found[1].key) are both set: remove one") }
-      guard key.hasSuffix(".location") else { return .inline(Secret(value)) }
+      guard key.rawValue.hasSuffix(".location") else { return .inline(Secret(value)) }
       // Errors quote paths, so a key pasted here would be logged.
       guard !value.contains("-----BEGIN") else { throw TLSError("\(key) must be a file path, not PEM text") }
-      return key == "ssl.ca.location" && value == "probe" ? nil : .file(value)
+      return key == .caLocation && value == "probe" ? nil : .file(value)
     }
-    func choice(_ key: String, _ allowed: String...) throws(TLSError) -> String? {
+    func choice(_ key: Key, _ allowed: String...) throws(TLSError) -> String? {
       guard let value = text(key) else { return nil }
       if let match = allowed.first(where: { $0.lowercased() == value.lowercased() }) { return match }
       throw TLSError("\(key)=\(value) is not supported: use \(allowed.joined(separator: " or "))")
     }
 
-    for key in ["ssl.keystore.type", "ssl.truststore.type"] { _ = try choice(key, "JKS", "PKCS12", "PEM") }
-    _ = try choice("ssl.engine.factory.class", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory")
-    guard text("ssl.crl.location") == nil else { throw TLSError("ssl.crl.location is not supported: revocation is not checked") }
-    self.keystore = try source("ssl.keystore.location", "ssl.keystore.key", "ssl.key.location", "ssl.key.pem")
-    self.certificateChain = try source("ssl.keystore.certificate.chain", "ssl.certificate.location", "ssl.certificate.pem")
-    self.truststore = try source("ssl.truststore.location", "ssl.truststore.certificates", "ssl.ca.location", "ssl.ca.pem")
-    self.keystorePassword = text("ssl.keystore.password").map { Secret($0) }
-    self.keyPassword = text("ssl.key.password").map { Secret($0) }
-    self.truststorePassword = text("ssl.truststore.password").map { Secret($0) }
+    for key in [Key.keystoreType, .truststoreType] { _ = try choice(key, "JKS", "PKCS12", "PEM") }
+    _ = try choice(.engineFactoryClass, "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory")
+    guard text(.crlLocation) == nil else { throw TLSError("ssl.crl.location is not supported: revocation is not checked") }
+    self.keystore = try source(.keystoreLocation, .keystoreKey, .keyLocation, .keyPEM)
+    self.certificateChain = try source(.keystoreCertificateChain, .certificateLocation, .certificatePEM)
+    self.truststore = try source(.truststoreLocation, .truststoreCertificates, .caLocation, .caPEM)
+    self.keystorePassword = text(.keystorePassword).map { Secret($0) }
+    self.keyPassword = text(.keyPassword).map { Secret($0) }
+    self.truststorePassword = text(.truststorePassword).map { Secret($0) }
     if self.truststore == nil, self.truststorePassword != nil {
       throw TLSError("ssl.truststore.password is set, but ssl.truststore.location is not")
     }
-    self.clientAuth = try choice("ssl.client.auth", "none", "requested", "required").flatMap { ClientAuth(rawValue: $0) } ?? .none
-    if lookup("ssl.endpoint.identification.algorithm") != nil {
-      self.verifiesHostName = try choice("ssl.endpoint.identification.algorithm", "https", "none") == "https"
+    self.clientAuth = try choice(.clientAuth, "none", "requested", "required").flatMap { ClientAuth(rawValue: $0) } ?? .none
+    if lookup(Key.endpointIdentificationAlgorithm.rawValue) != nil {
+      self.verifiesHostName = try choice(.endpointIdentificationAlgorithm, "https", "none") == "https"
     }
-    self.verifiesServer = try choice("enable.ssl.certificate.verification", "true", "false") != "false"
-    if let rules = text("ssl.principal.mapping.rules") { self.principalMapping = try PrincipalMappingRules(rules) }
-    self.protocols = try ProtocolOptions(versions: text("ssl.enabled.protocols"), cipherSuites: text("ssl.cipher.suites"))
+    self.verifiesServer = try choice(.certificateVerification, "true", "false") != "false"
+    if let rules = text(.principalMappingRules) { self.principalMapping = try PrincipalMappingRules(rules) }
+    self.protocols = try ProtocolOptions(versions: text(.enabledProtocols), cipherSuites: text(.cipherSuites))
     // In Java, ssl.enabled.protocols decides the versions.
-    _ = try choice("ssl.protocol", "TLSv1.3", "TLSv1.2", "TLS", "SSL")
+    _ = try choice(.protocolVersion, "TLSv1.3", "TLSv1.2", "TLS", "SSL")
   }
 }
 

@@ -11,12 +11,30 @@ public struct SASLClientSettings: Sendable, Hashable {
     case clientCredentials(OAuthClientCredentials)
   }
 
+  /// Read for a node's own login too.
+  enum Key: String, SettingKey {
+    case tokenURL = "sasl.oauthbearer.token.endpoint.url"
+    case clientID = "sasl.oauthbearer.client.credentials.client.id"
+    case clientSecret = "sasl.oauthbearer.client.credentials.client.secret"
+    case scope = "sasl.oauthbearer.scope"
+    case headerURLEncode = "sasl.oauthbearer.header.urlencode"
+  }
+
+  /// Not broker keys: read only from a client's properties.
+  enum ClientKey: String, SettingKey {
+    case mechanism = "sasl.mechanism"
+    case mechanisms = "sasl.mechanisms"
+    case username = "sasl.username"
+    case password = "sasl.password"
+    case clientID = "sasl.oauthbearer.client.id"
+    case clientSecret = "sasl.oauthbearer.client.secret"
+    case extensions = "sasl.oauthbearer.extensions"
+    case token = "sasl.oauthbearer.token"
+    case httpsCALocation = "https.ca.location"
+  }
+
   /// The keys that `init(lookup:jaasFile:)` reads.
-  public static let keys: [String] =
-    SASLServerSettings.keys + [
-      "sasl.mechanism", "sasl.mechanisms", "sasl.username", "sasl.password", "sasl.oauthbearer.client.id", "sasl.oauthbearer.client.secret",
-      "sasl.oauthbearer.extensions", "sasl.oauthbearer.token", "https.ca.location",
-    ]
+  public static let keys: [String] = SASLServerSettings.keys + ClientKey.names
 
   public var mechanism: SASLMechanism
   public var credentials: Credentials
@@ -30,11 +48,13 @@ public struct SASLClientSettings: Sendable, Hashable {
   /// Reads the properties of a Java or librdkafka client.
   public init(lookup: (String) -> String?, jaasFile: JAASFile? = nil) throws(SASLError) {
     let values = try SettingValues(keys: Self.keys, lookup)
-    let mechanism = try SASLMechanism(configured: values["sasl.mechanism"] ?? values["sasl.mechanisms"], key: "sasl.mechanism")
-    let key = "sasl.jaas.config"
-    let modules = try JAASModule.resolve(mechanism, property: values[key], key: key, file: jaasFile, sections: ["KafkaClient"])
+    let name = values[ClientKey.mechanism] ?? values[ClientKey.mechanisms]
+    let mechanism = try SASLMechanism(configured: name, key: ClientKey.mechanism.rawValue)
+    let key = SASLServerSettings.Key.jaasConfig
+    let modules = try JAASModule.resolve(mechanism, property: values[key], key: key.rawValue, file: jaasFile, sections: ["KafkaClient"])
     // White space around a password is part of it.
-    try self.init(mechanism, values, modules, password: lookup("sasl.password"), place: "\(key), or sasl.username and sasl.password")
+    let password = lookup(ClientKey.password.rawValue)
+    try self.init(mechanism, values, modules, password: password, place: "\(key), or sasl.username and sasl.password")
   }
 
   /// A node's own login to `listener` on other nodes. The lookups are those of `SASLServerSettings`.
@@ -43,7 +63,8 @@ public struct SASLClientSettings: Sendable, Hashable {
     jaasFile: JAASFile?
   ) throws(SASLError) {
     let values = try SettingValues { mechanismLookup(mechanism, $0) ?? lookup($0) }
-    let modules = try mechanism.serverModules(listener: listener, property: mechanismLookup(mechanism, "sasl.jaas.config"), file: jaasFile)
+    let property = mechanismLookup(mechanism, SASLServerSettings.Key.jaasConfig.rawValue)
+    let modules = try mechanism.serverModules(listener: listener, property: property, file: jaasFile)
     try self.init(mechanism, values, modules, password: nil, place: mechanism.jaasKey(listener: listener))
   }
 
@@ -54,7 +75,7 @@ public struct SASLClientSettings: Sendable, Hashable {
     guard mechanism == .oauthBearer else {
       let module = modules.first { $0["username"] != nil }
       guard module?["tokenauth"]?.lowercased() != "true" else { throw SASLError("delegation tokens (tokenauth=true) are not supported") }
-      guard let user = values["sasl.username"] ?? module?["username"], let password = password ?? module?["password"],
+      guard let user = values[ClientKey.username] ?? module?["username"], let password = password ?? module?["password"],
         !user.isEmpty, !password.isEmpty
       else { throw SASLError("a \(mechanism.rawValue) login requires a username and a password: set them in \(place)") }
       self.credentials = .password(user: user, password: Secret(password))
@@ -64,7 +85,7 @@ public struct SASLClientSettings: Sendable, Hashable {
     for (option, value) in modules.first?.options ?? [:] {
       if let name = Text.after("extension_", in: option.text) { self.extensions[name] = value.revealedText }
     }
-    for entry in values.list("sasl.oauthbearer.extensions") {
+    for entry in values.list(ClientKey.extensions) {
       let pair = Text.split(entry, at: "=", maxSplits: 1)
       guard pair.count == 2 else { throw SASLError("sasl.oauthbearer.extensions must be a list of name=value") }
       self.extensions[pair[0]] = pair[1]
@@ -72,25 +93,24 @@ public struct SASLClientSettings: Sendable, Hashable {
   }
 
   private static func tokenCredentials(_ values: SettingValues, _ module: JAASModule?) throws(SASLError) -> Credentials {
-    if let token = values["sasl.oauthbearer.token"] { return .token(Secret(token)) }
-    guard let endpoint = try values.endpoint("sasl.oauthbearer.token.endpoint.url", module: module) else {
+    if let token = values[ClientKey.token] { return .token(Secret(token)) }
+    guard let endpoint = try values.endpoint(Key.tokenURL, module: module) else {
       throw SASLError("an OAUTHBEARER login requires sasl.oauthbearer.token.endpoint.url; unsigned tokens are not supported")
     }
     if case .file(let path) = endpoint.location { return .tokenFile(path) }
-    func required(_ name: String, option: String) throws(SASLError) -> String {
-      let key = "sasl.oauthbearer.client.credentials.\(name)"
-      guard let value = values[key] ?? values["sasl.oauthbearer.\(name)"] ?? module?[option], !value.isEmpty else {
+    func required(_ key: Key, or alias: ClientKey, option: String) throws(SASLError) -> String {
+      guard let value = values[key] ?? values[alias] ?? module?[option], !value.isEmpty else {
         throw SASLError("sasl.oauthbearer.token.endpoint.url requires \(key), or \(option) in sasl.jaas.config")
       }
       return value
     }
-    guard let encodesHeader = Bool(values["sasl.oauthbearer.header.urlencode"]?.lowercased() ?? "false") else {
+    guard let encodesHeader = Bool(values[Key.headerURLEncode]?.lowercased() ?? "false") else {
       throw SASLError("sasl.oauthbearer.header.urlencode must be true or false")
     }
     return .clientCredentials(
       OAuthClientCredentials(
-        endpoint: endpoint, clientID: try required("client.id", option: "clientId"),
-        clientSecret: Secret(try required("client.secret", option: "clientSecret")),
-        scope: values["sasl.oauthbearer.scope"] ?? module?["scope"], encodesHeader: encodesHeader))
+        endpoint: endpoint, clientID: try required(.clientID, or: .clientID, option: "clientId"),
+        clientSecret: Secret(try required(.clientSecret, or: .clientSecret, option: "clientSecret")),
+        scope: values[Key.scope] ?? module?["scope"], encodesHeader: encodesHeader))
   }
 }

@@ -2,18 +2,17 @@ import AccessControl
 
 /// The SASL settings of one listener.
 public struct SASLServerSettings: Sendable, Hashable {
+  enum Key: String, SettingKey {
+    case enabledMechanisms = "sasl.enabled.mechanisms"
+    case jaasConfig = "sasl.jaas.config"
+    case maxReceiveSize = "sasl.server.max.receive.size"
+    case failedAuthenticationDelayMs = "connection.failed.authentication.delay.ms"
+    case maxReauthMs = "connections.max.reauth.ms"
+  }
+
   /// Every key that a listener or a node's own login reads.
-  public static let keys: [String] =
-    [
-      "sasl.enabled.mechanisms", "sasl.jaas.config", "sasl.server.max.receive.size", "connection.failed.authentication.delay.ms",
-      "connections.max.reauth.ms", "sasl.server.callback.handler.class", "sasl.login.callback.handler.class",
-      "sasl.client.callback.handler.class", "sasl.login.class", "sasl.login.connect.timeout.ms", "sasl.login.read.timeout.ms",
-    ]
-    + [
-      "jwks.endpoint.url", "jwks.endpoint.refresh.ms", "jwks.endpoint.retry.backoff.ms", "jwks.endpoint.retry.backoff.max.ms",
-      "clock.skew.seconds", "expected.audience", "expected.issuer", "sub.claim.name", "token.endpoint.url", "client.credentials.client.id",
-      "client.credentials.client.secret", "scope", "header.urlencode", "jwt.validator.class", "jwt.retriever.class",
-    ].map { "sasl.oauthbearer." + $0 }
+  public static let keys: [String] = [Key.names, SettingValues.Key.names, OAuthSettings.Key.names, SASLClientSettings.Key.names]
+    .flatMap { $0 }
 
   /// The largest frame before login.
   public var receiveByteCountMax: Int
@@ -33,27 +32,27 @@ public struct SASLServerSettings: Sendable, Hashable {
     listener: String, lookup: (String) -> String?, mechanismLookup: (SASLMechanism, String) -> String?, jaasFile: JAASFile?
   ) throws(SASLError) {
     let common = try SettingValues(lookup)
-    self.receiveByteCountMax = try common.integer("sasl.server.max.receive.size", default: 524_288, atLeast: 1)
-    let delay = try common.integer("connection.failed.authentication.delay.ms", default: 100)
+    self.receiveByteCountMax = try common.integer(Key.maxReceiveSize, default: 524_288, atLeast: 1)
+    let delay = try common.integer(Key.failedAuthenticationDelayMs, default: 100)
     self.policy = AuthenticationPolicy(mechanisms: [], failureDelay: .milliseconds(delay))
-    let names = common.list("sasl.enabled.mechanisms")
+    let names = common.list(Key.enabledMechanisms)
     for name in names.isEmpty ? [""] : names {
-      let mechanism = try SASLMechanism(configured: name, key: "sasl.enabled.mechanisms")
+      let mechanism = try SASLMechanism(configured: name, key: Key.enabledMechanisms.rawValue)
       if self.mechanisms.contains(mechanism) { continue }
       self.policy.mechanisms.append(mechanism)
       let values = try SettingValues { mechanismLookup(mechanism, $0) ?? lookup($0) }
-      let lifetime = try values.integer("connections.max.reauth.ms", default: 0)
+      let lifetime = try values.integer(Key.maxReauthMs, default: 0)
       if lifetime > 0 { self.policy.sessionLifetimesMax[mechanism] = .milliseconds(lifetime) }
       if (1..<2_000).contains(lifetime) {
         self.warnings.append("connections.max.reauth.ms=\(lifetime) is too short: \(name) clients can re-authenticate only once a second")
       }
-      let property = mechanismLookup(mechanism, "sasl.jaas.config")
-      if property == nil, common["sasl.jaas.config"] != nil {
+      let property = mechanismLookup(mechanism, Key.jaasConfig.rawValue)
+      if property == nil, common[Key.jaasConfig] != nil {
         self.warnings.append("sasl.jaas.config is ignored without a mechanism prefix; set \(mechanism.jaasKey(listener: listener))")
       }
       let found = try mechanism.serverModules(listener: listener, property: property, file: jaasFile)
       // Without its list of users, the listener would admit every SCRAM user instead.
-      if mechanism == .plain, found.isEmpty, jaasFile != nil || common["sasl.jaas.config"] != nil {
+      if mechanism == .plain, found.isEmpty, jaasFile != nil || common[Key.jaasConfig] != nil {
         let cause = jaasFile == nil ? "sasl.jaas.config has no mechanism prefix" : "the JAAS file has no KafkaServer section"
         throw SASLError("PLAIN has no login module, because \(cause); set \(mechanism.jaasKey(listener: listener))")
       }

@@ -3,23 +3,34 @@ import TLS
 
 /// The SASL keys that are set for one mechanism. A blank value counts as unset.
 struct SettingValues {
+  enum Key: String, SettingKey {
+    case serverCallbackHandlerClass = "sasl.server.callback.handler.class"
+    case loginCallbackHandlerClass = "sasl.login.callback.handler.class"
+    case clientCallbackHandlerClass = "sasl.client.callback.handler.class"
+    case loginClass = "sasl.login.class"
+    case jwtValidatorClass = "sasl.oauthbearer.jwt.validator.class"
+    case jwtRetrieverClass = "sasl.oauthbearer.jwt.retriever.class"
+    case connectTimeoutMs = "sasl.login.connect.timeout.ms"
+    case readTimeoutMs = "sasl.login.read.timeout.ms"
+  }
+
   /// Kafka's own classes, whose behavior is built in. The names follow `org.apache.kafka.common.security.`.
-  private static let stockClasses: [String: [String]] = [
-    "sasl.server.callback.handler.class": [
+  private static let stockClasses: [Key: [String]] = [
+    .serverCallbackHandlerClass: [
       "plain.internals.PlainServerCallbackHandler", "scram.internals.ScramServerCallbackHandler",
       "oauthbearer.OAuthBearerValidatorCallbackHandler", "oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
     ],
-    "sasl.login.callback.handler.class": [
+    .loginCallbackHandlerClass: [
       "oauthbearer.OAuthBearerLoginCallbackHandler", "oauthbearer.secured.OAuthBearerLoginCallbackHandler",
     ],
-    "sasl.client.callback.handler.class": [
+    .clientCallbackHandlerClass: [
       "authenticator.SaslClientCallbackHandler", "oauthbearer.internals.OAuthBearerSaslClientCallbackHandler",
     ],
-    "sasl.login.class": ["authenticator.DefaultLogin", "oauthbearer.internals.OAuthBearerRefreshingLogin"],
-    "sasl.oauthbearer.jwt.validator.class": [
+    .loginClass: ["authenticator.DefaultLogin", "oauthbearer.internals.OAuthBearerRefreshingLogin"],
+    .jwtValidatorClass: [
       "oauthbearer.DefaultJwtValidator", "oauthbearer.BrokerJwtValidator", "oauthbearer.ClientJwtValidator",
     ],
-    "sasl.oauthbearer.jwt.retriever.class": [
+    .jwtRetrieverClass: [
       "oauthbearer.DefaultJwtRetriever", "oauthbearer.ClientCredentialsJwtRetriever", "oauthbearer.FileJwtRetriever",
     ],
   ]
@@ -31,17 +42,18 @@ struct SettingValues {
     for key in keys {
       guard let value = lookup(key).map(Text.trimmed), !value.isEmpty else { continue }
       self.values[key] = value
-      if let stock = Self.stockClasses[key], !stock.contains(Text.after("org.apache.kafka.common.security.", in: value) ?? "") {
+      guard let stock = Key(rawValue: key).flatMap({ Self.stockClasses[$0] }) else { continue }
+      if !stock.contains(Text.after("org.apache.kafka.common.security.", in: value) ?? "") {
         throw SASLError("\(key): the Java class \(Text.quoted(value)) is not supported")
       }
     }
   }
 
-  subscript(key: String) -> String? { self.values[key] }
+  subscript(key: some SettingKey) -> String? { self.values[key.rawValue] }
 
-  func list(_ key: String) -> [String] { Text.split(self[key] ?? "", at: ",").map(Text.trimmed).filter { !$0.isEmpty } }
+  func list(_ key: some SettingKey) -> [String] { Text.split(self[key] ?? "", at: ",").map(Text.trimmed).filter { !$0.isEmpty } }
 
-  func integer(_ key: String, default fallback: Int, atLeast minimum: Int = 0) throws(SASLError) -> Int {
+  func integer(_ key: some SettingKey, default fallback: Int, atLeast minimum: Int = 0) throws(SASLError) -> Int {
     guard let text = self[key] else { return fallback }
     guard let value = Int(text), value >= minimum else {
       throw SASLError("\(key) must be an integer of at least \(minimum), not \(Text.quoted(text))")
@@ -51,16 +63,17 @@ struct SettingValues {
   }
 
   /// As in Kafka, the TLS settings for an identity provider are options of the login module.
-  func endpoint(_ key: String, module: JAASModule?) throws(SASLError) -> Endpoint? {
+  func endpoint(_ key: some SettingKey, module: JAASModule?) throws(SASLError) -> Endpoint? {
     guard let url = self[key] else { return nil }
-    var endpoint = try Endpoint(url, key: key)
+    var endpoint = try Endpoint(url, key: key.rawValue)
+    let caFile = self[SASLClientSettings.ClientKey.httpsCALocation]
     do {
-      endpoint.tls = try TLSSettings(lookup: { module?[$0] ?? ($0 == "ssl.ca.location" ? self["https.ca.location"] : nil) })
+      endpoint.tls = try TLSSettings(lookup: { module?[$0] ?? ($0 == TLSSettings.Key.caLocation.rawValue ? caFile : nil) })
     } catch {
       throw SASLError("sasl.jaas.config: \(error)")
     }
-    endpoint.connectTimeoutMs = try self.integer("sasl.login.connect.timeout.ms", default: endpoint.connectTimeoutMs, atLeast: 1)
-    endpoint.readTimeoutMs = try self.integer("sasl.login.read.timeout.ms", default: endpoint.readTimeoutMs, atLeast: 1)
+    endpoint.connectTimeoutMs = try self.integer(Key.connectTimeoutMs, default: endpoint.connectTimeoutMs, atLeast: 1)
+    endpoint.readTimeoutMs = try self.integer(Key.readTimeoutMs, default: endpoint.readTimeoutMs, atLeast: 1)
     return endpoint
   }
 }

@@ -1,5 +1,6 @@
 """Real clients against three nodes with an authorizer. Between brokers the nodes are `bob`, who has CLUSTER_ACTION and nothing else."""
 
+import json
 import struct
 import subprocess
 import time
@@ -155,6 +156,23 @@ def test_cluster_explain_needs_the_monitoring_role(disposable):
     for operation in ("DESCRIBE", "DESCRIBE_CONFIGS"):
         allow(disposable, operation, "TOPIC", "*")
     assert "created" in disposable.apus(*explain, user="alice").stdout
+
+
+def test_doctor_says_that_it_may_not_read_the_metadata_log(disposable):
+    def doctor():
+        done = disposable.apus("doctor", "--json", "--probe-timeout", "1m", user="alice", check=False)
+        findings = json.loads(done.stdout)
+        assert [each["verdict"] for each in findings if each["subject"] == "cluster"] == ["good"]
+        return done.returncode, [each for each in findings if each["subject"] == "stability"]
+
+    for operation in ("DESCRIBE", "DESCRIBE_CONFIGS"):
+        allow(disposable, operation, "BROKER", "kafka-cluster")
+    code, denied = doctor()
+    for operation in ("DESCRIBE", "DESCRIBE_CONFIGS"):
+        allow(disposable, operation, "TOPIC", "*")
+    assert doctor() == (code, [])
+    assert [each["verdict"] for each in denied] == ["doubtful"]
+    assert "could not check" in denied[0]["text"] and "DESCRIBE_CONFIGS" in denied[0]["text"]
 
 
 def test_a_broker_joins_once_it_has_cluster_action(tmp_path):

@@ -1,8 +1,10 @@
+import KafkaClient
 import Metadata
 import Model
 import Testing
 
 @testable import ClusterAdmin
+@testable import Commands
 
 @Suite struct RepeatedFencingsTests {
   @Test func onlyRecentSessionTimeoutsOfOneBrokerCount() {
@@ -16,5 +18,21 @@ import Testing
       }
     }
     #expect(fencings.problems == ["broker 2 was fenced 3 times in the last 15 minutes because its heartbeats stopped"])
+  }
+
+  @Test func doctorSaysWhyItCouldNotCheck() {
+    #expect(ClusterCheck.stability(RepeatedFencings(now: 0)).isEmpty)
+    let cases: [(error: any Error, cause: String, fix: String)] = [
+      (MetadataLogNotServed(reason: "denied", isDenied: true), "DESCRIBE_CONFIGS", "apus acl add"),
+      (MetadataLogNotServed(reason: "UNKNOWN_TOPIC_ID"), "UNKNOWN_TOPIC_ID", "controller's log"),
+      (KafkaError(.connection, "connection reset"), "connection reset", "--probe-timeout"),
+    ]
+    for (error, cause, fix) in cases {
+      var fencings = RepeatedFencings(now: 0)
+      fencings.fail(error)
+      let findings = ClusterCheck.stability(fencings)
+      #expect(findings.map(\.verdict) == [.doubtful])
+      #expect(findings.allSatisfy { $0.subject == "stability" && $0.text.contains(cause) && $0.fix?.contains(fix) == true })
+    }
   }
 }

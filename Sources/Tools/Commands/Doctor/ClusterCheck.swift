@@ -23,8 +23,7 @@ enum ClusterCheck {
         findings.append(Self.finding(attempt, bootstrap: configuration.bootstrap))
       }
       let fencings = await RepeatedFencings.gather(state, configuration, timeout: probeTimeout)
-      let fix = "look for pauses, swapping or packet loss on its host, or raise broker.session.timeout.ms"
-      return findings + Self.health(state) + fencings.problems.map { .doubtful("stability", $0, fix: fix) }
+      return findings + Self.health(state) + Self.stability(fencings)
     } catch {
       if error.isAuthenticationFailure { return [.bad("cluster", "\(error)", fix: "check --command-config, or --tls-ca and --username")] }
       if error.isAuthorizationFailure { return [.bad("cluster", "\(error)", fix: "grant the permission with `apus acl add`")] }
@@ -54,6 +53,13 @@ enum ClusterCheck {
     problems += health.warnings.map { .doubtful("warning", $0.problem, fix: $0.remedy) }
     guard state.isStale else { return problems }
     return problems + [.doubtful("metadata", "stale: leaders and ISRs are the last known ones", fix: "restore the controller quorum")]
+  }
+
+  static func stability(_ fencings: RepeatedFencings) -> [Finding] {
+    let fix = "look for pauses, swapping or packet loss on its host, or raise broker.session.timeout.ms"
+    let findings: [Finding] = fencings.problems.map { .doubtful("stability", $0, fix: fix) }
+    guard let failure = fencings.failure else { return findings }
+    return findings + [.doubtful("stability", "could not check for repeatedly fenced brokers: \(failure.reason)", fix: failure.fix)]
   }
 
   static func finding(_ attempt: Attempt, bootstrap: [BrokerAddress]) -> Finding {

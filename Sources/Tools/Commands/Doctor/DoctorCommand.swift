@@ -14,6 +14,9 @@ struct DoctorCommand: AsyncParsableCommand {
       It also reports the brokers' disk space, and the problems, causes and warnings of `apus cluster status`. While a cluster responds, \
       this machine's disk is checked only if --data is given or ./apus-data exists.
 
+      The stability check names a broker whose session timed out at least three times in the last 15 minutes. It reads the metadata \
+      log, and is rated doubtful if it cannot.
+
       Exit codes: 0 every check is rated good or doubtful; 1 a check is rated bad; 64 usage error.
       """)
 

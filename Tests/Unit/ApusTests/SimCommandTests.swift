@@ -16,4 +16,20 @@ struct SimCommandTests {
     let again = try ApusProcess(Array(command)).finish(within: 300)
     #expect(again.code == 1 && again.output.hasPrefix(lines[...problem].joined(separator: "\n")))
   }
+
+  @Test func aDetectedMutantIsReportedWithItsSeed() throws {
+    let end = try ApusProcess(["sim", "mutants", "answersBeforeCommit"]).finish(within: 300)
+    #expect(end.code == 0 && end.output.hasPrefix("answersBeforeCommit: seed "), "\(end)")
+  }
+
+  /// A limit on CPU time stands in for a trap: both end the process with a signal. These two mutants take much longer than the limit.
+  @Test func aCrashNamesTheMutantAndTheSeed() throws {
+    let names = ["actsOnMetadataBackwards", "fencedStaysInSync"]
+    let end = try ApusProcess(["sim", "mutants"] + names, cpuSeconds: 2).finish(within: 300)
+    #expect(end.code == 1, "\(end)")
+    for name in names {
+      let report = try Regex("\(name): CRASHED with signal \\d+ in seed (\\d+) of .*\\nagain: .* --seed \\1 .*--mutant \(name)\\n")
+      #expect(end.output.contains(report), "\(end)")
+    }
+  }
 }

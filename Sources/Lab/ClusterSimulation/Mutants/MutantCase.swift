@@ -21,12 +21,18 @@
 
     public var description: String { self.mutant }
 
-    /// What the first seed that shows it has to say; nil if none does.
-    public func find() -> SimulationReport? {
+    /// Nil if the build has no such mutant.
+    public var options: SimulationOptions? {
       var options = SimulationOptions(nodeCount: self.nodeCount, duration: .seconds(self.seconds), faults: self.faults, load: self.load)
       options.conditions = self.conditions
-      guard options.setMutant(self.mutant) else { return nil }
+      return options.setMutant(self.mutant) ? options : nil
+    }
+
+    /// What the first seed that shows it has to say; nil if none does.
+    public func find(willRun: (_ seed: UInt64) -> Void = { _ in }) -> SimulationReport? {
+      guard let options = self.options else { return nil }
       for seed in self.seeds {
+        willRun(seed)
         let report = Simulation.run(seed: seed, options: options)
         if !report.isGood { return report }
       }

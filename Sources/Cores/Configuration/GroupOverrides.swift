@@ -22,8 +22,12 @@ public struct GroupOverrides: Sendable {
       }
       try definition.validate(pair.value)
     }
-    func milliseconds(_ name: String) -> Int64? { (values[name] ?? broker.value("group.\(name)")).flatMap { Int64(trimmed($0)) } }
-    if let heartbeat = milliseconds(Self.heartbeat), let session = milliseconds(Self.session), heartbeat >= session {
+    func milliseconds(_ name: String, or key: BrokerKey<Duration>) -> Int64? {
+      (values[name] ?? broker.value(key.name)).flatMap { Int64(trimmed($0)) }
+    }
+    if let heartbeat = milliseconds(Self.heartbeat, or: Keys.groups.consumerHeartbeatIntervalMs),
+      let session = milliseconds(Self.session, or: Keys.groups.consumerSessionTimeoutMs), heartbeat >= session
+    {
       let name = values[Self.heartbeat] == nil ? Self.session : Self.heartbeat
       throw .invalid(name, values[name] ?? "", "\(Self.heartbeat) (\(heartbeat)) must be less than \(Self.session) (\(session))")
     }

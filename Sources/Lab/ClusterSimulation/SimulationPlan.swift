@@ -1,4 +1,5 @@
 import Base
+import Configuration
 import LogCore
 import Model
 import VirtualWorld
@@ -163,11 +164,11 @@ struct SimulationPlan: Sendable {
     }
     if self.faults.kinds.contains(.upkeep) {
       self.upkeep = [
-        "reassignment.target.timeout.ms=\(250 << Int.random(in: 0...4, using: &generator))",
-        "leader.imbalance.check.interval.seconds=\(Int.random(in: 1...8, using: &generator))",
-        "metadata.log.max.snapshot.interval.ms=\(Int.random(in: 1_000...20_000, using: &generator))",
-        "metadata.max.retention.bytes=\(1 << Int.random(in: 8...15, using: &generator))",
-        "metadata.log.segment.bytes=\(1 << Int.random(in: 12...14, using: &generator))",
+        Keys.cluster.reassignmentTargetTimeoutMs.line(250 << Int.random(in: 0...4, using: &generator)),
+        Keys.cluster.leaderImbalanceCheckIntervalSeconds.line(Int.random(in: 1...8, using: &generator)),
+        Keys.cluster.metadataLogMaxSnapshotIntervalMs.line(Int.random(in: 1_000...20_000, using: &generator)),
+        Keys.cluster.metadataMaxRetentionBytes.line(1 << Int.random(in: 8...15, using: &generator)),
+        Keys.node.metadataLogSegmentBytes.line(1 << Int.random(in: 12...14, using: &generator)),
       ]
     }
     if Int.random(in: 0..<8, using: &generator) > 0 {

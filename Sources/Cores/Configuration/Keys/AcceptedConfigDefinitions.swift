@@ -63,7 +63,6 @@ private let acceptedGroups = [
     inter.broker.protocol.version string
     leader.imbalance.per.broker.percentage int 10
     log.message.downconversion.enable boolean true
-    log.message.format.version string 3.0-IV1
     metadata.log.segment.min.bytes int 8388608
     offsets.commit.required.acks short -1
     password.encoder.cipher.algorithm string AES/CBC/PKCS5Padding
@@ -94,11 +93,7 @@ private let acceptedGroups = [
     zookeeper.ssl.truststore.password password
     zookeeper.ssl.truststore.type string
     """),
-  AcceptedGroup(.accepted("the group coordinator does not implement this feature, or implements it differently"), """
-    group.consumer.max.heartbeat.interval.ms int 15000
-    group.consumer.max.session.timeout.ms int 60000
-    group.consumer.min.heartbeat.interval.ms int 1000
-    group.consumer.min.session.timeout.ms int 45000
+  AcceptedGroup(.notInGroupCoordinator, """
     group.consumer.regex.refresh.interval.ms int 600000
     group.coordinator.append.linger.ms int -1
     group.coordinator.rebalance.protocols list classic,consumer,streams

@@ -9,8 +9,18 @@ public final class UnusedKeys: KeyGroup {
     "client.quota.callback.class", .class, nil, kafka: .has, status: .notImplemented)
   public let createTopicPolicyClassName: BrokerKey<String> = .init(
     "create.topic.policy.class.name", .class, nil, kafka: .has, status: .unsafeToIgnore, traits: [.protectsNode])
+  public let groupConsumerMaxHeartbeatIntervalMs: BrokerKey<Duration> = .init(
+    "group.consumer.max.heartbeat.interval.ms", .int, "15000", kafka: .has, status: .notInGroupCoordinator)
+  public let groupConsumerMaxSessionTimeoutMs: BrokerKey<Duration> = .init(
+    "group.consumer.max.session.timeout.ms", .int, "60000", kafka: .has, status: .notInGroupCoordinator)
+  public let groupConsumerMinHeartbeatIntervalMs: BrokerKey<Duration> = .init(
+    "group.consumer.min.heartbeat.interval.ms", .int, "1000", kafka: .has, status: .notInGroupCoordinator)
+  public let groupConsumerMinSessionTimeoutMs: BrokerKey<Duration> = .init(
+    "group.consumer.min.session.timeout.ms", .int, "45000", kafka: .has, status: .notInGroupCoordinator)
   public let logCleanerIOBufferSize: BrokerKey<Int> = .init(
     "log.cleaner.io.buffer.size", .int, "524288", dynamic: .cluster, kafka: .has, status: .notConfigurable, traits: [.kafkaMinimum(0)])
+  public let logMessageFormatVersion: BrokerKey<String> = .init(
+    "log.message.format.version", .string, "3.0-IV1", kafka: .has, status: .removedFromKafka)
   public let metricReporters: BrokerKey<[String]> = .init(
     "metric.reporters", .list, "org.apache.kafka.common.metrics.JmxReporter", dynamic: .cluster, kafka: .has, status: .noJVMMetrics)
   public let numIOThreads: BrokerKey<Int> = .init(
@@ -85,6 +95,7 @@ extension ConfigDefinition.Status {
   static let notConfigurable: Self = .accepted("this behavior is not configurable in this version")
   static let noThreadPool: Self = .accepted("Apus has no such thread pool or queue")
   static let noJVMMetrics: Self = .accepted("Apus does not use JVM metrics")
+  static let notInGroupCoordinator: Self = .accepted("the group coordinator does not implement this feature, or implements it differently")
   static let removedFromKafka: Self = .accepted("Apache Kafka removed it before 4.2")
   static let notImplemented: Self = .accepted("this version does not implement it")
   static let unsafeToIgnore: Self = .unsupported("this version does not implement it, and ignoring it would be unsafe")

@@ -171,11 +171,12 @@ public struct KafkaNodeRules: Sendable {
       add(minLag, maxLag, reason: "\(minLag) (\(low)) must not exceed \(maxLag) (\(high))")
     }
     let minutes = number(Keys.log.retentionMinutes.name) ?? number(Keys.log.retentionHours.name).map { $0 &* 60 }
-    let totals: [(String, Int64?)] = [
-      ("ms", number(Keys.log.retentionMs.name) ?? minutes.map { $0 &* 60_000 }), ("bytes", number(Keys.topic.retentionBytes.brokerName)),
+    let milliseconds = number(Keys.log.retentionMs.name) ?? minutes.map { $0 &* 60_000 }
+    let totals: [(String, String, Int64?)] = [
+      (Keys.log.localRetentionMs.name, Keys.log.retentionMs.name, milliseconds),
+      (Keys.log.localRetentionBytes.name, Keys.topic.retentionBytes.brokerName, number(Keys.topic.retentionBytes.brokerName)),
     ]
-    for case (let unit, let total?) in totals where total >= 0 {
-      let (localKey, totalKey) = ("log.local.retention.\(unit)", "log.retention.\(unit)")
+    for case (let localKey, let totalKey, let total?) in totals where total >= 0 {
       guard let local = number(localKey), local == -1 || local > total else { continue }
       add(localKey, totalKey, reason: "\(localKey) (\(local)) must not be unlimited or exceed \(totalKey) (\(total))")
     }
@@ -203,18 +204,23 @@ public struct KafkaNodeRules: Sendable {
   /// What the node would reject as the active controller.
   func rejections(ofGroup resource: ConfigResource, _ values: ConfigValues) -> [RejectedSetting] {
     var found: [RejectedSetting] = []
-    func check(_ key: String, standard: Int64, low: Int64, high: Int64) -> Int64 {
-      guard let value = Self.number(values["consumer.\(key)"]) else { return Self.number(self.file["group.consumer.\(key)"]) ?? standard }
-      let (minKey, maxKey) = ("group.consumer.min.\(key)", "group.consumer.max.\(key)")
-      let (low, high) = (Self.number(self.file[minKey]) ?? low, Self.number(self.file[maxKey]) ?? high)
+    typealias KeyAndDefault = (key: BrokerKey<Duration>, standard: Int64)
+    func check(_ key: ResourceKey<Duration>, or broker: KeyAndDefault, low: KeyAndDefault, high: KeyAndDefault) -> Int64 {
+      guard let value = Self.number(values[key.name]) else { return Self.number(self.file[broker.key.name]) ?? broker.standard }
+      let (minKey, maxKey) = (low.key.name, high.key.name)
+      let (low, high) = (Self.number(self.file[minKey]) ?? low.standard, Self.number(self.file[maxKey]) ?? high.standard)
       if value < low || value > high {
         let reason = "it must be \(low) (\(minKey)) to \(high) (\(maxKey)), not \(value)"
-        found.append(RejectedSetting(resource: resource, name: "consumer.\(key)", reason: reason))
+        found.append(RejectedSetting(resource: resource, name: key.name, reason: reason))
       }
       return value
     }
-    let heartbeat = check("heartbeat.interval.ms", standard: 5_000, low: 5_000, high: 15_000)
-    let session = check("session.timeout.ms", standard: 45_000, low: 45_000, high: 60_000)
+    let heartbeat = check(
+      Keys.group.consumerHeartbeatIntervalMs, or: (Keys.groups.consumerHeartbeatIntervalMs, 5_000),
+      low: (Keys.unused.groupConsumerMinHeartbeatIntervalMs, 5_000), high: (Keys.unused.groupConsumerMaxHeartbeatIntervalMs, 15_000))
+    let session = check(
+      Keys.group.consumerSessionTimeoutMs, or: (Keys.groups.consumerSessionTimeoutMs, 45_000),
+      low: (Keys.unused.groupConsumerMinSessionTimeoutMs, 45_000), high: (Keys.unused.groupConsumerMaxSessionTimeoutMs, 60_000))
     if found.isEmpty, session <= heartbeat, let name = values.pairs.first(where: { $0.name.hasPrefix("consumer.") })?.name {
       let reason = "the session timeout (\(session)) must exceed the heartbeat interval (\(heartbeat))"
       found.append(RejectedSetting(resource: resource, name: name, reason: reason))

@@ -1,4 +1,5 @@
 import Base
+import Configuration
 import Controller
 import Environment
 import LogCore
@@ -17,8 +18,8 @@ struct AdoptionPlan: Sendable {
 
   /// Replaces the configs that only Apus accepts. Kafka allows small segments under an internal name.
   static func topicConfigs(_ configs: [CreateTopicsRequest.CreatableTopicConfig]) -> [CreateTopicsRequest.CreatableTopicConfig] {
-    configs.filter { $0.name != "flush.policy" }.map {
-      $0.name == "segment.bytes" ? .init(name: "internal.segment.bytes", value: $0.value) : $0
+    configs.filter { $0.name != Keys.topic.flushPolicy.name }.map {
+      $0.name == Keys.topic.segmentBytes.name ? .init(name: Keys.topic.internalSegmentBytes.name, value: $0.value) : $0
     }
   }
 

@@ -1,4 +1,5 @@
 import Base
+import Configuration
 import Environment
 import Metadata
 import Model
@@ -31,22 +32,24 @@ final class AdoptionWorkload: Sendable {
     (self.plan, self.client) = (plan, client)
     let (group, firstNode) = (ConfigResource(.group, "idle"), ConfigResource.broker(NodeID(1)))
     self.rejected = [
-      Setting(resource: .defaultBroker, name: "log.cleaner.threads", value: "4"),
+      Setting(resource: .defaultBroker, name: Keys.log.cleanerThreads.name, value: "4"),
       // One step from the accepted 16, but too far from the static 8.
-      Setting(resource: .defaultBroker, name: "num.io.threads", value: "32"),
-      Setting(resource: .defaultBroker, name: "log.local.retention.ms", value: "-1"),
+      Setting(resource: .defaultBroker, name: Keys.unused.numIOThreads.name, value: "32"),
+      Setting(resource: .defaultBroker, name: Keys.log.localRetentionMs.name, value: "-1"),
       // With separate roles this is a controller, which limits fewer keys.
-      Setting(resource: firstNode, name: "num.network.threads", value: "12"),
-      Setting(resource: .topic(topic), name: "segment.zstd.level", value: "2"),
-      Setting(resource: group, name: "consumer.session.timeout.ms", value: "600000"),
+      Setting(resource: firstNode, name: Keys.network.numNetworkThreads.name, value: "12"),
+      Setting(resource: .topic(topic), name: Keys.topic.segmentZstdLevel.name, value: "2"),
+      Setting(resource: group, name: Keys.group.consumerSessionTimeoutMs.name, value: "600000"),
     ]
     // With small segments the coordinators' logs are compacted, through Kafka's swap files.
-    let compacted = SimulationPlan.internalTopics.map { Setting(resource: .topic($0), name: "internal.segment.bytes", value: "6000") }
+    let compacted = SimulationPlan.internalTopics.map {
+      Setting(resource: .topic($0), name: Keys.topic.internalSegmentBytes.name, value: "6000")
+    }
     self.accepted =
       compacted + [
-        Setting(resource: .defaultBroker, name: "num.io.threads", value: "16"),
-        Setting(resource: .defaultBroker, name: "num.io.threads", value: "8"),
-        Setting(resource: firstNode, name: "num.network.threads", value: "6"),
+        Setting(resource: .defaultBroker, name: Keys.unused.numIOThreads.name, value: "16"),
+        Setting(resource: .defaultBroker, name: Keys.unused.numIOThreads.name, value: "8"),
+        Setting(resource: firstNode, name: Keys.network.numNetworkThreads.name, value: "6"),
       ]
   }
 

@@ -1,5 +1,6 @@
 import Base
 import Broker
+import Configuration
 import Controller
 import Metadata
 import Model
@@ -128,9 +129,10 @@ struct LeaderPolicyCheck {
   /// Without the condition the policy is off, so that pinned seeds keep their behavior.
   static func settings(_ plan: SimulationPlan) -> [String] {
     if plan.runsLeaderPolicy {
-      return ["leader.balance.mode=\(plan.balancesLoad ? "load" : "count")", "leader.balance.max.moves.per.minute=\(Self.movesPerMinute)"]
+      let mode = plan.balancesLoad ? "load" : "count"
+      return [Keys.leaderPolicy.balanceMode.line(mode), Keys.leaderPolicy.balanceMaxMovesPerMinute.line(Self.movesPerMinute)]
     }
-    return ["broker.load.report.enable=false"]
-      + (plan.faults.kinds.contains(.upkeep) ? [] : ["leader.imbalance.check.interval.seconds=300"])
+    return [Keys.leaderPolicy.brokerLoadReportEnable.line(false)]
+      + (plan.faults.kinds.contains(.upkeep) ? [] : [Keys.cluster.leaderImbalanceCheckIntervalSeconds.line(300)])
   }
 }

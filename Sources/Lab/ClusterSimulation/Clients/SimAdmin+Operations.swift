@@ -107,8 +107,9 @@ extension SimAdmin {
   func electForOrphans(in image: MetadataImage, isGone: (NodeID, KafkaUUID) -> Bool) {
     let orphans = PartitionCheck.orphans(in: image, isGone: isGone).filter { orphan in
       let configs = [ConfigResource.topic(orphan.topic), .defaultBroker].map { image.configs(of: $0) }
-      let isExpected = configs.compactMap { $0["min.insync.replicas"] }.first == "1" || configs[0]["flush.policy"] == "os"
-      return isExpected && configs[0]["unclean.leader.election.enable"] != "true"
+      let minISR = configs.compactMap { $0[Keys.topic.minInSyncReplicas.name] }.first
+      let isExpected = minISR == "1" || configs[0][Keys.topic.flushPolicy.name] == "os"
+      return isExpected && configs[0][Keys.topic.uncleanLeaderElectionEnable.name] != "true"
     }
     if orphans.isEmpty { return }
     self.client.board.record(.note("asks for an unclean election of \(orphans)"), self.client.subject)

@@ -1,4 +1,5 @@
 import Base
+import Configuration
 import Model
 import Peers
 import Synchronization
@@ -41,13 +42,13 @@ final class SimAdmin: Sendable {
         var created = CreateTopicsRequest.CreatableTopic(
           name: topic.name, numPartitions: topic.partitionCount, replicationFactor: topic.replicationFactor,
           configs: [
-            .init(name: "min.insync.replicas", value: "\(topic.minInSyncReplicas)"),
-            .init(name: "flush.policy", value: topic.flushPolicy),
-            .init(name: "segment.bytes", value: "\(topic.segmentBytes)"),
-            .init(name: "retention.ms", value: "\(topic.retentionMilliseconds ?? -1)"),
-            .init(name: "unclean.leader.election.enable", value: "\(topic.isUnclean)"),
+            .init(name: Keys.topic.minInSyncReplicas.name, value: "\(topic.minInSyncReplicas)"),
+            .init(name: Keys.topic.flushPolicy.name, value: topic.flushPolicy),
+            .init(name: Keys.topic.segmentBytes.name, value: "\(topic.segmentBytes)"),
+            .init(name: Keys.topic.retentionMs.name, value: "\(topic.retentionMilliseconds ?? -1)"),
+            .init(name: Keys.topic.uncleanLeaderElectionEnable.name, value: "\(topic.isUnclean)"),
           ])
-        if let limit = topic.retentionBytes { created.configs.append(.init(name: "retention.bytes", value: "\(limit)")) }
+        if let limit = topic.retentionBytes { created.configs.append(.init(name: Keys.topic.retentionBytes.name, value: "\(limit)")) }
         if topic.isAdopted { created.configs = AdoptionPlan.topicConfigs(created.configs) }
         return created
       }, timeoutMs: 1_000 + Int32(self.client.extraTimeout.wholeMilliseconds))

@@ -1,4 +1,5 @@
 import Base
+import Configuration
 import Model
 
 extension SimulationPlan {
@@ -90,10 +91,11 @@ extension SimulationPlan {
         number: UInt32(self.producers.count + 1), acks: -1, isIdempotent: false, inFlightMax: 3, interval: 50_000_000...400_000_000,
         batchesPerRound: 1...2, recordsPerBatch: 2...8, valueBytesMax: 400, partitions: topic.partitions, requestTimeout: .seconds(2)))
     // One metadata batch creates all topics, and with this one it can exceed the smallest segment.
-    self.upkeep = self.upkeep.map { $0 == "metadata.log.segment.bytes=4096" ? "metadata.log.segment.bytes=8192" : $0 }
+    let segmentBytes = Keys.node.metadataLogSegmentBytes
+    self.upkeep = self.upkeep.map { $0 == segmentBytes.line(4096) ? segmentBytes.line(8192) : $0 }
     self.upkeep += [
-      "log.retention.check.interval.ms=\(Int.random(in: 200...2_000, using: &generator))",
-      "log.segment.delete.delay.ms=\(Int.random(in: 500...3_000, using: &generator))",
+      Keys.log.retentionCheckIntervalMs.line(Int.random(in: 200...2_000, using: &generator)),
+      Keys.topic.fileDeleteDelayMs.brokerLine(Int.random(in: 500...3_000, using: &generator)),
     ]
   }
 }

@@ -43,43 +43,53 @@ struct NodeSettings: Sendable {
 
   private var quorum: [String] {
     if !self.plan.isQuorumDynamic {
-      return ["controller.quorum.voters=" + self.controllers.map { "\($0)@\(Self.host($0)):\(Self.controllerPort)" }.joined(separator: ",")]
+      let voters = self.controllers.map { "\($0)@\(Self.host($0)):\(Self.controllerPort)" }.joined(separator: ",")
+      return [Keys.cluster.quorumVoters.line(voters)]
     }
     let servers = self.controllers.map { "\(Self.host($0)):\(Self.controllerPort)" }.joined(separator: ",")
-    return ["controller.quorum.bootstrap.servers=" + servers, "controller.quorum.auto.join.enable=\(self.plan.joinsQuorum)"]
+    return [Keys.cluster.quorumBootstrapServers.line(servers), Keys.cluster.quorumAutoJoinEnable.line(self.plan.joinsQuorum)]
   }
 
   /// What `server.properties` would hold.
   var text: String {
     let roles = self.parts.map { $0.role }.joined(separator: ",")
     let listeners = self.parts.map { $0.listener }.joined(separator: ",")
-    let lines = [
-      "process.roles=\(roles)",
-      "node.id=\(self.id)",
-      "log.dirs=\(self.plan.directories.paths.joined(separator: ","))",
-      "listeners=\(listeners)",
-      "controller.listener.names=CONTROLLER",
-      "auto.create.topics.enable=false",
-      "replica.lag.time.max.ms=\(self.plan.replicaLag)",
-      "broker.heartbeat.interval.ms=\(self.plan.heartbeat)",
-      "num.recovery.threads.per.data.dir=2",
-      "log.flush.offset.checkpoint.interval.ms=\(self.plan.checkpointInterval * 2)",
-      "log.flush.start.offset.checkpoint.interval.ms=\(self.plan.checkpointInterval * 4)",
-      "replica.high.watermark.checkpoint.interval.ms=\(self.plan.checkpointInterval)",
-      "log.wal.bytes=\(self.plan.writeAhead.byteCount)", "log.wal.entry.max.bytes=\(self.plan.writeAhead.entryByteCountMax)",
-      "log.message.timestamp.after.max.ms=9223372036854775807",
-      "offsets.topic.num.partitions=2", "group.initial.rebalance.delay.ms=100", "group.min.session.timeout.ms=1000",
-      "group.consumer.session.timeout.ms=2000", "group.consumer.heartbeat.interval.ms=300",
-      "transaction.state.log.num.partitions=2",
+    let lines: [String] = [
+      Keys.cluster.processRoles.line(roles),
+      Keys.node.id.line(self.id),
+      Keys.node.logDirs.line(self.plan.directories.paths.joined(separator: ",")),
+      Keys.network.listeners.line(listeners),
+      Keys.cluster.listenerNames.line("CONTROLLER"),
+      Keys.requests.autoCreateTopicsEnable.line(false),
+      Keys.replication.lagTimeMaxMs.line(self.plan.replicaLag),
+      Keys.cluster.brokerHeartbeatIntervalMs.line(self.plan.heartbeat),
+      Keys.log.numRecoveryThreadsPerDataDir.line(2),
+      Keys.log.flushOffsetCheckpointIntervalMs.line(self.plan.checkpointInterval * 2),
+      Keys.log.flushStartOffsetCheckpointIntervalMs.line(self.plan.checkpointInterval * 4),
+      Keys.log.replicaHighWatermarkCheckpointIntervalMs.line(self.plan.checkpointInterval),
+      Keys.log.walBytes.line(self.plan.writeAhead.byteCount),
+      Keys.log.walEntryMaxBytes.line(self.plan.writeAhead.entryByteCountMax),
+      Keys.topic.messageTimestampAfterMaxMs.brokerLine(Int64.max),
+      Keys.groups.offsetsTopicNumPartitions.line(2),
+      Keys.groups.initialRebalanceDelayMs.line(100),
+      Keys.groups.minSessionTimeoutMs.line(1000),
+      Keys.groups.consumerSessionTimeoutMs.line(2000),
+      Keys.groups.consumerHeartbeatIntervalMs.line(300),
+      Keys.transactions.stateLogNumPartitions.line(2),
       // What coordinators write is compacted while they come and go.
-      "offsets.topic.segment.bytes=6000", "transaction.state.log.segment.bytes=6000", "log.cleaner.backoff.ms=700",
-      "log.cleaner.min.cleanable.ratio=0.2", "log.cleaner.dedupe.buffer.size=1048576",
+      Keys.groups.offsetsTopicSegmentBytes.line(6000),
+      Keys.transactions.stateLogSegmentBytes.line(6000),
+      Keys.log.cleanerBackoffMs.line(700),
+      Keys.topic.minCleanableDirtyRatio.brokerLine("0.2"),
+      Keys.log.cleanerDedupeBufferSize.line(1_048_576),
       // And what clients write is sealed while they read it.
-      "segment.zstd.frame.bytes=1024", "segment.zstd.lag.ms=1000", "segment.cache.bytes=4096",
+      Keys.topic.segmentZstdFrameBytes.brokerLine(1024),
+      Keys.topic.segmentZstdLagMs.brokerLine(1000),
+      Keys.log.segmentCacheBytes.line(4096),
       // And all of it is read again, to see whether it is what was written.
-      "log.scrub.interval.ms=7000",
-      "metadata.log.max.record.bytes.between.snapshots=\(self.plan.snapshotBytes)",
-      "controller.max.records.per.step=\(self.plan.sliceSize)",
+      Keys.log.scrubIntervalMs.line(7000),
+      Keys.cluster.metadataLogMaxRecordBytesBetweenSnapshots.line(self.plan.snapshotBytes),
+      Keys.cluster.maxRecordsPerStep.line(self.plan.sliceSize),
     ]
     let security = self.plan.isSecured ? SimulatedLogin.settings : []
     let conditions: [String] = security + LeaderPolicyCheck.settings(self.plan)

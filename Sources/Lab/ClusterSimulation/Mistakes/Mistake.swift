@@ -1,4 +1,5 @@
 import Base
+import Configuration
 
 /// One mistake of an operator, as a seed has it.
 struct Mistake: Sendable {
@@ -57,7 +58,8 @@ extension SimulationPlan {
       Producer(
         number: UInt32(self.producers.count + 1), acks: -1, isIdempotent: false, inFlightMax: 1, interval: 50_000_000...200_000_000,
         batchesPerRound: 1...2, recordsPerBatch: 1...3, valueBytesMax: 50, partitions: topic.partitions, requestTimeout: .seconds(2)))
-    self.upkeep = self.upkeep.map { $0 == "metadata.log.segment.bytes=4096" ? "metadata.log.segment.bytes=8192" : $0 }
-    self.upkeep.append("log.dir.generation.interval.ms=1000")
+    let segmentBytes = Keys.node.metadataLogSegmentBytes
+    self.upkeep = self.upkeep.map { $0 == segmentBytes.line(4096) ? segmentBytes.line(8192) : $0 }
+    self.upkeep.append(Keys.cluster.logDirGenerationIntervalMs.line(1000))
   }
 }

@@ -1,4 +1,5 @@
 import Base
+import Configuration
 import Environment
 import LogCore
 import Metadata
@@ -16,7 +17,7 @@ struct MistakenOperator {
   private var generator: SeededGenerator = SeededGenerator(seed: 0)
 
   private static let aside: String = "aside"
-  private static let noBootstrap: String = "cluster.bootstrap.enable=false"
+  private static let noBootstrap: String = Keys.cluster.bootstrapEnable.line(false)
 
   init(simulation: Simulation) { self.simulation = simulation }
 
@@ -52,7 +53,7 @@ struct MistakenOperator {
       }
       try self.live(with: mistake, on: [node], "\(pair[0]) and \(pair[1])", make: swap, undo: swap)
     case .reorderedDirectories where self.paths.count > 1:
-      let order = "log.dirs=" + self.paths.shuffled(using: &self.generator).joined(separator: ",")
+      let order = Keys.node.logDirs.line(self.paths.shuffled(using: &self.generator).joined(separator: ","))
       try self.live(with: mistake, on: [node], order, settings: [order], make: { _ in }, undo: { _ in })
     case .oldCopy where !candidates.isEmpty && !isOnlyDisk:
       let path = self.pick(candidates)

@@ -1,4 +1,5 @@
 import AccessControl
+import Configuration
 import NIOCore
 import Wire
 
@@ -6,7 +7,8 @@ import Wire
 /// are a super user.
 struct SimulatedLogin: ScramKeyDeriver {
   static let settings: [String] = [
-    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:system",
+    Keys.access.authorizerClassName.line("org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+    Keys.access.superUsers.line("User:system"),
   ]
   private static let prefix: String = "user:"
 

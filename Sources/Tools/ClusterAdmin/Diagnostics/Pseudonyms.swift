@@ -1,3 +1,4 @@
+import Configuration
 import JSON
 
 /// Gives names that may tell of somebody's business others that do not: the same one each time, so that a story can still be followed.
@@ -41,7 +42,7 @@ package struct Pseudonyms {
     case .object(let members):
       for (name, member) in members {
         if name == "topic", case .string(let topic) = member { self.add([topic], as: "topic") }
-        if name == "super.users", case .string(let list) = member {
+        if name == Keys.access.superUsers.name, case .string(let list) = member {
           self.add(list.split(separator: ";").map { String($0.drop { $0 == " " }) }, as: "principal")
         }
         self.learn(from: member)

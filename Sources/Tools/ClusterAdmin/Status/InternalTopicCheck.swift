@@ -27,7 +27,10 @@ struct ClusterRepair: Equatable {
 /// The partition count is not checked. Any count works, and a change would map groups to partitions that lack their offsets.
 struct InternalTopicCheck {
   private static let transactions = "__transaction_state"
-  private static let configPrefixes = ["__consumer_offsets": "offsets.topic", Self.transactions: "transaction.state.log"]
+  private static let keysByTopic: [String: (factor: String, segmentBytes: String)] = [
+    "__consumer_offsets": (Keys.groups.offsetsTopicReplicationFactor.name, Keys.groups.offsetsTopicSegmentBytes.name),
+    Self.transactions: (Keys.transactions.stateLogReplicationFactor.name, Keys.transactions.stateLogSegmentBytes.name),
+  ]
   private static let minISRKey = Keys.transactions.stateLogMinISR.name
 
   var topicConfigs: [String: [String: String]] = [:]
@@ -40,7 +43,7 @@ struct InternalTopicCheck {
   }
 
   private func repairs(for topic: TopicDescription, brokerCount: Int, _ target: String) -> [ClusterRepair] {
-    guard let prefix = Self.configPrefixes[topic.name] else { return [] }
+    guard let keys = Self.keysByTopic[topic.name] else { return [] }
     let configs = self.topicConfigs[topic.name] ?? [:]
     let contents = topic.name == Self.transactions ? "transaction state" : "committed offsets"
     var repairs: [ClusterRepair] = []
@@ -54,11 +57,11 @@ struct InternalTopicCheck {
 
     if let policy = configs[Keys.topic.cleanupPolicy.name], policy != "compact" {
       var settings = [Keys.topic.cleanupPolicy.name: "compact"]
-      settings[Keys.topic.segmentBytes.name] = self.setting("\(prefix).segment.bytes").map { "\($0.value)" }
+      settings[Keys.topic.segmentBytes.name] = self.setting(keys.segmentBytes).map { "\($0.value)" }
       let effect = policy.contains("delete") ? "retention deletes \(contents)" : "it grows without limit"
       alter(settings, because: "cleanup.policy=\(policy): \(effect)")
     }
-    guard let configured = self.setting("\(prefix).replication.factor"), let actual = topic.partitions.map(\.replicas.count).min() else {
+    guard let configured = self.setting(keys.factor), let actual = topic.partitions.map(\.replicas.count).min() else {
       return repairs
     }
     let factor = configured.isExplicit ? configured.value : min(configured.value, brokerCount)
@@ -66,7 +69,7 @@ struct InternalTopicCheck {
       let advice = factor > brokerCount ? "add brokers before the repair, or lower that key" : "\(contents) can be lost with a broker"
       repairs.append(
         ClusterRepair(
-          problem: "\(topic.name) has replication factor \(actual) instead of \(factor) (\(prefix).replication.factor): \(advice)",
+          problem: "\(topic.name) has replication factor \(actual) instead of \(factor) (\(keys.factor)): \(advice)",
           command: "apus cluster reassign plan --topic \(topic.name) --replication-factor \(factor)\(target)"
             + " | apus cluster reassign apply - --wait\(target)",
           growth: .init(topic: topic.name, factor: factor)))
@@ -99,9 +102,9 @@ extension InternalTopicCheck {
   /// Reads the configuration from `broker`. What it does not return is not checked.
   init(_ admin: KafkaAdmin, broker: Int32) async {
     let topicKeys = [Keys.topic.cleanupPolicy.name, Keys.topic.minInSyncReplicas.name, Keys.topic.uncleanLeaderElectionEnable.name]
-    let brokerKeys = Self.configPrefixes.values.flatMap { ["\($0).replication.factor", "\($0).segment.bytes"] } + [Self.minISRKey]
+    let brokerKeys = Self.keysByTopic.values.flatMap { [$0.factor, $0.segmentBytes] } + [Self.minISRKey]
     self.init(
-      topicConfigs: (try? await admin.topicConfigs(Self.configPrefixes.keys.sorted(), names: topicKeys)) ?? [:],
+      topicConfigs: (try? await admin.topicConfigs(Self.keysByTopic.keys.sorted(), names: topicKeys)) ?? [:],
       brokerConfigs: (try? await admin.describeConfigs(.broker(broker), names: brokerKeys)) ?? [])
   }
 }

@@ -26,7 +26,7 @@ struct BitnamiLogins {
     let brokerMechanism = context[Keys.sasl.mechanismInterBrokerProtocol.name]?.uppercased()
     let controllerMechanism = context[Keys.sasl.mechanismControllerProtocol.name]?.uppercased()
     for listener in listeners {
-      let prefix = "listener.name.\(listener.lowercased())."
+      let prefix = "\(ListenerKey.prefix)\(listener.lowercased())."
       if configList(context[Keys.cluster.listenerNames.name]?.uppercased() ?? "").contains(listener) {
         guard let controllerMechanism else { continue }
         context.setDefault(prefix + Keys.sasl.enabledMechanisms.name, controllerMechanism)
@@ -49,7 +49,7 @@ struct BitnamiLogins {
   }
 
   private func setJAAS(_ prefix: String, _ mechanism: String, own: Login?, clients: [Login]) {
-    let (key, isPlain) = ("\(prefix)\(mechanism.lowercased()).sasl.jaas.config", mechanism == "PLAIN")
+    let (key, isPlain) = ("\(prefix)\(mechanism.lowercased()).\(Keys.sasl.jaasConfig.name)", mechanism == "PLAIN")
     guard isPlain || mechanism.hasPrefix("SCRAM"), self.context[key] == nil else { return }
     let own = self.accepted(own.map { [$0] } ?? [])
     var line = "org.apache.kafka.common.security.\(isPlain ? "plain.Plain" : "scram.Scram")LoginModule required"

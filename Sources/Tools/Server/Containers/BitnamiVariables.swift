@@ -4,15 +4,18 @@ import Configuration
 /// The defaults of the Bitnami image, and its variables that are not configuration keys.
 struct BitnamiVariables {
   /// The keys that the image also reads without `CFG_`.
-  private static let aliases: [String] = configList(
-    """
-    advertised.listeners, auto.create.topics.enable, broker.id, controller.quorum.voters, default.replication.factor, delete.topic.enable,
-    inter.broker.listener.name, listener.security.protocol.map, listeners, log.dirs, log.flush.interval.messages, log.flush.interval.ms,
-    log.message.format.version, log.retention.bytes, log.retention.hours, log.segment.bytes, message.max.bytes, node.id, num.io.threads,
-    num.network.threads, num.partitions, num.recovery.threads.per.data.dir, offsets.topic.replication.factor, process.roles,
-    socket.receive.buffer.bytes, socket.request.max.bytes, socket.send.buffer.bytes, ssl.endpoint.identification.algorithm,
-    transaction.state.log.min.isr, transaction.state.log.replication.factor, zookeeper.connect
-    """)
+  private static let aliases: [String] = [
+    Keys.network.advertisedListeners.name, Keys.requests.autoCreateTopicsEnable.name, Keys.node.brokerID.name,
+    Keys.cluster.quorumVoters.name, Keys.requests.defaultReplicationFactor.name, Keys.requests.deleteTopicEnable.name,
+    Keys.network.interBrokerListenerName.name, Keys.network.listenerSecurityProtocolMap.name, Keys.network.listeners.name,
+    Keys.node.logDirs.name, Keys.topic.flushMessages.brokerName, Keys.log.flushIntervalMs.name, Keys.unused.logMessageFormatVersion.name,
+    Keys.topic.retentionBytes.brokerName, Keys.log.retentionHours.name, Keys.topic.segmentBytes.brokerName,
+    Keys.topic.maxMessageBytes.brokerName, Keys.node.id.name, Keys.unused.numIOThreads.name, Keys.network.numNetworkThreads.name,
+    Keys.requests.numPartitions.name, Keys.log.numRecoveryThreadsPerDataDir.name, Keys.groups.offsetsTopicReplicationFactor.name,
+    Keys.cluster.processRoles.name, Keys.network.socketReceiveBufferBytes.name, Keys.network.socketRequestMaxBytes.name,
+    Keys.network.socketSendBufferBytes.name, Keys.ssl.endpointIdentificationAlgorithm.name, Keys.transactions.stateLogMinISR.name,
+    Keys.transactions.stateLogReplicationFactor.name, Keys.unused.zookeeperConnect.name,
+  ]
   private static let renamed: [String: String] = [
     "logs.dirs": Keys.node.logDirs.name, "segment.bytes": Keys.topic.segmentBytes.brokerName,
     "max.message.bytes": Keys.topic.maxMessageBytes.brokerName,
@@ -102,7 +105,7 @@ struct BitnamiVariables {
     context.setDefault(Keys.ssl.clientAuth.name, clientAuth?.value ?? "required", from: clientAuth?.name)
     for listener in listeners {
       guard let own = context.take("KAFKA_TLS_\(listener)_CLIENT_AUTH") else { continue }
-      context.setDefault("listener.name.\(listener.lowercased()).ssl.client.auth", own.value, from: own.name)
+      context.setDefault("\(ListenerKey.prefix)\(listener.lowercased()).\(Keys.ssl.clientAuth.name)", own.value, from: own.name)
     }
     let format = context.take("KAFKA_TLS_TYPE")?.value.lowercased() ?? "jks"
     guard format == "jks" || format == "pem" else { return context.result.problems.append("KAFKA_TLS_TYPE must be JKS or PEM") }
@@ -118,8 +121,8 @@ struct BitnamiVariables {
         Keys.ssl.truststoreLocation.name, file?.value ?? self.configFile("certs/kafka.truststore." + format), from: file?.name)
     }
     guard let password = context.take("KAFKA_CERTIFICATE_PASSWORD") else { return }
-    for store in format == "pem" ? ["key"] : ["key", "keystore", "truststore"] {
-      context.setDefault("ssl.\(store).password", password.value, from: password.name)
+    for key in [Keys.ssl.keyPassword] + (format == "pem" ? [] : [Keys.ssl.keystorePassword, Keys.ssl.truststorePassword]) {
+      context.setDefault(key.name, password.value, from: password.name)
     }
   }
 }

@@ -111,7 +111,7 @@ struct ControllerBench {
       }
     }
     try self.time("unfence", UnfenceBroker(nodeID: NodeID(25), epoch: BrokerEpoch(1)))
-    let change = IncrementalAlterConfigs.Change("min.insync.replicas", .set, "1")
+    let change = IncrementalAlterConfigs.Change(Keys.topic.minInSyncReplicas.name, .set, "1")
     try self.time("minimum", IncrementalAlterConfigs([.init(.defaultBroker, [change])]))
   }
 

@@ -278,7 +278,7 @@ public final class Broker<Env: Environment>: RequestHandler {
   }
 
   /// Those of `measures` for which no disk is asked.
-  public var partitionMeasures: [BrokerMeasures.Partition] { self.shared.cache.catalog.hostedPartitions.map { $0.measures } }
+  public var partitionMeasures: [BrokerMeasures.Partition] { self.shared.cache.catalog.hostedPartitions.map { .init($0) } }
 
   /// The hosted partitions that this broker's metadata does not assign to it. The simulator checks that there are none.
   public var unassignedReplicas: [TopicPartition] {

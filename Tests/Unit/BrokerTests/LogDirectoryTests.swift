@@ -158,9 +158,9 @@ struct LogDirectoryTests {
     // What is written is flushed at once, but for a new name in the log's directory.
     node.disk.inject(DiskFault(.syncDirectory, .tooManyOpenFiles, pathSuffix: "/t-0"))
     let produced = node.send(produceRequest("t", try batch(["a"])), version: 12)
-    let ticket = try #require(partition.beginFlush(sealedOnly: false))
+    let ticket = try #require(PartitionFlusher(partition).beginFlush(sealedOnly: false))
     #expect(try node.ask(DeleteTopicsRequest(topics: [.init(name: "t")])).responses[0].errorCode == .none)
-    partition.endFlush(ticket, sealedOnly: false, synced: nil)
+    PartitionFlusher(partition).endFlush(ticket, sealedOnly: false, synced: nil)
     #expect(produced.isAnswered && !partition.surroundings.directory.health.hasFailed)
     try node.createTopic("u")
     #expect(try node.produce("u", ["b"]).errorCode == .none)

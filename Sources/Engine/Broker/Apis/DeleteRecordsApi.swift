@@ -39,7 +39,7 @@ final class DeleteRecordsApi<Env: Environment>: Sendable {
           guard catalog.topic(.name(topic.name))?.config.cleanupPolicy.contains(.delete) == true else {
             return .failure(ErrorCode.Refusal(code: .policyViolation))
           }
-          return partition.deleteRecords(before: asked.offset, clientID: context.clientID)
+          return LogRetention(partition).deleteRecords(before: asked.offset, clientID: context.clientID)
         }
         switch outcome {
         case .success(let start):

@@ -96,7 +96,7 @@ final class OffsetApis<Env: Environment>: Sendable {
             : catalog.partition(.name(topic.name), index).flatMap { partition in
               // -1 is a consumer, which sees up to the high watermark; any other id, -2 for a debugging tool, sees the log's end. Such a
               // tool may ask a replica that does not lead.
-              partition.offset(
+              PartitionReader(partition).offset(
                 of: query, currentLeaderEpoch: LeaderEpoch(asked.currentLeaderEpoch), seesUncommitted: request.replicaId != -1,
                 isReadCommitted: request.isolationLevel == 1, allowsFollower: request.replicaId == -2)
             }
@@ -130,7 +130,7 @@ final class OffsetApis<Env: Environment>: Sendable {
       let partitions = topic.partitions.map { asked -> OffsetForLeaderEpochResponse.EpochEndOffset in
         guard isAllowed else { return .init(errorCode: .topicAuthorizationFailed, partition: asked.partition) }
         let outcome = catalog.partition(.name(topic.topic), PartitionID(asked.partition)).flatMap {
-          $0.endOffset(of: LeaderEpoch(asked.leaderEpoch), currentLeaderEpoch: LeaderEpoch(asked.currentLeaderEpoch))
+          PartitionReader($0).endOffset(of: LeaderEpoch(asked.leaderEpoch), currentLeaderEpoch: LeaderEpoch(asked.currentLeaderEpoch))
         }
         switch outcome {
         case .success(let end):

@@ -48,23 +48,23 @@ final class ReplicaLogInfoApi<Env: Environment>: Sendable {
       let canPass = catalog.topic(.id(topic))?.retriablePartitions.contains(PartitionID(id)) == true
       return .init(partition: id, errorCode: canPass ? .notLeaderOrFollower : refusal.code)
     case .success(let partition):
-      guard let info = partition.logInfo else { return .init(partition: id, errorCode: .kafkaStorageError) }
+      guard let info = Self.positions(of: partition) else { return .init(partition: id, errorCode: .kafkaStorageError) }
       return .init(
         partition: id, lastWrittenLeaderEpoch: info.lastEpoch.rawValue,
         currentLeaderEpoch: catalog.image.topic(topic)?[PartitionID(id)]?.leaderEpoch.rawValue ?? -1, logEndOffset: info.end.rawValue,
         errorCode: .none, highWatermark: info.highWatermark.rawValue, committedLeaderEpoch: info.committedEpoch.rawValue)
     }
   }
-}
 
-extension Partition {
-  /// Where this replica's log ends, whoever leads, and up to where it knows it to be committed; nil once its disk has failed.
-  var logInfo: (lastEpoch: LeaderEpoch, end: Offset, highWatermark: Offset, committedEpoch: LeaderEpoch)? {
-    let highWatermark = self.highWatermark
-    return self.state.withLock { state in
+  /// Where the replica's log ends, whoever leads, and up to where it knows it to be committed; nil once its disk has failed.
+  private static func positions(
+    of partition: Partition<Env>
+  ) -> (lastEpoch: LeaderEpoch, end: Offset, highWatermark: Offset, committedEpoch: LeaderEpoch)? {
+    let highWatermark = partition.highWatermark
+    return partition.state.withLock { state in
       guard state.log.state == .online, !state.hasFailed else { return nil }
       let committed = highWatermark > state.log.logStartOffset ? state.log.leaderEpochs.epoch(at: highWatermark + -1) : nil
-      return (Self.lastEpoch(state.log), state.log.logEndOffset, highWatermark, committed ?? .unknown)
+      return (Partition<Env>.lastEpoch(state.log), state.log.logEndOffset, highWatermark, committed ?? .unknown)
     }
   }
 }

@@ -104,6 +104,8 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
     (self.trade, self.loadingLane) = (trade, loadingLane)
   }
 
+  private var log: LeaderLogWriter<Env> { LeaderLogWriter(self.partition) }
+
   // MARK: Whether this broker leads
 
   /// The partition's leader may be another now. In a new epoch of this broker's own, the machine stays what it is.
@@ -143,14 +145,14 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
     let began = self.environment.now()
     var machine = self.trade.make(self.environment.entropy(), began)
     // Nobody but this coordinator writes here, and it does not yet.
-    let (start, end) = self.partition.logRange
+    let (start, end) = self.log.logRange
     let workspace = RecordWorkspace()
     var offset = self.environment.makes(.startsCoordinatorsEmpty) ? end.offset : start
     var recordCount = 0
     do {
       while offset < end.offset {
         guard self.isLoading(term) else { return }
-        let read = try self.partition.batches(from: offset, upTo: end.offset, byteCount: self.trade.loadByteCount)
+        let read = try PartitionReader(self.partition).batches(from: offset, upTo: end.offset, byteCount: self.trade.loadByteCount)
         var batches = BatchSequence(read.bytes)
         while let batch = try batches.next() {
           recordCount += try self.replay(batch, in: &machine, workspace)
@@ -238,7 +240,7 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
 
   /// Why nothing may be written in the producer's transaction. That others lead the partition is told in a coordinator's words.
   private func refusal(of writer: TransactionalWriter) -> ErrorCode? {
-    let error = self.partition.refusal(of: writer)
+    let error = PartitionTransactions(self.partition).refusal(of: writer)
     return error == .notLeaderOrFollower || error == .kafkaStorageError ? .notCoordinator : error
   }
 
@@ -246,7 +248,7 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
   func postpone(_ turn: @escaping Turn) {
     let aftermath = self.state.withLock { state -> Aftermath in
       guard state.isLeading else { return Aftermath() }
-      guard state.machine != nil, state.postponed.isEmpty, self.partition.refusalOfWrite() == nil else {
+      guard state.machine != nil, state.postponed.isEmpty, self.log.refusalOfWrite() == nil else {
         state.postponed.append(turn)
         if state.machine != nil { self.wake(after: Self.writePause, &state) }
         return Aftermath()
@@ -282,7 +284,7 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
   func end(_ marker: TransactionMarker, _ conclude: @escaping @Sendable (ErrorCode) -> Void) {
     let result = self.state.withLock { state -> Result<Aftermath, ErrorCode.Refusal> in
       if let error = self.refusal(true, &state) { return .failure(.init(code: error)) }
-      let (result, effects) = self.partition.end(marker)
+      let (result, effects) = self.log.end(marker)
       switch result {
       case .success(let end):
         state.written = end
@@ -300,7 +302,7 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
   private func refusal(_ mayWrite: Bool, _ state: inout State) -> ErrorCode? {
     guard state.machine != nil else { return state.isLeading ? .coordinatorLoadInProgress : .notCoordinator }
     // Another broker may coordinate by now, with offsets and members that this one has not heard of.
-    guard let refusal = mayWrite ? self.partition.refusalOfWrite() : self.partition.refusalToSpeak() else { return nil }
+    guard let refusal = mayWrite ? self.log.refusalOfWrite() : self.partition.refusalToSpeak() else { return nil }
     state.hasRefused = true
     return Self.code(for: refusal)
   }
@@ -364,7 +366,7 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
     }
     var builder = RecordBatchBuilder(attributes, capacity: 1_024)
     var batches: [ByteBuffer] = []
-    let limit = min(Self.batchByteCountMax, self.partition.segmentBytes)
+    let limit = min(Self.batchByteCountMax, self.log.segmentBytes)
     do {
       for (key, value) in records {
         let byteCount = RecordBatchBuilder.maximumByteCount(keyByteCount: key.readableBytes, valueByteCount: value?.readableBytes ?? 0)
@@ -375,7 +377,7 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
     } catch {
       return (.failure(.init(code: .recordListTooLarge)), Partition<Env>.Effects())
     }
-    return self.partition.write(batches)
+    return self.log.write(batches)
   }
 
   private func finish(_ aftermath: Aftermath) {
@@ -425,7 +427,7 @@ extension Coordinator: Expirable {
       guard let armed = state.armedFor, armed <= now else { return Aftermath() }
       state.armedFor = nil
       guard state.machine != nil else { return Aftermath() }
-      if self.partition.refusalOfWrite() != nil {
+      if self.log.refusalOfWrite() != nil {
         self.wake(after: Self.writePause, &state)
         return Aftermath()
       }

@@ -67,7 +67,7 @@ final class TransactionMarkerWriter<Env: Environment>: Sendable {
       switch catalog.partition(.name(name.topic), name.partition) {
       case .failure(let refusal): collector.note(refusal.code, at: place)
       case .success(let partition):
-        let (result, effects) = partition.end(marker)
+        let (result, effects) = LeaderLogWriter(partition).end(marker)
         partition.carryOut(effects)
         switch result {
         case .failure(let refusal): collector.note(refusal.code, at: place)

@@ -115,7 +115,7 @@ struct FetchReads<Env: Environment>: Sendable {
       switch target.partition {
       case .failure(let refusal): read = FetchRead(refusal.code)
       case .success(let partition):
-        read = partition.read(
+        read = PartitionReader(partition).read(
           target.interest, for: limits.consumer, maxBytes: min(left, target.interest.maxByteCount),
           takesOversizedBatch: self.byteCount == 0 && !hasCold, isPatient: isPatient, memoryByteCountMax: memoryLeft)
       }

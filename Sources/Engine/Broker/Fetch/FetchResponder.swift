@@ -126,7 +126,7 @@ final class FetchResponder<Env: Environment>: Sendable {
         reads[index] = FetchRead(.kafkaStorageError)
         // One sector that cannot be read is repaired. Or the log was cut since it was looked at.
         if case .success(let partition) = targets[index].partition {
-          partition.noteFailedRead(.disk(error), at: targets[index].interest.fetchOffset)
+          PartitionReader(partition).noteFailedRead(.disk(error), at: targets[index].interest.fetchOffset)
         }
       }
     }

@@ -328,7 +328,7 @@ final class FollowerSession<Env: Environment>: Expirable {
     switch look.target.partition {
     case .failure(let refusal): FetchRead(refusal.code)
     case .success(let partition):
-      partition.read(
+      PartitionReader(partition).read(
         look.target.interest, for: self.replica, isPosition: look.isPosition, mustTell: request.isFull,
         maxBytes: min(left, look.target.interest.maxByteCount), takesOversizedBatch: isFirst, isPatient: look.isWarm, consumers: &consumers)
     }

@@ -58,7 +58,7 @@ final class PendingFetch<Env: Environment>: WaitingFetch {
   func wake(_ index: Int) {
     guard self.limits.minBytes > 1, case .success(let partition) = self.targets[index].partition else { return self.finish() }
     let interest = self.targets[index].interest
-    let read = partition.read(
+    let read = PartitionReader(partition).read(
       interest, for: self.limits.consumer, maxBytes: interest.maxByteCount, takesOversizedBatch: true,
       memoryByteCountMax: self.limits.memoryByteCountMax)
     if read.isUrgent || read.cold != nil { return self.finish() }

@@ -83,7 +83,10 @@ final class LoadReporter<Env: Environment>: Sendable {
     guard readsPartitions else { return self.slot.put(report.wire, now: now) }
     self.node.environment.submit(to: .prompt) { [report] in
       var report = report
-      report.setTraffic(self.cache.catalog.hostedPartitions.compactMap { $0.takeTraffic() }, over: elapsed)
+      let counts = self.cache.catalog.hostedPartitions.compactMap { partition in
+        partition.state.withLock { $0.traffic.take() }.map { LoadReport.Partition(id: partition.key, rates: $0) }
+      }
+      report.setTraffic(counts, over: elapsed)
       self.slot.put(report.wire, now: now)
       self.state.withLock { $0.isReporting = false }
     }
@@ -102,12 +105,5 @@ extension LoadReport {
       self.total.requests &+= rates.requests
       if self.partitions.count < Self.partitionsMax { self.partitions.append(Partition(id: count.id, rates: rates)) }
     }
-  }
-}
-
-extension Partition {
-  /// The client traffic since the last call. Nil if there was none.
-  fileprivate func takeTraffic() -> LoadReport.Partition? {
-    self.state.withLock { $0.traffic.take() }.map { LoadReport.Partition(id: self.key, rates: $0) }
   }
 }

@@ -127,18 +127,18 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
   private func flushToWriteAhead(_ batch: [Request]) -> (rest: [Request], leaders: [NodeID]) {
     let log = self.store.writeAhead
     guard log.config.isEnabled, self.store.format.allowsWriteAhead else { return (batch, []) }
-    let byteCounts = batch.map { $0.sealedOnly ? nil : $0.partition.writeAheadByteCount }
+    let byteCounts = batch.map { $0.sealedOnly ? nil : PartitionFlusher($0.partition).writeAheadByteCount }
     var isDone = [Bool](repeating: false, count: batch.count)
     var begun: [(index: Int, ticket: FlushTicket<Env.Disk>)] = []
     for index in log.config.select(byteCounts, canSyncFileSystem: self.store.trustsFileSystemSync) {
-      let ticket = batch[index].partition.beginFlush(sealedOnly: false)
+      let ticket = PartitionFlusher(batch[index].partition).beginFlush(sealedOnly: false)
       isDone[index] = ticket == nil
       if let ticket, ticket.writeAheadCandidate != nil { begun.append((index, ticket)) }
     }
     var leaders: [NodeID] = []
     do throws(DiskError) {
       for ((index, ticket), isDurable) in zip(begun, try self.commit(begun.compactMap { $0.ticket.writeAheadCandidate })) where isDurable {
-        batch[index].partition.endFlush(ticket, sealedOnly: false, synced: .success(()))
+        PartitionFlusher(batch[index].partition).endFlush(ticket, sealedOnly: false, synced: .success(()))
         if let leader = batch[index].partition.followedLeader, !leaders.contains(leader) { leaders.append(leader) }
         isDone[index] = true
       }
@@ -173,9 +173,9 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
   private func flushEach(_ batch: [Request]) {
     self.environment.performConcurrently(batch.count, width: self.state.withLock { $0.pace.width }, on: self.lane) { index in
       let (partition, sealedOnly) = batch[index]
-      guard let ticket = partition.beginFlush(sealedOnly: sealedOnly) else { return }
+      guard let ticket = PartitionFlusher(partition).beginFlush(sealedOnly: sealedOnly) else { return }
       let before = self.environment.now()
-      partition.endFlush(ticket, sealedOnly: sealedOnly, synced: nil)
+      PartitionFlusher(partition).endFlush(ticket, sealedOnly: sealedOnly, synced: nil)
       let took = self.environment.now() - before
       self.state.withLock { $0.pace.noteSync(took) }
     }
@@ -183,11 +183,11 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
 
   private func flushTogether(_ batch: [Request]) {
     let begun = batch.compactMap { partition, sealedOnly in
-      partition.beginFlush(sealedOnly: sealedOnly).map { (partition: partition, ticket: $0, sealedOnly: sealedOnly) }
+      PartitionFlusher(partition).beginFlush(sealedOnly: sealedOnly).map { (partition: partition, ticket: $0, sealedOnly: sealedOnly) }
     }
     if begun.isEmpty { return }
     // After a failure, each log syncs its own files: only their errors count.
     let synced: Result<Void, StorageError>? = self.store.syncFileSystem() ? .success(()) : nil
-    for (partition, ticket, sealedOnly) in begun { partition.endFlush(ticket, sealedOnly: sealedOnly, synced: synced) }
+    for (partition, ticket, sealedOnly) in begun { PartitionFlusher(partition).endFlush(ticket, sealedOnly: sealedOnly, synced: synced) }
   }
 }

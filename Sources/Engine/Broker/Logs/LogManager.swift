@@ -1,6 +1,7 @@
 import Configuration
 import Controller
 import Environment
+import LogCore
 import Metadata
 import Model
 import Storage
@@ -57,7 +58,12 @@ final class LogManager<Env: Environment>: Sendable {
     self.background.every(self.node.config.producerIDExpirationCheckInterval) {
       let now = self.node.environment.wallClock()
       let expiration = self.node.dynamicConfig.settings.producerIDExpiration
-      for partition in self.cache.catalog.hostedPartitions { partition.expireProducers(now: now, after: expiration) }
+      for partition in self.cache.catalog.hostedPartitions {
+        partition.withAttachedLog { state in
+          state.log.config.producerIDExpiration = expiration
+          _ = state.log.expireProducers(now: now)
+        }
+      }
     }
   }
 
@@ -73,7 +79,7 @@ final class LogManager<Env: Environment>: Sendable {
     for partition in self.cache.catalog.hostedPartitions {
       if self.node.isShuttingDown { return }
       do throws(StorageError) {
-        if let removal = try partition.applyRetention(now: self.node.environment.wallClock()) { self.remover.remove(removal) }
+        if let removal = try LogRetention(partition).applyRetention(now: self.node.environment.wallClock()) { self.remover.remove(removal) }
       } catch {
         self.node.events.record(.backgroundWorkFailed(what: "retention of \(partition.topicPartition)", cause: error))
       }
@@ -86,14 +92,14 @@ final class LogManager<Env: Environment>: Sendable {
   /// Logs what was repaired while logs were read.
   private func reportNotices() {
     for partition in self.cache.catalog.hostedPartitions {
-      for notice in partition.takeNotices() { self.node.events.record(.storageNotice(notice)) }
+      for notice in partition.withAttachedLog({ $0.log.takeNotices() }) { self.node.events.record(.storageNotice(notice)) }
     }
   }
 
   private func moveRecoveryPoints() {
     for partition in self.cache.catalog.hostedPartitions {
       if self.node.isShuttingDown { return }
-      do throws(StorageError) { try partition.checkpoint() } catch {
+      do throws(StorageError) { try PartitionFlusher(partition).checkpoint() } catch {
         if !partition.hasFailed {
           self.node.events.record(.backgroundWorkFailed(what: "checkpointing \(partition.topicPartition)", cause: error))
         }
@@ -104,7 +110,7 @@ final class LogManager<Env: Environment>: Sendable {
 
   /// Writes the directory's checkpoint files: high watermarks, log starts, recovery points, as far as they changed.
   func writeCheckpoints() {
-    for partition in self.cache.catalog.hostedPartitions { partition.noteHighWatermark() }
+    for partition in self.cache.catalog.hostedPartitions { PartitionFlusher(partition).noteHighWatermark() }
     for directory in self.directories.all where !directory.health.hasFailed {
       if let notice = directory.store.takeNotice() { self.node.events.record(.storageNotice(notice)) }
       do throws(StorageError) { try directory.store.writeCheckpoints() } catch {
@@ -185,7 +191,7 @@ final class LogManager<Env: Environment>: Sendable {
     let partitions = catalog.hostedPartitions
     // What waits for the disk gets its acknowledgement; what waits for anything else is told to go on elsewhere.
     // A partition without unflushed records has nobody waiting, and is synced with all others when the directory is closed.
-    for partition in partitions where partition.hasUnflushedRecords { partition.flush() }
+    for partition in partitions where PartitionFlusher(partition).hasUnflushedRecords { PartitionFlusher(partition).flush() }
     // The mark says that no log needs a check, and would be taken at its word for those that were never opened.
     var isClean = self.node.environment.makes(.closesUnchecked) || !catalog.hasOfflinePartitions && isLoaded
     for partition in partitions {

@@ -46,12 +46,12 @@ public struct BrokerMeasures: Sendable {
   public var waitingFetchCount: Int
 }
 
-extension Partition {
-  var measures: BrokerMeasures.Partition {
-    self.state.withLock { state in
+extension BrokerMeasures.Partition {
+  init<Env: Environment>(_ partition: Partition<Env>) {
+    self = partition.state.withLock { state in
       let leads = state.replica.isActiveLeader
       return BrokerMeasures.Partition(
-        name: self.topicPartition, isLeader: leads, inSyncCount: leads ? state.replica.leader.inSyncCount : 0,
+        name: partition.topicPartition, isLeader: leads, inSyncCount: leads ? state.replica.leader.inSyncCount : 0,
         replicaCount: state.replica.leader.replicaCount, isUnderMinInSync: leads && state.replica.leader.isUnderMinInSync,
         logStartOffset: state.log.logStartOffset, highWatermark: state.highWatermark, logEndOffset: state.log.logEndOffset,
         byteCount: state.log.byteCount, storedByteCount: state.log.storedByteCount)

@@ -10,14 +10,6 @@ import Synchronization
 // Meanwhile `state.log` still has the old offsets, but its files must not be used and changes to it are lost. Event loops check
 // `state.attachment` and reject or postpone their work. Lanes wait, in `withAttachedLog` or `stepWithAttachedLog`.
 extension Partition {
-  /// The lane for the blocking work that this replica needs to go on fetching.
-  var followerLane: WorkLane {
-    .follower(worker: Int((self.topicID.low &+ UInt64(self.topicPartition.partition.rawValue)) % Self.followerLaneCount))
-  }
-
-  /// A prime, because the partitions of one leader are often evenly spaced.
-  private static var followerLaneCount: UInt64 { 17 }
-
   /// Runs `body` under the partition lock once the log is attached. Blocks.
   func withAttachedLog<Value: Sendable, Failure: Error>(_ body: (inout State) throws(Failure) -> Value) throws(Failure) -> Value {
     try self.detaching.withLock { _ throws(Failure) in

@@ -51,7 +51,7 @@ extension Partition {
       for standing in standings() { self.handle(Machine.Input.standingChanged(standing), &state, &effects) }
     }
     if isNew {
-      state.verifications = TransactionVerifications()
+      state.transactions = PartitionTransactions<Env>.State()
       // Else it is read when somebody asks: there may be thousands of partitions.
       if state.log.knowsProducers { self.noteTransactions(&state, &effects) }
     }
@@ -87,6 +87,18 @@ extension Partition {
 
   /// Who leads instead of this broker, as far as the partition itself has heard (KIP-951).
   var successor: LeaderHint? { self.state.withLock { $0.replica.successor } }
+
+  var followedLeader: NodeID? { self.state.withLock { $0.replica.follower?.leader } }
+
+  /// The epoch in which this broker leads the partition; nil: it does not, or the disk has failed.
+  var ledEpoch: LeaderEpoch? {
+    self.state.withLock { $0.role == .leader && $0.isInService ? $0.replica.leader.epoch : nil }
+  }
+
+  /// Why nobody may be told what the log says: others may write to it by now.
+  func refusalToSpeak() -> ErrorCode? {
+    self.state.withLock { $0.replica.leader.refusalToSpeak(now: self.environment.now(), lease: self.surroundings.lease.current) }
+  }
 
   // MARK: - What a leader hears
 

@@ -4,9 +4,7 @@ import Environment
 import LogCore
 import Metadata
 import Model
-import NIOCore
 import Peers
-import Records
 import Replication
 import Storage
 import Synchronization
@@ -29,17 +27,17 @@ struct PartitionSettings: Sendable {
   }
 }
 
-/// One replica of a partition: its log, the machine of its role and who waits, behind one lock.
+/// One replica of a partition: keeps its log and the machine of its role behind one lock, steps the machine and carries out its effects.
 ///
-/// `State` consists of parts that keep their own invariants: the log, the role and its machines (`ReplicaState`), and the bookkeeping of
-/// work that runs outside the lock. This class passes the machines' effects to the log and to the rest of the broker.
+/// What is done with the log belongs to the types in `Jobs`: reading, appending as the leader or as a follower, transactions, flushing and
+/// retention. Each is a struct around a reference to the partition, so making one does not allocate. A job's state is a field of `State`,
+/// because it changes under the same lock as the log, but only the job can look inside. A new use of the log gets a type of its own.
 ///
 /// Whoever holds a request steps the state inline; effects run after unlocking, on the same thread. Calls do not block but for the page
 /// cache, except those that say so.
 final class Partition<Env: Environment>: Sendable {
   typealias Machine = LeaderMachine<Waiter<Env>>
   typealias Follower = FollowerMachine<Waiter<Env>>
-  typealias File = Env.Disk.File
 
   struct State: Sendable {
     var log: PartitionLog<Env.Disk>
@@ -48,19 +46,18 @@ final class Partition<Env: Environment>: Sendable {
     var replica: ReplicaState<Waiter<Env>>
     var leaderTimer: LeaderTimer = LeaderTimer()
     var outbox: EffectOutbox<Follower.Effect> = EffectOutbox()
-    var deferredAppend: DeferredAppendSlot = DeferredAppendSlot()
-    var flushes: FlushSchedule = FlushSchedule()
-    var sequenceGaps = SequenceGaps()
-    var verifications = TransactionVerifications()
     var sampler: CommitSampler
     var traffic: PartitionTraffic = PartitionTraffic()
     /// Appends that the disk refused.
     var appendFailures: FailureStreak = FailureStreak()
-    /// Reads and flushes that found no descriptor for their files.
-    var readFailures: FailureStreak = FailureStreak()
-    var flushFailures: FailureStreak = FailureStreak()
     private(set) var settings: PartitionSettings
     private(set) var quotas: ReplicaQuotas
+
+    var reader: PartitionReader<Env>.State = .init()
+    var leaderWriter: LeaderLogWriter<Env>.State = .init()
+    var followerWriter: FollowerLogWriter<Env>.State = .init()
+    var transactions: PartitionTransactions<Env>.State = .init()
+    var flusher: PartitionFlusher<Env>.State = .init()
 
     init(log: PartitionLog<Env.Disk>, replica: ReplicaState<Waiter<Env>>, settings: PartitionSettings, sampler: CommitSampler) {
       self.log = log
@@ -89,6 +86,12 @@ final class Partition<Env: Environment>: Sendable {
         highWatermark: highWatermark)
     }
 
+    /// Up to where a reader of committed records may read.
+    mutating func lastStableOffset() throws(StorageError) -> Offset {
+      let highWatermark = self.highWatermark
+      return try self.log.firstUnstableOffset(highWatermark: highWatermark).map { min($0, highWatermark) } ?? highWatermark
+    }
+
     /// The machines are told separately.
     mutating func configure(_ settings: PartitionSettings) {
       self.settings = settings
@@ -105,7 +108,7 @@ final class Partition<Env: Environment>: Sendable {
     var failure: StorageError?
     /// The disk refused an append.
     var appendFailure: StorageError?
-    /// `State.deferredAppend` was set.
+    /// `FollowerLogWriter` has deferred an append.
     var defersAppend = false
   }
 
@@ -179,10 +182,15 @@ final class Partition<Env: Environment>: Sendable {
     if let isThrottled { self.surroundings.fetchers.throttle(self, isThrottled) }
   }
 
-  /// Whether a read's failure is worth telling: one for want of a descriptor is, once.
-  static func isNews(_ error: StorageError, _ state: inout State) -> Bool {
-    error.isTransient ? state.readFailures.fail() : true
-  }
+  var highWatermark: Offset { self.state.withLock { $0.highWatermark } }
+  var logEndOffset: Offset { self.state.withLock { $0.log.logEndOffset } }
+  /// Bytes of records on disk.
+  var byteCount: Int64 { self.state.withLock { $0.log.byteCount } }
+  /// Whether the log was taken out of service by its disk.
+  var hasFailed: Bool { self.state.withLock { $0.hasFailed } }
+  var isDeleted: Bool { self.state.withLock { $0.log.state == .deleted } }
+  /// Whether a thread is still running this partition's effects.
+  var isDelivering: Bool { self.state.withLock { $0.outbox.isDelivering } }
 
   // MARK: - Stepping
 
@@ -207,7 +215,7 @@ final class Partition<Env: Environment>: Sendable {
   func carryOut(_ effects: Effects) {
     if !effects.leader.isEmpty { self.perform(effects.leader) }
     if !effects.follower.isEmpty { self.deliver() }
-    if effects.defersAppend { self.environment.submit(to: self.followerLane) { self.finishDeferredAppend() } }
+    if effects.defersAppend { FollowerLogWriter(self).startDeferredAppend() }
     if let failure = effects.failure { self.fail(failure) }
     if let failure = effects.appendFailure { self.noteAppendFailure(failure) }
   }
@@ -222,6 +230,17 @@ final class Partition<Env: Environment>: Sendable {
     }
     if state.log.hasRecentEnds { self.noteTransactions(&state, &effects) }
     if let deadline = state.replica.leader.nextDeadline { self.arm(deadline, &state) }
+  }
+
+  /// Tells the leader where the first transaction begins that is not decided, if that is news to it.
+  func noteTransactions(_ state: inout State, _ effects: inout Effects) {
+    guard state.role == .leader else { return }
+    let first: Offset?
+    // A snapshot that cannot be read now is asked for again by the next reader.
+    do throws(StorageError) { first = try state.log.firstUnstableOffset(highWatermark: state.highWatermark) } catch { return }
+    if first == state.replica.leader.firstUnstableOffset { return }
+    let (now, lease) = (self.environment.now(), self.surroundings.lease.current)
+    state.replica.handle(.firstUnstableOffsetChanged(first), now: now, lease: lease, into: &effects.leader)
   }
 
   private func perform(_ effects: [Machine.Effect]) {
@@ -259,6 +278,8 @@ final class Partition<Env: Environment>: Sendable {
     }
   }
 
+  // MARK: - Leaving service
+
   /// Takes the partition out of service after its disk failed: produces are refused, records that are known to be durable stay readable.
   ///
   /// - Parameter isToldOfAll: the whole directory failed, and that is said once.
@@ -274,11 +295,49 @@ final class Partition<Env: Environment>: Sendable {
     self.surroundings.directory.health.report(error, of: self.key)
   }
 
+  /// A write that was undone leaves the partition in service: room may come back. One that could not be undone does not.
+  func noteAppendFailure(_ error: StorageError) {
+    let isOnline = self.state.withLock { $0.log.state == .online } && !error.isDeviceFailureOnOpen
+    if isOnline { self.events.record(.appendRefused(self.topicPartition, cause: error)) } else { self.fail(error) }
+  }
+
+  /// A checkpoint that could not be written is tried again. Where a sync of it failed, another would return without having done it.
+  func failIfUnsynced(_ error: DiskError) {
+    if self.state.withLock({ $0.log.hasFailedSync }) { self.fail(.disk(error)) }
+  }
+
   /// Ends all waiting because the partition goes away or the broker stops.
   func resign(_ code: ErrorCode) {
     self.step { state, effects in
       if !state.hasFailed { self.end(code, &state, &effects) }
     }
+  }
+
+  /// Closes the log so that the next start need not check it. Blocks; the partition is of no use afterwards.
+  ///
+  /// - Parameter isToMove: one that is out of service is not closed, and this throws.
+  func close(isToMove: Bool = false) throws(StorageError) {
+    self.state.withLock { $0.replica.beginClosing() }
+    self.resign(.notLeaderOrFollower)
+    var failure: StorageError?
+    self.withDetachedLog { state -> Void? in
+      isToMove || state.log.state == .online ? () : nil
+    } work: { _, log throws(StorageError) in
+      try log.closeCleanly()
+    } finish: { _, error, _, _ in
+      failure = error
+    }
+    if let failure { throw failure }
+  }
+
+  /// Ends the partition's service and removes its log. The directory is renamed when this returns. Blocks, without the partition's lock.
+  ///
+  /// - Parameter code: what those are told who wait for it.
+  func delete(id: KafkaUUID, telling code: ErrorCode) throws(StorageError) -> DirectoryRemoval<Env.Disk> {
+    self.resign(code)
+    let removal = try self.withAttachedLog { state throws(StorageError) in try state.log.delete(id: id) }
+    try removal.mark(writesCheckpoints: false)
+    return removal
   }
 
   var ending: PartitionEnding? { self.state.withLock { $0.replica.ending } }
@@ -291,103 +350,13 @@ final class Partition<Env: Environment>: Sendable {
     self.surroundings.proposals.withdraw(self.key)
   }
 
-  // MARK: - Produce
+  // MARK: - Waiting for commits
 
   /// Where something ended that this replica wrote as the leader.
   struct WrittenEnd: Sendable {
     var offset: Offset
     fileprivate var followings: UInt64
     init(_ offset: Offset, _ state: State) { (self.offset, self.followings) = (offset, state.replica.followings) }
-  }
-
-  /// Where a produced batch went.
-  struct Appended: Sendable {
-    var baseOffset: Offset
-    /// `none` where the topic has CreateTime.
-    var logAppendTime: Timestamp
-    var logStartOffset: Offset
-    /// What `acks=all` waits for.
-    var end: WrittenEnd
-    var isCommitted: Bool
-    /// It was there before: the producer had no answer.
-    var isDuplicate: Bool
-  }
-
-  /// Appends a batch, or finds that it was appended before.
-  ///
-  /// - Parameters:
-  ///   - proof: where the batch is part of a transaction: that the partition is, too.
-  ///   - admitsStrangers: a producer whose past is not known here may begin anywhere. Not where each transaction has an epoch of its own,
-  ///     and counts from 0 (KIP-890).
-  func append(
-    _ batch: ValidatedBatch, needsAll: Bool, proof: TransactionProof = .none, admitsStrangers: Bool = true
-  ) -> Result<Appended, ApiError> {
-    // A checksum that changes (LogAppendTime) is computed before the lock; it does not cover what the log itself sets.
-    let header = batch.patchedHeader(baseOffset: .zero, leaderEpoch: .unknown)
-    var failure: StorageError?
-    let result: Result<Appended, ApiError> = self.step { state, effects in
-      let (now, lease) = (self.environment.now(), self.surroundings.lease.current)
-      if let refusal = state.replica.leader.refusalOfProduce(needsAll: needsAll, now: now, lease: lease) {
-        return .failure(ApiError(refusal, refusal == .notEnoughReplicas ? Self.tooFewReplicas(state.replica.leader) : nil))
-      }
-      do throws(StorageError) {
-        if header.attributes.isTransactional, let refusal = try self.refusal(of: header, proof, &state) { return .failure(refusal) }
-        let appended = try self.write(header, batch.bytes, &state, admitsStrangers: admitsStrangers, now: now)
-        state.appendFailures.succeed()
-        state.traffic.noteProduce(byteCount: batch.bytes.readableBytes)
-        if !appended.isDuplicate {
-          state.sequenceGaps.close(header.producerID)
-          if header.attributes.isTransactional { self.noteTransactions(&state, &effects) }
-          if needsAll { state.sampler.appended(endOffset: state.log.logEndOffset, startedAt: now, now: self.environment.now()) }
-          self.handle(.appended(endOffset: state.log.logEndOffset), &state, &effects)
-          if let interval = state.settings.flushInterval { self.scheduleFlush(after: interval, &state) }
-          if appended.didRoll { self.segmentClosed(state) }
-        }
-        let required = appended.lastOffset + 1
-        return .success(
-          Appended(
-            baseOffset: appended.baseOffset, logAppendTime: batch.logAppendTime == nil ? .none : appended.maxTimestamp,
-            logStartOffset: appended.logStartOffset, end: WrittenEnd(required, state),
-            isCommitted: required <= state.replica.leader.highWatermark, isDuplicate: appended.isDuplicate))
-      } catch {
-        if error.isDeviceFailureOnOpen { state.log.takeOffline(error.description) }
-        if case .disk = error, state.appendFailures.fail() || state.log.state != .online { failure = error }
-        if case .offline = error { failure = error }
-        if case .producer(let refusal) = error, refusal.isGap,
-          state.sequenceGaps.mayClose(header.producerID, header.producerEpoch, now: now)
-        {
-          return .failure(ApiError(.notLeaderOrFollower, "An earlier batch from this producer has not arrived yet."))
-        }
-        return .failure(ApiError(error.errorCode, error.description))
-      }
-    }
-    if let failure { self.noteAppendFailure(failure) }
-    return result
-  }
-
-  /// A producer that the log does not know begins with its first batch, unless that does not come.
-  private func write(
-    _ header: BatchHeader, _ bytes: ByteBuffer, _ state: inout State, admitsStrangers: Bool, now: Instant
-  ) throws(StorageError) -> AppendResult {
-    let (epoch, time) = (state.replica.leader.epoch, self.environment.wallClock())
-    do {
-      return try state.log.append(header, batch: bytes, leaderEpoch: epoch, admitsStrangers: false, now: time)
-    } catch {
-      guard admitsStrangers, case .producer(.unknownProducer) = error,
-        !state.sequenceGaps.mayClose(header.producerID, header.producerEpoch, now: now)
-      else { throw error }
-      return try state.log.append(header, batch: bytes, leaderEpoch: epoch, now: time)
-    }
-  }
-
-  private static func tooFewReplicas(_ leader: Machine) -> String {
-    "ISR size \(leader.inSyncReplicas.count) is below min.insync.replicas=\(leader.minInSyncReplicas)."
-  }
-
-  /// A write that was undone leaves the partition in service: room may come back. One that could not be undone does not.
-  func noteAppendFailure(_ error: StorageError) {
-    let isOnline = self.state.withLock { $0.log.state == .online } && !error.isDeviceFailureOnOpen
-    if isOnline { self.events.record(.appendRefused(self.topicPartition, cause: error)) } else { self.fail(error) }
   }
 
   /// Somebody waits for what was written to be committed.
@@ -418,7 +387,7 @@ final class Partition<Env: Environment>: Sendable {
         // A follower's reader of committed records waits for a marker, which comes with the watermark; unless more has become stable
         // since it read.
         var offset = offset
-        if isReadCommitted, !state.attachment.isDetached, offset >= (try? Self.lastStableOffset(&state)) ?? offset {
+        if isReadCommitted, !state.attachment.isDetached, offset >= (try? state.lastStableOffset()) ?? offset {
           offset = max(offset, state.highWatermark)
         }
         self.handle(Follower.Input.awaitFetch(waiter, from: offset), &state, &effects)
@@ -429,11 +398,37 @@ final class Partition<Env: Environment>: Sendable {
     }
   }
 
+  /// Wakes `waiter` when there is something for the follower at or after `offset`, or other offsets that it should know.
+  ///
+  /// - Parameter yields: does nothing, and returns false, if another fetch of this follower is waiting. Otherwise that one is woken.
+  func awaitFollowerFetch(_ waiter: Waiter<Env>, _ node: NodeID, from offset: Offset, yields: Bool) -> Bool {
+    self.step { state, effects -> Bool in
+      // It may wait here already, and would wake itself.
+      self.handle(Machine.Input.cancelFetch(waiter), &state, &effects)
+      if yields, state.replica.leader.hasWaitingFetch(of: node) { return false }
+      self.handle(Machine.Input.awaitFollowerFetch(waiter, node, from: offset), &state, &effects)
+      return true
+    }
+  }
+
   func cancelFetch(_ waiter: Waiter<Env>) {
     self.step { state, effects in
       // It may have begun to wait in the other role.
       self.handle(Follower.Input.cancelFetch(waiter), &state, &effects)
       self.handle(Machine.Input.cancelFetch(waiter), &state, &effects)
     }
+  }
+
+  // MARK: - Waiting for deletions
+
+  /// Where the log starts on every live replica.
+  var lowWatermark: Offset { self.state.withLock { $0.replica.leader.lowWatermark } }
+
+  func awaitLowWatermark(_ waiter: Waiter<Env>, _ offset: Offset) {
+    self.step { state, effects in self.handle(Machine.Input.awaitLowWatermark(waiter, offset: offset), &state, &effects) }
+  }
+
+  func cancelLowWatermark(_ waiter: Waiter<Env>) {
+    self.step { state, effects in self.handle(Machine.Input.cancelLowWatermark(waiter), &state, &effects) }
   }
 }

@@ -21,3 +21,10 @@ enum Waiter<Env: Environment>: Equatable, Sendable {
     }
   }
 }
+
+/// Something that waits for what this broker itself has written to be committed, or for a deletion to reach all replicas.
+final class CommitWait: Sendable {
+  /// Called once: `none`, or why it is not known to become committed here.
+  let settle: @Sendable (ErrorCode) -> Void
+  init(_ settle: @escaping @Sendable (ErrorCode) -> Void) { self.settle = settle }
+}

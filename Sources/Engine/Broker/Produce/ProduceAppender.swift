@@ -108,7 +108,7 @@ final class ProduceAppender<Env: Environment>: Sendable {
         return answer.fail(refusal.code, "The transaction coordinator did not accept this partition for the transaction.")
       }
     }
-    let outcome = partition.append(
+    let outcome = LeaderLogWriter(partition).append(
       batch, needsAll: request.acks == -1, proof: proof,
       admitsStrangers: !batch.header.attributes.isTransactional || !ProduceRequest.addsPartitions(context.version))
     switch outcome {

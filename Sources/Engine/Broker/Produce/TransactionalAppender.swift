@@ -80,7 +80,7 @@ final class TransactionalAppender<Env: Environment>: Sendable {
           case .success(let partition) = catalog.partition(reference, PartitionID(data.index)),
           // Refused in a moment.
           !TopicName.isInternal(partition.topicPartition.topic),
-          let verification = partition.verification(of: header.producerID, header.producerEpoch)
+          let verification = PartitionTransactions(partition).verification(of: header.producerID, header.producerEpoch)
         else { continue }
         beginnings.append(
           .init(partition: partition.topicPartition, verification: verification, id: header.producerID, epoch: header.producerEpoch))

@@ -296,7 +296,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
         guard let hosted = catalog.topic(.id(key.topicID)), case .success(let partition) = hosted.partition(key.partition),
           partition.hasFailed, !partition.surroundings.directory.health.hasFailed
         else { return }
-        partition.noteHighWatermark()
+        PartitionFlusher(partition).noteHighWatermark()
         self.offlineRetries.ended(key, partition.ending)
         let away = hosted.replacing(key.partition, with: .offline(canPass: true))
         self.publish(catalog.updated(image: catalog.image, removing: [], adding: [away]))

@@ -2,6 +2,7 @@ import Configuration
 import Environment
 import Metadata
 import Storage
+import Synchronization
 
 /// One move on its way: copies the closed segments at the lowest priority, has the active one closed and copies that, and then, with the
 /// partition out of service for a moment, the few records that came meanwhile.
@@ -36,7 +37,7 @@ struct ReplicaMove<Env: Environment>: Sendable {
     self.copy = PartitionCopy(
       of: partition.topicPartition, from: partition.surroundings.directory.store, to: target.store, id: services.node.randomID())
     // During a truncation the count may already include it. `max` matches no count, so the first step restarts the copy.
-    self.cutCount = partition.settledCutCount ?? .max
+    self.cutCount = partition.state.withLock { $0.attachment.isDetached ? .max : $0.log.cutCount }
   }
 
   private var isCurrent: Bool { self.services.moves.isCurrent(self.partition.key, self.number) && !self.services.node.isShuttingDown }
@@ -62,7 +63,7 @@ struct ReplicaMove<Env: Environment>: Sendable {
   }
 
   /// Whether records were cut from the log since the copy was begun. Then it is begun anew, here where nobody waits for it.
-  private var wasCut: Bool { self.partition.awaitCutCount() != self.cutCount }
+  private var wasCut: Bool { self.partition.withAttachedLog { $0.log.cutCount } != self.cutCount }
 
   private func restart() {
     do throws(DiskError) { try self.copy.abandon() } catch { return self.abandon(.disk(error)) }
@@ -74,13 +75,15 @@ struct ReplicaMove<Env: Environment>: Sendable {
     guard self.isCurrent else { return self.abandon(nil) }
     if self.wasCut { return self.restart() }
     do throws(StorageError) {
-      let active = self.partition.activeSegmentBaseOffset
+      let active = self.partition.state.withLock { $0.log.activeSegmentBaseOffset }
       let byteCount = try self.copy.copyClosed(below: active)
       if let byteCount {
         self.services.moves.copied(self.partition.key, self.number, byteCount, upTo: active)
         self.pause(for: Double(byteCount))
       } else if !self.hasRolled {
-        try self.partition.rollActiveSegment()
+        try self.partition.withAttachedLog { state throws(StorageError) in
+          if state.log.state == .online { try state.log.roll(now: self.partition.environment.wallClock()) }
+        }
         var next = self
         next.hasRolled = true
         next.goOn()
@@ -99,7 +102,7 @@ struct ReplicaMove<Env: Environment>: Sendable {
     if self.partition.hasProposed {
       return self.services.background.after(Self.retryInterval) { self.finish() }
     }
-    let hasMuch = self.partition.hasActiveSegment(largerThan: Self.lastByteCountMax)
+    let hasMuch = self.partition.state.withLock { $0.log.state == .online && $0.log.activeSegmentByteCount > Self.lastByteCountMax }
     if hasMuch, self.rounds < Self.roundsMax {
       var next = self
       (next.hasRolled, next.rounds) = (false, self.rounds + 1)

@@ -319,7 +319,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
       for syncer in syncers { syncer.beginResponse() }
       // The first partitions of a large response should sync while the others are appended.
       for syncer in syncers where isLarge { syncer.endResponse(from: self.leader) }
-      for told in told { told.partition.answered(told.data, to: told.position) }
+      for told in told { FollowerLogWriter(told.partition).answered(told.data, to: told.position) }
       for syncer in syncers where !isLarge { syncer.endResponse(from: self.leader) }
     }
   }

@@ -115,7 +115,7 @@ final class TransactionAdminApis<Env: Environment>: Sendable {
               guard named.insert(TopicPartition(topic.name, PartitionID(index))).inserted else {
                 return .init(partitionIndex: index, errorCode: .invalidRequest)
               }
-              return switch catalog.partition(.name(topic.name), PartitionID(index)).flatMap({ $0.producers() }) {
+              return switch catalog.partition(.name(topic.name), PartitionID(index)).flatMap({ PartitionTransactions($0).producers() }) {
               case .failure(let refusal): .init(partitionIndex: index, errorCode: refusal.code)
               case .success(let producers): .init(partitionIndex: index, activeProducers: producers.map { .init($0) })
               }

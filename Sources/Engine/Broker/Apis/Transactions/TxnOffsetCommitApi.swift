@@ -60,7 +60,7 @@ final class TxnOffsetCommitApi<Env: Environment>: Sendable {
     }
     // The group's partition takes part in the transaction, and is verified as any is.
     guard let id = self.cache.offsetsPartition(of: request.groupId), let partition = self.groups[id]?.partition,
-      let verification = partition.verification(of: claim.producerID, claim.epoch)
+      let verification = PartitionTransactions(partition).verification(of: claim.producerID, claim.epoch)
     else { return commit(.unasked) }
     let adds = context.version >= 5
     if !adds, !self.node.dynamicConfig.settings.verifiesPartitions { return commit(.waived) }

@@ -43,6 +43,8 @@ final class LogRewriter<Env: Environment>: Sendable {
   private static var refusalInterval: Duration { .seconds(60) }
   /// How often one that takes long tells how far it is.
   private static var reportInterval: Duration { .seconds(30) }
+  /// How long a replica may be away, besides `delete.retention.ms`, and not bring deleted keys back.
+  private static var deletionGrace: Duration { .seconds(7 * 24 * 3_600) }
 
   private let environment: Env
   private let background: BackgroundWork<Env>
@@ -124,13 +126,15 @@ final class LogRewriter<Env: Environment>: Sendable {
       self.state.withLock { $0.schedule.beginBackoff(now: now) }
     }
     if let job = self.sealing(of: free, worker) { return self.work(job) }
-    self.sleep(worker, timeUntilSealing: free.compactMap { $0.timeUntilSealing(now: wallClock) }.min())
+    self.sleep(worker, timeUntilSealing: free.compactMap { Self.timeUntilSealing($0, now: wallClock) }.min())
   }
 
   /// Only segments below the recovery point are rewritten, and the periodic checkpoint may be a long way off.
   private func checkpoint(_ partitions: [Partition<Env>], compacting: Bool, now: Timestamp) {
     for partition in partitions where !self.isStopped {
-      do throws(StorageError) { try partition.checkpointForRewrite(compacting: compacting, now: now) } catch { self.fail(partition, error) }
+      do throws(StorageError) { try Self.checkpointIfNeeded(partition, compacting: compacting, now: now) } catch {
+        self.fail(partition, error)
+      }
     }
   }
 
@@ -141,7 +145,7 @@ final class LogRewriter<Env: Environment>: Sendable {
     var best: (partition: Partition<Env>, candidate: CompactionCandidate)?
     for partition in partitions {
       do throws(StorageError) {
-        guard let candidate = try partition.compactionCandidate(now: now) else { continue }
+        guard let candidate = try Self.compactionCandidate(of: partition, now: now) else { continue }
         if best.map({ candidate.goesBefore($0.candidate) }) ?? true { best = (partition, candidate) }
       } catch {
         self.fail(partition, error)
@@ -149,14 +153,14 @@ final class LogRewriter<Env: Environment>: Sendable {
     }
     guard let (partition, candidate) = best else { return nil }
     return self.job(worker, partition, compacts: true) { () throws(StorageError) in
-      try partition.beginCompaction(candidate, memory: settings.keyMapBytes, loadFactor: settings.keyMapLoadFactor, now: now)
+      try Self.beginCompaction(candidate, of: partition, memory: settings.keyMapBytes, loadFactor: settings.keyMapLoadFactor, now: now)
     }
   }
 
   private func sealing(of partitions: [Partition<Env>], _ worker: Int) -> Job? {
     let now = self.environment.wallClock()
     for partition in partitions {
-      let job = self.job(worker, partition, compacts: false) { () throws(StorageError) in try partition.beginSealing(now: now) }
+      let job = self.job(worker, partition, compacts: false) { () throws(StorageError) in try Self.beginSealing(partition, now: now) }
       if let job { return job }
     }
     return nil
@@ -210,7 +214,7 @@ final class LogRewriter<Env: Environment>: Sendable {
   /// Puts a segment that was written anew in its place, and sees to the removal of what that leaves over. False: the log was cut meanwhile,
   /// and nothing came of it.
   func put(_ replacement: SegmentReplacement<Env.Disk>, in partition: Partition<Env>) throws(StorageError) -> Bool {
-    guard let removal = try partition.replace(replacement) else { return false }
+    guard let removal = try SegmentSwap(replacement, in: partition).run() else { return false }
     self.background.after(removal.delay) {
       do throws(DiskError) { try removal.remove() } catch {
         self.events.record(.backgroundWorkFailed(what: "removing replaced segments", cause: .disk(error)))
@@ -247,6 +251,51 @@ final class LogRewriter<Env: Environment>: Sendable {
     self.events.record(.rewritingFailed(partition.topicPartition, cause: error))
   }
 
+  // MARK: What is due in one log
+
+  /// Advances the recovery point if a rewrite waits only for that. Blocks.
+  private static func checkpointIfNeeded(_ partition: Partition<Env>, compacting: Bool, now: Timestamp) throws(StorageError) {
+    let isNeeded = try partition.withAttachedLog { state throws(StorageError) in
+      guard state.isInService else { return false }
+      return try state.log.rewriteNeedsCheckpoint(compacting: compacting, highWatermark: state.highWatermark, now: now)
+    }
+    guard isNeeded else { return }
+    if partition.withAttachedLog({ $0.log.flushedOffset < $0.log.activeSegmentBaseOffset }) {
+      partition.surroundings.directory.syncer.request(partition, sealedOnly: true)
+    }
+    try PartitionFlusher(partition).checkpoint()
+  }
+
+  private static func timeUntilSealing(_ partition: Partition<Env>, now: Timestamp) -> Duration? {
+    partition.withAttachedLog { $0.isInService ? $0.log.timeUntilSealing(now: now) : nil }
+  }
+
+  /// What there is to compact; nil if nothing is due.
+  private static func compactionCandidate(of partition: Partition<Env>, now: Timestamp) throws(StorageError) -> CompactionCandidate? {
+    try partition.withAttachedLog { state throws(StorageError) in
+      guard let config = state.log.config.compaction, state.isInService else { return nil }
+      let candidate = try state.log.compactionCandidate(highWatermark: state.highWatermark, now: now)
+      return candidate.flatMap { $0.isDue(config) ? $0 : nil }
+    }
+  }
+
+  private static func beginCompaction(
+    _ candidate: CompactionCandidate, of partition: Partition<Env>, memory: Int, loadFactor: Double, now: Timestamp
+  ) throws(StorageError) -> LogRewrite<Env.Disk>? {
+    try partition.withAttachedLog { state throws(StorageError) in
+      try state.log.beginCompaction(
+        candidate, memory: memory, loadFactor: loadFactor, deletionGrace: state.replica.areAllInSync ? .zero : Self.deletionGrace, now: now)
+    }
+  }
+
+  /// Begins to seal the next segment that is to be; nil if there is none.
+  private static func beginSealing(_ partition: Partition<Env>, now: Timestamp) throws(StorageError) -> LogRewrite<Env.Disk>? {
+    try partition.withAttachedLog { state throws(StorageError) in
+      guard state.isInService, let base = state.log.sealingCandidate(highWatermark: state.highWatermark, now: now) else { return nil }
+      return try state.log.beginSealing(base, now: now)
+    }
+  }
+
   // MARK: On the worker's lane
 
   private func work(_ job: Job) {
@@ -271,13 +320,13 @@ final class LogRewriter<Env: Environment>: Sendable {
       case .replace(let replacement): self.background.soon { self.replace(replacement, job) }
       case .compacted(let report):
         self.background.soon {
-          job.partition.endCompaction(report)
+          job.partition.withAttachedLog { $0.log.endCompaction(report) }
           self.events.record(.compacted(job.partition.topicPartition, report, took: self.environment.now() - job.began))
           self.end(job, looksAgain: true)
         }
       case .sealed(let report):
         self.background.soon {
-          job.partition.endSealing(report)
+          job.partition.withAttachedLog { $0.log.endSealing(report) }
           self.events.record(.sealed(job.partition.topicPartition, report))
           self.end(job, looksAgain: true)
         }

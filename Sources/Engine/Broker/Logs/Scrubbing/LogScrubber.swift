@@ -34,6 +34,8 @@ final class LogScrubber<Env: Environment>: Sendable {
     var failureCount = 0
 
     var key: SegmentKey { SegmentKey(partition: self.partition.key, baseOffset: self.report.baseOffset) }
+    /// Whether the damage is still part of the log. Blocks.
+    var isInLog: Bool { self.partition.withAttachedLog { $0.log.isConcerned(by: self.report) } }
   }
   private enum Knowledge: Sendable {
     case suspected, damaged
@@ -182,7 +184,11 @@ final class LogScrubber<Env: Environment>: Sendable {
   private func read(_ place: Place) {
     guard self.rewriter.hold(place.partition.key) else { return self.putOff(place) }
     do throws(StorageError) {
-      if let scrub = try place.partition.beginScrub(from: place.offset, now: self.environment.wallClock()) {
+      let now = self.environment.wallClock()
+      let scrub = try place.partition.withAttachedLog { state throws(StorageError) in
+        try state.log.beginScrub(from: place.offset, now: now)
+      }
+      if let scrub {
         var place = place
         if place.turnEnds == nil { place.turnEnds = self.environment.now() + Self.turn }
         return self.step(scrub, place)
@@ -252,7 +258,8 @@ final class LogScrubber<Env: Environment>: Sendable {
       switch try scrub.step(byteCount: Self.stepByteCount) {
       case .working: self.goOn(place, after: Self.stepByteCount, since: before) { self.step(scrub, place) }
       case .scrubbed(let report):
-        try place.partition.endScrub(scrub)
+        if scrub.lacksTransactions { try scrub.readTransactions(of: place.partition.withAttachedLog { $0.log }) }
+        try place.partition.withAttachedLog { state throws(StorageError) in try state.log.endScrub(scrub) }
         // Many small segments are as much as a large one.
         self.goOn(place, after: report.byteCount % Self.stepByteCount, since: before) { self.take(report, place, next: scrub.nextOffset) }
       case .abandoned: self.leave(place, next: scrub.nextOffset)
@@ -274,7 +281,7 @@ final class LogScrubber<Env: Environment>: Sendable {
 
   private func take(_ report: ScrubReport, _ place: Place, next: Offset?) {
     let damaged = Damaged(partition: place.partition, report: report)
-    let isConcerned = place.partition.isConcerned(by: report)
+    let isConcerned = damaged.isInLog
     let isNews = self.state.withLock { state in
       state.round?.byteCount += report.byteCount
       state.round?.damageCount += report.damages.count
@@ -303,7 +310,7 @@ final class LogScrubber<Env: Environment>: Sendable {
 
   private func tryAgain(_ damaged: Damaged) {
     let partitions = self.state.withLock { $0.partitions }
-    guard partitions().contains(where: { $0 === damaged.partition }), damaged.partition.isConcerned(by: damaged.report) else {
+    guard partitions().contains(where: { $0 === damaged.partition }), damaged.isInLog else {
       self.state.withLock { _ = $0.known.removeValue(forKey: damaged.key) }
       return self.end(nil)
     }
@@ -352,9 +359,14 @@ final class LogScrubber<Env: Environment>: Sendable {
     }
     do throws(StorageError) {
       let now = self.environment.wallClock()
-      guard let repair = try partition.beginRepair(of: report.baseOffset, now: now) else {
+      let repair = try partition.withAttachedLog { state throws(StorageError) in
+        let active = state.log.activeSegmentBaseOffset
+        defer { if state.log.activeSegmentBaseOffset != active { PartitionFlusher(partition).segmentClosed(state) } }
+        return try state.log.beginRepair(of: report.baseOffset, highWatermark: state.highWatermark, now: now)
+      }
+      guard let repair else {
         // The recovery point must pass the segment first.
-        partition.scheduleCheckpoint()
+        PartitionFlusher(partition).scheduleCheckpoint()
         return done(.postponed)
       }
       DamageRepair(partition: partition, repair: repair, scrubber: self, sources: sources, done: done).step()

@@ -1,0 +1,81 @@
+import Environment
+import LogCore
+import Model
+import Replication
+import Storage
+import Synchronization
+
+/// Deletes the oldest records of one partition, by the topic's retention or for DeleteRecords, and reports the new log start offset.
+struct LogRetention<Env: Environment>: Sendable {
+  private let partition: Partition<Env>
+
+  init(_ partition: Partition<Env>) { self.partition = partition }
+
+  /// Moves the log start to `offset`, -1 for the high watermark; returns where it is now. The other replicas follow: see
+  /// `Partition.awaitLowWatermark`.
+  func deleteRecords(before offset: Int64, clientID: String?) -> Result<Offset, ErrorCode.Refusal> {
+    var hasMoved = false
+    let result: Result<Offset, ErrorCode.Refusal> = self.partition.step { state, effects in
+      if let resignation = state.replica.leader.resignation { return .failure(.init(code: resignation)) }
+      let target = offset == -1 ? state.replica.leader.highWatermark : Offset(offset)
+      guard target >= .zero, target <= state.replica.leader.highWatermark else { return .failure(.init(code: .offsetOutOfRange)) }
+      do throws(StorageError) {
+        hasMoved = target > state.log.logStartOffset
+        try state.log.advanceLogStart(to: target)
+        self.noteLogStart(&state, &effects)
+        return .success(state.log.logStartOffset)
+      } catch {
+        return .failure(.init(code: error.errorCode))
+      }
+    }
+    if hasMoved, case .success(let start) = result {
+      self.partition.events.record(
+        .recordsDeleted(self.partition.topicPartition, logStartOffset: start, cause: .deleteRecords(clientID: clientID)))
+    }
+    return result
+  }
+
+  /// Takes segments that retention no longer keeps out of the log. Blocks, without the partition's lock: on the background lane.
+  func applyRetention(now: Timestamp) throws(StorageError) -> SegmentRemoval<Env.Disk>? {
+    let now = self.partition.environment.makes(.expiresRecordsEarly) ? Timestamp(now.rawValue + 1_000) : now
+    let ticket = try self.partition.withAttachedLog { state throws(StorageError) in
+      state.isInService ? try state.log.beginRetention(highWatermark: state.highWatermark, now: now) : nil
+    }
+    guard let ticket else { return nil }
+    let isCheckpointed: Bool
+    do throws(DiskError) { isCheckpointed = try ticket.run() } catch {
+      if self.partition.isDeleted { return nil }
+      self.partition.failIfUnsynced(error)
+      throw .disk(error)
+    }
+    var start: Offset?
+    let outcome: Result<SegmentRemoval<Env.Disk>?, StorageError> = self.partition.stepWithAttachedLog { state, effects in
+      do throws(StorageError) {
+        let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed)
+        self.noteLogStart(&state, &effects)
+        if removal != nil { start = state.log.logStartOffset }
+        // Under the lock, as a deletion is: files are renamed by their paths, and a topic that is made anew has the same ones.
+        do throws(DiskError) { try removal?.mark() } catch {
+          // The log has to be opened anew: files that it does not know would stay for ever, and mislead a recovery.
+          state.log.takeOffline("cannot delete segments past retention: \(error)")
+          effects.failure = .disk(error)
+          throw .disk(error)
+        }
+        return .success(removal)
+      } catch {
+        return .failure(error)
+      }
+    }
+    // Consumers see the new log start offset even if the files could not be removed.
+    if let start { self.partition.events.record(.recordsDeleted(self.partition.topicPartition, logStartOffset: start, cause: .retention)) }
+    return try outcome.get()
+  }
+
+  private func noteLogStart(_ state: inout Partition<Env>.State, _ effects: inout Partition<Env>.Effects) {
+    let offset = state.log.logStartOffset
+    switch state.role {
+    case .leader: self.partition.handle(Partition<Env>.Machine.Input.logStartAdvanced(to: offset), &state, &effects)
+    case .follower: self.partition.handle(Partition<Env>.Follower.Input.logStartAdvanced(to: offset), &state, &effects)
+    }
+  }
+}

@@ -365,8 +365,8 @@ final class LogScrubber<Env: Environment>: Sendable {
         return try state.log.beginRepair(of: report.baseOffset, highWatermark: state.highWatermark, now: now)
       }
       guard let repair else {
-        // The recovery point must pass the segment first.
-        PartitionFlusher(partition).scheduleCheckpoint()
+        // The recovery point must pass the segment first. The optimizer takes the flusher for the partition's only owner, and would warn.
+        withExtendedLifetime(PartitionFlusher(partition)) { $0.scheduleCheckpoint() }
         return done(.postponed)
       }
       DamageRepair(partition: partition, repair: repair, scrubber: self, sources: sources, done: done).step()

@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 
-swift build -c release --product fuzz
+CC=$(realpath ../../.ci/cc) swift build -c release --product fuzz -debug-info-format none
 # Swift leaks by design at exit (lazy globals), and symbolizing a trap can take minutes.
 export ASAN_OPTIONS=detect_leaks=0:symbolize=0
 for target in ${FUZZ_TARGETS:-stream message produce fetched metadata login sasl jaas oauth keystore config}; do

@@ -1,4 +1,5 @@
 import ArgumentParser
+import CPosix
 
 /// The subcommands that this target adds to `apus`.
 package enum CommandList {
@@ -10,5 +11,11 @@ package enum CommandList {
       ContextCommand.self, VerifyCommand.self, ExplainCommand.self, DoctorCommand.self, DebugCommand.self, ConsoleCommand.self,
       BenchCommand.self, LogCommand.self, StorageCommand.self, MigrateCommand.self, ConfigReferenceCommand.self,
     ]
+  }
+
+  /// Sets up the process for the command in `arguments`. Must run before any thread starts.
+  package static func prepareProcess(for arguments: [String]) {
+    // The task that fills the producer's buffer moves between threads. With an arena for each, each would grow to the buffer's size.
+    if arguments.first == ProduceCommand.configuration.commandName { apus_share_malloc_arena() }
   }
 }

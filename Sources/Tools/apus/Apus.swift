@@ -24,6 +24,7 @@ struct Apus: AsyncParsableCommand {
   static func main() async {
     let arguments = Array(CommandLine.arguments.dropFirst())
     if LabLauncher.handles(arguments) { self.exit(withError: LabLauncher.exec(arguments)) }
+    CommandList.prepareProcess(for: arguments)
     await self.runAsRoot(BootstrapFlag.resolvingAlias(in: arguments))
   }
 }

@@ -7,6 +7,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#ifdef __GLIBC__
+#include <malloc.h>
+#endif
 #include <stdio.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -125,4 +128,10 @@ int apus_is_cached(int fd, int64_t offset) {
 void apus_shut_sockets(void) {
   // Numbers are given out from the lowest, so that a long gap is the end.
   for (int fd = 3, gap = 0; gap < 4096; fd++) gap = shutdown(fd, SHUT_RDWR) != 0 && errno == EBADF ? gap + 1 : 0;
+}
+
+void apus_share_malloc_arena(void) {
+#ifdef __GLIBC__
+  mallopt(M_ARENA_MAX, 1);
+#endif
 }

@@ -33,3 +33,6 @@ void apus_shut_sockets(void);
 
 /// How wrong the system's clock may be, in microseconds; -1 if nothing keeps it right, -2 where the system does not say.
 int64_t apus_clock_error(void);
+
+/// Makes all threads allocate from one arena, so that each reuses what the others have freed. Call it before any other thread allocates.
+void apus_share_malloc_arena(void);

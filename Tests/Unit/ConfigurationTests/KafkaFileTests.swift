@@ -71,6 +71,7 @@ import Testing
     ("DEFAULT_REPLICATION_FACTOR=3", "default.replication.factor"), ("log.retention.hour=720", "log.retention.hours"),
     ("log.retension.ms=-1", "log.retention.ms"), ("log.dris=/data", "log.dirs"), ("listners=SSL://h:1", "listeners"),
     ("delete.topics.enable=False", "delete.topic.enable"), (tls + "ssl.client.auht=required", "ssl.client.auth"),
+    ("cluster.bootstrap.enabled=false", "cluster.bootstrap.enable"),
     (tls + "listener.name.ssl.ssl.clientauth=required", "listener.name.ssl.ssl.client.auth"),
     (tls + "listeners.name.ssl.ssl.client.auth=required", "listener.name.ssl.ssl.client.auth"),
   ])

@@ -16,7 +16,7 @@ public final class ClusterKeys: KeyGroup {
     "controller.quorum.auto.join.enable", .boolean, "false", kafka: .has,
     "Whether a controller automatically adds itself as a voter of a dynamic quorum.")
   public let bootstrapEnable: BrokerKey<Bool> = .init(
-    "cluster.bootstrap.enable", .boolean, "true", kafka: .lacks,
+    "cluster.bootstrap.enable", .boolean, "true", kafka: .lacks, traits: [.safeValue("false")],
     """
     Whether this node may form a new cluster when its metadata log is empty. Set it to false after the first start, so that a volume that \
     is not mounted cannot start an empty cluster. The node can still join a running one. Specific to Apus.

@@ -52,7 +52,9 @@ public enum ConfigRegistry {
   }
 
   static func unknownTopicConfig(_ name: String) -> ConfigError {
-    ConfigError(name, "Unknown topic config name: \(name)" + suggestion(name, self.topicConfigs))
+    let overriding = self.topicConfigs.first { self.synonyms(ofTopicConfig: $0.name).contains { $0.name == name } }
+    let hint = overriding.map { " (a broker key; for a topic, use \($0.name))" } ?? suggestion(name, self.topicConfigs)
+    return ConfigError(name, "Unknown topic config name: \(name)" + hint)
   }
 
   static func suggestion(_ name: String, _ definitions: [ConfigDefinition]) -> String {

@@ -60,7 +60,7 @@ struct MisspelledKeys {
   }
 
   /// Two edits, or in a short key one edit or swap. The keys of vendors and clients differ by whole words.
-  private static func isNear(_ key: String, _ known: String) -> Bool {
+  static func isNear(_ key: String, _ known: String) -> Bool {
     guard let distance = editDistance(Array(key.utf8), Array(known.utf8), limit: 2) else { return false }
     return distance < 2 || known.utf8.count >= 12 || key.utf8.sorted() == known.utf8.sorted()
   }

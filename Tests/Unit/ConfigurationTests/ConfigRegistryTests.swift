@@ -101,6 +101,12 @@ import Testing
     #expect(error.description == "Unknown topic config name: retention (did you mean retention.ms?)")
   }
 
+  @Test(arguments: [("log.retention.ms", "retention.ms"), ("log.retention.hours", "retention.ms"), ("log.roll.ms", "segment.ms")])
+  func aBrokerKeyOnATopicNamesTheTopicKey(_ brokerKey: String, _ topicKey: String) throws {
+    let error = try #require(throws: ConfigError.self) { try TopicConfig.validate([brokerKey: "1"], over: TopicConfig()) }
+    #expect(error.description == "Unknown topic config name: \(brokerKey) (a broker key; for a topic, use \(topicKey))")
+  }
+
   @Test func relationsAreChecked() throws {
     let error = try #require(throws: ConfigError.self) {
       try TopicConfig.validate(["min.compaction.lag.ms": "10", "max.compaction.lag.ms": "9"], over: TopicConfig())

@@ -101,6 +101,7 @@ import Testing
   private static let warnings: [(String, String)] = [
     ("ssl.keystore.location=x", "no listener uses TLS"), ("sasl.enabled.mechanisms=GSSAPI", "no listener uses SASL"),
     ("super.users=User:a", "not enforced"), ("principal.builder.class=com.X", "cannot load"),
+    ("\(sasl)listener.name.sals_ssl.ssl.client.auth=required", "no listener SALS_SSL (did you mean SASL_SSL?)"),
     ("\(sasl)listener.name.typo.ssl.client.auth=required", "no listener TYPO"), ("\(sasl)ssl.client.auth=required", "ignored on SASL_SSL"),
     ("\(sasl)sasl.jaas.config=x", "<mechanism>"),
     (

@@ -57,9 +57,11 @@ struct SecurityWarnings {
     }
     var listeners = self.security.listenersInUse + (self.security.http.map { [$0] } ?? [])
     if let prefixed {
+      let similar = listeners.first { MisspelledKeys.isNear(prefixed.listener, $0.name.lowercased()) }
       listeners.removeAll { $0.name.lowercased() != prefixed.listener }
       guard let listener = listeners.first else {
-        return prefixed.listener == "http" ? "http.ssl.enable is false" : "this node uses no listener \(prefixed.listener.uppercased())"
+        if prefixed.listener == "http" { return "http.ssl.enable is false" }
+        return "this node uses no listener \(prefixed.listener.uppercased())" + (similar.map { " (did you mean \($0.name)?)" } ?? "")
       }
       if let mechanism = prefixed.mechanism?.uppercased(), !listener.mechanisms.isEmpty,
         !listener.mechanisms.contains(where: { $0.rawValue == mechanism })

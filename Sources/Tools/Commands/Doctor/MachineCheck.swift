@@ -40,7 +40,7 @@ enum MachineCheck {
   static func openFiles(max: Int) -> Finding {
     let text = "the limit is \(Readable.count(max)) per process"
     if max >= 100_000 { return .good("open files", text) }
-    let fix = "set LimitNOFILE=1000000 in the systemd unit, or raise the hard limit of nofile in /etc/security/limits.conf"
+    let fix = "set LimitNOFILE=524288 in the systemd unit, or raise the hard limit of nofile in /etc/security/limits.conf"
     let needs = "\(text); a broker needs one for each connection and a few for each partition"
     return max < 10_000 ? .bad("open files", needs, fix: fix) : .doubtful("open files", needs, fix: fix)
   }
@@ -87,7 +87,7 @@ enum MachineCheck {
     } catch {
       return .bad(
         "disk sync", "cannot write to \(directory): \(error)",
-        fix: "give the broker's user write access (chown), or choose another directory with --data")
+        fix: "run doctor as the broker's user; if that fails too, give it write access (chown), or choose another directory with --data")
     }
   }
 

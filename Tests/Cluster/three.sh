@@ -66,6 +66,7 @@ TEXT
 down() {
   local pids=() pid
   for node in 1 2 3; do if pid=$(running $node); then kill "$pid" && pids+=("$pid"); fi; done
+  [ ${#pids[@]} != 0 ] || echo "${0##*/}: no node runs with its data in $data; use the directory in which you started them" >&2
   for pid in ${pids[@]+"${pids[@]}"}; do
     for _ in $(seq 600); do kill -0 "$pid" 2>/dev/null || break; sleep 0.1; done
     ! kill -0 "$pid" 2>/dev/null || { echo "${0##*/}: process $pid did not stop within 60 s" >&2; exit 1; }

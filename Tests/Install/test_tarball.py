@@ -38,6 +38,10 @@ def test_a_file_survives_the_leader(tree, tmp_path):
     check_file_survives_leader_kill(tree / "bin/apus", tmp_path)
 
 
+def test_stopping_in_another_directory_says_that_nothing_was_stopped(tree, tmp_path):
+    assert f"no node runs with its data in {tmp_path}/apus-cluster" in run(tree / "bin/apus-local-cluster", "down", cwd=tmp_path).stderr
+
+
 def test_the_lab_is_found_through_a_symlink(tree, tmp_path):
     (tmp_path / "apus").symlink_to(tree / "bin/apus")
     assert "bully" in run(tmp_path / "apus", "elections", "list").stdout

@@ -22,14 +22,11 @@ struct SimCommandTests {
     #expect(end.code == 0 && end.output.hasPrefix("answersBeforeCommit: seed "), "\(end)")
   }
 
-  /// A limit on CPU time stands in for a trap: both end the process with a signal. These two mutants take much longer than the limit.
-  @Test func aCrashNamesTheMutantAndTheSeed() throws {
-    let names = ["actsOnMetadataBackwards", "fencedStaysInSync"]
-    let end = try ApusProcess(["sim", "mutants"] + names, cpuSeconds: 2).finish(within: 300)
-    #expect(end.code == 1, "\(end)")
-    for name in names {
-      let report = try Regex("\(name): CRASHED with signal \\d+ in seed (\\d+) of .*\\nagain: .* --seed \\1 .*--mutant \(name)\\n")
-      #expect(end.output.contains(report), "\(end)")
-    }
+  /// A limit on CPU time stands in for a trap: both end the process with a signal. The first mutant takes much longer than the limit.
+  @Test func aCrashNamesTheMutantAndTheSeedAndTheNextMutantRuns() throws {
+    let (slow, next) = ("actsOnMetadataBackwards", "fencedStaysInSync")
+    let end = try ApusProcess(["sim", "mutants", slow, next], cpuSeconds: 1).finish(within: 300)
+    let report = "\(slow): CRASHED with signal \\d+ in seed (\\d+) of .*\\nagain: .* --seed \\1 .*--mutant \(slow)\\n\(next): "
+    #expect(try end.code == 1 && end.output.contains(Regex(report)), "\(end)")
   }
 }

@@ -12,6 +12,7 @@ import Wire
 @Suite("A damaged log directory")
 struct DamagedDirectoryTests {
   private static let settings = ["offsets.topic.num.partitions": "1", "segment.zstd.lag.ms": "0"]
+  private static let roster = "/data/apus-directories"
   private static let values = (0..<40).map { "value \($0) " + String(repeating: "x", count: $0 * 5) }
 
   /// A directory with a bit of everything, closed in good order or not.
@@ -54,11 +55,38 @@ struct DamagedDirectoryTests {
         #expect(error.description.contains(path) || error.description.contains("directory /data "), "\(what): \(error)")
         continue
       }
-      try self.check(node, what)
+      if path == Self.roster {
+        _ = try self.releaseHeldReplicas(node)
+        #expect(try self.check(node, what) == 40, "\(what)")
+      } else {
+        try self.check(node, what)
+      }
     }
   }
 
-  private func check(_ node: TestNode, _ what: String) throws {
+  /// Without its generation, the directory cannot be told from an old copy.
+  @Test func aDamagedRosterHoldsAnOnlyReplicaWithAllItsRecords() throws {
+    let disk = try self.disk(seed: 0)
+    disk.corrupt(Self.roster, at: 4, flipping: 128)
+    let node = try TestNode(disk: disk, seed: 2, settings: Self.settings)
+    #expect(try self.releaseHeldReplicas(node) == ["/data"])
+    #expect(try self.check(node, "after giving up") == 40)
+  }
+
+  /// Does what `apus storage give-up` does. Returns where the logs of the held replicas were found.
+  private func releaseHeldReplicas(_ node: TestNode) throws -> [String] {
+    let held = try node.ask(DescribeLogDirsRequest(topics: nil)).heldReplicas
+    if held.isEmpty { return [] }
+    var request = AlterReplicaLogDirsRequest(dirs: [.init(path: "", topics: [.init(name: "t", partitions: [0])])])
+    request.giveUp = true
+    _ = try node.ask(request)
+    node.environment.advance(by: .seconds(2))
+    return held.map(\.foundIn)
+  }
+
+  /// Returns how many records can be read.
+  @discardableResult
+  private func check(_ node: TestNode, _ what: String) throws -> Int {
     let topics = try node.ask(MetadataRequest(topics: nil)).topics
     #expect(topics.contains { $0.name == "t" && $0.partitions.count == 1 }, "\(what): the topic is missing")
     let configs = try node.ask(
@@ -82,5 +110,6 @@ struct DamagedDirectoryTests {
     }
     // One batch or frame, and what lies between it and the next landmark.
     #expect(readCount > 10 || isKept, "\(what): \(readCount) of 40 can be read")
+    return readCount
   }
 }

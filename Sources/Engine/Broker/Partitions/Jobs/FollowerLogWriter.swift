@@ -13,7 +13,7 @@ import Wire
 enum LogCut: Hashable, Sendable {
   /// Everything from this offset on.
   case end(Offset)
-  /// Everything: the log begins anew at this offset.
+  /// Everything: the log restarts at this offset.
   case restart(Offset)
 }
 

@@ -54,9 +54,9 @@ struct LogRetention<Env: Environment>: Sendable {
         let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed)
         self.noteLogStart(&state, &effects)
         if removal != nil { start = state.log.logStartOffset }
-        // Under the lock, as a deletion is: files are renamed by their paths, and a topic that is made anew has the same ones.
+        // Under the lock, as a deletion is: files are renamed by their paths, and a recreated topic has the same ones.
         do throws(DiskError) { try removal?.mark() } catch {
-          // The log has to be opened anew: files that it does not know would stay for ever, and mislead a recovery.
+          // The log has to be reopened: files that it does not know would stay for ever, and mislead a recovery.
           state.log.takeOffline("cannot delete segments past retention: \(error)")
           effects.failure = .disk(error)
           throw .disk(error)

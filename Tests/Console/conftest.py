@@ -52,6 +52,7 @@ def open_page(browser):
 def cluster(tmp_path_factory):
     """Three brokers with something in them; `cluster.console` is the address of a console that may write."""
     settings = {**STEADY, "min.insync.replicas": 2, "offsets.topic.num.partitions": 1, "http.listener": ""}
+    settings["share.coordinator.state.topic.num.partitions"] = 1
     port = free_ports(1)[0]
     console = {"http.listener": f"127.0.0.1:{port}", "console.writes.enable": "true"}
     with Cluster(tmp_path_factory.mktemp("console"), 3, settings, per_node={1: console}) as cluster:

@@ -81,6 +81,13 @@ def test_groups(cluster, records, open_page):
     expect(page.locator(".answer")).to_contain_text(f"{lag} records behind" if lag > 1 else "1 record behind" if lag else "No lag")
 
 
+def test_a_share_group_shows_its_oldest_record(cluster, records, open_page):
+    cluster.apus("consume", "orders", "--share", "--group", "workers", "--from-beginning", "--count", 1, "--release", "--json")
+    page = open_page(cluster.console, "#/groups/workers?sort=-Deliveries")
+    expect(page.get_by_text("Share group. Empty")).to_be_visible()
+    expect(rows(page, "6 partitions").first.locator("td:nth-last-child(-n+3)")).to_have_text(["0", "1", "a fetch"])
+
+
 def test_a_failover_explains_itself(cluster, open_page):
     """A broker is killed: without a reload the page says so, names the cause, and leads to the partition."""
     controller = cluster.controller()

@@ -1,4 +1,4 @@
-// One consumer group: who is in it, and how far it has read.
+// One consumer or share group: who is in it, and how far it has read.
 
 import { question } from './address.js';
 import { h } from './dom.js';
@@ -7,26 +7,36 @@ import { partitionLink } from './stories.js';
 import { table } from './table.js';
 import { count, counted, duration } from './text.js';
 
+const shareColumns = [
+  { title: 'Acquired', isNumber: true, isMinor: true, value: (row) => row.acquired },
+  { title: 'Oldest record', isNumber: true, value: (row) => row.oldest?.offset },
+  { title: 'Deliveries', isNumber: true, value: (row) => row.oldest?.deliveryCount },
+  { title: 'Waits for', value: (row) => row.oldest && waitsFor(row.oldest) },
+];
+
 export default {
   title: ([name]) => `Group ${name}`,
   search: 'Search members and partitions',
   sources: ([id]) => ({ group: { path: `/api/group?${question({ id })}` } }),
   view({ group }, { choices }) {
     const { state, coordinator, assignor, members, offsets } = group;
+    const isShare = group.type === 'share';
     const clients = new Map(members.map((member) => [member.id, `${member.clientId} ${member.host}`]));
     return [
-      h('p', { class: 'answer' }, answer(lag(group))),
-      h('p', null, `${state}, coordinated by broker ${coordinator}`, assignor && `, partitions assigned by ${assignor}`, '.'),
+      h('p', { class: 'answer' }, answer(lag(group), isShare)),
+      h('p', null, isShare && 'Share group. ', `${state}, coordinated by broker ${coordinator}`,
+        assignor && `, partitions assigned by ${assignor}`, '.'),
       table({
         noun: 'partition', rows: offsets, choices, key: (row) => `${row.topic}-${row.partition}`,
         empty: 'No assigned partitions or committed offsets.',
+        detail: (row) => row.problem && h('strong', null, `Problem: ${row.problem}`),
         columns: [
           { title: 'Partition', value: (row) => `${row.topic}-${row.partition}`, cell: partitionLink },
-          { title: 'Committed', isNumber: true, isMinor: true, value: (row) => row.committed },
+          { title: isShare ? 'Start' : 'Committed', isNumber: true, isMinor: true, value: (row) => row.committed },
           { title: 'End', isNumber: true, isMinor: true, value: (row) => row.end },
           { title: 'Lag', isNumber: true, value: (row) => row.lag },
           { title: 'Time lag', isNumber: true, value: (row) => row.lagMs, cell: (row) => (row.lagMs === null ? '–' : duration(row.lagMs)) },
-          { title: 'Consumer', value: (row) => clients.get(row.member) ?? row.member },
+          ...(isShare ? shareColumns : [{ title: 'Consumer', value: (row) => clients.get(row.member) ?? row.member }]),
         ],
       }),
       table({
@@ -45,8 +55,13 @@ export default {
   },
 };
 
-function answer({ lag: records, behind }) {
-  if (records === null) return h('strong', null, 'No committed offsets.');
+function waitsFor({ state, member, clientId, host, lockRemainingMs }) {
+  if (state !== 'acquired') return state === 'available' ? 'a fetch' : 'the dead-letter topic';
+  return `${host === null ? 'a former member' : `${clientId} at ${host}`} (${member}), lock expires in ${duration(lockRemainingMs)}`;
+}
+
+function answer({ lag: records, behind }, isShare) {
+  if (records === null) return h('strong', null, isShare ? 'The lag is not known.' : 'No committed offsets.');
   if (records === 0) return h('strong', null, 'No lag.');
   return [h('strong', null, `${counted(records, 'record')} behind`), `, time lag ${duration(behind)}.`];
 }

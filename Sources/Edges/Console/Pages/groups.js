@@ -1,4 +1,4 @@
-// All consumer groups, with how far they are behind.
+// All consumer and share groups, with how far they are behind.
 
 import { place, question } from './address.js';
 import { h } from './dom.js';

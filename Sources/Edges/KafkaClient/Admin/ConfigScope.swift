@@ -11,7 +11,7 @@ package struct ConfigScope: Hashable, Sendable {
   }
 
   package static func loggers(_ broker: Int32) -> ConfigScope { ConfigScope(type: 8, name: String(broker), broker: broker) }
-  package static func group(_ name: String) -> ConfigScope { ConfigScope(type: 32, name: name, broker: nil) }
+  package static func group(_ name: String, at broker: Int32? = nil) -> ConfigScope { ConfigScope(type: 32, name: name, broker: broker) }
 
   /// Names the scope in an error.
   var subject: String { self.broker.map { "broker \($0)" } ?? (self.type == 4 ? "cluster defaults" : self.name) }

@@ -3,7 +3,7 @@ public struct GroupListing: Hashable, Sendable {
   public var name: String
   /// `Stable`, `Empty` and so on; empty where the broker is too old to say.
   public var state: String
-  /// `classic` or `consumer`; empty where the broker is too old to say.
+  /// `classic`, `consumer` or `share`; empty where the broker is too old to say.
   public var type: String
   /// `consumer`, or what else forms groups; empty for a group of which there are only offsets.
   public var protocolType: String
@@ -28,6 +28,8 @@ public struct GroupDescription: Hashable, Sendable {
   /// The broker that coordinates the group.
   public var coordinator: Int32
   public var members: [Member]
+
+  public var isShareGroup: Bool { self.type == "share" }
 }
 
 /// How far a group has read a partition.

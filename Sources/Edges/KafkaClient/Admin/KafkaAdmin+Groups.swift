@@ -25,13 +25,21 @@ extension KafkaAdmin {
     return groups.sorted { $0.name < $1.name }
   }
 
-  /// A group with its members. GROUP_ID_NOT_FOUND if there is none.
+  /// A consumer, classic or share group with its members. GROUP_ID_NOT_FOUND if there is none.
   public func describeGroup(_ name: String) async throws(KafkaError) -> GroupDescription {
-    do throws(KafkaError) { return try await self.describeConsumers(name) } catch {
-      // A group of the other kind, or a cluster that knows no other.
-      guard error.code == .groupIdNotFound || error.code == .unsupportedVersion || error.kind == .unsupportedVersion else { throw error }
+    // The group has another type, or the cluster does not know this one.
+    func isOtherType(_ error: KafkaError) -> Bool {
+      error.code == .groupIdNotFound || error.code == .unsupportedVersion || error.kind == .unsupportedVersion
     }
-    return try await self.cluster.withCoordinator(of: name, "describe group") { node throws(KafkaError) in
+    do throws(KafkaError) { return try await self.describeConsumers(name) } catch { if !isOtherType(error) { throw error } }
+    do throws(KafkaError) { return try await self.describeClassic(name) } catch let classic {
+      guard classic.code == .groupIdNotFound else { throw classic }
+      do throws(KafkaError) { return try await self.shareGroups.describe(name) } catch { throw isOtherType(error) ? classic : error }
+    }
+  }
+
+  private func describeClassic(_ name: String) async throws(KafkaError) -> GroupDescription {
+    try await self.cluster.withCoordinator(of: name, "describe group") { node throws(KafkaError) in
       let response = try await self.cluster.send(DescribeGroupsRequest(groups: [name]), to: .node(node))
       guard let group = response.groups.first else { throw Self.missing("group \(name)") }
       if group.errorCode != .none { throw KafkaError(group.errorCode, group.errorMessage, about: "group \(name)", needs: .describe) }

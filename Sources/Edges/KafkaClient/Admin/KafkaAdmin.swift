@@ -32,6 +32,9 @@ public final class KafkaAdmin: Sendable {
     }
   }
 
+  /// The calls for share groups and their offsets.
+  public var shareGroups: ShareGroupAdmin { ShareGroupAdmin(admin: self) }
+
   /// How long a broker may take over one request.
   var timeoutMs: Int32 { Int32(clamping: self.cluster.configuration.requestTimeout.wholeMilliseconds) }
 

@@ -60,6 +60,7 @@ package final class ConsoleAnswers: Sendable {
     case .groups: return GroupReport.json(try await self.admin.listGroups())
     case .group(let name):
       let group = try await self.admin.describeGroup(name)
+      if group.isShareGroup { return try await ShareGroupReport(group, self.admin).json }
       return GroupReport.json(group, try await GroupReport.rows(of: group, self.admin), now: WallClock.milliseconds())
     case .records(let query): return try await ConsoleRecords(self.configuration).read(query)
     case .elect, .createTopic, .deleteTopic, .produce: return try await self.change(question)

@@ -113,7 +113,10 @@ package struct Pseudonyms {
     switch value {
     case .string(let text): return .string(self.hide(in: text))
     case .array(let elements): return .array(elements.map { self.hide(in: $0) })
-    case .object(let members): return .object(members.map { ($0.0, self.hide(in: $0.1)) })
+    case .object(let members):
+      // A share partition's problem can name a dead-letter topic that does not exist, and so has no pseudonym.
+      let hidesProblem: Bool = if case .string? = value["problem"] { value["acquired"] != nil } else { false }
+      return .object(members.map { ($0.0, hidesProblem && $0.0 == "problem" ? .string("(hidden)") : self.hide(in: $0.1)) })
     case .null, .bool, .integer, .number, .numberText: return value
     }
   }

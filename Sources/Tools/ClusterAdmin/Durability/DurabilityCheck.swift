@@ -171,7 +171,7 @@ struct DurabilityCheck {
     else { return }
     let names = self.state.topics.filter { topic in
       let value = self.state.topicConfigs[topic.name]?[key].map(Settings.normalized) ?? inherited
-      return topic.name != "__transaction_state" && Settings.strength(value) < Settings.strength(inherited)
+      return !InternalTopicCheck.hasOwnMinISR(topic.name) && Settings.strength(value) < Settings.strength(inherited)
     }.map(\.name).sorted()
     guard let first = names.first else { return }
     let options = "--delete-config \(key)\(self.bootstrap)"

@@ -33,6 +33,18 @@ package enum GroupReport {
   }
 
   package static func json(_ group: GroupDescription, _ rows: [Row], now: Int64) -> JSONValue {
+    let offsets: [JSONValue] = rows.map { row in
+      .object([
+        ("topic", .string(row.partition.topic)), ("partition", .integer(Int64(row.partition.partition))),
+        ("committed", ClusterText.json(row.committed)), ("end", ClusterText.json(row.end)), ("lag", ClusterText.json(row.lag)),
+        ("lagMs", ClusterText.json(row.lag == 0 ? 0 : row.oldest.map { max(0, now - $0) })),
+        ("member", row.member.map { .string($0.id) } ?? .null),
+      ])
+    }
+    return Self.json(group, offsets: offsets)
+  }
+
+  static func json(_ group: GroupDescription, offsets: [JSONValue]) -> JSONValue {
     .object([
       ("name", .string(group.name)), ("state", .string(group.state)), ("type", .string(group.type)), ("assignor", .string(group.assignor)),
       ("coordinator", .integer(Int64(group.coordinator))),
@@ -47,18 +59,7 @@ package enum GroupReport {
             ])
           })
       ),
-      (
-        "offsets",
-        .array(
-          rows.map { row in
-            .object([
-              ("topic", .string(row.partition.topic)), ("partition", .integer(Int64(row.partition.partition))),
-              ("committed", ClusterText.json(row.committed)), ("end", ClusterText.json(row.end)), ("lag", ClusterText.json(row.lag)),
-              ("lagMs", ClusterText.json(row.lag == 0 ? 0 : row.oldest.map { max(0, now - $0) })),
-              ("member", row.member.map { .string($0.id) } ?? .null),
-            ])
-          })
-      ),
+      ("offsets", .array(offsets)),
     ])
   }
 }

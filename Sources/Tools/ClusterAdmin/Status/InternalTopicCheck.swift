@@ -22,16 +22,33 @@ struct ClusterRepair: Equatable {
   var json: JSONValue { .object([("problem", .string(self.problem)), ("command", .string(self.command))]) }
 }
 
-/// Compares `__consumer_offsets` and `__transaction_state` with the broker configuration that they should have been created from.
+/// Compares the coordinators' topics with the broker configuration that they should have been created from.
 ///
 /// The partition count is not checked. Any count works, and a change would map groups to partitions that lack their offsets.
 struct InternalTopicCheck {
-  private static let transactions = "__transaction_state"
-  private static let keysByTopic: [String: (factor: String, segmentBytes: String)] = [
-    "__consumer_offsets": (Keys.groups.offsetsTopicReplicationFactor.name, Keys.groups.offsetsTopicSegmentBytes.name),
-    Self.transactions: (Keys.transactions.stateLogReplicationFactor.name, Keys.transactions.stateLogSegmentBytes.name),
+  /// What a topic holds, and the broker keys that it is created from.
+  private struct Expectation {
+    var contents: String
+    var factor: String
+    var segmentBytes: String
+    var minISR: String?
+  }
+
+  private static let shareState: String = "__share_group_state"
+  private static let keysByTopic: [String: Expectation] = [
+    "__consumer_offsets": Expectation(
+      contents: "committed offsets", factor: Keys.groups.offsetsTopicReplicationFactor.name,
+      segmentBytes: Keys.groups.offsetsTopicSegmentBytes.name),
+    "__transaction_state": Expectation(
+      contents: "transaction state", factor: Keys.transactions.stateLogReplicationFactor.name,
+      segmentBytes: Keys.transactions.stateLogSegmentBytes.name, minISR: Keys.transactions.stateLogMinISR.name),
+    Self.shareState: Expectation(
+      contents: "share group state", factor: Keys.shares.stateTopicReplicationFactor.name,
+      segmentBytes: Keys.shares.stateTopicSegmentBytes.name, minISR: Keys.shares.stateTopicMinISR.name),
   ]
-  private static let minISRKey = Keys.transactions.stateLogMinISR.name
+  private static let retentionKeys: [String] = [Keys.topic.retentionMs.name, Keys.topic.retentionBytes.name]
+
+  static func hasOwnMinISR(_ topic: String) -> Bool { Self.keysByTopic[topic]?.minISR != nil }
 
   var topicConfigs: [String: [String: String]] = [:]
   var brokerConfigs: [ConfigEntry] = []
@@ -45,7 +62,7 @@ struct InternalTopicCheck {
   private func repairs(for topic: TopicDescription, brokerCount: Int, _ target: String) -> [ClusterRepair] {
     guard let keys = Self.keysByTopic[topic.name] else { return [] }
     let configs = self.topicConfigs[topic.name] ?? [:]
-    let contents = topic.name == Self.transactions ? "transaction state" : "committed offsets"
+    let contents = keys.contents
     var repairs: [ClusterRepair] = []
     func alter(_ settings: [String: String], because problem: String) {
       let options = settings.sorted { $0.key < $1.key }.map { " --config \($0.key)=\($0.value)" }.joined()
@@ -55,7 +72,15 @@ struct InternalTopicCheck {
           change: .init(topic: topic.name, configs: settings)))
     }
 
-    if let policy = configs[Keys.topic.cleanupPolicy.name], policy != "compact" {
+    if topic.name == Self.shareState {
+      // Retention comes first: the delete policy would put it into effect.
+      for key in Self.retentionKeys {
+        if let value = configs[key], !value.hasPrefix("-") { alter([key: "-1"], because: "\(key)=\(value): retention deletes \(contents)") }
+      }
+      if let policy = configs[Keys.topic.cleanupPolicy.name], policy.contains("compact") {
+        alter([Keys.topic.cleanupPolicy.name: "delete"], because: "cleanup.policy=\(policy): compaction deletes \(contents)")
+      }
+    } else if let policy = configs[Keys.topic.cleanupPolicy.name], policy != "compact" {
       var settings = [Keys.topic.cleanupPolicy.name: "compact"]
       settings[Keys.topic.segmentBytes.name] = self.setting(keys.segmentBytes).map { "\($0.value)" }
       let effect = policy.contains("delete") ? "retention deletes \(contents)" : "it grows without limit"
@@ -74,14 +99,14 @@ struct InternalTopicCheck {
             + " | apus cluster reassign apply - --wait\(target)",
           growth: .init(topic: topic.name, factor: factor)))
     }
-    guard topic.name == Self.transactions else { return repairs }
-    if let minISR = self.setting(Self.minISRKey), let current = configs[Keys.topic.minInSyncReplicas.name].flatMap({ Int($0) }) {
+    guard let minISRKey = keys.minISR else { return repairs }
+    if let minISR = self.setting(minISRKey), let current = configs[Keys.topic.minInSyncReplicas.name].flatMap({ Int($0) }) {
       // By default, the topic stays writable with one replica down.
       let wanted = min(minISR.value, max(actual, factor) - (minISR.isExplicit ? 0 : 1))
       if current < wanted {
         alter(
           [Keys.topic.minInSyncReplicas.name: "\(wanted)"],
-          because: "min.insync.replicas=\(current) instead of \(wanted) (\(Self.minISRKey))")
+          because: "min.insync.replicas=\(current) instead of \(wanted) (\(minISRKey))")
       }
     }
     if configs[Keys.topic.uncleanLeaderElectionEnable.name] == "true" {
@@ -102,9 +127,9 @@ extension InternalTopicCheck {
   /// Reads the configuration from `broker`. What it does not return is not checked.
   init(_ admin: KafkaAdmin, broker: Int32) async {
     let topicKeys = [Keys.topic.cleanupPolicy.name, Keys.topic.minInSyncReplicas.name, Keys.topic.uncleanLeaderElectionEnable.name]
-    let brokerKeys = Self.keysByTopic.values.flatMap { [$0.factor, $0.segmentBytes] } + [Self.minISRKey]
+    let brokerKeys = Self.keysByTopic.values.flatMap { [$0.factor, $0.segmentBytes] } + Self.keysByTopic.values.compactMap { $0.minISR }
     self.init(
-      topicConfigs: (try? await admin.topicConfigs(Self.keysByTopic.keys.sorted(), names: topicKeys)) ?? [:],
+      topicConfigs: (try? await admin.topicConfigs(Self.keysByTopic.keys.sorted(), names: topicKeys + Self.retentionKeys)) ?? [:],
       brokerConfigs: (try? await admin.describeConfigs(.broker(broker), names: brokerKeys)) ?? [])
   }
 }

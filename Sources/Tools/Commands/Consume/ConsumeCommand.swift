@@ -18,9 +18,14 @@ struct ConsumeCommand: AsyncParsableCommand {
       With --group, the consumer joins a consumer group and reads its assigned partitions. It commits the offsets of printed records every \
       few seconds and on exit. The start position applies only to partitions without a committed offset.
 
+      With --share, the group is a share group: its members take records as from a queue. Use --count rather than `head`, because a \
+      record is accepted once it is written to the pipe. With --count, a failed acknowledgement makes the exit code 1. For a new share \
+      group, --from-beginning sets the group config share.auto.offset.reset=earliest. It never rewinds a group.
+
       Examples:
         apus consume logs --from-beginning --exit-at-end | wc -l
         apus consume orders --group billing --from-beginning --json
+        apus consume jobs --share --group workers --count 1
         apus consume logs --from-time -10m --format '%T %p:%o %k=%s\\n'
 
       Lost and restored broker connections, and partitions that cannot be read, are reported on stderr. With --count or --exit-at-end, \
@@ -56,9 +61,11 @@ struct ConsumeCommand: AsyncParsableCommand {
     name: .long,
     help: ArgumentHelp("Group protocol: consumer (server-side assignment, default) or classic (client-side).", valueName: "protocol"))
   var groupProtocol: GroupConfiguration.Assignment?
+  @OptionGroup var share: ShareOptions
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
+    try self.share.check(self)
     if [self.fromBeginning, self.offset != nil, self.fromTime != nil].filter({ $0 }).count > 1 {
       throw ValidationError("Specify only one of --from-beginning, --offset or --from-time.")
     }
@@ -81,6 +88,11 @@ struct ConsumeCommand: AsyncParsableCommand {
 
   func run() async throws {
     if self.count == 0 { return }
+    if self.share.isEnabled, let group {
+      let format: RecordFormat? = self.json ? nil : try RecordFormat(self.format ?? "%s\\n")
+      let worker: ShareWorker = ShareWorker(topic: self.topic, format: format, count: self.count, type: self.share.acknowledgeType)
+      return try await worker.run(try self.client.configuration(), group: group, fromBeginning: self.fromBeginning)
+    }
     var configuration = ConsumerConfiguration(try self.client.configuration())
     configuration.readCommitted = self.readCommitted
     // Who waits for an end is told that it will not come; who follows a topic waits for the broker.

@@ -94,6 +94,8 @@ struct StoredRecord {
   var isLogAppendTime: Bool
   var raw: RawRecord
   var bytes: UnsafeRawBufferPointer
+  /// Only in a share group.
+  var deliveryCount: Int?
 
   var key: UnsafeRawBufferPointer? { self.raw.keyRange.map { UnsafeRawBufferPointer(rebasing: self.bytes[$0]) } }
   var value: UnsafeRawBufferPointer? { self.raw.valueRange.map { UnsafeRawBufferPointer(rebasing: self.bytes[$0]) } }
@@ -151,6 +153,10 @@ enum RecordEnvelope {
     DecimalText.append(Int64(record.partition.partition), to: &output)
     output.append(contentsOf: #","offset":"#.utf8)
     DecimalText.append(record.offset, to: &output)
+    if let count = record.deliveryCount {
+      output.append(contentsOf: #","deliveryCount":"#.utf8)
+      DecimalText.append(Int64(count), to: &output)
+    }
     output.append(contentsOf: (record.isLogAppendTime ? #","tstype":"logappend","ts":"# : #","tstype":"create","ts":"#).utf8)
     DecimalText.append(record.timestamp, to: &output)
     output.append(contentsOf: #","headers":"#.utf8)

@@ -8,7 +8,7 @@ import KafkaClient
 struct GroupCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "group",
-    abstract: "List, describe and delete consumer groups, and reset their offsets.",
+    abstract: "List, describe and delete consumer and share groups, and reset their offsets.",
     discussion: "Exit codes: 0 success; 1 request rejected or cluster unreachable, with the reason on stderr; 64 usage error.",
     subcommands: [
       GroupList.self, GroupDescribe.self, GroupConfigCommand.self, GroupResetOffsets.self, GroupDeleteOffsets.self, GroupDelete.self,
@@ -18,7 +18,7 @@ struct GroupCommand: AsyncParsableCommand {
 /// `apus group list`
 struct GroupList: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "list", abstract: "List consumer groups with their states.",
+    commandName: "list", abstract: "List groups with their states and types.",
     discussion: "Exit codes: 0 success; 1 cluster unreachable; 64 usage error.")
 
   @Flag(name: .long, help: "Print a JSON array.") var json = false
@@ -39,7 +39,7 @@ struct GroupList: AsyncParsableCommand {
 /// `apus group delete`
 struct GroupDelete: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "delete", abstract: "Delete consumer groups and their committed offsets.",
+    commandName: "delete", abstract: "Delete groups and their offsets.",
     discussion: "Exit codes: 0 all groups deleted; 1 a deletion was rejected, for example of a group with members; 64 usage error.")
 
   @Argument(help: "Group ids.") var names: [String]

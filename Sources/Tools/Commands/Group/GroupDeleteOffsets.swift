@@ -7,7 +7,11 @@ import KafkaClient
 struct GroupDeleteOffsets: AsyncParsableCommand {
   static let configuration: CommandConfiguration = CommandConfiguration(
     commandName: "delete-offsets", abstract: "Delete a group's committed offsets for topics that it no longer subscribes to.",
-    discussion: "Exit codes: 0 success; 1 a deletion was rejected, or there is no such offset; 64 usage error.")
+    discussion: """
+      A share group must have no members, and its offsets are deleted for whole topics only.
+
+      Exit codes: 0 success; 1 a deletion was rejected, or there is no such offset; 64 usage error.
+      """)
 
   @Argument(help: "Group id.") var name: String
   @Option(name: .long, parsing: .singleValue, help: PartitionSelection.help) var topic: [PartitionSelection]
@@ -17,8 +21,9 @@ struct GroupDeleteOffsets: AsyncParsableCommand {
 
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
-      let committed = try await admin.groupOffsets(self.name)
-      let partitions = try await PartitionSelection.resolve(self.topic, admin).filter { committed[$0] != nil }
+      let offsets: GroupOffsets = try await GroupOffsets(self.name, admin)
+      let committed = offsets.current
+      let partitions = try await offsets.deletable(self.topic)
       if partitions.isEmpty { throw CommandFailure("group \(TerminalText.escaped(self.name)) has no committed offsets there") }
       func table(without errors: [TopicPartition: KafkaError]) -> ResultTable {
         var table = ResultTable(["topic", "partition", "offset"])
@@ -27,7 +32,7 @@ struct GroupDeleteOffsets: AsyncParsableCommand {
         return table
       }
       try self.confirmation.ask("Delete these offsets of group \(self.name)?", details: table(without: [:]).lines)
-      try table(without: await admin.deleteGroupOffsets(self.name, partitions)).finish(json: self.json)
+      try table(without: await offsets.delete(partitions)).finish(json: self.json)
     }
   }
 }

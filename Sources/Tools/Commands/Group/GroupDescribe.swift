@@ -11,6 +11,9 @@ struct GroupDescribe: AsyncParsableCommand {
     discussion: """
       LAG is the end offset minus the committed offset. BEHIND is the age of the oldest record in the lag.
 
+      In a share group, all records before START are finished, LAG counts the unfinished ones, and ACQUIRED those that members hold. \
+      OLDEST, DELIVERIES and WAITS-FOR describe the oldest unacknowledged record. Kafka brokers do not report the last four columns.
+
       Exit codes: 0 success; 1 group not found or cluster unreachable; 64 usage error.
       """)
 
@@ -21,6 +24,10 @@ struct GroupDescribe: AsyncParsableCommand {
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
       let group = try await admin.describeGroup(self.name)
+      if group.isShareGroup {
+        let report: ShareGroupReport = try await ShareGroupReport(group, admin)
+        return self.json ? Listing.print(report.json) : ShareGroupText.print(report)
+      }
       let rows = try await GroupReport.rows(of: group, admin)
       let now = WallClock.milliseconds()
       var output = StandardOutput()

@@ -10,6 +10,8 @@ struct GroupResetOffsets: AsyncParsableCommand {
     discussion: """
       The group must have no active members. Without --topic, every partition with a committed offset is reset.
 
+      For a share group, this sets the start offsets. Every record from there on is delivered again, even if it was accepted.
+
       Examples:
         apus group reset-offsets billing --to-earliest --dry-run
         apus group reset-offsets billing --topic orders --to-time 2026-11-23T00:00:00Z
@@ -36,6 +38,7 @@ struct GroupResetOffsets: AsyncParsableCommand {
   @Option(
     name: .long, help: ArgumentHelp("Reset the partitions in this CSV file of [group,]topic,partition,offset.", valueName: "file"))
   var fromFile: String?
+  @Flag(name: .long, help: "If the group does not exist, create it as a share group.") var share: Bool = false
   @Flag(name: .long, help: "Print the new offsets as CSV for --from-file, without committing them.") var export: Bool = false
   @Flag(name: .long, help: "Show the new offsets without committing them.") var dryRun = false
   @Flag(name: .long, help: "Commit the new offsets. This is the default, unlike in Kafka's script.") var execute: Bool = false
@@ -58,8 +61,9 @@ struct GroupResetOffsets: AsyncParsableCommand {
   func run() async throws {
     let listed = try self.fromFile.map { try OffsetCSV.read($0, group: self.name) }
     try await TopicCommand.withAdmin(self.client) { admin in
-      let committed = try await admin.groupOffsets(self.name)
-      var partitions = committed.keys.sorted()
+      let offsets: GroupOffsets = try await GroupOffsets(self.name, isShareGroup: self.share, admin)
+      let (committed, memberCount) = (offsets.current, offsets.memberCount)
+      var partitions = offsets.partitions
       if !self.topic.isEmpty { partitions = try await PartitionSelection.resolve(self.topic, admin) }
       if let listed {
         partitions = self.topic.isEmpty ? listed.keys.sorted() : partitions.filter { listed[$0] != nil }
@@ -68,8 +72,6 @@ struct GroupResetOffsets: AsyncParsableCommand {
       if partitions.isEmpty {
         throw CommandFailure("group \(self.name) has no committed offsets: specify its topics with --topic")
       }
-      // A group that has never had one is none to describe.
-      let memberCount = (try? await admin.describeGroup(self.name))?.members.count ?? 0
       let isUsed = "group \(self.name) has \(memberCount) member\(memberCount == 1 ? "" : "s"): stop all consumers to reset its offsets"
       if memberCount > 0, !self.dryRun, !self.export { throw CommandFailure(isUsed) }
       let targets = try await self.targets(partitions, committed, listed ?? [:], admin)
@@ -87,7 +89,7 @@ struct GroupResetOffsets: AsyncParsableCommand {
       var refused: [TopicPartition: KafkaError] = [:]
       if !self.dryRun {
         try self.confirmation.ask("Reset the offsets of group \(self.name)?", details: table.lines)
-        let results = try await admin.setGroupOffsets(self.name, targets.mapValues { CommittedGroupOffset(offset: $0) })
+        let results = try await offsets.set(targets)
         refused = results.compactMapValues { $0 }
         for (_, error) in refused.sorted(by: { $0.key < $1.key }) { StandardError.line("Error: \(error)") }
       }

@@ -13,7 +13,7 @@ import Synchronization
 
 /// What would not carry over from Kafka's log directories. Making it only reads.
 struct MigrationReport {
-  enum Kind: String { case directory, metadata, brokerConfig, messageFormat, tieredSegments, shareGroup, streamsGroup, replicaMove }
+  enum Kind: String { case directory, metadata, brokerConfig, messageFormat, tieredSegments, streamsGroup, replicaMove }
 
   struct Finding {
     var kind: Kind
@@ -113,9 +113,6 @@ struct MigrationReport {
           let reason = (error as? DumpFailure)?.reason ?? "\(error)"
           self.add(.directory, directory.path, "not all groups in \(segment.path) were checked: \(reason)")
         }
-      }
-      for name in groups.shareGroups {
-        self.add(.shareGroup, directory.path, "share group \(name.debugDescription) stops working: Apus does not support share groups")
       }
       for name in groups.streamsGroups {
         let message = "Streams group \(name.debugDescription) keeps its offsets, but its application must set group.protocol=classic"

@@ -4,17 +4,13 @@ import Compression
 import NIOCore
 import Records
 
-/// Finds the share groups and Streams groups in one partition of `__consumer_offsets`.
+/// Finds the Streams groups in one partition of `__consumer_offsets`.
 struct UnsupportedGroups {
-  private static let shareTypes: ClosedRange<Int16> = 10...15
   private static let streamsTypes: ClosedRange<Int16> = 17...23
 
   /// The keys of their records that no tombstone has deleted.
   private var keys: Set<[UInt8]> = []
   private let decompressor: Decompressor = Decompressor()
-
-  var shareGroups: [String] { self.groups(of: Self.shareTypes) }
-  var streamsGroups: [String] { self.groups(of: Self.streamsTypes) }
 
   /// Call it for the segments in order.
   mutating func read(_ path: String, isSealed: Bool) throws {
@@ -26,7 +22,7 @@ struct UnsupportedGroups {
       var records = try batch.records(using: self.decompressor)
       while let record = try records.next() {
         guard let key = record.key, let type = key.getInteger(at: key.readerIndex, as: Int16.self),
-          Self.shareTypes.contains(type) || Self.streamsTypes.contains(type)
+          Self.streamsTypes.contains(type)
         else { continue }
         if record.value == nil { self.keys.remove(Array(buffer: key)) } else { self.keys.insert(Array(buffer: key)) }
       }
@@ -34,12 +30,10 @@ struct UnsupportedGroups {
   }
 
   /// Every key starts with its type and the group ID.
-  private func groups(of types: ClosedRange<Int16>) -> [String] {
+  var streamsGroups: [String] {
     let names = self.keys.compactMap { bytes -> String? in
       var key = ByteBuffer(bytes: bytes)
-      guard let type = key.readInteger(as: Int16.self), types.contains(type), let count = key.readInteger(as: UInt16.self) else {
-        return nil
-      }
+      guard key.readInteger(as: Int16.self) != nil, let count = key.readInteger(as: UInt16.self) else { return nil }
       return key.readString(length: Int(count))
     }
     return Set(names).sorted()

@@ -13,7 +13,7 @@ enum JSONRecord {
   private static let fields = ["payload", "value", "key", "headers", "partition", "ts"] + Self.base64Fields
   private static let base64Fields: [String] = ["payloadBase64", "keyBase64", "headersBase64"]
   /// What only describes a stored record, in the output of `consume --json` and of kcat; of no use here.
-  private static let descriptions = ["topic", "offset", "tstype", "broker"]
+  private static let descriptions = ["topic", "offset", "tstype", "broker", "deliveryCount"]
 
   /// Reads one line. `payload` or `value` is the value, absent or null a tombstone; `key`, `partition`, `ts` (milliseconds) and `headers`
   /// (a list of alternating names and values, or an object) may be left out. Members that only describe a stored record are ignored, others

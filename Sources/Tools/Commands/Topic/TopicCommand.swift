@@ -209,7 +209,10 @@ struct TopicDelete: AsyncParsableCommand {
   func validate() throws { try self.pattern.validate(hasNames: !self.names.isEmpty, needsOne: true) }
 
   func run() async throws {
-    let internalTopics = ["__consumer_offsets": "the offsets of every consumer group", "__transaction_state": "every transaction's state"]
+    let internalTopics = [
+      "__consumer_offsets": "the offsets of every consumer group", "__transaction_state": "every transaction's state",
+      "__share_group_state": "the start offsets and acknowledgements of every share group",
+    ]
     try await TopicCommand.withAdmin(self.client) { admin in
       let names = try await self.pattern.resolve(admin, includesInternal: false, allowsNone: self.ifExists) ?? self.names
       if names.isEmpty { return }

@@ -1,0 +1,65 @@
+import CommandSupport
+import KafkaClient
+
+/// Reads and changes a consumer group's committed offsets, or a share group's start offsets.
+struct GroupOffsets {
+  private let name: String
+  private let admin: KafkaAdmin
+  private let isShareGroup: Bool
+  let memberCount: Int
+  private(set) var current: [TopicPartition: CommittedGroupOffset] = [:]
+  /// In order. Includes the partitions that a share group has subscribed to but not read.
+  private(set) var partitions: [TopicPartition] = []
+
+  /// - Parameter isShareGroup: the group must be one, or become one.
+  init(_ name: String, isShareGroup: Bool = false, _ admin: KafkaAdmin) async throws {
+    var group: GroupDescription?
+    // The group may be new, or read topics that this user may not describe.
+    do { group = try await admin.describeGroup(name) } catch { if error.isRetriable { throw error } }
+    if isShareGroup, group?.isShareGroup == false { throw CommandFailure("group \(name) is not a share group") }
+    (self.name, self.admin, self.isShareGroup, self.memberCount) = (
+      name, admin, group?.isShareGroup ?? isShareGroup, group?.members.count ?? 0
+    )
+    if self.isShareGroup {
+      try self.add(await admin.shareGroups.offsets(name))
+    } else {
+      self.current = try await admin.groupOffsets(name)
+      self.partitions = self.current.keys.sorted()
+    }
+  }
+
+  private mutating func add(_ all: [TopicPartition: SharePartitionOffsets]) throws {
+    for (partition, offsets) in all {
+      // Taken for a missing offset, it would make --by and --to-current skip to the end.
+      if let error = offsets.error { throw error }
+      self.current[partition] = offsets.startOffset.map { CommittedGroupOffset(offset: $0) }
+      self.partitions.append(partition)
+    }
+    self.partitions.sort()
+  }
+
+  func set(_ offsets: [TopicPartition: Int64]) async throws -> [TopicPartition: KafkaError?] {
+    if self.isShareGroup { return try await self.admin.shareGroups.setOffsets(self.name, offsets) }
+    return try await self.admin.setGroupOffsets(self.name, offsets.mapValues { CommittedGroupOffset(offset: $0) })
+  }
+
+  /// The selected partitions that have something to delete.
+  func deletable(_ selections: [PartitionSelection]) async throws -> [TopicPartition] {
+    if self.isShareGroup, selections.contains(where: { !$0.partitions.isEmpty }) {
+      throw CommandFailure("a share group's offsets can only be deleted for whole topics")
+    }
+    let known: Set<TopicPartition> = Set(self.partitions)
+    return try await PartitionSelection.resolve(selections, self.admin).filter { known.contains($0) }
+  }
+
+  /// Returns the rejections.
+  func delete(_ partitions: [TopicPartition]) async throws -> [TopicPartition: KafkaError] {
+    guard self.isShareGroup else { return try await self.admin.deleteGroupOffsets(self.name, partitions) }
+    let topics: [String] = Set(partitions.map { $0.topic }).sorted()
+    var errors: [TopicPartition: KafkaError] = [:]
+    for (topic, error) in zip(topics, try await self.admin.shareGroups.deleteOffsets(self.name, topics: topics)) {
+      for partition in partitions where partition.topic == topic { errors[partition] = error }
+    }
+    return errors
+  }
+}

@@ -6,7 +6,7 @@ import uuid
 
 from codec import ZERO_ID
 
-MESSAGE_FIELDS = {"ErrorMessage", "BatchIndexErrorMessage"}
+MESSAGE_FIELDS = {"ErrorMessage", "BatchIndexErrorMessage", "AcknowledgeErrorMessage"}
 # A positive value of these differs from run to run.
 VARYING_FIELDS = {"TotalBytes", "UsableBytes", "FinalizedFeaturesEpoch", "SessionId"}
 # An array whose elements have some of these fields is a set, and becomes a dict by their values. Other arrays keep their order.

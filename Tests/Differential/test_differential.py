@@ -15,7 +15,7 @@ from Tests.Migration.kafka_cluster import APUS, KAFKA, needs_kafka
 AREAS = sorted({each.area for each in all_cases()})
 # Kafka's APIs without cases, below a quotation from the manual.
 WITHOUT_CASES = {
-    "Share groups, the Streams rebalance protocol": {76, 77, 78, 79, 83, 84, 85, 86, 87, 88, 89, 90, 91, 92},
+    "The Streams rebalance protocol, two-phase commit": {88, 89},
 }
 
 

@@ -55,7 +55,7 @@ def test_new_keys_are_used_or_reported_as_ignored(cluster):
     log = cluster.log_text()
     assert "unknown configuration key" not in log
     for key in KEYS:
-        assert any(key in line and "no effect" in line for line in log.splitlines()) != key.startswith("controller.quorum."), key
+        assert any(key in line and "no effect" in line for line in log.splitlines()) != key.startswith(("controller.", "errors.")), key
 
 
 def test_api_versions_5_checks_the_cluster_and_the_node(cluster):

@@ -111,17 +111,15 @@ def one_broker(tmp_path, request):
 
 @pytest.mark.parametrize("api", ["Metadata", "CreateTopics"])
 def test_internal_topics_get_their_own_settings(one_broker, api):
-    nodes = one_broker({})
-    nodes.request_metadata("__share_group_state")
-    for topic in INTERNAL:
+    nodes = one_broker({"share.coordinator.state.topic.num.partitions": 3})
+    for topic, policy in {OFFSETS: "compact", TRANSACTIONS: "compact", "__share_group_state": "delete"}.items():
         if api == "Metadata":
             nodes.request_metadata(topic)
         else:
             nodes.create(NewTopic(topic))
         nodes.wait_until(lambda topic=topic: nodes.isr_sizes(topic), f"{topic} exists")
         assert nodes.isr_sizes(topic) == [1, 1, 1]
-        assert nodes.config(topic, "cleanup.policy") == "compact"
-    assert nodes.isr_sizes("__share_group_state") is None
+        assert nodes.config(topic, "cleanup.policy") == policy
 
 
 def test_explicit_factors_of_the_brokers_are_waited_for(one_broker):

@@ -185,17 +185,17 @@ def test_a_future_replica_is_dropped_only_if_its_source_exists(cluster):
     assert stray.exists()
 
 
-def test_check_lists_live_share_and_streams_groups(cluster):
+def test_check_lists_live_streams_groups(cluster):
     node, builder = cluster.nodes[1], DefaultRecordBatchBuilder(2, 0, False, -1, -1, -1, 1 << 20)
     assert check(node) == []
-    records = [(11, b"queue", b"v"), (17, b"app\x1b", b"v"), (3, b"plain", b"v"), (11, b"deleted", b"v"), (11, b"deleted", None)]
+    records = [(11, b"queue", b"v"), (17, b"app\x1b", b"v"), (3, b"plain", b"v"), (17, b"deleted", b"v"), (17, b"deleted", None)]
     for offset, (kind, group, value) in enumerate(records):
         builder.append(offset, 1000, struct.pack(">hh", kind, len(group)) + group, value, [])
     (node.data / "__consumer_offsets-0").mkdir()
     (node.data / "__consumer_offsets-0" / SEGMENT).write_bytes(builder.build())
-    assert [each[:2] for each in check(node)] == [("shareGroup", False), ("streamsGroup", False)]
+    assert [each[:2] for each in check(node)] == [("streamsGroup", False)]
     text = apus("migrate", "check", node.data).stdout
-    assert '"queue"' in text and "\x1b" not in text and text.endswith("Ready for Apus: 0 blocker(s), 2 warning(s).\n")
+    assert '"app' in text and "\x1b" not in text and text.endswith("Ready for Apus: 0 blocker(s), 1 warning(s).\n")
     assert "has no meta.properties" in apus("migrate", "check", node.data / "orders-0", check=False).stdout
 
 

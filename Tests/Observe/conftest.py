@@ -27,7 +27,7 @@ def watched(tools, tmp_path_factory):
     *ports, own, secured = free_ports(5)
     nodes = [f"127.0.0.1:{port}" for port in ports]
     settings = {
-        "min.insync.replicas": 2, "offsets.topic.num.partitions": 1,
+        "min.insync.replicas": 2, "offsets.topic.num.partitions": 1, "share.coordinator.state.topic.num.partitions": 1,
         # Long enough for a request to time out before a silent replica is given up.
         "broker.session.timeout.ms": 1_500,
         "max.connections.per.ip.overrides": "127.0.0.9:0",

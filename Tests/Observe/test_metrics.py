@@ -7,7 +7,7 @@ from Harness.apus_process import ROOT
 from watching import Scraped
 
 ROW = re.compile(r"^\| `(\w+)` \| (\w+) \| ([^|]+) \|([^|]*)\| ([^|]+) \|$", re.MULTILINE)
-ON_REQUEST = re.compile(r"apus_(broker|topic|partition)_(?!unavailable)")
+ON_REQUEST = re.compile(r"apus_(broker|topic|partition|share)_(?!unavailable)")
 CORE_MAX = 60
 
 

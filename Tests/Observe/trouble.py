@@ -2,8 +2,9 @@
 
 import socket
 
-from confluent_kafka import Producer
+from confluent_kafka import Producer, ShareConsumer
 
+from Harness.share_groups import EARLIEST, ShareAdmin
 from damage import damage_the_middle
 
 
@@ -22,6 +23,19 @@ def make_trouble(cluster, wait_for_prometheus):
     # What is counted before the first scrape is no increase for Prometheus.
     wait_for_prometheus()
     silence_a_replica(cluster, topic)
+    work_on_a_queue(cluster)
+
+
+def work_on_a_queue(cluster):
+    config = {"bootstrap.servers": cluster.bootstrap}
+    admin = ShareAdmin(config)
+    admin.configure("workers", EARLIEST)
+    admin.create_topic("jobs")
+    cluster.apus("produce", "jobs", input="job\n")
+    with ShareConsumer(config | {"group.id": "workers"}) as worker:
+        worker.subscribe(["jobs"])
+        cluster.wait_until(lambda: list(worker.poll(0.1)), "a record for the share group")
+        worker.commit_sync()
 
 
 def refuse_a_record(cluster, topic):

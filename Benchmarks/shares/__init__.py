@@ -1,0 +1,1 @@
+"""Share groups on Apus and Kafka: throughput, CPU time, memory and failover."""

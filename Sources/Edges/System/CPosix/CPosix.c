@@ -16,6 +16,8 @@
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #ifdef __linux__
+#include <link.h>
+#include <sys/mman.h>
 #include <sys/timex.h>
 #include <sys/vfs.h>
 #endif
@@ -145,4 +147,28 @@ void apus_share_malloc_arena(void) {
 #ifdef __GLIBC__
   mallopt(M_ARENA_MAX, 1);
 #endif
+}
+
+#ifdef __linux__
+static int lock_segments(struct dl_phdr_info *object, size_t size, void *is_locked) {
+  (void)size;
+  uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
+  for (int index = 0; index < object->dlpi_phnum; index++) {
+    const ElfW(Phdr) *segment = &object->dlpi_phdr[index];
+    if (segment->p_type != PT_LOAD || !(segment->p_flags & PF_R)) continue;
+    uintptr_t start = object->dlpi_addr + segment->p_vaddr;
+    if (mlock((const void *)start, segment->p_filesz) == 0) continue;
+    *(int *)is_locked = 0;
+    for (uintptr_t at = start; at < start + segment->p_filesz; at = (at | (page - 1)) + 1) (void)*(const volatile char *)at;
+  }
+  return 0;
+}
+#endif
+
+int apus_lock_code(void) {
+  int is_locked = 1;
+#ifdef __linux__
+  dl_iterate_phdr(lock_segments, &is_locked);
+#endif
+  return is_locked;
 }

@@ -16,10 +16,11 @@ let core: [SwiftSetting] = common + [.strictMemorySafety()]
 let mutants: [SwiftSetting] = [.define("APUS_MUTANTS", .when(configuration: .debug))]
 /// For build tools: optimizing them takes longer than running them.
 let unoptimized: [SwiftSetting] = [.unsafeFlags(["-Onone"])]
+let linkerScript: String = Context.packageDirectory + "/Sources/Tools/apus/unwind-tables.ld"
 /// The Makefile asks for this where glibc supports it. The default linker, gold, cannot do it.
 let packedRelocations: [LinkerSetting] =
   Context.environment["APUS_PACK_RELOCATIONS"] == "1"
-  ? [.unsafeFlags(["-use-ld=lld", "-Xlinker", "-z", "-Xlinker", "pack-relative-relocs"])] : []
+  ? [.unsafeFlags(["-use-ld=lld", "-Xlinker", "-z", "-Xlinker", "pack-relative-relocs", "-Xlinker", "--script=\(linkerScript)"])] : []
 
 let nioCore: Target.Dependency = .product(name: "NIOCore", package: "swift-nio")
 let nioPosix: Target.Dependency = .product(name: "NIOPosix", package: "swift-nio")
@@ -99,6 +100,8 @@ let package = Package(
       path: "Sources/Cores/Groups", swiftSettings: core + mutants),
     .target(name: "Transactions", dependencies: ["Base", "Model", "AccessControl"],
       path: "Sources/Cores/Transactions", swiftSettings: core + mutants),
+    .target(name: "Shares", dependencies: ["Base", "Model", "AccessControl", orderedCollections],
+      path: "Sources/Cores/Shares", swiftSettings: core + mutants),
     .target(name: "LogCore", dependencies: ["Base", "Model"], path: "Sources/Cores/LogCore", swiftSettings: core + mutants),
     .target(name: "Election", dependencies: ["Base", "Model"], path: "Sources/Cores/Election", swiftSettings: core),
     .target(name: "Raft", dependencies: ["Base", "Model", "Election"], path: "Sources/Cores/Raft", swiftSettings: core + mutants),
@@ -115,7 +118,7 @@ let package = Package(
       path: "Sources/Engine/Controller", swiftSettings: common + mutants),
     .target(name: "Broker",
       dependencies: ["Base", "Model", "Compression", "Records", "Wire", "ConfigCore", "Metadata", "Replication", "Groups",
-        "Transactions", "LogCore", "Environment", "Peers", "Raft", "Storage", "Controller", "AccessControl", nioCore, hashTrees],
+        "Shares", "Transactions", "LogCore", "Environment", "Peers", "Raft", "Storage", "Controller", "AccessControl", nioCore, hashTrees],
       path: "Sources/Engine/Broker", swiftSettings: common + mutants),
 
     // Edges: the only code that touches the operating system.
@@ -151,7 +154,7 @@ let package = Package(
     .target(name: "VirtualWorld", dependencies: ["Base", "Model", "Environment", nioCore], path: "Sources/Lab/VirtualWorld", swiftSettings: common + mutants),
     .target(name: "ClusterSimulation",
       dependencies: ["Base", "Model", "Compression", "Records", "Wire", "Election", "Raft", "ConfigCore", "Metadata", "Replication",
-        "Groups", "Transactions", "LogCore", "Environment", "Peers", "Storage", "Controller", "Broker", "VirtualWorld", "ElectionLab",
+        "Groups", "Shares", "Transactions", "LogCore", "Environment", "Peers", "Storage", "Controller", "Broker", "VirtualWorld", "ElectionLab",
         "AccessControl", nioCore],
       path: "Sources/Lab/ClusterSimulation", swiftSettings: common + mutants),
     .target(name: "ElectionLab", dependencies: ["Base", "Model", "Election", "ElectionVariants", "Raft", heap],
@@ -167,7 +170,7 @@ let package = Package(
     // Server and the three targets after it compile in parallel: see Docs/internals/build.md.
     .target(name: "Server",
       dependencies: ["Base", "Model", "JSON", "Records", "Wire", "Election", "Raft", "ConfigCore", "Metadata", "Replication", "Groups",
-        "Transactions", "LogCore", "Environment", "Storage", "Controller", "Broker", "NIOServer", "NIONetwork", "PosixDisk",
+        "Shares", "Transactions", "LogCore", "Environment", "Storage", "Controller", "Broker", "NIOServer", "NIONetwork", "PosixDisk",
         "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport", "AccessControl", "TLS", "SASL", metrics, logging, nioCore,
         nioPosix],
       path: "Sources/Tools/Server", swiftSettings: common + mutants),
@@ -185,7 +188,7 @@ let package = Package(
         "CommandSupport", "ClusterAdmin", "LoadGenerator", "AccessControl", "TLS", "SASL", argumentParser, logging, nioCore],
       path: "Sources/Tools/Commands", swiftSettings: common),
     .executableTarget(name: "apus", dependencies: ["BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "Server", argumentParser],
-      path: "Sources/Tools/apus", swiftSettings: common, linkerSettings: packedRelocations),
+      path: "Sources/Tools/apus", exclude: ["unwind-tables.ld"], swiftSettings: common, linkerSettings: packedRelocations),
     .executableTarget(name: "apus-lab",
       dependencies: ["Base", "Model", "JSON", "Election", "ConfigCore", "Metadata", "ClusterSimulation", "ElectionLab", "BuildInfo",
         "CommandSupport", "Controller", argumentParser, nioCore, nioPosix],
@@ -213,6 +216,8 @@ let package = Package(
       path: "Tests/Unit/GroupsTests", swiftSettings: common + mutants),
     .testTarget(name: "TransactionsTests", dependencies: ["Base", "Model", "Transactions"], path: "Tests/Unit/TransactionsTests",
       swiftSettings: common + mutants),
+    .testTarget(name: "SharesTests", dependencies: ["Base", "Model", "Shares"], path: "Tests/Unit/SharesTests",
+      swiftSettings: common + mutants),
     .testTarget(name: "LogCoreTests", dependencies: ["Base", "Model", "LogCore"], path: "Tests/Unit/LogCoreTests",
       swiftSettings: common + mutants),
     .testTarget(name: "StorageTests",
@@ -224,7 +229,7 @@ let package = Package(
       path: "Tests/Unit/ControllerTests", swiftSettings: common),
     .testTarget(name: "BrokerTests",
       dependencies: ["Base", "Model", "Compression", "Records", "Wire", "Raft", "ConfigCore", "Metadata", "Replication", "LogCore",
-        "Environment", "Peers", "Storage", "Controller", "Broker", "Groups", "Transactions", "VirtualWorld", "TestSupport",
+        "Environment", "Peers", "Storage", "Controller", "Broker", "Groups", "Shares", "Transactions", "VirtualWorld", "TestSupport",
         "AccessControl", nioCore],
       path: "Tests/Unit/BrokerTests", swiftSettings: common),
     .testTarget(name: "NIOServerTests",

@@ -7,7 +7,7 @@ enum ImportTable {
   private static let formats = ["Compression", "JSON", "Records", "Wire"]
   private static let cores = [
     "Election", "Raft", "ElectionVariants", "AccessControl", "ConfigCore", "Metadata", "Replication", "Groups", "Transactions",
-    "LogCore",
+    "Shares", "LogCore",
   ]
   private static let engine = ["Environment", "Storage", "Peers", "Controller", "Broker"]
   private static let edges = [
@@ -28,6 +28,7 @@ enum ImportTable {
     "Metadata": ["Base", "Model", "Collections", "HashTreeCollections", "AccessControl", "ConfigCore"],
     "Replication": ["Base", "Model", "Collections"],
     "Groups": ["Base", "Model", "Collections", "AccessControl"],
+    "Shares": ["Base", "Model", "Collections", "AccessControl"],
     "Transactions": ["Base", "Model", "AccessControl"],
     "LogCore": ["Base", "Model", "Collections"],
     "Election": ["Base", "Model"],

@@ -1,0 +1,137 @@
+import Base
+import Model
+
+/// A request to a share coordinator, about one share partition.
+public enum ShareStateRequest: Equatable, Sendable {
+  case initialize(stateEpoch: Int32, startOffset: Offset)
+  /// Also fences the leaders of earlier epochs.
+  case read(LeaderEpoch)
+  case write(ShareState)
+  case delete
+  case summary
+}
+
+/// Only `read` and `summary` return a state with content.
+public typealias ShareStateResult = Result<ShareState, ApiError>
+
+/// A record of `__share_group_state`.
+public enum ShareStateRecord: Equatable, Sendable {
+  case snapshot(SharePartitionKey, snapshotEpoch: Int32, ShareState, Timestamp)
+  case update(SharePartitionKey, snapshotEpoch: Int32, ShareState)
+  case tombstone(SharePartitionKey)
+}
+
+/// The share coordinator of one partition of `__share_group_state`: stores the progress that partition leaders report.
+///
+/// The topic is not compacted. Instead the machine writes a snapshot of every share partition and has the log before them deleted. It does
+/// that by the number of records, not only by time, because a new coordinator has to read them all.
+public struct ShareStateMachine<Token: Sendable>: Sendable {
+  public enum Effect: Sendable {
+    case write(ShareStateRecord)
+    /// May go out once all earlier writes are committed.
+    case respond(Token, ShareStateResult)
+    /// Once this step's writes are committed, the records of earlier steps can be deleted.
+    case prune
+  }
+
+  private struct Entry: Sendable {
+    var snapshotEpoch: Int32
+    var state: ShareState
+  }
+
+  private var entries: [SharePartitionKey: Entry] = [:]
+  private var recordCount: Int = 0
+  private let pruneInterval: Duration
+  public private(set) var nextDeadline: Instant?
+  private let mutant: ShareMutant?
+
+  public init(pruneInterval: Duration, mutant: ShareMutant? = nil) { (self.pruneInterval, self.mutant) = (pruneInterval, mutant) }
+
+  /// In any order.
+  public var states: [(key: SharePartitionKey, state: ShareState)] { self.entries.map { ($0.key, $0.value.state) } }
+
+  public mutating func replay(_ record: ShareStateRecord) {
+    self.recordCount += 1
+    switch record {
+    case .snapshot(let key, let epoch, let state, _): self.entries[key] = Entry(snapshotEpoch: epoch, state: state)
+    // An update whose snapshot was pruned is followed by another snapshot or a tombstone.
+    case .update(let key, _, let update): self.entries[key]?.state.merge(update)
+    case .tombstone(let key): self.entries[key] = nil
+    }
+  }
+
+  /// The log was read.
+  public mutating func begin(now: Instant, time: Timestamp, into effects: inout [Effect]) { self.schedulePruning(now) }
+
+  public mutating func handle(
+    _ request: ShareStateRequest, _ key: SharePartitionKey, _ token: Token, now: Instant, time: Timestamp, into effects: inout [Effect]
+  ) {
+    let result: ShareStateResult = self.decide(request, key, time, &effects)
+    effects.append(.respond(token, result))
+    self.schedulePruning(now)
+  }
+
+  /// Deletes the state of the topics for which `isDeleted` holds.
+  public mutating func removeTopics(now: Instant, into effects: inout [Effect], where isDeleted: (KafkaUUID) -> Bool) {
+    for key in self.entries.keys.filter({ isDeleted($0.partition.topicID) }).sorted() { self.write(.tombstone(key), &effects) }
+    self.schedulePruning(now)
+  }
+
+  public mutating func timerFired(now: Instant, time: Timestamp, into effects: inout [Effect]) {
+    guard let deadline = self.nextDeadline, deadline <= now else { return }
+    (self.nextDeadline, self.recordCount) = (nil, 0)
+    for (key, entry) in self.entries.sorted(by: { $0.key < $1.key }) where !self.mutant.is(.prunesLiveShareState) {
+      self.write(.snapshot(key, snapshotEpoch: entry.snapshotEpoch &+ 1, entry.state, time), &effects)
+    }
+    effects.append(.prune)
+  }
+
+  private mutating func schedulePruning(_ now: Instant) {
+    guard self.recordCount > self.entries.count else { return }
+    let isLong: Bool = self.recordCount >= max(10_000, 5 * self.entries.count)
+    self.nextDeadline = min(self.nextDeadline ?? .distantFuture, isLong ? now : now + self.pruneInterval)
+  }
+
+  private mutating func decide(
+    _ request: ShareStateRequest, _ key: SharePartitionKey, _ time: Timestamp, _ effects: inout [Effect]
+  ) -> ShareStateResult {
+    let entry: Entry? = self.entries[key]
+    switch request {
+    case .summary: return .success(entry?.state ?? ShareState())
+    case .delete: if entry != nil { self.write(.tombstone(key), &effects) }
+    case .initialize(let epoch, let start):
+      if let entry, epoch != -1, epoch < entry.state.stateEpoch { return .failure(ApiError(.fencedStateEpoch)) }
+      // A repeated request must not erase the progress since the first.
+      if entry?.state.stateEpoch == epoch, start == .unknown { break }
+      let state: ShareState = ShareState(
+        stateEpoch: epoch, leaderEpoch: entry?.state.leaderEpoch ?? LeaderEpoch(0), startOffset: start,
+        finishedCount: start < .zero ? -1 : 0)
+      self.write(.snapshot(key, snapshotEpoch: entry.map { $0.snapshotEpoch &+ 1 } ?? 0, state, time), &effects)
+    case .read(let epoch):
+      guard let entry else { return .failure(Self.uninitialized) }
+      if epoch < entry.state.leaderEpoch { return .failure(ApiError(.fencedLeaderEpoch)) }
+      if epoch > entry.state.leaderEpoch {
+        let fence: ShareState = .init(leaderEpoch: epoch, startOffset: entry.state.startOffset, finishedCount: entry.state.finishedCount)
+        self.write(.update(key, snapshotEpoch: entry.snapshotEpoch, fence), &effects)
+      }
+      return .success(entry.state)
+    case .write(var update):
+      guard let entry else { return .failure(Self.uninitialized) }
+      if update.leaderEpoch != .unknown, update.leaderEpoch < entry.state.leaderEpoch { return .failure(ApiError(.fencedLeaderEpoch)) }
+      if update.stateEpoch != -1, update.stateEpoch < entry.state.stateEpoch { return .failure(ApiError(.fencedStateEpoch)) }
+      // Kafka takes the start offset of the last record, even if it is lower.
+      update.advance(to: entry.state.startOffset)
+      self.write(.update(key, snapshotEpoch: entry.snapshotEpoch, update), &effects)
+    }
+    return .success(ShareState())
+  }
+
+  private static var uninitialized: ApiError {
+    ApiError(.invalidRequest, "The share group has no state for this partition. Join the group first, or reset its offsets.")
+  }
+
+  private mutating func write(_ record: ShareStateRecord, _ effects: inout [Effect]) {
+    effects.append(.write(record))
+    self.replay(record)
+  }
+}

@@ -82,6 +82,7 @@ public struct BrokerConfig: Sendable, Hashable {
   public var security: SecurityConfig
   public var console: ConsoleConfig
   public var groups: GroupConfig
+  public var shares: ShareConfig
   public var transactions: TransactionConfig
 
   /// What a topic without overrides gets.
@@ -156,6 +157,7 @@ public struct BrokerConfig: Sendable, Hashable {
     self.readsByRack = reader.text(Keys.replication.selectorClass) == rackAwareSelector
     try reader.checkReplicaTimes(wait: self.replicaFetchWaitMax, lag: self.replicaLagTimeMax, socket: self.replicaSocketTimeout)
     self.groups = try GroupConfig(reader)
+    self.shares = try ShareConfig(reader)
     self.transactions = try TransactionConfig(reader)
     self.topicDefaults = try layers.topicDefaults()
   }

@@ -18,18 +18,25 @@ public struct GroupOverrides: Sendable {
         throw ConfigError(pair.name, "Unknown group config name: \(pair.name)")
       }
       if case .unsupported = definition.status {
-        throw .invalid(pair.name, pair.value, "it would have no effect, as this version supports only consumer groups")
+        throw .invalid(pair.name, pair.value, "it would have no effect, as this version does not support Streams groups")
       }
       try definition.validate(pair.value)
     }
     func milliseconds(_ name: String, or key: BrokerKey<Duration>) -> Int64? {
       (values[name] ?? broker.value(key.name)).flatMap { Int64(trimmed($0)) }
     }
-    if let heartbeat = milliseconds(Self.heartbeat, or: Keys.groups.consumerHeartbeatIntervalMs),
-      let session = milliseconds(Self.session, or: Keys.groups.consumerSessionTimeoutMs), heartbeat >= session
-    {
-      let name = values[Self.heartbeat] == nil ? Self.session : Self.heartbeat
-      throw .invalid(name, values[name] ?? "", "\(Self.heartbeat) (\(heartbeat)) must be less than \(Self.session) (\(session))")
+    let pairs = [
+      (Self.heartbeat, Keys.groups.consumerHeartbeatIntervalMs, Self.session, Keys.groups.consumerSessionTimeoutMs),
+      (Keys.group.shareHeartbeatIntervalMs.name, Keys.shares.heartbeatIntervalMs, Keys.group.shareSessionTimeoutMs.name,
+        Keys.shares.sessionTimeoutMs),
+    ]
+    for (heartbeatName, heartbeatKey, sessionName, sessionKey) in pairs {
+      let name = values[heartbeatName] == nil ? sessionName : heartbeatName
+      guard let value = values[name], let heartbeat = milliseconds(heartbeatName, or: heartbeatKey),
+        let session = milliseconds(sessionName, or: sessionKey), heartbeat >= session
+      else { continue }
+      throw .invalid(name, value, "\(heartbeatName) (\(heartbeat)) must be less than \(sessionName) (\(session))")
     }
+    try ShareGroupConfig.validate(values, over: broker)
   }
 }

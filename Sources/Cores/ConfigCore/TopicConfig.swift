@@ -28,6 +28,7 @@ public struct TopicConfig: Sendable, Hashable {
   public var lz4Level: Int32 = Keys.topic.compressionLz4Level.defaultValue
   public var zstdLevel: Int32 = Keys.topic.compressionZstdLevel.defaultValue
   public var deleteRetention: Duration = Keys.topic.deleteRetentionMs.defaultValue
+  public var acceptsDeadLetters: Bool = Keys.topic.errorsDeadletterqueueGroupEnable.defaultValue
   public var fileDeleteDelay: Duration = Keys.topic.fileDeleteDelayMs.defaultValue
   /// Records between two syncs; `.max` is never.
   public var flushMessages: Int64 = Keys.topic.flushMessages.defaultValue
@@ -320,8 +321,9 @@ public final class TopicKeys: KeyGroup {
     "internal.segment.bytes", .int, "1073741824", .atLeast(14), broker: .none, kafka: .has, traits: [.unlisted],
     "Overrides segment.bytes.")
   public let errorsDeadletterqueueGroupEnable: TopicKey<Bool> = .init(
-    "errors.deadletterqueue.group.enable", .boolean, "false", broker: .none, kafka: .since("4.4"), status: .noShareGroups,
-    traits: [.unlisted], "Whether share groups may write dead letters to the topic.")
+    "errors.deadletterqueue.group.enable", .boolean, "false", broker: .none, kafka: .since("4.4"),
+    traits: [.unlisted], "Whether share groups may write dead letters to the topic."
+  ) { $0.acceptsDeadLetters = $1 }
   public let maxDecompressedMessageBytes: TopicKey<Int> = .init(
     "max.decompressed.message.bytes", .int, "2147483639", .atLeast(1), broker: .sameName, kafka: .since("4.4"),
     status: .accepted("Apus limits a decompressed batch, not a record, to 128 MiB or max.message.bytes if that is larger"),

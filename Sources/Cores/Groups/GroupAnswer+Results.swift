@@ -46,6 +46,10 @@ extension GroupAnswer {
     if case .list(let error, let groups) = self { (error, groups) } else { (.unknownServerError, []) }
   }
 
+  public var shareResult: Result<ShareGroupResponse, ApiError> {
+    if case .share(let result) = self { result } else { .failure(ApiError(.unknownServerError)) }
+  }
+
   public var deleteResult: ErrorCode {
     if case .delete(let result) = self { result } else { .unknownServerError }
   }

@@ -59,7 +59,7 @@ public struct ListedGroup: Hashable, Sendable {
   public var id: String
   public var protocolType: String
   public var state: String
-  /// `classic` or `consumer`.
+  /// `classic`, `consumer` or `share`.
   public var type: String
 }
 
@@ -97,6 +97,7 @@ public enum GroupAnswer: Sendable {
   case describeConsumers(DescribedConsumerGroup)
   case list(ErrorCode, [ListedGroup])
   case delete(ErrorCode)
+  case share(Result<ShareGroupResponse, ApiError>)
 }
 
 /// What is worth telling of a group.
@@ -116,6 +117,8 @@ public enum GroupEffect<Token: Sendable>: Sendable {
   case write(GroupRecord)
   case answer(Token, GroupAnswer)
   case tell(GroupEvent)
+  /// May begin once all earlier writes are committed.
+  case changeShareState(ShareStateChange)
 }
 
 extension GroupAnswer {
@@ -134,6 +137,7 @@ extension GroupAnswer {
     case .describe(let group): .describe(DescribedGroup(id: group.id, error: error, state: ""))
     case .list: .list(error, [])
     case .delete: .delete(error)
+    case .share: .share(.failure(ApiError(error)))
     }
   }
 }

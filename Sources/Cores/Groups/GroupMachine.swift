@@ -15,6 +15,7 @@ public struct GroupMachine<Token: Sendable>: Sendable {
   var classicGroups: [ExactName: ClassicGroup<Token>] = [:]
   /// A name belongs to a group of one kind or the other.
   var consumerGroups: [ExactName: ConsumerGroup] = [:]
+  private var shareGroups: ShareGroups<Token> = ShareGroups()
   var offsets = OffsetStore()
 
   public init(settings: GroupSettings, seed: UInt64, now: Instant) {
@@ -38,6 +39,7 @@ public struct GroupMachine<Token: Sendable>: Sendable {
     self.desk.unusedRecords.remove(obsoletedBy: record)
     switch record {
     case .unused(let group, let key, let value): self.desk.unusedRecords.replay(key, of: group, isDeleted: value == nil)
+    case .share(let group, let record): self.shareGroups.replay(record, of: group)
     case .offset(let group, let partition, let offset):
       if let producer, let offset, self.desk.mutant != .countsOpenOffsets {
         return self.offsets.add(group, partition, offset, of: producer)
@@ -86,6 +88,9 @@ public struct GroupMachine<Token: Sendable>: Sendable {
       // The log does not say whether a group that had only offsets was deleted with them.
       machine.offsets.forgetUnusedGroups()
       machine.scheduleRetention()
+      // Releases without share groups let consumers use the ID of one that Kafka had created.
+      for group in machine.shareGroups.listed where machine.exists(group.id) { machine.shareGroups.remove(group.id, &machine.desk) }
+      machine.shareGroups.extendSessions(&machine.desk)
     }
   }
 
@@ -95,6 +100,7 @@ public struct GroupMachine<Token: Sendable>: Sendable {
       let joined: [ExactName] = machine.classicGroups.compactMap { $0.value.members.isEmpty ? nil : $0.key }.sorted()
       for group in joined { machine.classicGroups[group]!.resign(error, &machine.desk) }
       machine.classicGroups = [:]
+      machine.shareGroups.resign(error, &machine.desk)
     }
   }
 
@@ -108,6 +114,7 @@ public struct GroupMachine<Token: Sendable>: Sendable {
   }
 
   private mutating func dropStrays(of deleted: Set<String>? = nil) {
+    self.shareGroups.forgetDeletedTopics(&self.desk)
     let topics = self.desk.topics
     for (group, partition) in self.offsets.strays(from: { topics[$0]?.id }, deleted: deleted) {
       self.write(.offset(group: group, partition, nil))
@@ -127,6 +134,7 @@ public struct GroupMachine<Token: Sendable>: Sendable {
     self.desk.now = now
     for group in self.classicGroups.sortedNames { self.classicGroups[group]!.extendDeadlines(&self.desk) }
     for group in self.consumerGroups.sortedNames { self.consumerGroups[group]!.extendDeadlines(&self.desk) }
+    self.shareGroups.extendSessions(&self.desk)
   }
 
   // MARK: Requests
@@ -135,6 +143,13 @@ public struct GroupMachine<Token: Sendable>: Sendable {
     _ request: GroupRequest, _ token: Token, now: Instant, time: Timestamp, into effects: inout [GroupEffect<Token>]
   ) {
     self.turn(now, time, &effects) { machine in machine.handle(request, token) }
+  }
+
+  /// The share coordinators have responded to `change`, with an error or nil for each of its partitions.
+  public mutating func shareStateChanged(
+    _ change: ShareStateChange, _ errors: [ApiError?], now: Instant, time: Timestamp, into effects: inout [GroupEffect<Token>]
+  ) {
+    self.turn(now, time, &effects) { machine in machine.shareGroups.complete(change, errors, &machine.desk) }
   }
 
   public mutating func timerFired(now: Instant, time: Timestamp, into effects: inout [GroupEffect<Token>]) {
@@ -159,6 +174,7 @@ public struct GroupMachine<Token: Sendable>: Sendable {
     case .session(let group, let member):
       self.classicGroups[group]?.sessionTimerFired(member, &self.desk)
       self.consumerGroups[group]?.sessionTimerFired(member, &self.desk)
+      self.shareGroups.sessionTimerFired(group, member, &self.desk)
       self.downgradeIfClassic(group)
     case .revocation(let group, let member, let epoch):
       self.consumerGroups[group]?.revocationTimerFired(member, epoch, &self.desk)
@@ -181,7 +197,10 @@ public struct GroupMachine<Token: Sendable>: Sendable {
 
   private mutating func handle(_ request: GroupRequest, _ token: Token) {
     if let error = request.objectionToNames { return self.desk.answer(token, request.refusal(error)) }
+    if let conflict = self.typeConflict(request) { return self.desk.answer(token, conflict) }
     switch request {
+    case .share(let group, let request): self.shareGroups.handle(request, of: group, token, &self.desk)
+    case .delete(let group) where self.shareGroups.contains(group): self.shareGroups.delete(group, token, &self.desk)
     case .join(var request):
       var names: Set<String> = []
       request.protocols.removeAll { !names.insert($0.name).inserted }
@@ -201,8 +220,21 @@ public struct GroupMachine<Token: Sendable>: Sendable {
     case .deleteOffsets(let group, let topics): self.deleteOffsets(of: group, topics, token)
     case .describe(let group): self.desk.answer(token, .describe(self.describe(group)))
     case .describeConsumers(let group): self.desk.answer(token, .describeConsumers(self.describeConsumers(group)))
-    case .list: self.desk.answer(token, .list(.none, self.list()))
+    case .list: self.desk.answer(token, .list(.none, self.list() + self.shareGroups.listed))
     case .delete(let group): self.desk.answer(token, .delete(self.delete(group)))
+    }
+  }
+
+  /// An ID belongs to a share group or to a consumer group until that group is deleted.
+  private func typeConflict(_ request: GroupRequest) -> GroupAnswer? {
+    switch request {
+    case .share(let group, _) where self.exists(group):
+      .share(.failure(ApiError(.groupIdNotFound, "Group \(group) is not a share group.")))
+    case .consumerHeartbeat(let heartbeat) where self.shareGroups.contains(heartbeat.id.group):
+      .consumerHeartbeat(.failure(ApiError(.groupIdNotFound, "Group \(heartbeat.id.group) is not a consumer group.")))
+    case .join(let join) where self.shareGroups.contains(join.id.group): request.refusal(.inconsistentGroupProtocol)
+    case .commit(let commit) where self.shareGroups.contains(commit.id.group): request.refusal(.groupIdNotFound)
+    default: nil
     }
   }
 
@@ -316,7 +348,8 @@ public struct GroupMachine<Token: Sendable>: Sendable {
 
   private func describeConsumers(_ group: String) -> DescribedConsumerGroup {
     if let consumers = self.consumerGroups[group] { return consumers.described(under: self.desk.settings) }
-    let message = self.exists(group) ? "Group \(group) is not a consumer group." : "Group \(group) not found."
+    let exists = self.exists(group) || self.shareGroups.contains(group)
+    let message = exists ? "Group \(group) is not a consumer group." : "Group \(group) not found."
     return DescribedConsumerGroup(id: group, error: .groupIdNotFound, message: message)
   }
 

@@ -71,6 +71,7 @@ public enum GroupRecord: Hashable, Sendable {
   case consumerMember(group: String, String, ConsumerSubscriptionRecord?)
   case consumerTarget(group: String, String, Set<TopicIDPartition>?)
   case consumerAssignment(group: String, String, ConsumerAssignmentRecord?)
+  case share(group: String, ShareGroupRecord)
   /// Written by Kafka. Apus only deletes these.
   case unused(group: String, UnusedGroupKey, value: [UInt8]?)
 }

@@ -152,6 +152,7 @@ public enum GroupRequest: Sendable {
   case describeConsumers(group: String)
   case list
   case delete(group: String)
+  case share(group: String, ShareGroupRequest)
 }
 
 extension GroupRequest {
@@ -169,6 +170,8 @@ extension GroupRequest {
       case .fetch(let request): (request.id, false)
       case .deleteOffsets(let group, _), .describeConsumers(let group): (GroupMemberID(group: group, member: ""), true)
       case .describe(let group), .delete(let group): (GroupMemberID(group: group, member: ""), false)
+      case .share(let group, .heartbeat(let request)): (GroupMemberID(group: group, member: request.member), false)
+      case .share(let group, _): (GroupMemberID(group: group, member: ""), true)
       case .list: (GroupMemberID(group: "", member: ""), false)
       }
     if needsName, id.group.isEmpty { return .invalidGroupId }
@@ -180,7 +183,8 @@ extension GroupRequest {
   public var mayWrite: Bool {
     switch self {
     case .join, .sync, .leave, .consumerHeartbeat, .commit, .deleteOffsets, .delete: true
-    case .heartbeat, .fetch, .describe, .describeConsumers, .list: false
+    case .heartbeat, .fetch, .describe, .describeConsumers, .list, .share(_, .describe): false
+    case .share: true
     }
   }
 
@@ -202,6 +206,7 @@ extension GroupRequest {
     case .describe(let group): return .describe(DescribedGroup(id: group, error: error, state: ""))
     case .list: return .list(error, [])
     case .delete: return .delete(error)
+    case .share: return .share(.failure(ApiError(error)))
     }
   }
 }

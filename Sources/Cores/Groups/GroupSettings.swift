@@ -25,6 +25,9 @@ public struct GroupSettings: Hashable, Sendable {
   public var assignors = Assignor.allCases
   /// `group.consumer.migration.policy`: whether a group may change its protocol while consumers are in it.
   public var migration = GroupMigration.bidirectional
+  /// `group.share.session.timeout.ms` and `group.share.max.size`.
+  public var shareSession: Duration = .seconds(45)
+  public var shareMembersMax: Int = 200
   /// `offset.metadata.max.bytes`: what may be stored beside an offset.
   public var offsetMetadataByteCountMax = 4_096
   /// `offsets.retention.minutes`: how long the offsets of a group are kept that nobody is in.

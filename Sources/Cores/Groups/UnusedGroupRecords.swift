@@ -4,8 +4,8 @@ import AccessControl
 public struct UnusedGroupKey: Hashable, Sendable {
   /// A consumer group's resolved regular expressions and topic metadata.
   static let consumerTypes: [Int16] = [16, 4]
-  /// The record types of share groups, then of Streams groups, in the order in which Kafka requires their tombstones.
-  static let otherTypes: [Int16] = [14, 13, 12, 10, 15, 11, 22, 21, 20, 19, 17, 23]
+  /// The record types of Streams groups, in the order in which Kafka requires their tombstones.
+  static let otherTypes: [Int16] = [22, 21, 20, 19, 17, 23]
 
   let type: Int16
   /// The whole key, including its type.
@@ -40,7 +40,7 @@ struct UnusedGroupRecords: Sendable {
     #endif
     switch record {
     case .offset, .unused: return []
-    case .classicGroup(let group, _), .consumerGroup(let group, nil):
+    case .classicGroup(let group, _), .consumerGroup(let group, nil), .share(let group, _):
       return self.remove(UnusedGroupKey.consumerTypes + UnusedGroupKey.otherTypes, of: group)
     case .consumerGroup(let group, _), .consumerTargetEpoch(let group, _), .consumerMember(let group, _, _),
       .consumerTarget(let group, _, _), .consumerAssignment(let group, _, _):

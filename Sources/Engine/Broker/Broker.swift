@@ -294,8 +294,12 @@ public final class Broker<Env: Environment>: RequestHandler {
   /// The number of partition leaders that this broker follows but cannot connect to.
   public var unreachableLeaderCount: Int { self.brokerServer?.replicator.fetchers.unreachableLeaders.count ?? 0 }
 
-  /// The groups that this broker coordinates, in no particular order.
-  public var groupCommits: [GroupCommits] { self.brokerServer?.coordinators.groups.commits ?? [] }
+  /// The groups that this broker coordinates, and the share partitions, in no particular order.
+  public var groupCommits: [GroupCommits] {
+    self.brokerServer.map { $0.coordinators.groups.commits + $0.coordinators.shares.commits } ?? []
+  }
+
+  public var shareMeasures: ShareMeasures { self.brokerServer?.apis.shares.partitions.measures ?? ShareMeasures() }
 
   /// The earliest and the latest offset, as ListOffsets returns them to a consumer. Nil unless this broker leads the partition.
   public func offsetRange(of name: TopicPartition) -> (start: Offset, end: Offset)? {

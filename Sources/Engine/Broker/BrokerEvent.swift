@@ -91,6 +91,8 @@ public enum BrokerEvent: Sendable {
   case coordinatorLoaded(TopicPartition, recordCount: Int, took: Duration)
   /// They could not be read, which is tried again.
   case coordinatorNotLoaded(TopicPartition, reason: String)
+  /// The state or the dead letters of a share partition cannot be written. At most once a minute for each.
+  case shareGroupBlocked(group: String, TopicPartition, ApiError)
   /// A record of a group or transaction that cannot be understood. The others are served.
   case coordinatorRecordIgnored(TopicPartition, Offset, reason: String)
   case topicConfigChanged(topic: String)

@@ -22,7 +22,9 @@ struct ApiVersionsTests {
     .saslHandshake: 0...1, .saslAuthenticate: 0...2, .describeAcls: 1...3, .createAcls: 1...3, .deleteAcls: 1...3,
     .createDelegationToken: 1...3, .renewDelegationToken: 1...2, .expireDelegationToken: 1...2, .describeDelegationToken: 1...3,
     .describeClientQuotas: 0...1, .alterClientQuotas: 0...1, .describeUserScramCredentials: 0...0, .alterUserScramCredentials: 0...0,
-    .unregisterController: 0...0,
+    .unregisterController: 0...0, .shareGroupHeartbeat: 1...1, .shareGroupDescribe: 1...1, .shareFetch: 1...2, .shareAcknowledge: 1...2,
+    .initializeShareGroupState: 0...0, .readShareGroupState: 0...0, .writeShareGroupState: 0...1, .deleteShareGroupState: 0...0,
+    .readShareGroupStateSummary: 0...1, .describeShareGroupOffsets: 0...1, .alterShareGroupOffsets: 0...0, .deleteShareGroupOffsets: 0...0,
   ]
   private static let advertised = Self.kafka.filter { $0.key != .getReplicaLogInfo }
 
@@ -38,7 +40,7 @@ struct ApiVersionsTests {
       #expect(Self.advertised[key] == api.minVersion...api.maxVersion, "\(key)")
     }
     // The level 0 of a feature was not foreseen before version 4.
-    let features = ["eligible.leader.replicas.version", "group.version", "metadata.version", "transaction.version"]
+    let features = ["eligible.leader.replicas.version", "group.version", "metadata.version", "share.version", "transaction.version"]
     let supported = [
       "apus.migration.version", "apus.security.version", "eligible.leader.replicas.version", "group.version", "metadata.version",
       "share.version", "streams.version", "transaction.version", "kraft.version",

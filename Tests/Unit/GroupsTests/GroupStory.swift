@@ -11,6 +11,7 @@ final class GroupStory {
   var answers: [Int: GroupAnswer] = [:]
   var records: [(record: GroupRecord, time: Timestamp)] = []
   var events: [GroupEvent] = []
+  var shareChanges: [ShareStateChange] = []
   var kafka = KafkaReplay()
   var expectsKafkaToLoad = true
   private var count = 0
@@ -32,6 +33,7 @@ final class GroupStory {
         self.records.append((record, self.time))
         self.kafka.replay(record)
         if self.expectsKafkaToLoad { #expect(self.kafka.violations == []) }
+      case .changeShareState(let change): self.shareChanges.append(change)
       case .tell(let event): self.events.append(event)
       case .answer(let token, let answer):
         #expect(self.answers[token] == nil, "\(token) is answered twice")
@@ -72,6 +74,13 @@ final class GroupStory {
     for (record, _) in records { self.kafka.replay(record) }
     for (record, time) in records { self.machine.replay(record, writtenAt: time) }
     self.carryOut { machine, now, time, effects in machine.begin(now: now, time: time, into: &effects) }
+  }
+
+  func finishShareChanges(_ error: ErrorCode? = nil) {
+    while let change = self.shareChanges.popLast() {
+      let errors = change.partitions.map { _ in error.map { ApiError($0) } }
+      self.carryOut { machine, now, time, effects in machine.shareStateChanged(change, errors, now: now, time: time, into: &effects) }
+    }
   }
 
   func deleteTopics(_ names: [String]) {

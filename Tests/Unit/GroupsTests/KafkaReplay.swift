@@ -23,6 +23,14 @@ struct KafkaReplay {
   mutating func replay(_ record: GroupRecord) {
     switch record {
     case .offset: break
+    // Kafka requires the same order of tombstones as in a consumer group.
+    case .share(let id, .epoch(let epoch)): self.replay(.consumerGroup(id, epoch: epoch))
+    case .share(let id, .assignmentEpoch(let epoch)): self.replay(.consumerTargetEpoch(id, epoch: epoch))
+    case .share(let id, .target(let member, let target)): self.replay(.consumerTarget(group: id, member, target))
+    case .share(let id, .assignment(let member, nil)): self.replay(.consumerAssignment(group: id, member, nil))
+    case .share(let id, .subscription(let member, nil)): self.replay(.consumerMember(group: id, member, nil))
+    case .share(let id, .subscription(let member, _)): self.groups[ExactName(id), default: Group()].members.insert(member)
+    case .share: break
     case .unused(let id, let key, let value):
       if value == nil { self.groups[id]?.unused.remove(key) } else { self.groups[ExactName(id), default: Group()].unused.insert(key) }
     case .classicGroup(let id, let stored):

@@ -33,12 +33,12 @@ struct UnusedGroupRecordTests {
     #expect(story.offsets() == ["t-0": 7])
   }
 
-  @Test func aShareGroupIsDeletedOnce() {
-    let story = self.story([10, 11, 12, 13, 14, 15])
+  @Test func aStreamsGroupIsDeletedOnce() {
+    let story = self.story([17, 19, 20, 21, 22, 23])
     self.heartbeat(story, epoch: 0)
     story.failOver()
     self.heartbeat(story, epoch: -1)
-    #expect(self.tombstones(story) == [14, 13, 12, 10, 15, 11])
+    #expect(self.tombstones(story) == [22, 21, 20, 19, 17, 23])
   }
 
   @Test func resolvedPatternsLiveAsLongAsTheirGroup() {

@@ -120,36 +120,16 @@ private let acceptedGroups = [
   AcceptedGroup(.accepted("two-phase commits are not supported by this version"), """
     transaction.two.phase.commit.enable boolean false
     """),
-  AcceptedGroup(.noShareGroups, """
+  AcceptedGroup(.notInShareGroups, """
     group.share.assignors list simple
-    group.share.delivery.count.limit int 5
     group.share.enable boolean false
-    group.share.heartbeat.interval.ms int 5000
     group.share.initialize.retry.interval.ms int 30000
-    group.share.max.heartbeat.interval.ms int 15000
-    group.share.max.record.lock.duration.ms int 60000
-    group.share.max.session.timeout.ms int 60000
-    group.share.max.share.sessions int 2000
-    group.share.max.size int 200
-    group.share.min.heartbeat.interval.ms int 5000
-    group.share.min.record.lock.duration.ms int 15000
-    group.share.min.session.timeout.ms int 45000
-    group.share.partition.max.record.locks int 2000
     group.share.persister.class.name string org.apache.kafka.server.share.persister.DefaultStatePersister
-    group.share.record.lock.duration.ms int 30000
-    group.share.session.timeout.ms int 45000
     share.coordinator.append.linger.ms int -1
     share.coordinator.cold.partition.snapshot.interval.ms int 300000
-    share.coordinator.load.buffer.size int 5242880
     share.coordinator.snapshot.update.records.per.snapshot int 500
     share.coordinator.state.topic.compression.codec int 0
-    share.coordinator.state.topic.min.isr short 2
-    share.coordinator.state.topic.num.partitions int 50
-    share.coordinator.state.topic.prune.interval.ms int 300000
-    share.coordinator.state.topic.replication.factor short 3
-    share.coordinator.state.topic.segment.bytes int 104857600
     share.coordinator.threads int 1
-    share.coordinator.write.timeout.ms int 5000
     share.fetch.purgatory.purge.interval.requests int 1000
     """),
   AcceptedGroup(.accepted("nodes do not log in with JWT assertions"), """

@@ -7,32 +7,46 @@ public final class GroupKeys: KeyGroup {
     "consumer.session.timeout.ms", .int, "45000", .atLeast(1), kafka: .has,
     "How long a consumer group member can miss heartbeats before it is removed, in milliseconds.")
   public let shareAutoOffsetReset: ResourceKey<String> = .init(
-    "share.auto.offset.reset", .string, "latest", kafka: .has, status: onlyConsumerGroups,
+    "share.auto.offset.reset", .string, "latest", kafka: .has,
     "Where a share group begins to read a partition: latest, earliest or by_duration.")
   public let shareHeartbeatIntervalMs: ResourceKey<Duration> = .init(
-    "share.heartbeat.interval.ms", .int, "5000", .atLeast(1), kafka: .has, status: onlyConsumerGroups,
+    "share.heartbeat.interval.ms", .int, "5000", .atLeast(1), kafka: .has,
     "The heartbeat interval for share group members, in milliseconds.")
   public let shareIsolationLevel: ResourceKey<String> = .init(
     "share.isolation.level", .string, "read_uncommitted", .oneOf(["read_committed", "read_uncommitted"]), kafka: .has,
-    status: onlyConsumerGroups,
     "Whether a share group sees records of transactions that are not committed.")
   public let shareRecordLockDurationMs: ResourceKey<Duration> = .init(
-    "share.record.lock.duration.ms", .int, "30000", .atLeast(1000), kafka: .has, status: onlyConsumerGroups,
+    "share.record.lock.duration.ms", .int, "30000", .atLeast(1000), kafka: .has,
     "How long a share group member holds the acquisition lock on a record, in milliseconds.")
   public let shareSessionTimeoutMs: ResourceKey<Duration> = .init(
-    "share.session.timeout.ms", .int, "45000", .atLeast(1), kafka: .has, status: onlyConsumerGroups,
+    "share.session.timeout.ms", .int, "45000", .atLeast(1), kafka: .has,
     "How long a share group member can miss heartbeats before it is removed, in milliseconds.")
+  public let shareDeliveryCountLimit: ResourceKey<Int> = .init(
+    "share.delivery.count.limit", .int, "5", .range(2...25), kafka: .since("4.3"), traits: [.unlisted],
+    "The maximum number of times that a share group delivers a record.")
+  public let sharePartitionMaxRecordLocks: ResourceKey<Int> = .init(
+    "share.partition.max.record.locks", .int, "2000", .range(100...10_000), kafka: .since("4.3"), traits: [.unlisted],
+    "How many offsets past its oldest unfinished record a share group reads in a partition.")
+  public let shareRenewAcknowledgeEnable: ResourceKey<Bool> = .init(
+    "share.renew.acknowledge.enable", .boolean, "true", kafka: .since("4.3"), traits: [.unlisted],
+    "Whether share group members may renew their locks.")
+  public let deadLetterTopicName: ResourceKey<String> = .init(
+    "errors.deadletterqueue.topic.name", .string, "", kafka: .since("4.4"), traits: [.unlisted],
+    "The topic that receives a share group's rejected and exhausted records. Empty for none.")
+  public let deadLetterCopyRecord: ResourceKey<Bool> = .init(
+    "errors.deadletterqueue.copy.record.enable", .boolean, "false", kafka: .since("4.4"), traits: [.unlisted],
+    "Whether a dead letter has the record's key, value and headers, or only names its origin.")
   public let streamsHeartbeatIntervalMs: ResourceKey<Duration> = .init(
-    "streams.heartbeat.interval.ms", .int, "5000", .atLeast(1), kafka: .has, status: onlyConsumerGroups,
+    "streams.heartbeat.interval.ms", .int, "5000", .atLeast(1), kafka: .has, status: noStreamsGroups,
     "The heartbeat interval for streams group members, in milliseconds.")
   public let streamsInitialRebalanceDelayMs: ResourceKey<Duration> = .init(
-    "streams.initial.rebalance.delay.ms", .int, "3000", .atLeast(0), kafka: .has, status: onlyConsumerGroups,
+    "streams.initial.rebalance.delay.ms", .int, "3000", .atLeast(0), kafka: .has, status: noStreamsGroups,
     "How long a new streams group waits for more members, in milliseconds.")
   public let streamsNumStandbyReplicas: ResourceKey<Int> = .init(
-    "streams.num.standby.replicas", .int, "0", .atLeast(0), kafka: .has, status: onlyConsumerGroups,
+    "streams.num.standby.replicas", .int, "0", .atLeast(0), kafka: .has, status: noStreamsGroups,
     "Standby replicas of each task of a streams group.")
   public let streamsSessionTimeoutMs: ResourceKey<Duration> = .init(
-    "streams.session.timeout.ms", .int, "45000", .atLeast(1), kafka: .has, status: onlyConsumerGroups,
+    "streams.session.timeout.ms", .int, "45000", .atLeast(1), kafka: .has, status: noStreamsGroups,
     "How long a streams group member can miss heartbeats before it is removed, in milliseconds.")
 }
 
@@ -49,4 +63,4 @@ public final class ClientMetricsKeys: KeyGroup {
     "The name prefixes of the metrics to collect.")
 }
 
-private let onlyConsumerGroups: ConfigDefinition.Status = .unsupported("only consumer groups are supported")
+private let noStreamsGroups: ConfigDefinition.Status = .unsupported("Streams groups are not supported")

@@ -9,6 +9,7 @@ public enum Keys {
   public static let log: LogKeys = LogKeys()
   public static let replication: ReplicationKeys = ReplicationKeys()
   public static let groups: GroupCoordinatorKeys = GroupCoordinatorKeys()
+  public static let shares: ShareKeys = ShareKeys()
   public static let transactions: TransactionKeys = TransactionKeys()
   public static let ssl: SSLKeys = SSLKeys()
   public static let sasl: SASLKeys = SASLKeys()
@@ -23,7 +24,7 @@ public enum Keys {
   static var brokerGroups: [any KeyGroup] {
     [
       self.node, self.cluster, self.leaderPolicy, self.network, self.console, self.requests, self.log, self.replication, self.groups,
-      self.transactions, self.ssl, self.sasl, self.access, self.tokens, self.unused,
+      self.shares, self.transactions, self.ssl, self.sasl, self.access, self.tokens, self.unused,
     ]
   }
 }

@@ -40,18 +40,12 @@ enum NewerKafkaKeys {
       """
     ),
     (
-      .noShareGroups,
+      .notInShareGroups,
       """
-      errors.deadletterqueue.auto.create.topics.enable boolean 4.4 dynamic false
-      errors.deadletterqueue.topic.name.prefix string 4.4 dynamic dlq.
       group.share.assignment.interval.ms int 4.3 dynamic 1000
       group.share.assignor.offload.enable boolean 4.4 dynamic true
       group.share.max.assignment.interval.ms int 4.3 static 15000
-      group.share.max.delivery.count.limit int 4.3 static 10
-      group.share.max.partition.max.record.locks int 4.3 static 4000
       group.share.min.assignment.interval.ms int 4.3 static 0
-      group.share.min.delivery.count.limit int 4.3 static 2
-      group.share.min.partition.max.record.locks int 4.3 static 100
       share.coordinator.cached.buffer.max.bytes int 4.3 dynamic 1048588
       """
     ),
@@ -72,18 +66,13 @@ enum NewerKafkaKeys {
         """
         consumer.assignment.interval.ms int 4.3 dynamic 1000
         consumer.assignor.offload.enable boolean 4.4 dynamic true
+        share.assignment.interval.ms int 4.3 dynamic 1000
+        share.assignor.offload.enable boolean 4.4 dynamic true
         """
       ),
       (
-        .unsupported("only consumer groups are supported"),
+        .unsupported("Streams groups are not supported"),
         """
-        errors.deadletterqueue.copy.record.enable boolean 4.4 dynamic false
-        errors.deadletterqueue.topic.name string 4.4 dynamic
-        share.assignment.interval.ms int 4.3 dynamic 1000
-        share.assignor.offload.enable boolean 4.4 dynamic true
-        share.delivery.count.limit int 4.3 dynamic 5
-        share.partition.max.record.locks int 4.3 dynamic 2000
-        share.renew.acknowledge.enable boolean 4.3 dynamic true
         streams.acceptable.recovery.lag long 4.4 dynamic 10000
         streams.assignment.interval.ms int 4.3 dynamic 1000
         streams.assignor.name string 4.4 dynamic

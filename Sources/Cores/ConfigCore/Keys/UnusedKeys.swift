@@ -79,7 +79,7 @@ public final class UnusedKeys: KeyGroup {
 
 /// The reasons that several keys share.
 extension ConfigDefinition.Status {
-  static let noShareGroups: Self = .accepted("share groups are not supported by this version")
+  static let notInShareGroups: Self = .accepted("share groups in Apus have no such setting")
   static let noTieredStorage: Self = .accepted("tiered storage is not supported by this version")
   static let noSecurityProviders: Self = .accepted("Apus does not use Java security providers")
   static let fixedTokenRefresh: Self = .accepted("how a node requests and refreshes its token is not configurable")

@@ -17,6 +17,7 @@ public protocol GroupTopics: Sendable {
   var edition: Int64 { get }
   /// How long a member may be silent in a group whose coordinator assigns; nil: as long as in any.
   func sessionTimeout(ofGroup name: String) -> Duration?
+  func sessionTimeout(ofShareGroup name: String) -> Duration?
   var hasAuthorizer: Bool { get }
   /// Whether a pattern subscription of `subject` may include the topic. A change needs a new `edition`.
   func isVisible(_ name: String, to subject: AclSubject) -> Bool
@@ -24,6 +25,7 @@ public protocol GroupTopics: Sendable {
 
 extension GroupTopics {
   public func sessionTimeout(ofGroup name: String) -> Duration? { nil }
+  public func sessionTimeout(ofShareGroup name: String) -> Duration? { nil }
   public var hasAuthorizer: Bool { false }
   public func isVisible(_ name: String, to subject: AclSubject) -> Bool { true }
 }

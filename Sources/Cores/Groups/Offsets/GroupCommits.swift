@@ -6,9 +6,15 @@ public struct GroupCommits: Sendable {
     public var partition: TopicPartition
     public var topicID: KafkaUUID
     public var offset: Offset
+
+    public init(partition: TopicPartition, topicID: KafkaUUID, offset: Offset) {
+      (self.partition, self.topicID, self.offset) = (partition, topicID, offset)
+    }
   }
 
   public var group: String
   /// In no particular order.
   public var commits: [Commit]
+
+  public init(group: String, commits: [Commit]) { (self.group, self.commits) = (group, commits) }
 }

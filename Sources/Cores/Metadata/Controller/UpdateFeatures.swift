@@ -117,6 +117,7 @@ public struct UpdateFeatures: RetriableRequest {
     switch update.name {
     case MigrationVersion.feature: return "Use `apus migrate \(isUpgrade ? "finalize" : "export")`."
     case _ where isUpgrade && image.isAdopted: return "This cluster keeps Kafka's feature levels until `apus migrate finalize`."
+    case GroupFeatures.share.name where !isUpgrade && image.featureLevel(update.name) == nil: return "Share groups cannot be turned off."
     case GroupFeatures.consumer.name where !isUpgrade && !image.isAdopted: return "This feature cannot be downgraded."
     case MetadataVersion.feature where !isUpgrade:
       let lowest = MetadataVersion.lowestDowngrade(from: current)

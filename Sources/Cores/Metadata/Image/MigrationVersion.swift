@@ -13,8 +13,9 @@ public enum MigrationVersion {
 public enum GroupFeatures {
   /// KIP-848. Apus needs it only while the cluster is adopted.
   public static let consumer: BrokerRegistration.FeatureRange = BrokerRegistration.FeatureRange(name: "group.version", versions: 0...1)
-  /// Apus keeps the levels of these two, but serves neither protocol.
-  static let share: BrokerRegistration.FeatureRange = BrokerRegistration.FeatureRange(name: "share.version", versions: 0...2)
+  /// KIP-932, and at level 2 KIP-1191. Apus needs it only while the cluster is adopted.
+  public static let share: BrokerRegistration.FeatureRange = BrokerRegistration.FeatureRange(name: "share.version", versions: 0...2)
+  /// Apus keeps the level, but does not serve the protocol.
   static let streams: BrokerRegistration.FeatureRange = BrokerRegistration.FeatureRange(name: "streams.version", versions: 0...1)
 }
 
@@ -24,11 +25,16 @@ extension MetadataImage {
 
   public var allowsConsumerGroupProtocol: Bool { !self.isAdopted || self.featureLevel(GroupFeatures.consumer.name) != nil }
 
-  /// The levels in effect, in the order of their names. A cluster that Apus created serves KIP-848 groups without a record for them.
+  public var allowsShareGroups: Bool { !self.isAdopted || self.featureLevel(GroupFeatures.share.name) != nil }
+  /// Before level 2, Kafka cannot read the state of a record that waits for its dead letter.
+  public var allowsDeadLetters: Bool { !self.isAdopted || self.featureLevel(GroupFeatures.share.name) ?? 0 >= 2 }
+
+  /// The levels in effect, in the order of their names. A cluster that is not adopted serves both group protocols without a record.
   public var effectiveFeatures: [(name: String, level: Int16)] {
     let stored: [(name: String, level: Int16)] = self.features.map { ($0.name, $0.level) }
-    guard self.metadataVersion > 0, !self.isAdopted, self.featureLevel(GroupFeatures.consumer.name) == nil else { return stored }
-    return (stored + [(GroupFeatures.consumer.name, 1)]).sorted { $0.name < $1.name }
+    guard self.metadataVersion > 0, !self.isAdopted else { return stored }
+    let implied: [String] = [GroupFeatures.consumer.name, GroupFeatures.share.name].filter { self.featureLevel($0) == nil }
+    return (stored + implied.map { ($0, 1) }).sorted { $0.name < $1.name }
   }
 
   /// The reasons why the migration cannot be finalized now. A removed controller may keep its registration, so only voters count.

@@ -27,6 +27,7 @@ final class BrokerApis<Env: Environment>: Sendable {
   let findCoordinator: FindCoordinatorApi<Env>
   let classicGroups: ClassicGroupApis<Env>
   let consumerGroups: ConsumerGroupApis<Env>
+  let shares: ShareApis<Env>
   let groupAdmin: GroupAdminApis<Env>
   let committedOffsets: CommittedOffsetApis<Env>
   let initProducerID: InitProducerIdApi<Env>
@@ -80,6 +81,9 @@ final class BrokerApis<Env: Environment>: Sendable {
     self.findCoordinator = FindCoordinatorApi(node: node, cache: cache, doubts: doubts, rejector: rejector, topicCreator: self.topicCreator)
     self.classicGroups = ClassicGroupApis(groups: groups)
     self.consumerGroups = ConsumerGroupApis(node: node, cache: cache, groups: groups, rejector: rejector)
+    self.shares = ShareApis(
+      node: node, cache: cache, common: common, coordinators: coordinators, topicCreator: self.topicCreator, appender: appender,
+      traffic: self.traffic)
     self.groupAdmin = GroupAdminApis(groups: groups, rejector: rejector)
     self.committedOffsets = CommittedOffsetApis(cache: cache, groups: groups, rejector: rejector)
     self.initProducerID = InitProducerIdApi(producerIDs: producerIDs, transactions: transactions)

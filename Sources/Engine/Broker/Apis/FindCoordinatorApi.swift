@@ -11,6 +11,7 @@ extension InternalTopic {
     switch keyType {
     case 0: self = .offsets
     case 1: self = .transactions
+    case 2: self = .shareState
     default: return nil
     }
   }
@@ -40,25 +41,36 @@ final class FindCoordinatorApi<Env: Environment>: Sendable {
     guard self.rejector.mayName(&unique.coordinatorKeys, context, by: { $0 }) else { return }
     let request = unique
     let keys = context.version >= 4 ? request.coordinatorKeys : [request.key]
-    guard let topic = InternalTopic(keyType: request.keyType) else {
+    guard let topic = InternalTopic(keyType: request.keyType), topic != .shareState || context.version >= 6 else {
       let message = "Unknown key type \(request.keyType)."
       return self.answer(context, keys.map { .init(key: $0, nodeId: -1, port: -1, errorCode: .invalidRequest, errorMessage: message) })
     }
-    let type: AclResourceType = topic == .offsets ? .group : .transactionalID
-    let isAllowed = keys.map { context.allows(.describe, type, $0) }
+    let errors = keys.map { Self.rejection(of: $0, topic, context) }
     @Sendable func failure(_ key: String, _ error: ApiError) -> FindCoordinatorResponse.Coordinator {
       .init(key: key, nodeId: -1, port: -1, errorCode: error.code, errorMessage: error.message)
     }
     @Sendable func respond(_ find: (String) -> FindCoordinatorResponse.Coordinator) {
-      self.answer(context, zip(keys, isAllowed).map { $1 ? find($0) : failure($0, .denied(.describe, type)) })
+      self.answer(context, zip(keys, errors).map { key, error in error.map { failure(key, $0) } ?? find(key) })
     }
     // A client without permission must not cause the internal topic to be created.
-    if context.access != nil, !isAllowed.contains(true) { return respond { failure($0, .denied(.describe, type)) } }
+    if context.access != nil, !errors.contains(nil) { return respond { self.coordinator(of: $0, topic, context) } }
     self.topicCreator.with(topic) { error in
       if let error { return respond { failure($0, ApiError(.coordinatorNotAvailable, error.message)) } }
       let leaders = Set(keys.compactMap { self.cache.coordinator(of: $0, topic) }).subtracting([self.node.config.nodeID, .none])
       let ids = self.cache.catalog.image.topicID(topic.rawValue).map { [$0] }
       self.doubts.whenCertain(of: leaders, in: ids) { respond { self.coordinator(of: $0, topic, context) } }
+    }
+  }
+
+  private static func rejection(of key: String, _ topic: InternalTopic, _ context: RequestContext<Env>) -> ApiError? {
+    switch topic {
+    case .offsets: return context.allows(.describe, .group, key) ? nil : .denied(.describe, .group)
+    case .transactions: return context.allows(.describe, .transactionalID, key) ? nil : .denied(.describe, .transactionalID)
+    case .shareState:
+      guard context.allows(.clusterAction, .cluster, AclResourceType.clusterName) else { return .denied(.clusterAction, .cluster) }
+      let parts = key.split(separator: ":")
+      if parts.count >= 3, KafkaUUID(parts[parts.count - 2]) != nil, Int32(parts[parts.count - 1]) != nil { return nil }
+      return ApiError(.invalidRequest, "A share coordinator's key must have the form groupId:topicId:partition.")
     }
   }
 

@@ -60,8 +60,6 @@ final class MetadataApis<Env: Environment>: Sendable {
   private func missingTopics(_ names: [String]) -> [String] {
     let image = self.cache.catalog.image
     var seen: Set<String> = []
-    // Apus has no coordinator, and so no settings, for Kafka's other internal topics.
-    let names = names.filter { !TopicName.isInternal($0) || InternalTopic(rawValue: $0) != nil }
     return names.filter { image.topicID($0) == nil && TopicName.problem(with: $0) == nil && seen.insert($0).inserted }
   }
 

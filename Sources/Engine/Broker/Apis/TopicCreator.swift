@@ -1,4 +1,5 @@
 import AccessControl
+import ConfigCore
 import Environment
 import Metadata
 import Model
@@ -37,6 +38,10 @@ final class TopicCreator<Env: Environment>: Sendable {
     self.createTopics([name]) { body($0[name]) }
   }
 
+  func createDeadLetterTopic(_ name: String, _ done: @escaping @Sendable (ApiError?) -> Void) {
+    self.createTopics([name], configs: [.init(name: Keys.topic.errorsDeadletterqueueGroupEnable.name, value: "true")]) { done($0[name]) }
+  }
+
   /// Creates topics that a client asked for by name, with the broker's defaults. `answer` gets the names that could not be created and why.
   func createTopicsAutomatically(
     _ names: [String], for context: RequestContext<Env>, answer: @escaping @Sendable ([String: ErrorCode]) -> Void
@@ -58,12 +63,17 @@ final class TopicCreator<Env: Environment>: Sendable {
 
   /// Creates topics that this broker itself needs, or its client. `answer` gets the names of those that are not there after it, and why.
   private func createTopics(
-    _ names: [String], as client: RequestContext<Env>? = nil, answer: @escaping @Sendable ([String: ApiError]) -> Void
+    _ names: [String], as client: RequestContext<Env>? = nil, configs: [CreateTopicsRequest.CreatableTopicConfig] = [],
+    answer: @escaping @Sendable ([String: ApiError]) -> Void
   ) {
     let (defaults, image) = (
       TopicCreationDefaults(config: self.node.config, staticConfig: self.node.staticConfig), self.cache.catalog.image
     )
-    let topics = names.map { defaults.automatic($0, in: image) }
+    let topics = names.map { name in
+      var topic = defaults.automatic(name, in: image)
+      topic.configs += configs
+      return topic
+    }
     self.send(
       CreateTopicsRequest(topics: topics, timeoutMs: Self.autoCreationTimeoutMs), as: client,
       answer: { result in

@@ -1,4 +1,5 @@
 import AccessControl
+import ConfigCore
 import Metadata
 import Model
 import Wire
@@ -10,7 +11,9 @@ extension RequestAccess {
     var (allowed, denied) = (request, [CreateTopicsResponse.CreatableTopicResult]())
     var errors = DeniedNames(request.topics.map { $0.name })
     allowed.topics = request.topics.filter { topic in
-      // Brokers create the coordinators' topics on their own behalf.
+      // Brokers create the coordinators' topics and dead-letter topics on their own behalf.
+      let isForDeadLetters = topic.configs.contains { $0.name == Keys.topic.errorsDeadletterqueueGroupEnable.name }
+      if isForDeadLetters, self.isDeclaredNode { return true }
       if InternalTopic(rawValue: topic.name) != nil && self.isDeclaredNode || self.allows(.create, .topic, topic.name) { return true }
       guard var error = errors.take(topic.name, .denied(.create, .topic)) else { return false }
       if topic.name == TopicName.clusterMetadata { error = ApiError(.invalidRequest, "The topic \(topic.name) is reserved.") }

@@ -33,7 +33,7 @@ extension GroupRecord {
         ).encodedVersionPrefixed(version: 0).buffer
       }
       return (ConsumerGroupCurrentMemberAssignmentKey(groupId: group, memberId: member).encodedVersionPrefixed(version: 8).buffer, value)
-    case .offset, .classicGroup, .unused: return nil
+    case .offset, .classicGroup, .share, .unused: return nil
     }
   }
 

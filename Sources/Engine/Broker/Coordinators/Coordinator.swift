@@ -31,6 +31,8 @@ enum CoordinatorStep: Sendable {
   /// Called once all that was written so far is committed, with `none`; or with the reason why that is not known.
   case conclude(@Sendable (ErrorCode) -> Void)
   case tell(BrokerEvent)
+  /// Once the writes of this step are committed, the records before them are deleted.
+  case prune
 }
 
 /// The coordinator that one partition of an internal topic stands for, while this broker leads it.
@@ -331,6 +333,11 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
       case .write(let key, let value): records.append((key, value))
       case .conclude(let conclude): aftermath.conclusions.append(conclude)
       case .tell(let event): aftermath.events.append(event)
+      case .prune:
+        aftermath.conclusions.append { [partition = self.partition, start = state.written?.offset ?? .zero] error in
+          // If this fails, the next pruning deletes these records too.
+          if error == .none { _ = LogRetention(partition).deleteRecords(before: start.rawValue, clientID: nil, isLogged: false) }
+        }
       }
     }
     if !records.isEmpty {

@@ -1,9 +1,10 @@
 import Environment
 import Metadata
 
-/// Owns a broker's group and transaction coordinators, and their connections to other brokers.
+/// Owns a broker's group, share and transaction coordinators, and their connections to other brokers.
 final class CoordinatorManager<Env: Environment>: Sendable {
   let groups: GroupCoordinators<Env>
+  let shares: ShareCoordinators<Env>
   let transactions: TransactionCoordinators<Env>
   let markerWriter: TransactionMarkerWriter<Env>
   let verifier: TransactionVerifier<Env>
@@ -15,6 +16,7 @@ final class CoordinatorManager<Env: Environment>: Sendable {
     self.markerPeers = BrokerPeers("markers", config: node.config, environment: node.environment)
     self.verificationPeers = BrokerPeers("transactions", config: node.config, environment: node.environment)
     self.groups = GroupCoordinators(node: node, cache: cache)
+    self.shares = ShareCoordinators(node: node, cache: cache)
     self.markerWriter = TransactionMarkerWriter(node: node, cache: cache, groups: self.groups)
     self.transactions = TransactionCoordinators(node: node, cache: cache, markerWriter: self.markerWriter, markerPeers: self.markerPeers)
     self.verifier = TransactionVerifier(
@@ -25,12 +27,14 @@ final class CoordinatorManager<Env: Environment>: Sendable {
   func start(_ image: MetadataImage) {
     self.groups.topicsChanged(image)
     self.groups.followGroups()
+    self.shares.followState()
     self.transactions.followTransactions()
   }
 
   /// Loads or unloads coordinators if one of `topics`, whose partitions changed, is theirs.
   func partitionsChanged(of topics: [String]) {
     if topics.contains(InternalTopic.offsets.rawValue) { self.groups.followGroups() }
+    if topics.contains(InternalTopic.shareState.rawValue) { self.shares.followState() }
     if topics.contains(InternalTopic.transactions.rawValue) { self.transactions.followTransactions() }
   }
 
@@ -49,6 +53,7 @@ final class CoordinatorManager<Env: Environment>: Sendable {
   /// Fails the requests that still wait, after the partitions are closed.
   func resign() {
     self.groups.leadersChanged()
+    self.shares.leadersChanged()
     self.transactions.leadersChanged()
   }
 }

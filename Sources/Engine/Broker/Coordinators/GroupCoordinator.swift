@@ -18,7 +18,8 @@ extension GroupMachine: CoordinatorMachine {
 extension Coordinator where Machine == GroupMachine<GroupReply> {
   /// - Parameter topics: nil: the broker is gone.
   static func trade(
-    _ settings: GroupSettings, loadByteCount: Int, mutant: String?, topics: @escaping @Sendable () -> (any GroupTopics)?
+    _ settings: GroupSettings, loadByteCount: Int, mutant: String?, topics: @escaping @Sendable () -> (any GroupTopics)?,
+    changeShareState: @escaping @Sendable (ShareStateChange, ErrorCode) -> Void
   ) -> Trade {
     Trade(
       make: { seed, now in
@@ -37,6 +38,7 @@ extension Coordinator where Machine == GroupMachine<GroupReply> {
           let (key, value) = record.stored
           return .write(key: key, value: value)
         case .answer(let reply, let answer): return .conclude { error in reply(error == .none ? answer : answer.refused(error)) }
+        case .changeShareState(let change): return .conclude { error in changeShareState(change, error) }
         case .tell(let event): return .tell(.group(event))
         }
       },

@@ -13,6 +13,7 @@ final class GroupCoordinators<Env: Environment>: Sendable {
   private let coordinators: Coordinators<Env, GroupMachine<GroupReply>>
   private let topics = Mutex<any GroupTopics>(ImageTopics(MetadataImage(clusterID: ""), edition: 0))
   private let config: GroupConfig
+  private let shareStates: Mutex<ShareStateClient<Env>?> = Mutex(nil)
 
   init(node: NodeContext<Env>, cache: MetadataCache<Env>) {
     (self.node, self.cache) = (node, cache)
@@ -64,6 +65,28 @@ final class GroupCoordinators<Env: Environment>: Sendable {
     self.askGroup(group, request, reply)
   }
 
+  func askShareGroup(
+    _ group: String, _ request: ShareGroupRequest, _ reply: @escaping @Sendable (Result<ShareGroupResponse, ApiError>) -> Void
+  ) {
+    do { try self.cache.catalog.image.requireShareGroups() } catch { return reply(.failure(error)) }
+    self.askGroup(group, .share(group: group, request)) { reply($0.shareResult) }
+  }
+
+  /// Before the first request.
+  func connect(to client: ShareStateClient<Env>) { self.shareStates.withLock { $0 = client } }
+
+  /// - Parameter error: of the write that recorded the change.
+  private func changeShareState(_ change: ShareStateChange, _ error: ErrorCode) {
+    @Sendable func report(_ errors: [ApiError?]) {
+      self.cache.offsetsPartition(of: change.group).flatMap { self[$0] }?.postponeOnLane { machine, now, time, effects in
+        machine.shareStateChanged(change, errors, now: now, time: time, into: &effects)
+      }
+    }
+    guard error == .none else { return report(change.partitions.map { _ in ApiError(error) }) }
+    // A commit can end on the thread that syncs the disk.
+    _ = self.node.environment.schedule(after: .zero) { self.shareStates.withLock { $0 }?.apply(change, report) }
+  }
+
   /// Fails the waiting requests of partitions that this broker no longer leads.
   func leadersChanged() { self.coordinators.leadersChanged() }
 
@@ -71,8 +94,8 @@ final class GroupCoordinators<Env: Environment>: Sendable {
   func followGroups() {
     let (topic, mutant) = (self.cache.catalog.topic(.name(InternalTopic.offsets.rawValue)), self.node.environment.mutantName)
     let trade = GroupCoordinator<Env>.trade(
-      GroupSettings(self.config), loadByteCount: self.config.offsetsLoadBufferBytes, mutant: mutant,
-      topics: { [weak self] in self?.currentTopics })
+      GroupSettings(self.config, self.node.config.shares), loadByteCount: self.config.offsetsLoadBufferBytes, mutant: mutant,
+      topics: { [weak self] in self?.currentTopics }, changeShareState: { [weak self] in self?.changeShareState($0, $1) })
     self.coordinators.follow(topic, trade)
   }
 }
@@ -98,11 +121,15 @@ private struct ImageTopics: GroupTopics {
   func sessionTimeout(ofGroup name: String) -> Duration? {
     GroupOverrides(self.image.configs(of: ConfigResource(.group, name))).sessionTimeout
   }
+  func sessionTimeout(ofShareGroup name: String) -> Duration? {
+    Keys.group.shareSessionTimeoutMs.value(in: self.image.configs(of: ConfigResource(.group, name)))
+  }
 }
 
 extension GroupSettings {
-  init(_ config: GroupConfig) {
+  init(_ config: GroupConfig, _ shares: ShareConfig) {
     self.init()
+    (self.shareSession, self.shareMembersMax) = (shares.groupDefaults.sessionTimeout, shares.membersMax)
     self.initialRebalanceDelay = config.initialRebalanceDelay
     self.sessionTimeouts = config.sessionTimeoutMin...config.sessionTimeoutMax
     self.membersMax = config.membersMax

@@ -25,6 +25,7 @@ extension GroupRecord {
       let value = stored.map { GroupMetadataValue($0).encodedVersionPrefixed(version: 3).buffer }
       return (GroupMetadataKey(group: group).encodedVersionPrefixed(version: 2).buffer, value)
     case .consumerGroup, .consumerTargetEpoch, .consumerMember, .consumerTarget, .consumerAssignment: return self.storedConsumers!
+    case .share(let group, let record): return record.stored(group: group)
     case .unused(_, let key, let value): return (ByteBuffer(bytes: key.bytes), value.map { ByteBuffer(bytes: $0) })
     }
   }
@@ -51,6 +52,7 @@ extension GroupRecord {
       if let value { stored = StoredClassicGroup(try GroupMetadataValue(decodingVersionPrefixed: value)) }
       self = .classicGroup(group, stored)
     case 3, 5...8: try self.init(consumersKey: key, version: version, value: value)
+    case 10...15: self = try ShareGroupRecord.decode(type: version, key: &reader, value: value)
     default:
       guard let unused = UnusedGroupKey(type: version, bytes: Array(key.readableBytesView)),
         let group = try? reader.readString("group", flexible: false)

@@ -31,10 +31,12 @@ final class FetchWatch<Env: Environment>: Sendable {
 
   /// Whether it lasts from one request to the next.
   let isSession: Bool
+  /// For a share partition: called at each change, once the partition is unlocked.
+  let listener: CommitWait?
   private let hasEnded: Atomic<Bool> = Atomic(false)
   private let state: Mutex<State> = Mutex(State())
 
-  init(isSession: Bool) { self.isSession = isSession }
+  init(isSession: Bool, listener: CommitWait? = nil) { (self.isSession, self.listener) = (isSession, listener) }
 
   var isOver: Bool { self.hasEnded.load(ordering: .relaxed) }
 

@@ -16,7 +16,8 @@ final class BrokerMetadataPublisher<Env: Environment>: Sendable {
 
   init(
     nodeID: NodeID, cache: MetadataCache<Env>, logs: LogManager<Env>, replicas: ReplicaManager<Env>, replicator: Replicator<Env>,
-    coordinators: CoordinatorManager<Env>, doubts: LeaderDoubts<Env>, relay: ProduceRelay<Env>, prompts: ClientPrompts<Env>?
+    coordinators: CoordinatorManager<Env>, doubts: LeaderDoubts<Env>, relay: ProduceRelay<Env>, prompts: ClientPrompts<Env>?,
+    shares: SharePartitions<Env>
   ) {
     (self.nodeID, self.cache, self.replicas) = (nodeID, cache, replicas)
     self.lockedPublishers = [
@@ -27,6 +28,7 @@ final class BrokerMetadataPublisher<Env: Environment>: Sendable {
       // From here on, requests and the other publishers see the new image in the cache.
       { replicas.applyLeaderChanges($0) },
       { coordinators.groups.applyTopicChanges($0) },
+      { if !$0.delta.removedTopics.isEmpty { coordinators.shares.topicsDeleted() } },
       { update in coordinators.partitionsChanged(of: (update.changedTopics + update.delta.removedTopics).map { $0.name }) },
       // Releases the Metadata responses that waited for a failed broker's successors.
       { doubts.settled($0.delta.changedBrokers) },
@@ -38,6 +40,7 @@ final class BrokerMetadataPublisher<Env: Environment>: Sendable {
     ]
     self.unlockedPublishers = [
       { coordinators.applyBrokerChanges($0) },
+      { shares.apply($0) },
       { _ in relay.handoverChanged() },
       { _ in replicas.refillHeldReplicas() },
       { _ in replicas.retryOfflinePartitions() },

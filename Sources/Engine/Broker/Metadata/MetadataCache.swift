@@ -29,22 +29,16 @@ final class MetadataCache<Env: Environment>: Sendable {
     return hint
   }
 
-  /// The partition of `__consumer_offsets` that a group belongs to; nil: the topic has not been made yet.
-  func offsetsPartition(of group: String) -> PartitionID? {
-    self.catalog.image.topic(InternalTopic.offsets.rawValue).map { PartitionID(javaHash(group) % Int32($0.partitions.count)) }
+  /// The partition of an internal topic that a group, transactional id or share partition belongs to; nil: the topic has not been made yet.
+  func partition(of key: String, _ topic: InternalTopic) -> PartitionID? {
+    self.catalog.image.topic(topic.rawValue).map { PartitionID(javaHash(key) % Int32($0.partitions.count)) }
   }
 
-  /// The partition of `__transaction_state` that a transactional id belongs to; nil: the topic has not been made yet.
-  func transactionsPartition(of id: String) -> PartitionID? {
-    self.catalog.image.topic(InternalTopic.transactions.rawValue).map { PartitionID(javaHash(id) % Int32($0.partitions.count)) }
-  }
+  func offsetsPartition(of group: String) -> PartitionID? { self.partition(of: group, .offsets) }
+  func transactionsPartition(of id: String) -> PartitionID? { self.partition(of: id, .transactions) }
 
-  /// The broker that coordinates the group or transactional id; nil or `none`: nobody does now.
+  /// The broker that coordinates the key; nil or `none`: nobody does now.
   func coordinator(of key: String, _ topic: InternalTopic) -> NodeID? {
-    switch topic {
-    case .offsets: self.offsetsPartition(of: key).flatMap { self.catalog.leader(.name(InternalTopic.offsets.rawValue), $0)?.0 }
-    case .transactions:
-      self.transactionsPartition(of: key).flatMap { self.catalog.leader(.name(InternalTopic.transactions.rawValue), $0)?.0 }
-    }
+    self.partition(of: key, topic).flatMap { self.catalog.leader(.name(topic.rawValue), $0)?.0 }
   }
 }

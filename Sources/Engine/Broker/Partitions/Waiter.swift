@@ -8,7 +8,7 @@ enum Waiter<Env: Environment>: Equatable, Sendable {
   case fetch(PendingFetch<Env>, Int)
   /// A follower's fetch session, which goes on waiting from one request to the next.
   case follower(FollowerSession<Env>, Int)
-  /// A coordinator on this broker, or a DeleteRecords request.
+  /// A coordinator on this broker, a DeleteRecords request, or a share partition that watches the log.
   case commit(CommitWait)
 
   static func == (a: Self, b: Self) -> Bool {
@@ -24,7 +24,7 @@ enum Waiter<Env: Environment>: Equatable, Sendable {
 
 /// Something that waits for what this broker itself has written to be committed, or for a deletion to reach all replicas.
 final class CommitWait: Sendable {
-  /// Called once: `none`, or why it is not known to become committed here.
+  /// Called once for each wait: `none`, or why it is not known to become committed here.
   let settle: @Sendable (ErrorCode) -> Void
   init(_ settle: @escaping @Sendable (ErrorCode) -> Void) { self.settle = settle }
 }

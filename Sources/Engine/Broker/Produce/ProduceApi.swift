@@ -25,8 +25,8 @@ final class ProduceApi<Env: Environment>: Sendable {
   func handleProduce(_ context: RequestContext<Env>, _ request: ProduceRequest) {
     if self.prompts?.interceptProduce(context, request) == true { return }
     guard let access = context.access else { return self.serve(context, request) }
-    if context.isFromBroker(for: "handover") {
-      // The broker that handed the request over has authorized it as its client.
+    if context.isFromBroker(for: "handover") || context.isFromBroker(for: "dead-letters") {
+      // The broker that handed the request over has authorized it as its client. One that sends dead letters has checked their topic.
       var authorized = context
       authorized.access = nil
       return self.serve(authorized, request)

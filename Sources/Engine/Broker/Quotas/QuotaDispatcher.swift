@@ -43,7 +43,7 @@ enum QuotaDispatcher<Env: Environment> {
   private static func usageKey(of key: ApiKey) -> QuotaKey? {
     switch key {
     case .produce: .producerByteRate
-    case .fetch: .consumerByteRate
+    case .fetch, .shareFetch: .consumerByteRate
     case .createTopics, .deleteTopics, .createPartitions: .controllerMutationRate
     default: nil
     }

@@ -20,6 +20,8 @@ extension RequestContext {
     // Every connection between nodes starts with it, before the login.
     case .apiVersions: return true
     case .writeTxnMarkers, .getReplicaLogInfo: return self.hasClusterAction
+    case .initializeShareGroupState, .readShareGroupState, .writeShareGroupState, .deleteShareGroupState, .readShareGroupStateSummary:
+      return self.hasClusterAction
     case .addPartitionsToTxn: return self.version >= 4 && self.hasClusterAction
     case .listOffsets: return (try? reader.readInteger("replicaId", as: Int32.self)) ?? -1 >= 0 && self.hasClusterAction
     case .fetch:

@@ -18,7 +18,7 @@ struct ThrottleTimeField: Sendable {
     guard (try? ResponseHeader(from: &reader, apiKey: self.key, version: self.version)) != nil else { return .zero }
     let bodyIndex = frame.writerIndex - reader.remaining
     // A fetch response cannot be decoded here, because its records may be in files. The field comes first.
-    if self.key == .fetch {
+    if self.key == .fetch || self.key == .shareFetch {
       if milliseconds > 0 { frame.setInteger(milliseconds, at: bodyIndex) }
       return .zero
     }

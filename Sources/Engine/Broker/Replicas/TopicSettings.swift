@@ -21,10 +21,12 @@ final class TopicSettings<Env: Environment>: Sendable {
 
   func topicConfig(_ name: String, _ image: MetadataImage, _ defaults: TopicConfig) -> TopicConfig {
     let overrides = image.configs(of: .topic(name))
-    if overrides.isEmpty { return defaults }
+    if overrides.isEmpty, name != InternalTopic.shareState.rawValue { return defaults }
     var problems: [ConfigError] = []
-    let config = TopicConfig(overrides: overrides, over: defaults, problems: &problems)
+    var config = TopicConfig(overrides: overrides, over: defaults, problems: &problems)
     for problem in problems { self.node.events.record(.topicConfigIgnored(topic: name, problem)) }
+    // Its log is pruned as soon as new snapshots are committed, so losing those to a power loss would lose all of its state.
+    if name == InternalTopic.shareState.rawValue { config.flushPolicy = .fsync }
     return config
   }
 

@@ -46,7 +46,8 @@ final class RouteTable<Env: Environment>: Sendable {
         OffsetFetchRequest.self, requires: .inHandler("DESCRIBE on each group; DESCRIBE on each topic"),
         broker: { $0.committedOffsets.handleOffsetFetch($1, $2) }),
       Entry(
-        FindCoordinatorRequest.self, requires: .inHandler("DESCRIBE on each group or transactional ID"),
+        FindCoordinatorRequest.self,
+        requires: .inHandler("DESCRIBE on each group or transactional ID. Share coordinators: CLUSTER_ACTION on the cluster"),
         broker: { $0.findCoordinator.handleFindCoordinator($1, $2) }),
       Entry(JoinGroupRequest.self, requires: .group(.read, { $0.groupId }), broker: { $0.classicGroups.handleJoinGroup($1, $2) }),
       Entry(HeartbeatRequest.self, requires: .group(.read, { $0.groupId }), broker: { $0.classicGroups.handleHeartbeat($1, $2) }),
@@ -208,10 +209,36 @@ final class RouteTable<Env: Environment>: Sendable {
       Entry(
         DescribeTopicPartitionsRequest.self, requires: .inHandler("DESCRIBE on each topic"),
         broker: { $0.topicPartitions.handleDescribeTopicPartitions($1, $2) }),
+      Entry(
+        ShareGroupHeartbeatRequest.self, requires: .group(.read, { $0.groupId }, inHandler: "DESCRIBE on each subscribed topic"),
+        broker: { $0.shares.groups.handleHeartbeat($1, $2) }),
+      Entry(
+        ShareGroupDescribeRequest.self, requires: .inHandler("DESCRIBE on each group; DESCRIBE on each topic"),
+        broker: { $0.shares.groups.handleDescribe($1, $2) }),
+      Entry(
+        ShareFetchRequest.self, requires: .group(.read, { $0.groupId ?? "" }, inHandler: "READ on each topic"),
+        broker: { $0.shares.fetch.handleShareFetch($1, $2) }),
+      Entry(
+        ShareAcknowledgeRequest.self, requires: .group(.read, { $0.groupId ?? "" }, inHandler: "READ on each topic"),
+        broker: { $0.shares.fetch.handleShareAcknowledge($1, $2) }),
       Entry(forwarding: AddRaftVoterRequest.self, requires: .cluster(.alter), controller: { $0.quorumAdmin.handleAddRaftVoter($1, $2) }),
       Entry(
         forwarding: RemoveRaftVoterRequest.self, requires: .cluster(.alter), controller: { $0.quorumAdmin.handleRemoveRaftVoter($1, $2) }),
       Entry(UpdateRaftVoterRequest.self, requires: .cluster(.clusterAction), controller: { $0.raft.handleUpdateRaftVoter($1, $2) }),
+      Entry(InitializeShareGroupStateRequest.self, requires: .cluster(.clusterAction), broker: { $0.shares.handleState($1, $2) }),
+      Entry(ReadShareGroupStateRequest.self, requires: .cluster(.clusterAction), broker: { $0.shares.handleState($1, $2) }),
+      Entry(WriteShareGroupStateRequest.self, requires: .cluster(.clusterAction), broker: { $0.shares.handleState($1, $2) }),
+      Entry(DeleteShareGroupStateRequest.self, requires: .cluster(.clusterAction), broker: { $0.shares.handleState($1, $2) }),
+      Entry(ReadShareGroupStateSummaryRequest.self, requires: .cluster(.clusterAction), broker: { $0.shares.handleSummary($1, $2) }),
+      Entry(
+        DescribeShareGroupOffsetsRequest.self, requires: .inHandler("DESCRIBE on each group; DESCRIBE on each topic"),
+        broker: { $0.shares.describeOffsets.handle($1, $2) }),
+      Entry(
+        AlterShareGroupOffsetsRequest.self, requires: .group(.read, { $0.groupId }, inHandler: "READ on each topic"),
+        broker: { $0.shares.groups.handleAlterOffsets($1, $2) }),
+      Entry(
+        DeleteShareGroupOffsetsRequest.self, requires: .group(.delete, { $0.groupId }, inHandler: "READ on each topic"),
+        broker: { $0.shares.groups.handleDeleteOffsets($1, $2) }),
       Entry(
         GetReplicaLogInfoRequest.self, requires: .cluster(.clusterAction), isPrivate: true,
         broker: { $0.replicaLogInfo.handleGetReplicaLogInfo($1, $2) }),

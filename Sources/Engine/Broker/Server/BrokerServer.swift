@@ -54,7 +54,7 @@ final class BrokerServer<Env: Environment>: Sendable {
       shared: shared, channel: channel, replicas: replicas, replicator: replicator, coordinators: coordinators, doubts: doubts, seed: seed)
     self.publisher = BrokerMetadataPublisher(
       nodeID: node.config.nodeID, cache: cache, logs: logs, replicas: replicas, replicator: replicator, coordinators: coordinators,
-      doubts: doubts, relay: self.apis.relay, prompts: self.apis.prompts)
+      doubts: doubts, relay: self.apis.relay, prompts: self.apis.prompts, shares: self.apis.shares.partitions)
     self.loadReporter = LoadReporter(
       node: node, cache: cache, directories: logs.directories, traffic: self.apis.traffic, slot: membership.loadReports)
     self.controlledShutdown = ControlledShutdown(node: node, controller: shared.controller, membership: membership, relay: self.apis.relay)
@@ -181,6 +181,7 @@ final class BrokerServer<Env: Environment>: Sendable {
   func disconnected(_ client: ClientContext) {
     self.apis.followerFetch.endFollowerSession(connectionID: client.connectionID)
     self.apis.prompts?.disconnected(client.connectionID)
+    self.apis.shares.partitions.disconnected(client.connectionID)
   }
 
   private func membershipChanged(_ event: BrokerLifecycleEvent) {
@@ -234,5 +235,6 @@ final class BrokerServer<Env: Environment>: Sendable {
     self.replicator.reachability.close()
     self.replicator.fetchers.close()
     self.coordinators.closeConnections()
+    self.apis.shares.partitions.close()
   }
 }

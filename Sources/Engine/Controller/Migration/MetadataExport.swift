@@ -25,15 +25,22 @@ public enum MetadataExport {
       let level: Int16 = image.exportLevel
       for base in try files.segments() { try Self.rewriteSegment(base, files, level) }
       let snapshots = try files.snapshots.list()
-      for id in snapshots { try Self.rewriteSnapshot(id, files, level) }
-      if snapshots.isEmpty { try Self.writeFirstSnapshot(files, level) }
+      // Only where share groups were used, because an older Kafka does not start with the feature.
+      let shares: Bool = image.topicID(InternalTopic.shareState.rawValue) != nil && Self.lacksShareVersion(image)
+      for id in snapshots { try Self.rewriteSnapshot(id, files, level, shares) }
+      if snapshots.isEmpty { try Self.writeFirstSnapshot(files, level, shares) }
       try disk.syncDirectory(files.directory)
-      return Self.notes(for: image, level)
+      return Self.notes(for: image, level, shares)
     } catch { throw MetadataLogError("cannot export \(files.directory): \(error)") }
   }
 
-  private static func notes(for image: MetadataImage, _ level: Int16) -> [String] {
+  private static func lacksShareVersion(_ image: MetadataImage) -> Bool {
+    image.metadataVersion > 0 && image.featureLevel(GroupFeatures.share.name) == nil
+  }
+
+  private static func notes(for image: MetadataImage, _ level: Int16, _ shares: Bool) -> [String] {
     var notes: [String] = image.hasKafkaOrigin || image.metadataVersion == 0 ? [] : ["enabled the feature \(GroupFeatures.consumer.name)"]
+    if shares, Self.lacksShareVersion(image) { notes.append("enabled the feature \(GroupFeatures.share.name) (Kafka 4.1 or later)") }
     for change in MetadataSnapshot(image) {
       if let note = KafkaCompatibility.replacement(for: change, level: level)?.note, note != notes.last { notes.append(note) }
     }
@@ -84,17 +91,18 @@ public enum MetadataExport {
     return isChanged ? try builder.finish(using: workspace.compressor) : nil
   }
 
-  private static func rewriteSnapshot(_ id: LogEnd, _ files: MetadataFiles<some DiskPort>, _ level: Int16) throws {
+  private static func rewriteSnapshot(_ id: LogEnd, _ files: MetadataFiles<some DiskPort>, _ level: Int16, _ shares: Bool) throws {
     let summary = try files.snapshots.summary(of: id)
     let image = try MetadataReplay(snapshot: [try files.snapshots.contents(of: id)], endOffset: Offset(id.index.rawValue)).image
-    if Self.notes(for: image, level).isEmpty { return }
+    if Self.notes(for: image, level, shares).isEmpty { return }
     let time = try files.snapshots.timestamp(of: id) ?? .none
-    let contents = try SnapshotEncoder.contents(id, summary.voters ?? .empty, summary.version, Self.records(of: image, level), now: time)
+    let records: [ByteBuffer] = Self.records(of: image, level, shares)
+    let contents = try SnapshotEncoder.contents(id, summary.voters ?? .empty, summary.version, records, now: time)
     _ = try files.snapshots.write(contents, as: id)
   }
 
   /// Only a snapshot has room for added records. This one ends with the cluster's bootstrap batch, which is the same on every node.
-  private static func writeFirstSnapshot(_ files: MetadataFiles<some DiskPort>, _ level: Int16) throws {
+  private static func writeFirstSnapshot(_ files: MetadataFiles<some DiskPort>, _ level: Int16, _ shares: Bool) throws {
     var replay = MetadataReplay()
     var (voters, version) = (VoterSet.empty, KRaftVersion.staticVoters)
     var last: BatchHeader?
@@ -109,15 +117,16 @@ public enum MetadataExport {
         }
       }
     }
-    guard let last, replay.image.metadataVersion > 0, !replay.image.hasKafkaOrigin else { return }
+    guard let last, replay.image.metadataVersion > 0, !replay.image.hasKafkaOrigin || shares else { return }
     let id = LogEnd(term: Term(last.partitionLeaderEpoch.rawValue), index: LogIndex(last.nextOffset.rawValue))
-    let contents = try SnapshotEncoder.contents(id, voters, version, Self.records(of: replay.image, level), now: last.maxTimestamp)
+    let contents = try SnapshotEncoder.contents(id, voters, version, Self.records(of: replay.image, level, shares), now: last.maxTimestamp)
     _ = try files.snapshots.write(contents, as: id)
   }
 
-  private static func records(of image: MetadataImage, _ level: Int16) -> [ByteBuffer] {
+  private static func records(of image: MetadataImage, _ level: Int16, _ shares: Bool) -> [ByteBuffer] {
     var changes = MetadataSnapshot(image).map { KafkaCompatibility.replacement(for: $0, level: level)?.change ?? $0 }
     if !image.hasKafkaOrigin { changes += [.featureLevel(name: GroupFeatures.consumer.name, level: 1), .kafkaOrigin] }
+    if shares, Self.lacksShareVersion(image) { changes.append(.featureLevel(name: GroupFeatures.share.name, level: 1)) }
     let version = image.metadataVersion
     return changes.map { $0.encoded(metadataVersion: version) }
   }

@@ -158,6 +158,9 @@ struct BrokerEventLog: BrokerEvents {
       self.log.debug(
         "coordinator state loaded",
         metadata: ["partition": "\(partition)", "records": "\(recordCount)", "ms": "\(took.wholeMilliseconds)"])
+    case .shareGroupBlocked(let group, let partition, let error):
+      self.log.warning(
+        "share group is blocked, retrying", metadata: ["group": "\(group)", "partition": "\(partition)", "reason": "\(error)"])
     case .coordinatorNotLoaded(let partition, let reason):
       self.log.error("cannot load coordinator state, retrying", metadata: ["partition": "\(partition)", "reason": "\(reason)"])
     case .coordinatorRecordIgnored(let partition, let offset, let reason):

@@ -62,6 +62,7 @@ struct NodeMetrics: Sendable {
     case .topic: families += Self.byTopic(measures)
     case .partition: families += Self.byPartition(measures)
     }
+    if detail == .topic || detail == .partition { families += ShareMetrics.families(self.broker.shareMeasures) }
     return families
   }
 

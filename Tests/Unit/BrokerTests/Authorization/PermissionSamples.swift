@@ -26,6 +26,7 @@ struct PermissionSample {
 extension AuthorizedNode {
   func samples() throws -> [PermissionSample] {
     try self.dataSamples() + self.groupSamples() + self.transactionSamples() + self.configSamples() + self.clusterSamples()
+      + self.shareSamples()
   }
 
   private func dataSamples() throws -> [PermissionSample] {
@@ -68,6 +69,33 @@ extension AuthorizedNode {
       .init(CreatePartitionsRequest(topics: [.init(name: topic, count: 2, assignments: nil)], timeoutMs: 1_000), .topic(.alter)),
       .init(DeleteTopicsRequest(topics: [.init(topicId: id)], topicNames: [topic], timeoutMs: 1_000), .topic(.delete)),
     ]
+  }
+
+  private func shareSamples() -> [PermissionSample] {
+    let (topic, id, group) = (Self.topic, self.topicID, "queue")
+    let read = Grant(operation: .read, type: .group, name: group)
+    let describe = Grant(operation: .describe, type: .group, name: group)
+    let state: [any ApiRequest] = [
+      InitializeShareGroupStateRequest(groupId: group, topics: [.init(topicId: id, partitions: [.init()])]),
+      ReadShareGroupStateRequest(groupId: group, topics: [.init(topicId: id, partitions: [.init()])]),
+      WriteShareGroupStateRequest(groupId: group, topics: [.init(topicId: id, partitions: [.init()])]),
+      DeleteShareGroupStateRequest(groupId: group, topics: [.init(topicId: id, partitions: [.init()])]),
+      ReadShareGroupStateSummaryRequest(groupId: group, topics: [.init(topicId: id, partitions: [.init()])]),
+    ]
+    var samples: [PermissionSample] = [
+      .init(FindCoordinatorRequest(keyType: 2, coordinatorKeys: ["\(group):\(id):0"]), .cluster(.clusterAction), versions: 6...6),
+      .init(ShareGroupHeartbeatRequest(groupId: group, memberId: "m", subscribedTopicNames: [topic]), read, .topic(.describe)),
+      .init(ShareGroupDescribeRequest(groupIds: [group]), describe),
+      .init(ShareFetchRequest(groupId: group, memberId: "m", topics: [.init(topicId: id, partitions: [.init()])]), read, .topic(.read)),
+      .init(ShareAcknowledgeRequest(groupId: group, memberId: "m"), read),
+      .init(
+        DescribeShareGroupOffsetsRequest(groups: [.init(groupId: group, topics: [.init(topicName: topic, partitions: [0])])]), describe,
+        .topic(.describe)),
+      .init(AlterShareGroupOffsetsRequest(groupId: group, topics: [.init(topicName: topic, partitions: [.init()])]), read, .topic(.read)),
+      .init(DeleteShareGroupOffsetsRequest(groupId: group), Grant(operation: .delete, type: .group, name: group)),
+    ]
+    for request in state { samples.append(PermissionSample(request, .cluster(.clusterAction))) }
+    return samples
   }
 
   private func groupSamples() -> [PermissionSample] {

@@ -7,19 +7,41 @@ import Model
 public enum InternalTopic: String, Sendable, CaseIterable {
   case offsets = "__consumer_offsets"
   case transactions = "__transaction_state"
+  case shareState = "__share_group_state"
 
-  private static let minInSyncKey = Keys.transactions.stateLogMinISR
-  private var keys: (partitions: BrokerKey<Int>, factor: BrokerKey<Int>, segmentBytes: BrokerKey<Int>) {
+  private struct Settings {
+    var partitions: BrokerKey<Int>
+    var factor: BrokerKey<Int>
+    var segmentBytes: BrokerKey<Int>
+    /// A topic with a minimum of its own also rules out unclean elections.
+    var minInSync: BrokerKey<Int>?
+    var fixed: KeyValuePairs<String, String>
+  }
+
+  private var keys: Settings {
+    let (cleanup, compression): (String, String) = (Keys.topic.cleanupPolicy.name, Keys.topic.compressionType.name)
     switch self {
-    case .offsets: (Keys.groups.offsetsTopicNumPartitions, Keys.groups.offsetsTopicReplicationFactor, Keys.groups.offsetsTopicSegmentBytes)
+    case .offsets:
+      return Settings(
+        partitions: Keys.groups.offsetsTopicNumPartitions, factor: Keys.groups.offsetsTopicReplicationFactor,
+        segmentBytes: Keys.groups.offsetsTopicSegmentBytes, fixed: [cleanup: "compact", compression: "producer"])
     case .transactions:
-      (Keys.transactions.stateLogNumPartitions, Keys.transactions.stateLogReplicationFactor, Keys.transactions.stateLogSegmentBytes)
+      return Settings(
+        partitions: Keys.transactions.stateLogNumPartitions, factor: Keys.transactions.stateLogReplicationFactor,
+        segmentBytes: Keys.transactions.stateLogSegmentBytes, minInSync: Keys.transactions.stateLogMinISR,
+        fixed: [cleanup: "compact", compression: "uncompressed"])
+    case .shareState:
+      // Its updates share a key, so it must not be compacted. Only its coordinators may delete from it.
+      return Settings(
+        partitions: Keys.shares.stateTopicNumPartitions, factor: Keys.shares.stateTopicReplicationFactor,
+        segmentBytes: Keys.shares.stateTopicSegmentBytes, minInSync: Keys.shares.stateTopicMinISR,
+        fixed: [cleanup: "delete", compression: "producer", Keys.topic.retentionMs.name: "-1", Keys.topic.retentionBytes.name: "-1"])
     }
   }
 
   var defaultFactor: Int { self.keys.factor.defaultValue }
   /// Nil if the topic uses the cluster's `min.insync.replicas`.
-  var defaultMinInSyncReplicas: Int? { self == .transactions ? Self.minInSyncKey.defaultValue : nil }
+  var defaultMinInSyncReplicas: Int? { self.keys.minInSync?.defaultValue }
 
   func explicitFactor(in config: StaticConfig) -> Int? { Self.number(config[self.keys.factor]) }
 
@@ -27,12 +49,11 @@ public enum InternalTopic: String, Sendable, CaseIterable {
   public func configured(_ requested: CreateTopics.Topic, by config: StaticConfig) -> CreateTopics.Topic {
     var topic = requested
     topic.fill(partitions: Self.number(config[self.keys.partitions]), factor: self.explicitFactor(in: config))
-    topic.fill(Keys.topic.cleanupPolicy.name, "compact")
-    topic.fill(Keys.topic.compressionType.name, self == .offsets ? "producer" : "uncompressed")
+    for (name, value) in self.keys.fixed { topic.fill(name, value) }
     topic.fill(Keys.topic.segmentBytes.name, config[self.keys.segmentBytes])
-    if self == .transactions {
+    if let minInSync = self.keys.minInSync {
       topic.fill(ControllerConfig.uncleanLeaderElection, "false")
-      topic.fill(ControllerConfig.minInSyncReplicas, config[Self.minInSyncKey])
+      topic.fill(ControllerConfig.minInSyncReplicas, config[minInSync])
     }
     return topic
   }

@@ -13,7 +13,7 @@ struct LogRetention<Env: Environment>: Sendable {
 
   /// Moves the log start to `offset`, -1 for the high watermark; returns where it is now. The other replicas follow: see
   /// `Partition.awaitLowWatermark`.
-  func deleteRecords(before offset: Int64, clientID: String?) -> Result<Offset, ErrorCode.Refusal> {
+  func deleteRecords(before offset: Int64, clientID: String?, isLogged: Bool = true) -> Result<Offset, ErrorCode.Refusal> {
     var hasMoved = false
     let result: Result<Offset, ErrorCode.Refusal> = self.partition.step { state, effects in
       if let resignation = state.replica.leader.resignation { return .failure(.init(code: resignation)) }
@@ -28,7 +28,7 @@ struct LogRetention<Env: Environment>: Sendable {
         return .failure(.init(code: error.errorCode))
       }
     }
-    if hasMoved, case .success(let start) = result {
+    if hasMoved, isLogged, case .success(let start) = result {
       self.partition.events.record(
         .recordsDeleted(self.partition.topicPartition, logStartOffset: start, cause: .deleteRecords(clientID: clientID)))
     }

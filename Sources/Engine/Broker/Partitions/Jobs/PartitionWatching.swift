@@ -42,6 +42,7 @@ struct PartitionWatching<Env: Environment>: Sendable {
     }
     let losesChanges: Bool = self.partition.environment.makes(.losesChangesBetweenFetches)
     for entry in state.watchers.entries {
+      if let listener = entry.watch.listener { effects.leader.append(.acknowledge(.commit(listener))) }
       let hasRecords: Bool = entry.offset < (entry.isReadCommitted ? stableEnd : view.highWatermark)
       guard let fetch = entry.watch.note(entry.slot, hasRecords: hasRecords, onlyIfWaiting: losesChanges) else { continue }
       effects.leader.append(.wake(.fetch(fetch, entry.slot)))

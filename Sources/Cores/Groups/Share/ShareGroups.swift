@@ -1,0 +1,207 @@
+import AccessControl
+import Base
+import Model
+
+/// The share groups of one group coordinator. It has the share coordinators create, reset and delete their state.
+///
+/// A group has one such change under way at a time. Nobody joins during a reset or deletion.
+struct ShareGroups<Token: Sendable>: Sendable {
+  private enum Purpose: Sendable {
+    case subscription
+    case request(Token)
+    case groupDeletion(Token)
+  }
+
+  private struct Pending: Sendable {
+    var change: ShareStateChange
+    var purpose: Purpose
+    var began: Instant
+  }
+
+  private var groups: [ExactName: ShareGroup] = [:]
+  private var pending: [ExactName: Pending] = [:]
+
+  func contains(_ id: String) -> Bool { !self.groups.isEmpty && self.groups[id] != nil }
+
+  var listed: [ListedGroup] {
+    self.groups.sorted { $0.key < $1.key }.map { ListedGroup(id: $0.key.text, protocolType: "share", state: $0.value.state, type: "share") }
+  }
+
+  // MARK: - The coordinator's life
+
+  mutating func replay(_ record: ShareGroupRecord, of id: String) {
+    if !record.isTombstone, self.groups[id] == nil { self.groups[id] = ShareGroup(id: id) }
+    self.groups[id]?.replay(record)
+    if record == .epoch(nil) { self.groups[id] = nil }
+  }
+
+  /// Deletes the group's records at once.
+  mutating func remove(_ id: String, _ desk: inout GroupDesk<Token>) {
+    self.groups[id]?.delete(&desk)
+    self.groups[id] = nil
+  }
+
+  mutating func extendSessions(_ desk: inout GroupDesk<Token>) {
+    for id in self.groups.sortedNames { self.groups[id]?.extendSessions(&desk) }
+  }
+
+  mutating func sessionTimerFired(_ id: String, _ member: String, _ desk: inout GroupDesk<Token>) {
+    self.groups[id]?.sessionTimerFired(member, &desk)
+  }
+
+  /// The share coordinators delete the state of a deleted topic themselves.
+  mutating func forgetDeletedTopics(_ desk: inout GroupDesk<Token>) {
+    let topics: any GroupTopics = desk.topics
+    for id in self.groups.sortedNames {
+      self.changePartitions(of: id, &desk) { set in
+        for (topic, name) in set.topicNames where topics[name]?.id != topic { set.forget(topic) }
+      }
+    }
+  }
+
+  mutating func resign(_ error: ErrorCode, _ desk: inout GroupDesk<Token>) {
+    for (_, each) in self.pending.sorted(by: { $0.key < $1.key }) {
+      switch each.purpose {
+      case .subscription: break
+      case .request(let token): desk.answer(token, .share(.failure(ApiError(error))))
+      case .groupDeletion(let token): desk.answer(token, .delete(error))
+      }
+    }
+    self.pending = [:]
+  }
+
+  // MARK: - Requests
+
+  mutating func handle(_ request: ShareGroupRequest, of id: String, _ token: Token, _ desk: inout GroupDesk<Token>) {
+    do throws(ApiError) {
+      switch request {
+      case .heartbeat(let heartbeat):
+        let response: ConsumerHeartbeatAnswer = try self.heartbeat(heartbeat, of: id, &desk)
+        desk.answer(token, .share(.success(.heartbeat(response))))
+      case .describe: desk.answer(token, .share(.success(.described(try self.group(id).described))))
+      case .alterOffsets(let offsets, _) where offsets.isEmpty && !self.contains(id): desk.answer(token, .share(.success(.changed([:]))))
+      case .alterOffsets(let offsets, let names):
+        if self.groups[id] == nil { self.groups[id] = ShareGroup(id: id) }
+        // A new state epoch fences the leaders that still have the old state.
+        let epoch: Int32 = try self.idleGroup(id).epoch + 1
+        self.groups[id]?.write(.epoch(epoch), &desk)
+        self.initialize(offsets.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }, names, of: id, .request(token), &desk)
+      case .deleteOffsets(let topics): self.deleteState(of: topics, try self.idleGroup(id), .request(token), &desk)
+      }
+    } catch { desk.answer(token, .share(.failure(error))) }
+  }
+
+  /// DeleteGroups.
+  mutating func delete(_ id: String, _ token: Token, _ desk: inout GroupDesk<Token>) {
+    do throws(ApiError) {
+      let group: ShareGroup = try self.idleGroup(id)
+      self.deleteState(of: group.partitions.topicNames.keys.sorted(), group, .groupDeletion(token), &desk)
+    } catch { desk.answer(token, .delete(error.code)) }
+  }
+
+  private func group(_ id: String) throws(ApiError) -> ShareGroup {
+    guard let group = self.groups[id] else { throw ApiError(.groupIdNotFound, "Share group \(id) not found.") }
+    return group
+  }
+
+  private func idleGroup(_ id: String) throws(ApiError) -> ShareGroup {
+    let group: ShareGroup = try self.group(id)
+    guard group.isEmpty else { throw ApiError(.nonEmptyGroup, "The group has members. Stop them first.") }
+    guard self.pending[id] == nil else { throw Self.busy }
+    return group
+  }
+
+  private static var busy: ApiError { ApiError(.coordinatorLoadInProgress, "The group's offsets are being changed.") }
+
+  private mutating func heartbeat(
+    _ request: ShareHeartbeat, of id: String, _ desk: inout GroupDesk<Token>
+  ) throws(ApiError) -> ConsumerHeartbeatAnswer {
+    try request.validate(group: id)
+    if request.epoch != 0 { _ = try self.group(id) }
+    guard case .subscription = self.pending[id]?.purpose ?? .subscription else { throw Self.busy }
+    var response: ConsumerHeartbeatAnswer = try self.groups[ExactName(id), default: ShareGroup(id: id)].heartbeat(request, &desk)
+    guard request.epoch >= 0, let missing = self.groups[id]?.uninitialized, !missing.isEmpty else { return response }
+    if self.pending[id] == nil {
+      let names: [KafkaUUID: String] = Dictionary(uniqueKeysWithValues: missing.map { ($0.partitions[0].topicID, $0.name) })
+      self.initialize(missing.flatMap { $0.partitions }.map { ($0, .unknown) }, names, of: id, .subscription, &desk)
+    }
+    // The member should not wait a whole heartbeat interval for its first partitions.
+    response.pause = .milliseconds(100) + (desk.now - (self.pending[id]?.began ?? desk.now)) / 2
+    return response
+  }
+
+  // MARK: - State at the share coordinators
+
+  private mutating func initialize(
+    _ offsets: [(TopicIDPartition, Offset)], _ names: [KafkaUUID: String], of id: String, _ purpose: Purpose, _ desk: inout GroupDesk<Token>
+  ) {
+    self.changePartitions(of: id, &desk) { set in
+      for (partition, _) in offsets where !set.initialized.contains(partition) {
+        set.initializing.insert(partition)
+        set.deleting.remove(partition.topicID)
+        set.topicNames[partition.topicID] = names[partition.topicID]
+      }
+    }
+    self.begin(offsets, stateEpoch: self.groups[id]?.epoch ?? 0, of: id, purpose, &desk)
+  }
+
+  private mutating func deleteState(of topics: [KafkaUUID], _ group: ShareGroup, _ purpose: Purpose, _ desk: inout GroupDesk<Token>) {
+    let known: [GroupTopic] = topics.compactMap { id in
+      group.partitions.topicNames[id].flatMap { desk.topics[$0] }.flatMap { $0.id == id ? $0 : nil }
+    }
+    self.changePartitions(of: group.id, &desk) { set in
+      for topic in known {
+        set.removePartitions(of: topic.id)
+        set.deleting.insert(topic.id)
+      }
+    }
+    self.begin(known.flatMap { $0.partitions }.map { ($0, .unknown) }, stateEpoch: nil, of: group.id, purpose, &desk)
+  }
+
+  private mutating func begin(
+    _ offsets: [(TopicIDPartition, Offset)], stateEpoch: Int32?, of id: String, _ purpose: Purpose, _ desk: inout GroupDesk<Token>
+  ) {
+    let change: ShareStateChange = ShareStateChange(group: id, id: desk.generator.next(), stateEpoch: stateEpoch, partitions: offsets)
+    self.pending[id] = Pending(change: change, purpose: purpose, began: desk.now)
+    desk.effects.append(.changeShareState(change))
+  }
+
+  /// - Parameter errors: one for each partition of `change`.
+  mutating func complete(_ change: ShareStateChange, _ errors: [ApiError?], _ desk: inout GroupDesk<Token>) {
+    guard let pending = self.pending[change.group], pending.change.id == change.id else { return }
+    self.pending[change.group] = nil
+    let outcomes: [(partition: TopicIDPartition, error: ApiError?)] = zip(change.partitions, errors).map { ($0.partition, $1) }
+    let failed: Set<KafkaUUID> = Set(outcomes.compactMap { $0.error == nil ? nil : $0.partition.topicID })
+    self.changePartitions(of: change.group, &desk) { set in
+      for (partition, error) in outcomes where error == nil && set.topicNames[partition.topicID] != nil {
+        if change.stateEpoch != nil {
+          set.initializing.remove(partition)
+          set.initialized.insert(partition)
+        } else if !failed.contains(partition.topicID) {
+          set.forget(partition.topicID)
+        }
+      }
+    }
+    // State that an earlier group of this name left behind has a higher epoch. The next attempt has to pass it.
+    if errors.contains(where: { $0?.code == .fencedStateEpoch }), let epoch = self.groups[change.group]?.epoch, epoch < 1 << 29 {
+      self.groups[change.group]?.write(.epoch(2 * epoch), &desk)
+    }
+    switch pending.purpose {
+    case .subscription: break
+    case .request(let token):
+      let results: [(TopicIDPartition, Result<Void, ApiError>)] = outcomes.map {
+        ($0.partition, $0.error.map { .failure($0) } ?? .success(()))
+      }
+      desk.answer(token, .share(.success(.changed(Dictionary(results) { first, _ in first }))))
+    case .groupDeletion(let token):
+      if failed.isEmpty { self.remove(change.group, &desk) }
+      desk.answer(token, .delete(errors.lazy.compactMap { $0?.code }.first ?? .none))
+    }
+  }
+
+  private mutating func changePartitions(of id: String, _ desk: inout GroupDesk<Token>, _ change: (inout SharePartitionSet) -> Void) {
+    guard var set = self.groups[id]?.partitions else { return }
+    change(&set)
+    if set != self.groups[id]?.partitions { self.groups[id]?.write(.partitions(set), &desk) }
+  }
+}

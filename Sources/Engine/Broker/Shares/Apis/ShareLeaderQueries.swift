@@ -1,0 +1,103 @@
+import Base
+import ConfigCore
+import Environment
+import Metadata
+import Model
+import Peers
+import Shares
+import Wire
+
+/// What a partition's leader knows of a share partition: the end of the log, and the oldest record in flight.
+typealias ShareLeaderStatus = ReadShareGroupStateSummaryResponse.PartitionResult
+
+extension ShareLeaderStatus {
+  mutating func describe(_ head: QueueHead) {
+    (self.oldestOffset, self.oldestState, self.oldestDeliveryCount) = (head.offset.rawValue, head.state.rawValue, head.deliveryCount)
+    (self.oldestHolder, self.oldestLockRemainingMs) = (head.holder, Int32(clamping: head.lockRemaining.wholeMilliseconds))
+    self.acquiredCount = Int32(clamping: head.acquiredCount)
+  }
+}
+
+/// Asks partition leaders for their `ShareLeaderStatus`, and responds to such requests. A Kafka broker only tells the end of its log.
+final class ShareLeaderQueries<Env: Environment>: Sendable {
+  typealias Statuses = [TopicIDPartition: ShareLeaderStatus]
+
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let partitions: SharePartitions<Env>
+  private let peers: BrokerPeers<Env>
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, partitions: SharePartitions<Env>, peers: BrokerPeers<Env>) {
+    (self.node, self.cache, self.partitions, self.peers) = (node, cache, partitions, peers)
+  }
+
+  /// A partition is missing from the result if its leader did not respond.
+  func ask(group: String, _ ids: [TopicIDPartition], _ done: @escaping @Sendable (Statuses) -> Void) {
+    let image: MetadataImage = self.cache.catalog.image
+    let byLeader: [NodeID: [ShareStateItem]] = Dictionary(grouping: ids.map { ($0, .summary) }) {
+      image.partition($0.partition)?.leader ?? .none
+    }
+    let collector: ResponseCollector<ReadShareGroupStateSummaryResponse> = ResponseCollector(count: byLeader.count) { responses in
+      var statuses: Statuses = [:]
+      for topic in responses.flatMap({ $0.results }) {
+        for each in topic.partitions { statuses[.init(topic.topicId, index: each.partition)] = each }
+      }
+      done(statuses)
+    }
+    for (index, leader) in byLeader.keys.ordered().enumerated() {
+      var request: ReadShareGroupStateSummaryRequest = ReadShareGroupStateSummaryRequest(group: group, byLeader[leader] ?? [])
+      request.fromLeader = true
+      self.send(request, to: leader, image) { collector.note($0 ?? .init(), at: index) }
+    }
+  }
+
+  private func send(
+    _ request: ReadShareGroupStateSummaryRequest, to leader: NodeID, _ image: MetadataImage,
+    _ done: @escaping @Sendable (ReadShareGroupStateSummaryResponse?) -> Void
+  ) {
+    if leader == self.node.config.nodeID { return done(self.response(to: request)) }
+    guard let peer = self.peers.peer(to: leader, image) else { return done(nil) }
+    let timeout: Duration = self.node.config.shares.writeTimeout
+    guard image.broker(leader)?.isKafka == true else { return peer.call(request, timeout: timeout) { done(try? $0.get()) } }
+    var list: ListOffsetsRequest = ListOffsetsRequest(replicaId: -1)
+    for topic in request.topics {
+      list.topics.append(
+        .init(
+          name: image.topic(topic.topicId)?.name ?? "",
+          partitions: topic.partitions.map { .init(partitionIndex: $0.partition, timestamp: -1) }))
+    }
+    peer.call(list, timeout: timeout) { result in
+      var response: ReadShareGroupStateSummaryResponse = ReadShareGroupStateSummaryResponse()
+      for topic in (try? result.get())?.topics ?? [] {
+        let statuses: [ShareLeaderStatus] = topic.partitions.map {
+          .init(partition: $0.partitionIndex, errorCode: $0.errorCode, endOffset: $0.offset)
+        }
+        response.results.append(.init(topicId: image.topicID(topic.name) ?? .zero, partitions: statuses))
+      }
+      done(response)
+    }
+  }
+
+  func response(to request: ReadShareGroupStateSummaryRequest) -> ReadShareGroupStateSummaryResponse {
+    var response: ReadShareGroupStateSummaryResponse = ReadShareGroupStateSummaryResponse()
+    for topic in request.topics {
+      let keys: [SharePartitionKey] = topic.partitions.map { .init(group: request.groupId, .init(topic.topicId, index: $0.partition)) }
+      response.results.append(.init(topicId: topic.topicId, partitions: keys.map { self.status($0) }))
+    }
+    return response
+  }
+
+  private func status(_ key: SharePartitionKey) -> ShareLeaderStatus {
+    var status: ShareLeaderStatus = ShareLeaderStatus(partition: key.partition.partition.rawValue)
+    do throws(ErrorCode.Refusal) {
+      let log: Partition<Env> = try self.cache.catalog.partition(.id(key.partition.topicID), key.partition.partition).get()
+      status.endOffset = try PartitionReader(log).offset(of: .latest, currentLeaderEpoch: .unknown, seesUncommitted: false).get().offset
+        .rawValue
+    } catch { status.errorCode = error.code }
+    guard let (head, problem, _) = self.partitions.loaded(key)?.status else { return status }
+    // Otherwise the stored state says the same, or is newer because the offsets were reset.
+    if let head, head.acquiredCount > 0 { status.describe(head) }
+    status.problem = problem.map { $0.message ?? "\($0)" } ?? ""
+    return status
+  }
+}

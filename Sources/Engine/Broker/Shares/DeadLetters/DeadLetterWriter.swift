@@ -1,0 +1,120 @@
+import ConfigCore
+import Environment
+import Metadata
+import Model
+import NIOCore
+import Peers
+import Shares
+import Storage
+import Wire
+
+/// Produces rejected and exhausted records to their group's dead-letter topic (KIP-1191), with `acks=all`.
+///
+/// The broker writes in its own name. The topic's prefix and `errors.deadletterqueue.group.enable` are what keep someone who may configure
+/// a group from writing to any topic.
+final class DeadLetterWriter<Env: Environment>: Sendable {
+  let peers: BrokerPeers<Env>
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let appender: ProduceAppender<Env>
+  private let topicCreator: TopicCreator<Env>
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, appender: ProduceAppender<Env>, topicCreator: TopicCreator<Env>) {
+    (self.node, self.cache, self.appender, self.topicCreator) = (node, cache, appender, topicCreator)
+    self.peers = BrokerPeers("dead-letters", config: node.config, environment: node.environment)
+  }
+
+  /// Writes as many letters as fit into one batch, and reports which. Blocks.
+  func write(
+    _ letters: [DeadLetters], of log: Partition<Env>, group: String, _ config: ShareGroupConfig,
+    _ done: @escaping @Sendable (Result<[Range<Offset>], ApiError>) -> Void
+  ) {
+    guard let name = config.deadLetterTopic else { return done(.success([])) }
+    @Sendable func fail(_ error: ApiError) {
+      done(.failure(ApiError(error.code, "Cannot write dead letters to \(name): \(error.message ?? "\(error.code)")")))
+    }
+    do {
+      guard let topic = try self.destination(name, for: log.topicPartition.topic) else {
+        return self.topicCreator.createDeadLetterTopic(name) { error in
+          if let error { return fail(error) }
+          done(self.cache.catalog.image.topicID(name) == nil ? .failure(ApiError(.leaderNotAvailable)) : .success([]))
+        }
+      }
+      var batch: DeadLetterBatch = DeadLetterBatch(
+        group: group, source: log.topicPartition, time: self.node.environment.wallClock(),
+        byteCountMax: min(topic.config.maxMessageBytes, topic.config.segmentBytes))
+      let bytes: ByteBuffer = try batch.build(letters) { config.copiesDeadLetters ? try self.batch(at: $0, of: log) : nil }
+      let partition: PartitionID = PartitionID(log.topicPartition.partition.rawValue % Int32(topic.slots.count))
+      self.produce(bytes, to: topic, partition) { [ranges = batch.ranges] error in
+        if let error { fail(error) } else { done(.success(ranges)) }
+      }
+    } catch { fail(error as? ApiError ?? ApiError(.kafkaStorageError, "\(error)")) }
+  }
+
+  /// Nil if the topic has to be created.
+  private func destination(_ name: String, for source: String) throws -> HostedTopic<Env>? {
+    let catalog: Catalog<Env> = self.cache.catalog
+    let reader: BrokerConfigReader = BrokerConfigReader(layers: self.node.configLayers(catalog.image))
+    let prefix: String = reader.text(Keys.shares.deadLetterTopicPrefix) ?? ""
+    guard name.hasPrefix(prefix) else {
+      throw ApiError(.invalidConfig, "its name must start with \(prefix) (\(Keys.shares.deadLetterTopicPrefix.name)).")
+    }
+    if name == source { throw ApiError(.invalidConfig, "the group reads that topic, so its records would circle forever.") }
+    let enable: String = "\(Keys.topic.errorsDeadletterqueueGroupEnable.name)=true"
+    guard let topic = catalog.topic(.name(name)) else {
+      if try reader.read(Keys.shares.deadLetterAutoCreate) { return nil }
+      throw ApiError(.invalidConfig, "the topic does not exist. Create it with \(enable).")
+    }
+    guard topic.config.acceptsDeadLetters else { throw ApiError(.invalidConfig, "the topic needs the config \(enable).") }
+    return topic
+  }
+
+  /// Nil if retention has deleted the record.
+  private func batch(at offset: Offset, of log: Partition<Env>) throws -> ByteBuffer? {
+    let interest: FetchInterest = FetchInterest(
+      topic: .id(log.topicID), partition: log.topicPartition.partition, fetchOffset: offset, currentLeaderEpoch: .unknown,
+      lastFetchedEpoch: .unknown, maxByteCount: 1, logStartOffset: .unknown)
+    func read(mayBlock: Bool) -> FetchRead<Env.Disk.File> {
+      PartitionReader(log).read(interest, for: FetchingConsumer(), maxBytes: 1, takesOversizedBatch: true, isPatient: mayBlock)
+    }
+    var result: FetchRead<Env.Disk.File> = read(mayBlock: false)
+    if let cold = result.cold {
+      try cold.load()
+      result = read(mayBlock: true)
+    }
+    if result.error == .offsetOutOfRange { return nil }
+    // A new leader's high watermark may not have reached the record yet.
+    if result.error != .none || offset >= result.readableEnd {
+      throw ApiError(result.error == .none ? .offsetNotAvailable : result.error, "offset \(offset) cannot be read now.")
+    }
+    return try result.slice?.bytes()
+  }
+
+  private func produce(
+    _ batch: ByteBuffer, to topic: HostedTopic<Env>, _ partition: PartitionID, _ done: @escaping @Sendable (ApiError?) -> Void
+  ) {
+    let request: ProduceRequest = ProduceRequest(
+      transactionalId: nil, acks: -1, timeoutMs: 5000,
+      topicData: [.init(name: topic.name, topicId: topic.id, partitionData: [.init(index: partition.rawValue, records: .bytes(batch))])])
+    @Sendable func conclude(_ response: ProduceResponse?) {
+      guard let result = response?.responses.first?.partitionResponses.first else { return done(ApiError(.networkException)) }
+      done(result.errorCode == .none ? nil : ApiError(result.errorCode, result.errorMessage))
+    }
+    let leader: NodeID = self.cache.catalog.leader(.id(topic.id), partition)?.0 ?? .none
+    guard leader == self.node.config.nodeID else {
+      guard let peer = self.peers.peer(to: leader, self.cache.catalog.image) else { return done(ApiError(.leaderNotAvailable)) }
+      return peer.call(request, timeout: .seconds(10)) { conclude(try? $0.get()) }
+    }
+    let version: Int16 = ProduceRequest.supportedVersions.upperBound
+    let sink: CapturedReply<Env.Disk.File> = CapturedReply { outcome in
+      guard case .frame(let frame) = outcome else { return conclude(nil) }
+      var reader: WireReader = WireReader(frame)
+      _ = try? ResponseHeader(from: &reader, apiKey: .produce, version: version)
+      conclude(try? ProduceResponse(from: &reader, version: version))
+    }
+    let context: RequestContext<Env> = RequestContext(
+      header: RequestHeader(.produce, version: version, correlationId: 0, clientId: nil),
+      client: .thisProcess(listener: self.node.config.interBrokerListenerName), reply: Reply(sink: sink, slot: 0), byteCount: 0)
+    self.appender.serveProduce(context, request)
+  }
+}

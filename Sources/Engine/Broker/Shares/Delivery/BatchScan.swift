@@ -1,0 +1,79 @@
+import Environment
+import LogCore
+import Model
+import NIOCore
+import Records
+import Shares
+
+/// The first batches of a log slice, found from their headers alone, so that the records can still go out by `sendfile`.
+struct BatchScan<File: DiskFile> {
+  private let slice: RecordSlice<File>
+  private(set) var batches: [LogBatch] = []
+  /// Where each batch begins in the slice, and where the last ends.
+  private var positions: [Int] = [0]
+
+  /// Reads until it has passed `recordCount` deliverable offsets from `offset` on.
+  init(_ slice: RecordSlice<File>, from offset: Offset, recordCount: Int64, aborted: [AbortedTransaction]) throws(DiskError) {
+    self.slice = slice
+    let total: Int = slice.byteCount
+    var (position, wanted, window, windowSize): (Int, Int64, ByteBuffer, Int) = (0, recordCount, ByteBuffer(), BatchHeader.byteCount)
+    while wanted > 0, position < total {
+      if window.readableBytes < BatchHeader.byteCount { window = try slice.part(position..<min(total, position + windowSize)).bytes() }
+      guard let header = window.withUnsafeReadableBytes({ BatchHeader(reading: $0) }), header.magic == 2, header.hasPossibleOffsets,
+        header.totalByteCount >= BatchHeader.byteCount, header.totalByteCount <= total - position,
+        header.baseOffset >= self.batches.last?.range.upperBound ?? .zero
+      else { throw DiskError(.io, operation: "find a valid batch header after offset \(offset) in", path: "a segment") }
+      let isAborted: Bool =
+        header.attributes.isTransactional
+        && aborted.contains {
+          $0.producerID == header.producerID && $0.firstOffset <= header.baseOffset && header.baseOffset <= $0.lastOffset
+        }
+      let isDeliverable: Bool = !isAborted && !header.attributes.isControl && header.recordCount > 0
+      if isDeliverable { wanted -= header.nextOffset - max(offset, header.baseOffset) }
+      position += header.totalByteCount
+      self.batches.append(LogBatch(header.baseOffset..<header.nextOffset, isDeliverable: isDeliverable))
+      self.positions.append(position)
+      window.moveReaderIndex(forwardBy: min(window.readableBytes, header.totalByteCount))
+      // One read covers many small batches.
+      windowSize = header.totalByteCount < 4 << 10 ? 32 << 10 : BatchHeader.byteCount
+    }
+  }
+
+  /// The batches from the first acquired record to the last.
+  func records(_ acquired: [StateBatch]) -> RecordSlice<File>? {
+    guard let start = acquired.first?.range.lowerBound, let end = acquired.last?.range.upperBound,
+      let first = self.batches.firstIndex(where: { $0.range.upperBound > start }),
+      let last = self.batches.lastIndex(where: { $0.range.lowerBound < end })
+    else { return nil }
+    return self.slice.part(self.positions[first]..<self.positions[last + 1])
+  }
+}
+
+extension RecordSlice {
+  fileprivate func part(_ range: Range<Int>) -> RecordSlice {
+    switch self {
+    case .file(var slice):
+      (slice.position, slice.byteCount) = (slice.position + Int64(range.lowerBound), range.count)
+      return .file(slice)
+    case .memory(let pieces):
+      var start: Int = 0
+      return .memory(
+        pieces.compactMap { piece in
+          defer { start += piece.readableBytes }
+          let inside: Range<Int> = range.clamped(to: start..<start + piece.readableBytes)
+          guard !inside.isEmpty, let part = piece.getSlice(at: piece.readerIndex + inside.lowerBound - start, length: inside.count) else {
+            return nil
+          }
+          // A small part would keep its whole decompressed frame alive.
+          return inside.count < piece.readableBytes / 2 ? part.withUnsafeReadableBytes { ByteBuffer(bytes: $0) } : part
+        })
+    }
+  }
+
+  func bytes() throws(DiskError) -> ByteBuffer {
+    switch self {
+    case .file(let slice): try slice.bytes()
+    case .memory(let pieces): pieces.dropFirst().reduce(into: pieces.first ?? ByteBuffer()) { $0.writeImmutableBuffer($1) }
+    }
+  }
+}

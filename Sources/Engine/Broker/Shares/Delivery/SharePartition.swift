@@ -1,0 +1,205 @@
+import Base
+import ConfigCore
+import Environment
+import Metadata
+import Model
+import Shares
+import Storage
+import Synchronization
+
+/// What all share partitions of a broker use.
+struct ShareServices<Env: Environment>: Sendable {
+  let node: NodeContext<Env>
+  let states: ShareStateClient<Env>
+  let deadLetters: DeadLetterWriter<Env>
+}
+
+/// Drives the `SharePartitionMachine` of one group and partition for one leader epoch: carries out its effects and keeps its timer.
+/// It never takes the partition's lock while it holds its own.
+final class SharePartition<Env: Environment>: Expirable {
+  typealias Confirmation = @Sendable (ApiError?) -> Void
+
+  private struct Waiting: Sendable {
+    let confirm: Confirmation
+  }
+
+  private struct State: Sendable {
+    var machine: SharePartitionMachine
+    var config: ShareGroupConfig
+    var confirmations: [SharePartitionMachine.Token: Waiting] = [:]
+    var nextToken: SharePartitionMachine.Token = 0
+    var counts: DeliveryCounts = DeliveryCounts()
+    var timer: (deadline: Instant, handle: DeadlineQueue<Env>.Handle)?
+    var lastUsed: Instant
+    var lastWarning: Instant?
+    var isRetired: Bool = false
+    var problem: ApiError? { self.machine.stateError ?? self.machine.deadLetterError }
+  }
+
+  /// A share partition that nobody fetches from for this long leaves memory.
+  private static var idleTimeout: Duration { .seconds(60) }
+
+  let key: SharePartitionKey
+  let log: Partition<Env>
+  let leaderEpoch: LeaderEpoch
+  let fetches: ShareFetchQueue<Env>
+  private let services: ShareServices<Env>
+  private let onRetired: @Sendable (SharePartition) -> Void
+  private let state: Mutex<State>
+
+  /// It loads its state with the first input.
+  init(
+    _ key: SharePartitionKey, log: Partition<Env>, leaderEpoch: LeaderEpoch, config: ShareGroupConfig, services: ShareServices<Env>,
+    onRetired: @escaping @Sendable (SharePartition) -> Void
+  ) {
+    (self.key, self.log, self.leaderEpoch, self.services, self.onRetired) = (key, log, leaderEpoch, services, onRetired)
+    self.fetches = ShareFetchQueue(environment: log.environment)
+    let mutant: ShareMutant? = log.environment.mutantName.flatMap { ShareMutant(rawValue: $0) }
+    let machine: SharePartitionMachine = SharePartitionMachine(leaderEpoch: leaderEpoch, settings: DeliverySettings(config), mutant: mutant)
+    self.state = Mutex(State(machine: machine, config: config, lastUsed: log.environment.now()))
+  }
+
+  private var environment: Env { self.services.node.environment }
+
+  var status: (head: QueueHead?, problem: ApiError?, counts: DeliveryCounts) {
+    self.state.withLock { ($0.machine.head(now: self.environment.now()), $0.problem, $0.counts) }
+  }
+
+  /// Where a fetch should read now, if anywhere, or why it cannot.
+  func position() -> (offset: Offset?, isReadCommitted: Bool, error: ApiError?) {
+    self.state.withLock { state in
+      state.lastUsed = self.environment.now()
+      return (state.machine.fetchOffset, state.config.isReadCommitted, state.machine.stateError)
+    }
+  }
+
+  // MARK: - Inputs
+
+  func handle(_ input: SharePartitionMachine.Input) {
+    self.step { state, now, effects in state.machine.handle(input, now: now, into: &effects) }
+  }
+
+  func acquire(_ request: AcquireRequest, from offset: Offset, _ batches: [LogBatch]) -> [StateBatch] {
+    var acquired: [StateBatch] = []
+    self.step { state, now, effects in acquired = state.machine.acquire(request, from: offset, batches, now: now, into: &effects) }
+    return acquired
+  }
+
+  func acknowledge(_ acknowledgements: [Acknowledgement], by member: String, _ confirm: @escaping Confirmation) {
+    let isActive: Bool = self.step { state, now, effects in
+      state.nextToken += 1
+      state.confirmations[state.nextToken] = Waiting(confirm: confirm)
+      state.machine.handle(.acknowledge(acknowledgements, member: member, state.nextToken), now: now, into: &effects)
+    }
+    if !isActive { confirm(ApiError(.notLeaderOrFollower)) }
+  }
+
+  func configure(_ config: ShareGroupConfig) {
+    self.step { state, now, effects in
+      state.config = config
+      state.machine.handle(.settingsChanged(DeliverySettings(config)), now: now, into: &effects)
+    }
+    // The isolation level decides where the log ends.
+    self.fetches.logChanged()
+  }
+
+  func retire() { self.step(Self.retire) }
+
+  private static func retire(_ state: inout State, _ now: Instant, _ effects: inout [SharePartitionMachine.Effect]) {
+    state.isRetired = true
+    state.machine.handle(.resigned, now: now, into: &effects)
+  }
+
+  func expire() {
+    self.step { state, now, effects in
+      if state.timer?.deadline ?? now <= now { state.timer = nil }
+      if state.lastUsed + Self.idleTimeout <= now {
+        if state.machine.isSettled { return Self.retire(&state, now, &effects) }
+        state.lastUsed = now
+        // Finds out if the group was deleted while its dead letters cannot be written.
+        state.machine.handle(.sessionJoined, now: now, into: &effects)
+      }
+      state.machine.handle(.timerFired, now: now, into: &effects)
+    }
+  }
+
+  // MARK: - Effects
+
+  /// Returns false, without calling `body`, once the share partition is retired.
+  @discardableResult @inline(never)
+  private func step(_ body: (inout State, Instant, inout [SharePartitionMachine.Effect]) -> Void) -> Bool {
+    var (effects, warning, hasRetired): ([SharePartitionMachine.Effect], ApiError?, Bool) = ([], nil, false)
+    let isActive: Bool = self.state.withLock { state in
+      if state.isRetired { return false }
+      let now: Instant = self.environment.now()
+      body(&state, now, &effects)
+      state.counts.add(state.machine.takeCounts())
+      self.fetches.moved(to: state.machine.fetchOffset)
+      self.arm(&state)
+      hasRetired = state.isRetired
+      if let problem = state.problem, problem.message != nil, state.lastWarning.map({ now - $0 > .seconds(60) }) ?? true {
+        (warning, state.lastWarning) = (problem, now)
+      }
+      return true
+    }
+    if let warning { self.services.node.events.record(.shareGroupBlocked(group: self.key.group, self.log.topicPartition, warning)) }
+    if hasRetired {
+      self.onRetired(self)
+      self.fetches.close()
+    }
+    for effect in effects { self.perform(effect) }
+    return isActive
+  }
+
+  /// The timer may fire early, and is set again then.
+  private func arm(_ state: inout State) {
+    let deadline: Instant = min(state.machine.nextDeadline ?? .distantFuture, state.lastUsed + Self.idleTimeout)
+    if let timer = state.timer {
+      if timer.deadline <= deadline, !state.isRetired { return }
+      self.services.node.deadlines.cancel(timer.handle)
+    }
+    state.timer = state.isRetired ? nil : (deadline, self.services.node.deadlines.add(self, deadline: deadline))
+  }
+
+  private func perform(_ effect: SharePartitionMachine.Effect) {
+    switch effect {
+    case .respond(let token, let error): self.state.withLock { $0.confirmations.removeValue(forKey: token) }?.confirm(error)
+    case .callCoordinator(let request):
+      self.services.states.send(group: self.key.group, [(self.key.partition, request)]) { self.handle(.coordinatorResponded($0[0])) }
+    case .findStartOffset: self.environment.warm([], near: self.readingLane) { self.handle(.startOffsetFound(self.startOffset())) }
+    case .writeDeadLetters(let letters):
+      let config: ShareGroupConfig = self.state.withLock { $0.config }
+      self.environment.warm([], near: self.readingLane) {
+        self.services.deadLetters.write(letters, of: self.log, group: self.key.group, config) { self.handle(.deadLettersWritten($0)) }
+      }
+    }
+  }
+
+  var readingLane: UInt64 { self.key.partition.topicID.low &+ UInt64(self.key.partition.partition.rawValue) }
+
+  /// Applies `share.auto.offset.reset`. Blocks.
+  private func startOffset() -> Result<Offset, ApiError> {
+    func find(_ query: OffsetQuery) -> Result<Offset, ApiError> {
+      let reader: PartitionReader<Env> = PartitionReader(self.log)
+      return reader.offset(of: query, currentLeaderEpoch: self.leaderEpoch, seesUncommitted: false).map { $0.offset }.mapError {
+        ApiError($0.code)
+      }
+    }
+    switch self.state.withLock({ $0.config.offsetReset }) {
+    case .earliest: return find(.earliest)
+    case .latest: return find(.latest)
+    case .age(let milliseconds):
+      let (end, time): (Result<Offset, ApiError>, Int64) = (find(.latest), self.environment.wallClock().rawValue - milliseconds)
+      return find(.time(Timestamp(max(0, time)))).flatMap { $0 == .unknown ? end : .success($0) }
+    }
+  }
+}
+
+extension DeliverySettings {
+  init(_ config: ShareGroupConfig) {
+    self.init()
+    (self.lockDuration, self.deliveryLimit) = (config.lockDuration, Int16(clamping: config.deliveryLimit))
+    (self.recordLocksMax, self.allowsRenewal) = (Int64(config.recordLocksMax), config.allowsRenewal)
+    self.hasDeadLetterTopic = config.deadLetterTopic != nil
+  }
+}

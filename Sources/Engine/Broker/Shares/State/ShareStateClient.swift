@@ -1,0 +1,108 @@
+import Base
+import ConfigCore
+import Environment
+import Groups
+import Metadata
+import Model
+import Peers
+import Shares
+import Wire
+
+/// Sends requests to share coordinators, on this broker or others, and follows them when they move.
+final class ShareStateClient<Env: Environment>: Sendable {
+  private typealias Results = [TopicIDPartition: ShareStateResult]
+
+  let peers: BrokerPeers<Env>
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let local: ShareCoordinators<Env>
+  private let topicCreator: TopicCreator<Env>
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, local: ShareCoordinators<Env>, topicCreator: TopicCreator<Env>) {
+    (self.node, self.cache, self.local, self.topicCreator) = (node, cache, local, topicCreator)
+    self.peers = BrokerPeers("share-state", config: node.config, environment: node.environment)
+  }
+
+  /// Carries out a group coordinator's change.
+  func apply(_ change: ShareStateChange, _ done: @escaping @Sendable ([ApiError?]) -> Void) {
+    let items: [ShareStateItem] = change.partitions.map { partition, start in
+      (partition, change.stateEpoch.map { .initialize(stateEpoch: $0, startOffset: start) } ?? .delete)
+    }
+    self.send(group: change.group, items) { done($0.map { $0.error }) }
+  }
+
+  /// Returns a result for each item. All must be of one kind. `COORDINATOR_NOT_AVAILABLE` means that the time ran out.
+  func send(group: String, _ items: [ShareStateItem], _ done: @escaping @Sendable ([ShareStateResult]) -> Void) {
+    if items.allSatisfy({ $0.request == .summary }), self.cache.catalog.image.topicID(InternalTopic.shareState.rawValue) == nil {
+      return done(items.map { _ in .success(ShareState()) })
+    }
+    self.topicCreator.with(.shareState) { creationError in
+      let deadline: Instant = self.node.environment.now() + self.node.config.shares.writeTimeout
+      self.attempt(group, items, [:], until: deadline, pause: .milliseconds(5)) { results in
+        done(
+          items.map { item in
+            let result: ShareStateResult = results[item.partition] ?? .failure(ApiError(.requestTimedOut))
+            guard let error = result.error, self.isRetriable(result, item.partition) else { return result }
+            return .failure(ApiError(.coordinatorNotAvailable, "__share_group_state is not available: \(creationError ?? error)"))
+          })
+      }
+    }
+  }
+
+  private func isRetriable(_ result: ShareStateResult?, _ partition: TopicIDPartition) -> Bool {
+    switch result?.code ?? .requestTimedOut {
+    case .notCoordinator, .coordinatorNotAvailable, .coordinatorLoadInProgress, .networkException, .requestTimedOut: true
+    // The coordinator's metadata may be behind.
+    case .unknownTopicOrPartition: self.cache.catalog.image.partition(partition) != nil
+    default: false
+    }
+  }
+
+  private func attempt(
+    _ group: String, _ items: [ShareStateItem], _ earlier: Results, until deadline: Instant, pause: Duration,
+    _ done: @escaping @Sendable (Results) -> Void
+  ) {
+    let byBroker: [NodeID: [ShareStateItem]] = Dictionary(grouping: items) {
+      self.cache.coordinator(of: SharePartitionKey(group: group, $0.partition).coordinatorKey, .shareState) ?? .none
+    }
+    let collector: ResponseCollector<[ShareStateOutcome]> = ResponseCollector(count: byBroker.count) { responses in
+      var results: Results = earlier
+      for outcomes in responses { for (partition, result) in outcomes { results[partition] = result } }
+      let rest: [ShareStateItem] = items.filter { self.isRetriable(results[$0.partition], $0.partition) }
+      guard !rest.isEmpty, self.node.environment.now() + pause < deadline else { return done(results) }
+      _ = self.node.environment.schedule(after: pause) { [results] in
+        self.attempt(group, rest, results, until: deadline, pause: min(pause * 2, .milliseconds(50)), done)
+      }
+    }
+    for (index, broker) in byBroker.keys.ordered().enumerated() {
+      self.call(broker, group, byBroker[broker] ?? []) { collector.note($0, at: index) }
+    }
+  }
+
+  private func call(_ broker: NodeID, _ group: String, _ items: [ShareStateItem], _ done: @escaping @Sendable ([ShareStateOutcome]) -> Void)
+  {
+    if broker == self.node.config.nodeID {
+      let operation: DelayedOperation<Env, [ShareStateOutcome]> = DelayedOperation(timeoutResult: [], done)
+      operation.expire(after: self.node.config.shares.writeTimeout, on: self.node)
+      return self.local.handle(group: group, items) { operation.complete($0) }
+    }
+    guard let peer = self.peers.peer(to: broker, self.cache.catalog.image) else {
+      return done(items.map { ($0.partition, .failure(ApiError(.coordinatorNotAvailable, "its partition has no leader"))) })
+    }
+    // Only writes are frequent enough to be worth specialized code.
+    if case .write = items[0].request { return self.call(WriteShareGroupStateRequest.self, peer, group, items, done) }
+    self.call(items[0].request.messageType, peer, group, items, done)
+  }
+
+  private func call<Message: ShareStateMessage>(
+    _: Message.Type, _ peer: Peer<Env>, _ group: String, _ items: [ShareStateItem],
+    _ done: @escaping @Sendable ([ShareStateOutcome]) -> Void
+  ) {
+    peer.call(Message(group: group, items), timeout: self.node.config.shares.writeTimeout) { result in
+      switch result {
+      case .success(let response): done(Message.outcomes(response))
+      case .failure(let error): done(items.map { ($0.partition, .failure(ApiError(.networkException, "\(error)"))) })
+      }
+    }
+  }
+}

@@ -1,0 +1,220 @@
+import Model
+import Shares
+import Wire
+
+typealias ShareStateItem = (partition: TopicIDPartition, request: ShareStateRequest)
+typealias ShareStateOutcome = (partition: TopicIDPartition, result: ShareStateResult)
+
+/// One of the five APIs of a share coordinator. Brokers use Kafka's, so that share groups keep working while a cluster migrates.
+protocol ShareStateMessage: ApiRequest {
+  var groupId: String { get }
+  var items: [ShareStateItem] { get }
+  /// All items must be of this message's kind.
+  init(group: String, _ items: [ShareStateItem])
+  static func response(_ outcomes: [ShareStateOutcome]) -> Response
+  static func outcomes(_ response: Response) -> [ShareStateOutcome]
+}
+
+extension ShareStateRequest {
+  var messageType: any ShareStateMessage.Type {
+    switch self {
+    case .initialize: InitializeShareGroupStateRequest.self
+    case .read: ReadShareGroupStateRequest.self
+    case .write: WriteShareGroupStateRequest.self
+    case .delete: DeleteShareGroupStateRequest.self
+    case .summary: ReadShareGroupStateSummaryRequest.self
+    }
+  }
+}
+
+/// Nests values by topic, as the protocol does. Topics are in the order of their first values.
+@_semantics("optimize.sil.specialize.generic.never") @inline(never)
+func nestByTopic<Value, Entry, Topic>(
+  _ values: [(TopicIDPartition, Value)], topic: (KafkaUUID, [Entry]) -> Topic, entry: (Int32, Value) -> Entry
+) -> [Topic] {
+  var (order, entries): ([KafkaUUID], [KafkaUUID: [Entry]]) = ([], [:])
+  for (id, value) in values {
+    if entries[id.topicID] == nil { order.append(id.topicID) }
+    entries[id.topicID, default: []].append(entry(id.partition.rawValue, value))
+  }
+  return order.map { topic($0, entries[$0] ?? []) }
+}
+
+extension Result where Failure == ApiError {
+  var error: ApiError? { if case .failure(let error) = self { error } else { nil } }
+  var code: ErrorCode { self.error?.code ?? .none }
+}
+
+extension TopicIDPartition {
+  init(_ topic: KafkaUUID, index: Int32) { self.init(topic, PartitionID(index)) }
+}
+
+private func outcome(_ topic: KafkaUUID, _ index: Int32, _ code: ErrorCode, _ message: String?, _ state: ShareState = ShareState())
+  -> ShareStateOutcome
+{
+  (TopicIDPartition(topic, index: index), code == .none ? .success(state) : .failure(ApiError(code, message)))
+}
+
+extension InitializeShareGroupStateRequest: ShareStateMessage {
+  var items: [ShareStateItem] {
+    self.topics.flatMap { topic in
+      topic.partitions.map {
+        (.init(topic.topicId, index: $0.partition), .initialize(stateEpoch: $0.stateEpoch, startOffset: Offset($0.startOffset)))
+      }
+    }
+  }
+
+  init(group: String, _ items: [ShareStateItem]) {
+    func entry(_ index: Int32, _ request: ShareStateRequest) -> PartitionData {
+      guard case .initialize(let epoch, let start) = request else { preconditionFailure("mixed requests") }
+      return PartitionData(partition: index, stateEpoch: epoch, startOffset: start.rawValue)
+    }
+    self.init(groupId: group, topics: nestByTopic(items, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
+  }
+
+  static func response(_ outcomes: [ShareStateOutcome]) -> Response {
+    func entry(_ index: Int32, _ result: ShareStateResult) -> Response.PartitionResult {
+      .init(partition: index, errorCode: result.code, errorMessage: result.error?.message)
+    }
+    return Response(results: nestByTopic(outcomes, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
+  }
+
+  static func outcomes(_ response: Response) -> [ShareStateOutcome] {
+    response.results.flatMap { topic in topic.partitions.map { outcome(topic.topicId, $0.partition, $0.errorCode, $0.errorMessage) } }
+  }
+}
+
+extension ReadShareGroupStateRequest: ShareStateMessage {
+  var items: [ShareStateItem] {
+    self.topics.flatMap { topic in topic.partitions.map { (.init(topic.topicId, index: $0.partition), .read(LeaderEpoch($0.leaderEpoch))) }
+    }
+  }
+
+  init(group: String, _ items: [ShareStateItem]) {
+    func entry(_ index: Int32, _ request: ShareStateRequest) -> PartitionData {
+      guard case .read(let epoch) = request else { preconditionFailure("mixed requests") }
+      return PartitionData(partition: index, leaderEpoch: epoch.rawValue)
+    }
+    self.init(groupId: group, topics: nestByTopic(items, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
+  }
+
+  static func response(_ outcomes: [ShareStateOutcome]) -> Response {
+    func entry(_ index: Int32, _ result: ShareStateResult) -> Response.PartitionResult {
+      guard case .success(let state) = result else {
+        return .init(partition: index, errorCode: result.code, errorMessage: result.error?.message)
+      }
+      return .init(
+        partition: index, stateEpoch: state.stateEpoch, startOffset: state.startOffset.rawValue, stateBatches: .init(encoding: state))
+    }
+    return Response(results: nestByTopic(outcomes, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
+  }
+
+  static func outcomes(_ response: Response) -> [ShareStateOutcome] {
+    response.results.flatMap { topic in
+      topic.partitions.map { each in
+        let state: ShareState = .init(
+          stateEpoch: each.stateEpoch, startOffset: Offset(each.startOffset), batches: each.stateBatches.decoded)
+        return outcome(topic.topicId, each.partition, each.errorCode, each.errorMessage, state)
+      }
+    }
+  }
+}
+
+extension WriteShareGroupStateRequest: ShareStateMessage {
+  var items: [ShareStateItem] {
+    self.topics.flatMap { topic in
+      topic.partitions.map { each in
+        let update: ShareState = ShareState(
+          stateEpoch: each.stateEpoch, leaderEpoch: LeaderEpoch(each.leaderEpoch), startOffset: Offset(each.startOffset),
+          finishedCount: each.deliveryCompleteCount, batches: each.stateBatches.decoded)
+        return (TopicIDPartition(topic.topicId, index: each.partition), .write(update))
+      }
+    }
+  }
+
+  init(group: String, _ items: [ShareStateItem]) {
+    func entry(_ index: Int32, _ request: ShareStateRequest) -> PartitionData {
+      guard case .write(let update) = request else { preconditionFailure("mixed requests") }
+      return PartitionData(
+        partition: index, stateEpoch: update.stateEpoch, leaderEpoch: update.leaderEpoch.rawValue, startOffset: update.startOffset.rawValue,
+        deliveryCompleteCount: update.finishedCount, stateBatches: .init(encoding: update))
+    }
+    self.init(groupId: group, topics: nestByTopic(items, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
+  }
+
+  static func response(_ outcomes: [ShareStateOutcome]) -> Response {
+    func entry(_ index: Int32, _ result: ShareStateResult) -> Response.PartitionResult {
+      .init(partition: index, errorCode: result.code, errorMessage: result.error?.message)
+    }
+    return Response(results: nestByTopic(outcomes, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
+  }
+
+  static func outcomes(_ response: Response) -> [ShareStateOutcome] {
+    response.results.flatMap { topic in topic.partitions.map { outcome(topic.topicId, $0.partition, $0.errorCode, $0.errorMessage) } }
+  }
+}
+
+extension DeleteShareGroupStateRequest: ShareStateMessage {
+  var items: [ShareStateItem] {
+    self.topics.flatMap { topic in topic.partitions.map { (.init(topic.topicId, index: $0.partition), .delete) } }
+  }
+
+  init(group: String, _ items: [ShareStateItem]) {
+    func entry(_ index: Int32, _: ShareStateRequest) -> PartitionData { PartitionData(partition: index) }
+    self.init(groupId: group, topics: nestByTopic(items, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
+  }
+
+  static func response(_ outcomes: [ShareStateOutcome]) -> Response {
+    func entry(_ index: Int32, _ result: ShareStateResult) -> Response.PartitionResult {
+      .init(partition: index, errorCode: result.code, errorMessage: result.error?.message)
+    }
+    return Response(results: nestByTopic(outcomes, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
+  }
+
+  static func outcomes(_ response: Response) -> [ShareStateOutcome] {
+    response.results.flatMap { topic in topic.partitions.map { outcome(topic.topicId, $0.partition, $0.errorCode, $0.errorMessage) } }
+  }
+}
+
+extension ReadShareGroupStateSummaryRequest: ShareStateMessage {
+  var items: [ShareStateItem] {
+    self.topics.flatMap { topic in topic.partitions.map { (.init(topic.topicId, index: $0.partition), .summary) } }
+  }
+
+  init(group: String, _ items: [ShareStateItem]) {
+    func entry(_ index: Int32, _: ShareStateRequest) -> PartitionData { PartitionData(partition: index) }
+    self.init(groupId: group, topics: nestByTopic(items, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
+  }
+
+  static func response(_ outcomes: [ShareStateOutcome]) -> Response {
+    func entry(_ index: Int32, _ result: ShareStateResult) -> Response.PartitionResult {
+      guard case .success(let state) = result else {
+        return .init(partition: index, errorCode: result.code, errorMessage: result.error?.message)
+      }
+      var entry: Response.PartitionResult = .init(
+        partition: index, stateEpoch: state.stateEpoch, leaderEpoch: state.leaderEpoch.rawValue, startOffset: state.startOffset.rawValue,
+        deliveryCompleteCount: state.finishedCount)
+      if !state.batches.isEmpty { entry.describe(state.head) }
+      return entry
+    }
+    return Response(results: nestByTopic(outcomes, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
+  }
+
+  /// The states have only the batches up to their oldest unfinished record.
+  static func outcomes(_ response: Response) -> [ShareStateOutcome] {
+    response.results.flatMap { topic in
+      topic.partitions.map { each in
+        let batches: [ShareUpdateValue.StateBatch] = [
+          .init(firstOffset: each.startOffset, lastOffset: each.oldestOffset &- 1, deliveryState: RecordState.archived.rawValue),
+          .init(
+            firstOffset: each.oldestOffset, lastOffset: each.oldestOffset, deliveryState: each.oldestState,
+            deliveryCount: each.oldestDeliveryCount),
+        ]
+        let state: ShareState = ShareState(
+          stateEpoch: each.stateEpoch, leaderEpoch: LeaderEpoch(each.leaderEpoch), startOffset: Offset(each.startOffset),
+          finishedCount: each.deliveryCompleteCount, batches: batches.decoded)
+        return outcome(topic.topicId, each.partition, each.errorCode, each.errorMessage, state)
+      }
+    }
+  }
+}

@@ -44,6 +44,8 @@ FIRST_WITH_ADOPTED = 9_300_850
 FIRST_WITH_LOST_HOSTS = 9_301_500
 # From this seed on, one of nineteen chunks also has delegation tokens.
 FIRST_WITH_TOKENS = 9_303_100
+# From this seed on, every second chunk without delays or an adopted cluster has a share group.
+FIRST_WITH_SHARE_GROUPS = 9_304_000
 # Seeds of one process, and of one kind of cluster.
 CHUNK = 50
 COLUMNS = ["first_seed", "seeds", "commit", "least_virtual_seconds", "failed"]
@@ -70,6 +72,8 @@ def options_of(seed):
         names = f"{names},silent-host{',new-addresses' if seed // CHUNK % 2 else ''}".lstrip(",")
     if seed >= FIRST_WITH_TOKENS and (seed - FIRST_WITH_TOKENS) // CHUNK % 19 == 0:
         names = f"{names},tokens".lstrip(",")
+    if seed >= FIRST_WITH_SHARE_GROUPS and seed // CHUNK % 23 % 2 == 0 and not any(each in names for each in ("slow", "adopted")):
+        names = f"{names},share-groups".lstrip(",")
     conditions = ["--conditions", names] if names else []
     return ["--seed", str(seed), "--seconds", "75", "--load", "varied" if "slow" in names else "mixed", *cluster, *faults, *conditions]
 

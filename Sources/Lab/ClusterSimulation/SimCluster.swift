@@ -34,6 +34,8 @@ final class SimCluster: Sendable {
   let tokens: TokenWorkload?
   /// Nil without the `adopted` condition.
   let adoption: AdoptionWorkload?
+  /// Nil without the `share-groups` condition.
+  let queue: QueueWorkload?
   let quorumCheck: QuorumCheck
   let metadataCheck: MetadataCheck
   let retentionCheck: RetentionCheck
@@ -107,6 +109,7 @@ final class SimCluster: Sendable {
       plan.isSecured ? SecurityWorkload(client("security", 100), intruder: client(intruder, 101), brokers: brokers, topic: topics[0]) : nil
     let (owner, delegate) = (SimulatedLogin.clientID(of: TokenWorkload.user), SimulatedLogin.clientID(withTokenOf: TokenWorkload.user))
     self.tokens = plan.hasTokens ? TokenWorkload(client(owner, 102), delegate: client(delegate, 103)) : nil
+    self.queue = plan.deadLetters == nil ? nil : QueueWorkload(world: world, board: board)
     self.adoption = plan.adoption.map { AdoptionWorkload($0, client("migration", 110), topic: topics[0]) }
     (self.plan, self.world, self.board, self.ledger) = (plan, world, board, ledger)
   }
@@ -133,9 +136,10 @@ final class SimCluster: Sendable {
   }
 
   /// A client for a checker's own topic.
-  func client(_ name: String, topic: String) -> SimClient {
+  func client(_ name: String, topic: String, number: Int = 0) -> SimClient {
     SimClient(
-      name, self.clientEnvironments[0], bootstrap: self.bootstrap, topics: [topic], retryMax: 100, seed: self.seed, board: self.board)
+      name, self.clientEnvironments[number % 2], bootstrap: self.bootstrap, topics: [topic], retryMax: 100,
+      seed: self.seed &+ UInt64(number), board: self.board)
   }
 
   /// A consumer that reads everything once more and keeps it.

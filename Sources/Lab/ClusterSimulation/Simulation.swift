@@ -60,6 +60,7 @@ public struct Simulation {
     self.cluster.security?.start()
     self.cluster.tokens?.start()
     self.cluster.adoption?.start()
+    self.cluster.queue?.start(in: self)
     if self.cluster.plan.clocks.contains(where: { $0.driftPartsPerMillion != 0 }) { self.board.count(.clockError) }
     if self.cluster.plan.topics.contains(where: \.isUnclean) { self.board.count(.uncleanTopic) }
     self.advance(by: max(.zero, self.cluster.plan.calm - (self.world.now - .origin)))
@@ -94,6 +95,7 @@ public struct Simulation {
   /// Looks into the nodes and at their disks, from outside.
   private func look() {
     self.cluster.metadataCheck.look()
+    self.cluster.queue?.look(at: self.cluster.metadataCheck.newest)
     AdoptionCheck(cluster: self.cluster)?.look()
     // Reads whole logs.
     guard (self.world.now - .origin).wholeMilliseconds % Self.diskInterval.wholeMilliseconds < Self.step.wholeMilliseconds else { return }
@@ -169,7 +171,7 @@ public struct Simulation {
   /// Without a leader, or without some of their replicas in sync.
   private var unhealedPartitions: [String] {
     guard let image = self.cluster.metadataCheck.newest else { return ["the metadata"] }
-    let topics = self.cluster.plan.clientTopics.map(\.name) + SimulationPlan.internalTopics.filter { image.topic($0) != nil }
+    let topics = self.cluster.plan.clientTopics.map(\.name) + InternalTopic.allCases.map(\.rawValue).filter { image.topic($0) != nil }
     return topics.flatMap { topic -> [String] in
       guard let registered = image.topic(topic) else { return [topic] }
       return registered.partitions.enumerated().compactMap { index, partition in
@@ -205,6 +207,7 @@ public struct Simulation {
     let patience = self.cluster.plan.healing
     guard
       self.wait(patience, "\(self.openCount) batches were not acknowledged", until: { self.openCount == 0 }), self.auditSecurity(),
+      self.cluster.queue?.audit(in: self) != false,
       self.auditTokens(), ProgressCheck(simulation: self).checkFailover(), LogDirectoryCheck(simulation: self).checkFailure(),
       self.wait(patience, "consumers did not reach the log end", until: { self.cluster.consumers.allSatisfy(\.isAtEnd) })
     else { return }

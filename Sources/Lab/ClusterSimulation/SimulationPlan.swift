@@ -54,7 +54,9 @@ struct SimulationPlan: Sendable {
   /// always wait.
   var restMax: Int64 = 0
   var ledger: Topic?
-  var clientTopics: [Topic] { self.topics + (self.ledger.map { [$0] } ?? []) }
+  /// Nil without a share group.
+  var deadLetters: Topic?
+  var clientTopics: [Topic] { self.topics + [self.ledger, self.deadLetters].compactMap { $0 } }
   static let internalTopics = ["__consumer_offsets", "__transaction_state"]
   /// Nodes that are brokers alone. None where every controller is a broker as well.
   var brokerCount = 0

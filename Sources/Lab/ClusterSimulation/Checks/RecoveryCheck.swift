@@ -21,7 +21,7 @@ final class RecoveryCheck: Sendable {
 
   init(of node: NodeID, _ plan: SimulationPlan, board: Board) {
     let durable = plan.clientTopics.filter { $0.flushPolicy == "fsync" && !$0.isUnclean }
-    (self.node, self.board, self.topics) = (node, board, Set(durable.map(\.name) + SimulationPlan.internalTopics))
+    (self.node, self.board, self.topics) = (node, board, Set(durable.map(\.name) + InternalTopic.allCases.map(\.rawValue)))
   }
 
   func look(at partitions: [BrokerMeasures.Partition]) {

@@ -24,6 +24,8 @@ public struct Conditions: Sendable, Hashable {
     case silentHost = "silent-host"
     /// A restarted node can connect to the others, but for up to 30 s they cannot connect to it.
     case newAddresses = "new-addresses"
+    /// The workers of a share group crash, stall and lose responses.
+    case shareGroups = "share-groups"
   }
 
   /// All of these apply. The seed chooses their parameters, except for those set below.

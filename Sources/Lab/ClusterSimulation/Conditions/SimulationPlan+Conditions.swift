@@ -13,6 +13,9 @@ extension SimulationPlan {
     if options.conditions.kinds.contains(.mistakes) { self.addMistakes(using: &generator) }
     if self.delays.isSlow { self.scaleToDelays() }
     if options.conditions.kinds.contains(.adopted) { self.adopt(seed: seed) }
+    if options.conditions.kinds.contains(.shareGroups), !self.delays.isSlow, self.adoption == nil {
+      self.addQueue(nodeCount: options.nodeCount)
+    }
     self.isSecured = options.conditions.kinds.contains(.security)
     self.hasTokens = options.conditions.kinds.contains(.tokens)
     self.hasSilentHost = options.conditions.kinds.contains(.silentHost)
@@ -46,6 +49,7 @@ extension SimulationPlan {
     if let adoption = self.adoption { parts.append(adoption.finalizesAfter == nil ? "adopted" : "adopted, then finalized") }
     if self.changesAddresses { parts.append("new addresses") }
     if self.isSecured { parts.append("authorizer on") }
+    if self.deadLetters != nil { parts.append("a share group") }
     if self.hasTokens { parts.append("delegation tokens") }
     return parts.map { "; " + $0 }.joined()
   }

@@ -84,6 +84,12 @@
       MutantCase("trustsFetchSession", 1..<5, seconds: 25, faults: [], load: .varied, conditions: Conditions([.security]), quick: true),
       MutantCase("dropsSecurityFromSnapshots", 1..<11, faults: [.kill, .restart], load: .varied, conditions: Conditions([.security])),
       // Delegation tokens.
+      MutantCase("endsLocksEarly", 1..<4, faults: [], load: .varied, conditions: Conditions([.shareGroups])),
+      MutantCase("dropsExpiredRecords", 1..<4, faults: [], load: .varied, conditions: Conditions([.shareGroups])),
+      MutantCase("skipsDeadLetters", 1..<4, faults: [], load: .varied, conditions: Conditions([.shareGroups])),
+      MutantCase("forgetsFinishedRecords", 1..<20, faults: [.kill], load: .varied, conditions: Conditions([.shareGroups])),
+      MutantCase("prunesLiveShareState", 1..<20, faults: [.kill], load: .varied, conditions: Conditions([.shareGroups])),
+      MutantCase("confirmsUnstoredAcknowledgements", 1..<40, faults: [.power], load: .varied, conditions: Conditions([.shareGroups])),
       MutantCase("revokedTokenStays", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.tokens])),
       MutantCase("removesValidTokens", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.tokens]), quick: true),
       // The adopted state.

@@ -4,6 +4,7 @@
   import Metadata
   import Raft
   import Replication
+  import Shares
   import Transactions
 
   /// A deliberate bug that every node of a run has.
@@ -16,6 +17,7 @@
       (RaftMutant.named.keys.sorted() + Mutant.allCases.map(\.rawValue) + ControllerMutant.allCases.map(\.rawValue)).map { Self($0) }
       + Self.onlyInClusters + [Self.revocation] + Self.leaderPolicy
 
+    private static let shares: [SimulationMutant] = ShareMutant.allCases.map { Self($0.rawValue) }
     private static let leaderPolicy: [SimulationMutant] = LeaderPolicyMutant.allCases.map { Self($0.rawValue) }
 
     /// Found by `WriteAheadSimulation`. No cluster seed is known that shows it.
@@ -46,6 +48,6 @@
     /// Those that only runs of clusters can find. The others have simulations of their own.
     public static let onlyInClusters: [SimulationMutant] =
       (EngineMutant.allCases.map(\.rawValue) + TransactionMutant.allCases.map(\.rawValue) + GroupMutant.allCases.map(\.rawValue))
-      .map { Self($0) }.filter { !Self.foundElsewhere.contains($0) }
+      .map { Self($0) }.filter { !Self.foundElsewhere.contains($0) } + Self.shares
   }
 #endif

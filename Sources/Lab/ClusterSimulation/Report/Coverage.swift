@@ -19,6 +19,7 @@ public struct Coverage: Sendable, Hashable {
     case tokenCreated, tokenRenewed, tokenRevoked
     case settingAccepted, settingRejected, migrationFinalized
     case silentHost
+    case shareDelivered, shareRedelivered, shareConfirmed, shareUnconfirmed, workerCrashed, deadLetter
     case demoted, slowBrokerMove, loadMove, controllerHandover
     case newAddress, timedRestart, unreachableVoterNeeded, unreachableLeaderMove
     // Operators' mistakes, and what came of them.

@@ -31,6 +31,8 @@ public struct Violation: Sendable, Hashable, CustomStringConvertible {
     case sameReplicas = "same replicas"
     /// In one epoch of a consumer group a partition has one member.
     case oneMember = "one member"
+    /// See `QueueCheck`.
+    case queue
     /// A live member is not fenced for a lost heartbeat response, and still receives its assignment.
     case lostResponses = "lost responses"
     /// What a group has committed does not go back.

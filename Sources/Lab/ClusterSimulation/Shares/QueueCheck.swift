@@ -1,0 +1,90 @@
+import Base
+import Model
+import Shares
+
+/// What the workers of a share group saw and did. Each method returns the invariant that is broken, if any.
+///
+/// - Every record ends accepted, or in the dead-letter topic because it was rejected or exhausted.
+/// - No two members hold a record at once. A leader change ends all locks, so times near one do not count.
+/// - No fetch that is sent after a confirmed accept or reject gets that record.
+struct QueueCheck: Sendable {
+  struct Place: Hashable, Sendable, CustomStringConvertible {
+    var partition: Int32
+    var offset: Int64
+    var description: String { "offset \(self.offset) of partition \(self.partition)" }
+  }
+
+  /// The record was acquired between the two times.
+  struct Delivery: Sendable {
+    var place: Place
+    var id: RecordID
+    var member: String
+    var node: NodeID
+    var count: Int16
+    var sentAt: Instant
+    var receivedAt: Instant
+  }
+
+  private struct History: Sendable {
+    var deliveries: [Delivery] = []
+    var holds: [(delivery: Delivery, until: Instant)] = []
+    var sent: Set<Acknowledgement.Kind> = []
+    var confirmedAt: Instant?
+    var hasDeadLetter: Bool = false
+  }
+
+  static let lockDuration: Duration = .seconds(1)
+  static let deliveryLimit: Int16 = 4
+
+  private var records: [Place: History] = [:]
+  private var epochs: [PartitionEpoch] = []
+  private var changes: [Instant] = []
+
+  mutating func look(at epochs: [PartitionEpoch], now: Instant) {
+    if exchange(&self.epochs, with: epochs) != epochs { self.changes.append(now) }
+  }
+
+  mutating func delivered(_ delivery: Delivery) -> String? {
+    self.records[delivery.place, default: History()].deliveries.append(delivery)
+    guard (1...Self.deliveryLimit).contains(delivery.count) else { return "\(delivery.place) has the delivery count \(delivery.count)" }
+    guard let confirmedAt = self.records[delivery.place]?.confirmedAt, confirmedAt < delivery.sentAt else { return nil }
+    return "node \(delivery.node) delivered \(delivery.place) \(delivery.sentAt - confirmedAt) after its confirmed acknowledgement"
+  }
+
+  mutating func sending(_ kind: Acknowledgement.Kind, for delivery: Delivery) { self.records[delivery.place]?.sent.insert(kind) }
+
+  /// The session that got the delivery was still open when its acknowledgement arrived.
+  mutating func arrived(_ kind: Acknowledgement.Kind, for delivery: Delivery, sentAt: Instant, isConfirmed: Bool, now: Instant) {
+    // Clocks drift.
+    self.records[delivery.place]?.holds.append((delivery, min(sentAt, delivery.sentAt + Self.lockDuration * 0.8)))
+    guard isConfirmed, kind == .accept || kind == .reject, self.records[delivery.place]?.confirmedAt == nil else { return }
+    self.records[delivery.place]?.confirmedAt = now
+  }
+
+  mutating func deadLetter(_ place: Place, id: RecordID?, deliveryCount: Int64) -> String? {
+    let history: History = self.records[place] ?? History()
+    self.records[place, default: History()].hasDeadLetter = true
+    if id == nil || history.deliveries.contains(where: { $0.id != id }) { return "the dead letter of \(place) has another value" }
+    return history.sent.contains(.reject) || deliveryCount == Self.deliveryLimit ? nil : "\(place) has a dead letter without a reason"
+  }
+
+  /// Once the group has no lag, and the dead letters are read.
+  func audit(endOffsets: [Int64]) -> String? {
+    for (partition, end) in endOffsets.enumerated() {
+      for place in (0..<end).map({ Place(partition: Int32(partition), offset: $0) }) {
+        guard let history = self.records[place], history.sent.contains(.accept) || history.hasDeadLetter else {
+          return "\(place) was neither accepted nor written to the dead-letter topic"
+        }
+        for (held, until) in history.holds {
+          let rival: Delivery? = history.deliveries.first {
+            $0.node == held.node && $0.receivedAt < until
+              && ($0.sentAt > held.receivedAt || $0.receivedAt > held.sentAt && $0.count > held.count)
+          }
+          guard let rival, !self.changes.contains(where: { held.sentAt - $0 < .seconds(3) && $0 - until < .seconds(3) }) else { continue }
+          return "\(rival.member) got \(place) while \(held.member) held it"
+        }
+      }
+    }
+    return nil
+  }
+}

@@ -116,7 +116,7 @@ def render(reference: dict[str, list[Key]]) -> str:
             "Set these with `apus topic create` or `apus topic alter`. Without an override, the first broker key that is set applies.",
             key_table(reference["topic"], is_broker=False),
             "## Group keys",
-            "These apply to groups with `group.protocol=consumer`. The heartbeat interval must be less than the session timeout.",
+            "These apply to share groups and to `group.protocol=consumer`. A heartbeat interval must be less than its session timeout.",
             key_table(reference["group"], is_broker=False),
             "## Keys only Apus has",
             "The tables above describe these keys.",

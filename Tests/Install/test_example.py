@@ -25,3 +25,12 @@ def test_the_example_builds_and_prints_what_the_manual_shows(tmp_path, start):
     assert run(program, broker.address).stdout.splitlines() == documented.splitlines()[1:]
     assert run(program, broker.address).stdout.endswith("consumed hola at offset 5\n")
     assert run(program, "127.0.0.1:port", status=1).stderr.startswith("error: ")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_the_queue_example_builds(tmp_path):
+    ignored = shutil.ignore_patterns(".build", "Package.resolved")
+    package = shutil.copytree(ROOT / "Examples/WorkQueue", tmp_path / "example", ignore=ignored)
+    run("swift", "build", cwd=package, env={**build_environment(), "APUS_GIT_URL": publish(tmp_path)}, timeout=1700)
+    assert run(package / ".build/debug/WorkQueue", "127.0.0.1:port", status=1).stderr.startswith("error: ")

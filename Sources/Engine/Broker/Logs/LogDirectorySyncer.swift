@@ -78,6 +78,7 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
   }
 
   /// - Parameter sealedOnly: of closed segments, as nobody waits for the rest. Only then may the caller hold the partition's lock.
+  @inline(never)  // So that profiles and the lock trace attribute the lock to the group commit.
   func request(_ partition: Partition<Env>, sealedOnly: Bool = false) {
     let isSmall = !sealedOnly && self.isSmall(partition)
     let effect = self.state.withLock { state -> GroupCommitMachine.Effect? in

@@ -194,3 +194,26 @@ def test_a_worker_reads_all_leaders_and_survives_its_coordinator(tmp_path: Path,
             add("mno")
             read_until(worker, set("mno"))
             eventually(lambda: [row["lag"] for row in queue.describe()["offsets"]] == [0, 0, 0])
+
+
+def test_doctor_and_describe_find_a_stuck_queue_without_workers(start: Callable[..., Apus]) -> None:
+    queue = Queue(start(SETTINGS).address, "jobs")
+    queue.add("ab")
+    queue.take(1)
+
+    def findings() -> str:
+        report = json.loads(apus("doctor", "--json", "--bootstrap", queue.bootstrap, check=False).stdout)
+        return " ".join(str(finding) for finding in report if "share group" in str(finding))
+
+    assert findings() == ""
+    queue.run("group", "config", "jobs", "--set", "errors.deadletterqueue.topic.name=jobs-dlq")
+    assert "must start with dlq." in findings()
+    queue.run("group", "config", "jobs", "--set", "errors.deadletterqueue.topic.name=dlq.jobs")
+    queue.run("topic", "create", "dlq.jobs", "--config", "errors.deadletterqueue.group.enable=true")
+    assert findings() == ""
+    queue.run("topic", "alter", "dlq.jobs", "--config", "cleanup.policy=compact")
+    assert "cleanup.policy=delete" in findings()
+    queue.run("topic", "delete", "__share_group_state")
+    assert "no state for this partition" in queue.run("group", "describe", "jobs")
+    queue.run("group", "reset-offsets", "jobs", "--topic", "jobs", "--to-earliest")
+    assert queue.take(2) == [("a", 1), ("b", 1)]

@@ -68,6 +68,13 @@ struct SharePartitionTests {
     #expect(deliveries == ["0-9×1", "0-9×2", "0-9×3", "0-4×4", "0-0×5", "1-1×5"])
   }
 
+  @Test func theLastDeliveryIsAloneAtTheLowestLimit() {
+    let story = QueueStory { $0.deliveryLimit = 2 }
+    story.fetch("a")
+    story.send(.sessionClosed(member: "a"))
+    #expect(story.fetch("b") == "0-0×2")
+  }
+
   @Test func aNewLeaderContinuesWithTheUnfinishedRecords() {
     let story = QueueStory()
     story.fetch("a")

@@ -83,7 +83,7 @@ struct InFlightRecords: Sendable {
         // In strict mode the limit on locks is exact, too.
         self.extend(to: request.isStrict ? min(batch.range.upperBound, self.endOffset + self.freeLocks) : batch.range.upperBound)
       }
-      for run in self.records.runs(in: batch.range) where batch.isDeliverable && run.value.state == .available && wanted > 0 {
+      for run in self.records.runs(in: batch.range) where batch.isDeliverable && run.value.state == .available {
         let suspects: Int64? = self.suspectLimit(run)
         if suspects != nil, !acquired.isEmpty { return acquired }
         let length: Int64 = min(run.range.length, request.isStrict ? wanted : .max, suspects ?? .max)
@@ -91,13 +91,14 @@ struct InFlightRecords: Sendable {
         let count: Int16 = Int16(clamping: Int(run.value.deliveryCount) + 1)
         self.lock(range, for: request.member, deliveryCount: count, now: now)
         self.counts.delivered += length
-        wanted = suspects == nil ? wanted - length : 0
+        wanted -= length
         if let last = acquired.last, last.range.upperBound == range.lowerBound, last.deliveryCount == count,
           request.isStrict || last.range.length < request.batchSize
         {
           range = acquired.removeLast().range.lowerBound..<range.upperBound
         }
         acquired.append(StateBatch(range, .acquired, deliveryCount: count))
+        if suspects != nil || request.isStrict && wanted == 0 { return acquired }
       }
     }
     return acquired
@@ -106,7 +107,7 @@ struct InFlightRecords: Sendable {
   /// From half the delivery limit on, records go out in ever smaller numbers, and alone at the end. A record that crashes its worker then
   /// takes no others with it. Nil for records below that count.
   private func suspectLimit(_ run: Run) -> Int64? {
-    guard run.value.deliveryCount >= max(2, (self.settings.deliveryLimit + 1) / 2) else { return nil }
+    guard run.value.deliveryCount >= (self.settings.deliveryLimit + 1) / 2 else { return nil }
     return run.value.deliveryCount >= self.settings.deliveryLimit - 1 ? 1 : max(1, run.range.length / 2)
   }
 

@@ -14,6 +14,11 @@ public enum ShareStateRequest: Equatable, Sendable {
 /// Only `read` and `summary` return a state with content.
 public typealias ShareStateResult = Result<ShareState, ApiError>
 
+extension ApiError {
+  public static let missingShareState: ApiError = ApiError(
+    .invalidRequest, "The share group has no state for this partition. If __share_group_state lost it, reset the group's offsets.")
+}
+
 /// A record of `__share_group_state`.
 public enum ShareStateRecord: Equatable, Sendable {
   case snapshot(SharePartitionKey, snapshotEpoch: Int32, ShareState, Timestamp)
@@ -108,7 +113,7 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
         finishedCount: start < .zero ? -1 : 0)
       self.write(.snapshot(key, snapshotEpoch: entry.map { $0.snapshotEpoch &+ 1 } ?? 0, state, time), &effects)
     case .read(let epoch):
-      guard let entry else { return .failure(Self.uninitialized) }
+      guard let entry else { return .failure(.missingShareState) }
       if epoch < entry.state.leaderEpoch { return .failure(ApiError(.fencedLeaderEpoch)) }
       if epoch > entry.state.leaderEpoch {
         let fence: ShareState = .init(leaderEpoch: epoch, startOffset: entry.state.startOffset, finishedCount: entry.state.finishedCount)
@@ -116,7 +121,7 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
       }
       return .success(entry.state)
     case .write(var update):
-      guard let entry else { return .failure(Self.uninitialized) }
+      guard let entry else { return .failure(.missingShareState) }
       if update.leaderEpoch != .unknown, update.leaderEpoch < entry.state.leaderEpoch { return .failure(ApiError(.fencedLeaderEpoch)) }
       if update.stateEpoch != -1, update.stateEpoch < entry.state.stateEpoch { return .failure(ApiError(.fencedStateEpoch)) }
       // Kafka takes the start offset of the last record, even if it is lower.
@@ -124,10 +129,6 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
       self.write(.update(key, snapshotEpoch: entry.snapshotEpoch, update), &effects)
     }
     return .success(ShareState())
-  }
-
-  private static var uninitialized: ApiError {
-    ApiError(.invalidRequest, "The share group has no state for this partition. Join the group first, or reset its offsets.")
   }
 
   private mutating func write(_ record: ShareStateRecord, _ effects: inout [Effect]) {

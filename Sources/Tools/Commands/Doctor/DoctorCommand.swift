@@ -15,7 +15,7 @@ struct DoctorCommand: AsyncParsableCommand {
       this machine's disk is checked only if --data is given or ./apus-data exists.
 
       The stability check names a broker whose session timed out at least three times in the last 15 minutes. It reads the metadata \
-      log, and is rated doubtful if it cannot.
+      log, and is rated doubtful if it cannot. In a healthy cluster, it also names share groups that are blocked.
 
       Exit codes: 0 every check is rated good or doubtful; 1 a check is rated bad; 64 usage error.
       """)
@@ -45,6 +45,8 @@ struct DoctorCommand: AsyncParsableCommand {
     let (configuration, timeout) = (try self.client.configuration(), self.probe.probeTimeout.duration)
     let cluster = await ClusterCheck.all(configuration, probeTimeout: timeout)
     let isClient = self.data == nil && !Descriptor.isDirectory(data) && cluster.contains { $0.subject == "cluster" && $0.verdict == .good }
-    return MachineCheck.all(data: isClient ? nil : data) + cluster
+    // In an unhealthy cluster, the check would only wait for the brokers that are reported already.
+    let isHealthy: Bool = !cluster.contains { $0.verdict == .bad || $0.subject == "health" }
+    return MachineCheck.all(data: isClient ? nil : data) + cluster + (isHealthy ? await ShareGroupCheck.all(configuration) : [])
   }
 }

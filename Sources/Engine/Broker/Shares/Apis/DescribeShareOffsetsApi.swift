@@ -98,7 +98,11 @@ extension DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponsePar
     if withDetails { (self.problem, self.endOffset) = (stored.error.map { $0.message ?? "\($0)" } ?? status.problem, status.endOffset) }
     guard case .success(let state) = stored else { return }
     (self.startOffset, self.leaderEpoch) = (state.startOffset.rawValue, state.leaderEpoch.rawValue)
-    guard state.startOffset != .unknown else { return }
+    guard state.startOffset != .unknown else {
+      // State that waits for its first fetch has an epoch.
+      if withDetails, state.stateEpoch == 0 { self.problem = ApiError.missingShareState.message ?? "" }
+      return
+    }
     guard status.errorCode == .none else {
       let message: String = "The partition's leader did not report its end offset (\(status.errorCode))."
       if withDetails { self.problem = message } else { (self.errorCode, self.errorMessage) = (status.errorCode, message) }

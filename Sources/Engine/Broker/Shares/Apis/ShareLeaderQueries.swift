@@ -94,10 +94,9 @@ final class ShareLeaderQueries<Env: Environment>: Sendable {
       status.endOffset = try PartitionReader(log).offset(of: .latest, currentLeaderEpoch: .unknown, seesUncommitted: false).get().offset
         .rawValue
     } catch { status.errorCode = error.code }
-    guard let (head, problem, _) = self.partitions.loaded(key)?.status else { return status }
     // Otherwise the stored state says the same, or is newer because the offsets were reset.
-    if let head, head.acquiredCount > 0 { status.describe(head) }
-    status.problem = problem.map { $0.message ?? "\($0)" } ?? ""
+    if let head = self.partitions.loaded(key)?.status.head, head.acquiredCount > 0 { status.describe(head) }
+    status.problem = self.partitions.problem(key).map { $0.message ?? "\($0)" } ?? ""
     return status
   }
 }

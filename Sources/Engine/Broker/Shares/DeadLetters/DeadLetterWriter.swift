@@ -30,9 +30,7 @@ final class DeadLetterWriter<Env: Environment>: Sendable {
     _ done: @escaping @Sendable (Result<[Range<Offset>], ApiError>) -> Void
   ) {
     guard let name = config.deadLetterTopic else { return done(.success([])) }
-    @Sendable func fail(_ error: ApiError) {
-      done(.failure(ApiError(error.code, "Cannot write dead letters to \(name): \(error.message ?? "\(error.code)")")))
-    }
+    @Sendable func fail(_ error: ApiError) { done(.failure(Self.naming(name, error))) }
     do {
       guard let topic = try self.destination(name, for: log.topicPartition.topic) else {
         return self.topicCreator.createDeadLetterTopic(name) { error in
@@ -51,6 +49,17 @@ final class DeadLetterWriter<Env: Environment>: Sendable {
     } catch { fail(error as? ApiError ?? ApiError(.kafkaStorageError, "\(error)")) }
   }
 
+  /// What in the configuration would stop the next dead letter.
+  func problem(_ config: ShareGroupConfig, source: String) -> ApiError? {
+    guard let name = config.deadLetterTopic else { return nil }
+    do { _ = try self.destination(name, for: source) } catch { return (error as? ApiError).map { Self.naming(name, $0) } }
+    return nil
+  }
+
+  private static func naming(_ topic: String, _ error: ApiError) -> ApiError {
+    ApiError(error.code, "Cannot write dead letters to \(topic): \(error.message ?? "\(error.code)")")
+  }
+
   /// Nil if the topic has to be created.
   private func destination(_ name: String, for source: String) throws -> HostedTopic<Env>? {
     let catalog: Catalog<Env> = self.cache.catalog
@@ -66,6 +75,9 @@ final class DeadLetterWriter<Env: Environment>: Sendable {
       throw ApiError(.invalidConfig, "the topic does not exist. Create it with \(enable).")
     }
     guard topic.config.acceptsDeadLetters else { throw ApiError(.invalidConfig, "the topic needs the config \(enable).") }
+    if topic.config.cleanupPolicy.contains(.compact) {
+      throw ApiError(.invalidConfig, "compaction would drop letters, and rejects those without a key. Set cleanup.policy=delete.")
+    }
     return topic
   }
 

@@ -58,6 +58,12 @@ final class SharePartitions<Env: Environment>: Sendable {
     self.state.withLock { $0.groups[ExactName(key.group)]?.partitions[key.partition] }
   }
 
+  /// Why the share partition is blocked, or will be at its next dead letter. It need not be loaded.
+  func problem(_ key: SharePartitionKey) -> ApiError? {
+    let source: String = self.cache.catalog.image.topic(key.partition.topicID)?.name ?? ""
+    return self.loaded(key)?.status.problem ?? self.services.deadLetters.problem(self.config(of: key.group), source: source)
+  }
+
   /// Loads the share partition if needed.
   /// - Parameter joins: a session has just added it.
   func open(_ key: SharePartitionKey, joins: Bool = false) throws(ApiError) -> SharePartition<Env> {

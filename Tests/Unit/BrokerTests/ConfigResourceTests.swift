@@ -76,11 +76,11 @@ struct ConfigResourceTests {
     #expect(levels.current.withLock { $0 } == .warn)
   }
 
-  @Test("Groups show the defaults of Kafka 4.2, or the broker's, or their own")
+  @Test("Groups show the defaults of Kafka, or the broker's, or their own")
   func groups() throws {
     let node = try TestNode(settings: ["group.consumer.session.timeout.ms": "50000"])
     let group = try self.describe(node, 32, "any")
-    #expect(group.errorCode == .none && group.configs.count == 11)
+    #expect(group.errorCode == .none && group.configs.count == 16)
     #expect(group.configs.first?.name == "consumer.heartbeat.interval.ms" && group.configs.first?.value == "1000")
     #expect(group.configs.first?.synonyms.map(\.name) == ["consumer.heartbeat.interval.ms"])
     let session = try #require(group.configs.first { $0.name == "consumer.session.timeout.ms" })
@@ -94,7 +94,7 @@ struct ConfigResourceTests {
     for (name, value, message) in [
       ("consumer.session.timeout.ms", "500", "must be less than"), ("consumer.heartbeat.interval.ms", "x", "Not a number"),
       ("consumer.heartbeat.interval.ms", "60000", "must be less than"), ("no.such.config", "1", "Unknown group config"),
-      ("share.session.timeout.ms", "46000", "no effect"),
+      ("streams.session.timeout.ms", "46000", "no effect"), ("share.session.timeout.ms", "44000", "group.share.min.session.timeout.ms"),
     ] {
       let refused = try self.alter(node, 32, "any", name, 0, value)
       #expect(refused.errorCode == .invalidConfig && refused.errorMessage?.contains(message) == true)

@@ -18,7 +18,7 @@ import Testing
       "remote.copy.lag.ms": "-1",
     ]
     try TopicConfig.validate(overrides, over: TopicConfig())
-    #expect(TopicConfig.ignoredOverrides(overrides).count { $0.contains("has no effect") } == 4)
+    #expect(TopicConfig.ignoredOverrides(overrides).count { $0.contains("has no effect") } == 3)
     #expect(throws: ConfigError.self) { try TopicConfig.validate(["remote.copy.lag.ms": "-2"], over: TopicConfig()) }
   }
 
@@ -26,7 +26,9 @@ import Testing
     let (layers, name) = (try self.start(""), "consumer.assignment.interval.ms")
     try GroupOverrides.validate([name: "0"], over: layers)
     #expect(throws: ConfigError.self) { try GroupOverrides.validate([name: "soon"], over: layers) }
-    #expect(throws: ConfigError.self) { try GroupOverrides.validate(["share.delivery.count.limit": "3"], over: layers) }
+    #expect(throws: ConfigError.self) { try GroupOverrides.validate(["streams.num.warmup.replicas": "3"], over: layers) }
+    #expect(throws: ConfigError.self) { try GroupOverrides.validate(["share.delivery.count.limit": "11"], over: layers) }
+    try GroupOverrides.validate(["share.delivery.count.limit": "3"], over: layers)
     #expect(!ConfigDescription.group(overrides: [:], layers).contains { $0.name == name })
     #expect(ConfigDescription.group(overrides: [name: "0"], layers).first { $0.name == name }?.value == "0")
   }

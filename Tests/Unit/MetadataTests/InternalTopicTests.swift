@@ -38,8 +38,9 @@ import Testing
     let created = try harness.run(CreateTopics([.init(kind.rawValue)]))[0].outcome.get()
     #expect(created.numPartitions == 50 && created.replicationFactor == 3)
     let configs = harness.image.configs(of: .topic(kind.rawValue))
-    #expect(configs["cleanup.policy"] == "compact" && configs["segment.bytes"] == "104857600")
-    #expect(configs["min.insync.replicas"] == (kind == .transactions ? "2" : nil))
+    #expect(configs["cleanup.policy"] == (kind == .shareState ? "delete" : "compact") && configs["segment.bytes"] == "104857600")
+    #expect(configs["retention.ms"] == (kind == .shareState ? "-1" : nil))
+    #expect(configs["min.insync.replicas"] == (kind == .offsets ? nil : "2"))
   }
 
   @Test func anExplicitFactorIsWaitedFor() throws {

@@ -9,7 +9,7 @@ import Synchronization
 import VirtualWorld
 import Wire
 
-/// A member of a share group. Until it is calmed, it also crashes, stalls past its locks, loses responses, and releases, renews and rejects.
+/// A member of a share group. Until it is calmed, it also crashes, stalls past its locks, loses responses, releases, renews and rejects.
 final class SimWorker: Sendable {
   private typealias Delivery = QueueCheck.Delivery
   private typealias Decision = (delivery: Delivery, kind: Acknowledgement.Kind)

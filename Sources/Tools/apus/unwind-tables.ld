@@ -1,2 +1,2 @@
-/* Swift code keeps frame pointers, which backtraces and profiles follow, and it never unwinds. */
-SECTIONS { /DISCARD/ : { *.swift.o(.eh_frame) } } INSERT AFTER .text;
+/* The program recovers from no C++ exception. Debuggers and profilers follow its frame pointers. */
+SECTIONS { /DISCARD/ : { *(.eh_frame) *(.eh_frame_hdr) } } INSERT AFTER .text;

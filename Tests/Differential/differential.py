@@ -16,7 +16,7 @@ same result alone and after any other, so it names its resources after `s.name`,
 REGEX selects cases by their ID, such as `topics/create_without_rights.oldest`. To record a newer Kafka, delete the fixtures first.
 
 Fix a difference, or copy its line from `compare` into a file in `differences/`, below a line `[REASON]`. REASON is a quotation from
-Docs/compatibility.md that gives the reason.
+Docs/compatibility.md or Docs/share-groups.md that gives the reason.
 """
 
 import argparse

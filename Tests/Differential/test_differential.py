@@ -33,7 +33,7 @@ def test_case(case, outcomes):
 
 
 def test_the_manual_states_every_reason():
-    manual = " ".join((ROOT / "Docs/compatibility.md").read_text().split())
+    manual = " ".join(word for page in ("compatibility", "share-groups") for word in (ROOT / f"Docs/{page}.md").read_text().split())
     reasons = {*listed_differences().values(), *WITHOUT_CASES}
     assert [reason for reason in reasons if reason not in manual or len(reason.split()) < 5] == []
 

@@ -15,6 +15,15 @@ struct SharePartitionTests {
     #expect(story.fetch("c", 500, strict: true) == "100-104×1")
   }
 
+  @Test func aBatchThatCrossesTheLimitOnLocksIsDeliveredAgain() {
+    let story = QueueStory { $0.recordLocksMax = 100 }
+    story.log = [LogBatch(offsets(0..<150))]
+    #expect(story.fetch("a", 60, strict: true) == "0-59×1")
+    #expect(story.fetch("b", 60, strict: true) == "60-99×1")
+    story.acknowledge("a", (0..<1, .release))
+    #expect(story.fetch("a") == "0-0×2")
+  }
+
   @Test func oneWriteConfirmsAllThatWaited() {
     let story = QueueStory()
     for member in ["a", "b", "c"] { story.fetch(member) }

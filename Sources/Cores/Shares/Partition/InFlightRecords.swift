@@ -76,10 +76,10 @@ struct InFlightRecords: Sendable {
     var acquired: [StateBatch] = []
     var (next, wanted): (Offset, Int64) = (offset, request.maxRecords)
     for batch in batches where wanted > 0 {
+      if next > self.endOffset { break }
       self.skip(next..<max(next, batch.isDeliverable ? batch.range.lowerBound : batch.range.upperBound))
       next = batch.range.upperBound
-      if batch.range.upperBound > self.endOffset {
-        if self.freeLocks <= 0 { break }
+      if self.freeLocks > 0 {
         // In strict mode the limit on locks is exact, too.
         self.extend(to: request.isStrict ? min(batch.range.upperBound, self.endOffset + self.freeLocks) : batch.range.upperBound)
       }

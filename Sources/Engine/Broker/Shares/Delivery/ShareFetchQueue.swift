@@ -46,7 +46,10 @@ final class ShareFetchQueue<Env: Environment>: Sendable {
     }
   }
 
-  func moved(to offset: Offset?) { self.change { $0.fetchOffset = offset } }
+  /// Only a new offset wakes the fetches, so a read that acquires nothing cannot repeat itself.
+  func moved(to offset: Offset?) {
+    if self.state.withLock({ exchange(&$0.fetchOffset, with: offset) }) != offset { self.change { _ in } }
+  }
 
   func logChanged() { self.change { state in (state.emptyAt, state.logChanges) = (nil, state.logChanges + 1) } }
 

@@ -39,11 +39,11 @@ public final class ResourceKey<Value: Sendable>: ConfigKey {
 
   @inline(never) init(
     _ name: String, _ type: KeyType<Value>, _ defaultValue: String, _ validator: ConfigValidator = .any, kafka: KafkaSupport,
-    status: ConfigDefinition.Status = .used, traits: [KeyTrait] = [], _ documentation: String
+    status: ConfigDefinition.Status = .used, _ documentation: String
   ) {
     self.type = type
     self.definition = ConfigDefinition(
-      name, type.configType, defaultValue, validator, dynamic: .cluster, kafka: kafka, status: status, traits: traits, documentation)
+      name, type.configType, defaultValue, validator, dynamic: .cluster, kafka: kafka, status: status, documentation)
   }
 
   /// Nil if `values` lacks the key, or has an invalid value for it.

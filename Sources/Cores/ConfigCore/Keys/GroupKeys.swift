@@ -22,19 +22,19 @@ public final class GroupKeys: KeyGroup {
     "share.session.timeout.ms", .int, "45000", .atLeast(1), kafka: .has,
     "How long a share group member can miss heartbeats before it is removed, in milliseconds.")
   public let shareDeliveryCountLimit: ResourceKey<Int> = .init(
-    "share.delivery.count.limit", .int, "5", .range(2...25), kafka: .since("4.3"), traits: [.unlisted],
+    "share.delivery.count.limit", .int, "5", .range(2...25), kafka: .since("4.3"),
     "The maximum number of times that a share group delivers a record.")
   public let sharePartitionMaxRecordLocks: ResourceKey<Int> = .init(
-    "share.partition.max.record.locks", .int, "2000", .range(100...10_000), kafka: .since("4.3"), traits: [.unlisted],
+    "share.partition.max.record.locks", .int, "2000", .range(100...10_000), kafka: .since("4.3"),
     "How many offsets past its oldest unfinished record a share group reads in a partition.")
   public let shareRenewAcknowledgeEnable: ResourceKey<Bool> = .init(
-    "share.renew.acknowledge.enable", .boolean, "true", kafka: .since("4.3"), traits: [.unlisted],
+    "share.renew.acknowledge.enable", .boolean, "true", kafka: .since("4.3"),
     "Whether share group members may renew their locks.")
   public let deadLetterTopicName: ResourceKey<String> = .init(
-    "errors.deadletterqueue.topic.name", .string, "", kafka: .since("4.4"), traits: [.unlisted],
+    "errors.deadletterqueue.topic.name", .string, "", kafka: .since("4.4"),
     "The topic that receives a share group's rejected and exhausted records. Empty for none.")
   public let deadLetterCopyRecord: ResourceKey<Bool> = .init(
-    "errors.deadletterqueue.copy.record.enable", .boolean, "false", kafka: .since("4.4"), traits: [.unlisted],
+    "errors.deadletterqueue.copy.record.enable", .boolean, "false", kafka: .since("4.4"),
     "Whether a dead letter has the record's key, value and headers, or only names its origin.")
   public let streamsHeartbeatIntervalMs: ResourceKey<Duration> = .init(
     "streams.heartbeat.interval.ms", .int, "5000", .atLeast(1), kafka: .has, status: noStreamsGroups,

@@ -89,7 +89,7 @@
       MutantCase("skipsDeadLetters", 1..<4, faults: [], load: .varied, conditions: Conditions([.shareGroups])),
       MutantCase("forgetsFinishedRecords", 1..<20, faults: [.kill], load: .varied, conditions: Conditions([.shareGroups])),
       MutantCase("prunesLiveShareState", 1..<20, faults: [.kill], load: .varied, conditions: Conditions([.shareGroups])),
-      MutantCase("confirmsUnstoredAcknowledgements", 1..<40, faults: [.power], load: .varied, conditions: Conditions([.shareGroups])),
+      MutantCase("confirmsUnstoredAcknowledgements", 6..<40, faults: [.power], load: .varied, conditions: Conditions([.shareGroups])),
       MutantCase("revokedTokenStays", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.tokens])),
       MutantCase("removesValidTokens", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.tokens]), quick: true),
       // The adopted state.

@@ -50,8 +50,6 @@ class Load:
             "bootstrap.servers": address, "acks": "all", "enable.idempotence": idempotent, "linger.ms": 1,
             "max.in.flight.requests.per.connection": 5 if idempotent else 1, "message.timeout.ms": 120_000,
             "reconnect.backoff.ms": 20, "reconnect.backoff.max.ms": 100, "retry.backoff.ms": 20, "batch.num.messages": 100,
-            # The address never changes. While it bootstrapped again between quick kills, librdkafka was seen to stop connecting.
-            "metadata.recovery.strategy": "none",
         })
         self.stopping = threading.Event()
         self.thread = threading.Thread(target=self.run, daemon=True)

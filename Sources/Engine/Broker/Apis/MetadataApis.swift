@@ -84,7 +84,11 @@ final class MetadataApis<Env: Environment>: Sendable {
     let endpoints = catalog.endpoints(listener: context.client.listener)
     var response = MetadataResponse()
     let isLibrdkafka = self.prompts?.library(of: context.client.connectionID) == .librdkafka
-    let listed = catalog.listedEndpoints(listener: context.client.listener, now: self.node.environment.now(), isLibrdkafka: isLibrdkafka)
+    var listed = catalog.listedEndpoints(listener: context.client.listener, now: self.node.environment.now(), isLibrdkafka: isLibrdkafka)
+    // Told of no broker, as by a lone one that is still fenced, librdkafka drops those it knows and never connects again.
+    if listed.isEmpty, isLibrdkafka, let own = catalog.image.broker(self.node.config.nodeID) {
+      listed = [own].compactMap { BrokerEndpoint($0, listener: context.client.listener) }
+    }
     response.brokers = listed.map { .init(nodeId: $0.nodeID.rawValue, host: $0.host, port: $0.port, rack: $0.rack) }
     response.clusterId = catalog.image.clusterID
     // Which broker a client sends what only a controller does; any broker passes it on, so this one will do.

@@ -41,6 +41,17 @@ struct FailoverAnswerTests {
     #expect(try self.leader(pending.response()) == 2)
   }
 
+  @Test("While every broker is fenced, librdkafka is still told of the one that it asks")
+  func listsItselfWhenAllAreFenced() throws {
+    let cluster = try self.cluster()
+    let hello = ApiVersionsRequest(clientSoftwareName: "librdkafka", clientSoftwareVersion: "2.10.0")
+    try cluster.commit([1, 2, 3].map { .fenceBroker(NodeID(Int32($0)), epoch: cluster[$0].epoch) })
+    cluster.run(.seconds(120))
+    _ = try cluster.wait(cluster[2].send(hello))
+    let response = try cluster.wait(cluster[2].send(self.metadata()))
+    #expect(response?.brokers.map(\.nodeId) == [2])
+  }
+
   @Test("During a fencing of several slices, Metadata waits only for the topics that it describes")
   func waitsForItsOwnSlice() throws {
     let cluster = try self.cluster()

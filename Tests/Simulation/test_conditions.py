@@ -12,6 +12,9 @@ REGRESSIONS = [
     # A controller that had been removed from the quorum got a config that Kafka rejects.
     (seed, "--seconds 75 --load mixed --roles separate --faults all --conditions log-dirs,adopted,silent-host,new-addresses")
     for seed in (9303965, 9303976)
+] + [
+    # A stopping broker loaded a share partition again, without its locks.
+    (9304030, "--seconds 75 --load mixed --nodes 1 --faults all --conditions mistakes,share-groups"),
 ]
 
 

@@ -23,6 +23,8 @@ struct QueueCheck: Sendable {
     var count: Int16
     var sentAt: Instant
     var receivedAt: Instant
+
+    var summary: String { "delivery \(self.count) between \(self.sentAt) and \(self.receivedAt)" }
   }
 
   private struct History: Sendable {
@@ -81,7 +83,7 @@ struct QueueCheck: Sendable {
               && ($0.sentAt > held.receivedAt || $0.receivedAt > held.sentAt && $0.count > held.count)
           }
           guard let rival, !self.changes.contains(where: { held.sentAt - $0 < .seconds(3) && $0 - until < .seconds(3) }) else { continue }
-          return "\(rival.member) got \(place) while \(held.member) held it"
+          return "\(rival.member) got \(place) while \(held.member) held it: \(held.summary), then \(rival.summary)"
         }
       }
     }

@@ -32,6 +32,8 @@ final class SharePartitions<Env: Environment>: Sendable {
   private struct State: Sendable {
     var groups: [ExactName: Group] = [:]
     var count: Int = 0
+    /// Closing drops the locks, so a share partition that loaded afterwards would deliver records that workers still hold.
+    var isClosed: Bool = false
   }
 
   private static var countMax: Int { 100_000 }
@@ -80,7 +82,7 @@ final class SharePartitions<Env: Environment>: Sendable {
     }
     let share: SharePartition<Env>? = self.state.withLock { state in
       if let present = state.groups[ExactName(key.group)]?.partitions[key.partition] { return present }
-      guard state.count < Self.countMax else { return nil }
+      guard state.count < Self.countMax, !state.isClosed else { return nil }
       // Under the lock, so that `apply` finds every share partition that has an older config.
       let share: SharePartition<Env> = SharePartition(
         key, log: log, leaderEpoch: epoch, config: self.config(of: key.group), services: self.services,
@@ -89,6 +91,7 @@ final class SharePartitions<Env: Environment>: Sendable {
       state.count += 1
       return share
     }
+    if self.state.withLock({ $0.isClosed }) { throw ApiError(.notLeaderOrFollower) }
     guard let share else { throw ApiError(.unknownServerError, "The broker has reached its limit of \(Self.countMax) share partitions.") }
     share.handle(.sessionJoined)
     return share
@@ -141,6 +144,7 @@ final class SharePartitions<Env: Environment>: Sendable {
   }
 
   func close() {
+    self.state.withLock { $0.isClosed = true }
     for share in self.all(where: { _ in true }) { share.retire() }
     self.services.states.peers.close()
     self.services.deadLetters.peers.close()

@@ -42,6 +42,9 @@ public protocol Environment: Sendable {
   /// Called on a lane: runs `body` with a lower CPU priority than requests have, and returns when it has. It must take no partition lock.
   func performAtLowPriority(_ body: @escaping @Sendable () -> Void)
 
+  /// The object store at `url`. Does no I/O: a wrong URL or missing credentials fail its requests. Nil if the environment has no stores.
+  func objectStore(at url: String) -> (any ObjectStore)?
+
   /// 64 random bits: for ids and seeds of cores' own generators.
   func entropy() -> UInt64
 
@@ -54,6 +57,7 @@ public protocol Environment: Sendable {
 extension Environment {
   public var loops: EventLoops { .single }
   public var processorCount: Int { 1 }
+  public func objectStore(at url: String) -> (any ObjectStore)? { nil }
 
   public func performAtLowPriority(_ body: @escaping @Sendable () -> Void) { body() }
 

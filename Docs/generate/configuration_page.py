@@ -97,11 +97,10 @@ def apus_only_rows(reference: dict[str, list[Key]]) -> Iterator[list[str]]:
 
 
 def topic_keys(reference: dict[str, list[Key]]) -> Iterator[Key]:
-    """A topic key has no effect if its broker key has none, or if it needs tiered storage."""
+    """A topic key has no effect if its broker key has none."""
     ignored = {key["name"]: key["reason"] for key in reference["broker"] if key["status"] == "ignored"}
-    tiering = next(key["reason"] for key in reference["topic"] if key["name"] == "remote.storage.enable")
     for key in reference["topic"]:
-        reason = tiering if key["name"].startswith("remote.log.") else ignored.get(next(iter(key["synonyms"]), ""))
+        reason = ignored.get(next(iter(key["synonyms"]), ""))
         yield {**key, "status": "ignored", "reason": reason} if reason else key
 
 

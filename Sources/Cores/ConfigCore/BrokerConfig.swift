@@ -84,6 +84,8 @@ public struct BrokerConfig: Sendable, Hashable {
   public var groups: GroupConfig
   public var shares: ShareConfig
   public var transactions: TransactionConfig
+  /// Nil if tiered storage is off.
+  public var tiering: TieringConfig?
 
   /// What a topic without overrides gets.
   public var topicDefaults: TopicConfig
@@ -159,6 +161,7 @@ public struct BrokerConfig: Sendable, Hashable {
     self.groups = try GroupConfig(reader)
     self.shares = try ShareConfig(reader)
     self.transactions = try TransactionConfig(reader)
+    self.tiering = try TieringConfig(reader, isBroker: self.cluster.isBroker)
     self.topicDefaults = try layers.topicDefaults()
   }
 }

@@ -40,6 +40,9 @@ public struct StartupConfig: Sendable {
     for listener in self.broker.listeners where !self.broker.advertisedListeners.contains(where: { $0.name == listener.name }) {
       self.settings.notes.append("listener \(listener.name) is not in advertised.listeners: its clients cannot discover this broker")
     }
+    if self.broker.tiering == nil, self.settings[Keys.tiering.url] != nil {
+      self.settings.notes.append("\(Keys.tiering.url.name) has no effect without \(Keys.tiering.systemEnable.name)=true")
+    }
     self.settings.notes += self.broker.security.warnings
   }
 

@@ -64,6 +64,16 @@ public struct TopicConfig: Sendable, Hashable {
   /// Replicas that the leaders' and the followers' replication quota hold for.
   public var throttledLeaders: ThrottledReplicas = Keys.topic.leaderReplicationThrottledReplicas.defaultValue
   public var throttledFollowers: ThrottledReplicas = Keys.topic.followerReplicationThrottledReplicas.defaultValue
+  public var isTiered: Bool = Keys.topic.remoteStorageEnable.defaultValue
+  public var remoteCopyIsDisabled: Bool = Keys.topic.remoteLogCopyDisable.defaultValue
+  public var deletesRemoteOnDisable: Bool = Keys.topic.remoteLogDeleteOnDisable.defaultValue
+  /// As configured, with -1 and -2. `localRetention` and `localRetentionBytes` resolve them.
+  public var localRetentionMsSetting: Int64 = Keys.topic.localRetentionMs.defaultValue
+  public var localRetentionBytesSetting: Int64 = Keys.topic.localRetentionBytes.defaultValue
+  /// Nil: only closed segments are uploaded.
+  public var remoteUploadInterval: Duration? = Keys.topic.remoteLogUploadIntervalMs.defaultValue
+  /// `<store URL>/topics/<topic ID>`, normalized.
+  public var restoreSource: String? = Keys.topic.remoteRestoreSource.defaultValue
 
   /// The declared defaults.
   @inline(never) public init() {}
@@ -80,6 +90,8 @@ public struct TopicConfig: Sendable, Hashable {
       if let reason { problems.append(ConfigError(pair.name, "\(pair.name) has no effect: \(reason)")) }
     }
     if let text = overrides[Keys.topic.internalSegmentBytes.name] { try? self.set(Keys.topic.segmentBytes.name, text) }
+    // The controller does not know the default in this broker's file.
+    if self.isTiered, self.cleanupPolicy.remove(.compact) != nil { problems.append(Self.tieredCompaction) }
   }
 
   /// Checks what would be a topic's overrides: each name and value, and the values against each other.
@@ -100,6 +112,9 @@ public struct TopicConfig: Sendable, Hashable {
       }
     }
     try config.validateRelations()
+    var old = defaults
+    for pair in existing.pairs { try? old.set(pair.name, pair.value) }
+    try config.validateTiering(after: old)
   }
 
   /// One sentence for each override that has no effect.
@@ -189,12 +204,14 @@ public final class TopicKeys: KeyGroup {
     "leader.replication.throttled.replicas", .throttledReplicas, "", .throttledReplicas, broker: .none, kafka: .has,
     "Replicas whose replication is throttled on the leader's side: partition:broker pairs, or *."
   ) { $0.throttledLeaders = $1 }
-  public let localRetentionBytes: TopicKey<Int> = .init(
+  public let localRetentionBytes: TopicKey<Int64> = .init(
     "local.retention.bytes", .long, "-2", .atLeast(-2), broker: .keys([.init(Keys.log.localRetentionBytes)]), kafka: .has,
-    "Bytes kept on local disk under tiered storage; -2 is retention.bytes.")
-  public let localRetentionMs: TopicKey<Int> = .init(
+    "Bytes kept on local disk under tiered storage; -2 is retention.bytes."
+  ) { $0.localRetentionBytesSetting = $1 }
+  public let localRetentionMs: TopicKey<Int64> = .init(
     "local.retention.ms", .long, "-2", .atLeast(-2), broker: .keys([.init(Keys.log.localRetentionMs)]), kafka: .has,
-    "Milliseconds kept on local disk under tiered storage; -2 is retention.ms.")
+    "Milliseconds kept on local disk under tiered storage; -2 is retention.ms."
+  ) { $0.localRetentionMsSetting = $1 }
   public let maxCompactionLagMs: TopicKey<Duration> = .init(
     "max.compaction.lag.ms", .long, "9223372036854775807", .atLeast(1), broker: .named("log.cleaner.max.compaction.lag.ms"), kafka: .has,
     "The maximum time a record remains ineligible for compaction, in milliseconds."
@@ -246,14 +263,25 @@ public final class TopicKeys: KeyGroup {
   ) { $0.recordsValidation = $1 }
   public let remoteLogCopyDisable: TopicKey<Bool> = .init(
     "remote.log.copy.disable", .boolean, "false", broker: .none, kafka: .has,
-    "Whether a tiered topic stops copying segments to remote storage.")
+    "Whether a tiered topic stops copying segments to remote storage."
+  ) { $0.remoteCopyIsDisabled = $1 }
   public let remoteLogDeleteOnDisable: TopicKey<Bool> = .init(
     "remote.log.delete.on.disable", .boolean, "false", broker: .none, kafka: .has,
-    "Whether remote segments are deleted when tiered storage is disabled.")
+    "Whether remote segments are deleted when tiered storage is disabled."
+  ) { $0.deletesRemoteOnDisable = $1 }
+  public let remoteLogUploadIntervalMs: TopicKey<Duration?> = .init(
+    "remote.log.upload.interval.ms", KeyType<Int64>.long.map { $0 < 0 ? nil : .milliseconds($0) }, "600000", .atLeast(-1),
+    broker: .sameName, kafka: .lacks,
+    "How long committed records of a tiered topic may wait for their upload, in milliseconds; -1 waits until their segment is closed."
+  ) { $0.remoteUploadInterval = $1 }
+  public let remoteRestoreSource: TopicKey<String?> = .init(
+    "remote.restore.source", .restoreSource, "", broker: .none, kafka: .lacks, traits: [.unlisted],
+    "The remote log that a restored topic starts from. It can be set only when the topic is created, with ALTER on the cluster."
+  ) { $0.restoreSource = $1 }
   public let remoteStorageEnable: TopicKey<Bool> = .init(
     "remote.storage.enable", .boolean, "false", broker: .none, kafka: .has,
-    status: .unsupported("tiered storage is not supported by this version"),
-    "Whether segments move to remote storage.")
+    "Whether records are copied to the object store, so that local.retention.ms and local.retention.bytes apply."
+  ) { $0.isTiered = $1 }
   public let retentionBytes: TopicKey<Int64?> = .init(
     "retention.bytes", KeyType<Int64>.long.map { $0 < 0 ? nil : $0 }, "-1", broker: .named("log.retention.bytes"), kafka: .has,
     "The partition size above which old segments are deleted, in bytes before segment compression; -1 means no limit."
@@ -330,10 +358,10 @@ public final class TopicKeys: KeyGroup {
     traits: [.unlisted], "The largest record of a compressed batch, in bytes after decompression.")
   public let remoteCopyLagBytes: TopicKey<Int> = .init(
     "remote.copy.lag.bytes", .long, "-1", .atLeast(-1), broker: .named("log.remote.copy.lag.bytes"), kafka: .since("4.4"),
-    status: .noTieredStorage, traits: [.unlisted], "How many bytes follow a segment before it is copied to remote storage.")
+    status: .notInTiering, traits: [.unlisted], "How many bytes follow a segment before it is copied to remote storage.")
   public let remoteCopyLagMs: TopicKey<Int64> = .init(
     "remote.copy.lag.ms", .long, "0", .atLeast(-1), broker: .named("log.remote.copy.lag.ms"), kafka: .since("4.4"),
-    status: .noTieredStorage, traits: [.unlisted], "How old a segment is before it is copied to remote storage, in milliseconds.")
+    status: .notInTiering, traits: [.unlisted], "How old a segment is before it is copied to remote storage, in milliseconds.")
   public let messageDownconversionEnable: TopicKey<Bool> = .init(
     "message.downconversion.enable", .boolean, "true", broker: .none, kafka: .has,
     status: .accepted("records are never converted to older formats"), traits: [.unlisted],

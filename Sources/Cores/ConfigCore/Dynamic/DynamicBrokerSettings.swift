@@ -6,6 +6,9 @@ public struct DynamicBrokerSettings: Sendable, Hashable {
   public var recoveryThreads: Int
   /// In bytes per second. Infinite means no limit.
   public var replicaMoveRate: Double
+  public var remoteCopyRate: Double
+  public var remoteFetchRate: Double
+  public var remoteListOffsetsTimeout: Duration
 
   /// `config` is the static configuration, which applies where `layers` has no valid dynamic value.
   public init(_ layers: BrokerConfigLayers, over config: BrokerConfig) {
@@ -20,5 +23,10 @@ public struct DynamicBrokerSettings: Sendable, Hashable {
     self.recoveryThreads = count(Keys.log.numRecoveryThreadsPerDataDir) ?? config.recoveryThreads
     let rate = dynamic(Keys.log.replicaAlterLogDirsIOMaxBytesPerSecond)
     self.replicaMoveRate = rate.map { $0 == .max ? .infinity : Double(max($0, 1)) } ?? config.replicaMoveRate
+    func remoteRate(_ key: BrokerKey<Int>) -> Double { (try? reader.read(key)).flatMap { $0 == .max ? nil : Double($0) } ?? .infinity }
+    self.remoteCopyRate = remoteRate(Keys.tiering.copyMaxBytesPerSecond)
+    self.remoteFetchRate = remoteRate(Keys.tiering.fetchMaxBytesPerSecond)
+    let timeout = Keys.tiering.listOffsetsRequestTimeoutMs
+    self.remoteListOffsetsTimeout = (try? reader.read(timeout)) ?? timeout.defaultValue
   }
 }

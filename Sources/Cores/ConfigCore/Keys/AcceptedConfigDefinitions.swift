@@ -38,8 +38,8 @@ extension ConfigDefinition.Status {
 let acceptedPrefixes: [(prefix: String, status: ConfigDefinition.Status)] = [
   ("listener.name.", .accepted("it does not end in a known key")),
   ("config.providers.", .used),
-  ("rsm.config.", .noTieredStorage),
-  ("rlmm.config.", .noTieredStorage),
+  ("rsm.config.", .noStoragePlugins),
+  ("rlmm.config.", .noStoragePlugins),
 ]
 
 /// Keys that share a reason.
@@ -152,21 +152,22 @@ private let acceptedGroups = [
     sasl.login.retry.backoff.max.ms long 10000
     sasl.login.retry.backoff.ms long 100
     """),
-  AcceptedGroup(.noTieredStorage, """
+  AcceptedGroup(.notInTiering, """
     remote.log.manager.copy.quota.window.num int 11
     remote.log.manager.copy.quota.window.size.seconds int 1
     remote.log.manager.fetch.quota.window.num int 11
     remote.log.manager.fetch.quota.window.size.seconds int 1
-    remote.log.manager.task.interval.ms long 30000
     remote.log.manager.task.retry.backoff.max.ms long 30000
     remote.log.manager.task.retry.backoff.ms long 500
     remote.log.manager.task.retry.jitter double 0.2
+    remote.log.reader.max.pending.tasks int 100
+    """),
+  AcceptedGroup(.noStoragePlugins, """
     remote.log.metadata.custom.metadata.max.bytes int 128
     remote.log.metadata.manager.class.name string org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager
     remote.log.metadata.manager.class.path string
     remote.log.metadata.manager.impl.prefix string rlmm.config.
     remote.log.metadata.manager.listener.name string
-    remote.log.reader.max.pending.tasks int 100
     remote.log.storage.manager.class.name string
     remote.log.storage.manager.class.path string
     remote.log.storage.manager.impl.prefix string rsm.config.
@@ -226,8 +227,5 @@ private let acceptedGroups = [
     """),
   AcceptedGroup(.unsupported("finish the migration from ZooKeeper with Kafka 3.9, then remove this key"), """
     zookeeper.metadata.migration.enable boolean false
-    """),
-  AcceptedGroup(.unsafeToIgnore, """
-    remote.log.storage.system.enable boolean false
     """),
 ]

@@ -7,6 +7,7 @@ public enum Keys {
   public static let console: ConsoleKeys = ConsoleKeys()
   public static let requests: RequestKeys = RequestKeys()
   public static let log: LogKeys = LogKeys()
+  public static let tiering: TieringKeys = TieringKeys()
   public static let replication: ReplicationKeys = ReplicationKeys()
   public static let groups: GroupCoordinatorKeys = GroupCoordinatorKeys()
   public static let shares: ShareKeys = ShareKeys()
@@ -24,7 +25,7 @@ public enum Keys {
   static var brokerGroups: [any KeyGroup] {
     [
       self.node, self.cluster, self.leaderPolicy, self.network, self.console, self.requests, self.log, self.replication, self.groups,
-      self.shares, self.transactions, self.ssl, self.sasl, self.access, self.tokens, self.unused,
+      self.shares, self.transactions, self.ssl, self.sasl, self.access, self.tokens, self.tiering, self.unused,
     ]
   }
 }

@@ -62,11 +62,11 @@ public final class LogKeys: KeyGroup {
     "log.flush.start.offset.checkpoint.interval.ms", .int, "60000", .atLeast(0), kafka: .has,
     "How often log start offsets are checkpointed, in milliseconds.")
   public let localRetentionBytes: BrokerKey<Int> = .init(
-    "log.local.retention.bytes", .long, "-2", .atLeast(-2), dynamic: .cluster, kafka: .has, status: .noTieredStorage,
-    "Bytes kept on local disk under tiered storage; -2 is log.retention.bytes.")
+    "log.local.retention.bytes", .long, "-2", .atLeast(-2), dynamic: .cluster, kafka: .has,
+    "Bytes kept on local disk under tiered storage; -2 is the topic's retention.bytes.")
   public let localRetentionMs: BrokerKey<Int> = .init(
-    "log.local.retention.ms", .long, "-2", .atLeast(-2), dynamic: .cluster, kafka: .has, status: .noTieredStorage,
-    "Milliseconds kept on local disk under tiered storage; -2 is log.retention.ms.")
+    "log.local.retention.ms", .long, "-2", .atLeast(-2), dynamic: .cluster, kafka: .has,
+    "Milliseconds kept on local disk under tiered storage; -2 is the topic's retention.ms.")
   public let preallocate: BrokerKey<Bool> = .init(
     "log.preallocate", .boolean, "false", dynamic: .cluster, kafka: .has, status: .accepted("space is reserved as a log grows"),
     "Whether disk space is preallocated for new segments.")

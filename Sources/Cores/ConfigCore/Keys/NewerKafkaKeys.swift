@@ -50,7 +50,7 @@ enum NewerKafkaKeys {
       """
     ),
     (
-      .noTieredStorage,
+      .notInTiering,
       """
       follower.fetch.last.tiered.offset.enable boolean 4.3 dynamic false
       remote.log.index.file.cache.ttl.ms long 4.3 static 900000

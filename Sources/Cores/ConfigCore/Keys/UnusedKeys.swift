@@ -26,32 +26,23 @@ public final class UnusedKeys: KeyGroup {
   public let numIOThreads: BrokerKey<Int> = .init(
     "num.io.threads", .int, "8", dynamic: .cluster, kafka: .has, status: .noThreadPool, traits: [.threadCount])
   public let remoteFetchMaxWaitMs: BrokerKey<Duration> = .init(
-    "remote.fetch.max.wait.ms", .int, "500", dynamic: .cluster, kafka: .has, status: .noTieredStorage, traits: [.kafkaMinimum(1)])
-  public let remoteListOffsetsRequestTimeoutMs: BrokerKey<Duration> = .init(
-    "remote.list.offsets.request.timeout.ms", .long, "30000", dynamic: .cluster, kafka: .has, status: .noTieredStorage,
-    traits: [.kafkaMinimum(1)])
+    "remote.fetch.max.wait.ms", .int, "500", dynamic: .cluster, kafka: .has, status: .notInTiering, traits: [.kafkaMinimum(1)])
   public let remoteLogIndexFileCacheTotalSizeBytes: BrokerKey<Int> = .init(
-    "remote.log.index.file.cache.total.size.bytes", .long, "1073741824", dynamic: .cluster, kafka: .has, status: .noTieredStorage,
+    "remote.log.index.file.cache.total.size.bytes", .long, "1073741824", dynamic: .cluster, kafka: .has, status: .notInTiering,
     traits: [.kafkaMinimum(1)])
   public let remoteLogManagerCopierThreadPoolSize: BrokerKey<Int> = .init(
-    "remote.log.manager.copier.thread.pool.size", .int, "10", dynamic: .cluster, kafka: .has, status: .noTieredStorage,
+    "remote.log.manager.copier.thread.pool.size", .int, "10", dynamic: .cluster, kafka: .has, status: .noThreadPool,
     traits: [.threadCount])
-  public let remoteLogManagerCopyMaxBytesPerSecond: BrokerKey<Int> = .init(
-    "remote.log.manager.copy.max.bytes.per.second", .long, "9223372036854775807", dynamic: .cluster, kafka: .has, status: .noTieredStorage,
-    traits: [.kafkaMinimum(1)])
   public let remoteLogManagerExpirationThreadPoolSize: BrokerKey<Int> = .init(
-    "remote.log.manager.expiration.thread.pool.size", .int, "10", dynamic: .cluster, kafka: .has, status: .noTieredStorage,
+    "remote.log.manager.expiration.thread.pool.size", .int, "10", dynamic: .cluster, kafka: .has, status: .noThreadPool,
     traits: [.threadCount])
-  public let remoteLogManagerFetchMaxBytesPerSecond: BrokerKey<Int> = .init(
-    "remote.log.manager.fetch.max.bytes.per.second", .long, "9223372036854775807", dynamic: .cluster, kafka: .has, status: .noTieredStorage,
-    traits: [.kafkaMinimum(1)])
   public let remoteLogManagerFollowerThreadPoolSize: BrokerKey<Int> = .init(
-    "remote.log.manager.follower.thread.pool.size", .int, "2", dynamic: .cluster, kafka: .has, status: .noTieredStorage,
+    "remote.log.manager.follower.thread.pool.size", .int, "2", dynamic: .cluster, kafka: .has, status: .noThreadPool,
     traits: [.threadCount])
   public let remoteLogManagerThreadPoolSize: BrokerKey<Int> = .init(
-    "remote.log.manager.thread.pool.size", .int, "2", kafka: .has, status: .noTieredStorage)
+    "remote.log.manager.thread.pool.size", .int, "2", kafka: .has, status: .noThreadPool)
   public let remoteLogReaderThreads: BrokerKey<Int> = .init(
-    "remote.log.reader.threads", .int, "10", dynamic: .cluster, kafka: .has, status: .noTieredStorage, traits: [.threadCount])
+    "remote.log.reader.threads", .int, "10", dynamic: .cluster, kafka: .has, status: .noThreadPool, traits: [.threadCount])
   public let saslKerberosKinitCmd: BrokerKey<String> = .init(
     "sasl.kerberos.kinit.cmd", .string, "/usr/bin/kinit", dynamic: .listenerSetup, kafka: .has,
     status: .accepted("Apus renews tickets itself and runs no command"))
@@ -80,7 +71,8 @@ public final class UnusedKeys: KeyGroup {
 /// The reasons that several keys share.
 extension ConfigDefinition.Status {
   static let notInShareGroups: Self = .accepted("share groups in Apus have no such setting")
-  static let noTieredStorage: Self = .accepted("tiered storage is not supported by this version")
+  static let notInTiering: Self = .accepted("tiered storage in Apus has no such setting")
+  static let noStoragePlugins: Self = .accepted("Apus loads no storage plug-ins; remote.storage.url names the object store")
   static let noSecurityProviders: Self = .accepted("Apus does not use Java security providers")
   static let fixedTokenRefresh: Self = .accepted("how a node requests and refreshes its token is not configurable")
   static let notConfigurable: Self = .accepted("this behavior is not configurable in this version")

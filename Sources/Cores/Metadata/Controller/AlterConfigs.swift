@@ -152,6 +152,9 @@ private func decideResources<Changes>(
       try validate(proposed, current, of: resource, state)
       try validateExists(resource, state.image)
       try state.checkKafkaAccepts(proposed, of: resource)
+      if resource.kind == .topic {
+        try records.append(contentsOf: try state.tieringRecords(topic: resource.name, proposed: proposed, current: current))
+      }
       minChanges.note(resource, current, proposed)
       for pair in current.pairs where proposed[pair.name] == nil {
         try records.append(.config(resource, name: pair.name, value: nil))
@@ -268,7 +271,8 @@ private func validate(
     var layers = state.layers(nodeConfigs: [:])
     layers.dynamicDefault = DynamicBrokerConfig.usable(isPerBroker ? layers.dynamicDefault : proposed, isPerBroker: false)
     if isPerBroker { layers.dynamicBroker = DynamicBrokerConfig.usable(proposed, isPerBroker: true) }
-    _ = try layers.topicDefaults()
+    let (defaults, policy) = (try layers.topicDefaults(), Keys.log.cleanupPolicy.name)
+    if proposed[policy] != current[policy] { try state.checkTieredTopics(under: defaults) }
   } catch {
     // Kafka answers a bad value of a broker config with INVALID_REQUEST, where a topic's gives INVALID_CONFIG.
     throw ApiError(.invalidRequest, error.description)

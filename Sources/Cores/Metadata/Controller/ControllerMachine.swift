@@ -164,6 +164,7 @@ public struct ControllerSettings: Sendable {
   public var numPartitions: Int32
   public var defaultReplicationFactor: Int16
   public var deleteTopicsEnabled: Bool
+  public var allowsTiering: Bool
   /// `controller.max.records.per.step`
   public var sliceSize: Int
   public var delegationTokens: DelegationTokenConfig
@@ -182,6 +183,7 @@ public struct ControllerSettings: Sendable {
     self.numPartitions = config.numPartitions
     self.defaultReplicationFactor = config.defaultReplicationFactor
     self.deleteTopicsEnabled = config.deleteTopicsEnabled
+    self.allowsTiering = trimmed(staticConfig[Keys.tiering.systemEnable] ?? "").lowercased() == "true"
     self.sliceSize = config.cluster.controllerSliceSize
     self.delegationTokens = config.security.delegationTokens
   }

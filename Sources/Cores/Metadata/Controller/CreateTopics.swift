@@ -138,6 +138,7 @@ public struct CreateTopics: RetriableRequest {
   ) throws(ApiError) -> ([MetadataChange], Created) {
     let (topic, target) = try InternalTopic(rawValue: topic.name)?.resolve(topic, on: state) ?? (topic, 0)
     let configs = try self.configs(of: topic, state)
+    var records = try state.tieringRecords(topic: topic.name, proposed: configs, current: nil)
     var partitions = topic.assignments.isEmpty
       ? try self.placed(topic, state, &generator) : try self.assigned(topic, state)
     for index in partitions.indices { partitions[index].targetReplicationFactor = target }
@@ -145,7 +146,7 @@ public struct CreateTopics: RetriableRequest {
     while state.image.topic(id) != nil { id = KafkaUUID.random(using: &generator) }
 
     // Kafka's order: the topic, its configs, its partitions.
-    var records: [MetadataChange] = [.topic(name: topic.name, id: id)]
+    records.append(.topic(name: topic.name, id: id))
     for pair in configs.pairs { records.append(.config(.topic(topic.name), name: pair.name, value: pair.value)) }
     for (index, partition) in partitions.enumerated() {
       records.append(.partition(TopicIDPartition(id, PartitionID(Int32(index))), partition))

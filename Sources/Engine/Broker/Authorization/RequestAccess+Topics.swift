@@ -7,10 +7,17 @@ import Wire
 /// Splits a topic admin request into the part that the controller may decide and the results for the other topics.
 extension RequestAccess {
   func split(_ request: CreateTopicsRequest) -> (CreateTopicsRequest, [CreateTopicsResponse.CreatableTopicResult]) {
-    if self.allowsCluster(.create, logsDenial: false) { return (request, []) }
+    let mayCreateAll = self.allowsCluster(.create, logsDenial: false)
     var (allowed, denied) = (request, [CreateTopicsResponse.CreatableTopicResult]())
     var errors = DeniedNames(request.topics.map { $0.name })
     allowed.topics = request.topics.filter { topic in
+      // A restore reads any bucket or directory that the brokers can read.
+      if topic.configs.contains(where: { $0.name == Keys.topic.remoteRestoreSource.name }), !self.allowsCluster(.alter) {
+        guard let error = errors.take(topic.name, .denied(.alter, .cluster)) else { return false }
+        denied.append(.init(name: topic.name, errorCode: error.code, errorMessage: error.message, configs: []))
+        return false
+      }
+      if mayCreateAll { return true }
       // Brokers create the coordinators' topics and dead-letter topics on their own behalf.
       let isForDeadLetters = topic.configs.contains { $0.name == Keys.topic.errorsDeadletterqueueGroupEnable.name }
       if isForDeadLetters, self.isDeclaredNode { return true }

@@ -83,7 +83,7 @@ public struct MetadataInspection: Sendable {
         self.warn("the client metrics subscription \(name) is kept, but Apus collects no client metrics")
       }
       if resource.kind == .topic, TopicConfig.usesTieredStorage(image.configs(of: resource)) {
-        self.block("topic \(name) uses tiered storage (remote.storage.enable=true), and Apus cannot read remote segments")
+        self.block("topic \(name) uses tiered storage (remote.storage.enable=true), and Apus cannot read Kafka's remote segments")
       } else if resource.kind == .topic {
         for reason in TopicConfig.ignoredOverrides(image.configs(of: resource)) { self.warn("topic \(name): \(reason)") }
       }

@@ -69,6 +69,11 @@ struct ExportedNode {
   func checkCompleteness() throws {
     let inspection = MetadataInspection(logDirectory: self.metadataLogDirectory, on: PosixDisk())
     if inspection.image == nil, let finding = inspection.findings.first(where: { $0.isBlocking }) { throw CommandFailure(finding.message) }
+    if let tiered = inspection.image?.tieredTopicNames, !tiered.isEmpty {
+      throw CommandFailure(
+        "Kafka cannot read Apus's tiered storage, which these topics use: \(tiered.joined(separator: ", ")). Copy the remote records that "
+          + "you need, then delete each topic, or set remote.storage.enable=false and remote.log.delete.on.disable=true on it")
+    }
     let registered = inspection.image?.broker(self.identity.nodeID)?.logDirectories ?? []
     if let missing = registered.first(where: { id in !self.directories.contains { $0.identity.directoryID == id } }) {
       throw CommandFailure("node \(self.identity.nodeID) also has the log directory with directory.id=\(missing): specify all of log.dirs")

@@ -45,7 +45,7 @@ public struct CreateDelegationToken: RetriableRequest {
     guard tokens.count < Self.tokenCountMax else {
       throw ApiError(.policyViolation, "The cluster has reached its limit of \(Self.tokenCountMax) delegation tokens.")
     }
-    let upgrade = try state.securityUpgrade(to: SecurityVersion.delegationTokens, for: "Delegation tokens")
+    let upgrade = try state.upgrade(SecurityVersion.feature, to: SecurityVersion.delegationTokens, for: "Delegation tokens")
     var generator = state.generator(at: nextOffset)
     var id: String
     repeat { id = KafkaUUID.random(using: &generator).description } while tokens[id] != nil

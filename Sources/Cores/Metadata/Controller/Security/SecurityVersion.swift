@@ -27,25 +27,25 @@ extension ControllerMachine {
     if changes.isEmpty { return [] }
     if changes.count > BoundedRecords.countMax { throw BoundedRecords.tooMany }
     if self.image.isAdopted { return changes.map { .security($0) } }
-    let upgrade = try self.securityUpgrade(to: SecurityVersion.users, for: "Users, ACLs and quotas")
+    let upgrade = try self.upgrade(SecurityVersion.feature, to: SecurityVersion.users, for: "Users, ACLs and quotas")
     return upgrade + (self.decoys(for: changes) + changes).map { .security($0) }
   }
 
   /// The record that raises the feature to `level`, if one is needed. Throws while a node does not support that level.
-  func securityUpgrade(to level: Int16, for subject: String) throws(ApiError) -> [MetadataChange] {
-    if self.image.isAdopted || (self.image.featureLevel(SecurityVersion.feature) ?? 0) >= level { return [] }
+  func upgrade(_ feature: String, to level: Int16, for subject: String) throws(ApiError) -> [MetadataChange] {
+    if self.image.isAdopted || (self.image.featureLevel(feature) ?? 0) >= level { return [] }
     func isOld(_ features: [BrokerRegistration.FeatureRange]) -> Bool {
-      !features.contains { $0.name == SecurityVersion.feature && $0.versions.contains(level) }
+      !features.contains { $0.name == feature && $0.versions.contains(level) }
     }
     var old = self.image.brokers.filter { isOld($0.features) }.map { "broker \($0.nodeID)" }
     // A controller's registration cannot be removed, so one that left the quorum must not count.
     for controller in self.image.controllers where controller.nodeID != self.settings.nodeID && isOld(controller.features) {
       if self.voters?.contains(controller.nodeID) ?? true { old.append("controller \(controller.nodeID)") }
     }
-    if old.isEmpty { return [.featureLevel(name: SecurityVersion.feature, level: level)] }
+    if old.isEmpty { return [.featureLevel(name: feature, level: level)] }
     throw ApiError(
       .unsupportedVersion,
-      "\(subject) need \(SecurityVersion.feature) \(level) on every node. Upgrade or remove: \(old.joined(separator: ", ")).")
+      "\(subject) need \(feature) \(level) on every node. Upgrade or remove: \(old.joined(separator: ", ")).")
   }
 
   /// A mechanism's decoy is written with its first credential, and copies that credential's salt length and iteration count.

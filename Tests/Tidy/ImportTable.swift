@@ -7,11 +7,11 @@ enum ImportTable {
   private static let formats = ["Compression", "JSON", "Records", "Wire"]
   private static let cores = [
     "Election", "Raft", "ElectionVariants", "AccessControl", "ConfigCore", "Metadata", "Replication", "Groups", "Transactions",
-    "Shares", "LogCore",
+    "Shares", "LogCore", "Tiering",
   ]
-  private static let engine = ["Environment", "Storage", "Peers", "Controller", "Broker"]
+  private static let engine = ["Environment", "Storage", "Peers", "RemoteLog", "Controller", "Broker"]
   private static let edges = [
-    "TLS", "HTTPRequests", "SASL", "NIOServer", "NIONetwork", "PosixDisk", "Observability", "KafkaClient", "Console",
+    "TLS", "HTTPRequests", "SASL", "NIOServer", "NIONetwork", "PosixDisk", "Observability", "KafkaClient", "Console", "ObjectStores",
   ]
   private static let production: [String] = [Self.ground, Self.formats, Self.cores, Self.engine, Self.edges].flatMap { $0 }
 
@@ -31,23 +31,29 @@ enum ImportTable {
     "Shares": ["Base", "Model", "Collections", "AccessControl"],
     "Transactions": ["Base", "Model", "AccessControl"],
     "LogCore": ["Base", "Model", "Collections"],
+    "Tiering": ["Base", "Model", "LogCore"],
     "Election": ["Base", "Model"],
     "Raft": ["Base", "Model", "Election"],
     "ElectionVariants": ["Base", "Model", "Election"],
     "Environment": ["Base", "Model", "NIOCore"],
     "Storage": ["Base", "Model", "Records", "Compression", "LogCore", "Environment", "NIOCore", "Collections"],
     "Peers": ["Base", "Model", "Wire", "Environment", "NIOCore"],
+    "RemoteLog": ["Base", "Model", "Compression", "Records", "Wire", "LogCore", "Replication", "Tiering", "Environment", "Peers", "NIOCore"],
     "Controller": [
       "Base", "Model", "Compression", "JSON", "Wire", "Records", "Election", "Raft", "ConfigCore", "Metadata", "LogCore", "Storage",
       "Environment", "Peers", "NIOCore", "AccessControl",
     ],
-    "Broker": Set(Self.ground + Self.formats + Self.cores + ["Environment", "Peers", "Storage", "Controller", "NIOCore", "Collections"]),
+    "Broker": Set(
+      Self.ground + Self.formats + Self.cores + ["Environment", "Peers", "Storage", "RemoteLog", "Controller", "NIOCore", "Collections"]),
     "PosixDisk": ["Base", "Environment", "CPosix", "NIOCore"],
     "TLS": [
       "Base", "Model", "NIOCore", "NIOSSL", "NIOTLS", "Crypto", "CryptoExtras", "CCryptoBoringSSL", "SwiftASN1", "AccessControl",
       "NIOEmbedded",
     ],
     "HTTPRequests": ["AccessControl", "TLS", "NIOCore", "NIOPosix", "NIOHTTP1", "NIOSSL", "AsyncHTTPClient", "NIOHTTPCompression"],
+    "ObjectStores": [
+      "JSON", "AccessControl", "ConfigCore", "Environment", "PosixDisk", "TLS", "HTTPRequests", "NIOCore", "NIOPosix", "NIOHTTP1", "Crypto",
+    ],
     "SASL": ["Base", "Model", "JSON", "Wire", "NIOCore", "Crypto", "CryptoExtras", "AccessControl", "TLS", "HTTPRequests", "CGSSAPI"],
     "NIOServer": [
       "Base", "Model", "Wire", "Environment", "Broker", "NIONetwork", "NIOCore", "NIOPosix", "AccessControl", "TLS", "SASL", "NIOTLS",

@@ -19,6 +19,10 @@ public struct LogConfig: Hashable, Sendable {
   public var compaction: CompactionConfig?
   /// How closed segments are compressed; nil: they are not (`segment.compression`).
   public var sealing: SealingConfig?
+  /// Nil: the log is not tiered. Otherwise the retention limits above count its remote records too.
+  public var tiering: LogTiering?
+  /// Tiering is off, with `remote.log.delete.on.disable=true`.
+  public var deletesRemoteLog: Bool = false
   /// `file.delete.delay.ms`: how long a deleted segment's files stay, renamed, for those who still read them.
   public var fileDeleteDelay: Duration
   /// `producer.id.expiration.ms`.

@@ -49,6 +49,8 @@ public struct LeaderOffsets: Hashable, Sendable {
   public var error: ErrorCode
   public var logStartOffset: Offset
   public var logEndOffset: Offset
+  /// Nil if the leader has all its records on disk.
+  public var localStart: LocalLogStart?
   public init(leaderEpoch: LeaderEpoch, error: ErrorCode = .none, logStartOffset: Offset, logEndOffset: Offset) {
     self.leaderEpoch = leaderEpoch
     self.error = error
@@ -94,7 +96,7 @@ extension FollowerMachine {
 
   private mutating func refused(_ error: ErrorCode, _ now: Instant, into effects: inout [Effect]) {
     switch error {
-    case .offsetOutOfRange:
+    case .offsetOutOfRange, .offsetMovedToTieredStorage:
       self.phase = .askingOffsets
       effects.append(.stopFetching)
       effects.append(.askLeaderOffsets(self.epoch, notBefore: nil))
@@ -222,11 +224,12 @@ extension FollowerMachine {
     guard self.phase == .askingOffsets, offsets.leaderEpoch == self.epoch else { return }
     guard offsets.error == .none else { return self.backOff(offsets.error, now, into: &effects) }
     self.leaderLogStartOffset = offsets.logStartOffset
-    if self.log.logEndOffset < offsets.logStartOffset || (self.isEmptyAfterLoss && offsets.logStartOffset < self.log.logStartOffset) {
+    let first = offsets.localStart?.offset ?? offsets.logStartOffset
+    if self.log.logEndOffset < first || (self.isEmptyAfterLoss && offsets.logStartOffset < self.log.logStartOffset) {
       // The leader deleted what we lack, so nobody needs what we have. Or we have nothing, and may lack what it has. Nothing is fetched
       // before that is done.
-      effects.append(.trace(.restarted(at: offsets.logStartOffset, from: self.log.logEndOffset)))
-      effects.append(.restart(at: offsets.logStartOffset))
+      effects.append(.trace(.restarted(at: first, from: self.log.logEndOffset)))
+      effects.append(offsets.localStart.map { .skipRemoteLog($0) } ?? .restart(at: first))
     } else if self.log.logEndOffset > offsets.logEndOffset {
       self.cut(to: offsets.logEndOffset, .beyondLeaderEnd, isAllowed: false, into: &effects)
     } else {
@@ -235,9 +238,9 @@ extension FollowerMachine {
     }
   }
 
-  mutating func restart(at offset: Offset, into effects: inout [Effect]) {
-    self.log = LogPositions(logStartOffset: offset, logEndOffset: offset, flushedOffset: offset, highWatermark: offset)
-    self.lastEpoch = .unknown
+  mutating func restart(at offset: Offset, logStartOffset: Offset, _ lastEpoch: LeaderEpoch, into effects: inout [Effect]) {
+    self.log = LogPositions(logStartOffset: logStartOffset, logEndOffset: offset, flushedOffset: offset, highWatermark: offset)
+    self.lastEpoch = lastEpoch
     (self.leaderReadOffset, self.lastEpochKnownFrom) = (nil, offset)
     if self.phase == .askingOffsets { self.phase = .fetching }
     self.resume(into: &effects)

@@ -87,6 +87,8 @@ public struct FollowerMachine: Sendable {
     case truncated(endOffset: Offset, lastEpoch: LeaderEpoch)
     /// The log was emptied as `restart` said.
     case restarted(at: Offset)
+    /// The log has these records in the object store, and none on disk.
+    case skippedRemoteLog(Range<Offset>, lastEpoch: LeaderEpoch)
     case flushBegan
     /// Everything below `offset` of the log as it is now was synced. A flush that began before a truncation says nothing of what came
     /// after.
@@ -94,7 +96,7 @@ public struct FollowerMachine: Sendable {
     /// Records below `offset` were deleted.
     case logStartAdvanced(to: Offset)
     /// The leader answered `askLeaderOffsets`.
-    case leaderOffsetsLearned(LeaderOffsets)
+    indirect case leaderOffsetsLearned(LeaderOffsets)
     case settingsChanged(FollowerSettings)
     /// This broker is to lead, or the replica goes away, or its disk failed.
     case stopped(ErrorCode)
@@ -111,6 +113,8 @@ public struct FollowerMachine: Sendable {
     case truncate(to: Offset)
     /// Remove all records and begin at `offset`, then give `restarted`.
     case restart(at: Offset)
+    /// Remove all records and begin at the leader's local segments, then give `skippedRemoteLog`.
+    indirect case skipRemoteLog(LocalLogStart)
     /// Delete records below `offset`, then give `logStartAdvanced`.
     case advanceLogStart(to: Offset)
     /// Ask the leader where its log begins and ends, not before `notBefore`.
@@ -181,7 +185,9 @@ public struct FollowerMachine: Sendable {
       self.lastWait = nil
       self.resume(into: &effects)
     case .truncated(let endOffset, let lastEpoch): self.truncate(to: endOffset, lastEpoch, into: &effects)
-    case .restarted(let offset): self.restart(at: offset, into: &effects)
+    case .restarted(let offset): self.restart(at: offset, logStartOffset: offset, .unknown, into: &effects)
+    case .skippedRemoteLog(let offsets, let lastEpoch):
+      self.restart(at: offsets.upperBound, logStartOffset: offsets.lowerBound, lastEpoch, into: &effects)
     case .flushBegan: self.flushIsRequested = false
     case .flushed(let offset): self.flush(upTo: offset, into: &effects)
     case .logStartAdvanced(let offset): self.advanceLogStart(to: offset, into: &effects)

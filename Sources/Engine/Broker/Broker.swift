@@ -9,6 +9,7 @@ import Metadata
 import Model
 import NIOCore
 import Raft
+import RemoteLog
 import Replication
 import Storage
 import Synchronization
@@ -298,6 +299,9 @@ public final class Broker<Env: Environment>: RequestHandler {
   public var groupCommits: [GroupCommits] {
     self.brokerServer.map { $0.coordinators.groups.commits + $0.coordinators.shares.commits } ?? []
   }
+
+  /// Nil if tiered storage is off and no partition needs it.
+  public var tieringMeasures: TieringMeasures? { self.brokerServer?.tiering.measures }
 
   public var shareMeasures: ShareMeasures { self.brokerServer?.apis.shares.partitions.measures ?? ShareMeasures() }
 

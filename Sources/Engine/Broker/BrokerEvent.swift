@@ -3,6 +3,7 @@ import Controller
 import Environment
 import Groups
 import Model
+import RemoteLog
 import Replication
 import Storage
 import Transactions
@@ -95,6 +96,7 @@ public enum BrokerEvent: Sendable {
   case shareGroupBlocked(group: String, TopicPartition, ApiError)
   /// A record of a group or transaction that cannot be understood. The others are served.
   case coordinatorRecordIgnored(TopicPartition, Offset, reason: String)
+  case tiering(TieringEvent)
   case topicConfigChanged(topic: String)
   /// A client changes how much a logger says, until the process ends.
   case logLevelChanged(logger: String, LogLevel, clientID: String?)

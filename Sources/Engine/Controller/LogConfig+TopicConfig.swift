@@ -19,6 +19,13 @@ extension LogConfig {
           deleteRetention: config.deleteRetention) : nil,
       sealing: config.sealsSegments ? SealingConfig(config) : nil, fileDeleteDelay: config.fileDeleteDelay,
       producerIDExpiration: producerIDExpiration, holdsUnsyncedFiles: config.flushPolicy == .fsync)
+    self.deletesRemoteLog = !config.isTiered && config.deletesRemoteOnDisable
+    guard config.isTiered else { return }
+    // A broker's static default escapes the controller's validation.
+    self.compaction = nil
+    self.tiering = LogTiering(
+      localBytes: config.localRetentionBytes, localAge: config.localRetention, copies: !config.remoteCopyIsDisabled,
+      uploadInterval: config.remoteUploadInterval, restoreSource: config.restoreSource)
   }
 }
 

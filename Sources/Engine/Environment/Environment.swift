@@ -113,6 +113,8 @@ public enum WorkLane: Hashable, Sendable {
   case follower(worker: Int)
   /// Short work that must not queue behind a sync: the check for free space, and resuming partitions when the lease is back.
   case prompt
+  /// Tiered storage: its decisions, and the compression and decompression of its objects.
+  case tiering(worker: Int)
   /// HMACs of delegation tokens.
   case security
   /// Deletion, retention, checkpoints: work nobody waits for.

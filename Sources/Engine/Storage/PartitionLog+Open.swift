@@ -85,6 +85,9 @@ extension PartitionLog {
     }
     if isRetry { try log.syncRetried() }
     log.start = LogStartOffsets(max(checkpointedStart, log.segments.baseOffset))
+    if files.hasRemoteSummary || config.tiering != nil {
+      try log.openRemotePart(hasFile: files.hasRemoteSummary, storedEpochs: epochs ?? LeaderEpochCache(), report: &report)
+    }
     if log.logStartOffset > log.logEndOffset {
       // The records up to there were deleted, and some of them lost besides: their offsets are not given again.
       try log.truncateFully(to: log.logStartOffset, now: now)
@@ -125,6 +128,7 @@ struct DirectoryContents {
   var sealed: Set<Offset> = []
   /// Offsets of the producer snapshots, ascending.
   var snapshots: [Offset] = []
+  var hasRemoteSummary: Bool = false
 
   /// Lists the directory, and removes what an interrupted deletion or replacement left.
   init(of directory: String, on disk: some DiskPort, report: inout RecoveryReport) throws(StorageError) {
@@ -145,6 +149,8 @@ struct DirectoryContents {
         case .producerSnapshot: self.snapshots.append(offset)
         case .offsetIndex, .timeIndex, .transactionIndex: break
         }
+      } else if entry.name == RemoteLogSummary.fileName {
+        self.hasRemoteSummary = true
       } else if !LogFileName.isBrokerFile(entry.name) {
         if MigrationFile.isMarker(entry.name) { continue }
         report.notices.append(.strangeEntry(path: directory + "/" + entry.name, reason: "not a partition log file"))

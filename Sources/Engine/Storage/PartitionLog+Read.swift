@@ -38,6 +38,13 @@ public struct LogSlice<File: DiskFile>: Sendable {
   }
 }
 
+extension LogSlice {
+  /// Batches that no local file has.
+  public init(memory: [ByteBuffer], nextOffset: Offset) {
+    self.init(file: nil, position: 0, byteCount: memory.reduce(0) { $0 + $1.readableBytes }, nextOffset: nextOffset, memory: memory)
+  }
+}
+
 extension PartitionLog {
   /// The whole batches from the one that holds `offset` on, up to `maxBytes`, below `end`, within one segment.
   ///

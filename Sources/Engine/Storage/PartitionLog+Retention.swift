@@ -39,15 +39,21 @@ public struct RetentionTicket<Disk: DiskPort>: Sendable {
   let generation: UInt64
   let segments: [(baseOffset: Offset, reason: RetentionRule.Reason)]
   let checkpoint: CheckpointTicket<Disk>?
+  /// For a log that is or was tiered: what it knows of the records below the first segment that stays.
+  var remote: (summary: RemoteLogSummary, file: RemoteSummaryFile<Disk>, gate: SnapshotGate)?
 
   /// Writes the producers of what goes. Blocks: on the background lane. False if the disk is full: space counts for more, and
   /// without the snapshot a restart merely knows fewer producers of long ago.
   public func run() throws(DiskError) -> Bool {
     do throws(DiskError) {
+      if let (summary, file, gate) = self.remote {
+        try gate.pass(self.generation) { () throws(DiskError) in try file.write(summary) }
+        try gate.syncing { () throws(DiskError) in try file.disk.syncDirectory(file.directory) }
+      }
       try self.checkpoint?.run()
       return true
     } catch {
-      guard error.kind == .noSpace, self.checkpoint?.gate.hasFailedSync != true else { throw error }
+      guard error.kind == .noSpace, (self.checkpoint?.gate ?? self.remote?.gate)?.hasFailedSync != true else { throw error }
       return false
     }
   }
@@ -109,12 +115,16 @@ extension PartitionLog {
   /// time, and may roll the active segment: on the background lane. The ticket's `run` comes next, without the owner's lock.
   ///
   /// - Parameter highWatermark: nothing at or above it goes.
-  public mutating func beginRetention(highWatermark: Offset, now: Timestamp) throws(StorageError) -> RetentionTicket<Disk>? {
+  /// - Parameter uploadedEnd: nor does anything of a tiered log at or above this, unless it is below the log start offset.
+  public mutating func beginRetention(
+    highWatermark: Offset, uploadedEnd: Offset = .zero, now: Timestamp
+  ) throws(StorageError) -> RetentionTicket<Disk>? {
     try self.requireOnline()
-    let summaries = try self.segments.summaries(withTimestamps: self.config.retentionAge != nil)
+    let summaries = try self.segments.summaries(withTimestamps: self.config.retentionAge != nil || self.isTiered)
+    let limit = self.isTiered ? min(highWatermark, max(uploadedEnd, self.logStartOffset)) : highWatermark
     let decision = RetentionRule.decide(
-      segments: summaries, logStartOffset: self.localLogStartOffset, logEndOffset: self.logEndOffset, highWatermark: highWatermark,
-      config: self.config, now: now)
+      segments: summaries, logStartOffset: self.localLogStartOffset, logEndOffset: self.logEndOffset, highWatermark: limit,
+      config: self.isTiered ? self.config.withLocalRetention : self.config, now: now)
     guard !decision.reasons.isEmpty else { return nil }
     if decision.rollsActiveSegment { try self.rollActive(now: now) }
     // The producers of what goes are known from the snapshot at the first segment that stays, so that should be there first.
@@ -124,9 +134,16 @@ extension PartitionLog {
         guard case .disk(let cause) = error, cause.kind == .noSpace else { throw error }
       }
     }
-    return RetentionTicket(
+    var ticket = RetentionTicket(
       generation: self.gate.generation, segments: zip(self.segments.all, decision.reasons).map { ($0.baseOffset, $1) },
       checkpoint: checkpoint)
+    guard self.isTiered || self.start.keepsSummary else { return ticket }
+    let end = self.segments[decision.reasons.count].baseOffset
+    var summary = self.isTiered ? self.remoteSummary(upTo: end) : RemoteLogSummary(startingAt: end)
+    for segment in summaries[..<decision.reasons.count] { summary.maxTimestamp = max(summary.maxTimestamp, segment.largestTimestamp) }
+    self.start.keepsSummary = true
+    ticket.remote = (summary, self.summaryFile, self.gate)
+    return ticket
   }
 
   /// Takes the segments of a ticket out of the log whose `run` returned `isCheckpointed`. Nil if they are no longer there: the log was
@@ -142,7 +159,12 @@ extension PartitionLog {
     }
     let removed = self.segments.takeFirst(count)
     let firstBase = self.segments.baseOffset
-    self.moveLogStart(to: firstBase)
+    if let summary = ticket.remote?.summary, summary.startOffset < firstBase {
+      self.start.dropLocal(summary)
+      self.durability.noteLogStart(firstBase)
+    } else {
+      self.moveLogStart(to: firstBase)
+    }
     let paths = removed.flatMap { $0.paths } + self.producers.snapshots.takeFiles(below: firstBase)
     self.durability.noteSegmentsRemoved(below: min(firstBase, self.logEndOffset))
     return SegmentRemoval(

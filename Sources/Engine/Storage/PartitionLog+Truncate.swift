@@ -9,7 +9,9 @@ extension PartitionLog {
   public mutating func truncate(to offset: Offset, now: Timestamp) throws(StorageError) {
     try self.requireOnline()
     guard offset < self.logEndOffset else { return }
-    guard offset > self.segments.baseOffset else {
+    // The producers below the first segment are not known here, so the leader has to supply that state again.
+    if self.hasRemoteRecords, offset < self.segments.baseOffset { return try self.truncateFully(to: self.logStartOffset, now: now) }
+    guard offset > self.segments.baseOffset || self.hasRemoteRecords else {
       return try self.truncateFully(to: max(offset, self.segments.baseOffset), now: now)
     }
     let (index, position, end) = try self.segments.cutPoint(for: offset)
@@ -37,9 +39,18 @@ extension PartitionLog {
     try self.requireOnline()
     try self.beginTruncation()
     try self.store.checkpoints.lower(self.topicPartition, recoveryPoint: .zero, logStartOffset: min(self.logStartOffset, offset))
+    let summary = self.isTiered || self.start.keepsSummary ? RemoteLogSummary(startingAt: offset) : nil
     do {
       try self.producers.snapshots.removeFiles { _ in true }
       try self.segments.removeAll(restartingAt: offset)
+      if let summary {
+        // Neither the old segments nor the new one may be found with the other's summary.
+        try onDisk { () throws(DiskError) in
+          try self.store.disk.syncDirectory(self.directory)
+          try self.summaryFile.write(summary)
+          try self.store.disk.syncDirectory(self.directory)
+        }
+      }
       try self.addSegment(now: now)
       // The new segment may have the name of an old one, which a loss of power must not bring back.
       try onDisk { () throws(DiskError) in try self.store.disk.syncDirectory(self.directory) }
@@ -50,7 +61,7 @@ extension PartitionLog {
       self.takeOffline("full truncation failed: \(error)")
       throw error
     }
-    self.start = LogStartOffsets(offset)
+    self.start = summary.map { LogStartOffsets($0) } ?? LogStartOffsets(offset)
     self.store.checkpoints.setLogStartOffset(offset, of: self.topicPartition)
     // What comes next may be of any epoch, also of an earlier one than the last that this log has seen.
     self.epochs.replace(with: LeaderEpochCache())

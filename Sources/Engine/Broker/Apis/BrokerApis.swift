@@ -39,7 +39,7 @@ final class BrokerApis<Env: Environment>: Sendable {
 
   init(
     shared: SharedServer<Env>, channel: QuorumChannel<Env>, replicas: ReplicaManager<Env>, replicator: Replicator<Env>,
-    coordinators: CoordinatorManager<Env>, doubts: LeaderDoubts<Env>, seed: UInt64
+    coordinators: CoordinatorManager<Env>, doubts: LeaderDoubts<Env>, tiering: TieredStorage<Env>, seed: UInt64
   ) {
     let (node, cache, logs, common) = (shared.node, shared.cache, shared.logs, shared.apis)
     let (rejector, groups, transactions) = (common.rejector, coordinators.groups, coordinators.transactions)
@@ -73,7 +73,8 @@ final class BrokerApis<Env: Environment>: Sendable {
     self.topicPartitions = DescribeTopicPartitionsApi(node: node, cache: cache)
     self.deleteRecords = DeleteRecordsApi(node: node, cache: cache)
     self.logDirs = LogDirApis(
-      node: node, cache: cache, directories: logs.directories, background: logs.background, rewriter: logs.rewriter, replicas: replicas)
+      node: node, cache: cache, directories: logs.directories, background: logs.background, rewriter: logs.rewriter, replicas: replicas,
+      tiering: tiering)
     self.replicaLogInfo = ReplicaLogInfoApi(node: node, cache: cache)
     self.cluster = DescribeClusterApi(node: node, cache: cache, controller: shared.controller, replicator: replicator)
     self.localConfigs = LocalConfigApis(node: node, cache: cache, forwarding: self.forwarding, loggers: common.loggers)

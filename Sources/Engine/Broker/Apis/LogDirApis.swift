@@ -1,6 +1,7 @@
 import Environment
 import LogCore
 import Model
+import RemoteLog
 import Storage
 import Synchronization
 import Wire
@@ -13,11 +14,12 @@ final class LogDirApis<Env: Environment>: Sendable {
   private let background: BackgroundWork<Env>
   private let rewriter: LogRewriter<Env>
   private let replicas: ReplicaManager<Env>
+  private let tiering: TieredStorage<Env>
   private let moves = ReplicaMoves<Env>()
 
   init(
     node: NodeContext<Env>, cache: MetadataCache<Env>, directories: ServedDirectories<Env>, background: BackgroundWork<Env>,
-    rewriter: LogRewriter<Env>, replicas: ReplicaManager<Env>
+    rewriter: LogRewriter<Env>, replicas: ReplicaManager<Env>, tiering: TieredStorage<Env>
   ) {
     self.node = node
     self.cache = cache
@@ -25,6 +27,7 @@ final class LogDirApis<Env: Environment>: Sendable {
     self.background = background
     self.rewriter = rewriter
     self.replicas = replicas
+    self.tiering = tiering
   }
 
   /// DescribeLogDirs (KIP-113, KIP-827): how much each partition takes on disk, and how much room there is.
@@ -47,6 +50,7 @@ final class LogDirApis<Env: Environment>: Sendable {
       results.append(.init(errorCode: .kafkaStorageError, logDir: former.path))
     }
     response.results = results
+    self.tiering.measures?.describe(wanted, into: &response)
     context.respond(response)
   }
 

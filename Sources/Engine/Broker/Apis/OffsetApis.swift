@@ -1,6 +1,12 @@
 import AccessControl
+import Base
+import ConfigCore
 import Environment
 import Model
+import NIOCore
+import Replication
+import Storage
+import Synchronization
 import Wire
 
 /// The timestamps of ListOffsets that stand for something else (`ListOffsetsRequest`), and since which version.
@@ -40,6 +46,8 @@ struct ListedOffset: Hashable, Sendable {
   var timestamp = Timestamp.none
   var offset = Offset.unknown
   var leaderEpoch = LeaderEpoch.unknown
+  /// With the earliest offset of a tiered log, for a follower.
+  var localStart: LocalLogStart?
 }
 
 /// ListOffsets (KIP-79, KIP-734): offsets by time, and the ends of the log.
@@ -58,11 +66,50 @@ final class OffsetApis<Env: Environment>: Sendable {
     let searches = request.topics.contains { topic in
       topic.partitions.contains { OffsetQuery($0.timestamp, version: context.version)?.isSearch == true }
     }
+    if self.needsLocalStart(request), context.hasClusterPermission(.clusterAction) {
+      return self.node.environment.warm([], near: context.client.connectionID, forFollower: true) {
+        self.listOffsets(context, request, addsLocalStart: true)
+      }
+    }
     guard searches else { return self.listOffsets(context, request) }
     self.node.environment.warm([], near: context.client.connectionID) { self.listOffsets(context, request) }
   }
 
-  private func listOffsets(_ context: RequestContext<Env>, _ request: ListOffsetsRequest) {
+  /// A follower asks about one partition at a time.
+  private func needsLocalStart(_ request: ListOffsetsRequest) -> Bool {
+    guard request.replicaId >= 0, let topic = request.topics.first, let asked = topic.partitions.first, asked.timestamp == -2,
+      case .success(let partition) = self.cache.catalog.partition(.name(topic.name), PartitionID(asked.partitionIndex))
+    else { return false }
+    return partition.state.withLock { $0.log.hasRemoteRecords }
+  }
+
+  /// Asks again for the partitions that wait for the object store, until the request's timeout (KIP-1075). No thread waits meanwhile.
+  private func respond(_ context: RequestContext<Env>, _ request: ListOffsetsRequest, _ response: ListOffsetsResponse, began: Instant?) {
+    guard response.topics.contains(where: { $0.partitions.contains { $0.errorCode == RemoteOffsetQuery.pending } }) else {
+      return context.respond(response)
+    }
+    let environment: Env = self.node.environment
+    let began: Instant = began ?? environment.now()
+    let waited: Duration = environment.now() - began
+    let timeout: Duration =
+      request.timeoutMs > 0 ? .milliseconds(min(request.timeoutMs, 300_000)) : self.node.dynamicConfig.settings.remoteListOffsetsTimeout
+    guard waited < timeout, !self.node.isShuttingDown else { return context.respond(response) }
+    _ = environment.schedule(after: min(.milliseconds(5) + waited / 8, .milliseconds(250))) {
+      environment.warm([], near: context.client.connectionID) { self.listOffsets(context, request, earlier: (response, began)) }
+    }
+  }
+
+  private func listOffsets(
+    _ context: RequestContext<Env>, _ request: ListOffsetsRequest, addsLocalStart: Bool = false,
+    earlier: (response: ListOffsetsResponse, began: Instant)? = nil
+  ) {
+    var known: [TopicPartition: ListedOffset] = [:]
+    for topic in earlier?.response.topics ?? [] {
+      for found in topic.partitions where found.errorCode == .none {
+        known[TopicPartition(topic.name, PartitionID(found.partitionIndex))] = ListedOffset(
+          timestamp: Timestamp(found.timestamp), offset: Offset(found.offset), leaderEpoch: LeaderEpoch(found.leaderEpoch))
+      }
+    }
     let catalog = self.cache.catalog
     var seen: Set<TopicPartition> = []
     var repeated: Set<TopicPartition> = []
@@ -91,6 +138,8 @@ final class OffsetApis<Env: Environment>: Sendable {
         } else if repeated.contains(TopicPartition(topic.name, index)) {
           guard reported.insert(TopicPartition(topic.name, index)).inserted else { continue }
           outcome = .failure(.init(code: .invalidRequest))
+        } else if let listed = known[TopicPartition(topic.name, index)] {
+          outcome = .success(listed)
         } else if let query = OffsetQuery(asked.timestamp, version: context.version) {
           outcome =
             isMetadataLog && index.rawValue == 0
@@ -100,7 +149,8 @@ final class OffsetApis<Env: Environment>: Sendable {
               // tool may ask a replica that does not lead.
               PartitionReader(partition).offset(
                 of: query, currentLeaderEpoch: LeaderEpoch(asked.currentLeaderEpoch), seesUncommitted: request.replicaId != -1,
-                isReadCommitted: request.isolationLevel == 1, allowsFollower: request.replicaId == -2)
+                isReadCommitted: request.isolationLevel == 1, allowsFollower: request.replicaId == -2
+              ).flatMap { addsLocalStart && query == .earliest ? PartitionTiering(partition).addLocalStart(to: $0) : .success($0) }
             }
         } else {
           outcome = .failure(.init(code: .unsupportedVersion))
@@ -111,6 +161,9 @@ final class OffsetApis<Env: Environment>: Sendable {
           partition.timestamp = listed.timestamp.rawValue
           partition.offset = listed.offset.rawValue
           partition.leaderEpoch = listed.leaderEpoch.rawValue
+          if let start = listed.localStart {
+            (partition.remoteLogSummary, partition.producerSnapshot) = (ByteBuffer(string: start.summary), ByteBuffer(bytes: start.producers))
+          }
         case .failure(let refusal):
           // The code came with v5 (KIP-207); before, a client that waits for a leader does the right thing as well.
           partition.errorCode = refusal.code == .offsetNotAvailable && context.version < 5 ? .leaderNotAvailable : refusal.code
@@ -119,7 +172,7 @@ final class OffsetApis<Env: Environment>: Sendable {
       }
       if !answered.partitions.isEmpty { response.topics.append(answered) }
     }
-    context.respond(response)
+    self.respond(context, request, response, began: earlier?.began)
   }
 
   /// OffsetForLeaderEpoch (KIP-101, KIP-320): where an epoch ended, so that a client or a follower can tell whether its log has parted

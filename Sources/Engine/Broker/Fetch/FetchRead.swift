@@ -29,6 +29,8 @@ struct FetchRead<File: DiskFile>: Sendable {
   var copy: ByteBuffer?
   /// There are records that would have to be waited for: see `Environment.warm`.
   var cold: ColdRead?
+  /// The records are in the object store. The partition notifies its watches when they have arrived.
+  var awaitsDownload: Bool = false
   /// The consumer had better read there (KIP-392).
   var preferredReadReplica: NodeID?
   /// For a follower: where the leader's log ended, and whether it does not know the high watermark or the log start.

@@ -91,11 +91,7 @@ final class LogManager<Env: Environment>: Sendable {
   private func applyRetention() {
     for partition in self.cache.catalog.hostedPartitions {
       if self.node.isShuttingDown { return }
-      do throws(StorageError) {
-        if let removal = try LogRetention(partition).applyRetention(now: self.node.environment.wallClock()) { self.remover.remove(removal) }
-      } catch {
-        self.node.events.record(.backgroundWorkFailed(what: "retention of \(partition.topicPartition)", cause: error))
-      }
+      LogRetention(partition).run(self.remover)
     }
     self.reportNotices()
   }

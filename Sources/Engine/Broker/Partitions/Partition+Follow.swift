@@ -32,7 +32,7 @@ extension Partition {
     effects.follower.removeAll { effect in
       switch effect {
       case .append, .advanceLogStart, .highWatermarkAdvanced: true
-      case .truncate, .restart, .fetch, .stopFetching, .askLeaderOffsets, .requestFlush, .trace: false
+      case .truncate, .restart, .skipRemoteLog, .fetch, .stopFetching, .askLeaderOffsets, .requestFlush, .trace: false
       }
     }
     if let first { self.handle(first, &state, &effects) }
@@ -56,6 +56,7 @@ extension Partition {
       }
     case .truncate(let offset): state.replica.requestCut(.end(offset))
     case .restart(let offset): state.replica.requestCut(.restart(offset))
+    case .skipRemoteLog(let start): state.replica.requestCut(.skipRemoteLog(start))
     case .highWatermarkAdvanced(let offset): state.log.forgetEnds(below: offset)
     case .fetch, .stopFetching, .askLeaderOffsets, .requestFlush, .trace: break
     }
@@ -81,7 +82,7 @@ extension Partition {
       guard position.currentLeaderEpoch == epoch else { return }
       self.surroundings.fetchers.ready(self, leader: leader, position, notBefore: notBefore, isThrottled: isThrottled)
     case .stopFetching: self.surroundings.fetchers.remove(self)
-    case .truncate, .restart: FollowerLogWriter(self).startCut()
+    case .truncate, .restart, .skipRemoteLog: FollowerLogWriter(self).startCut()
     case .askLeaderOffsets(let asked, let notBefore):
       guard asked == epoch else { return }
       self.surroundings.fetchers.askOffsets(for: self, leader: leader, asked, notBefore: notBefore)

@@ -24,6 +24,12 @@ extension Partition {
         return nil
       }
       if state.replica.isClosing, image.leader == self.node { return nil }
+      PartitionTiering(self).attachIfNeeded(&state)
+      if PartitionTiering(self).defers(registration, standings, &state) {
+        var leaderless = registration
+        leaderless.leader = .none
+        return self.follow(leaderless, &state, &effects)
+      }
       return image.leader == self.node
         ? self.lead(registration, standings, &state, &effects) : self.follow(registration, &state, &effects)
     }
@@ -33,7 +39,7 @@ extension Partition {
     if let event { self.events.record(event) }
   }
 
-  private func lead(
+  func lead(
     _ registration: PartitionRegistration, _ standings: () -> [BrokerStanding], _ state: inout State, _ effects: inout Effects
   ) -> BrokerEvent? {
     let isNew = state.role == .follower || registration.leaderEpoch > state.replica.leader.epoch
@@ -107,7 +113,7 @@ extension Partition {
   /// Of no interest to a follower, or where the broker holds no replica.
   func standingChanged(_ standing: BrokerStanding) {
     self.step { state, effects in
-      guard state.role == .leader else { return }
+      guard state.role == .leader else { return PartitionTiering(self).standingChanged(standing, &state) }
       // The broker may have moved to a consumer's rack.
       if state.replica.leader.assignedReplicas.contains(standing.node) { state.watchers.invalidate() }
       self.handle(Machine.Input.standingChanged(standing), &state, &effects)

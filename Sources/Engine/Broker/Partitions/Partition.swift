@@ -61,6 +61,7 @@ final class Partition<Env: Environment>: Sendable {
     var followerWriter: FollowerLogWriter<Env>.State = .init()
     var transactions: PartitionTransactions<Env>.State = .init()
     var flusher: PartitionFlusher<Env>.State = .init()
+    var tiering: PartitionTiering<Env>.State = .init()
 
     init(log: PartitionLog<Env.Disk>, replica: ReplicaState<Waiter<Env>>, settings: PartitionSettings, sampler: CommitSampler) {
       self.log = log
@@ -174,6 +175,7 @@ final class Partition<Env: Environment>: Sendable {
     let (isThrottled, isReleased) = self.step { state, effects -> (Bool?, Bool) in
       let (old, oldQuotas) = (state.settings, state.quotas)
       state.configure(settings)
+      PartitionTiering(self).attachIfNeeded(&state)
       switch state.role {
       case .leader: if old.leader != settings.leader { self.handle(.settingsChanged(settings.leader), &state, &effects) }
       case .follower: if old.follower != settings.follower { self.handle(.settingsChanged(settings.follower), &state, &effects) }

@@ -14,4 +14,5 @@ struct PartitionSurroundings<Env: Environment>: Sendable {
   var leaderThrottle: ReplicationThrottle<Env>
   var scrubber: LogScrubber<Env>
   var events: any BrokerEvents
+  var tiering: TieredStorage<Env>
 }

@@ -13,10 +13,11 @@ final class PartitionFactory<Env: Environment>: Sendable {
   private let strays: StrayLogs<Env>
   private let topicSettings: TopicSettings<Env>
   private let replicator: Replicator<Env>
+  private let tiering: TieredStorage<Env>
 
   init(
     node: NodeContext<Env>, directories: ServedDirectories<Env>, directoryAssignments: DirectoryAssignments<Env>, strays: StrayLogs<Env>,
-    topicSettings: TopicSettings<Env>, replicator: Replicator<Env>
+    topicSettings: TopicSettings<Env>, replicator: Replicator<Env>, tiering: TieredStorage<Env>
   ) {
     self.node = node
     self.directories = directories
@@ -24,6 +25,7 @@ final class PartitionFactory<Env: Environment>: Sendable {
     self.strays = strays
     self.topicSettings = topicSettings
     self.replicator = replicator
+    self.tiering = tiering
   }
 
   /// The partition that `open` puts into service, or the place of one that is out of it.
@@ -101,7 +103,7 @@ final class PartitionFactory<Env: Environment>: Sendable {
     _ = try? log.producerTable()
     return Partition(
       topicID: topicID, log: log, image: image, settings: settings, checkpointedHighWatermark: highWatermark,
-      surroundings: self.replicator.surroundings(directory))
+      surroundings: self.replicator.surroundings(directory, tiering: self.tiering))
   }
 
   /// Makes a partition the leader or a follower. Uses no disk.

@@ -1,5 +1,6 @@
 import Base
 import Environment
+import LogCore
 import Metadata
 import Model
 import NIOCore
@@ -390,7 +391,9 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
       self.ask(-1, partition, epoch, peer) { latest in
         self.releaseOffsetPeer(at: place)
         guard case .success(let end) = latest else { return partition.leaderOffsetsLearned(Self.offsets(epoch, latest.code)) }
-        partition.leaderOffsetsLearned(LeaderOffsets(leaderEpoch: epoch, logStartOffset: start, logEndOffset: end))
+        var offsets = LeaderOffsets(leaderEpoch: epoch, logStartOffset: start.offset, logEndOffset: end.offset)
+        offsets.localStart = start.localStart
+        partition.leaderOffsetsLearned(offsets)
       }
     }
   }
@@ -409,7 +412,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
 
   private func ask(
     _ timestamp: Int64, _ partition: Partition<Env>, _ epoch: LeaderEpoch, _ peer: Peer<Env>,
-    _ complete: @escaping @Sendable (Result<Offset, ErrorCode.Refusal>) -> Void
+    _ complete: @escaping @Sendable (Result<ListedOffset, ErrorCode.Refusal>) -> Void
   ) {
     let name = partition.topicPartition
     let asked = ListOffsetsRequest.ListOffsetsPartition(
@@ -421,7 +424,13 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
       }
       let isOffset = answer.offset >= 0 && answer.offset < Offset.max.rawValue
       let code = answer.errorCode == .none && !isOffset ? .unknownServerError : answer.errorCode
-      complete(code == .none ? .success(Offset(answer.offset)) : .failure(.init(code: code)))
+      var listed = ListedOffset(offset: Offset(answer.offset))
+      if answer.remoteLogSummary.readableBytes > 0 {
+        let text = String(buffer: answer.remoteLogSummary)
+        guard let summary = RemoteLogSummary(text: text) else { return complete(.failure(.init(code: .corruptMessage))) }
+        listed.localStart = LocalLogStart(offset: summary.endOffset, summary: text, producers: Array(buffer: answer.producerSnapshot))
+      }
+      complete(code == .none ? .success(listed) : .failure(.init(code: code)))
     }
   }
 }

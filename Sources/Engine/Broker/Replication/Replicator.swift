@@ -95,11 +95,11 @@ final class Replicator<Env: Environment>: Sendable {
     }
   }
 
-  func surroundings(_ directory: ServedDirectory<Env>) -> PartitionSurroundings<Env> {
+  func surroundings(_ directory: ServedDirectory<Env>, tiering: TieredStorage<Env>) -> PartitionSurroundings<Env> {
     PartitionSurroundings(
       node: self.node.config.nodeID, environment: self.node.environment, directory: directory, deadlines: self.node.deadlines,
       lease: self.lease,
       leaseWaits: self.leaseWaits, proposals: self.proposals, fetchers: self.fetchers, leaderThrottle: self.leaderThrottle,
-      scrubber: self.scrubber, events: self.node.events)
+      scrubber: self.scrubber, events: self.node.events, tiering: tiering)
   }
 }

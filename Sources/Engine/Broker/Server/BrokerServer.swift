@@ -15,6 +15,7 @@ final class BrokerServer<Env: Environment>: Sendable {
   let replicas: ReplicaManager<Env>
   let replicator: Replicator<Env>
   let coordinators: CoordinatorManager<Env>
+  let tiering: TieredStorage<Env>
   private let node: NodeContext<Env>
   private let controller: ControllerDriver<Env>
   private let logs: LogManager<Env>
@@ -35,9 +36,12 @@ final class BrokerServer<Env: Environment>: Sendable {
     let replicator = Replicator(node: node, cache: cache, metadata: shared.metadata, scrubber: logs.scrubber, lease: lease, doubts: doubts)
     let coordinators = CoordinatorManager(node: node, cache: cache)
     let topicSettings = TopicSettings(node: node)
+    self.tiering = TieredStorage(
+      node: node, cluster: ClusterBackup(node: node, cache: cache, groups: coordinators.groups), background: logs.background,
+      remover: logs.remover)
     let factory = PartitionFactory(
       node: node, directories: logs.directories, directoryAssignments: directoryAssignments, strays: logs.strays,
-      topicSettings: topicSettings, replicator: replicator)
+      topicSettings: topicSettings, replicator: replicator, tiering: self.tiering)
     let missing = MissingReplicas(node: node, directories: logs.directories, assignments: directoryAssignments)
     let replicas = ReplicaManager(
       node: node, cache: cache, directories: logs.directories, background: logs.background, fetchers: replicator.fetchers,
@@ -51,10 +55,11 @@ final class BrokerServer<Env: Environment>: Sendable {
       node: node, directories: logs.directories, strays: logs.strays, remover: logs.remover, topicSettings: topicSettings, factory: factory,
       missing: missing)
     self.apis = BrokerApis(
-      shared: shared, channel: channel, replicas: replicas, replicator: replicator, coordinators: coordinators, doubts: doubts, seed: seed)
+      shared: shared, channel: channel, replicas: replicas, replicator: replicator, coordinators: coordinators, doubts: doubts,
+      tiering: self.tiering, seed: seed)
     self.publisher = BrokerMetadataPublisher(
       nodeID: node.config.nodeID, cache: cache, logs: logs, replicas: replicas, replicator: replicator, coordinators: coordinators,
-      doubts: doubts, relay: self.apis.relay, prompts: self.apis.prompts, shares: self.apis.shares.partitions)
+      doubts: doubts, relay: self.apis.relay, prompts: self.apis.prompts, shares: self.apis.shares.partitions, tiering: self.tiering)
     self.loadReporter = LoadReporter(
       node: node, cache: cache, directories: logs.directories, traffic: self.apis.traffic, slot: membership.loadReports)
     self.controlledShutdown = ControlledShutdown(node: node, controller: shared.controller, membership: membership, relay: self.apis.relay)
@@ -174,6 +179,7 @@ final class BrokerServer<Env: Environment>: Sendable {
     self.replicator.watchFollowers()
     self.loadReporter.start()
     self.logs.startCheckpoints()
+    self.tiering.start()
   }
 
   // MARK: - Events
@@ -232,6 +238,7 @@ final class BrokerServer<Env: Environment>: Sendable {
   func closeConnections() {
     self.directoryAssignments.close()
     self.loadReporter.close()
+    self.tiering.stop()
     self.replicator.reachability.close()
     self.replicator.fetchers.close()
     self.coordinators.closeConnections()

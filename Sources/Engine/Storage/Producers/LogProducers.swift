@@ -122,6 +122,12 @@ struct LogProducers<Disk: DiskPort>: Sendable {
     return .init(offset: segments.endOffset, bytes: ProducerSnapshot.encode(try self.table(of: &segments)))
   }
 
+  /// The encoded table of the batches before the first segment. Blocks.
+  mutating func snapshotAtStart(of segments: inout LocalSegments<Disk>) throws(StorageError) -> [UInt8] {
+    if let pending = self.snapshots.pending.first(where: { $0.offset == segments.baseOffset }) { return pending.bytes }
+    return ProducerSnapshot.encode(try self.storedTable(upTo: segments.baseOffset, of: &segments))
+  }
+
   // MARK: Rebuilding
 
   /// Rebuilds the table, and the indexes of the transactions that were aborted since the snapshot that it starts from. Blocks.

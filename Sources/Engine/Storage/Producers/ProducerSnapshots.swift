@@ -36,6 +36,12 @@ struct ProducerSnapshots<Disk: DiskPort>: Sendable {
 
   mutating func add(_ snapshot: Pending) { self.pending.append(snapshot) }
 
+  /// Writes the first snapshot of an empty log. Blocks. The caller syncs the directory.
+  mutating func install(_ snapshot: Pending) throws(DiskError) {
+    try SmallFile.replace(self.path(snapshot.offset), with: snapshot.bytes, on: self.disk)
+    self.stored = [snapshot.offset]
+  }
+
   /// What a checkpoint may remove once it has written the pending ones. The two newest stay, and those at the start of a segment, which
   /// truncations go back to.
   func obsolete(segmentBaseOffsets: Set<Offset>) -> [Offset] {

@@ -166,6 +166,7 @@ struct BrokerEventLog: BrokerEvents {
     case .coordinatorRecordIgnored(let partition, let offset, let reason):
       self.log.error(
         "invalid coordinator record skipped", metadata: ["partition": "\(partition)", "offset": "\(offset)", "reason": "\(reason)"])
+    case .tiering(let event): TieringLog.record(event, in: self.log)
     case .topicConfigChanged(let topic): self.log.info("topic config changed", metadata: ["topic": "\(topic)"])
     case .topicConfigIgnored(let topic, let error):
       self.log.warning("topic config ignored", metadata: ["topic": "\(topic)", "reason": "\(error)"])

@@ -50,6 +50,7 @@ extension Node {
     case .advanceLogStart(let offset):
       replica.log.advanceStart(to: offset.rawValue)
       self.stepFollower(replica, .logStartAdvanced(to: offset))
+    case .skipRemoteLog: preconditionFailure("no log of this simulation is tiered")
     case .askLeaderOffsets(let epoch, let notBefore):
       if let notBefore { self.at(notBefore) { [self] in self.askOffsets(replica, epoch) } } else { self.askOffsets(replica, epoch) }
     case .requestFlush: self.flush(replica)

@@ -15,6 +15,8 @@ enum LogCut: Hashable, Sendable {
   case end(Offset)
   /// Everything: the log restarts at this offset.
   case restart(Offset)
+  /// Everything: the log restarts after the leader's remote records.
+  indirect case skipRemoteLog(LocalLogStart)
 }
 
 /// Makes a follower's log match the leader's: appends the records of fetch responses, and truncates where the logs diverge. The follower
@@ -191,6 +193,11 @@ struct FollowerLogWriter<Env: Environment>: Sendable {
   /// Has a lane make the `LogCut` that the follower asked for last.
   func startCut() { self.environment.submit(to: self.followerLane) { self.cut() } }
 
+  /// What the follower is told of a log that has restarted after its remote records.
+  static func skipped(_ log: PartitionLog<Env.Disk>) -> Follower.Input {
+    .skippedRemoteLog(log.logStartOffset..<log.logEndOffset, lastEpoch: Partition<Env>.lastEpoch(log))
+  }
+
   /// Cuts what the leader does not have. Blocks, without the partition's lock: on `followerLane`.
   private func cut() {
     self.partition.withDetachedLog { state -> LogCut? in
@@ -200,6 +207,9 @@ struct FollowerLogWriter<Env: Environment>: Sendable {
       switch cut {
       case .end(let offset): if !self.environment.makes(.keepsDivergingTail) { try log.truncate(to: offset, now: now) }
       case .restart(let offset): try log.truncateFully(to: offset, now: now)
+      case .skipRemoteLog(let start):
+        guard let summary = RemoteLogSummary(text: start.summary) else { return invariant(false, "the fetcher has parsed the summary") }
+        try log.restart(after: summary, producers: start.producers, now: now)
       }
     } finish: { cut, failure, state, effects in
       if let failure {
@@ -209,6 +219,9 @@ struct FollowerLogWriter<Env: Environment>: Sendable {
         } else {
           effects.failure = failure
         }
+      } else if case .skipRemoteLog = cut {
+        PartitionTiering(self.partition).attachIfNeeded(&state)
+        self.partition.handle(Self.skipped(state.log), &state, &effects)
       } else if case .restart(let offset) = cut {
         self.partition.handle(Follower.Input.restarted(at: offset), &state, &effects)
       } else {

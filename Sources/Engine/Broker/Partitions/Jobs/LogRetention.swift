@@ -1,6 +1,7 @@
 import Environment
 import LogCore
 import Model
+import RemoteLog
 import Replication
 import Storage
 import Synchronization
@@ -35,11 +36,32 @@ struct LogRetention<Env: Environment>: Sendable {
     return result
   }
 
+  /// The total retention of a tiered log: moves the log start offset, after which objects and segments are deleted. Blocks.
+  func expire(before offset: Offset) {
+    let start: Offset? = self.partition.stepWithAttachedLog { state, effects in
+      let target: Offset = min(offset, max(state.highWatermark, state.log.localLogStartOffset))
+      guard target > state.log.logStartOffset, (try? state.log.advanceLogStart(to: target)) != nil else { return nil }
+      self.noteLogStart(&state, &effects)
+      return target
+    }
+    if let start { self.partition.events.record(.recordsDeleted(self.partition.topicPartition, logStartOffset: start, cause: .retention)) }
+  }
+
+  /// Applies retention now, and has the files removed. Blocks: on the background lane.
+  func run(_ remover: LogRemover<Env>) {
+    do throws(StorageError) {
+      if let removal = try self.applyRetention(now: self.partition.environment.wallClock()) { remover.remove(removal) }
+    } catch {
+      self.partition.events.record(.backgroundWorkFailed(what: "retention of \(self.partition.topicPartition)", cause: error))
+    }
+  }
+
   /// Takes segments that retention no longer keeps out of the log. Blocks, without the partition's lock: on the background lane.
   func applyRetention(now: Timestamp) throws(StorageError) -> SegmentRemoval<Env.Disk>? {
     let now = self.partition.environment.makes(.expiresRecordsEarly) ? Timestamp(now.rawValue + 1_000) : now
     let ticket = try self.partition.withAttachedLog { state throws(StorageError) in
-      state.isInService ? try state.log.beginRetention(highWatermark: state.highWatermark, now: now) : nil
+      let uploadedEnd: Offset = state.tiering.remote?.uploadedEnd(of: state.log.lineage) ?? .zero
+      return state.isInService ? try state.log.beginRetention(highWatermark: state.highWatermark, uploadedEnd: uploadedEnd, now: now) : nil
     }
     guard let ticket else { return nil }
     let isCheckpointed: Bool
@@ -51,9 +73,10 @@ struct LogRetention<Env: Environment>: Sendable {
     var start: Offset?
     let outcome: Result<SegmentRemoval<Env.Disk>?, StorageError> = self.partition.stepWithAttachedLog { state, effects in
       do throws(StorageError) {
+        let before: Offset = state.log.logStartOffset
         let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed)
         self.noteLogStart(&state, &effects)
-        if removal != nil { start = state.log.logStartOffset }
+        if removal != nil, !state.log.isTiered || state.log.logStartOffset > before { start = state.log.logStartOffset }
         // Under the lock, as a deletion is: files are renamed by their paths, and a recreated topic has the same ones.
         do throws(DiskError) { try removal?.mark() } catch {
           // The log has to be reopened: files that it does not know would stay for ever, and mislead a recovery.

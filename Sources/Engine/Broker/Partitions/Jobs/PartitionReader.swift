@@ -76,10 +76,18 @@ struct PartitionReader<Env: Environment>: Sendable {
           foundTransaction = state.role == .leader && read.lastStableOffset != state.replica.leader.lastStableOffset
           if !self.environment.makes(.showsOpenTransactions) { read.readableEnd = read.lastStableOffset }
         }
-        let slice = try state.log.read(
-          from: interest.fetchOffset, maxBytes: maxBytes, upTo: read.readableEnd, minOneBatch: takesOversizedBatch,
-          isPatient: isPatient, memoryByteCountMax: memoryByteCountMax)
-        if consumer.isReadCommitted, !slice.isEmpty, !self.environment.makes(.forgetsAborted) {
+        var (start, remote): (Offset, LogSlice<Env.Disk.File>?) = (interest.fetchOffset, nil)
+        if start < state.log.localLogStartOffset, start >= state.log.logStartOffset {
+          remote = PartitionTiering(self.partition).read(
+            from: start, maxBytes: min(maxBytes, memoryByteCountMax), minOneBatch: takesOversizedBatch && memoryByteCountMax > 0,
+            into: &read, &state)
+          if read.error != .none { return FetchRead(read.error) }
+          start = state.log.localLogStartOffset
+        }
+        let slice = if let remote { remote } else { try state.log.read(
+          from: start, maxBytes: maxBytes, upTo: read.readableEnd, minOneBatch: takesOversizedBatch,
+          isPatient: isPatient, memoryByteCountMax: memoryByteCountMax) }
+        if consumer.isReadCommitted, remote == nil, !slice.isEmpty, !self.environment.makes(.forgetsAborted) {
           read.abortedTransactions = try state.log.abortedTransactions(from: interest.fetchOffset, upTo: slice.nextOffset)
         }
         if slice.cold == nil { state.reader.failures.succeed() }
@@ -157,6 +165,7 @@ struct PartitionReader<Env: Environment>: Sendable {
       }
       // Beyond our end, and no epoch that tells where the logs part.
       if interest.fetchOffset > state.log.logEndOffset { return FetchRead(.offsetOutOfRange) }
+      if interest.fetchOffset < state.log.localLogStartOffset { return FetchRead(.offsetMovedToTieredStorage) }
       if isPosition { self.partition.handle(Partition<Env>.Machine.Input.followerFetched(fetch), &state, &effects) }
       let isThrottled = state.quotas.throttlesLeader && !state.replica.leader.waits(for: replica.node)
       read.isHeldBack = isThrottled && start < state.log.logEndOffset && self.partition.surroundings.leaderThrottle.isExceeded
@@ -214,7 +223,7 @@ struct PartitionReader<Env: Environment>: Sendable {
 
   // MARK: - Offsets
 
-  /// Answers ListOffsets. Blocks if the query `isSearch`.
+  /// Answers ListOffsets. Blocks if the query `isSearch`. Fails with `RemoteOffsetQuery.pending` while it waits for the object store.
   ///
   /// - Parameter allowsFollower: any replica may answer: for tools that look into one.
   func offset(
@@ -225,6 +234,7 @@ struct PartitionReader<Env: Environment>: Sendable {
     var search: TimestampSearch<Env.Disk>?
     // As of the start of the search, which saw the high watermark of that time.
     var refusalIfNotFound: ErrorCode?
+    var remote: RemoteOffsetQuery?
     // Nil: `search` has to run first.
     func attempt(_ state: inout Partition<Env>.State) -> Result<ListedOffset, ErrorCode.Refusal>? {
       if !allowsFollower || state.role == .leader, let refusal = self.refusal(ofQueryIn: currentLeaderEpoch, &state) {
@@ -238,6 +248,9 @@ struct PartitionReader<Env: Environment>: Sendable {
       }
       do throws(StorageError) {
         if isReadCommitted, !seesUncommitted { end = try state.lastStableOffset() }
+        if let partition = state.tiering.remote, state.log.isTiered {
+          remote = RemoteOffsetQuery(remote: partition, log: state.log.lineage, remoteMaxTimestamp: state.log.remoteMaxTimestamp, end: end)
+        }
         switch query {
         case .latest:
           if let refusal = refusalOfLatest() { return .failure(.init(code: refusal)) }
@@ -245,7 +258,7 @@ struct PartitionReader<Env: Environment>: Sendable {
         case .earliest, .earliestLocal:
           let start = if case .earliestLocal = query { state.log.localLogStartOffset } else { state.log.logStartOffset }
           return .success(ListedOffset(offset: start, leaderEpoch: state.log.leaderEpochs.epoch(at: start) ?? .unknown))
-        // Nothing is tiered, which Kafka says with the offset -1.
+        // Kafka says with the offset -1 that nothing is tiered.
         case .latestTiered, .earliestPendingUpload: return .success(ListedOffset())
         case .maxTimestamp, .time:
           guard let finished = search else {
@@ -268,8 +281,9 @@ struct PartitionReader<Env: Environment>: Sendable {
     while true {
       if let result = self.partition.state.withLock({ attempt(&$0) }) {
         if let failure { self.noteFailedRead(failure, at: .unknown) }
-        return result
+        return remote?.run(query, local: try? result.get()) ?? result
       }
+      remote = nil
       search?.run()
     }
   }

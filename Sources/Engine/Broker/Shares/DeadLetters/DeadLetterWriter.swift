@@ -96,7 +96,7 @@ final class DeadLetterWriter<Env: Environment>: Sendable {
     }
     if result.error == .offsetOutOfRange { return nil }
     // A new leader's high watermark may not have reached the record yet.
-    if result.error != .none || offset >= result.readableEnd {
+    if result.error != .none || offset >= result.readableEnd || result.awaitsDownload {
       throw ApiError(result.error == .none ? .offsetNotAvailable : result.error, "offset \(offset) cannot be read now.")
     }
     return try result.slice?.bytes()

@@ -1,0 +1,95 @@
+import LogCore
+import Model
+
+/// Which records a replica's log has. Invariant: `start <= localStart <= end`.
+public struct LogLineage: Hashable, Sendable {
+  public var start: Offset
+  /// The records below are only in the object store.
+  public var localStart: Offset
+  public var end: Offset
+  public var epochs: LeaderEpochCache
+
+  public init(start: Offset, localStart: Offset, end: Offset, epochs: LeaderEpochCache) {
+    (self.start, self.localStart, self.end, self.epochs) = (start, localStart, end, epochs)
+  }
+}
+
+/// A replica as `TieringMachine` sees it at one moment, and the retention rules that follow from it.
+public struct LocalLog: Hashable, Sendable {
+  public enum Role: Hashable, Sendable {
+    case follower
+    case leader(LeaderEpoch)
+    /// Elected with an empty log. It serves nothing until it has learned where the remote log ends.
+    case resuming(LeaderEpoch)
+
+    public var epoch: LeaderEpoch? {
+      switch self {
+      case .follower: nil
+      case .leader(let epoch), .resuming(let epoch): epoch
+      }
+    }
+  }
+
+  public var role: Role
+  public var lineage: LogLineage
+  public var highWatermark: Offset
+  public var lastStableOffset: Offset
+  /// The active one is last.
+  public var segments: [SegmentSummary]
+  /// No record below the local segments is newer.
+  public var remoteMaxTimestamp: Timestamp
+  public var config: LogConfig
+  public var time: Timestamp
+
+  public init(
+    role: Role, lineage: LogLineage, highWatermark: Offset, lastStableOffset: Offset, segments: [SegmentSummary],
+    remoteMaxTimestamp: Timestamp, config: LogConfig, time: Timestamp
+  ) {
+    (self.role, self.lineage, self.highWatermark, self.lastStableOffset) = (role, lineage, highWatermark, lastStableOffset)
+    (self.segments, self.remoteMaxTimestamp, self.config, self.time) = (segments, remoteMaxTimestamp, config, time)
+  }
+
+  /// Up to where `local.retention.*` would delete segments if they were all uploaded.
+  var localRetentionEnd: Offset { self.retentionEnd(of: self.segments, self.config.withLocalRetention) }
+
+  /// Up to where `retention.*` deletes the log. Without a manifest, the remote records count as one segment of no size.
+  func retentionEnd(_ manifest: RemoteManifest?) -> Offset {
+    let (start, localStart): (Offset, Offset) = (self.lineage.start, self.lineage.localStart)
+    guard start < localStart else { return self.retentionEnd(of: self.segments, self.config) }
+    guard let manifest, manifest.matchingEnd(of: self.lineage) >= localStart else {
+      let remote: SegmentSummary = SegmentSummary(baseOffset: start, byteCount: 0, largestTimestamp: self.remoteMaxTimestamp)
+      return self.retentionEnd(of: [remote] + self.segments, self.config)
+    }
+    var all: [SegmentSummary] = []
+    for segment in manifest.segments where segment.endOffset > start && segment.baseOffset < localStart {
+      let byteCount: Int64 = Self.share(of: segment.byteCount, in: segment.baseOffset..<segment.endOffset, below: localStart)
+      all.append(SegmentSummary(baseOffset: segment.baseOffset, byteCount: byteCount, largestTimestamp: segment.retentionTime))
+    }
+    return self.retentionEnd(of: all + self.segments, self.config)
+  }
+
+  /// An estimate of the local bytes below `offset`.
+  func byteCount(below offset: Offset) -> Int64 {
+    self.segments.indices.reduce(0) { sum, index in
+      sum + Self.share(of: self.segments[index].byteCount, in: self.offsets(ofSegment: index), below: offset)
+    }
+  }
+
+  func offsets(ofSegment index: Int) -> Range<Offset> {
+    self.segments[index].baseOffset..<(index + 1 < self.segments.count ? self.segments[index + 1].baseOffset : self.lineage.end)
+  }
+
+  private func retentionEnd(of segments: [SegmentSummary], _ config: LogConfig) -> Offset {
+    let decision: RetentionRule.Decision = RetentionRule.decide(
+      segments: segments, logStartOffset: self.lineage.start, logEndOffset: self.lineage.end, highWatermark: self.highWatermark,
+      config: config, now: self.time)
+    if decision.reasons.isEmpty { return .zero }
+    return decision.rollsActiveSegment ? self.lineage.end : segments[decision.reasons.count].baseOffset
+  }
+
+  private static func share(of byteCount: Int64, in offsets: Range<Offset>, below offset: Offset) -> Int64 {
+    if offset >= offsets.upperBound { return byteCount }
+    if offset <= offsets.lowerBound { return 0 }
+    return Int64(Int128(byteCount) * Int128(offset - offsets.lowerBound) / Int128(offsets.upperBound - offsets.lowerBound))
+  }
+}

@@ -1,0 +1,159 @@
+import LogCore
+import Model
+
+/// Says which objects make up a partition's remote log. It is the only object of a partition that is ever replaced.
+///
+/// Older entries are in immutable pages, so an upload rewrites a bounded number of them. Deleted segments leave no entry.
+///
+/// Invariant: the segments follow each other without a gap, the first holds `startOffset`, and `epochs` covers them.
+public struct RemoteManifest: Hashable, Sendable {
+  public struct Page: Hashable, Sendable {
+    public var id: UploadID
+    /// Never empty. The stored page may begin with segments that were deleted since.
+    public var segments: [RemoteSegment]
+
+    public init(id: UploadID, segments: [RemoteSegment]) { (self.id, self.segments) = (id, segments) }
+  }
+
+  public static let objectName: String = "manifest"
+
+  /// Unique to each write, so that a condition on an earlier version never holds again. Its epoch fences earlier leaders.
+  public var revision: UploadID = UploadID(epoch: .unknown, nonce: 0)
+  public var startOffset: Offset = .zero
+  public var epochs: LeaderEpochCache = LeaderEpochCache()
+  public var pages: [Page] = []
+  public var recent: [RemoteSegment] = []
+  /// Segments that an unclean election took out of the log. They may be the only copy of their records, and stay until retention ends.
+  public var diverged: [RemoteSegment] = []
+  /// Topics in other stores, as in `remote.restore.source`.
+  public var sources: [String] = []
+
+  public init() {}
+
+  public var isEmpty: Bool { self.recent.isEmpty && self.pages.isEmpty }
+  public var endOffset: Offset { (self.recent.last ?? self.pages.last?.segments.last)?.endOffset ?? self.startOffset }
+  public var segments: FlattenSequence<[[RemoteSegment]]> { (self.pages.map { $0.segments } + [self.recent]).joined() }
+
+  public var isConsistent: Bool {
+    var next: Offset?
+    for segment in self.segments {
+      guard next.map({ $0 == segment.baseOffset }) ?? (segment.baseOffset <= self.startOffset),
+        (0...self.sources.count).contains(Int(segment.source))
+      else { return false }
+      next = segment.endOffset
+    }
+    return self.startOffset >= .zero
+  }
+
+  public func segment(holding offset: Offset) -> RemoteSegment? {
+    guard offset >= self.startOffset, offset < self.endOffset else { return nil }
+    let page: Int = self.pages.partitionPoint { $0.segments[$0.segments.count - 1].endOffset > offset }
+    let segments: [RemoteSegment] = page < self.pages.count ? self.pages[page].segments : self.recent
+    return segments[segments.partitionPoint { $0.endOffset > offset }]
+  }
+
+  /// Up to where the remote log has the records of a replica with these epochs. At least `log.start`.
+  ///
+  /// Two logs that share an epoch are equal up to where the first of them leaves it.
+  public func matchingEnd(of log: LogLineage) -> Offset {
+    var end: Offset = self.endOffset
+    for entry in self.epochs.entries.reversed() {
+      if let local = log.epochs.endOffset(for: entry.epoch, logEndOffset: log.end), local.epoch == entry.epoch,
+        entry.epoch >= log.epochs.entries[0].epoch
+      {
+        return max(log.start, min(end, local.endOffset))
+      }
+      end = entry.startOffset
+    }
+    // A replica that has lost the epochs of its remote records has nothing to contradict them with.
+    return log.epochs.epoch(at: log.start) == nil ? max(log.start, min(self.endOffset, log.localStart)) : log.start
+  }
+
+  // MARK: - Changes
+
+  /// Forgets the records below `offset`.
+  public mutating func advanceStart(to offset: Offset) {
+    self.startOffset = max(self.startOffset, offset)
+    let start: Offset = self.startOffset
+    self.pages.removeAll { $0.segments.last?.endOffset ?? .zero <= start }
+    if let first = self.pages.first?.segments.first, first.endOffset <= start { self.pages[0].segments.removeAll { $0.endOffset <= start } }
+    self.recent.removeAll { $0.endOffset <= start }
+    if self.isEmpty { (self.epochs, self.sources) = (LeaderEpochCache(), []) } else { self.epochs.truncate(toStart: start) }
+  }
+
+  /// Forgets the records from `offset` on, and returns the segments that have any.
+  mutating func truncate(to offset: Offset) -> [RemoteSegment] {
+    while let last = self.pages.last?.segments.last, last.endOffset > offset { self.recent = self.pages.removeLast().segments + self.recent }
+    let removed: [RemoteSegment] = self.recent.filter { $0.endOffset > offset }
+    self.recent.removeAll { $0.baseOffset >= offset }
+    if self.endOffset > offset, !self.recent.isEmpty { self.recent[self.recent.count - 1].endOffset = offset }
+    self.epochs.truncate(toEnd: offset)
+    self.advanceStart(to: self.startOffset)
+    return removed
+  }
+
+  mutating func append(_ segments: [RemoteSegment], epochs: LeaderEpochCache) {
+    var added: LeaderEpochCache = epochs
+    added.truncate(toStart: self.endOffset)
+    self.recent += segments
+    added.truncate(toEnd: self.endOffset)
+    for entry in added.entries { self.epochs.assign(entry.epoch, startOffset: entry.startOffset) }
+  }
+
+  /// Moves full pages out of `recent`.
+  mutating func paginate(segmentCount: Int, newID: () -> UploadID) {
+    let full: Int = self.recent.count - self.recent.count % segmentCount
+    for first in stride(from: 0, to: full, by: segmentCount) {
+      self.pages.append(Page(id: newID(), segments: Array(self.recent[first..<first + segmentCount])))
+    }
+    if full > 0 { self.recent = Array(self.recent[full...]) }
+  }
+
+  /// The manifest of a new partition that reads this one's objects at `source`. Leader epochs begin again, so all its records get epoch 0.
+  func restored(from source: String) -> RemoteManifest {
+    var copy: RemoteManifest = RemoteManifest()
+    copy.startOffset = self.startOffset
+    if self.isEmpty { return copy }
+    copy.sources = [source] + self.sources
+    copy.recent = Array(self.segments)
+    for index in copy.recent.indices { copy.recent[index].source += 1 }
+    copy.epochs.assign(LeaderEpoch(0), startOffset: self.startOffset)
+    return copy
+  }
+
+  // MARK: - Objects
+
+  /// How many objects each of the partition's own uploads has.
+  var objectCounts: [UploadID: Int32] {
+    var counts: [UploadID: Int32] = [:]
+    for page in self.pages { counts[page.id] = 1 }
+    for segment in self.segments where !segment.isRestored { counts[segment.id] = segment.partCount }
+    for segment in self.diverged { counts[segment.id] = segment.partCount }
+    return counts
+  }
+
+  /// At most about `countMax` names of own objects that `successor` does not need.
+  func objectNames(droppedBy successor: RemoteManifest, countMax: Int) -> [String] {
+    let kept: [UploadID: Int32] = successor.objectCounts
+    var names: [String] = self.pages.filter { kept[$0.id] == nil }.map { $0.id.pageName }
+    func add(_ segment: RemoteSegment) {
+      guard names.count < countMax, !segment.isRestored, kept[segment.id] == nil else { return }
+      names += (0..<segment.partCount).map { segment.name(ofPart: $0) }
+    }
+    for segment in self.segments { add(segment) }
+    for segment in self.diverged { add(segment) }
+    return names
+  }
+}
+
+extension Array {
+  /// The first index whose element satisfies `predicate`, which must also hold for all later ones. `count` if there is none.
+  public func partitionPoint(where predicate: (Element) -> Bool) -> Int {
+    var (low, high): (Int, Int) = (0, self.count)
+    while low < high {
+      let middle: Int = (low + high) / 2
+      if predicate(self[middle]) { high = middle } else { low = middle + 1 }
+    }
+    return low
+  }
+}

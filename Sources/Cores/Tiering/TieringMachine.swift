@@ -1,0 +1,307 @@
+import Base
+import LogCore
+import Model
+
+/// Keeps one replica's remote log: what to upload, what to delete, and what the manifest says. It has one request open at a time.
+///
+/// ```
+/// leader:   load -> commit (claim) -> { upload -> commit | commit -> delete | list -> delete }
+/// follower: load, when a reader or local retention needs more than it knows
+/// ```
+/// - **Objects are written before the manifest names them, and deleted after it has stopped to.**
+/// - **Each commit replaces exactly the version that this replica read or wrote.** A leader commits once before anything else, and again
+///   after a commit with an unknown outcome. No earlier write can succeed after that, so what its manifest lacks of the uploads up to its
+///   own epoch is garbage for good. A deposed leader therefore deletes nothing that its successor needs.
+/// - **Total retention only moves the log start offset,** and does not wait for the store.
+public struct TieringMachine: Sendable {
+  public enum Input: Sendable {
+    /// A task interval has passed.
+    case tick
+    /// The backoff after a failure is over.
+    case retry
+    /// The replica, or its permission to write, has changed.
+    case changed
+    /// A reader needs a newer manifest.
+    case manifestWanted
+    /// Answers `load` and `loadSource`. Nil if there is no manifest.
+    case loaded(RemoteManifest?)
+    /// The first of the requested segments, at least one. The last may end early.
+    case uploaded([RemoteSegment])
+    case listed([String], nextToken: String?)
+    /// Answers the other requests.
+    case done
+    case failed(TieringFault)
+  }
+
+  public enum Request: Equatable, Sendable {
+    case load
+    case loadSource(String)
+    /// Write the pages, and then the manifest.
+    case commit(RemoteManifest, newPages: [RemoteManifest.Page])
+    case upload([RemoteSegment], epochs: LeaderEpochCache)
+    case list(token: String?)
+    case delete([String])
+    /// Continue the empty log after these records, and lead.
+    case resume(RemoteLogSummary, LeaderEpoch)
+  }
+
+  public enum Effect: Equatable, Sendable {
+    case request(Request)
+    case advanceLogStart(to: Offset)
+    case applyLocalRetention
+    case retry(after: Duration)
+    /// These uploaded records are not in the leader's log.
+    case diverged(Range<Offset>)
+  }
+
+  /// As last read or written. Empty if the store has none.
+  public private(set) var manifest: RemoteManifest?
+  public var mutant: TieringMutant?
+
+  private var isStored: Bool = false
+  /// The leader epoch in which `manifest` is known to be current.
+  private var loadedEpoch: LeaderEpoch?
+  private var hasClaimed: Bool = false
+  private var wantsLoad: Bool = false
+  /// With the leader epoch in which it was made.
+  private var pending: (request: Request, epoch: LeaderEpoch?)?
+  private var schedule: UploadSchedule?
+  private var garbage: [String] = []
+  private var audit: ObjectAudit?
+  private var sweeps: SweepSchedule = SweepSchedule()
+  /// Uploads then go first, so that a missing permission to list or delete does not stop them.
+  private var hasCleanupFailed: Bool = false
+  /// Records whose objects the last audit did not find.
+  private var lost: Range<Offset>?
+  private var fault: TieringFault?
+  private var backoff: Duration = .zero
+  private var isBackingOff: Bool = false
+  private var generator: SeededGenerator
+  private let pageSegmentCount: Int
+
+  private static var uploadCountMax: Int { 32 }
+  /// A sweep finds the rest.
+  private static var garbageCountMax: Int { 10_000 }
+  private static var deletionCountMax: Int { 1_000 }
+
+  public init(seed: UInt64, pageSegmentCount: Int) {
+    (self.generator, self.pageSegmentCount) = (SeededGenerator(seed: seed), pageSegmentCount)
+  }
+
+  public func status(_ log: LocalLog) -> TieringStatus {
+    let loss: TieringFault? = self.lost.flatMap { $0.upperBound > log.lineage.start && log.role != .follower ? .missing($0) : nil }
+    return TieringStatus(log, self.manifest, self.schedule, fault: self.fault ?? loss)
+  }
+
+  /// - Parameter mayWrite: the store's catalog belongs to this cluster and lists the topic.
+  public mutating func handle(_ input: Input, _ current: LocalLog, mayWrite: Bool, now: Instant, into effects: inout [Effect]) {
+    var log: LocalLog = current
+    switch input {
+    case .tick: self.tick(&log, now, &effects)
+    case .retry: self.isBackingOff = false
+    case .changed: break
+    case .manifestWanted: self.wantsLoad = true
+    case .loaded, .uploaded, .listed, .done, .failed: self.conclude(input, log, &effects)
+    }
+    let uploadedEnd: Offset = self.uploadedEnd(log)
+    self.schedule?.noteUploaded(upTo: uploadedEnd, log)
+    guard self.pending == nil, !self.isBackingOff else { return }
+    do throws(TieringFault) {
+      guard let request = try self.nextRequest(&log, mayWrite: mayWrite, &effects) else { return (self.fault, self.backoff) = (nil, .zero) }
+      self.send(request, log, &effects)
+    } catch {
+      self.loadedEpoch = nil
+      self.backOff(error, &effects)
+    }
+  }
+
+  private mutating func tick(_ log: inout LocalLog, _ now: Instant, _ effects: inout [Effect]) {
+    self.sweeps.tick()
+    if log.config.deletesRemoteLog {
+      // A follower must not rely on it if tiering is enabled again.
+      if log.role == .follower { (self.manifest, self.loadedEpoch) = (nil, nil) }
+      return Self.advanceStart(of: &log, to: log.lineage.localStart, &effects)
+    }
+    if case .leader(let epoch) = log.role {
+      Self.advanceStart(of: &log, to: log.retentionEnd(self.manifest), &effects)
+      if self.schedule?.epoch != epoch { self.schedule = UploadSchedule(epoch: epoch, log, now: now) }
+      let uploadedEnd: Offset = self.uploadedEnd(log)
+      self.schedule?.update(log, uploadedEnd: uploadedEnd, now: now)
+    }
+    if log.localRetentionEnd > .zero { effects.append(.applyLocalRetention) }
+    if log.role == .follower, log.localRetentionEnd > self.uploadedEnd(log) { self.wantsLoad = true }
+  }
+
+  private func uploadedEnd(_ log: LocalLog) -> Offset { self.manifest?.matchingEnd(of: log.lineage) ?? log.lineage.localStart }
+
+  private static func advanceStart(of log: inout LocalLog, to offset: Offset, _ effects: inout [Effect]) {
+    guard offset > log.lineage.start else { return }
+    (log.lineage.start, log.lineage.localStart) = (offset, max(offset, log.lineage.localStart))
+    effects.append(.advanceLogStart(to: offset))
+  }
+
+  // MARK: - Requests
+
+  private mutating func send(_ request: Request, _ log: LocalLog, _ effects: inout [Effect]) {
+    self.pending = (request, log.role.epoch)
+    effects.append(.request(request))
+  }
+
+  private mutating func nextRequest(_ log: inout LocalLog, mayWrite: Bool, _ effects: inout [Effect]) throws(TieringFault) -> Request? {
+    guard let epoch = log.role.epoch else { return self.wantsLoad ? .load : nil }
+    if log.role == .resuming(epoch), log.config.tiering == nil { return .resume(RemoteLogSummary(startingAt: .zero), epoch) }
+    guard self.loadedEpoch == epoch, let stored = self.manifest else { return .load }
+    guard stored.revision.epoch <= epoch else {
+      throw TieringFault(.conflict, "the manifest was written in leader epoch \(stored.revision.epoch), and this leader has epoch \(epoch)")
+    }
+    if log.role == .resuming(epoch) { return mayWrite ? self.resumption(of: stored, log, epoch) : nil }
+
+    let wanted: RemoteManifest = try self.reconciled(stored, &log, &effects)
+    let stableEnd: Offset = self.mutant.is(.uploadsOpenTransactions) ? log.highWatermark : log.lastStableOffset
+    let schedule: UploadSchedule? = self.schedule?.epoch == epoch ? self.schedule : nil
+    let due: [Range<Offset>] = schedule?.ranges(from: wanted.endOffset, upTo: stableEnd, log, countMax: Self.uploadCountMax) ?? []
+    guard mayWrite, self.isStored || !due.isEmpty || !log.config.deletesRemoteLog && wanted != stored else { return nil }
+    if !self.hasClaimed || wanted != stored { return self.commit(wanted, epoch) }
+    if due.isEmpty || !self.hasCleanupFailed || self.audit != nil, let cleanup = self.cleanup(of: stored) { return cleanup }
+    return due.isEmpty ? nil : .upload(due.map { RemoteSegment(id: self.newID(epoch), offsets: $0) }, epochs: log.lineage.epochs)
+  }
+
+  private mutating func resumption(of stored: RemoteManifest, _ log: LocalLog, _ epoch: LeaderEpoch) -> Request {
+    if !self.isStored, let source = log.config.tiering?.restoreSource { return .loadSource(source) }
+    if !self.hasClaimed { return self.commit(stored, epoch) }
+    var summary: RemoteLogSummary = RemoteLogSummary(startingAt: stored.startOffset)
+    (summary.endOffset, summary.epochs) = (stored.endOffset, stored.epochs)
+    summary.maxTimestamp = stored.segments.reduce(.none) { max($0, $1.retentionTime) }
+    return .resume(summary, epoch)
+  }
+
+  /// The manifest without what the leader's log has deleted or never had.
+  private func reconciled(_ stored: RemoteManifest, _ log: inout LocalLog, _ effects: inout [Effect]) throws(TieringFault) -> RemoteManifest {
+    var wanted: RemoteManifest = stored
+    if log.config.deletesRemoteLog {
+      Self.advanceStart(of: &log, to: log.lineage.localStart, &effects)
+      if !stored.isEmpty { wanted.startOffset = log.lineage.start }
+      (wanted.pages, wanted.recent, wanted.diverged, wanted.epochs) = ([], [], [], LeaderEpochCache())
+      return wanted
+    }
+    // An earlier leader deleted records, and this one has not heard of it.
+    let sharesStart: Bool = stored.matchingEnd(of: log.lineage) > stored.startOffset
+    Self.advanceStart(of: &log, to: min(stored.startOffset, sharesStart ? log.highWatermark : log.lineage.localStart), &effects)
+    let end: Offset = stored.matchingEnd(of: log.lineage)
+    if end < log.lineage.localStart { throw .missing(end..<log.lineage.localStart) }
+
+    wanted.advanceStart(to: log.lineage.start)
+    if !wanted.isEmpty, end < wanted.endOffset, !self.mutant.is(.ignoresRemoteDivergence) {
+      let removed: [RemoteSegment] = wanted.truncate(to: end)
+      wanted.diverged += removed.filter { !$0.isRestored }
+    }
+    if wanted.isEmpty { wanted.startOffset = log.lineage.start }
+    let oldest: Int64 = log.config.retentionAge.map { log.time.rawValue - $0.wholeMilliseconds } ?? .min
+    wanted.diverged.removeAll { $0.endOffset <= log.lineage.start || $0.retentionTime.rawValue < oldest }
+    return wanted
+  }
+
+  private mutating func commit(_ wanted: RemoteManifest, _ epoch: LeaderEpoch) -> Request {
+    var next: RemoteManifest = wanted
+    next.revision = self.newID(epoch)
+    next.paginate(segmentCount: self.pageSegmentCount) { self.newID(epoch) }
+    // It was made for the manifest before.
+    self.audit = nil
+    let written: Set<UploadID> = Set(self.manifest?.pages.map { $0.id } ?? [])
+    return .commit(next, newPages: next.pages.filter { !written.contains($0.id) })
+  }
+
+  private mutating func cleanup(of stored: RemoteManifest) -> Request? {
+    if !self.garbage.isEmpty {
+      defer { self.garbage = Array(self.garbage.dropFirst(Self.deletionCountMax)) }
+      return .delete(Array(self.garbage.prefix(Self.deletionCountMax)))
+    }
+    guard self.sweeps.isDue, !self.mutant.is(.keepsOrphans) else { return nil }
+    if self.audit == nil { self.audit = ObjectAudit(stored) }
+    return .list(token: self.audit?.token)
+  }
+
+  private mutating func newID(_ epoch: LeaderEpoch) -> UploadID { UploadID(epoch: epoch, nonce: self.generator.next()) }
+
+  // MARK: - Responses
+
+  private mutating func conclude(_ input: Input, _ log: LocalLog, _ effects: inout [Effect]) {
+    guard let (request, epoch) = self.pending.take() else { return invariant(false, "a response without a request") }
+    // Nil if the replica has lost the role in which it asked.
+    let leading: LeaderEpoch? = epoch == log.role.epoch && epoch == self.loadedEpoch ? epoch : nil
+    switch (request, input) {
+    case (_, .failed(let fault)): self.fail(request, fault, &effects)
+    case (.load, .loaded(let found)):
+      // A leader puts back a manifest that was deleted under it. The audit then finds what else is gone.
+      let own: RemoteManifest? = self.manifest?.revision.epoch == epoch ? self.manifest : nil
+      (self.manifest, self.isStored) = (found ?? own ?? RemoteManifest(), found != nil || own != nil)
+      (self.loadedEpoch, self.hasClaimed, self.wantsLoad, self.audit) = (epoch, false, false, nil)
+      if log.localRetentionEnd > .zero { effects.append(.applyLocalRetention) }
+    case (.loadSource(let source), .loaded(let found)):
+      if let leading { self.send(self.commit((found ?? RemoteManifest()).restored(from: source), leading), log, &effects) }
+    case (.upload(_, let epochs), .uploaded(let segments)):
+      guard let leading, var next = self.manifest else { return self.sweeps = SweepSchedule() }
+      next.append(segments, epochs: epochs)
+      self.send(self.commit(next, leading), log, &effects)
+    case (.commit(let next, _), .done): self.committed(next, log, &effects)
+    case (.list, .listed(let names, let token)):
+      guard let leading, var audit = self.audit.take() else { return self.audit = nil }
+      self.garbage += audit.orphans(among: names, upTo: self.mutant.is(.sweepsLaterEpochs) ? LeaderEpoch(.max) : leading)
+      audit.token = token
+      if token == nil { self.finish(audit, leading, log, &effects) } else { self.audit = audit }
+    case (.delete, .done): self.hasCleanupFailed = false
+    case (.resume, .done): break
+    default: invariant(false, "\(input) does not answer \(request)")
+    }
+  }
+
+  private mutating func committed(_ next: RemoteManifest, _ log: LocalLog, _ effects: inout [Effect]) {
+    let old: RemoteManifest = self.manifest ?? RemoteManifest()
+    if !next.isEmpty, next.endOffset > old.endOffset {
+      if !self.hasCleanupFailed { (self.fault, self.backoff) = (nil, .zero) }
+      if log.localRetentionEnd > .zero { effects.append(.applyLocalRetention) }
+    } else {
+      self.garbage += old.objectNames(droppedBy: next, countMax: Self.garbageCountMax - self.garbage.count)
+    }
+    if next.endOffset < old.endOffset, next.diverged.count > old.diverged.count { effects.append(.diverged(next.endOffset..<old.endOffset)) }
+    if !self.hasClaimed || self.garbage.count >= Self.garbageCountMax { self.sweeps = SweepSchedule() }
+    (self.manifest, self.isStored, self.hasClaimed) = (next, true, true)
+  }
+
+  /// Writes again what is missing and still known here, and reports the rest.
+  private mutating func finish(_ audit: ObjectAudit, _ epoch: LeaderEpoch, _ log: LocalLog, _ effects: inout [Effect]) {
+    guard var next = self.manifest else { return }
+    self.sweeps.noteSwept()
+    if self.garbage.isEmpty { self.hasCleanupFailed = false }
+    let missing: [RemoteSegment] = next.segments.filter { !$0.isRestored && audit.isMissing($0.id) }
+    let localStart: Offset = log.config.tiering?.copies == true ? log.lineage.localStart : log.lineage.end
+    self.lost = missing.last { $0.baseOffset < localStart }.map { missing[0].baseOffset..<min($0.endOffset, localStart) }
+    // The report has to end soon after the objects are back.
+    if self.lost != nil {
+      self.sweeps = SweepSchedule()
+      self.sweeps.noteSwept()
+    }
+    if let first = missing.first(where: { $0.endOffset > localStart }) { _ = next.truncate(to: max(first.baseOffset, localStart)) }
+    for index in next.pages.indices where audit.isMissing(next.pages[index].id) { next.pages[index].id = self.newID(epoch) }
+    if next != self.manifest || !audit.hasSeenManifest { self.send(self.commit(next, epoch), log, &effects) }
+  }
+
+  private mutating func fail(_ request: Request, _ fault: TieringFault, _ effects: inout [Effect]) {
+    switch request {
+    case .commit: if !self.mutant.is(.trustsFailedCommit) { self.loadedEpoch = nil }
+    case .list, .delete: (self.hasCleanupFailed, self.garbage, self.audit) = (true, [], nil)
+    case .upload: self.hasCleanupFailed = false
+    case .load, .loadSource, .resume: break
+    }
+    self.sweeps = SweepSchedule()
+    self.backOff(fault, &effects)
+  }
+
+  private mutating func backOff(_ fault: TieringFault, _ effects: inout [Effect]) {
+    self.backoff = min(max(self.backoff * 2, .milliseconds(100)), .seconds(10))
+    // One conflict is part of a leader change.
+    if fault.kind != .conflict || self.backoff > .seconds(1) { self.fault = fault }
+    self.isBackingOff = true
+    effects.append(.retry(after: self.backoff * Int.random(in: 50...100, using: &self.generator) / 100))
+  }
+}

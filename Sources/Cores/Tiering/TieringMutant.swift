@@ -1,0 +1,30 @@
+/// Deliberate bugs, for tests that have to find them.
+public enum TieringMutant: String, Hashable, Sendable, CaseIterable {
+  /// Local retention does not wait for the upload.
+  case deletesBeforeUpload
+  /// Records of open transactions are uploaded, so the index lacks their aborts.
+  case uploadsOpenTransactions
+  /// The manifest is written without a condition.
+  case overwritesManifest
+  /// A write of the manifest that got no response counts as not made.
+  case trustsFailedCommit
+  /// A leader deletes the objects of later leaders as orphans.
+  case sweepsLaterEpochs
+  /// Abandoned uploads are never deleted.
+  case keepsOrphans
+  /// A leader does not compare the remote log's epochs with its own.
+  case ignoresRemoteDivergence
+  /// A broker with older metadata than the catalog's takes new topics for deleted ones.
+  case trustsStaleMetadata
+}
+
+extension TieringMutant? {
+  /// Always false in a release build.
+  public func `is`(_ mutant: TieringMutant) -> Bool {
+    #if APUS_MUTANTS
+      self == mutant
+    #else
+      false
+    #endif
+  }
+}

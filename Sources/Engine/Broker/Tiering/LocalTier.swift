@@ -1,0 +1,85 @@
+import Environment
+import LogCore
+import Model
+import NIOCore
+import Records
+import RemoteLog
+import Replication
+import Storage
+import Synchronization
+import Tiering
+
+/// A partition as its `RemotePartition` sees it.
+struct LocalTier<Env: Environment>: TieredReplica {
+  /// It owns the `RemotePartition`.
+  private weak var partition: Partition<Env>?
+
+  init(_ partition: Partition<Env>) { self.partition = partition }
+
+  func localLog() -> LocalLog? { self.partition.flatMap { PartitionTiering($0).localLog() } }
+
+  func advanceLogStart(to offset: Offset) { if let partition { LogRetention(partition).expire(before: offset) } }
+
+  func applyLocalRetention(_ done: @escaping @Sendable () -> Void) {
+    if let partition { partition.surroundings.tiering.applyRetention(to: partition, done) }
+  }
+
+  func resume(after summary: RemoteLogSummary, epoch: LeaderEpoch) throws(TieringFault) {
+    if let partition, let error = PartitionTiering(partition).resume(after: summary, epoch: epoch) { throw TieringFault(.localDisk, "\(error)") }
+  }
+
+  func wakeReaders() { self.partition?.step { state, _ in state.watchers.invalidate() } }
+
+  func batches(_ offsets: Range<Offset>, byteCount: Int, epoch: LeaderEpoch) throws(TieringFault) -> LocalBatches {
+    let overtaken: TieringFault = TieringFault(.conflict, "the leader or the log start offset changed during an upload")
+    guard let partition else { throw overtaken }
+    do throws(StorageError) {
+      // The bytes are read without the lock, and only a replica that has stopped leading truncates them.
+      if let batches = try Self.read(offsets, byteCount: byteCount, of: partition), partition.ledEpoch == epoch { return batches }
+    } catch {
+      guard partition.ledEpoch == epoch else { throw overtaken }
+      if error.damagedFile != nil { PartitionReader(partition).noteFailedRead(error, at: offsets.lowerBound) }
+      throw TieringFault(.localDisk, "cannot upload offset \(offsets.lowerBound): \(error)")
+    }
+    throw overtaken
+  }
+
+  /// Nil if the records were deleted.
+  private static func read(
+    _ offsets: Range<Offset>, byteCount: Int, of partition: Partition<Env>, mayBlock: Bool = false
+  ) throws(StorageError) -> LocalBatches? {
+    let start: Offset = offsets.lowerBound
+    let found: (LogSlice<Env.Disk.File>, [AbortedTransaction], String)? = try partition.withAttachedLog { state throws(StorageError) in
+      guard start >= state.log.localLogStartOffset else { return nil }
+      let slice: LogSlice<Env.Disk.File> = try state.log.read(
+        from: start, maxBytes: byteCount, upTo: offsets.upperBound, minOneBatch: true, isPatient: mayBlock)
+      let aborted: [AbortedTransaction] = slice.isEmpty ? [] : try state.log.abortedTransactions(from: start, upTo: slice.nextOffset)
+      return (slice, aborted, state.log.pathOfSegment(holding: start))
+    }
+    guard let (slice, aborted, path) = found else { return nil }
+    if let cold = slice.cold {
+      partition.environment.loadForConsumer([cold])
+      return try self.read(offsets, byteCount: byteCount, of: partition, mayBlock: true)
+    }
+    let bytes: ByteBuffer
+    do throws(DiskError) { bytes = try RecordSlice(slice)?.bytes() ?? ByteBuffer() } catch { throw .disk(error) }
+    var batches: LocalBatches = LocalBatches(bytes, endOffset: slice.isEmpty ? offsets.upperBound : slice.nextOffset, abortedTransactions: aborted)
+    if let damage = Self.verify(&batches, from: start) { throw .corrupt(path: path, position: slice.position, reason: damage) }
+    return batches
+  }
+
+  /// A read trusts what this process wrote. The copy will outlive all replicas, so it is checked once more. Returns what is wrong.
+  private static func verify(_ batches: inout LocalBatches, from start: Offset) -> String? {
+    var (sequence, next): (BatchSequence, Offset) = (BatchSequence(batches.bytes), .zero)
+    do throws(RecordError) {
+      while let header = try sequence.next()?.header {
+        guard header.baseOffset >= next, header.nextOffset > start, header.nextOffset <= batches.endOffset else {
+          return "a batch has the offset \(header.baseOffset), which is out of order"
+        }
+        (next, batches.maxTimestamp) = (header.nextOffset, max(batches.maxTimestamp, header.maxTimestamp))
+        if header.attributes.codecNumber != 0 { batches.compressedByteCount += header.totalByteCount }
+      }
+    } catch { return "\(error)" }
+    return sequence.remainingByteCount == 0 ? nil : "a batch is incomplete"
+  }
+}

@@ -1,0 +1,77 @@
+import ConfigCore
+import Environment
+import Model
+import RemoteLog
+import Storage
+import Synchronization
+
+/// Connects a broker to `RemoteLogs`, which exist only if tiered storage is enabled or a partition needs them.
+///
+/// A broker that has a tiered partition but no store keeps that partition's segments, applies total retention, and reports why.
+final class TieredStorage<Env: Environment>: Sendable {
+  private struct State: Sendable {
+    var logs: RemoteLogs?
+    var isStarted: Bool = false
+  }
+
+  private let node: NodeContext<Env>
+  private let cluster: ClusterBackup<Env>
+  private let background: BackgroundWork<Env>
+  private let remover: LogRemover<Env>
+  private let state: Mutex<State> = Mutex(State())
+
+  init(node: NodeContext<Env>, cluster: ClusterBackup<Env>, background: BackgroundWork<Env>, remover: LogRemover<Env>) {
+    (self.node, self.cluster, self.background, self.remover) = (node, cluster, background, remover)
+  }
+
+  var measures: TieringMeasures? {
+    guard let measures = self.state.withLock({ $0.logs })?.measures else { return nil }
+    return self.node.config.tiering == nil && measures.partitions.isEmpty ? nil : measures
+  }
+
+  func start() {
+    self.state.withLock { state in
+      if self.node.config.tiering != nil { _ = self.logs(&state) }
+      state.isStarted = true
+      state.logs?.start(interval: self.taskInterval)
+    }
+  }
+
+  func stop() { self.state.withLock { $0.logs }?.stop() }
+
+  /// Applies the dynamic broker configuration.
+  func configure() { if let logs = self.state.withLock({ $0.logs }) { self.limit(logs) } }
+
+  /// Nil if the log has no use for it. Runs under the partition lock.
+  func attach(_ partition: Partition<Env>, _ log: borrowing PartitionLog<Env.Disk>) -> RemotePartition? {
+    guard log.isTiered || self.node.config.tiering != nil else { return nil }
+    return self.state.withLock { self.logs(&$0) }.attach(LocalTier(partition), name: partition.topicPartition, key: partition.key)
+  }
+
+  func applyRetention(to partition: Partition<Env>, _ done: @escaping @Sendable () -> Void) {
+    self.background.soon {
+      LogRetention(partition).run(self.remover)
+      done()
+    }
+  }
+
+  private var taskInterval: Duration { self.node.config.tiering?.taskInterval ?? .seconds(5) }
+
+  private func limit(_ logs: RemoteLogs) {
+    let settings: DynamicBrokerSettings = self.node.dynamicConfig.settings
+    logs.limit(copyRate: settings.remoteCopyRate, fetchRate: settings.remoteFetchRate)
+  }
+
+  private func logs(_ state: inout State) -> RemoteLogs {
+    if let logs = state.logs { return logs }
+    let (config, events): (TieringConfig?, any BrokerEvents) = (self.node.config.tiering, self.node.events)
+    let logs: RemoteLogs = RemoteLogs(
+      runtime: RemoteRuntime(self.node.environment, isEnabled: config != nil), url: config?.url ?? "",
+      cacheByteCount: config?.cacheBytes ?? 1 << 20, cluster: self.cluster
+    ) { events.record(.tiering($0)) }
+    self.limit(logs)
+    state.logs = logs
+    if state.isStarted { logs.start(interval: self.taskInterval) }
+    return logs
+  }
+}

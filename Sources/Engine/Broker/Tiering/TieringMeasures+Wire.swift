@@ -1,0 +1,22 @@
+import Base
+import Model
+import RemoteLog
+import Tiering
+import Wire
+
+extension TieringMeasures {
+  /// - Parameter wanted: nil for all. Partitions with a fault or a lag are described in any case.
+  func describe(_ wanted: Set<TopicPartition>?, into response: inout DescribeLogDirsResponse) {
+    response.remoteStore = .init(url: self.url, faultKind: self.fault?.kind.rawValue ?? "", fault: self.fault?.message ?? "")
+    for (name, status) in self.partitions where wanted?.contains(name) != false || status.fault != nil || status.lagByteCount > 0 {
+      response.tieredReplicas.append(
+        .init(
+          topic: name.topic, partitionIndex: name.partition.rawValue, isLeader: status.isLeader,
+          logStartOffset: status.logStartOffset.rawValue, localStartOffset: status.localStartOffset.rawValue,
+          logEndOffset: status.logEndOffset.rawValue, uploadedEndOffset: status.uploadedEnd?.rawValue ?? -1,
+          segmentCount: Int32(clamping: status.segmentCount), size: status.byteCount, storedSize: status.storedByteCount,
+          lagBytes: status.lagByteCount, lagMs: status.lagStart.map { (self.now - $0).wholeMilliseconds } ?? 0, hold: status.hold.rawValue,
+          faultKind: status.fault?.kind.rawValue ?? "", fault: status.fault?.message ?? ""))
+    }
+  }
+}

@@ -1,0 +1,62 @@
+import Base
+import Environment
+import Model
+import NIOCore
+import Synchronization
+import Tiering
+import Wire
+
+/// Copies the committed offsets of the groups that this broker coordinates, one object for each partition of `__consumer_offsets`.
+final class OffsetBackup: Sendable {
+  private struct State: Sendable {
+    /// The checksums of what is stored, without its time.
+    var written: [PartitionID: UInt32] = [:]
+    var running: Set<PartitionID> = []
+    var faults: [PartitionID: TieringFault] = [:]
+  }
+
+  private let cluster: any BackupSource
+  private let services: RemoteServices
+  private let state: Mutex<State> = Mutex(State())
+
+  init(cluster: any BackupSource, services: RemoteServices) { (self.cluster, self.services) = (cluster, services) }
+
+  var fault: TieringFault? { self.state.withLock { $0.faults.min { $0.key < $1.key }?.value } }
+
+  /// On the control lane.
+  func tick() {
+    let partitions: [PartitionID] = self.cluster.coordinatedPartitions
+    self.state.withLock { state in state.faults = state.faults.filter { partitions.contains($0.key) } }
+    for partition in partitions {
+      guard let offsets = self.cluster.committedOffsets(in: partition) else { continue }
+      let checksum: UInt32 = offsets.encoded(version: 0).buffer.withUnsafeReadableBytes { CRC32C.checksum($0) }
+      guard self.state.withLock({ $0.written[partition] != checksum && $0.running.insert(partition).inserted }) else { continue }
+      self.services.upkeep.acquire {
+        self.write(offsets, to: RemoteFormat.offsetsDirectory + "\(partition)") { fault in
+          self.services.upkeep.release()
+          self.state.withLock { state in
+            state.running.remove(partition)
+            (state.written[partition], state.faults[partition]) = (fault == nil ? checksum : nil, fault?.kind == .conflict ? nil : fault)
+          }
+          if let fault, fault.kind != .conflict { self.services.report(fault, of: nil) }
+        }
+      }
+    }
+  }
+
+  /// Replaces a corrupt object, but not that of a later coordinator.
+  private func write(_ offsets: RemoteOffsetsObject, to key: String, _ done: @escaping @Sendable (TieringFault?) -> Void) {
+    self.services.bucket.get(key, range: nil) { result in
+      if case .failure(let fault) = result, fault.kind != .missing { return done(fault) }
+      let object: StoredObject? = try? result.get()
+      let stored: RemoteOffsetsObject? = object.flatMap { try? RemoteFormat.decode($0.bytes, name: key) }
+      if let stored, stored.topicId == offsets.topicId, stored.leaderEpoch > offsets.leaderEpoch { return done(nil) }
+      if object == nil, offsets.groups.isEmpty { return done(nil) }
+      var stamped: RemoteOffsetsObject = offsets
+      stamped.writeTime = self.services.runtime.wallClock().rawValue
+      self.services.bucket.put(key, RemoteFormat.encode(stamped), if: WriteCondition(replacing: object?.version)) { result in
+        if case .failure(let fault) = result { done(fault) } else { done(nil) }
+      }
+    }
+  }
+}

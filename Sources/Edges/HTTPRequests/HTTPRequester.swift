@@ -18,13 +18,25 @@ package struct HTTPRequester: Sendable {
     package var readMs: Int
     /// Applies after decompression.
     package var responseMebibytes: Int
+    /// Additional time for large bodies.
+    var transferMs: Int = 0
 
     package init(connectMs: Int, readMs: Int, responseMebibytes: Int) {
       (self.connectMs, self.readMs, self.responseMebibytes) = (connectMs, readMs, responseMebibytes)
     }
 
     /// For a request with all its redirects.
-    var totalMs: Int { self.connectMs + self.readMs }
+    var totalMs: Int { self.connectMs + self.readMs + self.transferMs }
+
+    var configuration: HTTPClient.Configuration {
+      var configuration = HTTPClient.Configuration()
+      configuration.redirectConfiguration = .disallow
+      configuration.timeout.connect = .milliseconds(Int64(self.connectMs))
+      configuration.timeout.read = .milliseconds(Int64(self.readMs))
+      // The callers have their own backoff, and need the cause at once.
+      configuration.connectionPool.retryConnectionEstablishment = false
+      return configuration
+    }
   }
 
   package struct Response: Sendable {
@@ -73,13 +85,8 @@ package struct HTTPRequester: Sendable {
   private func exchange(_ request: HTTPRequest, through proxy: Proxy?, deadline: NIODeadline) throws -> Response {
     let route = HTTPRoute(to: request.url, proxy: proxy, tls: request.url.usesTLS ? try self.loadTLS() : nil)
     let byteCountMax = self.limits.responseMebibytes << 20
-    var configuration = HTTPClient.Configuration()
-    configuration.redirectConfiguration = .disallow
-    configuration.timeout.connect = .milliseconds(Int64(self.limits.connectMs))
-    configuration.timeout.read = .milliseconds(Int64(self.limits.readMs))
+    var configuration = self.limits.configuration
     configuration.decompression = .enabled(limit: .size(byteCountMax))
-    // The callers have their own backoff, and need the cause at once.
-    configuration.connectionPool.retryConnectionEstablishment = false
     route.apply(to: &configuration)
     let client = HTTPClient(eventLoopGroup: Self.loops, configuration: configuration)
     defer { client.shutdown { _ in } }

@@ -22,7 +22,8 @@ struct HTTPRoute: Sendable {
   /// The proxy that gets the request itself. The library would use CONNECT for plain HTTP too, which proxies allow only to port 443.
   private var forwarder: Proxy? { self.url.usesTLS || self.proxy?.isSOCKS == true ? nil : self.proxy }
 
-  func apply(to configuration: inout HTTPClient.Configuration) {
+  /// - Parameter readBytesMax: the largest read from the socket, instead of 64 KiB.
+  func apply(to configuration: inout HTTPClient.Configuration, readBytesMax: Int? = nil) {
     if let proxy = self.proxy, self.forwarder == nil {
       let (host, port) = (proxy.url.host, proxy.url.port)
       let login = proxy.credentials.map { HTTPClient.Authorization.basic(credentials: $0.revealedText) }
@@ -31,6 +32,10 @@ struct HTTPRoute: Sendable {
     // This is the library's only hook into a new connection. No request is written unless it succeeds.
     configuration.http1_1ConnectionDebugInitializer = { channel in
       do {
+        if let readBytesMax {
+          let allocator = AdaptiveRecvByteBufferAllocator(minimum: 4_096, initial: 16_384, maximum: readBytesMax)
+          try channel.syncOptions?.setOption(.recvAllocator, value: allocator)
+        }
         try self.addHandlers(to: channel.pipeline.syncOperations)
         return channel.eventLoop.makeSucceededVoidFuture()
       } catch {

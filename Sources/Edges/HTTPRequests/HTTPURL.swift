@@ -4,10 +4,10 @@ import FoundationEssentials
 package struct HTTPURL: Sendable, Hashable, CustomStringConvertible {
   package let usesTLS: Bool
   /// In lower case. An IPv6 address has no brackets.
-  let host: String
+  package let host: String
   let port: Int
   /// The path and the query, percent-encoded.
-  let target: String
+  package let target: String
 
   package init?(_ text: String, defaultPort: Int? = nil) {
     guard text.utf8.allSatisfy({ (0x21...0x7E).contains($0) }), let url = URLComponents(string: text), url.user == nil, url.password == nil,
@@ -24,8 +24,8 @@ package struct HTTPURL: Sendable, Hashable, CustomStringConvertible {
   private var bracketedHost: String { self.host.contains(":") ? "[\(self.host)]" : self.host }
   var hostAndPort: String { "\(self.bracketedHost):\(self.port)" }
   /// The value of the `Host` header.
-  var authority: String { self.port == (self.usesTLS ? 443 : 80) ? self.bracketedHost : self.hostAndPort }
-  var origin: String { (self.usesTLS ? "https://" : "http://") + self.authority }
+  package var authority: String { self.port == (self.usesTLS ? 443 : 80) ? self.bracketedHost : self.hostAndPort }
+  package var origin: String { (self.usesTLS ? "https://" : "http://") + self.authority }
 
   /// Without the query, which may hold a secret.
   package var description: String { self.origin + self.target.prefix { $0 != "?" }.prefix(200) }

@@ -1,21 +1,26 @@
 import CommandSupport
 import ConfigCore
+import Environment
 import JSON
 import LogCore
 import Logging
 import Model
 import NIOServer
+import ObjectStores
+import PosixDisk
 import Synchronization
 
 /// The result of `apus config check`, as text or JSON.
 package struct ConfigCheck {
-  /// What would stop `apus start`, and misspelled TLS and SASL keys.
+  /// What would stop `apus start`, misspelled TLS and SASL keys, and an object store that does not work.
   package internal(set) var errors: [String] = []
   private var warnings: [String] = []
   private var report: ConfigReport?
   private var clusterID: (value: String, source: String)?
+  /// The URL of the object store, if it has passed its test.
+  private var testedStore: String?
 
-  mutating func run(_ config: NodeConfig, clusterID: String?) throws(StartError) {
+  mutating func run(_ config: NodeConfig, clusterID: String?, testsStore: Bool) throws(StartError) {
     let report = ConfigReport(config.settings, config.broker, processorCount: ThreadCounts.processorCount)
     self.report = report
     self.warnings = report.warnings
@@ -26,6 +31,17 @@ package struct ConfigCheck {
     defer { self.warnings += collector.store.lines.withLock { $0 } }
     _ = try NodeSecurity(config, log: Logger(label: "apus") { _ in collector })
     self.errors += MisspelledListenerKeys(config.settings, config.broker.security).problems
+    if testsStore, config.broker.cluster.isBroker, let tiering = config.broker.tiering { self.testStore(tiering, config.settings) }
+  }
+
+  private mutating func testStore(_ tiering: TieringConfig, _ settings: StaticConfig) {
+    let url: String = settings.redact(settings[Keys.tiering.url] ?? tiering.url)
+    let isNew: Bool = tiering.url.hasPrefix("file://") && (try? PosixDisk().kind(of: String(tiering.url.dropFirst("file://".count)))) == nil
+    do { try StoreProbe(ObjectStoreFactory(tiering.s3).store(at: tiering.url)).run() } catch {
+      return self.errors.append("object store \(url): \(settings.redact(error.description))")
+    }
+    self.testedStore = url
+    if isNew { self.warnings.append("\(url) did not exist and was created; all brokers must share it, and their user must own it") }
   }
 
   private mutating func checkDirectories(_ config: NodeConfig) {
@@ -54,6 +70,7 @@ package struct ConfigCheck {
     for entry in report.ignored { ignored.add([entry.key, entry.origin.description, entry.reason].map(TerminalText.escaped)) }
     var summary = self.warnings.map { "warning: \($0)" }
     if let clusterID { summary.append("Cluster ID: \(clusterID.value) (\(clusterID.source))") }
+    if let testedStore { summary.append("Object store: \(testedStore) (conditional writes, reads, listings and deletions work)") }
     if self.errors.isEmpty { summary.append("The configuration is valid.") }
     let sections = [values.lines, report.ignored.isEmpty ? [] : ignored.lines, summary.map(TerminalText.escaped)]
     return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
@@ -73,6 +90,7 @@ package struct ConfigCheck {
     return JSONValue.object([
       ("valid", .bool(self.errors.isEmpty)), ("clusterId", clusterID), ("values", .array(values)), ("ignored", .array(ignored)),
       ("warnings", .array(self.warnings.map(JSONValue.string))), ("errors", .array(self.errors.map(JSONValue.string))),
+      ("testedStore", self.testedStore.map(JSONValue.string) ?? .null),
     ]).text
   }
 }

@@ -11,6 +11,7 @@ import NIOCore
 import NIONetwork
 import NIOPosix
 import NIOServer
+import ObjectStores
 import Observability
 import PosixDisk
 import Replication
@@ -124,7 +125,9 @@ struct Node {
       secureControlGroup: server.secureControlGroup, security: security.link)
     let environment = ServerEnvironment(
       network: network, lanes: lanes, loops: server.eventLoops, timerGroup: server.dataGroup, loop: server.controlLoop,
-      secureLoop: server.secureControlGroup?.next())
+      secureLoop: server.secureControlGroup?.next(), objectStores: config.broker.tiering.map { ObjectStoreFactory($0.s3) })
+    // The store's threads inherit the priority of the thread that opens it.
+    if let url = config.broker.tiering?.url { _ = environment.objectStore(at: url) }
     // With more busy partitions than open files, each append, flush and fetch opens one and closes another.
     let share = min(descriptorsMax / 3 * 2 / config.broker.logDirectories.count, Self.openFilesPerDirectoryMax)
     // Files stop short of where clients are turned away, so that there is room for some more of these.

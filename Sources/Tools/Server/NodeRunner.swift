@@ -79,12 +79,12 @@ package struct NodeRunner {
     }
   }
 
-  /// Reads and validates what `serve` would start with. Opens no port and writes no file.
-  package func check() -> ConfigCheck {
+  /// Reads and validates what `serve` would start with. Opens no port and writes only to the object store.
+  package func check(testsStore: Bool) -> ConfigCheck {
     var check = ConfigCheck()
     do throws(StartError) {
       _ = try Self.logLevel(Process.environment)
-      try check.run(self.readConfig(Process.environment), clusterID: self.clusterID)
+      try check.run(self.readConfig(Process.environment), clusterID: self.clusterID, testsStore: testsStore)
     } catch {
       check.errors += error.message.split(separator: "\n").map { String($0) }
     }

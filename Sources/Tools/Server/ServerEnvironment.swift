@@ -5,6 +5,7 @@ import NIOCore
 import NIONetwork
 import NIOPosix
 import NIOServer
+import ObjectStores
 import PosixDisk
 
 #if canImport(Glibc)
@@ -27,6 +28,8 @@ struct ServerEnvironment: Environment {
   let loop: any EventLoop
   /// Runs the control connections that use TLS or SASL.
   var secureLoop: (any EventLoop)?
+  /// Nil if tiered storage is off.
+  var objectStores: ObjectStoreFactory?
 
   var processorCount: Int { ThreadCounts.processorCount }
 
@@ -49,7 +52,9 @@ struct ServerEnvironment: Environment {
 
   func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> NIOTimer {
     // `body` may wait for a partition lock, which an append holds while the kernel throttles it.
-    if let own = MultiThreadedEventLoopGroup.currentEventLoop, !self.loop.inEventLoop, own !== self.secureLoop {
+    if let own = MultiThreadedEventLoopGroup.currentEventLoop, !self.loop.inEventLoop, own !== self.secureLoop,
+      own !== self.objectStores?.loop
+    {
       return NIOTimer(after: delay, on: own, body)
     }
     return NIOTimer(after: delay, on: self.timerGroup.next(), body)
@@ -71,6 +76,8 @@ struct ServerEnvironment: Environment {
   }
 
   func performAtLowPriority(_ body: @escaping @Sendable () -> Void) { CLibrary.performAtLowPriority(body) }
+
+  func objectStore(at url: String) -> (any ObjectStore)? { self.objectStores?.store(at: url) }
 
   func entropy() -> UInt64 { UInt64.random(in: .min ... .max) }
 }

@@ -13,14 +13,16 @@ struct ConfigCommand: ParsableCommand {
       abstract: "Print each effective value with its source, and what is ignored, without starting.",
       discussion: """
         Takes the same options and environment as `apus start`, and loads the same key stores and credentials. It opens no port and \
-        writes no file, so it can run beside a running node. Passwords, values from config providers and the values of ignored keys \
+        changes no data, so it can run beside a running node. Passwords, values from config providers and the values of ignored keys \
         are hidden. Dynamic configs in the cluster's metadata are not shown. A misspelled TLS or SASL key is an error here, \
         even if `apus start` would only warn, unless the correct key is set too.
+
+        With tiered storage, it also tests the object store: it writes, reads, lists and deletes one object below probes/.
 
         Example:
           apus config check --config server.properties --no-defaults
 
-        Exit codes: 0 valid, possibly with warnings; 64 usage error; 78 invalid configuration.
+        Exit codes: 0 valid, possibly with warnings; 64 usage error; 78 invalid configuration, or the object store fails.
         """)
 
     @OptionGroup var node: NodeOptions
@@ -28,9 +30,11 @@ struct ConfigCommand: ParsableCommand {
     var noDefaults: Bool = false
     @Flag(name: .long, help: "Print one JSON object, also if the configuration is invalid.")
     var json: Bool = false
+    @Flag(name: .long, help: "Do not test the object store.")
+    var noStoreTest: Bool = false
 
     func run() throws {
-      let check = self.node.runner.check()
+      let check = self.node.runner.check(testsStore: !self.noStoreTest)
       let lines = self.json ? [check.json(includesDefaults: !self.noDefaults)] : check.lines(includesDefaults: !self.noDefaults)
       var output = StandardOutput()
       for line in lines { output.line(line) }

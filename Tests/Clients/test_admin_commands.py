@@ -222,6 +222,7 @@ def test_every_destructive_command_asks(topic):
         assert code == 1 and "[y/N]" in shown and "nothing was changed" in shown, (command, shown)
     assert state() == before
     assert "the offsets of every consumer group" in at_terminal("topic delete __consumer_offsets", b"n\n")[1]
+    assert "of every share group" in at_terminal("topic delete __share_group_state", b"n\n")[1]
 
 
 @pytest.mark.parametrize("typed,is_deleted", [(b"y\n", True), (b" YES \n", True), (b"\n", False), (b"\x04", False), (b"yolo\n", False)])

@@ -31,8 +31,8 @@ class Queue:
     def run(self, *arguments: object, **more: Any) -> str:
         return apus(*arguments, "--bootstrap", self.bootstrap, **more).stdout
 
-    def error(self, *arguments: object, status: int = 1) -> str:
-        done = apus(*arguments, "--bootstrap", self.bootstrap, check=False)
+    def error(self, *arguments: object, status: int = 1, **more: Any) -> str:
+        done = apus(*arguments, "--bootstrap", self.bootstrap, check=False, **more)
         assert done.returncode == status, done
         return done.stderr
 
@@ -48,9 +48,9 @@ class Queue:
         return json.loads(self.run("group", "describe", self.name, "--json"))
 
     @contextmanager
-    def worker(self, *options: str) -> Iterator[subprocess.Popen[bytes]]:
+    def worker(self, *options: str, stderr: int | None = None) -> Iterator[subprocess.Popen[bytes]]:
         command = [BINARY, *self.consume, "--from-beginning", "--bootstrap", self.bootstrap, *options]
-        with subprocess.Popen(command, stdout=subprocess.PIPE, bufsize=0) as process:
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=stderr, bufsize=0) as process:
             try:
                 yield process
             finally:
@@ -68,6 +68,11 @@ def read_until(worker: subprocess.Popen[bytes], values: set[str]) -> None:
     while values:
         assert select.select([worker.stdout], [], [], 60)[0] and worker.poll() is None, values
         values = values - {worker.stdout.readline().decode().strip()}
+
+
+def notice(worker: subprocess.Popen[bytes]) -> str:
+    assert select.select([worker.stderr], [], [], 60)[0]
+    return worker.stderr.readline().decode().strip()
 
 
 @pytest.fixture(scope="module")
@@ -123,6 +128,9 @@ def test_a_blocked_worker_is_the_holder_and_accepts_nothing(queue: Queue) -> Non
         assert f"apus-cli at {member['host']} ({member['id']}), lock expires in" in queue.run("group", "describe", queue.name)
         assert "has 1 member" in queue.error("group", "reset-offsets", queue.name, "--to-latest")
         assert "NON_EMPTY_GROUP" in queue.error("group", "delete", queue.name)
+        advice = f"Still in the group: apus-cli at {member['host']} ({member['id']}). Stop these workers"
+        for command in (["delete"], ["delete-offsets", "--topic", queue.name], ["reset-offsets", "--to-latest"]):
+            assert advice in queue.error("group", *command, queue.name)
         worker.stdout.close()
         assert worker.wait(60) == 0
     assert queue.take(1) == [(value, 2)]
@@ -217,3 +225,62 @@ def test_doctor_and_describe_find_a_stuck_queue_without_workers(start: Callable[
     assert "no state for this partition" in queue.run("group", "describe", "jobs")
     queue.run("group", "reset-offsets", "jobs", "--topic", "jobs", "--to-earliest")
     assert queue.take(2) == [("a", 1), ("b", 1)]
+
+
+def test_status_and_a_worker_report_a_blocked_queue(start: Callable[..., Apus]) -> None:
+    queue = Queue(start(SETTINGS).address, "jobs")
+    queue.add("ab")
+    queue.take(1)
+
+    def warnings() -> list[str]:
+        report = json.loads(queue.run("cluster", "status", "--json"))
+        return [each["problem"] for each in report["warnings"] if each["kind"] == "shareGroup"]
+
+    assert warnings() == []
+    queue.run("group", "config", "jobs", "--set", "errors.deadletterqueue.topic.name=dlq.jobs")
+    with queue.worker("--reject", stderr=subprocess.PIPE) as worker:
+        warning = notice(worker)
+        assert warning.startswith("Warning: share group jobs on jobs-0: Cannot write dead letters")
+        assert warnings() == [warning.removeprefix("Warning: ")]
+        assert not select.select([worker.stderr], [], [], 2.5)[0]
+    queue.run("topic", "delete", "__share_group_state")
+    eventually(lambda: "share group jobs on jobs-0: The share group has no state" in queue.run("cluster", "status"))
+
+
+def test_a_waiting_worker_names_the_holder(queue: Queue) -> None:
+    queue.add(["x" * 200_000])
+    with queue.worker() as holder:
+        assert holder.stdout.read(1) == b"x"
+        [member] = queue.describe()["members"]
+        with queue.worker(stderr=subprocess.PIPE) as worker:
+            assert f"member {member['id']} holds offset 0 of {queue.name}-0" in notice(worker)
+
+
+def test_a_worker_reports_an_outage_of_all_brokers_once(tmp_path: Path) -> None:
+    with Cluster(tmp_path, 3, SETTINGS | {"broker.session.timeout.ms": 4_000}) as cluster:
+        queue = Queue(cluster.bootstrap, "jobs", partitions=3)
+        cluster.wait_replicated("jobs")
+        queue.add("a")
+        queue.take(1)
+        with queue.worker(stderr=subprocess.PIPE) as worker:
+            queue.add("b")
+            read_until(worker, {"b"})
+            eventually(lambda: [row["lag"] for row in queue.describe()["offsets"]] == [0, 0, 0])
+            for node in cluster.nodes.values():
+                node.kill()
+            assert notice(worker).startswith("Warning: cannot reach the leader of jobs-0, jobs-1, jobs-2; retrying")
+            cluster.start()
+            assert notice(worker) == "Note: reconnected"
+            queue.add("c")
+            read_until(worker, {"c"})
+
+
+@pytest.mark.parametrize("name", ["__consumer_offsets", "__share_group_state"])
+def test_the_state_topic_is_protected_like_the_offsets_topic(queue: Queue, name: str) -> None:
+    queue.add("a")
+    queue.take(1)
+    assert "INVALID_TOPIC" in queue.error("produce", name, input="a\n")
+    assert "INVALID_TOPIC" in queue.error("topic", "delete-records", name, "--all")
+    assert "cannot be changed" in queue.error("topic", "alter", name, "--partitions", 2)
+    queue.run("topic", "delete", "--pattern", name, "--if-exists")
+    assert json.loads(queue.run("topic", "describe", name, "--json"))[0]["internal"]

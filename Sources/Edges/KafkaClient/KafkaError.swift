@@ -145,6 +145,7 @@ extension ErrorCode {
     case .invalidReplicationFactor: "the replication factor must be between 1 and the number of brokers"
     case .invalidPartitions: "invalid partition count; the count can only increase"
     case .invalidRecordState: "the member no longer holds the record: its lock expired, or it was acknowledged before"
+    case .nonEmptyGroup: "the group still has members"
     case .kafkaStorageError: "the broker's disk failed"
     default: "rejected by the broker"
     }

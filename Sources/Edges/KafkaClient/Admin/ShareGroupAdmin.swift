@@ -6,6 +6,17 @@ import Wire
 public struct ShareGroupAdmin: Sendable {
   let admin: KafkaAdmin
 
+  /// The IDs of all share groups, in order. The brokers leave out the other groups, which can be many.
+  package func names() async throws(KafkaError) -> [String] {
+    func list(_ node: Int32) async throws(KafkaError) -> [String] {
+      let response: ListGroupsResponse = try await self.admin.cluster.send(ListGroupsRequest(typesFilter: ["share"]), to: .node(node))
+      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "groups of broker \(node)") }
+      // Old versions have no filter.
+      return response.groups.filter { $0.groupType == "share" }.map { $0.groupId }
+    }
+    return try await self.admin.onEveryBroker("list groups", list).sorted()
+  }
+
   /// A share group with its members. Throws GROUP_ID_NOT_FOUND if there is none.
   public func describe(_ name: String) async throws(KafkaError) -> GroupDescription {
     try await self.admin.cluster.withCoordinator(of: name, "describe group") { node throws(KafkaError) in

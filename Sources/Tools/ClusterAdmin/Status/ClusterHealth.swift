@@ -34,6 +34,8 @@ package struct ClusterState {
   var controllerEndpoints: [QuorumEndpoint] = []
   /// The active controller's static durability settings; nil where one is not set.
   var controllerConfigs: [String: String?] = [:]
+  /// `gather` leaves this empty, because it costs a request for each share group.
+  package var shareGroupWarnings: [Diagnosis] = []
 
   /// The running nodes that others cannot connect to, each with those others. Both are ordered by ID.
   var connectionFailures: [(node: Int32, from: [Int32])] {
@@ -95,6 +97,7 @@ package struct ClusterHealth {
   package init(_ state: ClusterState, lagMax: Int64) {
     let faults = FaultCheck(state)
     (self.storage, self.causes, self.warnings) = (faults.storage, faults.causes, faults.warnings + DurabilityCheck(state).findings)
+    self.warnings += state.shareGroupWarnings
     for fault in faults.storage { self.note(.degraded, fault.problem, fix: fault.remedy) }
     self.judgeQuorum(state, lagMax)
     self.judgeBrokers(state)

@@ -6,7 +6,7 @@ package struct Diagnosis: Equatable {
   package enum Kind: String {
     case notRunning, unresponsive, noControllerContact, noPeerContact, notReachable, notReady, outOfSync
     case diskFull, diskAlmostFull, directoryOffline, replicasOffline
-    case slowDisk, slowNetwork, slowCPU, clockSkew
+    case slowDisk, slowNetwork, slowCPU, clockSkew, shareGroup
     case notVoter, singleVoter, configMismatch, configOverridden, replicationFactor, minInSyncReplicas, topicOverride, internalTopic
   }
 

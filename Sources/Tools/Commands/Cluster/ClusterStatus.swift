@@ -17,8 +17,8 @@ struct ClusterStatus: AsyncParsableCommand {
       Every broker is probed. Without an active controller, the last known metadata is shown and marked as stale. A damaged internal \
       topic is reported with the commands that repair it; run them in order. Only topics that you may describe are counted.
 
-      "causes" names the faults behind the problems. "warnings" lists slow or nearly full disks, wrong clocks, and durability settings \
-      that are not in effect (see `apus cluster durability`). Warnings do not change the exit code.
+      "causes" names the faults behind the problems. "warnings" lists slow or nearly full disks, wrong clocks, blocked share groups, \
+      and durability settings that are not in effect (see `apus cluster durability`). Warnings do not change the exit code.
 
       Exit codes: 0 healthy; 1 degraded (an under-replicated partition, a fenced, stopping, demoted or unreachable broker, a lagging \
       voter, a follower that cannot connect, a full or offline log directory, or a damaged internal topic); 2 unavailable (a partition \
@@ -34,7 +34,7 @@ struct ClusterStatus: AsyncParsableCommand {
 
   func run() async throws {
     let configuration = try ClusterCommand.configuration(self.client)
-    let state: ClusterState
+    var state: ClusterState
     do throws(KafkaError) {
       state = try await ClusterState.gather(configuration, probeTimeout: self.probe.probeTimeout.duration)
     } catch {
@@ -46,6 +46,7 @@ struct ClusterStatus: AsyncParsableCommand {
       StandardError.line("Error: \(error)")
       throw ExitCode(isDenied ? 77 : ClusterHealth.Verdict.unavailable.rawValue)
     }
+    state.shareGroupWarnings = await BlockedShareGroups.warnings(state, configuration, timeout: self.probe.probeTimeout.duration)
     let report = ClusterStatusReport(state, lagMax: self.lagMax.duration.wholeMilliseconds)
     var output = StandardOutput()
     if self.json { output.line(report.json.text) } else { for line in report.lines { output.line(line) } }

@@ -22,10 +22,13 @@ struct ShareWorker: Sendable {
     if self.count != nil { (configuration.acquireMode, configuration.outageTimeout) = (.recordLimit, client.operationTimeout) }
     let signals: StopSignals = StopSignals.install()
     StopSignals.includeHangup()
-    let consumer: KafkaShareConsumer = KafkaShareConsumer(configuration, topics: [self.topic]) { ConnectivityReport.show($0) }
+    let consumer: KafkaShareConsumer = KafkaShareConsumer(configuration, topics: [self.topic])
+    let watch: ShareWatch = ShareWatch(consumer: consumer, topic: self.topic)
+    let watching: [Task<Void, Never>] = [Task { await watch.watchLeaders() }, Task { await watch.watchGroup() }]
     let reading: Task<Void, any Error> = Task { try await self.read(consumer) }
     DispatchQueue(label: "signals").async { if signals.wait() != nil { reading.cancel() } }
     let result: Result<Void, any Error> = await reading.result
+    for task in watching { task.cancel() }
     await consumer.close()
     try result.get()
   }

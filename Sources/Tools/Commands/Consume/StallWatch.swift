@@ -6,7 +6,7 @@ import Synchronization
 /// Reports the partitions that a consumer cannot read, such as those without a leader, and decides when waiting is pointless.
 final class StallWatch: Sendable {
   /// A failover takes less.
-  private static let warningDelay: Duration = .seconds(2)
+  static let warningDelay: Duration = .seconds(2)
 
   private let consumer: KafkaConsumer
   private let timeout: Duration?
@@ -53,7 +53,7 @@ final class StallWatch: Sendable {
     return "cannot read \(first.key) (\(first.value.reason))" + (others.isEmpty ? "" : ", nor \(Self.names(others))")
   }
 
-  private static func names(_ partitions: [TopicPartition]) -> String {
+  static func names(_ partitions: [TopicPartition]) -> String {
     partitions.prefix(5).map { "\($0)" }.joined(separator: ", ") + (partitions.count > 5 ? " and \(partitions.count - 5) more" : "")
   }
 }

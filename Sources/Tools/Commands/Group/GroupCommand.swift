@@ -51,8 +51,8 @@ struct GroupDelete: AsyncParsableCommand {
     try await TopicCommand.withAdmin(self.client) { admin in
       var hasFailed = false
       for name in self.names {
-        do { try await admin.deleteGroup(name) } catch {
-          StandardError.line("Error: \(error)")
+        do throws(KafkaError) { try await admin.deleteGroup(name) } catch {
+          StandardError.line("Error: \(await RemainingMembers.explain(error, group: name, admin))")
           hasFailed = true
         }
       }

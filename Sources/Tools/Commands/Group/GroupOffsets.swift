@@ -6,7 +6,8 @@ struct GroupOffsets {
   private let name: String
   private let admin: KafkaAdmin
   private let isShareGroup: Bool
-  let memberCount: Int
+  /// Nil if the group is new, or may not be described.
+  let group: GroupDescription?
   private(set) var current: [TopicPartition: CommittedGroupOffset] = [:]
   /// In order. Includes the partitions that a share group has subscribed to but not read.
   private(set) var partitions: [TopicPartition] = []
@@ -17,9 +18,7 @@ struct GroupOffsets {
     // The group may be new, or read topics that this user may not describe.
     do { group = try await admin.describeGroup(name) } catch { if error.isRetriable { throw error } }
     if isShareGroup, group?.isShareGroup == false { throw CommandFailure("group \(name) is not a share group") }
-    (self.name, self.admin, self.isShareGroup, self.memberCount) = (
-      name, admin, group?.isShareGroup ?? isShareGroup, group?.members.count ?? 0
-    )
+    (self.name, self.admin, self.isShareGroup, self.group) = (name, admin, group?.isShareGroup ?? isShareGroup, group)
     if self.isShareGroup {
       try self.add(await admin.shareGroups.offsets(name))
     } else {
@@ -57,7 +56,12 @@ struct GroupOffsets {
     guard self.isShareGroup else { return try await self.admin.deleteGroupOffsets(self.name, partitions) }
     let topics: [String] = Set(partitions.map { $0.topic }).sorted()
     var errors: [TopicPartition: KafkaError] = [:]
-    for (topic, error) in zip(topics, try await self.admin.shareGroups.deleteOffsets(self.name, topics: topics)) {
+    let results: [KafkaError?]
+    do { results = try await self.admin.shareGroups.deleteOffsets(self.name, topics: topics) } catch {
+      guard error.code == .nonEmptyGroup else { throw error }
+      throw CommandFailure(await RemainingMembers.explain(error, group: self.name, self.admin))
+    }
+    for (topic, error) in zip(topics, results) {
       for partition in partitions where partition.topic == topic { errors[partition] = error }
     }
     return errors

@@ -62,7 +62,7 @@ struct GroupResetOffsets: AsyncParsableCommand {
     let listed = try self.fromFile.map { try OffsetCSV.read($0, group: self.name) }
     try await TopicCommand.withAdmin(self.client) { admin in
       let offsets: GroupOffsets = try await GroupOffsets(self.name, isShareGroup: self.share, admin)
-      let (committed, memberCount) = (offsets.current, offsets.memberCount)
+      let (committed, memberCount) = (offsets.current, offsets.group?.members.count ?? 0)
       var partitions = offsets.partitions
       if !self.topic.isEmpty { partitions = try await PartitionSelection.resolve(self.topic, admin) }
       if let listed {
@@ -73,7 +73,7 @@ struct GroupResetOffsets: AsyncParsableCommand {
         throw CommandFailure("group \(self.name) has no committed offsets: specify its topics with --topic")
       }
       let isUsed = "group \(self.name) has \(memberCount) member\(memberCount == 1 ? "" : "s"): stop all consumers to reset its offsets"
-      if memberCount > 0, !self.dryRun, !self.export { throw CommandFailure(isUsed) }
+      if memberCount > 0, !self.dryRun, !self.export { throw CommandFailure(isUsed + RemainingMembers.advice(offsets.group)) }
       let targets = try await self.targets(partitions, committed, listed ?? [:], admin)
       if self.export {
         var output = StandardOutput()

@@ -96,6 +96,11 @@ public final class KafkaShareConsumer: Sendable {
     return results
   }
 
+  /// Nil unless a poll waits. At other times the consumer does not try to connect.
+  package func currentWait() async -> ShareWait? {
+    await withUnsafeContinuation { continuation in self.fetcher.perform { continuation.resume(returning: $0.currentWait) } }
+  }
+
   private func disconnect() {
     self.fetcher.perform { [cluster, membership] fetcher in
       fetcher.close()

@@ -12,6 +12,7 @@ final class ShareFetcher: @unchecked Sendable {
   struct Poll: Sendable {
     let id: UInt64
     let count: Int32
+    let start: Instant = MonotonicClock.now()
     /// Receives no deliveries if the poll is cancelled or the consumer closed.
     let complete: @Sendable (Result<[ShareDelivery], KafkaError>) -> Void
   }
@@ -61,6 +62,18 @@ final class ShareFetcher: @unchecked Sendable {
 
   /// A request can fail before `send` returns, and `pump` is not reentrant.
   private func wake() { self.perform { _ in } }
+
+  var currentWait: ShareWait? {
+    guard let poll = self.poll else { return nil }
+    var disconnected: [TopicPartition] = []
+    for id in self.assignment {
+      guard let topic = self.cluster.metadata.name(of: id.topicID) else { continue }
+      let leader: Int32? = self.cluster.metadata.partition(id.partition.rawValue, of: topic)?.leader
+      if let leader, self.cluster.openConnection(to: leader) != nil { continue }
+      disconnected.append(TopicPartition(topic: topic, partition: id.partition.rawValue))
+    }
+    return ShareWait(duration: MonotonicClock.now() - poll.start, disconnected: disconnected)
+  }
 
   // MARK: Inputs
 

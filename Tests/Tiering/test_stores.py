@@ -149,6 +149,17 @@ def test_a_server_may_ignore_ranges_but_no_conditions(check, proxy, minio, bucke
     assert bucket.list() == {}
 
 
+@pytest.mark.parametrize("code", ["XAmzContentSHA256Mismatch", "BadDigest"])
+def test_a_damaged_write_fails_even_if_the_server_ignores_the_signed_hash(check, proxy, minio, code):
+    def damage(request):
+        if "If-Match" in request.headers:
+            request.body = request.body[::-1]
+        return forward(minio, request) if code == "BadDigest" else None
+
+    proxy.intercept = damage
+    assert code in check()
+
+
 def test_a_listing_continues_after_an_empty_page(check, proxy, minio):
     def respond(request):
         if "?list-type" in request.target:

@@ -25,6 +25,8 @@ final class S3Bucket: @unchecked Sendable {
   private let loop: any EventLoop = ObjectStoreFactory.loop
   /// Whether the endpoint is known to be AWS's own.
   let isAWS: Atomic<Bool> = Atomic(false)
+  /// Whether the server is known to compare a body with its signed SHA-256. SeaweedFS checks only `Content-MD5`, which is slower.
+  let verifiesPayloadHash: Atomic<Bool> = Atomic(false)
 
   private var session: S3Session?
   /// The region that the server has named. The bucket of a restore need not be in the configured one.
@@ -109,6 +111,7 @@ final class S3Bucket: @unchecked Sendable {
   }
 
   private func received(_ response: AWSResponse, for call: Call, region: String) {
+    self.verifiesPayloadHash.store(["AmazonS3", "MinIO"].contains(response.http.headers.first(name: "Server")), ordering: .relaxed)
     if let named = response.region, named != region, !call.hasChangedRegion {
       var call: Call = call
       (self.region, call.hasChangedRegion) = (named, true)

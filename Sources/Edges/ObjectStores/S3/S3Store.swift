@@ -52,6 +52,7 @@ final class S3Store: ObjectStore {
       return DispatchQueue.global().async { self.put(key, bytes, if: condition, completion) }
     }
     var request: S3Request = S3Request(.PUT, key: self.prefix + key, body: bytes)
+    if !self.bucket.verifiesPayloadHash.load(ordering: .relaxed) { request.headers["content-md5"] = Self.md5(bytes) }
     if condition == .absent { request.headers["if-none-match"] = "*" }
     guard case .version(let version) = condition else { return self.write(request, completion) }
     request.headers["if-match"] = version.tag
@@ -101,11 +102,15 @@ final class S3Store: ObjectStore {
     if keys.isEmpty { return ObjectStoreFactory.loop.execute { completion(.success(())) } }
     let objects: String = keys.map { "<Object><Key>\(XMLText.escaped(self.prefix + $0))</Key></Object>" }.joined()
     let body = ByteBuffer(string: "<Delete xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">\(objects)<Quiet>true</Quiet></Delete>")
-    let checksum: String = Data(Array(body.withUnsafeReadableBytes { Insecure.MD5.hash(data: $0) })).base64EncodedString()
+    let checksum: String = Self.md5(body)
     let request = S3Request(.POST, query: "delete=", headers: ["content-md5": checksum, "content-type": "application/xml"], body: body)
     self.send(request, completion) { response throws(ObjectStoreError) in
       for error in try response.result("DeleteResult").all("Error") where error["Code"] != "NoSuchKey" { throw response.error(error) }
     }
+  }
+
+  private static func md5(_ bytes: ByteBuffer) -> String {
+    Data(Array(bytes.withUnsafeReadableBytes { Insecure.MD5.hash(data: $0) })).base64EncodedString()
   }
 
   private func send<Value>(

@@ -102,9 +102,26 @@ services:
       - ./observe/grafana:/etc/grafana/apus:ro
       - grafana:/var/lib/grafana
 
+  # tiered.yml makes the nodes use it.
+  s3:
+    image: quay.io/minio/minio:RELEASE.2025-01-20T14-49-07Z
+    profiles: [s3]
+    # The directory becomes a bucket.
+    entrypoint: [sh, -c, mkdir -p /data/apus && exec minio server /data]
+    ports:
+      - "127.0.0.1:${S3_PORT:-9000}:9000"
+    environment:
+      MINIO_ROOT_USER: apus-bed
+      MINIO_ROOT_PASSWORD: apus-bed-password
+      MINIO_UPDATE: "off"
+      MINIO_BROWSER: "off"
+    volumes:
+      - s3:/data
+
 volumes:
   apus-1:
   apus-2:
   apus-3:
   prometheus:
   grafana:
+  s3:

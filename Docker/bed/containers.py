@@ -124,7 +124,7 @@ class Containers:
     def down(self):
         # A clean stop serves only data that stay.
         quick = ["--timeout", "0"] if all(node.has_own_disk for node in self.nodes.values()) else []
-        compose(self.project, self.files.split(","), "--profile", "observe", "down", *quick)
+        compose(self.project, self.files.split(","), "--profile", "observe", "--profile", "s3", "down", *quick)
 
     def client(self, *command):
         """The command as it is to be run to reach the cluster."""

@@ -70,6 +70,21 @@ def disposable(tmp_path):
     yield from secured(tmp_path)
 
 
+def test_restoring_a_topic_needs_alter_on_the_cluster(disposable, tmp_path):
+    admin = AdminClient(disposable.librdkafka("alice"))
+    source = {"remote.storage.enable": "true", "remote.restore.source": f"file://{tmp_path}/topics/AAAAAAAAAAcAAAAAAAAD6Q"}
+
+    def error():
+        results = admin.create_topics([NewTopic("restored", 1, config=source), NewTopic("plain", 1)], validate_only=True)
+        assert results["plain"].exception(60) is None
+        return results["restored"].exception(60).args[0]
+
+    allow(disposable, "CREATE", "BROKER", "kafka-cluster")
+    assert error().code() == KafkaError.CLUSTER_AUTHORIZATION_FAILED
+    allow(disposable, "ALTER", "BROKER", "kafka-cluster")
+    assert "remote.log.storage.system.enable" in error().str()
+
+
 def test_producing_needs_write(three):
     create(three, "orders", "payroll")
     allow(three, "DESCRIBE", "TOPIC", "orders")

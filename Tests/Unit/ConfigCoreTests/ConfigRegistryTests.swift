@@ -8,9 +8,9 @@ import Testing
     #expect(Set(ConfigRegistry.topicConfigs.map(\.name)).count == ConfigRegistry.topicConfigs.count)
   }
 
-  /// Kafka 4.2 has 33 topic configs; seven are ours.
+  /// Kafka 4.2 has 33 topic configs; eight are ours.
   @Test func theNumberOfKeys() {
-    #expect(ConfigRegistry.topicConfigs.count == 40)
+    #expect(ConfigRegistry.topicConfigs.count == 41)
     #expect(ConfigRegistry.brokerConfigs.count > 390)
   }
 
@@ -87,7 +87,7 @@ import Testing
     Bad("preallocate", "yes", "Expected value to be either true or false"),
     Bad("compression.zstd.level", "23", "Value must be no more than 22"),
     Bad("flush.policy", "never", "String must be one of: fsync, os"),
-    Bad("remote.storage.enable", "true", "tiered storage is not supported by this version"),
+    Bad("remote.storage.enable", "yes", "Expected value to be either true or false"),
   ])
   func refusedTopicConfigs(_ bad: Bad) throws {
     var overrides = ConfigValues()

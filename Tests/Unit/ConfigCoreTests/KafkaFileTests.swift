@@ -95,7 +95,7 @@ import Testing
     try TopicConfig.validate(changed, over: TopicConfig(), existing: existing)
     changed["vendor.key"] = "2"
     #expect(throws: ConfigError.self) { try TopicConfig.validate(changed, over: TopicConfig(), existing: existing) }
-    #expect(TopicConfig.ignoredOverrides(existing).count == 3)
+    #expect(TopicConfig.ignoredOverrides(existing).count == 2)
   }
 
   @Test func topicValuesKeepTheirMeaning() {

@@ -42,10 +42,10 @@ import Testing
 
   @Test func whatCannotSafelyBeIgnoredIsRefused() throws {
     let error = try #require(throws: StaticConfigError.self) {
-      try StaticConfig(file: ("f", "authorizer.class.name=org.Some\nremote.log.storage.system.enable=true\nenable.fips=true"))
+      try StaticConfig(file: ("f", "authorizer.class.name=org.Some\nzookeeper.metadata.migration.enable=true\nenable.fips=true"))
     }
     #expect(error.problems.count == 3)
-    #expect(throws: Never.self) { try StaticConfig(file: ("f", "authorizer.class.name=\nremote.log.storage.system.enable=false")) }
+    #expect(throws: Never.self) { try StaticConfig(file: ("f", "authorizer.class.name=\nzookeeper.metadata.migration.enable=false")) }
   }
 
   @Test func underscoresOfAKeyAreKept() throws {

@@ -77,6 +77,7 @@ enum ImportTable {
     "ClusterAdmin": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Controller", "NIONetwork",
       "Observability", "KafkaClient", "Console", "CommandSupport", "NIOCore", "AccessControl", "TLS", "SASL", "HTTPRequests",
+      "Tiering", "RemoteLog", "Environment", "ObjectStores",
     ],
     "LoadGenerator": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "KafkaClient", "CommandSupport", "Histogram", "NIOCore", "NIOPosix",

@@ -1,3 +1,4 @@
+import CommandSupport
 import JSON
 import KafkaClient
 
@@ -11,6 +12,13 @@ package enum ClusterText {
   package static func json(_ value: Int32?) -> JSONValue { value.map { .integer(Int64($0)) } ?? .null }
   package static func json(_ value: String?) -> JSONValue { value.map(JSONValue.string) ?? .null }
   package static func json(_ value: Bool?) -> JSONValue { value.map(JSONValue.bool) ?? .null }
+
+  static func counted(_ count: Int, _ noun: String) -> String { "\(Readable.count(count)) \(noun)\(count == 1 ? "" : "s")" }
+
+  /// The first few names, and how many more there are.
+  static func some(_ names: [String]) -> String {
+    names.prefix(3).joined(separator: ", ") + (names.count > 3 ? " and \(Readable.count(names.count - 3)) more" : "")
+  }
 
   /// The end of a printed command that makes it reach the same cluster.
   static func bootstrapOption(_ address: BrokerAddress?) -> String {

@@ -18,7 +18,7 @@ struct ClusterCommand: AsyncParsableCommand {
     subcommands: [
       ClusterStatus.self, ClusterLeaders.self, ClusterExplain.self, ClusterElect.self, ClusterReassign.self, ClusterDrain.self,
       ClusterBalance.self, ClusterMaintenance.self, ClusterCanStop.self, ClusterVoters.self, ClusterControllers.self,
-      ClusterFeatures.self, ClusterDecommission.self, ClusterUnregister.self, ClusterDurability.self,
+      ClusterFeatures.self, ClusterDecommission.self, ClusterUnregister.self, ClusterDurability.self, ClusterRestore.self,
     ])
 
   /// A client's configuration for looking at a cluster that may be ill: whoever does not answer must not keep the others waiting.

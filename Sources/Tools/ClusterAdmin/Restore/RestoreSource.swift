@@ -1,0 +1,89 @@
+import CommandSupport
+import ConfigCore
+import Environment
+import Model
+import NIOCore
+import ObjectStores
+import RemoteLog
+import Tiering
+import Wire
+
+/// Reads another cluster's prefix of an object store. `Bucket` offers no writes outside its module.
+package struct RestoreSource: Sendable {
+  typealias Manifest = Result<RemoteManifest?, TieringFault>
+
+  private static let concurrentReadCount: Int = 16
+
+  let catalog: RemoteCatalogObject
+  private let bucket: Bucket
+
+  var url: String { self.bucket.url }
+
+  package init(_ url: StoreURL, _ config: S3Config) async throws(CommandFailure) {
+    let factory = ObjectStoreFactory(config)
+    let bucket = Bucket(factory.store(at: url.description)) { delay, retry in _ = factory.loop.scheduleTask(in: TimeAmount(delay), retry) }
+    switch await Self.wait({ bucket.read(RemoteCatalogObject.self, at: RemoteFormat.catalogKey, $0) }) {
+    case .success(let found?): (self.catalog, self.bucket) = (found.message, bucket)
+    case .success(nil): throw CommandFailure("there is no catalog at \(url); --from must be the source cluster's remote.storage.url")
+    case .failure(let fault): throw CommandFailure("cannot read the catalog: \(fault.message)")
+    }
+  }
+
+  /// Of the topics that can be restored, in order.
+  package var topicNames: [String] { Set(self.catalog.topics.map { $0.name }.filter { !TopicName.isInternal($0) }).sorted() }
+
+  /// A live topic comes before lost ones of its name, and the catalog lists the latest loss first.
+  func topics(named names: [String]) throws(CommandFailure) -> [RemoteCatalogObject.Topic] {
+    var places: [String: Int] = [:]
+    for (place, topic) in self.catalog.topics.enumerated() where !topic.isLost || places[topic.name] == nil { places[topic.name] = place }
+    var topics: [RemoteCatalogObject.Topic] = []
+    for name in Set(names).sorted() {
+      if TopicName.isInternal(name) { throw CommandFailure("\(name) is an internal topic, and cannot be restored") }
+      guard let place = places[name] else { throw CommandFailure("the catalog at \(self.url) has no topic '\(name)'") }
+      guard (1...1_000_000).contains(self.catalog.topics[place].partitionCount) else {
+        throw CommandFailure("the catalog at \(self.url) is corrupt: topic \(name) has an impossible partition count")
+      }
+      topics.append(self.catalog.topics[place])
+    }
+    return topics
+  }
+
+  /// In the order of `keys`.
+  func manifests(of keys: [TopicIDPartition]) async -> [Manifest] {
+    await withTaskGroup(of: (Int, Manifest).self) { group in
+      var results = [Manifest](repeating: .success(nil), count: keys.count)
+      for (place, key) in keys.enumerated() {
+        if place >= Self.concurrentReadCount, let (done, result) = await group.next() { results[done] = result }
+        group.addTask { (place, await Self.wait { ManifestObjects(of: key, in: self.bucket).load($0) }.map { $0?.manifest }) }
+      }
+      for await (done, result) in group { results[done] = result }
+      return results
+    }
+  }
+
+  /// Oldest first: after `__consumer_offsets` was created again, two objects can have the same group.
+  func offsets(errors: inout [String]) async -> [RemoteOffsetsObject] {
+    var (objects, token): ([RemoteOffsetsObject], String?) = ([], nil)
+    func fail(_ fault: TieringFault) { errors.append("some committed offsets cannot be restored: \(fault.message)") }
+    repeat {
+      let page: ObjectPage
+      do { page = try await Self.wait { self.bucket.list(RemoteFormat.offsetsDirectory, token: token, $0) }.get() } catch {
+        fail(error)
+        break
+      }
+      for key in page.keys where Int32(key.dropFirst(RemoteFormat.offsetsDirectory.count)) != nil {
+        switch await Self.wait({ self.bucket.read(RemoteOffsetsObject.self, at: key, $0) }) {
+        case .success(let found?): objects.insert(found.message, at: objects.count { $0.writeTime < found.message.writeTime })
+        case .success(nil): break
+        case .failure(let fault): fail(fault)
+        }
+      }
+      token = page.nextToken
+    } while token != nil
+    return objects
+  }
+
+  private static func wait<Value: Sendable>(_ start: (@escaping Bucket.Completion<Value>) -> Void) async -> Result<Value, TieringFault> {
+    await withCheckedContinuation { continuation in start { continuation.resume(returning: $0) } }
+  }
+}

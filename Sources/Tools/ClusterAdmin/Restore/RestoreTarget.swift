@@ -1,0 +1,56 @@
+import CommandSupport
+import ConfigCore
+import KafkaClient
+import Tiering
+import Wire
+
+/// The cluster that a restore goes into.
+package struct RestoreTarget {
+  /// The brokers that accept new replicas.
+  let brokerCount: Int
+  /// Of one broker.
+  private var configs: [String: String] = [:]
+
+  /// Throws if the cluster cannot serve topics from `source`, or would write there.
+  package init(_ admin: KafkaAdmin, source: StoreURL) async throws {
+    let brokers = try await admin.liveBrokers()
+    guard let first = brokers.first else { throw CommandFailure("no broker is alive; see `apus cluster status`") }
+    for broker in brokers {
+      let store = try await admin.storage(of: broker).remoteStore
+      if store.url.isEmpty {
+        throw CommandFailure(
+          "tiered storage is off on broker \(broker); set remote.log.storage.system.enable=true, and remote.storage.url to a new prefix")
+      }
+      if (store.url + "/").hasPrefix("\(source)/") {
+        throw CommandFailure(
+          "broker \(broker) has remote.storage.url=\(store.url), which is \(store.url == "\(source)" ? "" : "inside ")the source's prefix; "
+            + "give this cluster a prefix outside it")
+      }
+      if store.faultKind == TieringFault.Kind.sharedPrefix.rawValue { throw CommandFailure("broker \(broker): \(store.fault)") }
+    }
+    let placements = try await BrokerPlacement.byBroker(admin)
+    self.brokerCount = max(1, brokers.count { placements[$0]?.ban == nil })
+    for entry in try await admin.describeConfigs(.broker(first)) where entry.value != "" { self.configs[entry.name] = entry.value }
+  }
+
+  /// Adds the brokers' settings where neither `given` nor the environment has one.
+  package func completing(_ given: S3Config) -> S3Config {
+    func fallback(_ key: String, unless variables: String...) -> String? {
+      Process.environment.contains { variables.contains($0.name) && !$0.value.isEmpty } ? nil : self.configs[key]
+    }
+    var config = given
+    config.endpoint = given.endpoint ?? fallback(Keys.tiering.s3Endpoint.name, unless: "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL")
+    config.region = given.region ?? fallback(Keys.tiering.s3Region.name, unless: "AWS_REGION", "AWS_DEFAULT_REGION")
+    config.addressingStyle = self.configs[Keys.tiering.s3AddressingStyle.name].flatMap { .init(rawValue: $0.lowercased()) } ?? .auto
+    return config
+  }
+
+  var minInSyncReplicas: Int64 { self.number(Keys.topic.minInSyncReplicas.name) ?? 1 }
+  var retentionBytes: Int64? { self.number("log.retention.bytes") }
+  var retentionMs: Int64? {
+    self.number(Keys.log.retentionMs.name) ?? self.number(Keys.log.retentionMinutes.name, unit: 60_000)
+      ?? self.number(Keys.log.retentionHours.name, unit: 3_600_000)
+  }
+
+  private func number(_ key: String, unit: Int64 = 1) -> Int64? { self.configs[key].flatMap { Int64($0) }.map { max(-1, $0 &* unit) } }
+}

@@ -1,0 +1,101 @@
+import CommandSupport
+import ConfigCore
+import KafkaClient
+import Model
+import RemoteLog
+import Tiering
+import Wire
+
+/// One topic of a restore: how it is created, what the source has of it, and how far it got.
+final class RestoredTopic {
+  /// The names appear in JSON and must not change.
+  enum Outcome: String { case planned, restored, createdEmpty, exists, conflict, failed }
+
+  let sourceID: KafkaUUID
+  let isTiered: Bool
+  private(set) var request: NewTopic
+  /// By partition; empty unless it is tiered.
+  private(set) var offsets: [Range<Int64>] = []
+  private(set) var byteCount: Int64 = 0
+  private(set) var expiringCount: Int64 = 0
+  /// In milliseconds since 1970; -1 if there is none.
+  private(set) var newestRecord: Int64 = -1
+  private(set) var newestUpload: Int64 = -1
+  private(set) var error: String?
+  var outcome: Outcome = .planned
+  var warnings: [String] = []
+  /// Set if the source had itself restored the topic.
+  private let inheritedSource: String?
+
+  var name: String { self.request.name }
+  var partitionCount: Int32 { self.request.partitions ?? 0 }
+  var recordCount: Int64 { self.offsets.reduce(0) { $0 &+ Int64($1.count) } }
+  var partitions: [KafkaClient.TopicPartition] { self.offsets.indices.map { .init(topic: self.name, partition: Int32($0)) } }
+
+  init(_ topic: RemoteCatalogObject.Topic, url: String, _ target: RestoreTarget, _ options: RestorePlan.Options) {
+    let keys = Keys.topic
+    var configs: [String: String] = [:]
+    if topic.retentionMs != target.retentionMs { configs[keys.retentionMs.name] = "\(topic.retentionMs)" }
+    if topic.retentionBytes != target.retentionBytes { configs[keys.retentionBytes.name] = "\(topic.retentionBytes)" }
+    for config in topic.configs { configs[config.name] = config.value }
+    // Turning tiering off deletes the objects.
+    self.isTiered = topic.hasObjects && configs[keys.remoteStorageEnable.name]?.lowercased().contains("true") == true
+    (self.sourceID, self.inheritedSource) = (topic.topicId, configs[keys.remoteRestoreSource.name])
+    configs[keys.leaderReplicationThrottledReplicas.name] = nil
+    configs[keys.followerReplicationThrottledReplicas.name] = nil
+    for (name, value) in options.configs { configs[name] = value }
+    configs[keys.remoteRestoreSource.name] = self.isTiered ? RemoteFormat.source(url: url, topic: topic.topicId) : nil
+    let factor = options.replicationFactor ?? min(topic.replicationFactor, Int16(clamping: target.brokerCount))
+    self.request = NewTopic(topic.name, partitions: topic.partitionCount, replicationFactor: factor, configs: configs)
+
+    if !self.isTiered { self.warnings.append("not tiered, so the store has none of the records: created empty") }
+    if topic.isLost { self.warnings.append("lost by the source cluster in a quorum recovery") }
+    if options.replicationFactor == nil, factor < topic.replicationFactor {
+      self.warnings.append("replication factor \(factor) instead of \(topic.replicationFactor), because there are no more brokers")
+    }
+    let minimum = self.number(keys.minInSyncReplicas.name) ?? target.minInSyncReplicas
+    if minimum > factor { self.warnings.append("min.insync.replicas=\(minimum) acts as \(factor) until there are more replicas") }
+  }
+
+  func fail(_ error: String, as outcome: Outcome = .failed) { if self.error == nil { (self.outcome, self.error) = (outcome, error) } }
+
+  /// Adds the next partition.
+  func add(_ found: RemoteManifest?, _ target: RestoreTarget, now: Int64) {
+    if found == nil, let inheritedSource {
+      self.warnings.append("partition \(self.offsets.count) is empty: the source had not yet restored it from \(inheritedSource)")
+    }
+    let manifest = found ?? RemoteManifest()
+    let start = manifest.startOffset.rawValue
+    let ageMax = self.number(Keys.topic.retentionMs.name) ?? target.retentionMs ?? -1
+    let byteCountMax = self.number(Keys.topic.retentionBytes.name) ?? target.retentionBytes ?? -1
+    var (rest, keptFrom) = (manifest.segments.reduce(0) { $0 + $1.byteCount }, start)
+    self.byteCount += rest
+    for segment in manifest.segments {
+      self.newestRecord = max(self.newestRecord, segment.maxTimestamp.rawValue)
+      self.newestUpload = max(self.newestUpload, segment.uploadTime.rawValue)
+      rest -= segment.byteCount
+      let expires = ageMax >= 0 && now - segment.retentionTime.rawValue > ageMax || byteCountMax >= 0 && rest >= byteCountMax
+      if expires, segment.baseOffset.rawValue <= keptFrom { keptFrom = segment.endOffset.rawValue }
+    }
+    self.expiringCount &+= keptFrom - start
+    self.offsets.append(start..<manifest.endOffset.rawValue)
+  }
+
+  /// Decides whether an earlier run created the topic of this name. Only a tiered topic records its source.
+  func compare(with existing: TopicDescription, configs: [String: String]) {
+    let partitionCount = existing.partitions.count
+    let (source, policy) = (Keys.topic.remoteRestoreSource.name, Keys.topic.cleanupPolicy.name)
+    let hasPolicy = self.request.configs[policy].map { $0.contains("compact") == configs[policy]?.contains("compact") } ?? true
+    (self.warnings, self.expiringCount) = ([], 0)
+    if configs[source] != self.request.configs[source] || !self.isTiered && (partitionCount != self.partitionCount || !hasPolicy) {
+      self.fail("another topic has this name, and is left alone; to restore this one, delete that and repeat the command", as: .conflict)
+    } else if partitionCount < self.partitionCount {
+      self.fail("the source has got more partitions since; add them with `apus topic alter --partitions \(self.partitionCount)`")
+    } else if self.error == nil {
+      self.outcome = .exists
+      self.request.replicationFactor = existing.partitions.first.map { Int16(clamping: $0.replicas.count) }
+    }
+  }
+
+  private func number(_ key: String) -> Int64? { self.request.configs[key].flatMap { Int64($0.filter { !$0.isWhitespace }) } }
+}

@@ -43,7 +43,8 @@ export default {
             : h('p', null, 'Every partition has a leader, and all its replicas are in sync.'),
           diagnoses('Causes', status.causes),
           diagnoses('Warnings', status.warnings),
-          status.partitions && counts(status.partitions)),
+          status.partitions && counts(status.partitions),
+          status.tiering && tiering(status.tiering)),
         h('section', { 'aria-labelledby': 'last' },
           h('h2', { id: 'last' }, 'Last elections'),
           last.length > 0
@@ -81,6 +82,13 @@ const diagnoses = (title, list = []) => list.length > 0 && [
     h('p', null, h('strong', null, sentence(problem))),
     advice && h('p', null, sentence(advice).split('`').map((part, index) => (index % 2 ? h('code', null, part) : part))),
     command && h('p', null, 'Fix: ', h('code', null, command))))),
+];
+
+const tiering = ({ urls, lagBytes, lagMs, laggingPartitions }) => [
+  h('h2', null, 'Tiered storage'),
+  urls.map((url) => h('p', null, h('code', null, url))),
+  h('p', null, lagBytes > 0
+    ? `Upload lag: ${size(lagBytes)} for ${duration(lagMs)}, in ${counted(laggingPartitions, 'partition')}.` : 'No upload lag.'),
 ];
 
 const fencing = (broker, events) => events.find(({ event, node, change }) => event === 'broker' && node === broker && change === 'fenced');

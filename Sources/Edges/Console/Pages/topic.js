@@ -15,7 +15,10 @@ export default {
   view({ topic: { configs, internal, partitions } }, { parts: [name], choices, writes, live }) {
     const rows = partitions.map((each) => ({ ...each, topic: name }));
     const total = rows.some((each) => each.size !== null) ? size(rows.reduce((sum, each) => sum + (each.size ?? 0), 0)) : 'size unknown';
-    const amount = `${counted(rows.length, 'partition')}, ${total}`;
+    const tiered = rows.filter((each) => each.tiering).map((each) => ({ ...each, ...each.tiering }));
+    const remote = tiered.some((each) => each.remoteSize === null)
+      ? 'an unknown size' : size(tiered.reduce((sum, each) => sum + each.remoteSize, 0));
+    const amount = `${counted(rows.length, 'partition')}, ${total}${tiered.length > 0 ? ` local, ${remote} in the object store` : ''}`;
     return [
       h('div', { class: 'choices' },
         h('span', null, amount), h('a', { href: place('messages', name) }, 'Messages'), writes && !internal && remove(live, name, amount)),
@@ -31,13 +34,34 @@ export default {
           { title: 'Replicas', value: (row) => row.isr.length, cell: replicas },
           { title: 'Start offset', isNumber: true, isMinor: true, value: (row) => row.startOffset },
           { title: 'End offset', isNumber: true, value: (row) => row.endOffset },
-          { title: 'Size', isNumber: true, value: (row) => row.size, cell: (row) => (row.size === null ? '–' : size(row.size)) },
+          sizeColumn(tiered.length > 0 ? 'Local size' : 'Size', 'size'),
         ],
       }),
       legend,
+      tiered.length > 0 && [h('h2', null, 'Tiered storage'), remoteLogs(tiered, choices)],
     ];
   },
 };
+
+const sizeColumn = (title, member) => ({
+  title, isNumber: true, value: (row) => row[member], cell: (row) => (row[member] === null ? '–' : size(row[member])),
+});
+
+const remoteLogs = (rows, choices) => table({
+  noun: 'tiered partition', rows, choices, key: (row) => row.partition,
+  detail: (row) => row.fault && [h('strong', null, 'Fails: '), row.fault],
+  columns: [
+    { title: 'Partition', value: (row) => `${row.topic}-${row.partition}`, cell: partitionLink },
+    { title: 'Local start', isNumber: true, isMinor: true, value: (row) => row.localStartOffset },
+    { title: 'Uploaded end', isNumber: true, isMinor: true, value: (row) => row.uploadedEndOffset },
+    sizeColumn('Remote size', 'remoteSize'),
+    {
+      title: 'Upload lag', isNumber: true, value: (row) => row.lagBytes,
+      cell: (row) => (row.lagBytes > 0 ? `${size(row.lagBytes)} for ${duration(row.lagMs)}` : 'none'),
+    },
+    { title: 'Oldest local segment', value: (row) => row.holdText },
+  ],
+});
 
 /** The value as it was set, and what it means. */
 function readable([config, value]) {

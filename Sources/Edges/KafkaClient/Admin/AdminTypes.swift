@@ -1,3 +1,5 @@
+import Wire
+
 /// A topic to create.
 public struct NewTopic: Hashable, Sendable {
   public var name: String
@@ -171,6 +173,7 @@ public struct LogDirectory: Hashable, Sendable {
     public var partition: TopicPartition
     public var byteCount: Int64
     public var offsetLag: Int64
+    package var tiering: DescribeLogDirsResponse.TieredReplica?
   }
   public var broker: Int32
   public var path: String

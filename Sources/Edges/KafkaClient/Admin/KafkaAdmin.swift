@@ -283,13 +283,15 @@ public final class KafkaAdmin: Sendable {
     var directories: [LogDirectory] = []
     for (node, response) in responses {
       if response.errorCode != .none { throw KafkaError(response.errorCode, about: "log directories of broker \(node)", needs: .describe) }
+      var tiered: [TopicPartition: DescribeLogDirsResponse.TieredReplica] = [:]
+      for replica in response.tieredReplicas { tiered[TopicPartition(topic: replica.topic, partition: replica.partitionIndex)] = replica }
       for result in response.results {
         if result.errorCode != .none { throw KafkaError(result.errorCode, about: "log directory \(result.logDir) of broker \(node)") }
         let replicas = result.topics.flatMap { topic in
           topic.partitions.filter { !$0.isFutureKey }.map {
             LogDirectory.Replica(
               partition: TopicPartition(topic: topic.name, partition: $0.partitionIndex), byteCount: $0.partitionSize,
-              offsetLag: $0.offsetLag)
+              offsetLag: $0.offsetLag, tiering: tiered[TopicPartition(topic: topic.name, partition: $0.partitionIndex)])
           }
         }
         directories.append(LogDirectory(

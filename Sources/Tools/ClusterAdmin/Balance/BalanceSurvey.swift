@@ -62,10 +62,10 @@ package struct BalanceSurvey {
 
   /// If retention or compaction removed data meanwhile, the result is estimated from the offsets.
   static func bytesWritten(_ first: PartitionMeasures?, _ last: PartitionMeasures?) -> Double {
-    guard let oldEnd = first?.end, let oldSize = first?.byteCount, let start = last?.start, let end = last?.end, let size = last?.byteCount,
-      oldEnd >= 0, oldSize >= 0, start >= 0, end > oldEnd
+    guard let oldEnd = first?.end, let oldSize = first?.totalByteCount, let start = last?.start, let end = last?.end,
+      let size = last?.totalByteCount, oldEnd >= 0, oldSize >= 0, start >= 0, end > oldEnd
     else { return 0 }
-    if start == first?.start, size > oldSize { return Double(size - oldSize) }
+    if start == first?.start, last?.tiering == nil, size > oldSize { return Double(size - oldSize) }
     return Double(end - oldEnd) * Double(size) / Double(max(1, end - start))
   }
 }

@@ -27,6 +27,9 @@ package struct BrokerInspection: Sendable {
   var heldReplicas: [(partition: String, reason: String)] = []
   /// Nil if the broker did not describe them.
   var configs: [String: LayeredConfig]?
+  /// Nil if the broker did not describe its log directories.
+  var remoteStore: DescribeLogDirsResponse.RemoteStore?
+  var tieredReplicas: [DescribeLogDirsResponse.TieredReplica] = []
 
   /// Asks all brokers concurrently. A broker whose probe failed is not asked again.
   static func take(
@@ -69,6 +72,7 @@ package struct BrokerInspection: Sendable {
     // Kafka and earlier releases do not flag a full directory.
     let reserve = inspection.configs?[Self.reserveKey].flatMap { Int64($0.value) } ?? 1 << 20
     guard let storage = try? await admin.storage(of: leaderless) else { return inspection }
+    (inspection.remoteStore, inspection.tieredReplicas) = (storage.remoteStore, storage.tieredReplicas)
     inspection.heldReplicas = storage.heldReplicas.map { ("\($0.topic)-\($0.partitionIndex)", $0.reason) }
     for result in storage.results.sorted(by: { $0.logDir < $1.logDir }) {
       inspection.directories.append(

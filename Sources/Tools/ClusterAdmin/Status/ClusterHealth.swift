@@ -82,12 +82,14 @@ package struct ClusterHealth {
   /// `fix` is set for the problems that do not go away without an operator.
   package private(set) var found: [(verdict: Verdict, text: String, fix: String?)] = []
   private(set) var repairs: [ClusterRepair] = []
-  /// Full and offline log directories. They are among `found` too.
+  /// Full and offline log directories, and faults of tiered storage. They are among `found` too.
   private(set) var storage: [Diagnosis] = []
   /// What is behind the other problems in `found`.
   package private(set) var causes: [Diagnosis] = []
   /// Risks that do not change the verdict: they may be deliberate, or have no effect on clients yet.
   package private(set) var warnings: [Diagnosis] = []
+  /// Nil if tiered storage is off.
+  package let tiering: TieringCheck?
   private(set) var counts = Counts()
   /// By broker: partitions that it leads, and that it holds.
   private(set) var leaders: [Int32: Int] = [:]
@@ -96,9 +98,12 @@ package struct ClusterHealth {
   /// - Parameter lagMax: how long a voter may be behind, in milliseconds, before it is called lagging.
   package init(_ state: ClusterState, lagMax: Int64) {
     let faults = FaultCheck(state)
+    self.tiering = TieringCheck(state)
     (self.storage, self.causes, self.warnings) = (faults.storage, faults.causes, faults.warnings + DurabilityCheck(state).findings)
     self.warnings += state.shareGroupWarnings
-    for fault in faults.storage { self.note(.degraded, fault.problem, fix: fault.remedy) }
+    self.storage += self.tiering?.faults ?? []
+    self.warnings += self.tiering?.warnings ?? []
+    for fault in self.storage { self.note(.degraded, fault.problem, fix: fault.remedy) }
     self.judgeQuorum(state, lagMax)
     self.judgeBrokers(state)
     self.judgeConnectivity(state)
@@ -193,6 +198,9 @@ package struct ClusterHealth {
   private mutating func judgePartitions() {
     func partitions(_ count: Int) -> String { count == 1 ? "1 partition" : "\(Readable.count(count)) partitions" }
     if self.counts.offline > 0 { self.note(.unavailable, "\(partitions(self.counts.offline)) without a leader") }
+    if let count = self.tiering?.unservedCount, count > 0 {
+      self.note(.unavailable, "\(partitions(count)) not served until the remote log can be read")
+    }
     if self.counts.underMinInSync > 0 {
       self.note(.degraded, "\(partitions(self.counts.underMinInSync)) below min.insync.replicas: acks=all writes are rejected")
     }

@@ -29,6 +29,7 @@ package struct ClusterStatusReport {
     }
     lines += [""] + self.quorumLines + [""] + self.brokerLines + [""]
     lines += self.loadLines + self.partitionLines
+    if let tiering = self.health.tiering { lines += ["", "tiered storage: " + tiering.summary] }
     return lines
   }
 
@@ -110,7 +111,7 @@ package struct ClusterStatusReport {
 
   package var json: JSONValue {
     let counts = self.health.counts
-    return .object([
+    var members: [(String, JSONValue)] = [
       ("health", .string("\(self.health.verdict)")), ("reasons", .array(self.health.reasons.map(JSONValue.string))),
       ("cluster", ClusterText.json(self.state.cluster.id)), ("quorum", self.quorumJSON),
       ("brokers", .array(self.state.cluster.brokers.map(self.json))),
@@ -124,7 +125,9 @@ package struct ClusterStatusReport {
       ),
       ("stale", .bool(self.state.isStale)), ("repairs", .array(self.health.repairs.map(\.json))),
       ("causes", .array((self.health.storage + self.health.causes).map(\.json))), ("warnings", .array(self.health.warnings.map(\.json))),
-    ])
+    ]
+    if let tiering = self.health.tiering { members.append(("tiering", tiering.json)) }
+    return .object(members)
   }
 
   private var quorumJSON: JSONValue {

@@ -1,3 +1,4 @@
+import ConfigCore
 import KafkaClient
 
 /// What several requests say of one partition. Nil: nobody told.
@@ -6,6 +7,14 @@ package struct PartitionMeasures {
   package var end: Int64?
   /// Of the leader's replica, as its clients see it: without the compression at rest.
   package var byteCount: Int64?
+  /// Nil unless it is tiered. `byteCount` then covers only the local records.
+  package var tiering: TieredPartition?
+
+  /// With the remote records, as retention counts them.
+  var totalByteCount: Int64? {
+    guard let tiering, let byteCount else { return self.byteCount }
+    return tiering.remoteOnlyByteCount.map { $0 &+ byteCount }
+  }
 
   /// Asks the leaders. Partitions without one are not in the answer.
   package static func take(of topics: [TopicDescription], _ admin: KafkaAdmin) async throws -> [TopicPartition: PartitionMeasures] {
@@ -18,10 +27,12 @@ package struct PartitionMeasures {
       }
     }
     if leaders.isEmpty { return [:] }
-    for (partition, result) in try await admin.listOffsets(leaders.mapValues { _ in .earliest }) {
+    let unserved = await Self.unserved(leaders, admin)
+    let served = leaders.filter { !unserved.contains($0.key) }
+    for (partition, result) in try await admin.listOffsets(served.mapValues { _ in .earliest }) {
       measures[partition, default: PartitionMeasures()].start = try? result.get().offset
     }
-    for (partition, result) in try await admin.listOffsets(leaders.mapValues { _ in .latest }) {
+    for (partition, result) in try await admin.listOffsets(served.mapValues { _ in .latest }) {
       measures[partition, default: PartitionMeasures()].end = try? result.get().offset
     }
     // A leader may have been replaced while the offsets were listed.
@@ -32,8 +43,17 @@ package struct PartitionMeasures {
     for directory in directories {
       for replica in directory.replicas where leaders[replica.partition] == directory.broker {
         measures[replica.partition, default: PartitionMeasures()].byteCount = replica.byteCount
+        measures[replica.partition]?.tiering = replica.tiering.map(TieredPartition.init)
       }
     }
     return measures
+  }
+
+  /// The restored partitions whose leaders cannot read their source. A request for their offsets would only time out.
+  private static func unserved(_ leaders: [TopicPartition: Int32], _ admin: KafkaAdmin) async -> Set<TopicPartition> {
+    let configs = try? await admin.topicConfigs(Set(leaders.keys.map(\.topic)).sorted(), names: [Keys.topic.remoteRestoreSource.name])
+    let restored = leaders.keys.filter { configs?[$0.topic]?[Keys.topic.remoteRestoreSource.name] != nil }
+    guard !restored.isEmpty, let directories = try? await admin.describeLogDirectories(topics: restored) else { return [] }
+    return Set(directories.flatMap(\.replicas).filter { $0.tiering.map(TieredPartition.init)?.isResuming == true }.map(\.partition))
   }
 }

@@ -13,6 +13,8 @@ package enum RetentionPreview {
     var milliseconds: Int64?
     var byteCount: Int64?
     var isCompacted = false
+    /// The change turns tiered storage off.
+    var dropsRemoteRecords: Bool = false
   }
 
   /// One partition as it lies at its leader.
@@ -22,6 +24,7 @@ package enum RetentionPreview {
     /// The first record that is not too old; nil if every one is. Of no account without a limit of time.
     var firstYoungOffset: Int64?
     var byteCount: Int64
+    var localStartOffset: Int64 = 0
   }
 
   /// The most that one partition loses.
@@ -45,9 +48,12 @@ package enum RetentionPreview {
     func limit(_ name: String) -> Int64? { value(name).flatMap { Int64($0) }.flatMap { $0 < 0 ? nil : $0 } }
     let policies = (value(Keys.topic.cleanupPolicy.name) ?? "delete").split(separator: ",").map { $0.filter { $0 != " " } }
     let isCompacted = policies.contains("compact")
-    guard policies.contains("delete") else { return Limits(isCompacted: isCompacted) }
+    let tiered = Keys.topic.remoteStorageEnable.name
+    let drops = configs.contains { $0.name == tiered && $0.value?.lowercased() == "true" } && value(tiered)?.lowercased() != "true"
+    guard policies.contains("delete") else { return Limits(isCompacted: isCompacted, dropsRemoteRecords: drops) }
     return Limits(
-      milliseconds: limit(Keys.topic.retentionMs.name), byteCount: limit(Keys.topic.retentionBytes.name), isCompacted: isCompacted)
+      milliseconds: limit(Keys.topic.retentionMs.name), byteCount: limit(Keys.topic.retentionBytes.name), isCompacted: isCompacted,
+      dropsRemoteRecords: drops)
   }
 
   /// Brokers have hours and minutes where topics have milliseconds.
@@ -67,7 +73,7 @@ package enum RetentionPreview {
     let aged = limits.milliseconds == nil ? 0 : (log.firstYoungOffset ?? log.endOffset) - log.startOffset
     let excess = limits.byteCount.map { max(log.byteCount - $0, 0) } ?? 0
     let surplus = averageByteCount > 0 ? Int64((Double(excess) / averageByteCount).rounded(.up)) : 0
-    let lost = min(max(aged, surplus, 0), count)
+    let lost = min(max(aged, surplus, limits.dropsRemoteRecords ? log.localStartOffset - log.startOffset : 0, 0), count)
     return Loss(endOffset: log.startOffset + lost, recordCount: lost, byteCount: Int64(Double(lost) * averageByteCount))
   }
 }
@@ -101,6 +107,7 @@ extension RetentionPreview {
       let kept = [
         self.limits.milliseconds.map { "for \(DurationArgument(.milliseconds($0)))" },
         self.limits.byteCount.map { "up to \(Readable.bytes($0)) per partition" },
+        self.limits.dropsRemoteRecords ? "only if they are on local disk" : nil,
       ].compactMap { $0 }
       if self.limits.isCompacted { output.append("\(self.topic) would be compacted: only the latest record per key is retained.") }
       if kept.isEmpty { return output + ["No time or size retention limit would apply."] }
@@ -150,7 +157,7 @@ extension RetentionPreview {
     _ topic: String, after changes: [String: ConfigChange], now: Int64, _ admin: KafkaAdmin
   ) async throws -> Report {
     var report = Report(topic: topic, limits: Self.limits(try await admin.describeConfigs(.topic(topic)), changes))
-    if report.limits.milliseconds == nil, report.limits.byteCount == nil { return report }
+    if report.limits.milliseconds == nil, report.limits.byteCount == nil, !report.limits.dropsRemoteRecords { return report }
     let description = try await admin.describeTopics([topic])[0].get()
     let measures = try await PartitionMeasures.take(of: [description], admin)
     var young: [TopicPartition: Result<ListedOffset, KafkaError>] = [:]
@@ -160,9 +167,10 @@ extension RetentionPreview {
     for number in description.partitions.map(\.partition).sorted() {
       let partition = TopicPartition(topic: topic, partition: number)
       var log: Log?
-      if let measured = measures[partition], let start = measured.start, let end = measured.end, let byteCount = measured.byteCount {
+      if let measured = measures[partition], let start = measured.start, let end = measured.end, let byteCount = measured.totalByteCount {
         let offset = try young[partition]?.get().offset
         log = Log(startOffset: start, endOffset: end, firstYoungOffset: offset.flatMap { $0 < 0 ? nil : $0 }, byteCount: byteCount)
+        log?.localStartOffset = measured.tiering?.localStart ?? start
       }
       report.partitions.append(.init(number: number, log: log))
     }

@@ -18,13 +18,15 @@ package enum TopicReport {
   ) -> JSONValue {
     let partitions = topic.partitions.map { partition -> JSONValue in
       let measured = measures[TopicPartition(topic: topic.name, partition: partition.partition)]
-      return .object([
+      var members: [(String, JSONValue)] = [
         ("partition", .integer(Int64(partition.partition))), ("leader", ClusterText.json(partition.leader)),
         ("leaderEpoch", .integer(Int64(partition.leaderEpoch))), ("replicas", ClusterText.json(partition.replicas)),
         ("isr", ClusterText.json(partition.inSyncReplicas)), ("offline", ClusterText.json(partition.offlineReplicas)),
         ("startOffset", ClusterText.json(measured?.start)),
         ("endOffset", ClusterText.json(measured?.end)), ("size", ClusterText.json(measured?.byteCount)),
-      ])
+      ]
+      if let tiering = measured?.tiering { members.append(("tiering", tiering.json)) }
+      return .object(members)
     }
     return .object([
       ("topic", .string(topic.name)), ("id", topic.id.map(JSONValue.string) ?? .null), ("internal", .bool(topic.isInternal)),

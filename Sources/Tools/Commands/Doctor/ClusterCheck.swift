@@ -52,6 +52,7 @@ enum ClusterCheck {
     }
     problems += health.causes.map { .doubtful("cause", $0.problem, fix: $0.remedy) }
     problems += health.warnings.map { .doubtful("warning", $0.problem, fix: $0.remedy) }
+    if let tiering = health.tiering, tiering.isWorking { problems.append(.good("tiered storage", tiering.summary)) }
     guard state.isStale else { return problems }
     return problems + [.doubtful("metadata", "stale: leaders and ISRs are the last known ones", fix: "restore the controller quorum")]
   }

@@ -17,8 +17,8 @@ struct LogDump: AsyncParsableCommand {
     abstract: "Print the contents of segments, indexes, the metadata log, checkpoints and snapshots.",
     discussion: """
       The file name determines the file type: .log, .log.zst, .index, .timeindex, .txnindex, .snapshot, .checkpoint, \
-      leader-epoch-checkpoint, the offset checkpoints, partition.metadata, meta.properties. Records of the metadata log (a directory \
-      named __cluster_metadata-0) are decoded. No file is modified.
+      leader-epoch-checkpoint, the offset checkpoints, partition.metadata, meta.properties, apus-remote-log. Records of the metadata log \
+      (a directory named __cluster_metadata-0) are decoded. No file is modified.
 
       All checksums are verified. Corruption is reported with its position and cause on both stdout and stderr. Unreadable and \
       unrecognized files are reported the same way, and the remaining files are still dumped.
@@ -75,6 +75,7 @@ struct LogDump: AsyncParsableCommand {
     case LogDirectoryFile.recoveryPoints, LogDirectoryFile.logStartOffsets, LogDirectoryFile.highWatermarks,
       LogDirectoryFile.compactedEnds, LogDirectoryFile.gapsEnds:
       try SmallFileDump.offsets(path, &output)
+    case RemoteLogSummary.fileName: try SmallFileDump.remoteLog(path, &output)
     case LogFileName.partitionMetadata: try SmallFileDump.partitionMetadata(path, &output)
     case LogDirectoryFile.metaProperties: try SmallFileDump.properties(path, &output)
     default:

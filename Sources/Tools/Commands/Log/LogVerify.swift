@@ -14,7 +14,8 @@ struct LogVerify: AsyncParsableCommand {
     discussion: """
       Takes data directories, partition directories and files. Verifies batch checksums, offset order and index entries of plain and \
       sealed segments, and parses every checkpoint and snapshot. No file is modified, and the broker may be running. An incomplete batch \
-      at the end of a log is not reported: it is a write in progress, or a torn write that the next start truncates.
+      at the end of a log is not reported: it is a write in progress, or a torn write that the next start truncates. Records in \
+      an object store are not verified.
 
       Example: apus log verify apus-data
 
@@ -86,6 +87,7 @@ struct FileCheck {
 
   /// What is left over, or says nothing that could be wrong.
   private static func saysSomething(_ name: String) -> Bool {
+    if name == RemoteLogSummary.fileName { return true }
     let leftovers = [LogFileName.deletedSuffix, LogFileName.temporarySuffix, LogFileName.cleanedSuffix, SwapRecovery.suffix]
     if leftovers.contains(where: name.hasSuffix) || name == MigrationFile.adopted { return false }
     return ![LogDirectoryFile.lock, LogDirectoryFile.cleanShutdown, LogDirectoryFile.synced, LogFileName.quorumState].contains(name)

@@ -23,6 +23,23 @@ enum SmallFileDump {
     guard let cache = LeaderEpochCache(checkpointText: try self.text(path)) else {
       throw DumpFailure("not a leader epoch checkpoint: expected version 0, a count, and that many ascending lines of epoch and offset")
     }
+    self.emit(cache, &output)
+  }
+
+  static func remoteLog(_ path: String, _ output: inout DumpOutput) throws(DumpFailure) {
+    guard let summary = RemoteLogSummary(text: try self.text(path)) else {
+      throw DumpFailure("not a remote log summary: expected version 0, a count, and lines for start, end, timestamp and each leader epoch")
+    }
+    output.emit(
+      "remoteLog",
+      [
+        ("startOffset", .integer(summary.startOffset.rawValue)), ("localStartOffset", .integer(summary.endOffset.rawValue)),
+        ("maxTimestamp", .integer(summary.maxTimestamp.rawValue)),
+      ], text: "  log start offset \(summary.startOffset); records below offset \(summary.endOffset) are only in the object store")
+    self.emit(summary.epochs, &output)
+  }
+
+  private static func emit(_ cache: LeaderEpochCache, _ output: inout DumpOutput) {
     for entry in cache.entries {
       output.emit(
         "leaderEpoch", [("epoch", .integer(Int64(entry.epoch.rawValue))), ("startOffset", .integer(entry.startOffset.rawValue))],

@@ -167,7 +167,8 @@ struct TopicAlter: AsyncParsableCommand {
   /// Asks if retention would delete records after the change, or if the change turns compaction on.
   private func confirmDeletion(by changes: [String: ConfigChange], _ admin: KafkaAdmin) async throws {
     guard self.confirmation.isNeeded, !self.validateOnly, !self.dryRun,
-      [Keys.topic.retentionMs.name, Keys.topic.retentionBytes.name, Keys.topic.cleanupPolicy.name].contains(where: { changes[$0] != nil })
+      [Keys.topic.retentionMs.name, Keys.topic.retentionBytes.name, Keys.topic.cleanupPolicy.name, Keys.topic.remoteStorageEnable.name]
+        .contains(where: { changes[$0] != nil })
     else { return }
     try await admin.alterConfigs(.topic(self.name), changes, validateOnly: true)
     let report = try? await RetentionPreview.report(self.name, after: changes, now: WallClock.milliseconds(), admin)

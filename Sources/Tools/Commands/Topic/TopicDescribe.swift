@@ -8,7 +8,12 @@ import KafkaClient
 struct TopicDescribe: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "describe", abstract: "Show partitions, leaders, replicas, offsets, sizes and configuration of topics.",
-    discussion: "Exit codes: 0 success; 1 unknown topic or cluster unreachable; 64 usage error.")
+    discussion: """
+      A tiered topic has a second table, as of its leaders' last remote.log.manager.task.interval.ms. Records below LOCAL START are only \
+      in the object store, and those from UPLOADED END on are only on the brokers. UPLOAD LAG counts the records that are due for upload.
+
+      Exit codes: 0 success; 1 unknown topic or cluster unreachable; 64 usage error.
+      """)
 
   @Argument(help: "Topic names. Default: all.") var names: [String] = []
   @OptionGroup var pattern: TopicPattern
@@ -65,12 +70,15 @@ struct TopicDescribe: AsyncParsableCommand {
     let size = isMeasured ? Readable.bytes(total) : "-"
     let replication = topic.partitions.map(\.replicas.count).max() ?? 0
     let id = topic.id.map { "  id \($0)" } ?? ""
+    let tiered = topic.partitions.compactMap { measures[TopicPartition(topic: topic.name, partition: $0.partition)]?.tiering }
+    let sizeTitle = tiered.isEmpty ? "size" : "local size"
     var lines = [
-      "topic \(topic.name)\(id)  partitions \(topic.partitions.count)  replication \(replication)  size \(size)"
+      "topic \(topic.name)\(id)  partitions \(topic.partitions.count)  replication \(replication)  \(sizeTitle) \(size)"
     ]
     if !configs.isEmpty { lines.append("configs " + configs.map { "\($0.name)=\($0.value ?? "")" }.joined(separator: " ")) }
     var table = TextTable([
-      ("PARTITION", .right), ("LEADER", .right), ("REPLICAS", .left), ("ISR", .left), ("START", .right), ("END", .right), ("SIZE", .right),
+      ("PARTITION", .right), ("LEADER", .right), ("REPLICAS", .left), ("ISR", .left), ("START", .right), ("END", .right),
+      (sizeTitle.uppercased(), .right),
     ])
     func list(_ nodes: [Int32]) -> String { nodes.map { "\($0)" }.joined(separator: ",") }
     for partition in topic.partitions {
@@ -80,6 +88,6 @@ struct TopicDescribe: AsyncParsableCommand {
         measured?.start.map { "\($0)" } ?? "-", measured?.end.map { "\($0)" } ?? "-", measured?.byteCount.map(Readable.bytes) ?? "-",
       ])
     }
-    return lines + table.lines
+    return lines + table.lines + (tiered.isEmpty ? [] : [""] + TieredPartition.lines(tiered))
   }
 }

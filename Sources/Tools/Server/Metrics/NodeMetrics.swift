@@ -54,6 +54,7 @@ struct NodeMetrics: Sendable {
       MetricFamily(
         "apus_unreachable_leaders", .gauge, "Brokers that this broker follows but cannot connect to.", self.broker.unreachableLeaderCount))
     families += self.events.registry.families + self.certificates.metrics + self.throttles()
+    if let tiering = self.broker.tieringMeasures { families += TieringMetrics.families(tiering) }
     switch detail {
     case .cluster: break
     case .broker:

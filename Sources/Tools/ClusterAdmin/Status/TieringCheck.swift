@@ -1,0 +1,99 @@
+import CommandSupport
+import JSON
+import Tiering
+import Wire
+
+/// The state of tiered storage, from the replicas that brokers report unasked: those with a fault or an upload lag.
+package struct TieringCheck {
+  private static let lagMillisecondsMax: Int64 = 300_000
+
+  /// They make the cluster degraded.
+  private(set) var faults: [Diagnosis] = []
+  private(set) var warnings: [Diagnosis] = []
+  /// Partitions whose leaders cannot read the remote log that they have to continue.
+  private(set) var unservedCount: Int = 0
+  private let urls: [String]
+  private var lagging: [String] = []
+  private var lagByteCount: Int64 = 0
+  private var lagMilliseconds: Int64 = 0
+
+  /// Nil if tiered storage is off.
+  package init?(_ state: ClusterState) {
+    var brokersByURL: [String: [Int32]] = [:]
+    var byKind: [String: (message: String, brokers: Set<Int32>, partitions: Set<String>)] = [:]
+    for id in state.inspections.keys.sorted() {
+      guard let inspection = state.inspections[id], let store = inspection.remoteStore else { continue }
+      brokersByURL[store.url, default: []].append(id)
+      if !store.faultKind.isEmpty { byKind[store.faultKind, default: (store.fault, [], [])].brokers.insert(id) }
+      for replica in inspection.tieredReplicas {
+        let name = "\(replica.topic)-\(replica.partitionIndex)"
+        if replica.lagBytes > 0 {
+          self.lagging.append(name)
+          (self.lagByteCount, self.lagMilliseconds) = (self.lagByteCount &+ replica.lagBytes, max(self.lagMilliseconds, replica.lagMs))
+        }
+        if replica.faultKind.isEmpty { continue }
+        if replica.hold == TieringStatus.Hold.resuming.rawValue { self.unservedCount += 1 }
+        byKind[replica.faultKind, default: (replica.fault, [], [])].brokers.insert(id)
+        byKind[replica.faultKind]?.partitions.insert(name)
+      }
+    }
+    self.urls = brokersByURL.keys.sorted().filter { !$0.isEmpty }
+    if self.urls.isEmpty, byKind.isEmpty { return nil }
+    self.compare(brokersByURL)
+    for name in byKind.keys.sorted() {
+      guard let (message, brokers, partitions) = byKind[name] else { continue }
+      let kind = TieringFault.Kind(rawValue: name)
+      let place = ClusterText.nodes(brokers.sorted()) + (partitions.isEmpty ? "" : " for \(ClusterText.some(partitions.sorted()))")
+      let fault = Diagnosis(
+        kind: .tieringFault, node: brokers.count == 1 ? brokers.first : nil, problem: "tiered storage fails on \(place): \(message)",
+        advice: Self.advice(kind))
+      if kind == .conflict { self.warnings.append(fault) } else { self.faults.append(fault) }
+    }
+    guard !self.lagging.isEmpty, self.lagMilliseconds > Self.lagMillisecondsMax || !self.faults.isEmpty else { return }
+    let advice =
+      self.faults.isEmpty
+      ? "check remote.log.manager.copy.max.bytes.per.second, the store's speed and `apus transaction list`"
+      : "watch the free disk space until tiered storage works again"
+    let problem = "\(self.lag): these records of \(ClusterText.some(self.lagging.sorted())) stay on disk and have no backup"
+    self.warnings.append(Diagnosis(kind: .uploadLag, problem: problem, advice: advice))
+  }
+
+  /// Some brokers have no URL while a rolling restart turns tiered storage on.
+  private mutating func compare(_ brokersByURL: [String: [Int32]]) {
+    guard brokersByURL.count > 1 else { return }
+    let values = brokersByURL.map { "\($0.isEmpty ? "off" : $0) on \(ClusterText.nodes($1))" }.sorted().joined(separator: "; ")
+    let mismatch = Diagnosis(
+      kind: .storeMismatch, problem: "the brokers disagree on remote.storage.url: \(values)",
+      advice: "enable tiered storage with the same URL on all brokers; a leader cannot read what another uploaded elsewhere")
+    if self.urls.count > 1 { self.faults.append(mismatch) } else { self.warnings.append(mismatch) }
+  }
+
+  private static func advice(_ kind: TieringFault.Kind?) -> String {
+    switch kind {
+    case .unavailable: "check the object store and the network path to it; the brokers keep retrying"
+    case .throttled: "raise the store's request limit, or lower remote.log.manager.copy.max.bytes.per.second"
+    case .denied: "correct the brokers' credentials or the store's permissions, and test them with `apus config check`"
+    case .misconfigured: "correct the remote.storage settings, and test them with `apus config check`"
+    case .corrupt, .missing: "put intact objects back, for example from the bucket's versions, and check its lifecycle rules"
+    case .conflict: "this is normal around a leader change; if it lasts, look for a copy of this cluster that uses the same prefix"
+    case .sharedPrefix: "set remote.storage.url to an unused prefix, and restart the brokers"
+    case .localDisk: "check the broker's disk, and its files with `apus log verify`"
+    case nil: "see the broker's log"
+    }
+  }
+
+  private var lag: String {
+    self.lagging.isEmpty ? "no upload lag" : "upload lag " + TieredPartition.lag(self.lagByteCount, milliseconds: self.lagMilliseconds)
+  }
+
+  package var isWorking: Bool { self.faults.isEmpty && self.warnings.isEmpty }
+  package var summary: String { "\(self.urls.isEmpty ? "off" : self.urls.joined(separator: " and ")), \(self.lag)" }
+
+  var json: JSONValue {
+    .object([
+      ("urls", .array(self.urls.map(JSONValue.string))), ("lagBytes", .integer(self.lagByteCount)),
+      ("lagMs", .integer(self.lagMilliseconds)),
+      ("laggingPartitions", .integer(Int64(self.lagging.count))), ("unservedPartitions", .integer(Int64(self.unservedCount))),
+    ])
+  }
+}

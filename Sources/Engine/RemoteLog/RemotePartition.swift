@@ -166,7 +166,7 @@ public final class RemotePartition: Sendable {
       objects.bucket.read(RemoteCatalogObject.self, at: RemoteFormat.catalogKey) { result in
         let outcome: Result<TieringMachine.Input, TieringFault> = result.flatMap { catalog in
           catalog?.message.topics.contains { objects.directory.hasPrefix(RemoteFormat.directory(of: $0.topicId)) } == true
-            ? .success(.loaded(nil)) : .failure(TieringFault(.missing, "this broker finds no topic to restore at \(source)"))
+            ? .success(.loaded(nil)) : .failure(TieringFault(.missing, "this broker finds no topic to restore at \(source) (remote.restore.source)"))
         }
         done(outcome)
       }

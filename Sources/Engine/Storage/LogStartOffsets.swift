@@ -13,6 +13,8 @@ struct LogStartOffsets: Hashable, Sendable {
   private(set) var remoteMaxTimestamp: Timestamp = .none
   /// The log may have a `RemoteSummaryFile`, which then has to be kept current.
   var keepsSummary: Bool = false
+  /// The log has taken the place of one that may have had remote records. It matters while the log ends at offset 0.
+  var replacesLostLog: Bool = false
 
   init(_ offset: Offset) { (self.readable, self.local) = (offset, offset) }
 

@@ -9,6 +9,9 @@ extension PartitionLog {
   /// Deleting a segment does not move the log start offset.
   public var isTiered: Bool { self.config.tiering != nil || self.hasRemoteRecords }
 
+  /// The log is empty, and must not give out offsets before it knows where the remote log ends.
+  public var awaitsRemoteLog: Bool { self.start.replacesLostLog && self.logEndOffset == .zero }
+
   /// No record below the local segments is newer.
   public var remoteMaxTimestamp: Timestamp { self.hasRemoteRecords ? self.start.remoteMaxTimestamp : .none }
 
@@ -68,9 +71,10 @@ extension PartitionLog {
   /// - Parameter storedEpochs: from `leader-epoch-checkpoint`. They fill in for a summary that a full disk left behind.
   mutating func openRemotePart(hasFile: Bool, storedEpochs: LeaderEpochCache, report: inout RecoveryReport) throws(StorageError) {
     var summary: RemoteLogSummary = try (hasFile ? self.summaryFile.read(report: &report) : nil) ?? RemoteLogSummary(startingAt: .zero)
-    if self.logEndOffset == .zero, summary.endOffset > .zero {
-      // A restart was interrupted.
-      summary = RemoteLogSummary(startingAt: .zero)
+    let isLost: Bool = self.logEndOffset == .zero && summary.endOffset > .zero
+    if isLost {
+      // Or a restart was interrupted.
+      summary = RemoteSummaryFile<Disk>.lostLog
       try self.producers.snapshots.removeFiles { _ in true }
       try onDisk { () throws(DiskError) in
         try self.summaryFile.write(summary)
@@ -85,6 +89,7 @@ extension PartitionLog {
     if summary.endOffset < base { summary.maxTimestamp = Timestamp(.max) }
     (summary.startOffset, summary.endOffset) = (max(summary.startOffset, self.store.checkpoints.logStartOffset(of: self.topicPartition)), base)
     self.start = LogStartOffsets(summary)
+    self.start.replacesLostLog = isLost
     epochs.truncate(toStart: self.logStartOffset)
     if self.hasRemoteRecords, epochs != self.leaderEpochs { self.epochs.replace(with: epochs) }
   }

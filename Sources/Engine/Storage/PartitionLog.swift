@@ -85,7 +85,7 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
   /// Throws `.alreadyExists` if the partition's directory has a log already.
   public static func create(
     in store: LogDirectory<Disk>, topicPartition: TopicPartition, topicID: KafkaUUID?, config: LogConfig, startOffset: Offset = .zero,
-    now: Timestamp
+    awaitsRemoteLog: Bool = false, now: Timestamp
   ) throws(StorageError) -> PartitionLog {
     let directory = store.directory(of: topicPartition)
     let disk = store.disk
@@ -109,6 +109,11 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
       leaderEpochs: LeaderEpochCache(), producers: ProducerTable(endOffset: startOffset), snapshots: [])
     try onDisk { () throws(DiskError) in
       try disk.createDirectory(directory)
+      if awaitsRemoteLog {
+        try log.summaryFile.write(RemoteSummaryFile<Disk>.lostLog)
+        try disk.syncDirectory(directory)
+        (log.start.keepsSummary, log.start.replacesLostLog) = (true, true)
+      }
       if let topicID, !store.format.toleratesTornFiles {
         try SmallFile.replace(directory + "/" + LogFileName.partitionMetadata, with: PartitionMetadataFile.text(topicID: topicID), on: disk)
       } else if let topicID {

@@ -10,6 +10,13 @@ struct RemoteSummaryFile<Disk: DiskPort>: Sendable {
   let directory: String
   let disk: Disk
 
+  /// Says only that there were records: a summary that ends beyond an empty log.
+  static var lostLog: RemoteLogSummary {
+    var summary: RemoteLogSummary = RemoteLogSummary(startingAt: .zero)
+    summary.endOffset = Offset(1)
+    return summary
+  }
+
   private var path: String { self.directory + "/" + RemoteLogSummary.fileName }
 
   /// Blocks. The caller syncs the directory.

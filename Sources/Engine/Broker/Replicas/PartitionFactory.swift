@@ -54,9 +54,12 @@ final class PartitionFactory<Env: Environment>: Sendable {
     }
     try self.strays.requireNoLogInFailedDirectory(partition, image, home: directory)
     try self.strays.setTwinsAside(of: partition, topicID, in: directory, assigned: assigned)
+    // An only replica that is given up leads again without an unclean election.
+    let isReplacement = config.isTiered && image.assignedReplicas.count == 1 && image.leaderEpoch > LeaderEpoch(0)
     func create() throws(StorageError) -> PartitionLog<Env.Disk> {
       try PartitionLog.create(
-        in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log, now: self.node.environment.wallClock())
+        in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log, awaitsRemoteLog: isReplacement,
+        now: self.node.environment.wallClock())
     }
     let log: PartitionLog<Env.Disk>
     do throws(StorageError) { log = try create() } catch {

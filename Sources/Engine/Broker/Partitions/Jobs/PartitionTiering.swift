@@ -93,7 +93,7 @@ struct PartitionTiering<Env: Environment>: Sendable {
     let wasResuming: Bool = state.tiering.election.take() != nil
     guard let tiering = state.log.config.tiering, registration.leader == self.partition.node, state.role == .follower,
       state.log.logStartOffset == end,
-      wasResuming || unclean == registration.leaderEpoch || end == .zero && (unclean != .unknown || tiering.restoreSource != nil)
+      wasResuming || state.log.awaitsRemoteLog || unclean == registration.leaderEpoch || end == .zero && (unclean != .unknown || tiering.restoreSource != nil)
     else { return false }
     state.tiering.election = Election(registration, standings())
     remote.beginResuming()

@@ -1,0 +1,185 @@
+import Base
+import LogCore
+import Model
+import Testing
+import Tiering
+
+/// Objects by name.
+private struct Store {
+  var manifest: RemoteManifest?
+  var names: Set<String> = []
+  var refuses: (TieringMachine.Request) -> Bool = { _ in false }
+}
+
+/// A replica with segments of ten records and 100 bytes. A segment is as old as its base offset says.
+private struct Replica {
+  var machine: TieringMachine
+  var log: LocalLog
+  var now = Instant.origin
+  var seen: UploadID?
+  var requests: [TieringMachine.Request] = []
+
+  init(epochs: [(Int32, Int64)] = [(0, 0)], localStart: Int64 = 0, end: Int64) {
+    var (cache, config) = (LeaderEpochCache(), LogConfig(retentionAge: nil))
+    for (epoch, start) in epochs { cache.assign(LeaderEpoch(epoch), startOffset: Offset(start)) }
+    config.tiering = LogTiering(localBytes: nil, localAge: nil)
+    self.machine = TieringMachine(seed: UInt64(end), pageSegmentCount: 4)
+    self.log = LocalLog(
+      role: .leader(cache.latestEpoch!), lineage: LogLineage(start: .zero, localStart: Offset(localStart), end: .zero, epochs: cache),
+      highWatermark: .zero, lastStableOffset: .zero, segments: [], remoteMaxTimestamp: Timestamp(localStart - 10), config: config,
+      time: Timestamp(1_000))
+    self.grow(to: end)
+  }
+
+  mutating func grow(to end: Int64) {
+    (self.log.lineage.end, self.log.highWatermark, self.log.lastStableOffset) = (Offset(end), Offset(end), Offset(end))
+    self.log.segments = stride(from: self.log.lineage.localStart.rawValue, through: end, by: 10).map {
+      SegmentSummary(baseOffset: Offset($0), byteCount: 10 * min(10, end - $0), largestTimestamp: Timestamp($0))
+    }
+  }
+
+  var status: TieringStatus { self.machine.status(self.log) }
+
+  /// One task interval, with all the requests that follow.
+  mutating func tick(_ store: inout Store, mayWrite: Bool = true) {
+    var inputs: [TieringMachine.Input] = [.tick, .retry]
+    self.now = self.now + .seconds(1)
+    while !inputs.isEmpty {
+      var effects: [TieringMachine.Effect] = []
+      self.machine.handle(inputs.removeFirst(), self.log, mayWrite: mayWrite, now: self.now, into: &effects)
+      for case .advanceLogStart(let offset) in effects {
+        (self.log.lineage.start, self.log.lineage.localStart) = (offset, max(offset, self.log.lineage.localStart))
+      }
+      for case .request(let request) in effects { inputs.append(self.serve(request, &store)) }
+    }
+  }
+
+  private mutating func serve(_ request: TieringMachine.Request, _ store: inout Store) -> TieringMachine.Input {
+    self.requests.append(request)
+    if store.refuses(request) { return .failed(TieringFault(.denied, "no")) }
+    switch request {
+    case .load, .loadSource:
+      self.seen = store.manifest?.revision
+      return .loaded(store.manifest)
+    case .commit(let manifest, let pages):
+      store.names.formUnion(pages.map(\.id.pageName))
+      guard self.seen == store.manifest?.revision else { return .failed(TieringFault(.conflict, "late")) }
+      (store.manifest, self.seen) = (manifest, manifest.revision)
+    case .upload(var segments, _):
+      for index in segments.indices {
+        let (base, end) = (segments[index].baseOffset, segments[index].endOffset)
+        (segments[index].partCount, segments[index].byteCount, segments[index].maxTimestamp) = (
+          1, 10 * (end - base), Timestamp(base.rawValue)
+        )
+        store.names.insert(segments[index].name(ofPart: 0))
+      }
+      return .uploaded(segments)
+    case .list: return .listed(store.names.sorted() + [RemoteManifest.objectName], nextToken: nil)
+    case .delete(let names): store.names.subtract(names)
+    case .resume: self.log.role = .follower
+    }
+    return .done
+  }
+}
+
+@Suite struct TieringMachineTests {
+  private func uploaded(end: Int64 = 105) -> (Store, Replica) {
+    var (store, leader) = (Store(), Replica(end: end))
+    leader.tick(&store)
+    return (store, leader)
+  }
+
+  @Test func uploadsClosedSegmentsBelowTheLastStableOffsetOnceItMayWrite() {
+    var (store, leader) = (Store(), Replica(end: 55))
+    leader.log.lastStableOffset = Offset(35)
+    leader.tick(&store, mayWrite: false)
+    #expect(leader.requests == [.load])
+    leader.tick(&store)
+    #expect(store.manifest?.endOffset == Offset(30) && leader.status.lagByteCount == 200)
+    #expect(leader.status.lagStart == .origin + .seconds(1))
+    leader.grow(to: 55)
+    leader.tick(&store)
+    #expect(store.manifest?.endOffset == Offset(50) && leader.status.lagStart == nil)
+  }
+
+  @Test func quietRecordsWaitForTheUploadInterval() {
+    var (store, leader) = self.uploaded(end: 0)
+    leader.log.config.tiering?.uploadInterval = .seconds(3)
+    leader.grow(to: 4)
+    let ends = (0..<3).map { _ in
+      leader.tick(&store)
+      return store.manifest?.endOffset
+    }
+    #expect(ends == [nil, nil, Offset(4)])
+  }
+
+  @Test func retentionCountsBothTiersOnceAndShrinksTheManifest() {
+    var (store, leader) = self.uploaded()
+    #expect(store.manifest?.pages.count == 2 && store.names.count == 12)
+    leader.log.lineage.localStart = Offset(80)
+    leader.grow(to: 105)
+    leader.log.config.retentionBytes = 550
+    leader.tick(&store)
+    #expect(leader.log.lineage.start == Offset(50) && store.manifest?.pages.count == 1 && store.names.count == 6)
+  }
+
+  @Test func withoutAManifestRemoteRecordsExpireOnlyTogether() {
+    var (store, leader) = (Store { _ in true }, Replica(localStart: 50, end: 85))
+    leader.log.config.retentionAge = .milliseconds(975)
+    leader.tick(&store)
+    #expect(leader.log.lineage.start == .zero)
+    leader.log.config.retentionAge = .milliseconds(945)
+    leader.tick(&store)
+    #expect(leader.log.lineage.start == Offset(60))
+  }
+
+  @Test func aDeposedLeaderChangesNothingAndItsUploadsAreSwept() {
+    var (store, old) = self.uploaded()
+    var new = Replica(epochs: [(0, 0), (1, 105)], end: 125)
+    new.tick(&store)
+    let before = store
+    old.grow(to: 135)
+    old.tick(&store)
+    old.log.config.retentionBytes = 0
+    for _ in 0..<10 { old.tick(&store) }
+    #expect(store.manifest == before.manifest && store.names.isStrictSuperset(of: before.names))
+    for _ in 0..<4 { new.tick(&store) }
+    #expect(store.names == before.names)
+  }
+
+  @Test func anUncleanLeaderKeepsTheObjectsThatItDoesNotServe() throws {
+    var (store, _) = self.uploaded()
+    var (before, unclean) = (store.names.filter { $0.hasSuffix(".zst") }, Replica(epochs: [(0, 0), (2, 35)], end: 55))
+    unclean.tick(&store)
+    let manifest = try #require(store.manifest)
+    #expect(manifest.segments.map(\.endOffset.rawValue) == [10, 20, 30, 35, 40, 50] && manifest.epochs == unclean.log.lineage.epochs)
+    #expect(store.names.isSuperset(of: before))
+    unclean.log.config.retentionAge = .zero
+    unclean.tick(&store)
+    before.formIntersection(store.names)
+    #expect(before.isEmpty)
+  }
+
+  @Test func aGapIsReportedAndNothingIsWritten() {
+    var (store, leader) = (Store(), Replica(localStart: 50, end: 85))
+    leader.tick(&store)
+    #expect(leader.status.fault == .missing(Offset(0)..<Offset(50)) && leader.requests == [.load])
+  }
+
+  @Test func uploadsGoOnWithoutThePermissionToList() {
+    var (store, leader) = (Store { if case .list = $0 { true } else { false } }, Replica(end: 25))
+    for _ in 0..<2 { leader.tick(&store) }
+    #expect(store.manifest?.endOffset == Offset(20) && leader.status.fault?.kind == .denied)
+  }
+
+  @Test func aFollowerAsksOnlyWhenItWantsToDelete() {
+    var (store, _) = self.uploaded()
+    var follower = Replica(end: 105)
+    follower.log.role = .follower
+    follower.tick(&store)
+    #expect(follower.requests.isEmpty && follower.status.hold == .localRetention)
+    follower.log.config.tiering?.localBytes = 1
+    for _ in 0..<3 { follower.tick(&store) }
+    #expect(follower.requests == [.load] && follower.status.hold == .deletionPending)
+  }
+}

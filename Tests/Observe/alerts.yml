@@ -325,3 +325,29 @@ tests:
             exp_annotations:
               summary: 'A certificate in the key store of SSL on one has under 14 days left.'
               runbook_url: Docs/runbooks.md#apuscertificateexpiring
+
+  - name: a store that throttles briefly, and then denies access
+    interval: 1m
+    input_series:
+      - {series: 'apus_remote_failing_partitions{job="apus", instance="one", kind="throttled"}', values: '3x4 0x40'}
+      - {series: 'apus_remote_backup_failing{job="apus", instance="one", kind="throttled"}', values: '0x45'}
+      - {series: 'apus_remote_failing_partitions{job="apus", instance="one", kind="denied"}', values: '0x45'}
+      - {series: 'apus_remote_backup_failing{job="apus", instance="one", kind="denied"}', values: '0x9 1x35'}
+      - {series: 'apus_remote_upload_lag_seconds{job="apus", instance="one"}', values: '0x9 0+60x35'}
+    alert_rule_test:
+      - {alertname: ApusTieredStorageFailing, eval_time: 15m}
+      - alertname: ApusTieredStorageFailing
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {job: apus, kind: denied, severity: ticket}
+            exp_annotations:
+              summary: 'Tiered storage of apus is failing: denied.'
+              runbook_url: Docs/runbooks.md#apustieredstoragefailing
+      - {alertname: ApusUploadsBehind, eval_time: 34m}
+      - alertname: ApusUploadsBehind
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {job: apus, severity: ticket}
+            exp_annotations:
+              summary: 'Uploads of apus lag by 30m 0s.'
+              runbook_url: Docs/runbooks.md#apusuploadsbehind

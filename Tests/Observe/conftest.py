@@ -33,6 +33,7 @@ def watched(tools, tmp_path_factory):
         "max.connections.per.ip.overrides": "127.0.0.9:0",
         # Segments are compressed as soon as they are closed, and read from the disk each time.
         "log.cleaner.backoff.ms": 50, "log.flush.offset.checkpoint.interval.ms": 100, "segment.cache.bytes": 0,
+        "remote.log.storage.system.enable": "true", "remote.storage.url": f"file://{directory}/store",
     }
     listeners = {number + 1: {"http.listener": node} for number, node in enumerate(nodes)}
     # One node also has a TLS listener, for the metrics of certificates and authentication.

@@ -35,7 +35,8 @@ def test_names_say_the_unit():
 def test_core_series_are_few(watched):
     core = Scraped(*watched.scrapes["cluster"]).types
     assert not any(ON_REQUEST.match(name) for name in core)
-    assert len(core) <= CORE_MAX
+    # Tests/Tiering checks that a broker without tiered storage has none of its series.
+    assert len([name for name in core if not name.startswith("apus_remote_")]) <= CORE_MAX
 
 
 def test_promtool_finds_nothing_to_complain_about(watched, tools):

@@ -162,3 +162,19 @@ groups:
         annotations:
           summary: 'A certificate in the {{ $labels.store }} store of {{ $labels.listener }} on {{ $labels.instance }} has under 14 days left.'
           runbook_url: Docs/runbooks.md#apuscertificateexpiring
+
+      - alert: ApusTieredStorageFailing
+        expr: sum by (job, kind) (apus_remote_failing_partitions + apus_remote_backup_failing) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Tiered storage of {{ $labels.job }} is failing: {{ $labels.kind }}.'
+          runbook_url: Docs/runbooks.md#apustieredstoragefailing
+
+      - alert: ApusUploadsBehind
+        expr: max by (job) (apus_remote_upload_lag_seconds) > 900
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Uploads of {{ $labels.job }} lag by {{ $value | humanizeDuration }}.'
+          runbook_url: Docs/runbooks.md#apusuploadsbehind

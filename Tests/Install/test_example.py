@@ -1,17 +1,20 @@
 """The example package, which depends on this repository by git URL."""
 
+import json
 import shutil
 
 import pytest
 
-from Harness.apus_process import ROOT
-from installation import build_environment, code_blocks, publish, run
+from Harness.apus_process import ROOT, apus
+from Harness.waiting import wait_until
+from installation import background, build_environment, code_blocks, publish, run
 
 EXAMPLE = ROOT / "Examples/ProduceConsume"
 
 
-def test_the_manual_shows_the_example_program():
-    assert (EXAMPLE / "Sources/main.swift").read_text() in code_blocks("swift-client.md", "swift")
+@pytest.mark.parametrize("name", ["ProduceConsume", "WorkQueue"])
+def test_the_manual_shows_the_example_program(name):
+    assert (ROOT / "Examples" / name / "Sources/main.swift").read_text() in code_blocks("swift-client.md", "swift")
 
 
 @pytest.mark.long
@@ -29,8 +32,22 @@ def test_the_example_builds_and_prints_what_the_manual_shows(tmp_path, start):
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
-def test_the_queue_example_builds(tmp_path):
+def test_the_queue_example_builds_and_finishes_its_jobs(tmp_path, start):
     ignored = shutil.ignore_patterns(".build", "Package.resolved")
     package = shutil.copytree(ROOT / "Examples/WorkQueue", tmp_path / "example", ignore=ignored)
     run("swift", "build", cwd=package, env={**build_environment(), "APUS_GIT_URL": publish(tmp_path)}, timeout=1700)
-    assert run(package / ".build/debug/WorkQueue", "127.0.0.1:port", status=1).stderr.startswith("error: ")
+    check_worker(package / ".build/debug/WorkQueue", start({"http.listener": ""}).address)
+
+
+def check_worker(program, address):
+    def command(line, **options):
+        return apus(*line.split(), "--bootstrap", address, **options).stdout
+
+    command("topic create jobs")
+    command("produce jobs", input="9\nnine\n")
+    command("group reset-offsets workers --share --topic jobs --to-earliest")
+    with background(program, address) as worker:
+        wait_until(lambda: json.loads(command("group describe workers --json"))["offsets"][0]["lag"] == 0, "an empty queue")
+        worker.kill()
+        assert worker.stdout.read().splitlines() == ["job 0, delivery 1: the square root of 9.0 is 3.0", "job 1: rejected"]
+    assert run(program, "127.0.0.1:port", status=1).stderr.startswith("error: ")

@@ -16,6 +16,8 @@ do {
       print("job \(record.offset), delivery \(record.deliveryCount): the square root of \(number) is \(number.squareRoot())")
       consumer.acknowledge(record, as: .accept)
     }
+    // Output to a pipe is buffered, and a result must be written before its job is acknowledged.
+    fflush(nil)
     for case (let partition, let error?) in await consumer.commit() { print("jobs of \(partition) may run again: \(error)") }
   }
   await consumer.close()

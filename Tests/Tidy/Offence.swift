@@ -18,9 +18,14 @@ extension SourceText {
   func offence(_ index: Int, _ message: String) -> Offence { Offence(path: self.path, line: index + 1, message: message) }
 
   /// An offence for every line of `lines` that `pattern` matches.
-  func offences(in lines: [String], matching pattern: some RegexComponent, _ message: (Substring) -> String) -> [Offence] {
+  ///
+  /// - Parameter hints: every match contains one of them. Other lines are skipped.
+  func offences(
+    in lines: [String], matching pattern: some RegexComponent, hints: [String] = [""], _ message: (Substring) -> String
+  ) -> [Offence] {
     lines.enumerated().compactMap { index, line in
-      line.firstMatch(of: pattern).map { self.offence(index, message(line[$0.range])) }
+      guard hints.contains(where: line.hasBytes) else { return nil }
+      return line.firstMatch(of: pattern).map { self.offence(index, message(line[$0.range])) }
     }
   }
 }

@@ -26,7 +26,7 @@ enum Rules {
       import \s+ (?: (?: struct|class|enum|protocol|func|var|let|typealias ) \s+ )? (\w+)
       /#
     return file.code.enumerated().compactMap { index, line in
-      guard let module = line.firstMatch(of: pattern).map({ String($0.output.1) }) else { return nil }
+      guard line.hasBytes("import"), let module = line.firstMatch(of: pattern).map({ String($0.output.1) }) else { return nil }
       let product = ImportTable.products[module] ?? module
       if ImportTable.allowed[target]?.contains(product) == true || module == "Swift" { return nil }
       if let layers = ImportTable.toolchain[module] {
@@ -61,8 +61,10 @@ enum Rules {
       (?: : \s* (?: \[ [^\[\]:()]+ : | Set< | Dictionary< )
       | = \s* (?: \[ [^\[\]:()]+ : .* \]\( | Set[<\(] | Dictionary[<\(] ) )
       /#.wordBoundaryKind(.simple)
-    let names = Set(file.code.flatMap { line in line.matches(of: declaration).map { String($0.output.1) } })
+    let declaring = file.code.filter { $0.hasBytes("var") || $0.hasBytes("let") }
+    let names = Set(declaring.flatMap { line in line.matches(of: declaration).map { String($0.output.1) } })
     return file.code.enumerated().compactMap { index, line in
+      guard names.contains(where: line.hasBytes) else { return nil }
       if line.contains("sorted") || file.lines[max(0, index - 1)...index].contains(where: { $0.contains("any order") }) { return nil }
       let loop = #/\bin\s+(?:[\w.]+?\.)??(\w+)(?:\.(?:keys|values))?\s*(?:\{|where\b)/#.wordBoundaryKind(.simple)
       let method = #/
@@ -78,13 +80,14 @@ enum Rules {
 
   static func uncheckedSendable(_ file: SourceText) -> [Offence] {
     guard let layer = file.layer, layer != "Edges" else { return [] }
-    return file.offences(in: file.code, matching: #/@unchecked\s+Sendable|nonisolated\(unsafe\)/#) { "\($0) outside Edges" }
+    let pattern = #/@unchecked\s+Sendable|nonisolated\(unsafe\)/#
+    return file.offences(in: file.code, matching: pattern, hints: ["@unchecked", "nonisolated"]) { "\($0) outside Edges" }
   }
 
   /// The compiler wraps such a closure in two more functions each time that the lock is taken, so that after a week a call of it is a
   /// million deep. In a structure it stays what it is.
   static func lockedClosures(_ file: SourceText) -> [Offence] {
-    file.offences(in: file.code, matching: #/\bMutex<[^>]*\)\s*(?:throws\s*)?->/#) { _ in
+    file.offences(in: file.code, matching: #/\bMutex<[^>]*\)\s*(?:throws\s*)?->/#, hints: ["Mutex<"]) { _ in
       "put the closure into a struct: the lock wraps it anew at each look"
     }
   }
@@ -95,8 +98,8 @@ enum Rules {
     guard file.layer == "Engine" else { return [] }
     let keyPath = #/(?:[mM]ap|filter|contains|allSatisfy|first)\((?:\w+:\s*)?\\\.[a-zA-Z]\w*/#
     let sorting = #/\.sort(?:ed)?(?:\(\)|\(by:|\s*\{)/#
-    return file.offences(in: file.code, matching: keyPath) { "\($0): write a closure instead of the key path" }
-      + file.offences(in: file.code, matching: sorting) { "\($0): use Base's `ordered`" }
+    return file.offences(in: file.code, matching: keyPath, hints: ["\\."]) { "\($0): write a closure instead of the key path" }
+      + file.offences(in: file.code, matching: sorting, hints: [".sort"]) { "\($0): use Base's `ordered`" }
   }
 
   /// A part that can reach an assembly can reach all the other parts. An extension in another file needs the owner's state not private.
@@ -124,7 +127,7 @@ enum Rules {
     // Written in pieces, so that this line does not report itself.
     let words = ["TO" + "DO", "FIX" + "ME", "XX" + "X", "HA" + "CK"]
     return file.lines.enumerated().compactMap { index, line in
-      words.first { word in line.ranges(of: word).contains { Self.standsAlone($0, in: line) } }
+      words.first { word in line.hasBytes(word) && line.ranges(of: word).contains { Self.standsAlone($0, in: line) } }
         .map { file.offence(index, "\($0): do it, or leave it out") }
     }
   }
@@ -136,13 +139,13 @@ enum Rules {
   }
 
   static func tabs(_ file: SourceText) -> [Offence] {
-    file.offences(in: file.lines, matching: #/\t/#) { _ in "a tab" }
+    file.offences(in: file.lines, matching: #/\t/#, hints: ["\t"]) { _ in "a tab" }
   }
 
   static func machinePaths(_ file: SourceText) -> [Offence] {
     let roots = ["wo" + "rk", "ro" + "ot", "ho" + "me", "opt/sw" + "ift", "Us" + "ers"]
     return file.lines.enumerated().compactMap { index, line in
-      roots.first { Self.startsPath("/\($0)/", line) }
+      roots.first { line.hasBytes($0) && Self.startsPath("/\($0)/", line) }
         .map { file.offence(index, "/\($0) exists on one machine only") }
     }
   }

@@ -7,7 +7,10 @@ import Testing
   /// are those that a debug build finds in a few seconds.
   @Suite("Mutants in a cluster")
   struct ClusterMutantTests {
-    @Test("Every bug is found within its seeds", arguments: Campaign.cases(MutantCase.all.filter(\.isQuick)))
+    /// The quick suite keeps one that needs faults. `SimCommandTests` finds one that needs none.
+    static let cases: [MutantCase] = MutantCase.all.filter { Campaign.isLong ? $0.isQuick : $0.mutant == "showsUncommitted" }
+
+    @Test("Every bug is found within its seeds", arguments: cases)
     func found(_ mutant: MutantCase) {
       let report = mutant.find()
       #expect(report != nil, "nothing was found in seeds \(mutant.seeds)")

@@ -37,7 +37,7 @@ struct SimulationTests {
     }
   }
 
-  @Test("Consumer groups of both protocols keep their promises while coordinators die")
+  @Test("Consumer groups of both protocols keep their promises while coordinators die", .enabled(if: Campaign.isLong))
   func groups() {
     var options = Self.options
     options.load = .groups

@@ -16,9 +16,13 @@ import Musl
 /// them ten times faster: `RAFT_SEEDS=0-20000 swift test -c release --disable-xctest --enable-swift-testing --filter RaftSimulation`.
 @Suite("A quorum in trouble")
 struct SimulationTests {
-  static var seeds: Range<UInt64> {
+  static var seeds: Range<UInt64> { Self.seedRange(quick: 40..<60) }
+
+  /// - Parameter quick: the seeds of the quick suite. They must reach every event that the test counts.
+  static func seedRange(quick: Range<UInt64>) -> Range<UInt64> {
     let parts = getenv("RAFT_SEEDS").map { String(cString: $0) }?.split(separator: "-").compactMap { UInt64($0) } ?? []
-    return parts.count == 2 && parts[0] < parts[1] ? parts[0]..<parts[1] : 0..<100
+    let usual: Range<UInt64> = Campaign.isLong ? 0..<100 : quick
+    return parts.count == 2 && parts[0] < parts[1] ? parts[0]..<parts[1] : usual
   }
 
   @Test("Keeps Raft's promises whatever happens, and recovers when it is over")
@@ -37,7 +41,7 @@ struct SimulationTests {
   @Test("Votes and confirmations over a voter's own connections keep the same promises")
   func unreachableVoters() {
     var counts = SimCounts()
-    for seed in Campaign.seeds(Self.seeds) {
+    for seed in Self.seedRange(quick: 0..<4) {
       let run = SimRun(seed: seed, focus: .unreachable)
       counts.add(run.counts)
       if run.violation != nil { Issue.record("\(SimRun.story(of: seed, focus: .unreachable))") }

@@ -25,7 +25,7 @@ import Testing
   }
 
   /// Tests nothing of its own: says that the lives are full enough.
-  @Test func muchHappens() {
+  @Test(.enabled(if: Campaign.isLong)) func muchHappens() {
     var counts: [String: Int] = [:]
     for seed in 0..<Self.seeds / 2 { counts.merge(Self.live(seed: seed, mutant: nil).counts) { $0 + $1 } }
     let needed = [

@@ -15,7 +15,7 @@ struct SimulationTests {
     }
   }
 
-  @Test("With nothing wrong the ISR never changes, whatever the load does", arguments: 0..<6)
+  @Test("With nothing wrong the ISR never changes, whatever the load does", arguments: Campaign.seeds(0..<6))
   func calm(seed: UInt64) {
     var profile = Profile(seed: seed)
     profile.faults = []
@@ -35,7 +35,7 @@ struct SimulationTests {
   }
 
   #if APUS_MUTANTS
-    @Test("Every deliberate bug is found", arguments: MutantCase.all)
+    @Test("Every deliberate bug is found", arguments: Campaign.cases(MutantCase.all))
     func mutants(_ bug: MutantCase) {
       #expect(bug.firstSeed() != nil)
     }

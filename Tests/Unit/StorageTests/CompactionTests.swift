@@ -11,7 +11,8 @@ import VirtualWorld
 
 @Suite("Compaction of a log")
 struct CompactionTests {
-  private func run(_ seeds: Range<UInt64>, _ options: CompactionSimulation.Options) {
+  private func run(_ all: Range<UInt64>, _ options: CompactionSimulation.Options) {
+    let seeds = Campaign.seeds(all)
     var (failures, rounds, sealed) = (0, 0, 0)
     for seed in seeds {
       var simulation = CompactionSimulation(seed: seed, options: options)

@@ -6,6 +6,7 @@ import Model
 import NIOCore
 import Records
 import Storage
+import TestSupport
 import Testing
 import VirtualWorld
 
@@ -217,7 +218,8 @@ struct DamageTests {
   @Test("No reader gets a changed bit of what an earlier process wrote, and all else can be read")
   func reading() throws {
     var lostCount = 0
-    for seed in 0..<150 as Range<UInt64> {
+    let seeds = Campaign.seeds(0..<150)
+    for seed in seeds {
       var log = try Case(seed: seed)
       let what = try log.damage([.log, .sealedLog])
       let unreadable = log.unreadable("seed \(seed), \(what)")
@@ -225,7 +227,7 @@ struct DamageTests {
       // One batch or frame, and what lies between it and the next landmark.
       #expect(unreadable.count < 40, "seed \(seed), \(what): \(unreadable)")
     }
-    #expect(lostCount > 150)
+    #expect(lostCount > seeds.count)
   }
 
   /// Simulation seed 4000384: a broker that lost power had to read a damaged frame for its producers, and took the log out of service.
@@ -250,7 +252,8 @@ struct DamageTests {
   @Test("Every changed bit of a segment is found, said by its offsets, and repaired from another replica")
   func repairing() throws {
     var (repairedCount, harmlessCount) = (0, 0)
-    for seed in 1_000..<1_200 as Range<UInt64> {
+    let seeds = Campaign.seeds(1_000..<1_200)
+    for seed in seeds {
       var log = try Case(seed: seed, reopens: seed % 4 > 0)
       let what = "seed \(seed), \(try log.damage([.log, .sealedLog]))"
       let damaged = try log.scrub().filter { !$0.damages.isEmpty }
@@ -271,7 +274,7 @@ struct DamageTests {
       #expect(try log.scrub().allSatisfy { $0.damages.isEmpty }, "\(what)")
       #expect(try log.findsTimes(), "\(what)")
     }
-    #expect(repairedCount > 160 && harmlessCount < 10, "\(repairedCount) repaired, \(harmlessCount) harmless")
+    #expect(repairedCount > seeds.count * 4 / 5 && harmlessCount < seeds.count / 20, "\(repairedCount) repaired, \(harmlessCount) harmless")
   }
 
   /// Found by reading: tombstones that are gone there brought back here what they had deleted.
@@ -374,7 +377,8 @@ struct DamageTests {
   @Test("A wrong index is found and made anew")
   func indexes() throws {
     var foundCount = 0
-    for seed in 2_000..<2_150 as Range<UInt64> {
+    let seeds = Campaign.seeds(2_000..<2_150)
+    for seed in seeds {
       var log = try Case(seed: seed)
       let what = "seed \(seed), \(try log.damage([.offsetIndex, .timeIndex]))"
       #expect(log.unreadable(what).isEmpty, "\(what)")
@@ -384,12 +388,12 @@ struct DamageTests {
       #expect(try log.scrub().allSatisfy { $0.damages.isEmpty }, "\(what)")
       #expect(log.log.takeNotices().isEmpty, "\(what)")
     }
-    #expect(foundCount >= 150)
+    #expect(foundCount >= seeds.count)
   }
 
   @Test("A sound log has no damage, whoever wrote it")
   func sound() throws {
-    for seed in 3_000..<3_060 as Range<UInt64> {
+    for seed in Campaign.seeds(3_000..<3_060) {
       var log = try Case(seed: seed, reopens: seed % 2 == 0)
       #expect(try log.scrub().allSatisfy { $0.damages.isEmpty })
       #expect(log.log.takeNotices().isEmpty)

@@ -5,7 +5,7 @@ SHELL := bash
 .PHONY: help build build-apus demo test test-long lint docs sim sweep mutants elections run cluster cluster-down failover bench \
   bench-slow-disk bench-even-load bench-controller \
   bench-replicated bench-security bench-reference micro image up down tidy fuzz clean test-swift test-compute build-tests \
-  test-live test-python test-serial dependencies test-release test-debug
+  test-live test-python test-serial dependencies test-release test-debug build-release
 
 # Docs/internals/build.md explains these flags. DEBUG_INFO=dwarf adds line numbers to backtraces and profiles.
 DEBUG_INFO ?= none
@@ -28,8 +28,8 @@ BINARY_FROM ?= build
 DOCKER ?= docker
 IMAGE_ARGUMENTS = --build-arg BINARY_FROM=$(BINARY_FROM) --build-arg SOURCE_COMMIT=$(shell git rev-parse --short=12 HEAD 2>/dev/null)
 
-# Tests with sockets and clocks of their own. They go apart from those that compute for seconds on end: Swift Testing runs all on as
-# many threads as there are processors, and a test that waits for its turn must not run out of time. They also run one at a time.
+# Tests with sockets and clocks of their own. They go apart from those that compute for seconds on end: those use all
+# processors, and a test that waits for its turn must not run out of time. They also run one at a time.
 LIVE := ^((KafkaClientTests|NIONetworkTests|NIOServerTests|ApusTests|ConsoleTests|ObservabilityTests)\.|BrokerTests\.FetcherChurnTests|SASLTests\.(LoginTests|OAuthTests))
 
 WHEN_IDLE = $(if $(shell command -v chrt),chrt --idle 0,nice -n 19)
@@ -62,7 +62,7 @@ test: ## install what the tests need, and run the quick suite
 	@$(MAKE) --no-print-directory timed-test-serial
 
 # Tests that run make must not inherit the job server.
-test-release: timed-build
+test-release: timed-build-release
 	@MAKEFLAGS= $(MAKE) --no-print-directory timed-test-python
 
 test-debug:
@@ -81,8 +81,8 @@ test-long: ## run every test, with all seeds and the long campaigns
 test-swift: build-tests ## run the Swift tests that match FILTER
 	$(SWIFT_TEST) --filter '$(FILTER)' $(REQUIRE_TESTS)
 
-test-compute: build-tests
-	$(SWIFT_TEST) --skip '$(LIVE)' $(REQUIRE_TESTS)
+test-compute:
+	.ci/swift-tests .build/tests/debug/apusPackageTests.xctest '$(LIVE)'
 
 test-live:
 	$(SWIFT_TEST) --no-parallel --filter '$(LIVE)' $(REQUIRE_TESTS)
@@ -92,6 +92,10 @@ test-python:
 
 test-serial:
 	$(PYTEST) Tests -m '$(MARKERS) serial'
+
+# Unlike `build`, this plans once, and compiles the simulator beside the server.
+build-release:
+	$(RELEASE)
 
 build-tests:
 	@.ci/setup build

@@ -38,7 +38,8 @@ enum ImportTable {
     "Environment": ["Base", "Model", "NIOCore"],
     "Storage": ["Base", "Model", "Records", "Compression", "LogCore", "Environment", "NIOCore", "Collections"],
     "Peers": ["Base", "Model", "Wire", "Environment", "NIOCore"],
-    "RemoteLog": ["Base", "Model", "Compression", "Records", "Wire", "LogCore", "Replication", "Tiering", "Environment", "Peers", "NIOCore"],
+    "RemoteLog": Set(
+      Self.ground + ["Compression", "Records", "Wire", "LogCore", "Replication", "Tiering", "Environment", "Peers", "NIOCore"]),
     "Controller": [
       "Base", "Model", "Compression", "JSON", "Wire", "Records", "Election", "Raft", "ConfigCore", "Metadata", "LogCore", "Storage",
       "Environment", "Peers", "NIOCore", "AccessControl",

@@ -106,7 +106,9 @@ def test_transactions_span_segments_and_tiers(broker):
 
 def test_a_share_group_takes_remote_records(broker):
     topic = remote_topic(broker, 500)
-    lines = topic.run("consume", topic.name, "--share", "--group", "workers", "--from-beginning", "--json", "--count", 500).stdout.splitlines()
+    lines = topic.run(
+        "consume", topic.name, "--share", "--group", "workers", "--from-beginning", "--json", "--count", 500
+    ).stdout.splitlines()
     assert {record["offset"]: record["payload"].encode() for record in map(json.loads, lines)} == topic.written
 
 

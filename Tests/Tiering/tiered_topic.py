@@ -11,8 +11,11 @@ from Harness.tiering import EARLIEST_LOCAL, LATEST, offset
 from Harness.waiting import wait_until
 
 SETTINGS = {
-    "remote.log.manager.task.interval.ms": 100, "remote.storage.cache.bytes": 1 << 20, "offsets.topic.num.partitions": 1,
-    "share.coordinator.state.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
+    "remote.log.manager.task.interval.ms": 100,
+    "remote.storage.cache.bytes": 1 << 20,
+    "offsets.topic.num.partitions": 1,
+    "share.coordinator.state.topic.num.partitions": 1,
+    "transaction.state.log.num.partitions": 1,
 }
 CONFIG = {"remote.storage.enable": "true", "segment.bytes": 100_000, "local.retention.bytes": 1, "file.delete.delay.ms": 0}
 NUMBERS = itertools.count()
@@ -42,14 +45,24 @@ class TieredTopic:
         producer, reports = self.producer() if producer is None else producer, []
         for number in range(count):
             value = f"{next(NUMBERS):09} ".encode() * 100
-            producer.produce(self.name, value, timestamp=timestamps[number] if timestamps else 0, on_delivery=lambda *report: reports.append(report))
+            producer.produce(
+                self.name, value, timestamp=timestamps[number] if timestamps else 0, on_delivery=lambda *report: reports.append(report)
+            )
         assert producer.flush(60) == 0 and [error for error, _ in reports] == [None] * count
         self.written |= {record.offset(): record.value() for _, record in reports}
         return [record.offset() for _, record in reports]
 
     def consumer(self, start=OFFSET_BEGINNING, settings=None, also=()):
-        consumer = Consumer({"bootstrap.servers": self.bootstrap, "group.id": "g", "enable.auto.commit": False, "auto.offset.reset": "error",
-                             "check.crcs": True, **(settings or {})})
+        consumer = Consumer(
+            {
+                "bootstrap.servers": self.bootstrap,
+                "group.id": "g",
+                "enable.auto.commit": False,
+                "auto.offset.reset": "error",
+                "check.crcs": True,
+                **(settings or {}),
+            }
+        )
         consumer.assign([TopicPartition(name, 0, start) for name in (self.name, *also)])
         return consumer
 
@@ -64,8 +77,14 @@ class TieredTopic:
     def wait_until_remote(self, *brokers):
         """Until only the active segment is local."""
         for broker in brokers:
-            wait_until(lambda broker=broker: offset(broker, self.name, LATEST) > max(self.written)
-                       and offset(broker, self.name, EARLIEST_LOCAL) > max(self.written) - 100, f"{self.name} is remote", 60)
+            wait_until(
+                lambda broker=broker: (
+                    offset(broker, self.name, LATEST) > max(self.written)
+                    and offset(broker, self.name, EARLIEST_LOCAL) > max(self.written) - 100
+                ),
+                f"{self.name} is remote",
+                60,
+            )
 
     def segments(self, bucket):
         return sorted(key for key in bucket.list(self.prefix) if key.endswith(".log.zst"))

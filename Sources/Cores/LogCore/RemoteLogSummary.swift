@@ -24,12 +24,14 @@ public struct RemoteLogSummary: Hashable, Sendable {
 
   public init?(text: String) {
     guard let rows = CheckpointText.rows(of: text, columnCount: 2), rows.prefix(3).map({ $0[0] }) == ["start", "end", "timestamp"],
-      let start = Int64(rows[0][1]), let end = Int64(rows[1][1]), let timestamp = Int64(rows[2][1]), min(start, end) >= 0, max(start, end) < 1 << 62,
+      let start = Int64(rows[0][1]), let end = Int64(rows[1][1]), let timestamp = Int64(rows[2][1]), min(start, end) >= 0,
+      max(start, end) < 1 << 62,
       timestamp >= -1
     else { return nil }
     (self.startOffset, self.endOffset, self.maxTimestamp) = (Offset(start), Offset(end), Timestamp(timestamp))
     for row in rows[3...] {
-      guard let epoch = Int32(row[0]), let offset = Int64(row[1]), self.epochs.assign(LeaderEpoch(epoch), startOffset: Offset(offset)) else {
+      guard let epoch = Int32(row[0]), let offset = Int64(row[1]), self.epochs.assign(LeaderEpoch(epoch), startOffset: Offset(offset))
+      else {
         return nil
       }
     }

@@ -10,5 +10,7 @@ public struct LocalLogStart: Hashable, Sendable {
   /// A producer snapshot.
   public var producers: [UInt8]
 
-  public init(offset: Offset, summary: String, producers: [UInt8]) { (self.offset, self.summary, self.producers) = (offset, summary, producers) }
+  public init(offset: Offset, summary: String, producers: [UInt8]) {
+    (self.offset, self.summary, self.producers) = (offset, summary, producers)
+  }
 }

@@ -62,7 +62,9 @@ public struct LocalLog: Hashable, Sendable {
     }
     var all: [SegmentSummary] = []
     for segment in manifest.segments where segment.endOffset > start && segment.baseOffset < localStart {
-      let byteCount: Int64 = Self.share(of: segment.byteCount, in: segment.baseOffset..<segment.endOffset, below: localStart)
+      // The last one can overlap local segments. A size that is too high would delete what `retention.bytes` keeps.
+      let overlap: Int64 = self.segments.prefix { $0.baseOffset < segment.endOffset }.reduce(0) { $0 + $1.byteCount }
+      let byteCount: Int64 = max(0, segment.byteCount - overlap)
       all.append(SegmentSummary(baseOffset: segment.baseOffset, byteCount: byteCount, largestTimestamp: segment.retentionTime))
     }
     return self.retentionEnd(of: all + self.segments, self.config)

@@ -83,7 +83,9 @@ public struct RemoteManifest: Hashable, Sendable {
 
   /// Forgets the records from `offset` on, and returns the segments that have any.
   mutating func truncate(to offset: Offset) -> [RemoteSegment] {
-    while let last = self.pages.last?.segments.last, last.endOffset > offset { self.recent = self.pages.removeLast().segments + self.recent }
+    while let last = self.pages.last?.segments.last, last.endOffset > offset {
+      self.recent = self.pages.removeLast().segments + self.recent
+    }
     let removed: [RemoteSegment] = self.recent.filter { $0.endOffset > offset }
     self.recent.removeAll { $0.baseOffset >= offset }
     if self.endOffset > offset, !self.recent.isEmpty { self.recent[self.recent.count - 1].endOffset = offset }

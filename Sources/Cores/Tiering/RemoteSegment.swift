@@ -41,7 +41,9 @@ public struct RemoteSegment: Hashable, Sendable {
   /// 0 for the partition's own objects. Otherwise it was restored, and they are in `RemoteManifest.sources[source - 1]`.
   public var source: Int16 = 0
 
-  public init(id: UploadID, offsets: Range<Offset>) { (self.id, self.baseOffset, self.endOffset) = (id, offsets.lowerBound, offsets.upperBound) }
+  public init(id: UploadID, offsets: Range<Offset>) {
+    (self.id, self.baseOffset, self.endOffset) = (id, offsets.lowerBound, offsets.upperBound)
+  }
 
   public var isRestored: Bool { self.source != 0 }
   /// From when `retention.ms` counts.

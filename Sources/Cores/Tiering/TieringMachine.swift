@@ -107,7 +107,10 @@ public struct TieringMachine: Sendable {
     self.schedule?.noteUploaded(upTo: uploadedEnd, log)
     guard self.pending == nil, !self.isBackingOff else { return }
     do throws(TieringFault) {
-      guard let request = try self.nextRequest(&log, mayWrite: mayWrite, &effects) else { return (self.fault, self.backoff) = (nil, .zero) }
+      guard let request = try self.nextRequest(&log, mayWrite: mayWrite, &effects) else {
+        (self.fault, self.backoff) = (nil, .zero)
+        return
+      }
       self.send(request, log, &effects)
     } catch {
       self.loadedEpoch = nil
@@ -176,7 +179,8 @@ public struct TieringMachine: Sendable {
   }
 
   /// The manifest without what the leader's log has deleted or never had.
-  private func reconciled(_ stored: RemoteManifest, _ log: inout LocalLog, _ effects: inout [Effect]) throws(TieringFault) -> RemoteManifest {
+  private func reconciled(_ stored: RemoteManifest, _ log: inout LocalLog, _ effects: inout [Effect]) throws(TieringFault) -> RemoteManifest
+  {
     var wanted: RemoteManifest = stored
     if log.config.deletesRemoteLog {
       Self.advanceStart(of: &log, to: log.lineage.localStart, &effects)
@@ -240,12 +244,18 @@ public struct TieringMachine: Sendable {
     case (.loadSource(let source), .loaded(let found)):
       if let leading { self.send(self.commit((found ?? RemoteManifest()).restored(from: source), leading), log, &effects) }
     case (.upload(_, let epochs), .uploaded(let segments)):
-      guard let leading, var next = self.manifest else { return self.sweeps = SweepSchedule() }
+      guard let leading, var next = self.manifest else {
+        self.sweeps = SweepSchedule()
+        return
+      }
       next.append(segments, epochs: epochs)
       self.send(self.commit(next, leading), log, &effects)
     case (.commit(let next, _), .done): self.committed(next, log, &effects)
     case (.list, .listed(let names, let token)):
-      guard let leading, var audit = self.audit.take() else { return self.audit = nil }
+      guard let leading, var audit = self.audit.take() else {
+        self.audit = nil
+        return
+      }
       self.garbage += audit.orphans(among: names, upTo: self.mutant.is(.sweepsLaterEpochs) ? LeaderEpoch(.max) : leading)
       audit.token = token
       if token == nil { self.finish(audit, leading, log, &effects) } else { self.audit = audit }
@@ -263,7 +273,9 @@ public struct TieringMachine: Sendable {
     } else {
       self.garbage += old.objectNames(droppedBy: next, countMax: Self.garbageCountMax - self.garbage.count)
     }
-    if next.endOffset < old.endOffset, next.diverged.count > old.diverged.count { effects.append(.diverged(next.endOffset..<old.endOffset)) }
+    if next.endOffset < old.endOffset, next.diverged.count > old.diverged.count {
+      effects.append(.diverged(next.endOffset..<old.endOffset))
+    }
     if !self.hasClaimed || self.garbage.count >= Self.garbageCountMax { self.sweeps = SweepSchedule() }
     (self.manifest, self.isStored, self.hasClaimed) = (next, true, true)
   }

@@ -35,7 +35,9 @@ struct UploadSchedule: Sendable {
     self.marks.append((self.dueEnd(log), now))
   }
 
-  mutating func noteUploaded(upTo end: Offset, _ log: LocalLog) { self.marks.removeAll { $0.end <= end || log.config.tiering?.copies != true } }
+  mutating func noteUploaded(upTo end: Offset, _ log: LocalLog) {
+    self.marks.removeAll { $0.end <= end || log.config.tiering?.copies != true }
+  }
 
   /// Since when the oldest record that is not uploaded has been due.
   var lagStart: Instant? { self.marks.first?.time }

@@ -92,7 +92,8 @@ public final class RemotePartition: Sendable {
     case .request(let request): self.start(request, log)
     case .advanceLogStart(let offset): self.replica.advanceLogStart(to: offset)
     case .retry(let delay): self.services.runtime.after(delay) { self.send(.retry) }
-    case .diverged(let offsets): self.services.report(.diverged(self.name, offsets, url: self.objects.bucket.url(of: self.objects.directory)))
+    case .diverged(let offsets):
+      self.services.report(.diverged(self.name, offsets, url: self.objects.bucket.url(of: self.objects.directory)))
     case .applyLocalRetention:
       if self.published.withLock({ exchange(&$0.isRetentionQueued, with: true) }) { return }
       self.replica.applyLocalRetention {
@@ -119,7 +120,9 @@ public final class RemotePartition: Sendable {
         self.objects.commit(manifest, pages: pages[...], if: condition) { done($0.map { self.noting($0, .done) }) }
       }
     case .upload(let segments, _):
-      let upload: SegmentUpload = SegmentUpload(from: self.replica, to: directory, level: log.config.sealing?.level, services: self.services) {
+      let upload: SegmentUpload = SegmentUpload(
+        from: self.replica, to: directory, level: log.config.sealing?.level, services: self.services
+      ) {
         self.conclude($0.map { .uploaded($0) })
       }
       upload.start(segments)
@@ -139,7 +142,8 @@ public final class RemotePartition: Sendable {
     }
   }
 
-  private func run(within limit: TransferLimit, _ request: @escaping @Sendable (@escaping Bucket.Completion<TieringMachine.Input>) -> Void) {
+  private func run(within limit: TransferLimit, _ request: @escaping @Sendable (@escaping Bucket.Completion<TieringMachine.Input>) -> Void)
+  {
     limit.acquire {
       request { result in
         limit.release()
@@ -160,13 +164,16 @@ public final class RemotePartition: Sendable {
   /// A partition that never uploaded has no manifest. Neither has a wrong URL, which must not pass for an empty partition.
   private func load(source: String, _ done: @escaping Bucket.Completion<TieringMachine.Input>) {
     let objects: ManifestObjects
-    do throws(TieringFault) { objects = try self.services.objects(source: source, self.key.partition) } catch { return done(.failure(error)) }
+    do throws(TieringFault) { objects = try self.services.objects(source: source, self.key.partition) } catch {
+      return done(.failure(error))
+    }
     objects.load { result in
       guard case .success(nil) = result else { return done(result.map { .loaded($0?.manifest) }) }
       objects.bucket.read(RemoteCatalogObject.self, at: RemoteFormat.catalogKey) { result in
         let outcome: Result<TieringMachine.Input, TieringFault> = result.flatMap { catalog in
           catalog?.message.topics.contains { objects.directory.hasPrefix(RemoteFormat.directory(of: $0.topicId)) } == true
-            ? .success(.loaded(nil)) : .failure(TieringFault(.missing, "this broker finds no topic to restore at \(source) (remote.restore.source)"))
+            ? .success(.loaded(nil))
+            : .failure(TieringFault(.missing, "this broker finds no topic to restore at \(source) (remote.restore.source)"))
         }
         done(outcome)
       }

@@ -60,7 +60,8 @@ final class SegmentUpload: Sendable {
     // A rate limit counts whole parts.
     let countMax: Int = self.services.uploads.bytesPerSecond == nil ? Self.blocksPerPart : 1
     while offset < planned.endOffset, blocks.count < countMax {
-      blocks.append(try self.replica.batches(offset..<planned.endOffset, byteCount: self.services.sizes.blockByteCount, epoch: planned.id.epoch))
+      blocks.append(
+        try self.replica.batches(offset..<planned.endOffset, byteCount: self.services.sizes.blockByteCount, epoch: planned.id.epoch))
       offset = blocks[blocks.count - 1].endOffset
     }
     return blocks

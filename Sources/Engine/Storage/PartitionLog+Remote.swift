@@ -83,11 +83,15 @@ extension PartitionLog {
     }
     let base: Offset = self.segments.baseOffset
     var epochs: LeaderEpochCache = summary.epochs
-    for entry in storedEpochs.entries where entry.startOffset >= summary.endOffset { epochs.assign(entry.epoch, startOffset: entry.startOffset) }
+    for entry in storedEpochs.entries where entry.startOffset >= summary.endOffset {
+      epochs.assign(entry.epoch, startOffset: entry.startOffset)
+    }
     epochs.truncate(toEnd: base)
     for entry in self.leaderEpochs.entries where entry.startOffset >= base { epochs.assign(entry.epoch, startOffset: entry.startOffset) }
     if summary.endOffset < base { summary.maxTimestamp = Timestamp(.max) }
-    (summary.startOffset, summary.endOffset) = (max(summary.startOffset, self.store.checkpoints.logStartOffset(of: self.topicPartition)), base)
+    (summary.startOffset, summary.endOffset) = (
+      max(summary.startOffset, self.store.checkpoints.logStartOffset(of: self.topicPartition)), base
+    )
     self.start = LogStartOffsets(summary)
     self.start.replacesLostLog = isLost
     epochs.truncate(toStart: self.logStartOffset)

@@ -162,7 +162,8 @@ final class OffsetApis<Env: Environment>: Sendable {
           partition.offset = listed.offset.rawValue
           partition.leaderEpoch = listed.leaderEpoch.rawValue
           if let start = listed.localStart {
-            (partition.remoteLogSummary, partition.producerSnapshot) = (ByteBuffer(string: start.summary), ByteBuffer(bytes: start.producers))
+            partition.remoteLogSummary = ByteBuffer(string: start.summary)
+            partition.producerSnapshot = ByteBuffer(bytes: start.producers)
           }
         case .failure(let refusal):
           // The code came with v5 (KIP-207); before, a client that waits for a leader does the right thing as well.

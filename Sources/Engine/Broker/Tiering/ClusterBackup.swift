@@ -31,7 +31,8 @@ struct ClusterBackup<Env: Environment>: BackupSource {
       let config: TopicConfig = catalog.topic(.id(topic.id))?.config ?? self.node.config.topicDefaults
       let replicaCount: Int = topic[PartitionID(0)].map { $0.assignedReplicas.count - $0.removingReplicas.count } ?? 1
       return .init(
-        name: topic.name, topicId: topic.id, partitionCount: Int32(topic.partitions.count), replicationFactor: Int16(clamping: replicaCount),
+        name: topic.name, topicId: topic.id, partitionCount: Int32(topic.partitions.count),
+        replicationFactor: Int16(clamping: replicaCount),
         configs: image.configs(of: .topic(topic.name)).pairs.map { .init(name: $0.name, value: $0.value) },
         retentionMs: config.retention?.wholeMilliseconds ?? -1, retentionBytes: config.retentionBytes ?? -1, hasObjects: config.isTiered)
     }

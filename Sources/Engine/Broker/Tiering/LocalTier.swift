@@ -25,7 +25,9 @@ struct LocalTier<Env: Environment>: TieredReplica {
   }
 
   func resume(after summary: RemoteLogSummary, epoch: LeaderEpoch) throws(TieringFault) {
-    if let partition, let error = PartitionTiering(partition).resume(after: summary, epoch: epoch) { throw TieringFault(.localDisk, "\(error)") }
+    if let partition, let error = PartitionTiering(partition).resume(after: summary, epoch: epoch) {
+      throw TieringFault(.localDisk, "\(error)")
+    }
   }
 
   func wakeReaders() { self.partition?.step { state, _ in state.watchers.invalidate() } }
@@ -63,7 +65,8 @@ struct LocalTier<Env: Environment>: TieredReplica {
     }
     let bytes: ByteBuffer
     do throws(DiskError) { bytes = try RecordSlice(slice)?.bytes() ?? ByteBuffer() } catch { throw .disk(error) }
-    var batches: LocalBatches = LocalBatches(bytes, endOffset: slice.isEmpty ? offsets.upperBound : slice.nextOffset, abortedTransactions: aborted)
+    var batches: LocalBatches = LocalBatches(
+      bytes, endOffset: slice.isEmpty ? offsets.upperBound : slice.nextOffset, abortedTransactions: aborted)
     if let damage = Self.verify(&batches, from: start) { throw .corrupt(path: path, position: slice.position, reason: damage) }
     return batches
   }

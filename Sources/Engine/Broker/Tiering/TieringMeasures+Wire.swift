@@ -5,10 +5,11 @@ import Tiering
 import Wire
 
 extension TieringMeasures {
-  /// - Parameter wanted: nil for all. Partitions with a fault or a lag are described in any case.
+  /// - Parameter wanted: nil for all. Partitions that are resuming, or have a fault or a lag, are described in any case.
   func describe(_ wanted: Set<TopicPartition>?, into response: inout DescribeLogDirsResponse) {
     response.remoteStore = .init(url: self.url, faultKind: self.fault?.kind.rawValue ?? "", fault: self.fault?.message ?? "")
-    for (name, status) in self.partitions where wanted?.contains(name) != false || status.fault != nil || status.lagByteCount > 0 {
+    for (name, status) in self.partitions {
+      guard wanted?.contains(name) != false || status.fault != nil || status.lagByteCount > 0 || status.hold == .resuming else { continue }
       response.tieredReplicas.append(
         .init(
           topic: name.topic, partitionIndex: name.partition.rawValue, isLeader: status.isLeader,

@@ -94,9 +94,10 @@ final class CatalogSync: Sendable {
     switch CatalogRule.decide(stored: ClusterOutline(stored), own: ClusterOutline(own), mutant: self.services.runtime.mutant) {
     case .foreign:
       let (url, id): (String, String) = (self.services.bucket.url, stored.clusterId)
+      let mark: String = id == own.clusterId ? "the same cluster ID but other disks" : "the ID \(id)"
       throw TieringFault(
         .sharedPrefix,
-        "\(url) belongs to another cluster, with \(id == own.clusterId ? "the same cluster ID but other disks" : "the ID \(id)"), so nothing "
+        "\(url) belongs to another cluster, with \(mark), so nothing "
           + "is written there. Give this cluster its own remote.storage.url; apus cluster restore --from \(url) brings the other's topics")
     case .keep: break
     case .replace(let deletesMissingTopics):
@@ -107,7 +108,9 @@ final class CatalogSync: Sendable {
         topic.isLost = topic.isLost || !deletesMissingTopics
         if topic.isLost { own.topics.append(topic) } else { own.deletedTopics.append(.init(topicId: topic.topicId, deleteTime: time)) }
       }
-      if (own.topics, own.acls, own.directoryIds, own.recoveryCount) != (stored.topics, stored.acls, stored.directoryIds, stored.recoveryCount) {
+      if (own.topics, own.acls, own.directoryIds, own.recoveryCount) != (
+        stored.topics, stored.acls, stored.directoryIds, stored.recoveryCount
+      ) {
         stored = own
       }
     }
@@ -121,7 +124,8 @@ final class CatalogSync: Sendable {
     let impossible: WriteCondition = .version(ObjectVersion("\"" + String(repeating: "0", count: 32) + "\""))
     self.services.bucket.put(RemoteFormat.catalogKey, RemoteFormat.encode(catalog), if: impossible) { result in
       guard case .failure(let fault) = result else {
-        return self.fail(TieringFault(.misconfigured, "\(self.services.bucket.url) ignores conditional writes (If-Match), which Apus needs"))
+        return self.fail(
+          TieringFault(.misconfigured, "\(self.services.bucket.url) ignores conditional writes (If-Match), which Apus needs"))
       }
       if fault.kind == .conflict { self.succeed(catalog) } else { self.fail(fault) }
     }

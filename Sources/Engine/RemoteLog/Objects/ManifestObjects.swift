@@ -101,7 +101,9 @@ public struct ManifestObjects: Sendable {
       throw self.corrupt(name, "it belongs to partition \(object.partitionIndex) of topic \(object.topicId)")
     }
     var manifest: RemoteManifest = RemoteManifest()
-    (manifest.revision, manifest.startOffset, manifest.sources) = (id(object.leaderEpoch, object.nonce), Offset(object.startOffset), object.sources)
+    (manifest.revision, manifest.startOffset, manifest.sources) = (
+      id(object.leaderEpoch, object.nonce), Offset(object.startOffset), object.sources
+    )
     for entry in object.epochs { manifest.epochs.assign(LeaderEpoch(entry.leaderEpoch), startOffset: Offset(entry.startOffset)) }
     manifest.pages = object.pages.map { .init(id: id($0.leaderEpoch, $0.nonce), segments: []) }
     manifest.recent.reserveCapacity(object.segments.count)
@@ -111,7 +113,8 @@ public struct ManifestObjects: Sendable {
         entry.indexStart < entry.indexEnd, entry.partCount > 0, entry.uploadTime >= 0, sizes.contains(entry.size),
         sizes.contains(entry.storedSize), entry.source < .max
       else { throw self.corrupt(name, "the segment at offset \(entry.baseOffset) has impossible bounds") }
-      var segment: RemoteSegment = RemoteSegment(id: id(entry.leaderEpoch, entry.nonce), offsets: Offset(entry.baseOffset)..<Offset(entry.endOffset))
+      var segment: RemoteSegment = RemoteSegment(
+        id: id(entry.leaderEpoch, entry.nonce), offsets: Offset(entry.baseOffset)..<Offset(entry.endOffset))
       (segment.maxTimestamp, segment.uploadTime) = (Timestamp(entry.maxTimestamp), Timestamp(entry.uploadTime))
       (segment.byteCount, segment.storedByteCount, segment.partCount) = (entry.size, entry.storedSize, Int32(entry.partCount))
       (segment.indexBytes, segment.source) = (entry.indexStart..<entry.indexEnd, entry.source)

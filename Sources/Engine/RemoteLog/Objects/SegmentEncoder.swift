@@ -54,7 +54,9 @@ struct SegmentEncoder: Sendable {
     // A transaction that began earlier came with an earlier block.
     for transaction in block.abortedTransactions where self.index.blocks.isEmpty || transaction.firstOffset >= self.segment.endOffset {
       self.index.abortedTransactions.append(
-        .init(producerId: transaction.producerID.rawValue, firstOffset: transaction.firstOffset.rawValue, lastOffset: transaction.lastOffset.rawValue))
+        .init(
+          producerId: transaction.producerID.rawValue, firstOffset: transaction.firstOffset.rawValue,
+          lastOffset: transaction.lastOffset.rawValue))
     }
     self.index.blocks.append(
       .init(

@@ -73,7 +73,9 @@ final class Downloads: Sendable {
     let (key, block, now): (Key, RemoteIndexObject.Block, Instant) = (target.key(block: number), index.blocks[number], self.runtime.now())
     // A buffer's capacity is a power of two.
     let capacity: Int = 1 << (Int32.bitWidth - (block.size - 1).leadingZeroBitCount)
-    let lookup: DownloadCache<Key, Block>.Lookup = self.blocks.withLock { $0.lookUp(key, byteCount: capacity, isReadAhead: window != nil, now: now) }
+    let lookup: DownloadCache<Key, Block>.Lookup = self.blocks.withLock {
+      $0.lookUp(key, byteCount: capacity, isReadAhead: window != nil, now: now)
+    }
     if case .reserved = lookup {
       let bytes: Range<Int> = Int(block.position)..<Int(block.position) + Int(block.storedSize)
       self.download(bytes, ofPart: block.part, target, upTo: Offset(block.endOffset)) { frame, name throws(TieringFault) in
@@ -94,7 +96,9 @@ final class Downloads: Sendable {
 
   private static var windowMax: Int { 24 }
 
-  private static func value<Value>(of lookup: DownloadCache<Key, Value>.Lookup, _ target: Target, isReadAhead: Bool) throws(RemoteWait) -> Value {
+  private static func value<Value>(of lookup: DownloadCache<Key, Value>.Lookup, _ target: Target, isReadAhead: Bool) throws(RemoteWait)
+    -> Value
+  {
     switch lookup {
     case .ready(let value): return value
     case .reserved, .loading: throw .pending

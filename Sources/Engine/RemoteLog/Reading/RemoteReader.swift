@@ -36,9 +36,11 @@ public struct RemoteReader: Sendable {
       var records: RemoteRecords = RemoteRecords(nextOffset: offset)
       let isFull: Bool = try self.collect(into: &records, target, index, maxBytes: maxBytes, upTo: limit, minOneBatch: minOneBatch)
       if isFull || records.byteCount > 0 || limit == end {
-        for entry in index.abortedTransactions where entry.lastOffset >= offset.rawValue && entry.firstOffset < records.nextOffset.rawValue {
+        for entry in index.abortedTransactions where entry.lastOffset >= offset.rawValue && entry.firstOffset < records.nextOffset.rawValue
+        {
           let (first, last): (Offset, Offset) = (Offset(entry.firstOffset), Offset(entry.lastOffset))
-          records.abortedTransactions.append(.init(producerID: ProducerID(entry.producerId), firstOffset: first, lastOffset: last, lastStableOffset: last))
+          records.abortedTransactions.append(
+            .init(producerID: ProducerID(entry.producerId), firstOffset: first, lastOffset: last, lastStableOffset: last))
         }
         return records
       }
@@ -48,7 +50,9 @@ public struct RemoteReader: Sendable {
   }
 
   func target(holding offset: Offset) throws(RemoteWait) -> Downloads.Target {
-    guard offset < self.uploadedEnd, let segment = self.manifest.segment(holding: offset) else { throw Self.awaitManifest(of: self.partition) }
+    guard offset < self.uploadedEnd, let segment = self.manifest.segment(holding: offset) else {
+      throw Self.awaitManifest(of: self.partition)
+    }
     return self.target(segment)
   }
 
@@ -77,7 +81,9 @@ public struct RemoteReader: Sendable {
       }
       if number == first { self.readAhead(after: number, target, window: block.window) }
       var (start, position): (Int, Int) = (0, 0)
-      defer { if position > start, let piece = block.batches.getSlice(at: start, length: position - start) { records.pieces.append(piece) } }
+      defer {
+        if position > start, let piece = block.batches.getSlice(at: start, length: position - start) { records.pieces.append(piece) }
+      }
       while let header = block.batches.batchHeader(at: position) {
         if header.nextOffset > end { return false }
         if records.byteCount == 0, header.nextOffset <= records.nextOffset {
@@ -109,7 +115,9 @@ public struct RemoteReader: Sendable {
       } else {
         distance += 1 + Int(target.segment.byteCount) / self.partition.services.sizes.blockByteCount
       }
-      guard target.segment.endOffset < self.log.localStart, let segment = self.manifest.segment(holding: target.segment.endOffset) else { return }
+      guard target.segment.endOffset < self.log.localStart, let segment = self.manifest.segment(holding: target.segment.endOffset) else {
+        return
+      }
       (target, next) = (self.target(segment), 0)
     }
   }

@@ -45,7 +45,9 @@ public struct RemoteSearch: Sendable {
     for segment in segments.ordered(by: { $0.maxTimestamp > $1.maxTimestamp }) where segment.maxTimestamp > largest {
       let (index, numbers): (RemoteIndexObject, Range<Int>) = try self.blocks(of: segment)
       for number in numbers.reversed() where index.blocks[number].maxTimestamp > largest.rawValue {
-        let (start, end): (Offset, Offset) = (number > 0 ? Offset(index.blocks[number - 1].endOffset) : .unknown, Offset(index.blocks[number].endOffset))
+        let (start, end): (Offset, Offset) = (
+          number > 0 ? Offset(index.blocks[number - 1].endOffset) : .unknown, Offset(index.blocks[number].endOffset)
+        )
         if isInside(start, end), end <= segment.endOffset {
           largest = Timestamp(index.blocks[number].maxTimestamp)
         } else {

@@ -10,7 +10,7 @@ package struct TieringCheck {
   /// They make the cluster degraded.
   private(set) var faults: [Diagnosis] = []
   private(set) var warnings: [Diagnosis] = []
-  /// Partitions whose leaders cannot read the remote log that they have to continue.
+  /// Partitions whose leaders have not yet read the remote log that they have to continue.
   private(set) var unservedCount: Int = 0
   private let urls: [String]
   private var lagging: [String] = []
@@ -31,8 +31,8 @@ package struct TieringCheck {
           self.lagging.append(name)
           (self.lagByteCount, self.lagMilliseconds) = (self.lagByteCount &+ replica.lagBytes, max(self.lagMilliseconds, replica.lagMs))
         }
-        if replica.faultKind.isEmpty { continue }
         if replica.hold == TieringStatus.Hold.resuming.rawValue { self.unservedCount += 1 }
+        if replica.faultKind.isEmpty { continue }
         byKind[replica.faultKind, default: (replica.fault, [], [])].brokers.insert(id)
         byKind[replica.faultKind]?.partitions.insert(name)
       }
@@ -52,7 +52,7 @@ package struct TieringCheck {
     guard !self.lagging.isEmpty, self.lagMilliseconds > Self.lagMillisecondsMax || !self.faults.isEmpty else { return }
     let advice =
       self.faults.isEmpty
-      ? "check remote.log.manager.copy.max.bytes.per.second, the store's speed and `apus transaction list`"
+      ? "check remote.log.manager.copy.max.bytes.per.second, the store's speed and `apus txn list`"
       : "watch the free disk space until tiered storage works again"
     let problem = "\(self.lag): these records of \(ClusterText.some(self.lagging.sorted())) stay on disk and have no backup"
     self.warnings.append(Diagnosis(kind: .uploadLag, problem: problem, advice: advice))

@@ -23,7 +23,9 @@ struct PartitionTiering<Env: Environment>: Sendable {
     let registration: PartitionRegistration
     let standings: [BrokerStanding]
 
-    init(_ registration: PartitionRegistration, _ standings: [BrokerStanding]) { (self.registration, self.standings) = (registration, standings) }
+    init(_ registration: PartitionRegistration, _ standings: [BrokerStanding]) {
+      (self.registration, self.standings) = (registration, standings)
+    }
   }
 
   private let partition: Partition<Env>
@@ -43,7 +45,9 @@ struct PartitionTiering<Env: Environment>: Sendable {
     return self.partition.withAttachedLog { state in
       guard state.log.state == .online, state.replica.ending == nil else { return nil }
       var role: LocalLog.Role = state.tiering.election.map { .resuming($0.registration.leaderEpoch) } ?? .follower
-      if state.replica.isActiveLeader, self.partition.surroundings.lease.current.isLive(at: environment.now()) { role = .leader(state.replica.epoch) }
+      if state.replica.isActiveLeader, self.partition.surroundings.lease.current.isLive(at: environment.now()) {
+        role = .leader(state.replica.epoch)
+      }
       return LocalLog(
         role: role, lineage: state.log.lineage, highWatermark: state.highWatermark,
         lastStableOffset: (try? state.lastStableOffset()) ?? state.log.logStartOffset, segments: state.log.segmentSummaries(),
@@ -62,7 +66,9 @@ struct PartitionTiering<Env: Environment>: Sendable {
       guard let remote = state.tiering.remote else { throw .failed }
       if offset < read.readableEnd, maxBytes > 0 || minOneBatch {
         let reader: RemoteReader = try RemoteReader(remote, log: state.log.lineage)
-        guard let records = try reader.read(from: offset, maxBytes: maxBytes, upTo: read.readableEnd, minOneBatch: minOneBatch) else { return nil }
+        guard let records = try reader.read(from: offset, maxBytes: maxBytes, upTo: read.readableEnd, minOneBatch: minOneBatch) else {
+          return nil
+        }
         read.abortedTransactions = records.abortedTransactions
         return LogSlice(memory: records.pieces, nextOffset: records.nextOffset)
       }
@@ -93,7 +99,8 @@ struct PartitionTiering<Env: Environment>: Sendable {
     let wasResuming: Bool = state.tiering.election.take() != nil
     guard let tiering = state.log.config.tiering, registration.leader == self.partition.node, state.role == .follower,
       state.log.logStartOffset == end,
-      wasResuming || state.log.awaitsRemoteLog || unclean == registration.leaderEpoch || end == .zero && (unclean != .unknown || tiering.restoreSource != nil)
+      wasResuming || state.log.awaitsRemoteLog || unclean == registration.leaderEpoch
+        || end == .zero && (unclean != .unknown || tiering.restoreSource != nil)
     else { return false }
     state.tiering.election = Election(registration, standings())
     remote.beginResuming()
@@ -109,13 +116,16 @@ struct PartitionTiering<Env: Environment>: Sendable {
   func resume(after summary: RemoteLogSummary, epoch: LeaderEpoch) -> StorageError? {
     var (error, event): (StorageError?, BrokerEvent?)
     self.partition.withDetachedLog { state -> Bool? in
-      state.tiering.election?.registration.leaderEpoch == epoch && state.replica.ending == nil ? summary.endOffset > state.log.logEndOffset : nil
+      state.tiering.election?.registration.leaderEpoch == epoch && state.replica.ending == nil
+        ? summary.endOffset > state.log.logEndOffset : nil
     } work: { isBehind, log throws(StorageError) in
       if isBehind { try log.restart(after: summary, producers: nil, now: self.partition.environment.wallClock()) }
     } finish: { isBehind, failure, state, effects in
       error = failure
       if state.log.state != .online { effects.failure = failure }
-      guard failure == nil, state.replica.ending == nil, !state.replica.isClosing, let election = state.tiering.election.take() else { return }
+      guard failure == nil, state.replica.ending == nil, !state.replica.isClosing, let election = state.tiering.election.take() else {
+        return
+      }
       if isBehind { self.partition.handle(FollowerLogWriter<Env>.skipped(state.log), &state, &effects) }
       event = self.partition.lead(election.registration, { election.standings }, &state, &effects)
     }

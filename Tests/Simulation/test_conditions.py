@@ -94,6 +94,26 @@ def test_delegation_tokens_survive_faults(options):
     assert {"token-created", "token-renewed", "token-revoked"} <= set(coverage)
 
 
+def test_a_remote_log_survives_unclean_elections():
+    coverage = passing("--seed 3 --seeds 1 --seconds 20 --load varied --faults unclean --conditions tiered-storage")[-1]["coverage"]
+    assert {"remote-read", "manifest-page", "time-query", "wrote-without-store"} <= set(coverage)
+    assert {"remote-log-resumed", "remote-log-diverged", "remote-log-skipped", "remote-range-given-up"} <= set(coverage)
+
+
+@pytest.mark.long
+def test_tiered_topics_survive_faults_of_nodes_and_of_the_store():
+    coverage = passing("--seed 10 --seeds 6 --seconds 45 --load mixed --faults all --conditions tiered-storage,retention")[-1]["coverage"]
+    assert {f"store-{fault}" for fault in ("throttled", "denied", "down", "response-lost", "request-late", "corrupted")} <= set(coverage)
+    assert {"abort-uploaded", "topic-purged", "deleted-by-request", "deleted-by-age", "deleted-by-size"} <= set(coverage)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("others", ["share-groups", "log-dirs,security", "mistakes", "leader-policy", "silent-host,new-addresses"])
+def test_tiered_storage_combines_with_other_conditions(others):
+    coverage = passing(f"--seed 2 --seeds 1 --seconds 30 --load varied --faults all --conditions tiered-storage,{others}")[-1]["coverage"]
+    assert "remote-read" in coverage
+
+
 def test_default_clients_resume_after_a_leader_falls_silent():
     coverage = passing("--seed 1 --seeds 4 --seconds 30 --load varied --faults kill,pause --conditions silent-host")[-1]["coverage"]
     assert coverage["silent-host"] >= 3

@@ -91,6 +91,13 @@ def test_some_chunks_run_an_adopted_cluster(sweep, tmp_path):
     assert {("--seed 9301350" in line, "adopted" in line) for line in commands} == {(False, False), (True, True)}
 
 
+def test_only_new_seeds_have_tiered_storage(sweep, tmp_path):
+    (tmp_path / "worker").write_text(WORKER.replace("9_000_007", "9_304_299, 9_304_300"))
+    (tmp_path / "tally.tsv").write_text("first_seed\tseeds\tcommit\tleast_virtual_seconds\tfailed\n9304250\t0\tabc\t63\t\n")
+    commands = [line for line in sweep("run", "--seeds", "100").stdout.splitlines() if "--seed 9304" in line]
+    assert ["tiered-storage" in line for line in commands] == [False, True]
+
+
 def test_a_worker_that_never_works_counts_for_nothing(sweep, tmp_path):
     (tmp_path / "worker").write_text("#!/bin/sh\nexit 3\n")
     done = sweep("run")

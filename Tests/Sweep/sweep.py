@@ -46,6 +46,8 @@ FIRST_WITH_LOST_HOSTS = 9_301_500
 FIRST_WITH_TOKENS = 9_303_100
 # From this seed on, every second chunk without delays or an adopted cluster has a share group.
 FIRST_WITH_SHARE_GROUPS = 9_304_000
+# From this seed on, fifteen of 29 chunks have tiered storage, unless they have delays or an adopted cluster.
+FIRST_WITH_TIERING = 9_304_300
 # Seeds of one process, and of one kind of cluster.
 CHUNK = 50
 COLUMNS = ["first_seed", "seeds", "commit", "least_virtual_seconds", "failed"]
@@ -74,6 +76,9 @@ def options_of(seed):
         names = f"{names},tokens".lstrip(",")
     if seed >= FIRST_WITH_SHARE_GROUPS and seed // CHUNK % 23 % 2 == 0 and not any(each in names for each in ("slow", "adopted")):
         names = f"{names},share-groups".lstrip(",")
+    is_tiered = seed >= FIRST_WITH_TIERING and (seed - FIRST_WITH_TIERING) // CHUNK % 29 < 15
+    if is_tiered and not any(each in names for each in ("slow", "adopted")):
+        names = f"{names},tiered-storage".lstrip(",")
     conditions = ["--conditions", names] if names else []
     return ["--seed", str(seed), "--seconds", "75", "--load", "varied" if "slow" in names else "mixed", *cluster, *faults, *conditions]
 

@@ -36,6 +36,8 @@ final class SimCluster: Sendable {
   let adoption: AdoptionWorkload?
   /// Nil without the `share-groups` condition.
   let queue: QueueWorkload?
+  /// Nil without the `tiered-storage` condition.
+  let remoteCheck: RemoteLogCheck?
   let quorumCheck: QuorumCheck
   let metadataCheck: MetadataCheck
   let retentionCheck: RetentionCheck
@@ -54,11 +56,13 @@ final class SimCluster: Sendable {
     let ids = (1...options.nodeCount + plan.brokerCount).map { NodeID(Int32($0)) }
     let controllers = Array(ids.prefix(options.nodeCount))
     let (quorumCheck, leaseCheck) = (QuorumCheck(board: board), LeaseCheck(board: board))
+    let remoteCheck = RemoteLogCheck(plan, seed: seed, ledger: ledger, board: board, world: world)
+    self.remoteCheck = remoteCheck
     self.nodes = ids.map { id in
       let settings = NodeSettings(
         id: id, controllers: controllers, isBroker: plan.brokerCount == 0 || !controllers.contains(id), plan: plan,
         mutant: options.mutantName, elector: options.elector)
-      return SimNode(settings, seed: seed, world: world, board: board, ledger: ledger, quorumCheck, leaseCheck)
+      return SimNode(settings, seed: seed, world: world, board: board, ledger: ledger, quorumCheck, leaseCheck, remoteCheck)
     }
     let brokers = self.nodes.filter(\.settings.isBroker)
     self.brokers = brokers

@@ -51,6 +51,7 @@ public struct Simulation {
       guard self.waitForRecovery(), self.probeWrites("in the new cluster") else { return }
       LogDirectoryCheck(simulation: self).checkBalance()
     }
+    UncleanSwaps(simulation: self).run()
     let formed = self.board.coverage
     for producer in self.cluster.producers { producer.start() }
     for consumer in self.cluster.consumers { consumer.start() }
@@ -67,11 +68,15 @@ public struct Simulation {
 
     let injector = FaultInjector(cluster: self.cluster)
     injector.begin()
+    let tiering = TieringWorkload(simulation: self)
+    tiering?.beginFaults()
     LeaderPolicyCheck(simulation: self).beginTrouble()
     self.advance(by: self.cluster.plan.trouble)
     ProgressCheck(simulation: self).checkStability(since: formed)
     injector.makeAllWell()
+    tiering?.endFaults()
     self.heal()
+    tiering?.checkOutage()
     LeaderPolicyCheck(simulation: self).run()
     var addresses = NewAddressCheck(simulation: self)
     addresses.run()
@@ -79,6 +84,7 @@ public struct Simulation {
     var person = MistakenOperator(simulation: self)
     person.run()
     self.finish()
+    tiering?.audit()
   }
 
   /// Lets time pass. False once a promise is broken.

@@ -19,6 +19,7 @@ struct SimulationPlan: Sendable {
     var retentionBytes: Int?
     /// It is created with the configs that Kafka accepts.
     var isAdopted: Bool = false
+    var tiering: TieringPlan.Topic?
 
     var hasRetention: Bool { self.retentionMilliseconds != nil || self.retentionBytes != nil }
     var partitions: [TopicPartition] { (0..<self.partitionCount).map { TopicPartition(self.name, PartitionID($0)) } }
@@ -76,6 +77,7 @@ struct SimulationPlan: Sendable {
   var hasTokens: Bool = false
   var hasSilentHost: Bool = false
   var adoption: AdoptionPlan?
+  var tiering: TieringPlan?
   var runsLeaderPolicy: Bool = false
   /// See `NewAddressCheck`.
   var changesAddresses: Bool = false
@@ -263,7 +265,7 @@ struct SimulationPlan: Sendable {
   var losesPower: Bool { !Set(self.faults.kinds).isDisjoint(with: [.power, .powerAtWrite, .blackout, .bitFlip]) }
 
   /// Whether partitions may leave nodes that do not run.
-  var movesPartitions: Bool { !Set(self.faults.kinds).isDisjoint(with: [.reassign, .reassignKill, .topics]) }
+  var movesPartitions: Bool { self.tiering != nil || !Set(self.faults.kinds).isDisjoint(with: [.reassign, .reassignKill, .topics]) }
 
   /// One line for a report.
   var summary: String {

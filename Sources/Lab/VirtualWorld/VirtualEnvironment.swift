@@ -28,10 +28,13 @@ public final class VirtualEnvironment: Environment {
   }
 
   public let disk: FaultyDisk
+  public let bucket: VirtualBucket
   private let state: Mutex<State>
 
   /// - Parameter wallClock: the time of day at the beginning.
-  public init(disk: FaultyDisk, seed: UInt64, wallClock: Timestamp = Timestamp(1_700_000_000_000)) {
+  /// - Parameter bucket: to share one with other environments.
+  public init(disk: FaultyDisk, seed: UInt64, wallClock: Timestamp = Timestamp(1_700_000_000_000), bucket: VirtualBucket? = nil) {
+    self.bucket = bucket ?? VirtualBucket(seed: seed)
     self.disk = disk
     let origin = wallClock.rawValue - 1_000
     self.state = Mutex(State(wallClockAtOrigin: origin, generator: SeededGenerator(seed: seed)))
@@ -64,6 +67,12 @@ public final class VirtualEnvironment: Environment {
   public func entropy() -> UInt64 { self.state.withLock { $0.generator.next() } }
 
   public var network: IsolatedNetwork { IsolatedNetwork { self.submit(to: .background, $0) } }
+
+  /// Requests and responses are timers, so they need `advance`.
+  public func objectStore(at url: String) -> (any ObjectStore)? {
+    let after: VirtualObjectStore.Scheduler = { _ = self.schedule(after: $0, $1) }
+    return VirtualObjectStore(url: url, bucket: self.bucket, machine: 0, send: after, respond: after)
+  }
 
   // MARK: - What the test does
 

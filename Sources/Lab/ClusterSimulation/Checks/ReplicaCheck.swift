@@ -57,7 +57,7 @@ struct ReplicaCheck: Sendable {
         var reference: (node: NodeID, batches: [DiskLog.Batch])?
         for replica in partition.inSyncReplicas {
           guard let node = self.cluster.node(replica) else { continue }
-          let batches = node.logs.read(name, durable: false).batches.filter { $0.baseOffset >= start && $0.nextOffset <= end }
+          let batches = node.batches(of: name).filter { $0.baseOffset >= start && $0.nextOffset <= end }
           guard let known = reference else {
             reference = (replica, batches)
             continue

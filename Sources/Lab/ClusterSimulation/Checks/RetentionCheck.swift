@@ -19,7 +19,8 @@ struct RetentionCheck: Sendable {
 
   /// Must run after each deletion, before a truncation or a power loss can shorten the log.
   func look(at node: SimNode) {
-    for topic in self.topics {
+    // `RemoteLogCheck` verifies where a tiered log starts on disk.
+    for topic in self.topics where topic.tiering == nil {
       for partition in topic.partitions {
         let log = node.logs.read(partition, durable: false)
         self.check(start: log.startOffset, byteCount: log.byteCount, of: partition, on: node.id, now: node.world.now)
@@ -31,7 +32,7 @@ struct RetentionCheck: Sendable {
   func look(at node: SimNode, deleted partition: TopicPartition, below start: Offset) {
     self.look(at: node)
     guard start > self.ledger.logStart(of: partition) else { return }
-    let kept = node.logs.read(partition, durable: false).batches.filter { $0.nextOffset > start }
+    let kept = node.batches(of: partition).filter { $0.nextOffset > start }
     self.check(start: start, byteCount: kept.reduce(0) { $0 + $1.byteCount }, of: partition, on: node.id, now: node.world.now)
   }
 
@@ -64,10 +65,12 @@ struct RetentionCheck: Sendable {
   /// The replicas that hold more than retention leaves of a topic without new writes.
   func overdue(in cluster: SimCluster) -> [String] {
     self.topics.flatMap { topic -> [String] in
-      let limit = topic.retentionMilliseconds == nil ? (topic.retentionBytes ?? 0) + topic.segmentBytes : 0
+      // A remote segment that overlaps local ones may not be counted.
+      let slack = topic.segmentBytes * (topic.tiering == nil ? 1 : 2)
+      let limit = topic.retentionMilliseconds == nil ? (topic.retentionBytes ?? 0) + slack : 0
       return topic.partitions.flatMap { name -> [String] in
         let replicas = cluster.metadataCheck.newest?.topic(name.topic)?[name.partition]?.assignedReplicas ?? []
-        return replicas.compactMap(cluster.node).filter { $0.logs.read(name, durable: false).byteCount > limit }
+        return replicas.compactMap(cluster.node).filter { $0.batches(of: name).reduce(0) { $0 + $1.byteCount } > limit }
           .map { "\(name) on node \($0.id)" }
       }
     }

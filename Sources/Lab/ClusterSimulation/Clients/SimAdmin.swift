@@ -49,6 +49,7 @@ final class SimAdmin: Sendable {
             .init(name: Keys.topic.uncleanLeaderElectionEnable.name, value: "\(topic.isUnclean)"),
           ])
         if let limit = topic.retentionBytes { created.configs.append(.init(name: Keys.topic.retentionBytes.name, value: "\(limit)")) }
+        created.configs += topic.tiering?.configs ?? []
         if topic.isAdopted { created.configs = AdoptionPlan.topicConfigs(created.configs) }
         return created
       }, timeoutMs: 1_000 + Int32(self.client.extraTimeout.wholeMilliseconds))

@@ -26,6 +26,8 @@ public struct Conditions: Sendable, Hashable {
     case newAddresses = "new-addresses"
     /// The workers of a share group crash, stall and lose responses.
     case shareGroups = "share-groups"
+    /// Topics are tiered, to an object store that is slow, fails and loses responses.
+    case tieredStorage = "tiered-storage"
   }
 
   /// All of these apply. The seed chooses their parameters, except for those set below.

@@ -16,6 +16,7 @@ extension SimulationPlan {
     if options.conditions.kinds.contains(.shareGroups), !self.delays.isSlow, self.adoption == nil {
       self.addQueue(nodeCount: options.nodeCount)
     }
+    if options.conditions.kinds.contains(.tieredStorage), !self.delays.isSlow, self.adoption == nil { self.addTiering(seed: seed) }
     self.isSecured = options.conditions.kinds.contains(.security)
     self.hasTokens = options.conditions.kinds.contains(.tokens)
     self.hasSilentHost = options.conditions.kinds.contains(.silentHost)
@@ -50,6 +51,7 @@ extension SimulationPlan {
     if self.changesAddresses { parts.append("new addresses") }
     if self.isSecured { parts.append("authorizer on") }
     if self.deadLetters != nil { parts.append("a share group") }
+    if self.tiering != nil { parts.append("tiered storage") }
     if self.hasTokens { parts.append("delegation tokens") }
     return parts.map { "; " + $0 }.joined()
   }

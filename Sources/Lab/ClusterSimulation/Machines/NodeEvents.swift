@@ -3,8 +3,10 @@ import Broker
 import Controller
 import Metadata
 import Model
+import RemoteLog
 import Replication
 import Storage
+import Tiering
 import VirtualWorld
 
 /// What one process of a node reports: kept for the trace, counted, and held against what may be the cause of it.
@@ -56,7 +58,12 @@ struct NodeEvents: BrokerEvents {
     case .logDirectoryReplaced(_, isOldCopy: true, _): self.node.board.count(.oldCopyFound)
     case .replicaMoved: self.node.board.count(.replicaMoved)
     case .recordsDeleted(let partition, let start, _): self.node.retentionCheck.look(at: self.node, deleted: partition, below: start)
-    case .replica(_, .restarted): self.node.board.count(.followerReset)
+    case .replica(let partition, .restarted(let offset, _)):
+      let isSkip = self.node.remoteCheck?.log(of: partition).batches.isEmpty == false && offset > self.node.ledger.logStart(of: partition)
+      self.node.board.count(isSkip ? .remoteLogSkipped : .followerReset)
+    case .tiering(.diverged): self.node.board.count(.remoteLogDiverged)
+    case .tiering(.resumed): self.node.board.count(.remoteLogResumed)
+    case .tiering(.topicPurged): self.node.board.count(.topicPurged)
     case .compacted: self.node.board.count(.logCompacted)
     case .sealed(_, let report): if report.storedByteCount != nil { self.node.board.count(.segmentSealed) }
     case .damageFound: self.node.board.count(.damageFound)
@@ -148,6 +155,7 @@ struct NodeEvents: BrokerEvents {
       return self.node.hadDiskTrouble(self.life) ? nil : (.process, "no disk fault was injected: \(event)")
     case .failed(.membership(.registrationTimedOut)): return nil
     case .failed: return self.node.hadDiskTrouble(self.life) ? nil : (.process, "no disk fault was injected: \(event)")
+    case .tiering(.failed(_, let fault)) where fault.kind == .sharedPrefix || fault.kind == .misconfigured: return (.tiering, "\(event)")
     case .replica(_, .refusedTruncation): return (.committedStays, "\(event)")
     default: return nil
     }

@@ -57,6 +57,7 @@ final class SimNode: Sendable {
   let ledger: Ledger
   let quorumCheck: QuorumCheck
   let leaseCheck: LeaseCheck
+  let remoteCheck: RemoteLogCheck?
   let recoveryCheck: RecoveryCheck
   let retentionCheck: RetentionCheck
   private let clock: ClockError
@@ -64,7 +65,8 @@ final class SimNode: Sendable {
   private let state: Mutex<State>
 
   init(
-    _ settings: NodeSettings, seed: UInt64, world: World, board: Board, ledger: Ledger, _ quorumCheck: QuorumCheck, _ leaseCheck: LeaseCheck
+    _ settings: NodeSettings, seed: UInt64, world: World, board: Board, ledger: Ledger, _ quorumCheck: QuorumCheck,
+    _ leaseCheck: LeaseCheck, _ remoteCheck: RemoteLogCheck? = nil
   ) {
     self.id = settings.id
     self.settings = settings
@@ -73,6 +75,7 @@ final class SimNode: Sendable {
     self.ledger = ledger
     self.quorumCheck = quorumCheck
     self.leaseCheck = leaseCheck
+    self.remoteCheck = remoteCheck
     self.recoveryCheck = RecoveryCheck(of: settings.id, settings.plan, board: board)
     self.retentionCheck = RetentionCheck(settings.plan, ledger: ledger, board: board)
     self.machine = world.addMachine()
@@ -122,7 +125,9 @@ final class SimNode: Sendable {
   func lookAtPartitions() {
     self.retentionCheck.look(at: self)
     guard let life = self.life, life.environment.isAlive, let broker = life.broker else { return }
-    self.recoveryCheck.look(at: broker.partitionMeasures)
+    let replicas = broker.partitionMeasures
+    self.recoveryCheck.look(at: replicas)
+    self.remoteCheck?.look(at: self, replicas)
   }
 
   // MARK: - Beginning
@@ -133,7 +138,7 @@ final class SimNode: Sendable {
     let latency = self.state.withLock { $0.latency }
     let environment = WorldNode(
       self.machine, host: self.host, disk: self.disk, clock: self.clock, latency: latency,
-      syncDelay: self.settings.plan.delays.sync(of: self.id), in: self.world)
+      syncDelay: self.settings.plan.delays.sync(of: self.id), bucket: self.remoteCheck?.bucket, in: self.world)
     environment.setOpeningLatency(self.settings.plan.openingLatency)
     #if APUS_MUTANTS
       environment.mutant = self.settings.mutant
@@ -354,7 +359,8 @@ final class SimNode: Sendable {
   func makeTwin() -> SimNode {
     var settings = self.settings
     settings.otherHost = "twin-\(self.board.coverage[.start])"
-    let twin = SimNode(settings, seed: 0, world: self.world, board: self.board, ledger: self.ledger, self.quorumCheck, self.leaseCheck)
+    let twin = SimNode(
+      settings, seed: 0, world: self.world, board: self.board, ledger: self.ledger, self.quorumCheck, self.leaseCheck, self.remoteCheck)
     twin.reconfigure([], isMistaken: true)
     return twin
   }

@@ -41,6 +41,7 @@
 
     /// What most of them are run with: everything that there was when their seeds were chosen, but bits that flip.
     private static let most = FaultKind.usual.subtracting([.bitFlip, .upgrade])
+    private static let tiered: Conditions = Conditions([.tieredStorage])
 
     /// Those of Raft and of replication that are not here are found by the simulations of those machines alone, which run a thousand times
     /// as many moments of them. Seeds that miss a bug are left out to save their time.
@@ -92,6 +93,14 @@
       MutantCase("confirmsUnstoredAcknowledgements", 6..<40, faults: [.power], load: .varied, conditions: Conditions([.shareGroups])),
       MutantCase("revokedTokenStays", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.tokens])),
       MutantCase("removesValidTokens", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.tokens]), quick: true),
+      // Tiered storage.
+      MutantCase("deletesBeforeUpload", 2..<6, nodes: 1, seconds: 28, faults: [], load: .varied, conditions: Self.tiered, quick: true),
+      MutantCase("uploadsOpenTransactions", 7..<37, nodes: 1, seconds: 28, faults: [], load: .transactions, conditions: Self.tiered),
+      MutantCase("overwritesManifest", 7..<27, nodes: 1, seconds: 28, faults: [], load: .varied, conditions: Self.tiered, quick: true),
+      MutantCase("trustsFailedCommit", 6..<26, nodes: 1, seconds: 28, faults: [], load: .varied, conditions: Self.tiered, quick: true),
+      MutantCase("keepsOrphans", 1..<11, nodes: 1, seconds: 28, faults: [.kill], load: .varied, conditions: Self.tiered),
+      MutantCase("ignoresRemoteDivergence", 2..<8, seconds: 20, faults: [.unclean], load: .varied, conditions: Self.tiered),
+      MutantCase("trustsStaleMetadata", 11..<41, faults: [.isolate], load: .varied, conditions: Self.tiered),
       // The adopted state.
       MutantCase("leavesKafkaFormat", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.adopted]), quick: true),
       MutantCase("skipsKafkaValidation", 1..<12, faults: [.restart, .isolate], load: .varied, conditions: Conditions([.adopted])),

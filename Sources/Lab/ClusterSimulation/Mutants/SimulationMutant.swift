@@ -5,6 +5,7 @@
   import Raft
   import Replication
   import Shares
+  import Tiering
   import Transactions
 
   /// A deliberate bug that every node of a run has.
@@ -15,13 +16,17 @@
     /// All that this build can have, by their names.
     public static let all: [SimulationMutant] =
       (RaftMutant.named.keys.sorted() + Mutant.allCases.map(\.rawValue) + ControllerMutant.allCases.map(\.rawValue)).map { Self($0) }
-      + Self.onlyInClusters + [Self.revocation] + Self.leaderPolicy
+      + Self.onlyInClusters + [Self.revocation, Self.sweep] + Self.leaderPolicy
 
     private static let shares: [SimulationMutant] = ShareMutant.allCases.map { Self($0.rawValue) }
+    private static let tiering: [SimulationMutant] = TieringMutant.allCases.map { Self($0.rawValue) }.filter { $0 != Self.sweep }
     private static let leaderPolicy: [SimulationMutant] = LeaderPolicyMutant.allCases.map { Self($0.rawValue) }
 
     /// Found by `WriteAheadSimulation`. No cluster seed is known that shows it.
     private static let revocation = Self(EngineMutant.replaysRevokedEntries.rawValue)
+
+    /// Found by `TieringRaceTests`. In a cluster, the lease nearly always stops a deposed leader before its successor uploads.
+    private static let sweep: SimulationMutant = Self(TieringMutant.sweepsLaterEpochs.rawValue)
 
     /// Found by `StorageTests`. Simulated clusters have no linked partition directories.
     private static let links: SimulationMutant = Self(EngineMutant.assumesOneFileSystem.rawValue)
@@ -48,6 +53,6 @@
     /// Those that only runs of clusters can find. The others have simulations of their own.
     public static let onlyInClusters: [SimulationMutant] =
       (EngineMutant.allCases.map(\.rawValue) + TransactionMutant.allCases.map(\.rawValue) + GroupMutant.allCases.map(\.rawValue))
-      .map { Self($0) }.filter { !Self.foundElsewhere.contains($0) } + Self.shares
+      .map { Self($0) }.filter { !Self.foundElsewhere.contains($0) } + Self.shares + Self.tiering
   }
 #endif

@@ -20,6 +20,9 @@ public struct Coverage: Sendable, Hashable {
     case settingAccepted, settingRejected, migrationFinalized
     case silentHost
     case shareDelivered, shareRedelivered, shareConfirmed, shareUnconfirmed, workerCrashed, deadLetter
+    case storeThrottled, storeDenied, storeDown, storeResponseLost, storeRequestLate, storeCorrupted, wroteWithoutStore
+    case partUploaded, abortUploaded, manifestPage, objectDeleted, topicPurged, deletedByRequest, remoteRead, replayed, timeQuery
+    case remoteLogSkipped, remoteLogDiverged, remoteLogResumed, remoteRangeGivenUp
     case demoted, slowBrokerMove, loadMove, controllerHandover
     case newAddress, timedRestart, unreachableVoterNeeded, unreachableLeaderMove
     // Operators' mistakes, and what came of them.

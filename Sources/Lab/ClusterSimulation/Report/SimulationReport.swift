@@ -33,6 +33,8 @@ public struct Violation: Sendable, Hashable, CustomStringConvertible {
     case oneMember = "one member"
     /// See `QueueCheck`.
     case queue
+    /// See `RemoteLogCheck` and `HistoryCheck`.
+    case tiering
     /// A live member is not fenced for a lost heartbeat response, and still receives its assignment.
     case lostResponses = "lost responses"
     /// What a group has committed does not go back.

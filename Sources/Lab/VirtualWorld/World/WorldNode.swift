@@ -38,6 +38,7 @@ public final class WorldNode: Environment {
   private let clock: ClockError
   private let bootTime: Timestamp
   private let syncDelay: Duration
+  private let bucket: VirtualBucket?
 
   private struct State: Sendable {
     var latency: WorkLatency
@@ -64,7 +65,7 @@ public final class WorldNode: Environment {
   ///   - origin: what a right wall clock shows when the world begins.
   public init(
     _ machine: Int, host: String, disk: FaultyDisk, clock: ClockError = ClockError(), latency: WorkLatency = .usual,
-    syncDelay: Duration = .zero, origin: Timestamp = Timestamp(1_700_000_000_000), in world: World
+    syncDelay: Duration = .zero, origin: Timestamp = Timestamp(1_700_000_000_000), bucket: VirtualBucket? = nil, in world: World
   ) {
     self.machine = machine
     self.disk = disk
@@ -72,6 +73,7 @@ public final class WorldNode: Environment {
     self.clock = clock
     self.bootTime = origin
     self.syncDelay = syncDelay
+    self.bucket = bucket
     self.owner = world.begin(machine)
     self.network = WorldNetwork(world: world, owner: self.owner, host: host)
     self.state = Mutex(State(latency: latency))
@@ -150,6 +152,14 @@ public final class WorldNode: Environment {
       state.slowLanes[lane] = slow
       return slow
     }
+  }
+
+  /// A request that was sent arrives even if the process has ended since.
+  public func objectStore(at url: String) -> (any ObjectStore)? {
+    guard let bucket else { return nil }
+    return VirtualObjectStore(
+      url: url, bucket: bucket, machine: self.machine, send: { if self.isAlive { self.world.after($0, $1) } },
+      respond: { _ = self.schedule(after: $0, $1) })
   }
 
   public func entropy() -> UInt64 { self.world.drawBits() }

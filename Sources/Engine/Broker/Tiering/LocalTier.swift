@@ -14,6 +14,8 @@ struct LocalTier<Env: Environment>: TieredReplica {
   /// It owns the `RemotePartition`.
   private weak var partition: Partition<Env>?
 
+  /// Inlined, it makes Swift 6.3 warn that the reference is always nil.
+  @inline(never)
   init(_ partition: Partition<Env>) { self.partition = partition }
 
   func localLog() -> LocalLog? { self.partition.flatMap { PartitionTiering($0).localLog() } }

@@ -11,32 +11,30 @@ import Tiering
 
 /// A partition as its `RemotePartition` sees it.
 struct LocalTier<Env: Environment>: TieredReplica {
-  /// It owns the `RemotePartition`.
-  private weak var partition: Partition<Env>?
+  /// It owns the `RemotePartition`, until `localLog` finds that its service has ended.
+  private let partition: Partition<Env>
 
-  /// Inlined, it makes Swift 6.3 warn that the reference is always nil.
-  @inline(never)
   init(_ partition: Partition<Env>) { self.partition = partition }
 
-  func localLog() -> LocalLog? { self.partition.flatMap { PartitionTiering($0).localLog() } }
+  func localLog() -> LocalLog? { PartitionTiering(self.partition).localLog() }
 
-  func advanceLogStart(to offset: Offset) { if let partition { LogRetention(partition).expire(before: offset) } }
+  func advanceLogStart(to offset: Offset) { LogRetention(self.partition).expire(before: offset) }
 
   func applyLocalRetention(_ done: @escaping @Sendable () -> Void) {
-    if let partition { partition.surroundings.tiering.applyRetention(to: partition, done) }
+    self.partition.surroundings.tiering.applyRetention(to: self.partition, done)
   }
 
   func resume(after summary: RemoteLogSummary, epoch: LeaderEpoch) throws(TieringFault) {
-    if let partition, let error = PartitionTiering(partition).resume(after: summary, epoch: epoch) {
+    if let error = PartitionTiering(self.partition).resume(after: summary, epoch: epoch) {
       throw TieringFault(.localDisk, "\(error)")
     }
   }
 
-  func wakeReaders() { self.partition?.step { state, _ in state.watchers.invalidate() } }
+  func wakeReaders() { self.partition.step { state, _ in state.watchers.invalidate() } }
 
   func batches(_ offsets: Range<Offset>, byteCount: Int, epoch: LeaderEpoch) throws(TieringFault) -> LocalBatches {
     let overtaken: TieringFault = TieringFault(.conflict, "the leader or the log start offset changed during an upload")
-    guard let partition else { throw overtaken }
+    let partition: Partition<Env> = self.partition
     do throws(StorageError) {
       // The bytes are read without the lock, and only a replica that has stopped leading truncates them.
       if let batches = try Self.read(offsets, byteCount: byteCount, of: partition), partition.ledEpoch == epoch { return batches }

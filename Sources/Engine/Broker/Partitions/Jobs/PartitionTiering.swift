@@ -43,7 +43,10 @@ struct PartitionTiering<Env: Environment>: Sendable {
   func localLog() -> LocalLog? {
     let environment: Env = self.partition.environment
     return self.partition.withAttachedLog { state in
-      guard state.log.state == .online, state.replica.ending == nil else { return nil }
+      guard state.log.state == .online, state.replica.ending == nil else {
+        state.tiering = State()
+        return nil
+      }
       var role: LocalLog.Role = state.tiering.election.map { .resuming($0.registration.leaderEpoch) } ?? .follower
       if state.replica.isActiveLeader, self.partition.surroundings.lease.current.isLive(at: environment.now()) {
         role = .leader(state.replica.epoch)

@@ -237,6 +237,26 @@ def test_damage_stops_only_what_depends_on_it(lost, target, tmp_path):
     assert "catalog is corrupt" in refusal(target, f"file://{copy}")
 
 
+def test_a_backup_that_lacks_objects_does_not_pass(lost, target, tmp_path):
+    url, partition = f"file://{shutil.copytree(lost.store, tmp_path / 'apus')}", tmp_path / lost.orders.prefix / "0"
+    min(partition.glob("*.zst")).rename(partition / f"{200:020}-0-ab-000.log.zst")
+    report = restore(target, url, "--preview", "--topic", "orders", code=1)
+    assert "orders-0: objects are missing at offset 0;" in report["errors"][0] and "later objects" in report["warnings"][0]
+    (partition / "manifest").unlink()
+    report = restore(target, url, "--topic", "orders", code=1)
+    assert outcomes(report) == {"orders": "failed"} and "has records but no manifest" in report["errors"][0]
+
+
+def test_a_prefix_without_its_catalog_is_not_free(lost, start, tmp_path):
+    copy = shutil.copytree(lost.store, tmp_path / "apus")
+    (tmp_path / "node.properties").write_text("".join(f"{key}={value}\n" for key, value in stored_in(copy).items()))
+    assert f"belongs to the cluster {lost.cluster}" in apus("config", "check", "--config", tmp_path / "node.properties").stdout
+    (copy / "catalog").unlink()
+    other = start(stored_in(copy))
+    wait_until(lambda: "its topics are not this cluster's" in other.log_text(), "the refusal", 30)
+    assert not (copy / "catalog").exists()
+
+
 def test_refusals_name_the_cause(lost, target, start, tmp_path):
     assert "tiered storage is off" in refusal(start(name="plain"), lost.url)
     assert "is the source's prefix" in refusal(target, f"file://{tmp_path}/new/")

@@ -8,13 +8,14 @@ from pathlib import Path
 import pytest
 
 from Harness.apus_process import Apus, apus
-from Harness.object_store import S3Server
+from Harness.object_store import MINIO, S3Server
 from Harness.store_proxy import Response, StoreProxy
 from Harness.tiering import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING_UPLOAD, LATEST_TIERED, MAX_TIMESTAMP, list_offset, offset
 from Harness.waiting import wait_until
-from Tests.Tiering.tiered_topic import SETTINGS, TieredTopic, take
+from tiered_topic import SETTINGS, TieredTopic, take
 
 REQUEST_TIMED_OUT = 7
+pytestmark = pytest.mark.skipif(not MINIO, reason="minio is not installed")
 
 
 @pytest.fixture(scope="module")

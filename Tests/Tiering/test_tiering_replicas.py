@@ -10,7 +10,7 @@ from Harness.cluster import Cluster
 from Harness.ports import free_ports
 from Harness.tiering import EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED, list_offset, offset, reassign
 from Harness.waiting import wait_until
-from Tests.Tiering.tiered_topic import SETTINGS, TieredTopic
+from tiered_topic import SETTINGS, TieredTopic
 
 
 def settings(directory):
@@ -97,6 +97,24 @@ def test_uploads_go_on_once_a_lost_remote_log_is_given_up(broker, topic, tmp_pat
     topic.run("topic", "delete-records", f"{topic.name}:0", "--before-offset", local, "--yes")
     topic.wait_until_remote(broker)
     assert topic.read() == {at: value for at, value in topic.written.items() if at >= local}
+
+
+@pytest.mark.parametrize("fate", ["deleted", "outdated"])
+def test_a_manifest_is_rebuilt_from_the_objects(broker, topic, tmp_path, fate):
+    manifest = tmp_path / topic.prefix / "0/manifest"
+    old = manifest.read_bytes()
+    topic.write(300)
+    topic.wait_until_remote(broker)
+    broker.stop()
+    manifest.unlink()
+    (tmp_path / "apus/catalog").unlink()
+    (manifest.parent / f"{700:020}-0-ab-000.log.zst").write_bytes(b"an abandoned upload")
+    if fate == "outdated":
+        manifest.write_bytes(old)
+    broker.start()
+    topic.write(200)
+    topic.wait_until_remote(broker)
+    assert topic.read() == topic.written and "manifest was rebuilt" in broker.log_text()
 
 
 def test_deleted_objects_are_uploaded_again_while_they_are_local(broker, tmp_path):

@@ -1,16 +1,16 @@
 import Model
 
 /// Compares a listing of a partition's objects with its manifest, page by page.
-struct ObjectAudit: Sendable {
+public struct ObjectAudit: Sendable {
   /// Of the next page.
   var token: String?
   private(set) var hasSeenManifest: Bool = false
   private var unseenCounts: [UploadID: Int32]
 
-  init(_ manifest: RemoteManifest) { self.unseenCounts = manifest.objectCounts }
+  public init(_ manifest: RemoteManifest) { self.unseenCounts = manifest.objectCounts }
 
   /// Returns the objects that no manifest can come to name. Those of a later leader are its own business.
-  mutating func orphans(among names: [String], upTo epoch: LeaderEpoch) -> [String] {
+  public mutating func orphans(among names: [String], upTo epoch: LeaderEpoch) -> [String] {
     names.filter { name in
       if name == RemoteManifest.objectName { self.hasSeenManifest = true }
       guard let id = UploadID(objectName: name) else { return false }
@@ -20,7 +20,7 @@ struct ObjectAudit: Sendable {
     }
   }
 
-  func isMissing(_ id: UploadID) -> Bool { self.unseenCounts[id] ?? 0 > 0 }
+  public func isMissing(_ id: UploadID) -> Bool { self.unseenCounts[id] ?? 0 > 0 }
 }
 
 /// When to list objects again, in task intervals: soon at first, since a write that timed out can still arrive, and then ever less often.

@@ -49,6 +49,11 @@ public struct RemoteSegment: Hashable, Sendable {
   /// From when `retention.ms` counts.
   public var retentionTime: Timestamp { self.maxTimestamp.rawValue < 0 ? self.uploadTime : self.maxTimestamp }
 
+  /// Nil unless it names a part.
+  public static func baseOffset(objectName name: String) -> Offset? {
+    UploadID(objectName: name) == nil ? nil : Int64(name.prefix { $0 != "-" }).map { Offset($0) }
+  }
+
   public func name(ofPart part: Int32) -> String {
     func padded(_ text: String, to count: Int) -> String { String(repeating: "0", count: max(0, count - text.utf8.count)) + text }
     return "\(padded("\(self.baseOffset)", to: 20))-\(self.id)-\(padded("\(part)", to: 3)).log.zst"

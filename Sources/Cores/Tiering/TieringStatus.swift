@@ -25,8 +25,8 @@ public struct TieringFault: Error, Hashable, Sendable {
     TieringFault(
       .missing,
       "the object store lacks records from offset \(offsets.lowerBound) to \(offsets.upperBound.rawValue - 1), which are no longer local. "
-        + "Check remote.storage.url or put the objects back. To give them up, delete the records before offset \(offsets.upperBound) "
-        + "with apus topic delete-records")
+        + "Check remote.storage.url or put the objects and their manifest back. To give up these and all earlier objects, "
+        + "delete the records before offset \(offsets.upperBound) with apus topic delete-records")
   }
 }
 

@@ -21,6 +21,8 @@ public final class RemotePartition: Sendable {
     var machine: TieringMachine
     /// Of the stored manifest that the machine has.
     var version: ObjectVersion?
+    /// The log start offset from which the objects did not close a gap in the manifest, and when.
+    var failedRebuild: (start: Offset, time: Instant)?
   }
 
   public let name: TopicPartition
@@ -108,10 +110,7 @@ public final class RemotePartition: Sendable {
   private func start(_ request: TieringMachine.Request, _ log: LocalLog) {
     let (bucket, directory, upkeep): (Bucket, String, TransferLimit) = (self.objects.bucket, self.objects.directory, self.services.upkeep)
     switch request {
-    case .load:
-      self.run(within: self.services.manifestLoads) { done in
-        self.objects.load(known: self.manifest) { done($0.map { self.noting($0?.version, .loaded($0?.manifest)) }) }
-      }
+    case .load: self.run(within: self.services.manifestLoads) { self.load(for: log, $0) }
     case .loadSource(let source): self.run(within: self.services.manifestLoads) { self.load(source: source, $0) }
     case .commit(let manifest, let pages):
       let condition: WriteCondition =
@@ -128,9 +127,7 @@ public final class RemotePartition: Sendable {
       upload.start(segments)
     case .list(let token):
       self.run(within: upkeep) { done in
-        bucket.list(directory, token: token) { result in
-          done(result.map { page in .listed(page.keys.map { String($0.dropFirst(directory.count)) }, nextToken: page.nextToken) })
-        }
+        self.objects.list(token: token) { done($0.map { .listed($0.keys, nextToken: $0.nextToken) }) }
       }
     case .delete(let names): self.run(within: upkeep) { done in bucket.delete(names.map { directory + $0 }) { done($0.map { .done }) } }
     case .resume(let summary, let epoch):
@@ -159,6 +156,27 @@ public final class RemotePartition: Sendable {
   private func noting(_ version: ObjectVersion?, _ input: TieringMachine.Input) -> TieringMachine.Input {
     self.state.withLock { $0.version = version }
     return input
+  }
+
+  private func load(for log: LocalLog, _ done: @escaping Bucket.Completion<TieringMachine.Input>) {
+    self.objects.load(known: self.manifest) { result in
+      let stored: ManifestObjects.Loaded?
+      do throws(TieringFault) { stored = try result.get() } catch { return done(.failure(error)) }
+      let now: Instant = self.services.runtime.now()
+      let hasJustFailed: Bool =
+        self.state.withLock { $0.failedRebuild }.map { $0.start == log.lineage.start && now - $0.time < .seconds(600) } ?? false
+      // The machine puts back a manifest that it wrote itself.
+      let known: RemoteManifest? = stored?.manifest ?? (self.manifest?.revision.epoch == log.role.epoch ? self.manifest : nil)
+      guard case .leader = log.role, !hasJustFailed, let rebuild = ManifestRebuild(known, log.lineage) else {
+        return done(.success(self.noting(stored?.version, .loaded(stored?.manifest))))
+      }
+      let scan: ObjectScan = ObjectScan(objects: self.objects, runtime: self.services.runtime) { result in
+        if case .success(nil) = result { self.state.withLock { $0.failedRebuild = (log.lineage.start, now) } }
+        if case .success(_?) = result { self.services.report(.manifestRebuilt(self.name)) }
+        done(result.map { self.noting(stored?.version, .loaded($0 ?? stored?.manifest)) })
+      }
+      scan.list(rebuild)
+    }
   }
 
   /// A partition that never uploaded has no manifest. Neither has a wrong URL, which must not pass for an empty partition.

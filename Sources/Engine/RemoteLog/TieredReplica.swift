@@ -40,5 +40,6 @@ public enum TieringEvent: Sendable {
   case recovered
   case diverged(TopicPartition, Range<Offset>, url: String)
   case resumed(TopicPartition, Range<Offset>)
+  case manifestRebuilt(TopicPartition)
   case topicPurged(KafkaUUID, objectCount: Int)
 }

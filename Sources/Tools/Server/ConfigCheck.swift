@@ -5,10 +5,13 @@ import JSON
 import LogCore
 import Logging
 import Model
+import NIOCore
 import NIOServer
 import ObjectStores
 import PosixDisk
+import RemoteLog
 import Synchronization
+import Wire
 
 /// The result of `apus config check`, as text or JSON.
 package struct ConfigCheck {
@@ -41,7 +44,20 @@ package struct ConfigCheck {
       return self.errors.append("object store \(url): \(settings.redact(error.description))")
     }
     self.testedStore = url
+    if let owner = Self.owner(of: tiering), owner != self.clusterID?.value {
+      let problem: String = "object store \(url) belongs to the cluster \(owner)"
+      if self.clusterID == nil { self.warnings.append(problem + ", which this node must join") } else { self.errors.append(problem) }
+    }
     if isNew { self.warnings.append("\(url) did not exist and was created; all brokers must share it, and their user must own it") }
+  }
+
+  /// The cluster ID in the store's catalog. Blocks.
+  private static func owner(of tiering: TieringConfig) -> String? {
+    let factory: ObjectStoreFactory = ObjectStoreFactory(tiering.s3)
+    let owner: EventLoopPromise<String?> = factory.loop.makePromise()
+    let bucket: Bucket = Bucket(factory.store(at: tiering.url)) { _, retry in retry() }
+    bucket.read(RemoteCatalogObject.self, at: RemoteFormat.catalogKey) { owner.succeed(try? $0.get()?.message.clusterId) }
+    return try? owner.futureResult.wait()
   }
 
   private mutating func checkDirectories(_ config: NodeConfig) {

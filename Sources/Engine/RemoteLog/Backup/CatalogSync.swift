@@ -12,6 +12,7 @@ import Wire
 final class CatalogSync: Sendable {
   private struct State: Sendable {
     var isRunning: Bool = false
+    var runStart: Instant = .origin
     /// The store has refused a write whose condition did not hold.
     var isProbed: Bool = false
     /// Nil unless the catalog is this cluster's.
@@ -32,7 +33,15 @@ final class CatalogSync: Sendable {
     (self.cluster, self.services, self.purge) = (cluster, services, TopicPurge(services: services))
   }
 
-  var fault: TieringFault? { self.state.withLock { $0.fault } ?? self.purge.fault }
+  /// A store that hangs is reported long before its requests have timed out.
+  var fault: TieringFault? {
+    let state: State = self.state.withLock { $0 }
+    guard state.fault == nil, state.isRunning, self.services.runtime.now() - state.runStart > .seconds(10) else {
+      return state.fault ?? self.purge.fault
+    }
+    return TieringFault(.unavailable, "\(self.services.bucket.url) has not responded for over 10 s")
+  }
+
   var isOwner: Bool { self.state.withLock { $0.writableTopics != nil } }
   func allowsWrites(to topic: KafkaUUID) -> Bool { self.state.withLock { $0.writableTopics?.contains(topic) == true } }
 
@@ -63,7 +72,13 @@ final class CatalogSync: Sendable {
     }
   }
 
-  func tick() { if !self.state.withLock({ exchange(&$0.isRunning, with: true) }) { self.read(attempt: 1) } }
+  func tick() {
+    let begins: Bool = self.state.withLock { state in
+      if !state.isRunning { state.runStart = self.services.runtime.now() }
+      return !exchange(&state.isRunning, with: true)
+    }
+    if begins { self.read(attempt: 1) }
+  }
 
   private func read(attempt: Int) {
     self.services.bucket.read(RemoteCatalogObject.self, at: RemoteFormat.catalogKey) { result in
@@ -74,9 +89,27 @@ final class CatalogSync: Sendable {
           var next: RemoteCatalogObject = try self.successor(of: stored?.message, own)
           if next == stored?.message { return self.probe(next) }
           next.writeTime = self.services.runtime.wallClock().rawValue
+          if stored == nil, !self.isOwner { return self.claim(next, attempt: attempt) }
           self.write(next, replacing: stored?.version, attempt: attempt)
         } catch { self.fail(error) }
       }
+    }
+  }
+
+  /// A prefix whose catalog was deleted still belongs to the cluster that has its topics.
+  private func claim(_ catalog: RemoteCatalogObject, attempt: Int, token: String? = nil, hasSeenObjects: Bool = false) {
+    self.services.bucket.list(RemoteFormat.topicsDirectory, token: token) { result in
+      let page: ObjectPage
+      do throws(TieringFault) { page = try result.get() } catch { return self.fail(error) }
+      let topics: Set<KafkaUUID> = Set(
+        page.keys.compactMap { KafkaUUID($0.dropFirst(RemoteFormat.topicsDirectory.count).prefix { $0 != "/" }) })
+      let hasObjects: Bool = hasSeenObjects || !topics.isEmpty
+      if catalog.topics.contains(where: { topics.contains($0.topicId) }) || !hasObjects && page.nextToken == nil {
+        return self.write(catalog, replacing: nil, attempt: attempt)
+      }
+      if page.nextToken != nil { return self.claim(catalog, attempt: attempt, token: page.nextToken, hasSeenObjects: hasObjects) }
+      let problem: String = "has no catalog, and its topics are not this cluster's, so nothing is written there"
+      self.fail(TieringFault(.sharedPrefix, "\(self.services.bucket.url) \(problem). Give this cluster its own remote.storage.url"))
     }
   }
 

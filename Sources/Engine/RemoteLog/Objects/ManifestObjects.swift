@@ -34,6 +34,13 @@ public struct ManifestObjects: Sendable {
     }
   }
 
+  /// The keys are relative to the partition.
+  public func list(token: String?, _ done: @escaping Bucket.Completion<ObjectPage>) {
+    self.bucket.list(self.directory, token: token) { result in
+      done(result.map { page in ObjectPage(keys: page.keys.map { String($0.dropFirst(self.directory.count)) }, nextToken: page.nextToken) })
+    }
+  }
+
   func commit(
     _ manifest: RemoteManifest, pages: ArraySlice<RemoteManifest.Page>, if condition: WriteCondition,
     _ done: @escaping Bucket.Completion<ObjectVersion>

@@ -11,9 +11,10 @@ import Wire
 /// ```
 public enum RemoteFormat {
   public static let catalogKey: String = "catalog"
+  public static let topicsDirectory: String = "topics/"
   public static let offsetsDirectory: String = "offsets/"
 
-  public static func directory(of topic: KafkaUUID) -> String { "topics/\(topic)/" }
+  public static func directory(of topic: KafkaUUID) -> String { self.topicsDirectory + "\(topic)/" }
   public static func directory(of key: TopicIDPartition) -> String { self.directory(of: key.topicID) + "\(key.partition)/" }
 
   /// The value of `remote.restore.source`.

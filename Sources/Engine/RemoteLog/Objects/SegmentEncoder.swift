@@ -15,7 +15,7 @@ struct SegmentEncoder: Sendable {
 
   /// zstd only copies the bytes at this level.
   private static var storingLevel: Int { -131_072 }
-  private static var skippableFrameMagic: UInt32 { 0x184D_2A5A }
+  static var skippableFrameMagic: UInt32 { 0x184D_2A5A }
 
   /// - Parameter level: nil for no compression.
   init(_ planned: RemoteSegment, level: Int?, time: Timestamp) {

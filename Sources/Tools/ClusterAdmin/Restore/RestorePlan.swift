@@ -58,9 +58,18 @@ package final class RestorePlan {
     while !rest.isEmpty {
       let manifests = await self.source.manifests(of: rest.prefix(256).map { TopicIDPartition($0.sourceID, $1) })
       for result in manifests {
-        let topic = rest.removeFirst().0
+        let (topic, partition) = rest.removeFirst()
         if case .failure(let fault) = result { topic.fail(fault.message) }
-        let manifest = try? result.get()
+        let checked = (try? result.get()) ?? RestoreSource.CheckedManifest()
+        let manifest = checked.manifest
+        if !checked.missing.isEmpty {
+          let offsets = ClusterText.some(checked.missing.map { "\($0)" })
+          self.errors.append(
+            "\(topic.name)-\(partition): objects are missing at offset \(offsets); consumers stop there until they are back")
+        }
+        if checked.laterCount > 0 {
+          topic.warnings.append("partition \(partition) has later objects that are not restored: an interrupted upload, or an old manifest")
+        }
         topic.add(manifest, target, now: WallClock.milliseconds())
         for source in manifest?.sources ?? [] {
           self.prefixes.insert(source.split(separator: "/", omittingEmptySubsequences: false).dropLast(2).joined(separator: "/"))

@@ -10,7 +10,16 @@ import Wire
 
 /// Reads another cluster's prefix of an object store. `Bucket` offers no writes outside its module.
 package struct RestoreSource: Sendable {
-  typealias Manifest = Result<RemoteManifest?, TieringFault>
+  typealias Manifest = Result<CheckedManifest, TieringFault>
+
+  /// A manifest, compared with a listing of the partition's own objects.
+  struct CheckedManifest: Sendable {
+    var manifest: RemoteManifest?
+    /// The first offset of each segment that lacks an object.
+    var missing: [Offset] = []
+    /// Objects after its end, which it does not name.
+    var laterCount: Int = 0
+  }
 
   private static let concurrentReadCount: Int = 16
 
@@ -51,14 +60,32 @@ package struct RestoreSource: Sendable {
   /// In the order of `keys`.
   func manifests(of keys: [TopicIDPartition]) async -> [Manifest] {
     await withTaskGroup(of: (Int, Manifest).self) { group in
-      var results = [Manifest](repeating: .success(nil), count: keys.count)
+      var results = [Manifest](repeating: .success(CheckedManifest()), count: keys.count)
       for (place, key) in keys.enumerated() {
         if place >= Self.concurrentReadCount, let (done, result) = await group.next() { results[done] = result }
-        group.addTask { (place, await Self.wait { ManifestObjects(of: key, in: self.bucket).load($0) }.map { $0?.manifest }) }
+        group.addTask { (place, await self.check(key)) }
       }
       for await (done, result) in group { results[done] = result }
       return results
     }
+  }
+
+  private func check(_ key: TopicIDPartition) async -> Manifest {
+    let objects = ManifestObjects(of: key, in: self.bucket)
+    do throws(TieringFault) {
+      var checked = CheckedManifest(manifest: try await Self.wait { objects.load($0) }.get()?.manifest)
+      let manifest = checked.manifest ?? RemoteManifest()
+      var (audit, token): (ObjectAudit, String?) = (ObjectAudit(manifest), nil)
+      repeat {
+        let page = try await Self.wait { objects.list(token: token, $0) }.get()
+        let orphans = audit.orphans(among: page.keys, upTo: LeaderEpoch(.max))
+        checked.laterCount += orphans.count { RemoteSegment.baseOffset(objectName: $0) ?? .unknown >= manifest.endOffset }
+        token = page.nextToken
+      } while token != nil
+      checked.missing = manifest.segments.filter { !$0.isRestored && audit.isMissing($0.id) }.map { $0.baseOffset }
+      guard checked.manifest == nil, checked.laterCount > 0 else { return .success(checked) }
+      throw TieringFault(.missing, "\(self.url)/\(RemoteFormat.directory(of: key)) has records but no manifest")
+    } catch { return .failure(error) }
   }
 
   /// Oldest first: after `__consumer_offsets` was created again, two objects can have the same group.

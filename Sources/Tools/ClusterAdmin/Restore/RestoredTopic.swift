@@ -49,6 +49,9 @@ final class RestoredTopic {
     self.request = NewTopic(topic.name, partitions: topic.partitionCount, replicationFactor: factor, configs: configs)
 
     if !self.isTiered { self.warnings.append("not tiered, so the store has none of the records: created empty") }
+    if self.isTiered, configs[keys.remoteLogCopyDisable.name]?.lowercased().contains("true") == true {
+      self.warnings.append("remote.log.copy.disable=true: its later records were not uploaded, and new ones will not be")
+    }
     if topic.isLost { self.warnings.append("lost by the source cluster in a quorum recovery") }
     if options.replicationFactor == nil, factor < topic.replicationFactor {
       self.warnings.append("replication factor \(factor) instead of \(topic.replicationFactor), because there are no more brokers")

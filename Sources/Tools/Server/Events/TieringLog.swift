@@ -21,6 +21,8 @@ enum TieringLog {
       log.info(
         "the log continues after its records in the object store",
         metadata: ["partition": "\(partition)", "start": "\(offsets.lowerBound)", "end": "\(offsets.upperBound)"])
+    case .manifestRebuilt(let partition):
+      log.warning("a missing or outdated manifest was rebuilt from the objects", metadata: ["partition": "\(partition)"])
     case .topicPurged(let topic, let count):
       log.info("objects of a deleted topic removed", metadata: ["topicId": "\(topic)", "objects": "\(count)"])
     }

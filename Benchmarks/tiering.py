@@ -1,10 +1,11 @@
 """Measures tiered storage on three brokers and an S3 server whose requests are delayed.
 
-The server keeps its objects in /dev/shm, because a real one has its own disks. It still shares the CPUs.
+The server keeps its objects in /dev/shm, because a real one has its own disks. It shares the CPUs, at the lowest priority.
 """
 
 import argparse
 import json
+import os
 import re
 import statistics
 import subprocess
@@ -131,6 +132,8 @@ def main() -> None:
     with ExitStack() as stack:
         disk, ram = (Path(stack.enter_context(tempfile.TemporaryDirectory(dir=parent))) for parent in (root, Path("/dev/shm")))
         with S3Server(ram / "s3") as server, StoreProxy(server.port, options.latency_ms / 1000) as proxy:
+            for thread in Path(f"/proc/{server.process.pid}/task").iterdir():
+                os.setpriority(os.PRIO_PROCESS, int(thread.name), 19)
             wrapper = ["env", *(f"{name}={value}" for name, value in server.environment.items())]
             with Cluster(
                 disk, settings=STEADY | SETTINGS | server.bucket().settings(endpoint=proxy.endpoint), wrappers=[wrapper] * 3

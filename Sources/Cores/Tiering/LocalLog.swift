@@ -61,13 +61,15 @@ public struct LocalLog: Hashable, Sendable {
       return self.retentionEnd(of: [remote] + self.segments, self.config)
     }
     var all: [SegmentSummary] = []
+    all.reserveCapacity(manifest.segmentCount + self.segments.count)
     for segment in manifest.segments where segment.endOffset > start && segment.baseOffset < localStart {
       // The last one can overlap local segments. A size that is too high would delete what `retention.bytes` keeps.
       let overlap: Int64 = self.segments.prefix { $0.baseOffset < segment.endOffset }.reduce(0) { $0 + $1.byteCount }
       let byteCount: Int64 = max(0, segment.byteCount - overlap)
       all.append(SegmentSummary(baseOffset: segment.baseOffset, byteCount: byteCount, largestTimestamp: segment.retentionTime))
     }
-    return self.retentionEnd(of: all + self.segments, self.config)
+    all += self.segments
+    return self.retentionEnd(of: all, self.config)
   }
 
   /// An estimate of the local bytes below `offset`.

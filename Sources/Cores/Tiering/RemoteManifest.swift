@@ -34,6 +34,8 @@ public struct RemoteManifest: Hashable, Sendable {
   public var endOffset: Offset { (self.recent.last ?? self.pages.last?.segments.last)?.endOffset ?? self.startOffset }
   public var segments: FlattenSequence<[[RemoteSegment]]> { (self.pages.map { $0.segments } + [self.recent]).joined() }
 
+  var segmentCount: Int { self.pages.reduce(self.recent.count) { $0 + $1.segments.count } }
+
   public var isConsistent: Bool {
     var next: Offset?
     for segment in self.segments {
@@ -127,7 +129,7 @@ public struct RemoteManifest: Hashable, Sendable {
 
   /// How many objects each of the partition's own uploads has.
   var objectCounts: [UploadID: Int32] {
-    var counts: [UploadID: Int32] = [:]
+    var counts: [UploadID: Int32] = Dictionary(minimumCapacity: self.pages.count + self.segmentCount + self.diverged.count)
     for page in self.pages { counts[page.id] = 1 }
     for segment in self.segments where !segment.isRestored { counts[segment.id] = segment.partCount }
     for segment in self.diverged { counts[segment.id] = segment.partCount }
@@ -136,6 +138,7 @@ public struct RemoteManifest: Hashable, Sendable {
 
   /// At most about `countMax` names of own objects that `successor` does not need.
   func objectNames(droppedBy successor: RemoteManifest, countMax: Int) -> [String] {
+    if (self.pages, self.recent, self.diverged) == (successor.pages, successor.recent, successor.diverged) { return [] }
     let kept: [UploadID: Int32] = successor.objectCounts
     var names: [String] = self.pages.filter { kept[$0.id] == nil }.map { $0.id.pageName }
     func add(_ segment: RemoteSegment) {

@@ -38,14 +38,20 @@ public struct PosixDisk: DiskPort {
   }
 
   public func list(_ directory: String) throws(DiskError) -> [DirectoryEntry] {
+    var entries: [DirectoryEntry] = []
+    try self.visitEntries(of: directory) { entries.append($0) }
+    return entries
+  }
+
+  /// Like `list`, for a directory that may be too large to keep in memory.
+  public func visitEntries(of directory: String, _ visit: (DirectoryEntry) -> Void) throws(DiskError) {
     guard let stream = opendir(directory) else { throw lastError("list", directory) }
     defer { closedir(stream) }
-    var entries: [DirectoryEntry] = []
     while true {
       errno = 0
       guard let entry = readdir(stream) else {
         if errno != 0 { throw lastError("list", directory) }
-        return entries
+        return
       }
       let name = withUnsafePointer(to: &entry.pointee.d_name) { pointer in
         pointer.withMemoryRebound(to: CChar.self, capacity: 1) { String(cString: $0) }
@@ -59,7 +65,7 @@ public struct PosixDisk: DiskPort {
         default: .other
         }
       // An entry that vanished between the two calls is not there.
-      if let kind { entries.append(DirectoryEntry(name: name, kind: kind)) }
+      if let kind { visit(DirectoryEntry(name: name, kind: kind)) }
     }
   }
 

@@ -61,6 +61,18 @@ import Testing
     }
   }
 
+  @Test func aLargeDirectoryIsListedWhole() async throws {
+    let (store, keys): (any ObjectStore, [String]) = (self.open(), (0..<3_500).map { "\($0)" } + ["z/1"])
+    try self.disk.createDirectory(self.root + "/z")
+    for key in keys { _ = try self.disk.open(self.root + "/" + key, .create) }
+    var (listed, token): ([String], String?) = ([], nil)
+    repeat {
+      let page: ObjectPage = try await self.run { store.list("", token: token, $0) }
+      (listed, token) = (listed + page.keys, page.nextToken)
+    } while token != nil
+    #expect(listed == keys.sorted())
+  }
+
   @Test func deletingEachPageLeavesNothing() async throws {
     let (store, folders): (any ObjectStore, [String]) = (self.open(), ["a", "a-b", "a/c"])
     let keys: [String] = (0..<1_100).map { "\(folders[$0 % 3])/\($0)" }

@@ -90,17 +90,24 @@ final class ObjectDirectory: Sendable {
   }
 
   private func collect(_ directory: String, after token: String, into keys: inout [String]) throws(DiskError) {
-    var names: [String] = []
+    var (names, limit): ([String], String?) = ([], nil)
     do {
-      for entry in try self.disk.list(self.root + "/" + directory) where entry.name != Self.workName {
-        if entry.kind == .file || entry.kind == .directory { names.append(directory + entry.name + (entry.kind == .file ? "" : "/")) }
+      try self.disk.visitEntries(of: self.root + "/" + directory) { entry in
+        let key: String = directory + entry.name
+        if entry.kind == .directory, entry.name != Self.workName { return names.append(key + "/") }
+        guard entry.kind == .file, key > token, limit.map({ key < $0 }) ?? true else { return }
+        names.append(key)
+        // A page needs only the first files.
+        guard names.count % (2 * ObjectPage.keyCountMax) == 0 else { return }
+        limit = names.filter { !$0.hasSuffix("/") }.sorted().dropFirst(ObjectPage.keyCountMax).first ?? limit
+        if let limit { names.removeAll { $0 >= limit } }
       }
     } catch { if error.kind != .notFound { throw error } }
     for name in names.sorted() where keys.count < ObjectPage.keyCountMax {
-      if name.hasSuffix("/") {
-        if name > token || token.hasPrefix(name) { try self.collect(name, after: token, into: &keys) }
-      } else if name > token {
+      if !name.hasSuffix("/") {
         keys.append(name)
+      } else if name > token || token.hasPrefix(name) {
+        try self.collect(name, after: token, into: &keys)
       }
     }
   }

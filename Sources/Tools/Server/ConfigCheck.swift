@@ -40,11 +40,12 @@ package struct ConfigCheck {
   private mutating func testStore(_ tiering: TieringConfig, _ settings: StaticConfig) {
     let url: String = settings.redact(settings[Keys.tiering.url] ?? tiering.url)
     let isNew: Bool = tiering.url.hasPrefix("file://") && (try? PosixDisk().kind(of: String(tiering.url.dropFirst("file://".count)))) == nil
-    do { try StoreProbe(ObjectStoreFactory(tiering.s3).store(at: tiering.url)).run() } catch {
+    let factory: ObjectStoreFactory = ObjectStoreFactory(tiering.s3)
+    do { try StoreProbe(factory.store(at: tiering.url)).run() } catch {
       return self.errors.append("object store \(url): \(settings.redact(error.description))")
     }
     self.testedStore = url
-    if let owner = Self.owner(of: tiering), owner != self.clusterID?.value {
+    if let owner = Self.owner(of: tiering, factory), owner != self.clusterID?.value {
       let problem: String = "object store \(url) belongs to the cluster \(owner)"
       if self.clusterID == nil { self.warnings.append(problem + ", which this node must join") } else { self.errors.append(problem) }
     }
@@ -52,8 +53,7 @@ package struct ConfigCheck {
   }
 
   /// The cluster ID in the store's catalog. Blocks.
-  private static func owner(of tiering: TieringConfig) -> String? {
-    let factory: ObjectStoreFactory = ObjectStoreFactory(tiering.s3)
+  private static func owner(of tiering: TieringConfig, _ factory: ObjectStoreFactory) -> String? {
     let owner: EventLoopPromise<String?> = factory.loop.makePromise()
     let bucket: Bucket = Bucket(factory.store(at: tiering.url)) { _, retry in retry() }
     bucket.read(RemoteCatalogObject.self, at: RemoteFormat.catalogKey) { owner.succeed(try? $0.get()?.message.clusterId) }

@@ -41,19 +41,23 @@ public struct RetentionTicket<Disk: DiskPort>: Sendable {
   let checkpoint: CheckpointTicket<Disk>?
   /// For a log that is or was tiered: what it knows of the records below the first segment that stays.
   var remote: (summary: RemoteLogSummary, file: RemoteSummaryFile<Disk>, gate: SnapshotGate)?
+  /// Only the segments say which leader epochs their records have, so not even a full disk deletes them without the summary.
+  var needsSummary: Bool = false
 
   /// Writes the producers of what goes. Blocks: on the background lane. False if the disk is full: space counts for more, and
   /// without the snapshot a restart merely knows fewer producers of long ago.
   public func run() throws(DiskError) -> Bool {
+    var mayDelete = !self.needsSummary
     do throws(DiskError) {
       if let (summary, file, gate) = self.remote {
         try gate.pass(self.generation) { () throws(DiskError) in try file.write(summary) }
         try gate.syncing { () throws(DiskError) in try file.disk.syncDirectory(file.directory) }
+        mayDelete = true
       }
       try self.checkpoint?.run()
       return true
     } catch {
-      guard error.kind == .noSpace, (self.checkpoint?.gate ?? self.remote?.gate)?.hasFailedSync != true else { throw error }
+      guard mayDelete, error.kind == .noSpace, (self.checkpoint?.gate ?? self.remote?.gate)?.hasFailedSync != true else { throw error }
       return false
     }
   }
@@ -143,6 +147,7 @@ extension PartitionLog {
     for segment in summaries[..<decision.reasons.count] { summary.maxTimestamp = max(summary.maxTimestamp, segment.largestTimestamp) }
     self.start.keepsSummary = true
     ticket.remote = (summary, self.summaryFile, self.gate)
+    ticket.needsSummary = self.epochs.isUnwritten
     return ticket
   }
 

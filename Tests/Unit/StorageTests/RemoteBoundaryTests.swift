@@ -69,6 +69,13 @@ struct RemoteBoundaryTests {
     #expect(self.bounds(faulty) == [0, 5, 6] && faulty.log.leaderEpochs == epochs)
   }
 
+  @Test func aFullDiskKeepsSegmentsWhoseEpochsAreNowhereElse() throws {
+    var faulty = try self.tiered()
+    faulty.disk.setCapacity(faulty.disk.usedByteCount)
+    #expect(throws: DiskError.self) { try self.release(&faulty, upTo: 5) }
+    #expect(self.bounds(faulty) == [0, 0, 6])
+  }
+
   @Test func aRestartAfterTheRemoteLogIsAllOrNothing() throws {
     var leader = try self.tiered()
     try leader.log.advanceLogStart(to: Offset(1))

@@ -16,6 +16,8 @@ final class RecoveryCheck: Sendable {
     var highWatermark = Offset.zero
     /// The replica was taken from the node since, which may begin it anew.
     var wasMovedAway = false
+    /// Where the leader last told it to restart, because it lacked deleted or remote records.
+    var restartOffset: Offset = .zero
   }
   private let held = Mutex<[TopicPartition: Held]>([:])
 
@@ -47,11 +49,14 @@ final class RecoveryCheck: Sendable {
       guard let known = self.held.withLock({ $0[partition] }), end < known.highWatermark else { return }
       // One process ended while it deleted the replica, and another while it made the new one.
       if known.wasMovedAway, end == .zero { return self.held.withLock { $0[partition] = nil } }
+      // A tiered log that is interrupted in that restart is empty.
+      if known.highWatermark < known.restartOffset, end == .zero { return self.held.withLock { $0[partition] = nil } }
       self.board.violate(
         .durability, "\(partition) has log end offset \(end) on node \(self.node), below its earlier high watermark \(known.highWatermark)")
     // Of a deletion nothing is told if the process ends in it.
-    case .partitionCreated(let partition, _), .partitionDeleted(let partition, _), .replica(let partition, .restarted):
+    case .partitionCreated(let partition, _), .partitionDeleted(let partition, _):
       self.held.withLock { $0[partition] = nil }
+    case .replica(let partition, .restarted(let offset, _)): self.held.withLock { $0[partition] = Held(restartOffset: offset) }
     case .strayPartition(let path, let reason) where !LogDirectoryPlan.isDuplicate(strayReason: reason):
       self.held.withLock { $0 = $0.filter { !path.drop { $0 != "/" }.hasPrefix("/\($0.key).") } }
     default: break

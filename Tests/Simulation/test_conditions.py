@@ -15,6 +15,10 @@ REGRESSIONS = [
 ] + [
     # A stopping broker loaded a share partition again, without its locks.
     (9304030, "--seconds 75 --load mixed --nodes 1 --faults all --conditions mistakes,share-groups"),
+] + [
+    # The first two lost leader epochs on a full disk. In the others, a disk failed while a follower skipped the remote log.
+    (seed, "--seconds 75 --load mixed --faults all --conditions leader-policy,share-groups,tiered-storage")
+    for seed in (9304300, 9304319, 9304337, 9304341)
 ]
 
 

@@ -1,3 +1,4 @@
+import Base
 import Model
 
 /// Which leader epoch began at which offset: what `leader-epoch-checkpoint` holds and OffsetForLeaderEpoch answers from (KIP-101).
@@ -63,14 +64,7 @@ public struct LeaderEpochCache: Hashable, Sendable {
     return true
   }
 
-  private func firstIndex(where predicate: (Entry) -> Bool) -> Int {
-    var (low, high) = (0, self.entries.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if predicate(self.entries[middle]) { high = middle } else { low = middle + 1 }
-    }
-    return low
-  }
+  private func firstIndex(where predicate: (Entry) -> Bool) -> Int { self.entries.partitionPoint(where: predicate) }
 
   // MARK: The checkpoint file
 

@@ -1,3 +1,4 @@
+import Base
 import LogCore
 import Model
 import NIOCore

@@ -40,6 +40,8 @@ public struct LocalLog: Hashable, Sendable {
   public var remoteMaxTimestamp: Timestamp
   public var config: LogConfig
   public var time: Timestamp
+  /// A file could not be read, so `lastStableOffset` is too low or the segments seem too new.
+  public var fault: TieringFault?
 
   public init(
     role: Role, lineage: LogLineage, highWatermark: Offset, lastStableOffset: Offset, segments: [SegmentSummary],

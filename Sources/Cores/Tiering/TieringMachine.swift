@@ -90,7 +90,7 @@ public struct TieringMachine: Sendable {
 
   public func status(_ log: LocalLog) -> TieringStatus {
     let loss: TieringFault? = self.lost.flatMap { $0.upperBound > log.lineage.start && log.role != .follower ? .missing($0) : nil }
-    return TieringStatus(log, self.manifest, self.schedule, fault: self.fault ?? loss)
+    return TieringStatus(log, self.manifest, self.schedule, fault: self.fault ?? loss ?? log.fault)
   }
 
   /// - Parameter mayWrite: the store's catalog belongs to this cluster and lists the topic.

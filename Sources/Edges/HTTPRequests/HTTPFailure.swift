@@ -51,7 +51,8 @@ package struct HTTPFailure: Error, Hashable, CustomStringConvertible {
     case is HTTPParserError, is NIOHTTPDecoderError: self = HTTPFailure(.brokenResponse, "the response is incomplete, or is not HTTP")
     default:
       let text = "\(error)".unicodeScalars.prefix(256).map { $0.escaped(asASCII: true) }.joined()
-      self = TLSFailure.cause(of: error).map { HTTPFailure(.tls, $0) } ?? HTTPFailure(.connection, text)
+      let cause: String? = TLSFailure.cause(of: error)?.replacing("security.protocol", with: "the URL's scheme")
+      self = cause.map { HTTPFailure(.tls, $0) } ?? HTTPFailure(.connection, text)
     }
   }
 

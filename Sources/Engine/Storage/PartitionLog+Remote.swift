@@ -18,9 +18,9 @@ extension PartitionLog {
   var summaryFile: RemoteSummaryFile<Disk> { RemoteSummaryFile(directory: self.directory, disk: self.store.disk) }
 
   /// May read time indexes. If one cannot be read, no segment counts as old.
-  public mutating func segmentSummaries() -> [SegmentSummary] {
-    (try? self.segments.summaries(withTimestamps: true))
-      ?? self.segments.all.map { SegmentSummary(baseOffset: $0.baseOffset, byteCount: $0.byteCount, largestTimestamp: Timestamp(.max)) }
+  public mutating func segmentSummaries(failure: inout StorageError?) -> [SegmentSummary] {
+    do throws(StorageError) { return try self.segments.summaries(withTimestamps: true) } catch { failure = error }
+    return self.segments.all.map { SegmentSummary(baseOffset: $0.baseOffset, byteCount: $0.byteCount, largestTimestamp: Timestamp(.max)) }
   }
 
   public func pathOfSegment(holding offset: Offset) -> String { self.segments[self.segments.index(for: offset)].log.path }

@@ -182,4 +182,10 @@ private struct Replica {
     for _ in 0..<3 { follower.tick(&store) }
     #expect(follower.requests == [.load] && follower.status.hold == .deletionPending)
   }
+
+  @Test func anUnreadableLocalFileIsReported() {
+    var replica = Replica(end: 30)
+    replica.log.fault = TieringFault(.localDisk, "no time index")
+    #expect(replica.status.fault?.kind == .localDisk)
+  }
 }

@@ -51,10 +51,14 @@ struct PartitionTiering<Env: Environment>: Sendable {
       if state.replica.isActiveLeader, self.partition.surroundings.lease.current.isLive(at: environment.now()) {
         role = .leader(state.replica.epoch)
       }
-      return LocalLog(
-        role: role, lineage: state.log.lineage, highWatermark: state.highWatermark,
-        lastStableOffset: (try? state.lastStableOffset()) ?? state.log.logStartOffset, segments: state.log.segmentSummaries(),
-        remoteMaxTimestamp: state.log.remoteMaxTimestamp, config: state.log.config, time: environment.wallClock())
+      var (stableEnd, failure): (Offset, StorageError?) = (state.log.logStartOffset, nil)
+      do throws(StorageError) { stableEnd = try state.lastStableOffset() } catch { failure = error }
+      var log: LocalLog = LocalLog(
+        role: role, lineage: state.log.lineage, highWatermark: state.highWatermark, lastStableOffset: stableEnd,
+        segments: state.log.segmentSummaries(failure: &failure), remoteMaxTimestamp: state.log.remoteMaxTimestamp,
+        config: state.log.config, time: environment.wallClock())
+      log.fault = failure.map { TieringFault(.localDisk, "uploads or retention wait for a local file: \($0)") }
+      return log
     }
   }
 

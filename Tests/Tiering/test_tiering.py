@@ -220,3 +220,24 @@ def test_the_copy_rate_is_dynamic(broker):
     assert topic.read() == topic.written and offset(broker, topic.name, EARLIEST_LOCAL) == local
     topic.run("broker", "config", "--default", "--delete", "remote.log.manager.copy.max.bytes.per.second")
     topic.wait_until_remote(broker)
+
+
+def test_the_fetch_rate_limits_only_remote_reads(broker):
+    topic, plain = remote_topic(broker), TieredTopic(broker.address, {"remote.storage.enable": "false"})
+    topic.run("broker", "config", "--default", "--set", "remote.log.manager.fetch.max.bytes.per.second=1")
+    plain.write(300)
+    consumer = topic.consumer(also=[plain.name])
+    records = consumer.consume(1_300, 3)
+    remote = {record.offset(): record.value() for record in records if record.topic() == topic.name}
+    topic.run("broker", "config", "--default", "--delete", "remote.log.manager.fetch.max.bytes.per.second")
+    assert len(remote) < 500 and len(records) - len(remote) == 300
+    assert remote | take(consumer, 999) == topic.written
+    consumer.close()
+
+
+@pytest.mark.long
+def test_a_hanging_store_is_reported(broker, proxy):
+    topic = remote_topic(broker, 150)
+    proxy.hang()
+    topic.write(150)
+    wait_until(lambda: "tiered storage fails" in topic.run("cluster", "status", check=False).stdout, "status names the store", 25)

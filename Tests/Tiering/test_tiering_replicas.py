@@ -139,3 +139,43 @@ def test_a_partition_whose_only_replica_is_lost_continues_its_remote_log(broker,
     assert topic.write(200)[0] == uploaded
     topic.wait_until_remote(broker)
     assert topic.read() == topic.written
+
+
+def test_objects_from_a_mistyped_prefix_are_merged(broker, tmp_path):
+    topic, right = TieredTopic(broker.address, {"local.retention.bytes": -2}), broker.settings["remote.storage.url"]
+    topic.write(300)
+    wait_until(lambda: offset(broker, topic.name, LATEST_TIERED) > 200, "the first upload")
+    broker.stop()
+    broker.settings["remote.storage.url"] = right + "-typo"
+    broker.start()
+    topic.configure("local.retention.bytes=1")
+    topic.write(600)
+    topic.wait_until_remote(broker)
+    broker.stop()
+    for path in (tmp_path / "apus-typo").rglob("*.log.zst"):
+        shutil.copy(path, tmp_path / "apus" / path.relative_to(tmp_path / "apus-typo"))
+    shutil.rmtree(tmp_path / "apus-typo")
+    broker.settings["remote.storage.url"] = right
+    broker.start()
+    topic.write(200)
+    topic.wait_until_remote(broker)
+    assert topic.read() == topic.written
+
+
+def test_a_cluster_checks_its_own_backup(broker, topic, tmp_path):
+    command = ("cluster", "restore", "--from", broker.settings["remote.storage.url"])
+    text = topic.run(*command, "--preview").stdout
+    assert "own backup" in text and topic.name in text
+    assert "is the source's prefix" in topic.run(*command, "--yes", check=False).stderr
+    min((tmp_path / topic.prefix).rglob("*.log.zst")).unlink()
+    damaged = topic.run(*command, "--preview", check=False)
+    assert damaged.returncode == 1 and "objects are missing at offset 0" in damaged.stderr
+
+
+def test_a_remote_record_becomes_a_dead_letter(broker, topic):
+    letters = TieredTopic(broker.address, {"errors.deadletterqueue.group.enable": "true"}, name="dlq.workers")
+    for pair in ("topic.name=dlq.workers", "copy.record.enable=true"):
+        topic.run("group", "config", "workers", "--set", f"errors.deadletterqueue.{pair}")
+    topic.run("consume", topic.name, "--share", "--group", "workers", "--from-beginning", "--count", 1, "--reject")
+    letters.written = {0: topic.written[0]}
+    assert letters.read() == letters.written

@@ -47,10 +47,15 @@ package final class RestorePlan {
     // If the source is running, manifests that are read later cover more of these.
     let offsets = await source.offsets(errors: &self.errors)
     await self.readManifests(target)
-    try await self.findExistingTopics(admin)
-    try await RestoreRun.create(self.topics, validateOnly: true, admin)
+    if target.isSource {
+      self.warnings.append("this is the cluster's own backup; the preview shows what an empty cluster would get")
+    } else {
+      try await self.findExistingTopics(admin)
+      try await RestoreRun.create(self.topics, validateOnly: true, admin)
+    }
     self.addGroups(offsets)
-    try await self.addAcls(isPartial: options.topics != nil, admin)
+    try self.addAcls(isPartial: options.topics != nil)
+    if !target.isSource { try await self.removeExistingAcls(admin) }
   }
 
   private func readManifests(_ target: RestoreTarget) async {
@@ -106,7 +111,7 @@ package final class RestorePlan {
     self.warnings.append("groups that had read past the uploaded records continue at their end: \(ClusterText.some(ahead.sorted()))")
   }
 
-  private func addAcls(isPartial: Bool, _ admin: KafkaAdmin) async throws {
+  private func addAcls(isPartial: Bool) throws {
     let restored = self.topics.filter { $0.error == nil }
     let foreign = self.topics.filter { $0.outcome == .conflict }.map { AclPattern(.topic, $0.name) }
     for stored in self.source.catalog.acls {
@@ -120,6 +125,9 @@ package final class RestorePlan {
         || self.groups.contains { acl.pattern.covers(.group, $0.name) }
       if isWanted { self.acls.append(acl) }
     }
+  }
+
+  private func removeExistingAcls(_ admin: KafkaAdmin) async throws {
     if self.acls.isEmpty { return }
     do {
       let existing = Set(try await admin.describeAcls())

@@ -8,11 +8,13 @@ import Wire
 package struct RestoreTarget {
   /// The brokers that accept new replicas.
   let brokerCount: Int
+  /// The cluster previews its own backup.
+  private(set) var isSource: Bool = false
   /// Of one broker.
   private var configs: [String: String] = [:]
 
   /// Throws if the cluster cannot serve topics from `source`, or would write there.
-  package init(_ admin: KafkaAdmin, source: StoreURL) async throws {
+  package init(_ admin: KafkaAdmin, source: StoreURL, isPreview: Bool) async throws {
     let brokers = try await admin.liveBrokers()
     guard let first = brokers.first else { throw CommandFailure("no broker is alive; see `apus cluster status`") }
     for broker in brokers {
@@ -21,7 +23,9 @@ package struct RestoreTarget {
         throw CommandFailure(
           "tiered storage is off on broker \(broker); set remote.log.storage.system.enable=true, and remote.storage.url to a new prefix")
       }
-      if (store.url + "/").hasPrefix("\(source)/") {
+      if isPreview, store.url == "\(source)", store.faultKind != TieringFault.Kind.sharedPrefix.rawValue {
+        self.isSource = true
+      } else if (store.url + "/").hasPrefix("\(source)/") {
         throw CommandFailure(
           "broker \(broker) has remote.storage.url=\(store.url), which is \(store.url == "\(source)" ? "" : "inside ")the source's prefix; "
             + "give this cluster a prefix outside it")

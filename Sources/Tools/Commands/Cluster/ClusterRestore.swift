@@ -68,7 +68,7 @@ struct ClusterRestore: AsyncParsableCommand {
 
   private func plan(_ admin: KafkaAdmin) async throws -> RestorePlan {
     let url = try StoreURL(self.from)
-    let target = try await RestoreTarget(admin, source: url)
+    let target = try await RestoreTarget(admin, source: url, isPreview: self.preview)
     let s3 = S3Config(endpoint: self.s3Endpoint, region: self.s3Region, usesInstanceCredentials: self.s3InstanceCredentials)
     let source = try await RestoreSource(url, target.completing(s3))
     var names = self.topic

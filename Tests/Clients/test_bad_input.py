@@ -120,8 +120,7 @@ def test_what_is_advertised(broker):
     with Connection(broker) as connection:
         versions = api_versions(connection)
     assert versions[0] == (0, 13) and versions[1] == (4, 18) and versions[3] == (0, 13)
-    # Advertising these would make clients use them (telemetry) although nothing is behind them.
-    assert not {71, 72} & set(versions)
+    assert versions[71] == versions[72] == (0, 0)
 
 
 def test_unknown_keys_do_not_disturb(broker, healthy):

@@ -4,10 +4,10 @@ enum ImportTable {
   static let layers = ["Ground", "Formats", "Cores", "Engine", "Edges", "Lab", "Tools"]
 
   private static let ground = ["Base", "Model"]
-  private static let formats = ["Compression", "JSON", "Records", "Wire"]
+  private static let formats = ["Compression", "JSON", "Protobuf", "Records", "Wire"]
   private static let cores = [
     "Election", "Raft", "ElectionVariants", "AccessControl", "ConfigCore", "Metadata", "Replication", "Groups", "Transactions",
-    "Shares", "LogCore", "Tiering",
+    "Shares", "LogCore", "Tiering", "Telemetry",
   ]
   private static let engine = ["Environment", "Storage", "Peers", "RemoteLog", "Controller", "Broker"]
   private static let edges = [
@@ -22,6 +22,7 @@ enum ImportTable {
     "Compression": ["Base", "CZstd", "CLZ4", "CSnappy", "CZlib"],
     "Records": ["Base", "Model", "Compression", "NIOCore"],
     "JSON": [],
+    "Protobuf": [],
     "Wire": ["Base", "Model", "NIOCore"],
     "AccessControl": ["Base", "Model", "Collections", "HashTreeCollections"],
     "ConfigCore": ["Base", "Model", "AccessControl"],
@@ -32,6 +33,7 @@ enum ImportTable {
     "Transactions": ["Base", "Model", "AccessControl"],
     "LogCore": ["Base", "Model", "Collections"],
     "Tiering": ["Base", "Model", "LogCore"],
+    "Telemetry": ["Base", "Model", "Protobuf", "AccessControl", "ConfigCore"],
     "Election": ["Base", "Model"],
     "Raft": ["Base", "Model", "Election"],
     "ElectionVariants": ["Base", "Model", "Election"],
@@ -78,7 +80,7 @@ enum ImportTable {
     "ClusterAdmin": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Controller", "NIONetwork",
       "Observability", "KafkaClient", "Console", "CommandSupport", "NIOCore", "AccessControl", "TLS", "SASL", "HTTPRequests",
-      "Tiering", "RemoteLog", "Environment", "ObjectStores",
+      "Tiering", "Telemetry", "RemoteLog", "Environment", "ObjectStores", "CPosix",
     ],
     "LoadGenerator": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "KafkaClient", "CommandSupport", "Histogram", "NIOCore", "NIOPosix",

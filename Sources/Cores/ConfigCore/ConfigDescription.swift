@@ -85,12 +85,13 @@ public struct ConfigDescription: Sendable, Hashable {
     }
   }
 
-  /// The configs of any subscription to clients' metrics (KIP-714), in the order of their names.
-  public static func clientMetrics() -> [ConfigDescription] {
+  /// The configs of a subscription to clients' metrics (KIP-714), in the order of their names.
+  public static func clientMetrics(_ values: ConfigValues) -> [ConfigDescription] {
     ConfigRegistry.clientMetricsConfigs.map { definition in
-      ConfigDescription(
-        name: definition.name, value: definition.defaultValue, source: .defaultConfig, isReadOnly: false, isSensitive: false, synonyms: [],
-        type: definition.type, documentation: definition.documentation)
+      let own = values[definition.name].map { Synonym(name: definition.name, value: $0, source: .dynamicClientMetrics) }
+      return ConfigDescription(
+        name: definition.name, value: own?.value ?? definition.defaultValue, source: own?.source ?? .defaultConfig, isReadOnly: false,
+        isSensitive: false, synonyms: own.map { [$0] } ?? [], type: definition.type, documentation: definition.documentation)
     }
   }
 

@@ -21,6 +21,8 @@ public enum ConfigRegistry {
 
   public static func topicConfig(_ name: String) -> ConfigDefinition? { self.topicKey(name)?.definition }
 
+  public static func clientMetricsConfig(_ name: String) -> ConfigDefinition? { self.clientMetricsConfigs.first { $0.name == name } }
+
   public static func groupConfig(_ name: String) -> ConfigDefinition? {
     self.groupConfigs.first { $0.name == name } ?? NewerKafkaKeys.groupConfigs.first { $0.name == name }
   }

@@ -7,6 +7,7 @@ public enum ConfigSource: Int8, Sendable, Hashable {
   case staticBroker = 4
   case defaultConfig = 5
   case dynamicBrokerLogger = 6
+  case dynamicClientMetrics = 7
   case dynamicGroup = 8
 }
 

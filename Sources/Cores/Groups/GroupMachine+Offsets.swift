@@ -138,7 +138,12 @@ extension GroupMachine {
       if last?.topic != topic { last = (topic, self.desk.topics[topic]?.id) }
       return last?.id
     }
-    return committed + self.groupsWithoutOffsetEntry.map { GroupCommits(group: $0.text, commits: []) }
+    var groups: [GroupCommits] = committed + self.groupsWithoutOffsetEntry.map { GroupCommits(group: $0.text, commits: []) }
+    for index in groups.indices {
+      let name: ExactName = ExactName(groups[index].group)
+      groups[index].memberCount = self.consumerGroups[name]?.members.count ?? self.classicGroups[name]?.members.count ?? 0
+    }
+    return groups
   }
 
   private var groupsWithoutOffsetEntry: [ExactName] {

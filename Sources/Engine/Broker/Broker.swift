@@ -13,6 +13,7 @@ import RemoteLog
 import Replication
 import Storage
 import Synchronization
+import Telemetry
 
 /// One node: it assembles the roles of `process.roles`, starts and stops them, and passes each request to the role of its listener.
 ///
@@ -299,6 +300,14 @@ public final class Broker<Env: Environment>: RequestHandler {
   public var groupCommits: [GroupCommits] {
     self.brokerServer.map { $0.coordinators.groups.commits + $0.coordinators.shares.commits } ?? []
   }
+
+  public var telemetryMeasures: TelemetryMeasures { self.brokerServer?.apis.telemetry.measures ?? TelemetryMeasures() }
+
+  /// May include deleted topics.
+  public var topicTraffic: [KafkaUUID: TopicTraffic] { self.brokerServer?.apis.traffic.topics ?? [:] }
+
+  /// Makes the history available to clients.
+  public func publish(_ history: ActivityHistory) { self.brokerServer?.apis.activity.history.withLock { $0 = history } }
 
   /// Nil if tiered storage is off and no partition needs it.
   public var tieringMeasures: TieringMeasures? { self.brokerServer?.tiering.measures }

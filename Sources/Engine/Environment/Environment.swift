@@ -115,6 +115,8 @@ public enum WorkLane: Hashable, Sendable {
   case prompt
   /// Tiered storage: its decisions, and the compression and decompression of its objects.
   case tiering(worker: Int)
+  /// Decoding of client telemetry, and reports of the broker's activity.
+  case monitoring
   /// HMACs of delegation tokens.
   case security
   /// Deletion, retention, checkpoints: work nobody waits for.

@@ -24,6 +24,20 @@ public struct DurationHistogram: Sendable, Hashable {
     self.sum += duration
   }
 
+  /// The duration below which this share lies, in milliseconds, interpolated as Prometheus does. Nil if nothing was counted.
+  public static func quantile(_ share: Double, of counts: [Int]) -> Double? {
+    var left: Double = share * counts.reduce(0) { $0 + Double($1) }
+    if left <= 0 { return nil }
+    var lower: Int64 = 0
+    for (count, upper) in zip(counts, Self.bounds) {
+      if left <= Double(count) { return (Double(lower) + Double(upper - lower) * left / Double(count)) / 1_000 }
+      (left, lower) = (left - Double(count), upper)
+    }
+    return Double(lower) / 1_000
+  }
+
+  public func counts(since earlier: Self) -> [Int] { zip(self.counts, earlier.counts).map { $0 - $1 } }
+
   public static func += (a: inout Self, b: Self) {
     for (place, count) in b.counts.enumerated() { a.counts[place] += count }
     a.sum += b.sum

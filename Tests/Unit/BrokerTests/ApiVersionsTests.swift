@@ -12,6 +12,7 @@ struct ApiVersionsTests {
     .produce: 0...13, .fetch: 4...18, .listOffsets: 1...11, .metadata: 0...13, .apiVersions: 0...5, .createTopics: 2...7,
     .deleteTopics: 1...6, .deleteRecords: 0...2, .initProducerId: 0...5, .offsetForLeaderEpoch: 2...4, .describeConfigs: 1...4,
     .alterConfigs: 0...2, .describeLogDirs: 1...5, .alterReplicaLogDirs: 1...2, .createPartitions: 0...3, .incrementalAlterConfigs: 0...1,
+    .getTelemetrySubscriptions: 0...0, .pushTelemetry: 0...0,
     .describeCluster: 0...2, .listConfigResources: 0...1, .describeTopicPartitions: 0...0, .electLeaders: 0...2,
     .alterPartitionReassignments: 0...1, .listPartitionReassignments: 0...0, .describeQuorum: 0...2, .updateFeatures: 0...2,
     .unregisterBroker: 0...0, .addRaftVoter: 0...1, .removeRaftVoter: 0...0, .getReplicaLogInfo: 0...0, .fetchSnapshot: 0...1,
@@ -186,7 +187,7 @@ struct ApiVersionsTests {
   @Test("A request that is not served and has too much in it for a refusal of its own closes the connection")
   func largeRefusal() throws {
     let node = try TestNode()
-    let request = PushTelemetryRequest(metrics: ByteBuffer(repeating: 0, count: 100_000))
+    let request = EnvelopeRequest(requestData: ByteBuffer(repeating: 0, count: 100_000))
     let (sink, slot) = node.send(raw: TestNode.frame(request))
     #expect(sink.frame(slot) == nil)
     #expect(sink.closeReason?.contains("too large") == true)

@@ -123,13 +123,16 @@ struct ConfigResourceTests {
     #expect(try join(joined.memberEpoch).errorCode == .unknownMemberId)
   }
 
-  @Test("Subscriptions to clients' metrics show their defaults and cannot be changed")
+  @Test("Subscriptions to clients' metrics show their defaults and can be changed")
   func clientMetrics() throws {
     let node = try TestNode()
     let metrics = try self.describe(node, 16, "any")
     #expect(metrics.configs.map(\.name) == ["interval.ms", "match", "metrics"])
     #expect(metrics.configs.map(\.value) == ["300000", "", ""])
     #expect(try self.describe(node, 16, "").errorCode == .invalidRequest)
-    #expect(try self.alter(node, 16, "m", "interval.ms", 0, "1000").errorCode == .invalidRequest)
+    #expect(try self.alter(node, 16, "m", "interval.ms", 0, "1").errorCode == .invalidRequest)
+    for prefix in ["a.", "b."] { #expect(try self.alter(node, 16, "m", "metrics", 2, prefix).errorCode == .none) }
+    #expect(try self.describe(node, 16, "m").configs.map { "\($0.configSource) \($0.value!)" } == ["5 300000", "5 ", "7 a.,b."])
+    #expect(try node.ask(ListConfigResourcesRequest(), version: 0).configResources.map(\.resourceName) == ["m"])
   }
 }

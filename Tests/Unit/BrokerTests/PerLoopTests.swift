@@ -79,7 +79,7 @@ import Testing
     let traffic = Traffic(loops: threads.loops)
     for loop in 0..<32 {
       threads.enter(loop)
-      traffic.noteProduced(records: 1, bytes: 10, by: UInt64(loop))
+      traffic.noteProduced(records: 1, bytes: 10, topic: .zero, by: UInt64(loop))
       traffic.noteRefusal(.corruptMessage)
     }
     let sum = traffic.measures

@@ -1,5 +1,6 @@
 import AccessControl
 import Base
+import Model
 @testable import Groups
 import Model
 import Testing

@@ -110,7 +110,6 @@ private let acceptedGroups = [
     group.streams.session.timeout.ms int 45000
     offsets.commit.timeout.ms int 5000
     offsets.topic.compression.codec int 0
-    telemetry.max.bytes int 1048576
     """),
   AcceptedGroup(.accepted("the coordinator queues requests instead of retrying, and aborts transactions when they time out"), """
     add.partitions.to.txn.retry.backoff.max.ms int 100

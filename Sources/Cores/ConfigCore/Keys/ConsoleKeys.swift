@@ -12,8 +12,8 @@ public final class ConsoleKeys: KeyGroup {
   public let writesEnable: BrokerKey<Bool> = .init(
     "console.writes.enable", .boolean, "false", kafka: .lacks, traits: [.safeValue("false")],
     """
-    Whether the console can create and delete topics, produce records and elect leaders. On a cluster without authentication, anyone who \
-    can reach the port can make these changes.
+    Whether the console can change topics, groups, users, ACLs and quotas, produce records and elect leaders. On a cluster without \
+    authentication, anyone who can reach the port can make these changes.
     """)
   public let hosts: BrokerKey<[String]> = .init(
     "console.hosts", .list, "", kafka: .lacks,

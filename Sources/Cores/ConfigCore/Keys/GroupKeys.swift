@@ -50,7 +50,7 @@ public final class GroupKeys: KeyGroup {
     "How long a streams group member can miss heartbeats before it is removed, in milliseconds.")
 }
 
-/// The keys of a subscription to clients' metrics (KIP-714). This version takes no metrics and only shows them.
+/// The keys of a subscription to clients' metrics (KIP-714).
 public final class ClientMetricsKeys: KeyGroup {
   public let intervalMs: ResourceKey<Duration> = .init(
     "interval.ms", .int, "300000", .range(100...3_600_000), kafka: .has,
@@ -60,7 +60,7 @@ public final class ClientMetricsKeys: KeyGroup {
     "The clients to match, as name=pattern pairs. An empty list matches all clients.")
   public let metrics: ResourceKey<[String]> = .init(
     "metrics", .list, "", kafka: .has,
-    "The name prefixes of the metrics to collect.")
+    "The name prefixes of the metrics to collect, or * for all.")
 }
 
 private let noStreamsGroups: ConfigDefinition.Status = .unsupported("Streams groups are not supported")

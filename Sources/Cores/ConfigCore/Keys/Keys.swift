@@ -5,6 +5,7 @@ public enum Keys {
   public static let leaderPolicy: LeaderPolicyKeys = LeaderPolicyKeys()
   public static let network: NetworkKeys = NetworkKeys()
   public static let console: ConsoleKeys = ConsoleKeys()
+  public static let monitoring: MonitoringKeys = MonitoringKeys()
   public static let requests: RequestKeys = RequestKeys()
   public static let log: LogKeys = LogKeys()
   public static let tiering: TieringKeys = TieringKeys()
@@ -25,6 +26,7 @@ public enum Keys {
   static var brokerGroups: [any KeyGroup] {
     [
       self.node, self.cluster, self.leaderPolicy, self.network, self.console, self.requests, self.log, self.replication, self.groups,
+      self.monitoring,
       self.shares, self.transactions, self.ssl, self.sasl, self.access, self.tokens, self.tiering, self.unused,
     ]
   }

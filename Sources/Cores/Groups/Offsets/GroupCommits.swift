@@ -15,6 +15,8 @@ public struct GroupCommits: Sendable {
   public var group: String
   /// In no particular order.
   public var commits: [Commit]
+  /// Nil for a share group.
+  public var memberCount: Int?
 
   public init(group: String, commits: [Commit]) { (self.group, self.commits) = (group, commits) }
 }

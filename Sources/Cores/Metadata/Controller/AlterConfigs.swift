@@ -65,7 +65,12 @@ extension IncrementalAlterConfigs.Resource {
     if change.operation == .delete { return nil }
     guard let value = change.value else { throw ApiError(.invalidRequest, "\(change.name) needs a value.") }
     if change.operation == .set { return value }
-    let definition = self.resource.kind == .topic ? ConfigRegistry.topicConfig(change.name) : ConfigRegistry.brokerConfig(change.name)
+    let definition: ConfigDefinition? =
+      switch self.resource.kind {
+      case .topic: ConfigRegistry.topicConfig(change.name)
+      case .clientMetrics: ConfigRegistry.clientMetricsConfig(change.name)
+      case .broker, .brokerLogger, .group: ConfigRegistry.brokerConfig(change.name)
+      }
     guard let definition, definition.type == .list else {
       throw ApiError(.invalidConfig, "\(change.operation.name) is not allowed for \(change.name): it is not a list config.")
     }
@@ -235,7 +240,8 @@ private func validateName(of resource: ConfigResource) throws(ApiError) {
     if resource.name.isEmpty {
       throw ApiError(.invalidRequest, "A group id is required. Set defaults for all groups in the broker config.")
     }
-  case .brokerLogger, .clientMetrics:
+  case .clientMetrics: if resource.name.isEmpty { throw ApiError(.invalidRequest, "A subscription name is required.") }
+  case .brokerLogger:
     throw ApiError(.invalidRequest, "Configs of resource type \(resource.kind.displayName) are not supported by this version.")
   }
 }
@@ -255,7 +261,10 @@ private func validate(
     do throws(ConfigError) { return try GroupOverrides.validate(checked, over: state.layers) } catch {
       throw ApiError(.invalidConfig, error.description)
     }
-  case .broker, .brokerLogger, .clientMetrics: break
+  case .clientMetrics:
+    _ = try ClientSubscription(proposed)
+    return
+  case .broker, .brokerLogger: break
   }
   // With an ELR every node must mean the same by it (Kafka answers these two with INVALID_CONFIG).
   let minimum = ControllerConfig.minInSyncReplicas

@@ -58,6 +58,10 @@ public struct MetadataImage: Sendable, Hashable {
   public func configs(of resource: ConfigResource) -> ConfigValues { self.configs[resource] ?? [:] }
   /// In the order of kind and name.
   public var configuredResources: [ConfigResource] { self.configs.keys.sorted() }
+  /// In the order of their names. Visits every configured resource.
+  public var clientSubscriptions: [ConfigValues] {
+    self.configs.keys.lazy.filter { $0.kind == .clientMetrics }.sorted().map(self.configs(of:))
+  }
 
   public func featureLevel(_ name: String) -> Int16? { self.features.first { $0.name == name }?.level }
   public var metadataVersion: Int16 { self.featureLevel(MetadataVersion.feature) ?? 0 }

@@ -9,6 +9,8 @@ import Wire
 final class BrokerApis<Env: Environment>: Sendable {
   let common: CommonApis<Env>
   let traffic: Traffic
+  let telemetry: ClientTelemetry<Env>
+  let activity: ActivityApi<Env>
   let forwarding: ForwardingManager<Env>
   let topicCreator: TopicCreator<Env>
   let relay: ProduceRelay<Env>
@@ -45,6 +47,8 @@ final class BrokerApis<Env: Environment>: Sendable {
     let (rejector, groups, transactions) = (common.rejector, coordinators.groups, coordinators.transactions)
     (self.node, self.common, self.markerWriter) = (node, common, coordinators.markerWriter)
     self.traffic = Traffic(loops: node.environment.loops)
+    self.telemetry = ClientTelemetry(node: node, cache: cache)
+    self.activity = ActivityApi(node: node, cache: cache, telemetry: self.telemetry)
 
     let controllerClient = ControllerClient(node: node, channel: channel, metadata: shared.metadata, logWork: replicas.logWork)
     let producerIDs = ProducerIDBlock(node: node, controllerClient: controllerClient)
@@ -111,8 +115,14 @@ final class BrokerApis<Env: Environment>: Sendable {
     }
   }
 
+  func handleDescribeCluster(_ context: RequestContext<Env>, _ request: DescribeClusterRequest) {
+    guard let query = ActivityQuery(rawValue: request.activity) else { return self.cluster.handleDescribeCluster(context, request) }
+    self.activity.handle(query, context, request)
+  }
+
   func handleApiVersions(_ context: RequestContext<Env>, _ request: ApiVersionsRequest) {
     self.prompts?.identify(context, request)
+    self.telemetry.identify(context.client.connectionID, request)
     self.common.apiVersions.handleApiVersions(context, request)
   }
 }

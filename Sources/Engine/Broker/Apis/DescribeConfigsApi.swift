@@ -69,8 +69,8 @@ final class DescribeConfigsApi<Env: Environment>: Sendable {
     // As in Kafka any name has the defaults, known or not.
     case .group where !name.isEmpty:
       return .success(ConfigDescription.group(overrides: image.configs(of: ConfigResource(.group, name)), layers))
-    // This version acts on none of them, so that none can be changed.
-    case .clientMetrics where !name.isEmpty: return .success(ConfigDescription.clientMetrics())
+    case .clientMetrics where !name.isEmpty:
+      return .success(ConfigDescription.clientMetrics(image.configs(of: ConfigResource(.clientMetrics, name))))
     case .group, .clientMetrics: return .failure(ApiError(.invalidRequest, "The resource name must not be empty."))
     case nil: return .failure(ApiError(.invalidRequest, "Unknown resource type \(resource.resourceType)."))
     }
@@ -88,7 +88,7 @@ final class DescribeConfigsApi<Env: Environment>: Sendable {
   }
 
   func handleListConfigResources(_ context: RequestContext<Env>, _ request: ListConfigResourcesRequest) {
-    // v0 was ListClientMetricsResources, and there are no client metrics here.
+    // v0 was ListClientMetricsResources.
     let supported: [Int8] = [2, 4, 8, 16, 32]
     let wanted = context.version == 0 ? [16] : request.resourceTypes.isEmpty ? supported : request.resourceTypes
     if wanted.contains(where: { !supported.contains($0) }) {
@@ -100,7 +100,8 @@ final class DescribeConfigsApi<Env: Environment>: Sendable {
     for type in [4, 8] as [Int8] where wanted.contains(type) {
       response.configResources += image.brokers.map { .init(resourceName: String($0.nodeID.rawValue), resourceType: type) }
     }
-    for resource in image.configuredResources where resource.kind == .group && wanted.contains(resource.kind.rawValue) {
+    let kinds: [ConfigResource.Kind] = [.group, .clientMetrics].filter { wanted.contains($0.rawValue) }
+    for resource in image.configuredResources where kinds.contains(resource.kind) {
       response.configResources.append(.init(resourceName: resource.name, resourceType: resource.kind.rawValue))
     }
     context.respond(response)

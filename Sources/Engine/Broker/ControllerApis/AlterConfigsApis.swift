@@ -79,8 +79,7 @@ final class AlterConfigsApis<Env: Environment>: Sendable {
     case .brokerLogger:
       throw ApiError(.invalidRequest, "Log levels are changed by IncrementalAlterConfigs, not by AlterConfigs (KIP-412).")
     case .group: return ConfigResource(.group, name)
-    case .clientMetrics:
-      throw ApiError(.invalidRequest, "Client metrics are not supported: subscription \(name) would have no effect.")
+    case .clientMetrics: return ConfigResource(.clientMetrics, name)
     // A broker rejects these itself, with INVALID_REQUEST.
     case nil: throw ApiError(.unsupportedVersion, "Unknown resource type \(type).")
     }

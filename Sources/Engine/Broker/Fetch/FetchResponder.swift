@@ -79,7 +79,7 @@ final class FetchResponder<Env: Environment>: Sendable {
     isReadCommitted: Bool, toReplica: Bool, where isIncluded: (Int) -> Bool
   ) {
     var response = base
-    var (byteCount, bufferByteCount) = (0, 0)
+    var bufferByteCount = 0
     var slices: [RecordSlice<Env.Disk.File>] = []
     for index in reads.indices where isIncluded(index) {
       let target = targets[index]
@@ -89,7 +89,11 @@ final class FetchResponder<Env: Environment>: Sendable {
         (reads[index].error == .none ? isReadCommitted : Self.precedesRead(reads[index].error))
         ? reads[index].abortedTransactions.map { .init(producerId: $0.producerID.rawValue, firstOffset: $0.firstOffset.rawValue) } : nil
       if let slice = reads[index].slice { slices.append(slice) }
-      byteCount += reads[index].copy?.readableBytes ?? reads[index].byteCount
+      let byteCount: Int = reads[index].copy?.readableBytes ?? reads[index].byteCount
+      if byteCount > 0 || reads[index].error != .none, case .success(let partition) = target.partition {
+        self.traffic.noteFetched(
+          bytes: byteCount, error: reads[index].error, topic: partition.key.topicID, toReplica: toReplica, by: context.client.connectionID)
+      }
       bufferByteCount += Self.partitionHeaderByteCount + (reads[index].copy?.readableBytes ?? 0)
       let (name, id): (String, KafkaUUID) =
         switch target.interest.topic {
@@ -102,7 +106,6 @@ final class FetchResponder<Env: Environment>: Sendable {
         response.responses.append(FetchResponse.FetchableTopicResponse(topic: name, topicId: id, partitions: [data]))
       }
     }
-    if byteCount > 0 { self.traffic.noteFetched(bytes: byteCount, toReplica: toReplica, by: context.client.connectionID) }
     context.respond(response, slices: slices, recordByteCount: bufferByteCount)
   }
 

@@ -20,6 +20,7 @@ public struct BrokerMeasures: Sendable {
     public var byteCount: Int64
     /// On the disk, where sealed segments are smaller.
     public var storedByteCount: Int64
+    public var isAtMinInSync: Bool = false
 
     public var isUnderReplicated: Bool { self.isLeader && self.inSyncCount < self.replicaCount }
   }
@@ -54,7 +55,8 @@ extension BrokerMeasures.Partition {
         name: partition.topicPartition, isLeader: leads, inSyncCount: leads ? state.replica.leader.inSyncCount : 0,
         replicaCount: state.replica.leader.replicaCount, isUnderMinInSync: leads && state.replica.leader.isUnderMinInSync,
         logStartOffset: state.log.logStartOffset, highWatermark: state.highWatermark, logEndOffset: state.log.logEndOffset,
-        byteCount: state.log.byteCount, storedByteCount: state.log.storedByteCount)
+        byteCount: state.log.byteCount, storedByteCount: state.log.storedByteCount,
+        isAtMinInSync: leads && state.replica.leader.inSyncCount == state.replica.leader.minInSyncReplicas)
     }
   }
 }

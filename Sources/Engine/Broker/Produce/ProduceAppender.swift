@@ -51,7 +51,7 @@ final class ProduceAppender<Env: Environment>: Sendable {
         } else {
           partition.fail(Catalog<Env>.unknownTopicCode(reference))
         }
-        if partition.errorCode != .none { self.traffic.noteRefusal(partition.errorCode) }
+        if partition.errorCode != .none { self.traffic.noteRefusal(partition.errorCode, topic: topic?.id) }
         if partition.errorCode == .notLeaderOrFollower || partition.errorCode == .fencedLeaderEpoch {
           self.nameLeader(of: reference, PartitionID(partitionData.index), context, &partition, &response)
         }
@@ -118,7 +118,8 @@ final class ProduceAppender<Env: Environment>: Sendable {
     case .success(let appended):
       if !appended.isDuplicate {
         self.traffic.noteProduced(
-          records: Int(batch.header.recordCount), bytes: batch.header.totalByteCount, by: context.client.connectionID)
+          records: Int(batch.header.recordCount), bytes: batch.header.totalByteCount, topic: partition.key.topicID,
+          by: context.client.connectionID)
       }
       answer.baseOffset = appended.baseOffset.rawValue
       answer.logAppendTimeMs = appended.logAppendTime.rawValue
@@ -150,7 +151,7 @@ final class ProduceAppender<Env: Environment>: Sendable {
       let code: ErrorCode = reported ?? .requestTimedOut
       if code == .none { continue }
       hasErrors = true
-      self.traffic.noteRefusal(code)
+      self.traffic.noteRefusal(code, topic: place.partition.key.topicID, wasWritten: true)
       // The records are in the log and may still be committed: a client that tries again relies on its sequence numbers.
       response.responses[place.topicIndex].partitionResponses[place.partitionIndex].fail(code, wasWritten: true)
     }

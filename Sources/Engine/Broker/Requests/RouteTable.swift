@@ -170,8 +170,11 @@ final class RouteTable<Env: Environment>: Sendable {
         FetchSnapshotRequest.self, requires: .inHandler("Clients: as for the metadata log. Replicas: CLUSTER_ACTION on the cluster"),
         broker: { $0.common.metadataLog.handleSnapshotFetch($1, $2) }, controller: { $0.raft.handleFetchSnapshot($1, $2) }),
       Entry(
-        DescribeClusterRequest.self, requires: .inHandler("Broker listeners: none. Controller listeners: ALTER on the cluster"),
-        broker: { $0.cluster.handleDescribeCluster($1, $2) }, controller: { $0.cluster.handleDescribeCluster($1, $2) }),
+        DescribeClusterRequest.self,
+        requires: .inHandler(
+          "Broker listeners: none; for rates and client metrics, DESCRIBE on the cluster, topic or group. "
+            + "Controller listeners: ALTER on the cluster"),
+        broker: { $0.handleDescribeCluster($1, $2) }, controller: { $0.cluster.handleDescribeCluster($1, $2) }),
       Entry(
         DescribeProducersRequest.self, requires: .inHandler("READ on each topic"),
         broker: { $0.transactionAdmin.handleDescribeProducers($1, $2) }),
@@ -191,6 +194,8 @@ final class RouteTable<Env: Environment>: Sendable {
       Entry(
         AllocateProducerIdsRequest.self, requires: .cluster(.clusterAction),
         controller: { $0.registrations.handleAllocateProducerIds($1, $2) }),
+      Entry(GetTelemetrySubscriptionsRequest.self, requires: .open, broker: { $0.telemetry.handleGetSubscriptions($1, $2) }),
+      Entry(PushTelemetryRequest.self, requires: .open, broker: { $0.telemetry.handlePush($1, $2) }),
       Entry(
         ListConfigResourcesRequest.self, requires: .cluster(.describeConfigs),
         broker: { $0.common.configs.handleListConfigResources($1, $2) }),

@@ -187,6 +187,7 @@ final class BrokerServer<Env: Environment>: Sendable {
   func disconnected(_ client: ClientContext) {
     self.apis.followerFetch.endFollowerSession(connectionID: client.connectionID)
     self.apis.prompts?.disconnected(client.connectionID)
+    self.apis.telemetry.disconnected(client.connectionID)
     self.apis.shares.partitions.disconnected(client.connectionID)
   }
 
@@ -209,6 +210,7 @@ final class BrokerServer<Env: Environment>: Sendable {
     let voters = self.controller.quorum.machine.log.voters
     let isOnlyController = voters.voters.map { $0.key.node } == [self.node.config.nodeID]
     self.replicator.reachability.apply(image)
+    self.apis.traffic.forgetDeletedTopics(image)
     self.membership.applied(image, isOnlyController: isOnlyController)
   }
 

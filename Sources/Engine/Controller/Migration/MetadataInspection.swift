@@ -80,7 +80,9 @@ public struct MetadataInspection: Sendable {
     for resource in image.configuredResources {
       let name = resource.name.debugDescription
       if resource.kind == .clientMetrics {
-        self.warn("the client metrics subscription \(name) is kept, but Apus collects no client metrics")
+        do throws(ApiError) { _ = try ClientSubscription(image.configs(of: resource)) } catch {
+          self.warn("the client metrics subscription \(name) is kept, but has no effect: \(error)")
+        }
       }
       if resource.kind == .topic, TopicConfig.usesTieredStorage(image.configs(of: resource)) {
         self.block("topic \(name) uses tiered storage (remote.storage.enable=true), and Apus cannot read Kafka's remote segments")

@@ -164,7 +164,7 @@ final class ShareFetchApi<Env: Environment>: Sendable {
     _ context: RequestContext<Env>, _ base: ShareResponse, _ outcomes: [(TopicIDPartition, PendingShareFetch<Env>.Outcome)]
   ) {
     var (response, slices): (ShareResponse, [TopicIDPartition: RecordSlice<Env.Disk.File>]) = (base, [:])
-    var (total, copied): (Int, Int) = (0, 0)
+    var copied: Int = 0
     for (id, outcome) in outcomes {
       switch outcome {
       case .failure(let error):
@@ -173,11 +173,10 @@ final class ShareFetchApi<Env: Environment>: Sendable {
       case .success((let records, let acquired)):
         let copy: ByteBuffer? = copied + records.byteCount <= FetchReads<Env>.copiedByteCountMax ? try? records.bytes() : nil
         if copy == nil { slices[id] = records } else { copied += records.byteCount }
-        total += records.byteCount
+        self.traffic.noteFetched(bytes: records.byteCount, topic: id.topicID, toReplica: false, by: context.client.connectionID)
         response.deliver(copy.map { .bytes($0) } ?? .external(byteCount: records.byteCount), acquired, of: id)
       }
     }
-    if total > 0 { self.traffic.noteFetched(bytes: total, toReplica: false, by: context.client.connectionID) }
     context.respond(response.fetchResponse, slices: response.partitions.compactMap { slices[$0] }, recordByteCount: copied)
   }
 

@@ -22,7 +22,7 @@ public struct TopicPattern: Sendable {
     case choice([Node])
     case repeated(Node, atLeast: Int, atMost: Int?)
   }
-  public struct Malformed: Error, Hashable { var reason: String }
+  public struct Malformed: Error, Hashable { public var reason: String }
 
   /// More would only be written to do harm.
   private static var stepCountMax: Int { 10_000 }

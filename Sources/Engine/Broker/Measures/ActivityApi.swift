@@ -1,0 +1,86 @@
+import AccessControl
+import Base
+import Environment
+import Metadata
+import Model
+import Synchronization
+import Telemetry
+import Wire
+
+/// Answers an `ActivityQuery`, on the monitoring lane.
+final class ActivityApi<Env: Environment>: Sendable {
+  private typealias Row = DescribeClusterResponse.ActivitySample
+
+  private static var queuedCountMax: Int { 64 }
+
+  /// The server takes the samples.
+  let history: Mutex<ActivityHistory?> = Mutex(nil)
+  private let queuedCount: Atomic<Int> = Atomic(0)
+  private let node: NodeContext<Env>
+  private let cache: MetadataCache<Env>
+  private let telemetry: ClientTelemetry<Env>
+
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, telemetry: ClientTelemetry<Env>) {
+    (self.node, self.cache, self.telemetry) = (node, cache, telemetry)
+  }
+
+  func handle(_ query: ActivityQuery, _ context: RequestContext<Env>, _ request: DescribeClusterRequest) {
+    let resource: (type: AclResourceType, name: String)? =
+      switch query {
+      case .brokerHistory, .applications: (.cluster, AclResourceType.clusterName)
+      case .topicHistory: (.topic, request.activityName)
+      case .groupHistory: (.group, request.activityName)
+      case .topicRates: nil
+      }
+    if let (type, name) = resource, !context.allows(.describe, type, name) { return context.reject(request, .denied(.describe, type)) }
+    guard self.queuedCount.add(1, ordering: .relaxed).newValue <= Self.queuedCountMax else {
+      self.queuedCount.subtract(1, ordering: .relaxed)
+      return context.reject(request, ApiError(.throttlingQuotaExceeded, "Too many requests for the broker's activity; retry later."))
+    }
+    self.node.environment.submit(to: .monitoring) {
+      context.respond(self.response(query, request.activityName, context.access))
+      self.queuedCount.subtract(1, ordering: .relaxed)
+    }
+  }
+
+  private func response(_ query: ActivityQuery, _ name: String, _ access: RequestAccess?) -> DescribeClusterResponse {
+    let (history, image): (ActivityHistory?, MetadataImage) = (self.history.withLock { $0 }, self.cache.catalog.image)
+    let samples: [ActivityHistory.Sample] = history?.samples ?? []
+    var response: DescribeClusterResponse = .init(sampleIntervalMs: Int32(history?.interval.wholeMilliseconds ?? 0))
+    switch query {
+    case .brokerHistory:
+      response.samples = samples.map { sample in
+        var row: Row = Self.row(sample.time, sample.total, lag: sample.totalLag)
+        row.produceCounts = sample.produceCounts.map { Int64($0) }
+        return row
+      }
+    case .topicHistory: response.samples = samples.map { Self.row($0.time, $0.rates(of: image.topicID(name) ?? .zero)) }
+    case .groupHistory: response.samples = samples.map { Self.row($0.time, nil, lag: $0.lag(of: name)) }
+    case .topicRates:
+      guard let latest = samples.last else { return DescribeClusterResponse() }
+      response.samples = latest.topics.compactMap { id, rates in
+        guard let topic = image.topic(id)?.name, access?.allows(.describe, .topic, topic, logsDenial: false) ?? true else { return nil }
+        return Self.row(latest.time, rates, topic: topic)
+      }
+    case .applications: response.applications = self.telemetry.measures.applications.map { self.application($0) }
+    }
+    return response
+  }
+
+  private static func row(_ time: Timestamp, _ rates: ActivityHistory.Rates?, lag: Int64? = nil, topic: String = "") -> Row {
+    Row(
+      topic: topic, timeMs: time.rawValue, recordsIn: Double(rates?.recordsIn ?? -1), bytesIn: Double(rates?.bytesIn ?? -1),
+      bytesOut: Double(rates?.bytesOut ?? -1), lag: lag ?? -1)
+  }
+
+  private func application(_ report: ApplicationReport) -> DescribeClusterResponse.Application {
+    func some(_ texts: [String]) -> [String] { Array(Set(texts).ordered { $0 < $1 }.prefix(10)) }
+    return .init(
+      clientId: report.clientID, instanceCount: Int32(report.instances.count),
+      software: some(report.instances.map { "\($0.softwareName) \($0.softwareVersion)" }), hosts: some(report.instances.map { $0.host }),
+      ageMs: (self.node.environment.now() - report.pushedAt).wholeMilliseconds,
+      metrics: report.points.filter { ClientSignals.includes($0.series) }.map {
+        .init(name: $0.series.name, isCounter: $0.series.isCounter, value: $0.value)
+      })
+  }
+}

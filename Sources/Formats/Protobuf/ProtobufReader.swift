@@ -1,0 +1,54 @@
+/// Walks the fields of one Protocol Buffers message, without a schema. A nested message is the `bytes` of its field.
+public struct ProtobufReader {
+  public struct Malformed: Error, Hashable, CustomStringConvertible {
+    public let description: String
+  }
+
+  public enum Value: Hashable {
+    case varint(UInt64)
+    case fixed64(UInt64)
+    case bytes(ArraySlice<UInt8>)
+    case fixed32(UInt32)
+  }
+
+  private var rest: ArraySlice<UInt8>
+
+  public init(_ message: ArraySlice<UInt8>) { self.rest = message }
+
+  /// Nil at the end of the message.
+  public mutating func next() throws(Malformed) -> (number: Int, value: Value)? {
+    if self.rest.isEmpty { return nil }
+    let tag: UInt64 = try self.varint()
+    guard (1..<1 << 29).contains(tag >> 3) else { throw Malformed(description: "invalid field number \(tag >> 3)") }
+    let number: Int = Int(tag >> 3)
+    switch tag & 7 {
+    case 0: return (number, .varint(try self.varint()))
+    case 1: return (number, .fixed64(try self.take(8).reversed().reduce(0) { $0 << 8 | UInt64($1) }))
+    case 2: return (number, .bytes(try self.take(self.varint())))
+    case 5: return (number, .fixed32(try self.take(4).reversed().reduce(0) { $0 << 8 | UInt32($1) }))
+    default: throw Malformed(description: "field \(number) has the unsupported wire type \(tag & 7)")
+    }
+  }
+
+  /// Skips to the next string or message with this field number.
+  public mutating func next(_ number: Int) throws(Malformed) -> ArraySlice<UInt8>? {
+    while let field = try self.next() { if field.number == number, case .bytes(let bytes) = field.value { return bytes } }
+    return nil
+  }
+
+  private mutating func varint() throws(Malformed) -> UInt64 {
+    var value: UInt64 = 0
+    for shift in stride(from: 0, to: 64, by: 7) {
+      guard let byte = self.rest.popFirst() else { break }
+      value |= UInt64(byte & 0x7F) << shift
+      if byte < 0x80 { return value }
+    }
+    throw Malformed(description: "a varint is cut off or too long")
+  }
+
+  private mutating func take(_ count: UInt64) throws(Malformed) -> ArraySlice<UInt8> {
+    guard count <= self.rest.count else { throw Malformed(description: "a field is longer than its message") }
+    defer { self.rest = self.rest.dropFirst(Int(count)) }
+    return self.rest.prefix(Int(count))
+  }
+}

@@ -12,11 +12,12 @@ public enum ConsoleQuestion: Hashable, Sendable {
   case groups
   case group(String)
   case records(RecordQuery)
+  case view(ConsoleView, ConsoleArguments)
 
   case elect(topic: String, partition: Int32)
   case createTopic(String, partitions: Int32?, replicationFactor: Int16?)
-  case deleteTopic(String)
   case produce(topic: String, partition: Int32?, key: String?, value: String?)
+  case action(ConsoleAction, ConsoleArguments, isPreview: Bool)
 
   /// Which records of a partition are shown.
   public struct RecordQuery: Hashable, Sendable {
@@ -37,7 +38,7 @@ public enum ConsoleQuestion: Hashable, Sendable {
 
   public var isWrite: Bool {
     switch self {
-    case .elect, .createTopic, .deleteTopic, .produce: true
+    case .elect, .createTopic, .produce, .action: true
     default: false
     }
   }
@@ -88,7 +89,9 @@ extension ConsoleQuestion {
         RecordQuery(
           topic: try text("topic"), partition: try number("partition", 0...Int32.max), start: start,
           limit: try number("limit", 1...1_000, default: 50), key: query("key")))
-    default: throw ConsoleRefusal(404, "unknown endpoint GET /api/\(name)")
+    default:
+      guard let view = ConsoleView(rawValue: String(name)) else { throw ConsoleRefusal(404, "unknown endpoint GET /api/\(name)") }
+      self = .view(view, ConsoleArguments(.object(view.parameters.map { ($0, query($0).map(JSONValue.string) ?? .null) })))
     }
   }
 
@@ -121,12 +124,15 @@ extension ConsoleQuestion {
     case "topics":
       self = .createTopic(
         try text("name"), partitions: try number("partitions", from: 1), replicationFactor: try number("replicationFactor", from: 1))
-    case "topics/delete": self = .deleteTopic(try text("name"))
     case "records":
       self = .produce(
         topic: try text("topic"), partition: try number("partition", from: 0), key: try optionalText("key"),
         value: try optionalText("value"))
-    default: throw ConsoleRefusal(404, "unknown endpoint POST /api/\(name)")
+    default:
+      guard let action = ConsoleAction(rawValue: String(name.trimmingPrefix("preview/"))) else {
+        throw ConsoleRefusal(404, "unknown endpoint POST /api/\(name)")
+      }
+      self = .action(action, ConsoleArguments(body), isPreview: name.hasPrefix("preview/"))
     }
   }
 }

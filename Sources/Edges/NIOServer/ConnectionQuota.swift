@@ -45,6 +45,8 @@ final class ConnectionQuota: Sendable {
     }
   }
 
+  var perListener: [String: Int] { self.counts.withLock { $0.perListener } }
+
   func release(_ address: String, isClient: Bool, listener: String = "") {
     self.counts.withLock { counts in
       counts.total -= 1

@@ -98,6 +98,7 @@ public final class KafkaServer: Sendable {
 
   /// Connections that are open now.
   public var connectionCount: Int { self.quota.total }
+  public var connectionCountsByListener: [String: Int] { self.quota.perListener }
   /// The bytes in use of `queued.max.request.bytes` and of `queued.max.response.bytes`.
   public var queuedRequestByteCount: Int { self.requests.byteCount }
   public var queuedResponseByteCount: Int { self.responses.byteCount }

@@ -12,12 +12,7 @@ import Observability
 package enum ProcessMeasures {
   /// - Parameter startedAt: milliseconds since 1970.
   package static func families(startedAt: Int64) -> [MetricFamily] {
-    var usage = rusage()
-    #if canImport(Glibc)
-      getrusage(__rusage_who_t(RUSAGE_SELF.rawValue), &usage)
-    #else
-      getrusage(CInt(RUSAGE_SELF), &usage)
-    #endif
+    let usage: rusage = Self.usage
     func seconds(_ time: timeval) -> Double { Double(time.tv_sec) + Double(time.tv_usec) / 1e6 }
     var cpu = MetricFamily("process_cpu_seconds_total", .counter, "User and system CPU time, in seconds.")
     cpu.add(seconds(usage.ru_utime) + seconds(usage.ru_stime))
@@ -32,6 +27,25 @@ package enum ProcessMeasures {
     }
     families.append(MetricFamily("process_max_fds", .gauge, "Maximum number of open file descriptors.", Process.raiseDescriptorLimit()))
     return families
+  }
+
+  package static var diskByteCounts: (read: Int, written: Int) { (Self.usage.ru_inblock * 512, Self.usage.ru_oublock * 512) }
+
+  /// Of the calling thread.
+  package static var threadCPUTime: Duration {
+    var time: timespec = timespec()
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+    return .seconds(time.tv_sec) + .nanoseconds(time.tv_nsec)
+  }
+
+  private static var usage: rusage {
+    var usage = rusage()
+    #if canImport(Glibc)
+      getrusage(__rusage_who_t(RUSAGE_SELF.rawValue), &usage)
+    #else
+      getrusage(CInt(RUSAGE_SELF), &usage)
+    #endif
+    return usage
   }
 
   /// Nil where the system has no /proc.

@@ -9,6 +9,7 @@
 /// The process's data output: gathered, and written in large pieces. When the reader at the other end of a pipe has gone, the process
 /// ends quietly, as filters do.
 package struct StandardOutput: ~Copyable {
+  package static let isTerminal: Bool = isatty(1) == 1
   private static let flushByteCount = 1 << 18
   private var buffer: [UInt8] = []
   private let descriptor: CInt

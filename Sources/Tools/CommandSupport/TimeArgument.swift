@@ -24,6 +24,15 @@ package struct TimeArgument: Hashable, Sendable {
     return try self.parse(argument)
   }
 
+  /// A duration before now, also in the ISO 8601 form of Kafka's scripts.
+  package static func parseAge(_ argument: String) throws -> TimeArgument {
+    guard argument.lowercased().hasPrefix("p") else { return try self.parseStrictly("-" + argument) }
+    guard argument.lowercased().wholeMatch(of: #/p(?:\d+d)?(?:t(?:\d+h)?(?:\d+m)?(?:[\d.]+s)?)?/#) != nil else {
+      throw ValidationError("write days, hours, minutes and seconds, as in P1DT2H30M5S.")
+    }
+    return try self.parse("-" + argument.lowercased().filter { $0 != "p" && $0 != "t" })
+  }
+
   package init(_ argument: String, now: Int64) throws(ValidationError) {
     let text = argument.split { $0.isWhitespace }.joined(separator: " ")
     let lowercased = text.lowercased()

@@ -87,6 +87,17 @@ package struct PairArgument: ExpressibleByArgument, Hashable {
 
 /// Numbers for people.
 package enum Readable {
+  /// Seconds, and above two minutes minutes, and so on.
+  package static func age(_ milliseconds: Int64) -> String {
+    let seconds = max(0, milliseconds) / 1000
+    return switch seconds {
+    case ..<120: "\(seconds)s"
+    case ..<7_200: "\(seconds / 60)m"
+    case ..<172_800: "\(seconds / 3_600)h"
+    default: "\(seconds / 86_400)d"
+    }
+  }
+
   /// `1234567` as `1,234,567`.
   package static func count(_ value: Int) -> String {
     let digits = Array("\(value.magnitude)".utf8)

@@ -15,10 +15,12 @@ import Synchronization
 
 /// What a node answers over HTTP: metrics, health, and the console's pages.
 struct NodeConsole {
-  private let server: ConsoleServer
+  /// Nil if nobody asked for the port and it is somebody else's. The other nodes' consoles still need the samples.
+  private let server: ConsoleServer?
+  private let samplers: [Task<Void, Never>]
   private let backends: [any ConsoleBackend]
 
-  /// Nil if it is off, or if nobody asked for it and the port is somebody else's. Blocks.
+  /// Nil if it is off. Blocks.
   ///
   /// - Parameter listeners: where clients reach this node.
   static func open(
@@ -29,9 +31,11 @@ struct NodeConsole {
     let clients = ConsoleClients(config, broker, listeners: listeners, backend: backend, security: security)
     let answers = clients.client(nil)
     let answer: ConsoleSource.Answer = { (question) throws(ConsoleRefusal) in try await answers.answer(question) }
-    let lag = LocalLagSource(broker: broker).metrics(through: clients.node)
+    let page = MetricsPage(metrics, lag: LocalLagSource(broker: broker).metrics(through: clients.node))
+    let interval = config.cluster.isBroker && config.console.hasPages ? config.monitoring.historyInterval : nil
+    let sampler = interval.map { ActivitySampler(metrics, backend: clients.node, interval: $0) }
     let source = ConsoleSource(
-      metrics: { detail in (PrometheusText.contentType, PrometheusText.render(await metrics.families(by: detail) + lag())) },
+      metrics: { detail in (PrometheusText.contentType, await page.text(by: detail)) },
       health: { Self.health(of: broker) },
       flight: { flight.text(because: "requested over HTTP") }, answer: config.console.hasPages ? answer : nil)
     var settings = ConsoleServer.Settings(
@@ -52,11 +56,11 @@ struct NodeConsole {
       let server = try Blocking.wait { [settings] in try await ConsoleServer(settings, source, log: log) }
       let host = address.host.contains(":") ? "[\(address.host)]" : address.host
       log.info("console", metadata: ["url": "\(settings.tls == nil ? "http" : "https")://\(host):\(server.port)/"])
-      return NodeConsole(server: server, backends: [answers, clients.node])
+      return NodeConsole(server: server, samplers: sampler?.start() ?? [], backends: [answers, clients.node])
     } catch {
       if config.console.isRequired { throw Self.refusal(address, error) }
       log.warning("console and metrics disabled: \(Self.reason(address, error)); set http.listener to another address")
-      return nil
+      return NodeConsole(server: nil, samplers: sampler?.start() ?? [], backends: [clients.node])
     }
   }
 
@@ -83,7 +87,8 @@ struct NodeConsole {
 
   func stop() {
     Blocking.wait {
-      await self.server.stop()
+      for sampler in self.samplers { sampler.cancel() }
+      await self.server?.stop()
       for backend in self.backends { await backend.close() }
     }
   }

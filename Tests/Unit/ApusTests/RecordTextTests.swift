@@ -1,4 +1,5 @@
 import Base
+import ClusterAdmin
 import Compression
 import KafkaClient
 import Model

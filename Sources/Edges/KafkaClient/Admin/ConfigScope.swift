@@ -13,6 +13,8 @@ package struct ConfigScope: Hashable, Sendable {
   package static func loggers(_ broker: Int32) -> ConfigScope { ConfigScope(type: 8, name: String(broker), broker: broker) }
   package static func group(_ name: String, at broker: Int32? = nil) -> ConfigScope { ConfigScope(type: 32, name: name, broker: broker) }
 
+  package static func clientMetrics(_ name: String) -> ConfigScope { ConfigScope(type: 16, name: name, broker: nil) }
+
   /// Names the scope in an error.
   var subject: String { self.broker.map { "broker \($0)" } ?? (self.type == 4 ? "cluster defaults" : self.name) }
 }

@@ -16,6 +16,10 @@ package struct GroupProgress: Sendable {
 
   package var group: String
   package var positions: [Position]
+  /// Nil for a share group, and if it is not known.
+  package var memberCount: Int?
 
-  package init(_ group: String, _ positions: [Position]) { (self.group, self.positions) = (group, positions) }
+  package init(_ group: String, _ positions: [Position], memberCount: Int? = nil) {
+    (self.group, self.positions, self.memberCount) = (group, positions, memberCount)
+  }
 }

@@ -10,19 +10,20 @@ extension KafkaAdmin {
   ///
   /// - Parameter coordinator: only those that this broker coordinates; nil: all of the cluster.
   public func listGroups(coordinator: Int32? = nil) async throws(KafkaError) -> [GroupListing] {
-    func list(_ node: Int32) async throws(KafkaError) -> [GroupListing] {
-      let response = try await self.cluster.send(ListGroupsRequest(), to: .node(node))
-      if response.errorCode != .none { throw KafkaError(response.errorCode, about: "groups of broker \(node)") }
-      return response.groups.map { GroupListing(name: $0.groupId, state: $0.groupState, type: $0.groupType, protocolType: $0.protocolType) }
-    }
     let groups: [GroupListing]
     if let coordinator {
       try await self.refresh([])
-      groups = try await self.cluster.retrying("list groups") { () throws(KafkaError) in try await list(coordinator) }
+      groups = try await self.cluster.retrying("list groups") { () throws(KafkaError) in try await self.groups(on: coordinator) }
     } else {
-      groups = try await self.onEveryBroker("list groups", list)
+      groups = try await self.onEveryBroker("list groups") { node throws(KafkaError) in try await self.groups(on: node) }
     }
     return groups.sorted { $0.name < $1.name }
+  }
+
+  func groups(on node: Int32) async throws(KafkaError) -> [GroupListing] {
+    let response = try await self.cluster.send(ListGroupsRequest(), to: .node(node))
+    if response.errorCode != .none { throw KafkaError(response.errorCode, about: "groups of broker \(node)") }
+    return response.groups.map { GroupListing(name: $0.groupId, state: $0.groupState, type: $0.groupType, protocolType: $0.protocolType) }
   }
 
   /// A consumer, classic or share group with its members. GROUP_ID_NOT_FOUND if there is none.

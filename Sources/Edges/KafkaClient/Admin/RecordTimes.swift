@@ -13,6 +13,7 @@ package struct RecordTimes: Sendable {
   private static let partitionsPerFetch: Int = 256
 
   private let admin: KafkaAdmin
+  private let pool: DecompressorPool = DecompressorPool()
 
   package init(_ admin: KafkaAdmin) { self.admin = admin }
 
@@ -50,7 +51,7 @@ package struct RecordTimes: Sendable {
           if let bytes = records, chunk.count > 1, (try? RecordBatchView(frontOf: bytes)) == nil {
             records = try await self.fetch([searches[index]], from: leader)[partition]
           }
-          searches[index].advance(with: records ?? ByteBuffer())
+          searches[index].advance(with: records ?? ByteBuffer(), self.pool)
         }
       }
       open.removeAll { searches[$0].left.isEmpty }
@@ -93,18 +94,26 @@ package struct RecordTimes: Sendable {
       (self.partition, self.topicID, self.left) = (partition, topicID, offsets.sorted()[...])
     }
 
+    private mutating func take(_ time: Int64) { self.times[self.left.removeFirst()] = time }
+
     /// Takes the records that were fetched from the first offset that is left. That offset is done, even without a result.
-    mutating func advance(with records: ByteBuffer) {
+    mutating func advance(with records: ByteBuffer, _ pool: DecompressorPool) {
       let count: Int = self.left.count
       var batches = BatchSequence(records, checksChecksums: false)
-      while !self.left.isEmpty, let header = (try? batches.next())?.header {
+      while !self.left.isEmpty, let view = try? batches.next() {
+        let header: BatchHeader = view.header
         let isRecordTime: Bool = !header.attributes.hasDeleteHorizon && !header.attributes.isLogAppendTime
-        while let offset = self.left.first, offset <= header.lastOffset.rawValue {
-          // Of a batch that begins before the offset, the time of the last record is near enough.
-          let isFirst: Bool = header.baseOffset.rawValue >= offset && isRecordTime
-          self.times[offset] = (isFirst ? header.baseTimestamp : header.maxTimestamp).rawValue
-          self.left.removeFirst()
+        while isRecordTime, let offset = self.left.first, offset <= header.baseOffset.rawValue { self.take(header.baseTimestamp.rawValue) }
+        guard let first = self.left.first, first <= header.lastOffset.rawValue else { continue }
+        let batch: ConsumedBatch = .init(partition: self.partition, view: view, from: first, highWatermark: 0, pool: pool, limit: 16 << 20)
+        // If the batch spans under a second, or cannot be read, the time of its newest record is near enough.
+        if header.maxTimestamp.rawValue &- header.baseTimestamp.rawValue >= 1_000 || header.attributes.hasDeleteHorizon {
+          try? batch.forEachRaw { found, time, _, _ in
+            while let offset = self.left.first, offset <= found { self.take(time) }
+            return !self.left.isEmpty
+          }
         }
+        while let offset = self.left.first, offset <= header.lastOffset.rawValue { self.take(header.maxTimestamp.rawValue) }
       }
       if self.left.count == count { self.left = self.left.dropFirst() }
     }

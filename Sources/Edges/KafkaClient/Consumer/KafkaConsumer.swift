@@ -105,6 +105,9 @@ public final class KafkaConsumer: Sendable {
   /// The assigned partitions that cannot be read at the moment. The consumer keeps retrying them.
   package var stalls: [TopicPartition: PartitionStall] { self.state.withLock { $0.consumer.stalls } }
 
+  /// Stops reading one partition, and drops what was fetched of it.
+  package func unassign(_ partition: TopicPartition) { self.change { $0.remove([partition]) } }
+
   // MARK: Reading
 
   /// The next batch or end of a partition; waits for one. Nil once the consumer is closed or the task cancelled.

@@ -14,6 +14,14 @@ public struct MetricFamily: Sendable {
   public struct Sample: Sendable {
     public var labels: [(name: String, value: String)]
     public var value: Value
+
+    /// Of a histogram, its count.
+    public var number: Double {
+      switch self.value {
+      case .number(let number): number
+      case .durations(let durations): Double(durations.count)
+      }
+    }
   }
 
   public let name: String
@@ -36,6 +44,18 @@ public struct MetricFamily: Sendable {
 
   public mutating func add(_ durations: DurationHistogram, _ labels: (name: String, value: String)...) {
     self.samples.append(Sample(labels: labels, value: .durations(durations)))
+  }
+
+  public mutating func add(_ value: Double, labels: [(name: String, value: String)]) {
+    self.samples.append(Sample(labels: labels, value: .number(value)))
+  }
+
+  /// Returns how many samples it removed. The largest stay, because alerts look for lag, size and flags that are set.
+  public mutating func limit(to count: Int) -> Int {
+    let excess: Int = self.samples.count - count
+    if excess <= 0 { return 0 }
+    self.samples = Array(self.samples.sorted { $0.number > $1.number }.prefix(count))
+    return excess
   }
 
   mutating func add(_ sample: Sample) { self.samples.append(sample) }

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
 #include <limits.h>
 #ifdef __GLIBC__
 #include <malloc.h>
@@ -171,4 +172,8 @@ int apus_lock_code(void) {
   dl_iterate_phdr(lock_segments, &is_locked);
 #endif
   return is_locked;
+}
+
+int apus_contains(const void *bytes, long count, const void *pattern, long pattern_count) {
+  return pattern_count == 0 || (count >= pattern_count && memmem(bytes, (size_t)count, pattern, (size_t)pattern_count) != NULL);
 }

@@ -1,3 +1,4 @@
+import CommandSupport
 import Console
 import JSON
 import KafkaClient
@@ -10,6 +11,7 @@ package final class ConsoleAnswers: Sendable {
   private let configuration: ClientConfiguration
   package let admin: KafkaAdmin
   private let chronicle: ClusterChronicle
+  private let views: ConsoleViews
   /// The brokers of the last status, so that the console keeps working when its bootstrap brokers fail.
   private let knownBrokers = Mutex<[BrokerAddress]>([])
 
@@ -17,6 +19,7 @@ package final class ConsoleAnswers: Sendable {
     self.configuration = configuration
     self.admin = KafkaAdmin(configuration)
     self.chronicle = ClusterChronicle(self.admin)
+    self.views = ConsoleViews(self.admin, configuration)
   }
 
   package func close() async { await self.admin.close() }
@@ -30,6 +33,8 @@ package final class ConsoleAnswers: Sendable {
       throw ConsoleRefusal(403, error.description)
     } catch let error as KafkaError {
       throw ConsoleRefusal(Self.status(of: error), error.description)
+    } catch let error as CommandFailure {
+      throw ConsoleRefusal(400, "\(error)")
     } catch {
       throw ConsoleRefusal(500, "\(error)")
     }
@@ -55,7 +60,7 @@ package final class ConsoleAnswers: Sendable {
       return explained ?? LeadersTable(topics, nil, unhealthyOnly: false).json
     case .explain(let topic, let partition): return try await self.explain(topic, PartitionID(partition))
     case .events(let limit): return try await self.events(limit)
-    case .topics: return .array(try await self.admin.describeTopics().compactMap { try? $0.get() }.map(Self.summary))
+    case .topics: return .array(try await self.admin.describeTopics().compactMap { try? $0.get() }.map { .object(TopicUsage.summary($0)) })
     case .topic(let name): return try await self.topic(name)
     case .groups: return GroupReport.json(try await self.admin.listGroups())
     case .group(let name):
@@ -63,7 +68,10 @@ package final class ConsoleAnswers: Sendable {
       if group.isShareGroup { return try await ShareGroupReport(group, self.admin).json }
       return GroupReport.json(group, try await GroupReport.rows(of: group, self.admin), now: WallClock.milliseconds())
     case .records(let query): return try await ConsoleRecords(self.configuration).read(query)
-    case .elect, .createTopic, .deleteTopic, .produce: return try await self.change(question)
+    case .view(let view, let arguments): return try await self.views.document(view, arguments)
+    case .action(let action, let arguments, let isPreview):
+      return try await ConsoleChange(arguments: arguments, isPreview: isPreview, admin: self.admin).run(action).json
+    case .elect, .createTopic, .produce: return try await self.change(question)
     }
   }
 
@@ -74,8 +82,7 @@ package final class ConsoleAnswers: Sendable {
     do {
       return TopicReport.json(topic, try await TopicReport.configs(of: topic, self.admin), measures)
     } catch let error as KafkaError where error.isAuthorizationFailure {
-      guard case .object(let members) = TopicReport.json(topic, [], measures) else { throw error }
-      return .object(members.map { ($0.0, $0.0 == "configs" ? .null : $0.1) })
+      return TopicReport.json(topic, nil, measures)
     }
   }
 
@@ -91,14 +98,6 @@ package final class ConsoleAnswers: Sendable {
       Task { [admin] in _ = try? await admin.describeTopics([]) }
     }
     return ClusterStatusReport(state, lagMax: 2_000).json
-  }
-
-  private static func summary(_ topic: TopicDescription) -> JSONValue {
-    .object([
-      ("topic", .string(topic.name)), ("id", topic.id.map(JSONValue.string) ?? .null), ("internal", .bool(topic.isInternal)),
-      ("partitions", .integer(Int64(topic.partitions.count))),
-      ("replicationFactor", .integer(Int64(topic.partitions.map(\.replicas.count).max() ?? 0))),
-    ])
   }
 
   // MARK: History
@@ -133,7 +132,6 @@ package final class ConsoleAnswers: Sendable {
       if let error = try await self.admin.electLeaders(.preferred, [target])[target].flatMap({ $0 }) { throw error }
     case .createTopic(let name, let partitions, let replicationFactor):
       _ = try await self.admin.createTopics([NewTopic(name, partitions: partitions, replicationFactor: replicationFactor)])[0].get()
-    case .deleteTopic(let name): if let error = try await self.admin.deleteTopics([name])[0] { throw error }
     case .produce(let topic, let partition, let key, let value):
       let producer = try KafkaProducer(ProducerConfiguration(self.configuration))
       let record = ProducerRecord(topic: topic, partition: partition, key: key.map { Array($0.utf8) }, value: value.map { Array($0.utf8) })

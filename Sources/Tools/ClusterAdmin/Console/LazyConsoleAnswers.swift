@@ -51,9 +51,17 @@ package final class LazyConsoleAnswers: Sendable {
 
   package func groupLagMetrics(
     groups: @escaping @Sendable () -> [GroupProgress], localRange: @escaping @Sendable (TopicPartition) -> OffsetRange?
-  ) -> @Sendable () -> [MetricFamily] {
+  ) -> @Sendable (Bool, Bool) -> [MetricFamily] {
     let lag = GroupLag(groups: groups, localRange: localRange) { self.admin }
-    return { lag.families }
+    return lag.families(byPartition:withKafkaNames:)
+  }
+
+  package func lags(of groups: [GroupProgress], localRange: (TopicPartition) -> OffsetRange?) async -> [(group: String, lag: Int64?)] {
+    guard !groups.isEmpty, let admin = self.admin else { return groups.map { ($0.group, nil) } }
+    var reader: LagReader = LagReader(readsTimes: false)
+    return zip(groups, await reader.read(groups, admin, localRange: localRange).rows).map { group, rows in
+      (group.group, GroupLag.readings(of: [group], [rows], now: 0).first?.recordCount)
+    }
   }
 
   package func releaseResources() { self.answers.withLock { $0 = nil } }

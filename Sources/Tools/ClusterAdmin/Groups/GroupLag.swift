@@ -23,6 +23,7 @@ final class GroupLag: Sendable {
   }
   private struct State: Sendable {
     var families: [MetricFamily] = []
+    var partitions: PartitionLagMetrics = PartitionLagMetrics()
     var isReading = false
     var readAt: Instant?
     var reader: LagReader = LagReader()
@@ -50,16 +51,18 @@ final class GroupLag: Sendable {
     (self.groups, self.localRange, self.admin) = (groups, localRange, admin)
   }
 
-  var families: [MetricFamily] {
+  func families(byPartition: Bool, withKafkaNames: Bool) -> [MetricFamily] {
     let now = MonotonicClock.now()
-    return self.state.withLock { state -> [MetricFamily] in
+    let last = self.state.withLock { state -> State? in
       if !state.isReading, state.readAt.map({ now - $0 > Self.interval }) ?? true, let admin = self.admin() {
         state.isReading = true
         if now - state.readerCreatedAt > Self.readerAgeMax { (state.reader, state.readerCreatedAt) = (LagReader(), now) }
         Task { [reader = state.reader] in await self.read(with: reader, admin) }
       }
-      return state.readAt.map { now - $0 < Self.ageMax } ?? false ? state.families : []
+      return state.readAt.map { now - $0 < Self.ageMax } ?? false ? state : nil
     }
+    guard let last else { return [] }
+    return last.families + (byPartition ? last.partitions.families : []) + (withKafkaNames ? last.partitions.kafkaFamilies : [])
   }
 
   static func families(of readings: [Reading]) -> [MetricFamily] {
@@ -90,6 +93,7 @@ final class GroupLag: Sendable {
     let families: [MetricFamily] = Self.families(of: Self.readings(of: groups, rows, now: WallClock.milliseconds()))
     self.state.withLock { [reader] state in
       (state.families, state.reader) = (families, reader)
+      state.partitions = PartitionLagMetrics(groups: groups, rows: rows, readAt: WallClock.milliseconds())
       state.isReading = false
       state.readAt = MonotonicClock.now()
     }

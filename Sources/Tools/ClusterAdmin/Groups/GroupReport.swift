@@ -13,6 +13,8 @@ package enum GroupReport {
     package var member: GroupDescription.Member?
 
     package var lag: Int64? { self.end.flatMap { end in self.committed.map { max(0, end - $0) } } }
+
+    func lagMilliseconds(now: Int64) -> Int64? { self.lag == 0 ? 0 : self.oldest.map { max(0, now - $0) } }
   }
 
   package static func rows(of group: GroupDescription, _ admin: KafkaAdmin) async throws -> [Row] {
@@ -37,7 +39,7 @@ package enum GroupReport {
       .object([
         ("topic", .string(row.partition.topic)), ("partition", .integer(Int64(row.partition.partition))),
         ("committed", ClusterText.json(row.committed)), ("end", ClusterText.json(row.end)), ("lag", ClusterText.json(row.lag)),
-        ("lagMs", ClusterText.json(row.lag == 0 ? 0 : row.oldest.map { max(0, now - $0) })),
+        ("lagMs", ClusterText.json(row.lagMilliseconds(now: now))),
         ("member", row.member.map { .string($0.id) } ?? .null),
       ])
     }

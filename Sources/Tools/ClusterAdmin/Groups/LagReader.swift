@@ -34,7 +34,9 @@ package struct LagReader: Sendable {
   /// Only the times that the last reading used.
   private var times: [KafkaClient.TopicPartition: (topicID: KafkaUUID, byOffset: [Int64: Int64])] = [:]
 
-  package init() {}
+  private let readsTimes: Bool
+
+  package init(readsTimes: Bool = true) { self.readsTimes = readsTimes }
 
   /// - Parameter localRange: the offsets of a partition, if they are known without a request.
   package mutating func read(
@@ -48,7 +50,7 @@ package struct LagReader: Sendable {
       (logs[index].range, logs[index].isUnreachable) = (remote.ranges[partition], remote.unreachable.contains(partition))
     }
 
-    for (position, place) in zip(groups.lazy.flatMap { $0.positions }, places) {
+    for (position, place) in zip(groups.lazy.flatMap { $0.positions }, places) where self.readsTimes {
       guard let offset = logs[place].oldest(after: position.committed) else { continue }
       if let time = logs[place].known[offset] { logs[place].times[offset] = time } else { logs[place].missing.insert(offset) }
     }

@@ -56,6 +56,17 @@ package enum RetentionPreview {
       dropsRemoteRecords: drops)
   }
 
+  /// Nil unless the changes can delete records. The lines say which, where that is known.
+  package static func risk(of changes: [String: ConfigChange], to topic: String, _ admin: KafkaAdmin) async throws -> [String]? {
+    let keys: TopicKeys = Keys.topic
+    let names: [String] = [keys.retentionMs.name, keys.retentionBytes.name, keys.cleanupPolicy.name, keys.remoteStorageEnable.name]
+    guard names.contains(where: { changes[$0] != nil }) else { return nil }
+    try await admin.alterConfigs(.topic(topic), changes, validateOnly: true)
+    if case .set(let policy)? = changes[keys.cleanupPolicy.name], policy.contains("compact") { return [] }
+    guard let report = try? await Self.report(topic, after: changes, now: WallClock.milliseconds(), admin) else { return [] }
+    return report.deletesRecords ? report.lines : nil
+  }
+
   /// Brokers have hours and minutes where topics have milliseconds.
   private static func inTopicUnits(_ setting: ConfigEntry.Inherited) -> String? {
     let units: [(suffix: String, milliseconds: Int64)] = [(".hours", 3_600_000), (".minutes", 60_000)]

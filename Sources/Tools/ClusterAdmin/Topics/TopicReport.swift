@@ -13,8 +13,18 @@ package enum TopicReport {
     }
   }
 
+  /// A warning before an internal topic is deleted.
+  package static func internalUse(of name: String) -> String? {
+    let contents: [String: String] = [
+      "__consumer_offsets": "the offsets of every consumer group", "__transaction_state": "every transaction's state",
+      "__share_group_state": "the start offsets and acknowledgements of every share group",
+    ]
+    return contents[name].map { "\(name) is an internal topic. It holds \($0)." }
+  }
+
   package static func json(
-    _ topic: TopicDescription, _ configs: [ConfigEntry], _ measures: [TopicPartition: PartitionMeasures]
+    _ topic: TopicDescription, _ configs: [ConfigEntry]?, _ measures: [TopicPartition: PartitionMeasures],
+    consumers: [GroupOverview.Row]? = nil
   ) -> JSONValue {
     let partitions = topic.partitions.map { partition -> JSONValue in
       let measured = measures[TopicPartition(topic: topic.name, partition: partition.partition)]
@@ -28,9 +38,11 @@ package enum TopicReport {
       if let tiering = measured?.tiering { members.append(("tiering", tiering.json)) }
       return .object(members)
     }
-    return .object([
-      ("topic", .string(topic.name)), ("id", topic.id.map(JSONValue.string) ?? .null), ("internal", .bool(topic.isInternal)),
-      ("configs", .object(configs.map { ($0.name, $0.value.map(JSONValue.string) ?? .null) })), ("partitions", .array(partitions)),
-    ])
+    let more: [(String, JSONValue)] = consumers.map { [("consumers", .array($0.map { $0.json }))] } ?? []
+    return .object(
+      [
+        ("topic", .string(topic.name)), ("id", topic.id.map(JSONValue.string) ?? .null), ("internal", .bool(topic.isInternal)),
+        ("configs", configs.map { .object($0.map { ($0.name, ClusterText.json($0.value)) }) } ?? .null), ("partitions", .array(partitions)),
+      ] + more)
   }
 }

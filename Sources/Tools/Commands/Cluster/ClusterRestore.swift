@@ -28,7 +28,9 @@ struct ClusterRestore: AsyncParsableCommand {
   @Flag(name: .long, help: "Show what would be restored without changing anything.") var preview: Bool = false
   @Option(name: .long, help: ArgumentHelp("Replicas per partition. Default: the source's, at most one per broker.", valueName: "count"))
   var replicationFactor: Int16?
-  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A config for every new topic; may be repeated.", valueName: "key=value"))
+  @Option(
+    name: [.long, .customLong("set")], parsing: .singleValue,
+    help: ArgumentHelp("A config for every new topic; may be repeated.", valueName: "key=value"))
   var config: [PairArgument] = []
   @Option(name: .long, help: ArgumentHelp("The S3 server. Default: $AWS_ENDPOINT_URL, or else the brokers' setting.", valueName: "url"))
   var s3Endpoint: String?

@@ -92,16 +92,22 @@ struct GroupConfigCommand: AsyncParsableCommand {
 /// `apus topic config`
 struct TopicConfigCommand: AsyncParsableCommand {
   static let configuration: CommandConfiguration = CommandConfiguration(
-    commandName: "config", abstract: "Show topic configs with their sources. `apus topic alter` changes them.",
-    discussion: "Exit codes: 0 success; 1 unknown topic or key; 64 usage error.")
+    commandName: "config", abstract: "Show topic configs with their sources, or change them like `apus topic alter`.",
+    discussion: "Exit codes: 0 success; 1 unknown topic or key, or request rejected; 64 usage error.")
 
   @Argument(help: "Topic names.") var names: [String]
+  @OptionGroup var changes: ConfigChangeOptions
   @OptionGroup var list: ConfigListOptions
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
+
+  func validate() throws { if !self.changes.isEmpty, self.names.count != 1 { throw ValidationError("Change one topic at a time.") } }
 
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
-      try await self.list.print(self.names.map { .resource(.topic($0)) }, kind: "topic", admin)
+      let scopes: [ConfigScope] = self.names.map { .resource(.topic($0)) }
+      if self.changes.isEmpty { return try await self.list.print(scopes, kind: "topic", admin) }
+      try await self.changes.apply(to: scopes[0], json: self.list.json, confirmation: self.confirmation, admin)
     }
   }
 }

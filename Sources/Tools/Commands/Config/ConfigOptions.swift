@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterAdmin
 import CommandSupport
 import ConfigCore
 import JSON
@@ -21,7 +22,7 @@ struct ConfigListOptions: ParsableArguments {
         missing.removeAll { $0 == entry.name }
         let value: JSONValue = entry.value.map { .string($0) } ?? (entry.isSensitive && !self.json ? .string("[hidden]") : .null)
         table.add([
-          .string(scope.name.isEmpty ? "default" : scope.name), .string(entry.name), value, .string(Self.name(of: entry.source)),
+          .string(scope.name.isEmpty ? "default" : scope.name), .string(entry.name), value, .string(ConfigListing.name(of: entry.source)),
           .bool(entry.isReadOnly), .bool(entry.isSensitive),
         ])
       }
@@ -29,26 +30,19 @@ struct ConfigListOptions: ParsableArguments {
     table.print(json: self.json)
     if !missing.isEmpty { throw CommandFailure("config not found: \(TerminalText.escaped(missing.joined(separator: ", ")))") }
   }
-
-  private static func name(of source: ConfigEntry.Source) -> String {
-    switch source {
-    case .topic: "dynamic-topic"
-    case .broker: "dynamic-broker"
-    case .clusterDefault: "dynamic-default"
-    case .staticFile: "static"
-    case .defaultValue: "default"
-    case .other: "dynamic"
-    }
-  }
 }
 
 /// The options that change configs.
 struct ConfigChangeOptions: ParsableArguments {
-  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A config to set; may be repeated.", valueName: "key=value"))
+  @Option(
+    name: [.long, .customLong("config")], parsing: .singleValue,
+    help: ArgumentHelp("A config to set; may be repeated.", valueName: "key=value"))
   var set: [PairArgument] = []
   @Option(name: .long, help: ArgumentHelp("Set the configs in a properties file, or - for standard input.", valueName: "file"))
   var setFile: String?
-  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A config to delete; may be repeated.", valueName: "key"))
+  @Option(
+    name: [.long, .customLong("delete-config")], parsing: .singleValue,
+    help: ArgumentHelp("A config to delete; may be repeated.", valueName: "key"))
   var delete: [String] = []
   @Flag(name: .long, help: "Validate the change without applying it.") var validateOnly: Bool = false
 
@@ -76,6 +70,9 @@ struct ConfigChangeOptions: ParsableArguments {
       try await admin.alterConfigs(in: scope, changes, validateOnly: true)
       let names = retentionKeys.joined(separator: ", ")
       try confirmation.ask("Changing \(names) can delete records of every topic without an override. Apply it?")
+    }
+    if let confirmation, !self.validateOnly, scope == .resource(.topic(scope.name)) {
+      try await TopicAlter.confirm(changes, to: scope.name, confirmation, admin)
     }
     try await admin.alterConfigs(in: scope, changes, validateOnly: self.validateOnly)
     var table = ResultTable(["key", "outcome"])

@@ -25,7 +25,8 @@ struct ConsoleCommand: AsyncParsableCommand {
 
   @Option(name: .long, help: ArgumentHelp("The address to listen on; port 0 picks a free one.", valueName: "host:port"))
   var listen = ListenArgument(host: "127.0.0.1", port: 9645)
-  @Flag(name: .long, help: "Allow the console to create and delete topics, elect leaders and produce records.") var writes = false
+  @Flag(name: .long, help: "Allow the console to change topics, groups, users, ACLs and quotas, elect leaders and produce records.")
+  var writes = false
   @Option(name: .long, help: ArgumentHelp("An additional allowed host name; may be repeated.", valueName: "name"))
   var host: [String] = []
   @Flag(name: .long, help: "With TLS or SASL, allow a --listen address that other machines can reach.") var shareCredentials: Bool = false

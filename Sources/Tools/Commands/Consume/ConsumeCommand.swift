@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterAdmin
 import CommandSupport
 import Dispatch
 import KafkaClient
@@ -8,12 +9,15 @@ import Records
 struct ConsumeCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "consume",
-    abstract: "Print a topic's records.",
+    abstract: "Print or search the records of topics.",
     discussion: """
       By default, starts at the latest offset and prints one value per line. --format and --json change the output.
 
       Tokens of --format: %s value, %S its length (-1: null), %R the same as a big-endian int32, %k key, %K its length, %T timestamp in \
       milliseconds, %h headers, %t topic, %p partition, %o offset, %% a percent sign; \\n \\r \\t \\0 \\\\ \\xHH as in C.
+
+      --key, --grep, --header, --field, --to-time and --end-offset make it a search. A record must meet all of them. A search starts at \
+      the earliest offset unless you name a start, and exits where the partitions ended when it began.
 
       With --group, the consumer joins a consumer group and reads its assigned partitions. It commits the offsets of printed records every \
       few seconds and on exit. The start position applies only to partitions without a committed offset.
@@ -24,6 +28,8 @@ struct ConsumeCommand: AsyncParsableCommand {
 
       Examples:
         apus consume logs --from-beginning --exit-at-end | wc -l
+        apus consume orders refunds --key order-4711 --json
+        apus consume orders --field customer.id=42 --from-time -2h --to-time -1h
         apus consume orders --group billing --from-beginning --json
         apus consume jobs --share --group workers --count 1
         apus consume logs --from-time -10m --format '%T %p:%o %k=%s\\n'
@@ -32,10 +38,10 @@ struct ConsumeCommand: AsyncParsableCommand {
       the command fails when none of the remaining partitions has been readable for --timeout. Otherwise it retries indefinitely.
 
       Exit codes: 0 success or output pipe closed; 1 unknown topic, offset out of range, corrupt data, unavailable partition or cluster \
-      unreachable; 64 usage error.
+      unreachable; 64 usage error; 130 search interrupted. A search without a match exits with 0.
       """)
 
-  @Argument(help: "The topic.") var topic: String
+  @Argument(help: ArgumentHelp("One or more topics.", valueName: "topic")) var names: [String]
   @Flag(name: .long, help: "Start at the earliest offset.") var fromBeginning = false
   @Option(
     name: .long, parsing: .unconditional,
@@ -61,11 +67,13 @@ struct ConsumeCommand: AsyncParsableCommand {
     name: .long,
     help: ArgumentHelp("Group protocol: consumer (server-side assignment, default) or classic (client-side).", valueName: "protocol"))
   var groupProtocol: GroupConfiguration.Assignment?
+  @OptionGroup var search: SearchOptions
   @OptionGroup var share: ShareOptions
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
     try self.share.check(self)
+    try self.search.check(self)
     if [self.fromBeginning, self.offset != nil, self.fromTime != nil].filter({ $0 }).count > 1 {
       throw ValidationError("Specify only one of --from-beginning, --offset or --from-time.")
     }
@@ -79,24 +87,35 @@ struct ConsumeCommand: AsyncParsableCommand {
     if let format { do { _ = try RecordFormat(format) } catch { throw ValidationError("\(error).") } }
   }
 
-  private var start: StartPosition {
+  private var topics: [String] { Set(self.names).sorted() }
+
+  private func printer() throws -> RecordPrinter {
+    let format: RecordFormat? = self.json ? nil : try RecordFormat(self.format ?? "%s\\n")
+    return RecordPrinter(format: format, filter: try self.search.filter(), limit: self.count ?? .max)
+  }
+
+  var start: StartPosition? {
     if self.fromBeginning { return .earliest }
-    if let offset { return offset < 0 ? .fromEnd(-offset) : .offset(offset) }
+    if let offset { return offset < 0 ? .fromEnd(-max(offset, -.max)) : .offset(offset) }
     if let fromTime { return .timestamp(fromTime.milliseconds) }
-    return .latest
+    return nil
   }
 
   func run() async throws {
     if self.count == 0 { return }
     if self.share.isEnabled, let group {
       let format: RecordFormat? = self.json ? nil : try RecordFormat(self.format ?? "%s\\n")
-      let worker: ShareWorker = ShareWorker(topic: self.topic, format: format, count: self.count, type: self.share.acknowledgeType)
+      let worker: ShareWorker = ShareWorker(topics: self.topics, format: format, count: self.count, type: self.share.acknowledgeType)
       return try await worker.run(try self.client.configuration(), group: group, fromBeginning: self.fromBeginning)
     }
     var configuration = ConsumerConfiguration(try self.client.configuration())
     configuration.readCommitted = self.readCommitted
     // Who waits for an end is told that it will not come; who follows a topic waits for the broker.
     if self.count != nil || self.exitAtEnd { configuration.outageTimeout = self.client.timeout.duration }
+    if let range = try self.search.range(of: self) {
+      configuration.outageTimeout = self.client.timeout.duration
+      return try await SearchRun(range: range, printer: self.printer()).run(topics: self.topics, partitions: self.partition, configuration)
+    }
     if let group { return try await self.consume(as: group, configuration) }
     let consumer = KafkaConsumer(configuration) { ConnectivityReport.show($0) }
     var output = StandardOutput()
@@ -123,8 +142,8 @@ struct ConsumeCommand: AsyncParsableCommand {
     // Else a group would wait for the topic to be made.
     let probe = KafkaConsumer(configuration)
     defer { withExtendedLifetime(probe) {} }
-    _ = try await probe.partitionCount(of: self.topic)
-    let consumer = KafkaGroupConsumer(configuration, group: membership, topics: [self.topic]) { ConnectivityReport.show($0) }
+    for topic in self.topics { _ = try await probe.partitionCount(of: topic) }
+    let consumer = KafkaGroupConsumer(configuration, group: membership, topics: self.topics) { ConnectivityReport.show($0) }
     let reading = Task { try await self.read(consumer) }
     // Whoever stops it has seen what is printed: it is committed, and the group need not wait for this member's session to end.
     let signals = StopSignals.install()
@@ -143,8 +162,7 @@ struct ConsumeCommand: AsyncParsableCommand {
 
   private func read(_ consumer: KafkaGroupConsumer) async throws {
     var output = StandardOutput(endsProcess: false)
-    var printer = RecordPrinter(
-      format: self.json ? nil : try RecordFormat(self.format ?? "%s\\n"), topic: self.topic, limit: self.count ?? .max)
+    var printer = try self.printer()
     while printer.count != self.count, !Task.isCancelled, let event = try await consumer.next() {
       guard case .batch(let batch) = event else { continue }
       try printer.print(batch, to: &output)
@@ -157,11 +175,12 @@ struct ConsumeCommand: AsyncParsableCommand {
   }
 
   private func consume(from consumer: KafkaConsumer, into output: inout StandardOutput, _ watch: StallWatch) async throws {
-    let partitions = try await self.partitions(of: consumer)
-    if partitions.isEmpty { throw KafkaError(.invalidArgument, "topic \(self.topic) has no partitions") }
-    consumer.assign(Dictionary(uniqueKeysWithValues: partitions.map { (TopicPartition(topic: self.topic, partition: $0), self.start) }))
-    var printer = RecordPrinter(
-      format: self.json ? nil : try RecordFormat(self.format ?? "%s\\n"), topic: self.topic, limit: self.count ?? .max)
+    var partitions: [TopicPartition] = []
+    for topic in self.topics {
+      partitions += try await self.partitions(of: topic, consumer).map { TopicPartition(topic: topic, partition: $0) }
+    }
+    consumer.assign(Dictionary(uniqueKeysWithValues: partitions.map { ($0, self.start ?? .latest) }))
+    var printer = try self.printer()
     var progress = ProgressLine(verb: "consumed")
     var unfinished = Set(partitions)
     while true {
@@ -181,7 +200,7 @@ struct ConsumeCommand: AsyncParsableCommand {
           return
         }
       case .endOfPartition(let partition, _)?:
-        unfinished.remove(partition.partition)
+        unfinished.remove(partition)
         if self.exitAtEnd { watch.finish(partition) }
         if self.exitAtEnd, unfinished.isEmpty {
           output.flush()
@@ -192,54 +211,15 @@ struct ConsumeCommand: AsyncParsableCommand {
     }
   }
 
-  private func partitions(of consumer: KafkaConsumer) async throws -> [Int32] {
-    let count = try await consumer.partitionCount(of: self.topic)
+  private func partitions(of topic: String, _ consumer: KafkaConsumer) async throws -> [Int32] {
+    let count = try await consumer.partitionCount(of: topic)
+    if count == 0 { throw KafkaError(.invalidArgument, "topic \(topic) has no partitions") }
     if self.partition.isEmpty { return Array(0..<count) }
     for partition in self.partition where partition >= count {
-      throw KafkaError(.invalidArgument, "topic \(self.topic) has no partition \(partition): its partition count is \(count)")
+      throw KafkaError(.invalidArgument, "topic \(topic) has no partition \(partition): its partition count is \(count)")
     }
     return Set(self.partition).sorted()
   }
 }
 
 extension GroupConfiguration.Assignment: ExpressibleByArgument {}
-
-/// Prints batches record by record, up to a limit.
-struct RecordPrinter {
-  /// Nil: JSON.
-  let format: RecordFormat?
-  let topic: [UInt8]
-  let limit: Int
-  private(set) var count = 0
-  private(set) var byteCount = 0
-  /// Behind the last record that was printed.
-  private(set) var nextOffset: Int64 = 0
-
-  init(format: RecordFormat?, topic: String, limit: Int) {
-    (self.format, self.topic, self.limit) = (format, Array(topic.utf8), limit)
-  }
-
-  mutating func print(_ batch: ConsumedBatch, to output: inout StandardOutput) throws {
-    let isLogAppendTime = batch.view.header.attributes.isLogAppendTime
-    let (format, topic, limit) = (self.format, self.topic, self.limit)
-    // Compaction may have left no record of it.
-    var (count, nextOffset) = (self.count, batch.lastOffset + 1)
-    var result: Result<Void, KafkaError> = .success(())
-    output.append { output in
-      do throws(KafkaError) {
-        try batch.forEachRaw { offset, timestamp, raw, bytes in
-          let record = StoredRecord(
-            partition: batch.partition, offset: offset, timestamp: timestamp, isLogAppendTime: isLogAppendTime, raw: raw, bytes: bytes)
-          if let format { format.append(record, topic: topic, to: &output) } else { RecordEnvelope.append(record, to: &output) }
-          (count, nextOffset) = (count + 1, offset + 1)
-          return count < limit
-        }
-      } catch {
-        result = .failure(error)
-      }
-    }
-    (self.count, self.nextOffset) = (count, nextOffset)
-    self.byteCount += batch.byteCount
-    try result.get()
-  }
-}

@@ -1,3 +1,4 @@
+import ClusterAdmin
 import FoundationEssentials
 import JSON
 import KafkaClient
@@ -81,35 +82,6 @@ struct RecordFormat: Hashable, Sendable {
       return value
     // As in kcat, anything else stands for itself.
     case let other?: return other
-    }
-  }
-}
-
-/// A record as the writers of `consume` see it: the parts lie in `bytes`.
-struct StoredRecord {
-  var partition: TopicPartition
-  var offset: Int64
-  /// Milliseconds since 1970.
-  var timestamp: Int64
-  var isLogAppendTime: Bool
-  var raw: RawRecord
-  var bytes: UnsafeRawBufferPointer
-  /// Only in a share group.
-  var deliveryCount: Int?
-
-  var key: UnsafeRawBufferPointer? { self.raw.keyRange.map { UnsafeRawBufferPointer(rebasing: self.bytes[$0]) } }
-  var value: UnsafeRawBufferPointer? { self.raw.valueRange.map { UnsafeRawBufferPointer(rebasing: self.bytes[$0]) } }
-
-  /// Walks the headers: name, value (nil: null).
-  func forEachHeader(_ body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer?) -> Void) {
-    var position = self.raw.headersStart
-    for _ in 0..<self.raw.headerCount {
-      // The record was parsed with its headers, so that this one is known to be good.
-      guard let header = try? RawHeader(self.bytes, at: &position) else { return }
-      let name = UnsafeRawBufferPointer(rebasing: self.bytes[header.keyStart..<header.keyStart + header.keyByteCount])
-      let value = header.valueByteCount < 0
-        ? nil : UnsafeRawBufferPointer(rebasing: self.bytes[header.valueStart..<header.valueStart + header.valueByteCount])
-      body(name, value)
     }
   }
 }

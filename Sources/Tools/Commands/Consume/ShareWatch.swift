@@ -7,7 +7,7 @@ struct ShareWatch: Sendable {
   private static let checkIntervalMax: Duration = .seconds(15)
 
   let consumer: KafkaShareConsumer
-  let topic: String
+  let topics: [String]
 
   /// Prints one line when an outage has lasted, and one when it ends, however many brokers it involves. Runs until it is cancelled.
   func watchLeaders() async {
@@ -50,7 +50,7 @@ struct ShareWatch: Sendable {
   private func cause(isIdle: Bool, _ admin: KafkaAdmin) async -> String? {
     let group: String = self.consumer.configuration.group
     let offsets: [TopicPartition: SharePartitionOffsets]
-    do { offsets = try await admin.shareGroups.offsets(group).filter { $0.key.topic == self.topic } } catch {
+    do { offsets = try await admin.shareGroups.offsets(group).filter { self.topics.contains($0.key.topic) } } catch {
       guard isIdle, error.isRetriable else { return nil }
       return "Warning: no response from the coordinator of group \(group); retrying. `apus cluster status` shows the cause"
     }

@@ -1,3 +1,4 @@
+import ClusterAdmin
 import CommandSupport
 import Dispatch
 import KafkaClient
@@ -5,7 +6,7 @@ import Records
 
 /// `apus consume --share`: prints records, and acknowledges them once they are written.
 struct ShareWorker: Sendable {
-  let topic: String
+  let topics: [String]
   /// Nil: JSON.
   let format: RecordFormat?
   let count: Int?
@@ -14,16 +15,15 @@ struct ShareWorker: Sendable {
   func run(_ client: ClientConfiguration, group: String, fromBeginning: Bool) async throws {
     try await ClusterCommand.withAdmin(client) { admin in
       // The group would wait for a missing topic.
-      let partitions: [PartitionDescription] = try await admin.describeTopics([self.topic])[0].get().partitions
-      guard fromBeginning else { return }
-      try await ShareStart.useEarliest(for: group, partitions.map { TopicPartition(topic: self.topic, partition: $0.partition) }, admin)
+      let (online, offline) = try await SearchRange.partitions(of: self.topics, numbers: [], admin)
+      if fromBeginning { try await ShareStart.useEarliest(for: group, online + offline, admin) }
     }
     var configuration: ShareConsumerConfiguration = ShareConsumerConfiguration(client, group: group)
     if self.count != nil { (configuration.acquireMode, configuration.outageTimeout) = (.recordLimit, client.operationTimeout) }
     let signals: StopSignals = StopSignals.install()
     StopSignals.includeHangup()
-    let consumer: KafkaShareConsumer = KafkaShareConsumer(configuration, topics: [self.topic])
-    let watch: ShareWatch = ShareWatch(consumer: consumer, topic: self.topic)
+    let consumer: KafkaShareConsumer = KafkaShareConsumer(configuration, topics: self.topics)
+    let watch: ShareWatch = ShareWatch(consumer: consumer, topics: self.topics)
     let watching: [Task<Void, Never>] = [Task { await watch.watchLeaders() }, Task { await watch.watchGroup() }]
     let reading: Task<Void, any Error> = Task { try await self.read(consumer) }
     DispatchQueue(label: "signals").async { if signals.wait() != nil { reading.cancel() } }
@@ -66,7 +66,7 @@ struct ShareWorker: Sendable {
   private func text(of records: ArraySlice<ShareRecord>, in batch: ConsumedBatch) throws -> [UInt8] {
     var rest: ArraySlice<ShareRecord> = records
     var text: [UInt8] = []
-    let topic: [UInt8] = Array(self.topic.utf8)
+    let topic: [UInt8] = Array(batch.partition.topic.utf8)
     try batch.forEachRaw { offset, timestamp, raw, bytes in
       guard rest.first?.offset == offset else { return !rest.isEmpty }
       let record: StoredRecord = StoredRecord(

@@ -18,22 +18,34 @@ struct GroupCommand: AsyncParsableCommand {
 /// `apus group list`
 struct GroupList: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "list", abstract: "List groups with their states and types.",
-    discussion: "Exit codes: 0 success; 1 cluster unreachable; 64 usage error.")
+    commandName: "list", abstract: "List groups with their states and lag.",
+    discussion: """
+      LAG counts the records after the committed offsets. BEHIND is the age of the oldest of them, and needs READ on the topics. A + \
+      marks a lag that leaves out unavailable partitions. A - means unknown, or that the group has committed nothing.
 
+      Exit codes: 0 success; 1 cluster unreachable or unknown --topic; 64 usage error.
+      """)
+
+  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("Only the lag in this topic; may be repeated.", valueName: "name"))
+  var topic: [String] = []
+  @Flag(name: .long, help: "List only names, states and types, which is faster.") var noLag: Bool = false
   @Flag(name: .long, help: "Print a JSON array.") var json = false
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
-      let groups = try await admin.listGroups()
-      var output = StandardOutput()
-      if self.json { return output.line(GroupReport.json(groups).text) }
-      var table = TextTable([("GROUP", .left), ("STATE", .left), ("TYPE", .left)])
-      for group in groups { table.add([group.name, group.state, group.type]) }
-      if !groups.isEmpty { for line in table.lines { output.line(line) } }
+      if self.noLag {
+        let groups = try await admin.listGroups()
+        if self.json { return Listing.print(GroupReport.json(groups)) }
+        return Listing.print(["GROUP", "STATE", "TYPE"], groups.map { [$0.name, $0.state, $0.type] })
+      }
+      if !self.topic.isEmpty { for result in try await admin.describeTopics(self.topic) { _ = try result.get() } }
+      var reader = LagReader()
+      Listing.print(try await GroupOverview(topics: self.topic.isEmpty ? nil : Set(self.topic), reader: &reader, admin), json: self.json)
     }
   }
+
+  func validate() throws { if self.noLag, !self.topic.isEmpty { throw ValidationError("Specify --topic or --no-lag, not both.") } }
 }
 
 /// `apus group delete`

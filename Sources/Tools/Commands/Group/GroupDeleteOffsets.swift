@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterAdmin
 import CommandSupport
 import JSON
 import KafkaClient
@@ -23,7 +24,8 @@ struct GroupDeleteOffsets: AsyncParsableCommand {
     try await TopicCommand.withAdmin(self.client) { admin in
       let offsets: GroupOffsets = try await GroupOffsets(self.name, admin)
       let committed = offsets.current
-      let partitions = try await offsets.deletable(self.topic)
+      let partitions = try offsets.deletable(
+        await PartitionSelection.resolve(self.topic, admin), areWholeTopics: self.topic.allSatisfy { $0.partitions.isEmpty })
       if partitions.isEmpty { throw CommandFailure("group \(TerminalText.escaped(self.name)) has no committed offsets there") }
       func table(without errors: [TopicPartition: KafkaError]) -> ResultTable {
         var table = ResultTable(["topic", "partition", "offset"])

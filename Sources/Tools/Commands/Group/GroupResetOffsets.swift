@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterAdmin
 import CommandSupport
 import JSON
 import KafkaClient
@@ -25,12 +26,20 @@ struct GroupResetOffsets: AsyncParsableCommand {
   @Option(
     name: .long, parsing: .singleValue, help: ArgumentHelp("Reset this topic, or topic:0,2; may be repeated.", valueName: "name"))
   var topic: [PartitionSelection] = []
+  @Flag(name: .long, help: "Reset every partition with a committed offset. This is the default.") var allTopics: Bool = false
   @Flag(name: .long, help: "Reset to the earliest offset.") var toEarliest = false
   @Flag(name: .long, help: "Reset to the latest offset.") var toLatest = false
   @Option(name: .long, help: ArgumentHelp("Reset to this offset.", valueName: "n")) var toOffset: Int64?
-  @Option(name: .long, parsing: .unconditional, help: ArgumentHelp("Shift offsets by n; may be negative.", valueName: "n")) var by: Int64?
   @Option(
-    name: .long, parsing: .unconditional,
+    name: [.long, .customLong("shift-by")], parsing: .unconditional,
+    help: ArgumentHelp("Shift offsets by n; may be negative.", valueName: "n"))
+  var by: Int64?
+  @Option(
+    name: .long, help: ArgumentHelp("Reset to this long ago: 1h30m, or PT1H30M as in Kafka.", valueName: "duration"),
+    transform: TimeArgument.parseAge)
+  var byDuration: TimeArgument?
+  @Option(
+    name: [.long, .customLong("to-datetime")], parsing: .unconditional,
     help: ArgumentHelp("Reset to a timestamp: 2026-11-23T17:46:00Z, epoch seconds or milliseconds, or -1h30m.", valueName: "time"),
     transform: TimeArgument.parse)
   var toTime: TimeArgument?
@@ -49,10 +58,13 @@ struct GroupResetOffsets: AsyncParsableCommand {
   func validate() throws {
     let ways: [Bool] = [
       self.toEarliest, self.toLatest, self.toOffset != nil, self.by != nil, self.toTime != nil, self.toCurrent, self.fromFile != nil,
+      self.byDuration != nil,
     ]
     guard ways.count(where: { $0 }) == 1 else {
-      throw ValidationError("Specify exactly one of --to-earliest, --to-latest, --to-offset, --by, --to-time, --to-current or --from-file.")
+      throw ValidationError(
+        "Specify exactly one of --to-earliest, --to-latest, --to-offset, --by, --by-duration, --to-time, --to-current or --from-file.")
     }
+    if self.allTopics, !self.topic.isEmpty { throw ValidationError("Specify --topic or --all-topics, not both.") }
     if self.execute, self.dryRun || self.export { throw ValidationError("--execute cannot be used with --dry-run or --export.") }
     if self.export, self.json { throw ValidationError("Specify --export or --json, not both.") }
     if let toOffset, toOffset < 0 { throw ValidationError("An offset cannot be negative.") }
@@ -62,7 +74,7 @@ struct GroupResetOffsets: AsyncParsableCommand {
     let listed = try self.fromFile.map { try OffsetCSV.read($0, group: self.name) }
     try await TopicCommand.withAdmin(self.client) { admin in
       let offsets: GroupOffsets = try await GroupOffsets(self.name, isShareGroup: self.share, admin)
-      let (committed, memberCount) = (offsets.current, offsets.group?.members.count ?? 0)
+      let committed = offsets.current
       var partitions = offsets.partitions
       if !self.topic.isEmpty { partitions = try await PartitionSelection.resolve(self.topic, admin) }
       if let listed {
@@ -72,20 +84,18 @@ struct GroupResetOffsets: AsyncParsableCommand {
       if partitions.isEmpty {
         throw CommandFailure("group \(self.name) has no committed offsets: specify its topics with --topic")
       }
-      let isUsed = "group \(self.name) has \(memberCount) member\(memberCount == 1 ? "" : "s"): stop all consumers to reset its offsets"
-      if memberCount > 0, !self.dryRun, !self.export { throw CommandFailure(isUsed + RemainingMembers.advice(offsets.group)) }
-      let targets = try await self.targets(partitions, committed, listed ?? [:], admin)
+      if let obstacle = offsets.obstacle, !self.dryRun, !self.export {
+        throw CommandFailure(obstacle + RemainingMembers.advice(offsets.group))
+      }
+      let plan = try await OffsetResetPlan(self.target(listed), of: partitions, offsets, admin)
+      let targets = plan.targets
+      for warning in plan.warnings { StandardError.line("Warning: \(warning)") }
       if self.export {
         var output = StandardOutput()
         for partition in partitions { output.line(OffsetCSV.line(partition, targets[partition]!)) }
         return
       }
-      var table = TextTable([("TOPIC", .left), ("PARTITION", .right), ("FROM", .right), ("TO", .right)])
-      for partition in partitions {
-        table.add([
-          partition.topic, "\(partition.partition)", committed[partition].map { "\($0.offset)" } ?? "-", "\(targets[partition]!)",
-        ])
-      }
+      let table = offsets.table(of: partitions, to: targets)
       var refused: [TopicPartition: KafkaError] = [:]
       if !self.dryRun {
         try self.confirmation.ask("Reset the offsets of group \(self.name)?", details: table.lines)
@@ -97,7 +107,7 @@ struct GroupResetOffsets: AsyncParsableCommand {
       if self.json { output.line(Self.json(targets, from: committed, self.dryRun ? "planned" : "set", refused: refused).text) }
       if !refused.isEmpty { throw ExitCode.failure }
       if !self.json { for line in table.lines { output.line(line) } }
-      if self.dryRun { StandardError.line("Nothing was changed (--dry-run)\(memberCount > 0 ? "; \(isUsed)" : "").") }
+      if self.dryRun { StandardError.line("Nothing was changed (--dry-run)\(offsets.obstacle.map { "; \($0)" } ?? "").") }
     }
   }
 
@@ -118,24 +128,11 @@ struct GroupResetOffsets: AsyncParsableCommand {
     return .array(entries)
   }
 
-  /// Where each partition goes. Only --to-current can give an offset outside the log.
-  private func targets(
-    _ partitions: [TopicPartition], _ committed: [TopicPartition: CommittedGroupOffset], _ listed: [TopicPartition: Int64],
-    _ admin: KafkaAdmin
-  ) async throws -> [TopicPartition: Int64] {
-    func offsets(_ spec: OffsetSpec) async throws -> [TopicPartition: Int64] { try await admin.offsets(spec, of: partitions) }
-    let (first, end) = (try await offsets(.earliest), try await offsets(.latest))
-    if self.toEarliest { return first }
-    if self.toLatest { return end }
-    // No record from that time on: the end.
-    if let toTime { return try await offsets(.timestamp(toTime.milliseconds)).merging(end) { $0 < 0 ? $1 : $0 } }
-    return Dictionary(uniqueKeysWithValues: partitions.map { partition in
-      let (sum, hasOverflown) = (committed[partition]?.offset ?? end[partition]!).addingReportingOverflow(self.by ?? 0)
-      let wanted = listed[partition] ?? self.toOffset ?? (hasOverflown ? end[partition]! : sum)
-      if self.toCurrent { return (partition, wanted) }
-      let target = min(max(wanted, first[partition]!), end[partition]!)
-      if target != wanted, !listed.isEmpty { StandardError.line("Warning: \(partition) has no offset \(wanted); using \(target).") }
-      return (partition, target)
-    })
+  private func target(_ listed: [TopicPartition: Int64]?) -> OffsetResetPlan.Target {
+    if let listed { return .listed(listed) }
+    if let toOffset { return .offset(toOffset) }
+    if let by { return .shift(by) }
+    if let time = self.toTime ?? self.byDuration { return .time(time.milliseconds) }
+    return self.toEarliest ? .earliest : self.toLatest ? .latest : .current
   }
 }

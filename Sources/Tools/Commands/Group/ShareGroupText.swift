@@ -18,7 +18,7 @@ enum ShareGroupText {
       let offsets: SharePartitionOffsets = row.offsets
       table.add([
         row.partition.topic, "\(row.partition.partition)", Self.text(offsets.startOffset), Self.text(offsets.endOffset),
-        Self.text(offsets.lag), row.lagMs.map(GroupDescribe.age) ?? "-", Self.text(offsets.acquiredCount),
+        Self.text(offsets.lag), row.lagMs.map(Readable.age) ?? "-", Self.text(offsets.acquiredCount),
         Self.text(offsets.oldest?.offset), Self.text(offsets.oldest.map { Int64($0.deliveryCount) }), Self.cause(row),
       ])
     }
@@ -39,7 +39,7 @@ enum ShareGroupText {
     case .archiving: return "the dead-letter topic"
     case .acquired:
       let holder: String = row.holder.map { "\($0.clientID) at \($0.host)" } ?? "a former member"
-      return "\(holder) (\(oldest.holder ?? "-")), lock expires in \(GroupDescribe.age(oldest.lockRemaining?.wholeMilliseconds ?? 0))"
+      return "\(holder) (\(oldest.holder ?? "-")), lock expires in \(Readable.age(oldest.lockRemaining?.wholeMilliseconds ?? 0))"
     }
   }
 }

@@ -1,3 +1,4 @@
+import ClusterAdmin
 import CommandSupport
 import KafkaClient
 

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterAdmin
 import CommandSupport
 import ConfigCore
 import KafkaClient
@@ -8,7 +9,7 @@ import Model
 struct TopicsScript: KafkaScript {
   private typealias UsageError = ScriptArguments.UsageError
 
-  private static let filters: [String] = ["under-replicated", "unavailable", "under-min-isr", "at-min-isr"].map { $0 + "-partitions" }
+  private static let filters: [String] = PartitionCondition.allCases.map { $0.rawValue }
 
   static let syntax: String =
     "list create describe alter delete topic= partitions= replication-factor= replica-assignment= config|c= if-exists if-not-exists "
@@ -99,7 +100,7 @@ struct TopicsScript: KafkaScript {
   }
 
   private func describe(_ names: [String]) async throws {
-    let filters = Self.filters.filter { self.arguments.has($0) }
+    let filters = PartitionCondition.allCases.filter { self.arguments.has($0.rawValue) }
     let hasOnlyOverrides = self.arguments.has("topics-with-overrides")
     // As in Kafka, the right to list reassignments is optional.
     let moves = (try? await self.admin.listReassignments()) ?? [:]
@@ -113,13 +114,12 @@ struct TopicsScript: KafkaScript {
       let minimum = configs.first { $0.name == Keys.topic.minInSyncReplicas.name }?.value.flatMap { Int($0) } ?? 1
       for partition in topic.partitions {
         let move = moves[TopicPartition(topic: topic.name, partition: partition.partition)]
-        let (factor, inSync) = (move?.original.count ?? partition.replicas.count, partition.inSyncReplicas.count)
+        let factor = move?.original.count ?? partition.replicas.count
         if partition == topic.partitions.first, filters.isEmpty, !hasOnlyOverrides || !overrides.isEmpty {
           let counts = ["PartitionCount: \(topic.partitions.count)", "ReplicationFactor: \(factor)"]
           print(["Topic: \(topic.name)", "TopicId: \(topic.id ?? "")"] + counts + ["Configs: \(overrides.joined(separator: ","))"])
         }
-        let conditions = [inSync < factor, partition.leader == nil, partition.leader == nil || inSync < minimum, inSync == minimum]
-        let isSelected = filters.isEmpty || zip(Self.filters, conditions).contains { filters.contains($0) && $1 }
+        let isSelected = filters.isEmpty || filters.contains { $0.holds(for: partition, factor: factor, minimum: minimum) }
         guard isSelected, !hasOnlyOverrides else { continue }
         let leader = partition.leader.map { "\($0)" } ?? "none"
         var fields = ["", "Topic: \(topic.name)", "Partition: \(partition.partition)", "Leader: \(leader)"]

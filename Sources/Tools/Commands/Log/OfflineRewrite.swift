@@ -87,7 +87,9 @@ struct LogCompact: AsyncParsableCommand {
 /// What works on a partition's log while no broker does.
 struct OfflineOptions: ParsableArguments {
   @Argument(help: "Partition directories.") var directories: [String]
-  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A topic config override; may be repeated.", valueName: "key=value"))
+  @Option(
+    name: [.long, .customLong("set")], parsing: .singleValue,
+    help: ArgumentHelp("A topic config override; may be repeated.", valueName: "key=value"))
   var config: [PairArgument] = []
 
   /// Runs `body` on each log, and prints what it says.

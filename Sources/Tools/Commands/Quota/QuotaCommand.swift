@@ -1,5 +1,6 @@
 import AccessControl
 import ArgumentParser
+import ClusterAdmin
 import CommandSupport
 import JSON
 import KafkaClient
@@ -15,18 +16,6 @@ struct QuotaCommand: AsyncParsableCommand {
   static func key(_ name: String) throws -> QuotaKey {
     if let key = QuotaKey(rawValue: name.lowercased()) { return key }
     throw ValidationError("Unknown quota '\(name)'. Use one of: \(QuotaKey.allCases.map { $0.rawValue }.joined(separator: ", ")).")
-  }
-
-  static func json(_ value: Double) -> JSONValue { Int64(exactly: value).map(JSONValue.integer) ?? .number(value) }
-
-  /// A null name is the default entity.
-  static func json(_ entity: QuotaEntity) -> JSONValue {
-    .object(entity.components.map { ($0.type, $0.name.map(JSONValue.string) ?? .null) })
-  }
-
-  static func json(_ entity: QuotaEntity, _ values: [QuotaKey: Double]) -> JSONValue {
-    let quotas = QuotaKey.allCases.compactMap { key in values[key].map { (key.rawValue, Self.json($0)) } }
-    return .object([("entity", Self.json(entity)), ("quotas", .object(quotas))])
   }
 }
 
@@ -84,11 +73,8 @@ struct QuotaSet: AsyncParsableCommand {
     var values: [QuotaKey: Double] = [:]
     for pair in self.quotas {
       let key = try QuotaCommand.key(pair.name)
-      let size = key == .producerByteRate || key == .consumerByteRate ? ByteCountArgument(exactly: pair.value) : nil
-      guard let value = Double(pair.value) ?? size.map({ Double($0.byteCount) }) else {
-        throw ValidationError("\(key.rawValue) must be a number, not '\(pair.value)'.")
-      }
-      do { _ = try QuotaKey(validating: key.rawValue, value: value, for: entity) } catch { throw ValidationError("\(error)") }
+      let value: Double
+      do { value = try QuotaReport.value(pair.value, of: key, for: entity) } catch { throw ValidationError("\(error)") }
       if values.updateValue(value, forKey: key) != nil { throw ValidationError("\(key.rawValue) is given twice.") }
     }
     return values
@@ -97,7 +83,7 @@ struct QuotaSet: AsyncParsableCommand {
   func run() async throws {
     let (entity, values) = (try self.options.entity(), try self.values())
     try await TopicCommand.withAdmin(self.options.client) { try await $0.alterQuotas(entity, set: values) }
-    if self.options.json { Listing.print(QuotaCommand.json(entity, values)) }
+    if self.options.json { Listing.print(QuotaReport.json(entity, values)) }
   }
 }
 
@@ -120,7 +106,7 @@ struct QuotaDelete: AsyncParsableCommand {
     try self.confirmation.ask("Delete the quotas \(keys.map { $0.rawValue }.joined(separator: ", "))?")
     try await TopicCommand.withAdmin(self.options.client) { try await $0.alterQuotas(entity, remove: keys) }
     if self.options.json {
-      Listing.print(.object([("entity", QuotaCommand.json(entity)), ("keys", .array(keys.map { .string($0.rawValue) }))]))
+      Listing.print(.object([("entity", QuotaReport.json(entity)), ("keys", .array(keys.map { .string($0.rawValue) }))]))
     }
   }
 }
@@ -141,9 +127,9 @@ struct QuotaList: AsyncParsableCommand {
     for type in QuotaEntityType.allCases { filter.conditions[type] = entity[type].map { .exact($0) } }
     try await TopicCommand.withAdmin(self.options.client) { admin in
       let quotas = try await admin.describeQuotas(filter)
-      if self.options.json { return Listing.print(.array(quotas.map { QuotaCommand.json($0.entity, $0.values) })) }
+      if self.options.json { return Listing.print(.array(quotas.map { QuotaReport.json($0.entity, $0.values) })) }
       let rows = quotas.flatMap { quota in
-        QuotaKey.allCases.compactMap { key in quota.values[key].map { ["\(quota.entity)", key.rawValue, QuotaCommand.json($0).text] } }
+        QuotaKey.allCases.compactMap { key in quota.values[key].map { ["\(quota.entity)", key.rawValue, QuotaReport.json($0).text] } }
       }
       Listing.print(["ENTITY", "QUOTA", "VALUE"], rows)
     }

@@ -34,10 +34,3 @@ struct PartitionSelection: ExpressibleByArgument, Hashable {
     return found.sorted()
   }
 }
-
-extension KafkaAdmin {
-  /// The offset of each partition, or -1 where no record matches. Throws if any lookup fails.
-  func offsets(_ spec: OffsetSpec, of partitions: [TopicPartition]) async throws -> [TopicPartition: Int64] {
-    try await self.listOffsets(Dictionary(partitions.map { ($0, spec) }) { $1 }).mapValues { try $0.get().offset }
-  }
-}

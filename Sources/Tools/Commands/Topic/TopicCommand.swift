@@ -39,7 +39,9 @@ struct TopicCreate: AsyncParsableCommand {
   var replicationFactor: Int16?
   @Option(name: .long, help: ArgumentHelp("The brokers of each partition, such as 1:2,2:3 for two partitions.", valueName: "list"))
   var replicaAssignment: String?
-  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A topic config to set; may be repeated.", valueName: "key=value"))
+  @Option(
+    name: [.long, .customLong("set")], parsing: .singleValue,
+    help: ArgumentHelp("A topic config to set; may be repeated.", valueName: "key=value"))
   var config: [PairArgument] = []
   @Flag(name: .long, help: "Skip topics that already exist.") var ifNotExists = false
   @Flag(name: .long, help: "Validate the request without applying it.") var validateOnly = false
@@ -92,6 +94,7 @@ struct TopicList: AsyncParsableCommand {
     discussion: "Exit codes: 0 success; 1 cluster unreachable; 64 usage error.")
 
   @Flag(name: .long, help: "Print a JSON array of names.") var json = false
+  @Flag(name: .long, help: "Also show partitions, sizes and rates. With --json, print objects.") var long: Bool = false
   @Flag(name: .long, help: "Exclude internal topics.") var excludeInternal = false
   @OptionGroup var pattern: TopicPattern
   @OptionGroup var client: ClientOptions
@@ -100,6 +103,10 @@ struct TopicList: AsyncParsableCommand {
     try await TopicCommand.withAdmin(self.client) { admin in
       let topics = try await admin.describeTopics().compactMap { try? $0.get() }
       let names = try self.pattern.filter(topics.filter { !self.excludeInternal || !$0.isInternal }.map(\.name))
+      if self.long {
+        let wanted: Set<String> = Set(names)
+        return Listing.print(await TopicUsage(topics.filter { wanted.contains($0.name) }, admin), json: self.json)
+      }
       var output = StandardOutput()
       if self.json {
         output.line(JSONValue.array(names.map(JSONValue.string)).text)
@@ -123,10 +130,12 @@ struct TopicAlter: AsyncParsableCommand {
       """)
 
   @Argument(help: "Topic name.") var name: String
-  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A topic config to set; may be repeated.", valueName: "key=value"))
+  @Option(
+    name: [.long, .customLong("set")], parsing: .singleValue,
+    help: ArgumentHelp("A topic config to set; may be repeated.", valueName: "key=value"))
   var config: [PairArgument] = []
   @Option(
-    name: .long, parsing: .singleValue,
+    name: [.long, .customLong("delete")], parsing: .singleValue,
     help: ArgumentHelp("A topic config to reset to its default; may be repeated.", valueName: "key"))
   var deleteConfig: [String] = []
   @Option(
@@ -158,23 +167,16 @@ struct TopicAlter: AsyncParsableCommand {
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
       let changes = try self.changes()
-      try await self.confirmDeletion(by: changes, admin)
+      if !self.validateOnly, !self.dryRun { try await Self.confirm(changes, to: self.name, self.confirmation, admin) }
       try await self.alter(changes, admin)
       if self.dryRun { try await self.preview(changes, admin) }
     }
   }
 
   /// Asks if retention would delete records after the change, or if the change turns compaction on.
-  private func confirmDeletion(by changes: [String: ConfigChange], _ admin: KafkaAdmin) async throws {
-    guard self.confirmation.isNeeded, !self.validateOnly, !self.dryRun,
-      [Keys.topic.retentionMs.name, Keys.topic.retentionBytes.name, Keys.topic.cleanupPolicy.name, Keys.topic.remoteStorageEnable.name]
-        .contains(where: { changes[$0] != nil })
-    else { return }
-    try await admin.alterConfigs(.topic(self.name), changes, validateOnly: true)
-    let report = try? await RetentionPreview.report(self.name, after: changes, now: WallClock.milliseconds(), admin)
-    let compacts = self.config.contains { $0.name == Keys.topic.cleanupPolicy.name && $0.value.contains("compact") }
-    guard compacts || report?.deletesRecords ?? true else { return }
-    try self.confirmation.ask("This change can delete records of \(self.name). Apply it?", details: compacts ? [] : report?.lines ?? [])
+  static func confirm(_ changes: [String: ConfigChange], to topic: String, _ confirmation: Confirmation, _ admin: KafkaAdmin) async throws {
+    guard confirmation.isNeeded, let details = try await RetentionPreview.risk(of: changes, to: topic, admin) else { return }
+    try confirmation.ask("This change can delete records of \(topic). Apply it?", details: details)
   }
 
   private func alter(_ changes: [String: ConfigChange], _ admin: KafkaAdmin) async throws {
@@ -210,16 +212,12 @@ struct TopicDelete: AsyncParsableCommand {
   func validate() throws { try self.pattern.validate(hasNames: !self.names.isEmpty, needsOne: true) }
 
   func run() async throws {
-    let internalTopics = [
-      "__consumer_offsets": "the offsets of every consumer group", "__transaction_state": "every transaction's state",
-      "__share_group_state": "the start offsets and acknowledgements of every share group",
-    ]
     try await TopicCommand.withAdmin(self.client) { admin in
       let names = try await self.pattern.resolve(admin, includesInternal: false, allowsNone: self.ifExists) ?? self.names
       if names.isEmpty { return }
       try self.confirmation.ask(
         "Delete \(names.joined(separator: ", ")) with all records? This cannot be undone.",
-        details: names.compactMap { name in internalTopics[name].map { "\(name) is an internal topic. It holds \($0)." } })
+        details: names.compactMap(TopicReport.internalUse))
       var hasFailed = false
       for case let error? in try await admin.deleteTopics(names) {
         if self.ifExists, error.kind == .broker(code: 3, name: "UNKNOWN_TOPIC_OR_PARTITION") { continue }

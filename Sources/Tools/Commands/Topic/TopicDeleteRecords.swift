@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterAdmin
 import CommandSupport
 import JSON
 import KafkaClient
@@ -73,28 +74,10 @@ struct TopicDeleteRecords: AsyncParsableCommand {
     }
   }
 
-  private struct Step {
-    var partition: TopicPartition
-    var start: Int64
-    var target: Int64
-    var end: Int64
-  }
-
-  private func plan(_ listed: [TopicPartition: Int64]?, _ admin: KafkaAdmin) async throws -> [Step] {
-    let partitions = if let listed { listed.keys.sorted() } else { try await PartitionSelection.resolve(self.topics, admin) }
-    // The ends come first: if no record matches the time, one that arrives meanwhile must not be deleted.
-    let (ends, starts) = (try await admin.offsets(.latest, of: partitions), try await admin.offsets(.earliest, of: partitions))
-    var wanted = listed ?? Dictionary(partitions.map { ($0, self.beforeOffset ?? -1) }) { $1 }
-    if let time = self.beforeTime { wanted = try await admin.offsets(.timestamp(max(0, time.milliseconds)), of: partitions) }
-    return try partitions.map { partition in
-      guard let start = starts[partition], let end = ends[partition], let offset = wanted[partition] else {
-        throw CommandFailure("the broker did not report the offsets of \(partition)")
-      }
-      if offset > end, self.beforeTime == nil {
-        throw CommandFailure("offset \(offset) is past the end of \(partition), \(end); nothing was deleted")
-      }
-      return Step(partition: partition, start: start, target: max(start, offset < 0 ? end : min(offset, end)), end: end)
-    }
+  private func plan(_ listed: [TopicPartition: Int64]?, _ admin: KafkaAdmin) async throws -> [RecordDeletion] {
+    if let listed { return try await RecordDeletion.plan(before: listed, admin) }
+    let offsets = Dictionary(try await PartitionSelection.resolve(self.topics, admin).map { ($0, self.beforeOffset ?? -1) }) { $1 }
+    return try await RecordDeletion.plan(before: offsets, time: self.beforeTime?.milliseconds, admin)
   }
 
   /// Reads `{"version":1,"partitions":[{"topic":"orders","partition":0,"offset":10}]}`. The offset -1 is the end.

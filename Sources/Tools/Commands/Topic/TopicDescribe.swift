@@ -7,7 +7,7 @@ import KafkaClient
 /// `apus topic describe`
 struct TopicDescribe: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "describe", abstract: "Show partitions, leaders, replicas, offsets, sizes and configuration of topics.",
+    commandName: "describe", abstract: "Show partitions, leaders, replicas, offsets, sizes, configuration and consumers of topics.",
     discussion: """
       A tiered topic has a second table, as of its leaders' last remote.log.manager.task.interval.ms. Records below LOCAL START are only \
       in the object store, and those from UPLOADED END on are only on the brokers. UPLOAD LAG counts the records that are due for upload.
@@ -17,6 +17,7 @@ struct TopicDescribe: AsyncParsableCommand {
 
   @Argument(help: "Topic names. Default: all.") var names: [String] = []
   @OptionGroup var pattern: TopicPattern
+  @Flag(help: "Show only the partitions in this state, as kafka-topics.sh does.") var conditions: [PartitionCondition] = []
   @Flag(name: .long, help: "Print a JSON array of topics.") var json = false
   @OptionGroup var client: ClientOptions
 
@@ -35,20 +36,57 @@ struct TopicDescribe: AsyncParsableCommand {
           hasFailed = true
         }
       }
+      if !self.conditions.isEmpty {
+        self.list(try await PartitionCondition.select(self.conditions, from: topics, admin))
+        if hasFailed { throw ExitCode.failure }
+        return
+      }
+      let consumers = await self.consumers(of: topics, admin.cluster.configuration)
       let measures = try await PartitionMeasures.take(of: topics, admin)
       var output = StandardOutput()
       if self.json {
         var described: [JSONValue] = []
-        for topic in topics { described.append(TopicReport.json(topic, try await Self.configs(of: topic, admin), measures)) }
+        for topic in topics {
+          let configs = try await Self.configs(of: topic, admin)
+          described.append(TopicReport.json(topic, configs, measures, consumers: consumers.map { $0[topic.name] ?? [] }))
+        }
         output.line(JSONValue.array(described).text)
       } else {
         for (index, topic) in topics.enumerated() {
           if index > 0 { output.line("") }
           for line in Self.text(topic, try await Self.configs(of: topic, admin), measures) { output.line(line) }
+          if let groups = consumers?[topic.name] { for line in [""] + GroupOverview.lines(groups) { output.line(line) } }
         }
       }
       output.flush()
       if hasFailed { throw ExitCode.failure }
+    }
+  }
+
+  /// Without offsets and sizes, which would wait for brokers that are in trouble.
+  private func list(_ topics: [TopicDescription]) {
+    if self.json { return Listing.print(.array(topics.map { TopicReport.json($0, nil, [:]) })) }
+    let rows: [[String]] = topics.flatMap { topic in
+      topic.partitions.map { each -> [String] in
+        let lists: [String] = [each.replicas, each.inSyncReplicas].map { $0.isEmpty ? "-" : $0.map(String.init).joined(separator: ",") }
+        return [topic.name, "\(each.partition)", each.leader.map { "\($0)" } ?? "none"] + lists
+      }
+    }
+    Listing.print(["TOPIC", "PARTITION", "LEADER", "REPLICAS", "ISR"], rows)
+  }
+
+  /// Every coordinator is asked, so a short timeout keeps one that is in trouble from delaying the rest of the output.
+  private func consumers(of topics: [TopicDescription], _ base: ClientConfiguration) async -> [String: [GroupOverview.Row]]? {
+    if topics.isEmpty { return nil }
+    var (reader, configuration) = (LagReader(), base)
+    (configuration.requestTimeout, configuration.operationTimeout) = (.seconds(3), .seconds(3))
+    do {
+      return try await ClusterCommand.withAdmin(configuration) {
+        try await GroupOverview(topics: Set(topics.map(\.name)), reader: &reader, $0).byTopic
+      }
+    } catch {
+      StandardError.line("Note: the consumers are not shown: \(error)")
+      return nil
     }
   }
 
@@ -91,3 +129,5 @@ struct TopicDescribe: AsyncParsableCommand {
     return lines + table.lines + (tiered.isEmpty ? [] : [""] + TieredPartition.lines(tiered))
   }
 }
+
+extension PartitionCondition: EnumerableFlag {}

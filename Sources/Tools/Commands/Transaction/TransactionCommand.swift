@@ -101,7 +101,7 @@ struct TransactionList: AsyncParsableCommand {
     for each in open {
       table.add([
         each.partition.topic, "\(each.partition.partition)", "\(each.producerID)", "\(each.firstOffset)",
-        GroupDescribe.age(now - each.lastWrittenAt) + " ago",
+        Readable.age(now - each.lastWrittenAt) + " ago",
       ])
     }
     if !open.isEmpty { for line in table.lines { output.line(line) } }
@@ -134,8 +134,8 @@ struct TransactionDescribe: AsyncParsableCommand {
         + "coordinated by broker \(found.coordinator)")
       // Of one that has ended it would say nothing.
       if found.partitions.isEmpty { return }
-      let age = found.startedAt.map { GroupDescribe.age(WallClock.milliseconds() - $0) } ?? "-"
-      output.line("open for \(age), timeout \(GroupDescribe.age(Int64(found.timeout / .milliseconds(1))))")
+      let age = found.startedAt.map { Readable.age(WallClock.milliseconds() - $0) } ?? "-"
+      output.line("open for \(age), timeout \(Readable.age(Int64(found.timeout / .milliseconds(1))))")
       for partition in found.partitions { output.line("\(partition)") }
     }
   }

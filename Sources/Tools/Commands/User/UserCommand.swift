@@ -1,5 +1,6 @@
 import AccessControl
 import ArgumentParser
+import ClusterAdmin
 import CommandSupport
 import FoundationEssentials
 import JSON
@@ -34,6 +35,10 @@ struct UserOptions: ParsableArguments {
     }
   }
 
+  func account(_ admin: KafkaAdmin) -> UserAccount {
+    UserAccount(self.name, mechanisms: self.mechanism.isEmpty ? nil : self.mechanisms, admin)
+  }
+
   func report(_ outcome: String, _ mechanisms: [ScramMechanism]) {
     guard self.json else { return }
     let names = JSONValue.array(mechanisms.map { .string($0.name) })
@@ -53,25 +58,10 @@ struct NewPasswordOptions: ParsableArguments {
 
   func set(for user: UserOptions, isNew: Bool) async throws {
     try await TopicCommand.withAdmin(user.client) { admin in
-      let existing: [ScramCredentialDescription]
-      do throws(KafkaError) { existing = try await admin.describeScramCredentials(users: [user.name]) } catch {
-        // ALTER implies DESCRIBE, so it is the one permission to ask for.
-        throw error.isAuthorizationFailure ? KafkaError(.clusterAuthorizationFailed, about: "users", needs: .alter) : error
+      let (mechanisms, unchanged) = try await user.account(admin).setPassword(isNew: isNew, iterations: self.iterations) {
+        try self.read(for: user)
       }
-      if isNew, existing.contains(where: { user.mechanisms.contains($0.mechanism) }) {
-        throw CommandFailure("\(user.label) already exists; `apus user alter` changes the password")
-      }
-      if !isNew, existing.isEmpty { throw CommandFailure("\(user.label) does not exist; `apus user create` creates it") }
-      let mechanisms = isNew || !user.mechanism.isEmpty ? user.mechanisms : existing.map { $0.mechanism }
-      let password = try self.read(for: user)
-      // A request may name a user only once.
-      for mechanism in mechanisms {
-        let iterations = self.iterations ?? existing.first { $0.mechanism == mechanism }?.iterations ?? 4_096
-        try await admin.setScramCredential(user: user.name, mechanism: mechanism, password: password, iterations: iterations)
-      }
-      for other in existing where !isNew && !mechanisms.contains(other.mechanism) {
-        StandardError.line("Warning: the old \(other.mechanism.name) password of \(user.label) still works")
-      }
+      for other in unchanged where !isNew { StandardError.line("Warning: the old \(other.name) password of \(user.label) still works") }
       user.report(isNew ? "created" : "altered", mechanisms)
     }
   }
@@ -131,19 +121,7 @@ struct UserDelete: AsyncParsableCommand {
   func run() async throws {
     try self.confirmation.ask("Delete the credentials of user \(self.user.name)?")
     try await TopicCommand.withAdmin(self.user.client) { admin in
-      var deleted: [ScramMechanism] = []
-      for mechanism in self.user.mechanisms {
-        do throws(KafkaError) {
-          try await admin.deleteScramCredential(user: self.user.name, mechanism: mechanism)
-          deleted.append(mechanism)
-        } catch {
-          if error.code != .resourceNotFound { throw error }
-        }
-      }
-      if deleted.isEmpty {
-        throw CommandFailure("\(self.user.label) \(self.user.mechanism.isEmpty ? "does not exist" : "has no such credential")")
-      }
-      self.user.report("deleted", deleted)
+      self.user.report("deleted", try await self.user.account(admin).delete())
     }
   }
 }
@@ -164,10 +142,7 @@ struct UserList: AsyncParsableCommand {
     try await TopicCommand.withAdmin(self.client) { admin in
       let found = try await admin.describeScramCredentials(users: self.names.isEmpty ? nil : self.names)
       if self.json {
-        let rows: [JSONValue] = found.map {
-          .object([("name", .string($0.user)), ("mechanism", .string($0.mechanism.name)), ("iterations", .integer(Int64($0.iterations)))])
-        }
-        Listing.print(.array(rows))
+        Listing.print(.array(found.map(UserAccount.json)))
       } else {
         Listing.print(["USER", "MECHANISM", "ITERATIONS"], found.map { [$0.user, $0.mechanism.name, "\($0.iterations)"] })
       }

@@ -8,12 +8,16 @@ import Observability
 struct LocalLagSource: Sendable {
   let broker: Node.NodeBroker
 
-  func metrics(through backend: any ConsoleBackend) -> @Sendable () -> [MetricFamily] {
+  func metrics(through backend: any ConsoleBackend) -> ConsoleBackend.LagMetrics {
     backend.groupLagMetrics(groups: { self.groups() }, localRange: { self.range(of: $0) })
   }
 
+  func lags(through backend: any ConsoleBackend) async -> [(group: String, lag: Int64?)] {
+    await backend.lags(of: self.groups()) { self.range(of: $0) }
+  }
+
   private func groups() -> [GroupProgress] {
-    self.broker.groupCommits.map { GroupProgress($0.group, $0.commits.map(Self.position)) }
+    self.broker.groupCommits.map { GroupProgress($0.group, $0.commits.map(Self.position), memberCount: $0.memberCount) }
   }
 
   private static func position(_ commit: GroupCommits.Commit) -> GroupProgress.Position {

@@ -15,10 +15,6 @@ import Wire
 
 /// Everything a node says to Prometheus. The names, units and meanings are the table of `Docs/metrics.md`, which a test holds against this.
 struct NodeMetrics: Sendable {
-  /// With more topics, or partitions, those behind are left out of what is asked for by topic or partition.
-  private static let topicsMax = 1_000
-  private static let partitionsMax = 20_000
-
   let broker: Node.NodeBroker
   let server: KafkaServer
   let events: EventMetrics
@@ -29,8 +25,7 @@ struct NodeMetrics: Sendable {
     (self.broker, self.server, self.events, self.certificates) = (broker, server, events, certificates)
   }
 
-  func families(by detail: ConsoleSource.Detail) async -> [MetricFamily] {
-    let measures = self.broker.measures
+  func families(by detail: ConsoleSource.Detail, _ measures: BrokerMeasures) async -> [MetricFamily] {
     var families = ProcessMeasures.families(startedAt: self.startedAt)
     var build = MetricFamily("apus_build_info", .gauge, "Always 1; the version label holds the Apus version.")
     build.add(1, ("version", BuildInfo.version))
@@ -193,7 +188,7 @@ struct NodeMetrics: Sendable {
     var ends = MetricFamily(
       "apus_topic_end_offsets", .gauge, "Sum of the end offsets of the topic's partitions led by this broker; grows by 1 per record.")
     var bytes = MetricFamily("apus_topic_log_bytes", .gauge, "Log size of the topic's partitions led by this broker, in bytes.")
-    for topic in topics.prefix(Self.topicsMax) {
+    for topic in topics {
       ends.add(Double(topic.records), ("topic", topic.name))
       bytes.add(Double(topic.bytes), ("topic", topic.name))
     }
@@ -206,7 +201,7 @@ struct NodeMetrics: Sendable {
     var bytes = MetricFamily("apus_partition_log_bytes", .gauge, "Log size of the replica, in bytes.")
     var inSync = MetricFamily(
       "apus_partition_in_sync_replicas", .gauge, "ISR size, for partitions led by this broker.")
-    for partition in measures.partitions.prefix(Self.partitionsMax) {
+    for partition in measures.partitions {
       let labels = [("topic", partition.name.topic), ("partition", "\(partition.name.partition)")]
       ends.add(Double(partition.logEndOffset.rawValue), labels[0], labels[1])
       starts.add(Double(partition.logStartOffset.rawValue), labels[0], labels[1])

@@ -44,3 +44,6 @@ void apus_share_malloc_arena(void);
 /// Locks the pages of the executable and its libraries into memory, and returns 1. Where RLIMIT_MEMLOCK forbids that, it reads each page
 /// instead, so that the kernel counts it as recently used, and returns 0.
 int apus_lock_code(void);
+
+/// Whether the `count` bytes contain the pattern.
+int apus_contains(const void *bytes, long count, const void *pattern, long pattern_count);

@@ -2,18 +2,18 @@ import CommandSupport
 import KafkaClient
 
 /// Reads and changes a consumer group's committed offsets, or a share group's start offsets.
-struct GroupOffsets {
+package struct GroupOffsets {
   private let name: String
   private let admin: KafkaAdmin
   private let isShareGroup: Bool
   /// Nil if the group is new, or may not be described.
-  let group: GroupDescription?
-  private(set) var current: [TopicPartition: CommittedGroupOffset] = [:]
+  package let group: GroupDescription?
+  package private(set) var current: [TopicPartition: CommittedGroupOffset] = [:]
   /// In order. Includes the partitions that a share group has subscribed to but not read.
-  private(set) var partitions: [TopicPartition] = []
+  package private(set) var partitions: [TopicPartition] = []
 
   /// - Parameter isShareGroup: the group must be one, or become one.
-  init(_ name: String, isShareGroup: Bool = false, _ admin: KafkaAdmin) async throws {
+  package init(_ name: String, isShareGroup: Bool = false, _ admin: KafkaAdmin) async throws {
     var group: GroupDescription?
     // The group may be new, or read topics that this user may not describe.
     do { group = try await admin.describeGroup(name) } catch { if error.isRetriable { throw error } }
@@ -37,22 +37,32 @@ struct GroupOffsets {
     self.partitions.sort()
   }
 
-  func set(_ offsets: [TopicPartition: Int64]) async throws -> [TopicPartition: KafkaError?] {
+  package func set(_ offsets: [TopicPartition: Int64]) async throws -> [TopicPartition: KafkaError?] {
     if self.isShareGroup { return try await self.admin.shareGroups.setOffsets(self.name, offsets) }
     return try await self.admin.setGroupOffsets(self.name, offsets.mapValues { CommittedGroupOffset(offset: $0) })
   }
 
-  /// The selected partitions that have something to delete.
-  func deletable(_ selections: [PartitionSelection]) async throws -> [TopicPartition] {
-    if self.isShareGroup, selections.contains(where: { !$0.partitions.isEmpty }) {
-      throw CommandFailure("a share group's offsets can only be deleted for whole topics")
-    }
-    let known: Set<TopicPartition> = Set(self.partitions)
-    return try await PartitionSelection.resolve(selections, self.admin).filter { known.contains($0) }
+  /// Those of the partitions that have something to delete.
+  package func deletable(_ selected: [TopicPartition], areWholeTopics: Bool) throws -> [TopicPartition] {
+    if self.isShareGroup, !areWholeTopics { throw CommandFailure("a share group's offsets can only be deleted for whole topics") }
+    return Set(self.partitions).intersection(selected).sorted()
+  }
+
+  package func table(of partitions: [TopicPartition], to targets: [TopicPartition: Int64]) -> TextTable {
+    var table: TextTable = TextTable([("TOPIC", .left), ("PARTITION", .right), ("FROM", .right), ("TO", .right)])
+    func text(_ offset: Int64?) -> String { offset.map { "\($0)" } ?? "-" }
+    for each in partitions { table.add([each.topic, "\(each.partition)", text(self.current[each]?.offset), text(targets[each])]) }
+    return table
+  }
+
+  /// Why the offsets cannot be reset now.
+  package var obstacle: String? {
+    guard let count = self.group?.members.count, count > 0 else { return nil }
+    return "group \(self.name) has \(count) member\(count == 1 ? "" : "s"): stop all consumers to reset its offsets"
   }
 
   /// Returns the rejections.
-  func delete(_ partitions: [TopicPartition]) async throws -> [TopicPartition: KafkaError] {
+  package func delete(_ partitions: [TopicPartition]) async throws -> [TopicPartition: KafkaError] {
     guard self.isShareGroup else { return try await self.admin.deleteGroupOffsets(self.name, partitions) }
     let topics: [String] = Set(partitions.map { $0.topic }).sorted()
     var errors: [TopicPartition: KafkaError] = [:]

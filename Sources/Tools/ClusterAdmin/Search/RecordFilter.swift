@@ -1,0 +1,103 @@
+import CPosix
+import CommandSupport
+import JSON
+import KafkaClient
+import Records
+
+/// The conditions of a search. A record must meet all of them.
+package struct RecordFilter: Sendable {
+  private typealias Bytes = UnsafeRawBufferPointer
+
+  private let key: [UInt8]?
+  /// In lower case if the case is ignored.
+  private let texts: [[UInt8]]
+  private let ignoresCase: Bool
+  private var headers: [(name: [UInt8], value: [UInt8]?)] = []
+  private var fields: [(test: JSONFieldTest, required: [UInt8])] = []
+
+  /// - Parameters:
+  ///   - texts: each must be in the key, the value or a header's value.
+  ///   - headers: `name` or `name=value`.
+  ///   - fields: `path` or `path=value`.
+  package init(
+    key: String? = nil, texts: [String] = [], ignoresCase: Bool = false, headers: [String] = [], fields: [String] = []
+  ) throws(CommandFailure) {
+    if texts.contains("") { throw CommandFailure("the text to search for is empty") }
+    (self.key, self.ignoresCase) = (key.map { Array($0.utf8) }, ignoresCase)
+    self.texts = texts.map { Array((ignoresCase ? $0.lowercased() : $0).utf8) }
+    for header in headers {
+      let (name, value): (String, String?) = try Self.split(header, "a header as NAME or NAME=VALUE")
+      self.headers.append((Array(name.utf8), value.map { Array($0.utf8) }))
+    }
+    for field in fields {
+      let (path, value): (String, String?) = try Self.split(field, "a field as PATH or PATH=VALUE, such as user.id=42")
+      // These would silently match nothing.
+      if path.contains(where: { "<>".contains($0) }) || "!~ ".contains(path.suffix(1)) || value?.hasPrefix("=") == true {
+        throw CommandFailure("cannot search for '\(field)': write PATH=VALUE without spaces; there are no other operators")
+      }
+      var wanted: String? = value
+      if let value, case .string(let unquoted)? = try? JSONParser.parse(value) { wanted = unquoted }
+      let test: JSONFieldTest = JSONFieldTest(path: path, value: wanted)
+      self.fields.append((test, test.requiredBytes))
+    }
+  }
+
+  private static func split(_ text: String, _ form: String) throws(CommandFailure) -> (String, String?) {
+    let parts: [Substring] = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+    if parts[0].isEmpty { throw CommandFailure("cannot search for '\(text)': write \(form)") }
+    return (String(parts[0]), parts.count == 2 ? String(parts[1]) : nil)
+  }
+
+  package var isEmpty: Bool { self.key == nil && self.texts.isEmpty && self.headers.isEmpty && self.fields.isEmpty }
+
+  /// Calls `body` for each match, until it returns false. One look at a whole batch rules most batches out.
+  package func forEachMatch(in batch: ConsumedBatch, _ body: (StoredRecord) -> Bool) throws(KafkaError) {
+    let (isLogAppendTime, isEmpty): (Bool, Bool) = (batch.view.header.attributes.isLogAppendTime, self.isEmpty)
+    var isCandidate: Bool = isEmpty
+    try batch.forEachRaw { offset, timestamp, raw, bytes in
+      isCandidate = isCandidate || self.mayMatch(bytes)
+      if !isCandidate { return false }
+      let record: StoredRecord = StoredRecord(
+        partition: batch.partition, offset: offset, timestamp: timestamp, isLogAppendTime: isLogAppendTime, raw: raw, bytes: bytes)
+      return isEmpty || self.matches(record) ? body(record) : true
+    }
+  }
+
+  private func mayMatch(_ batch: Bytes) -> Bool {
+    self.texts.allSatisfy { self.hasText($0, batch) }
+      && self.fields.allSatisfy { Self.has($0.required, batch) || Self.has([UInt8(ascii: "\\")], batch) }
+  }
+
+  private func matches(_ record: StoredRecord) -> Bool {
+    if let key, !Self.equal(key, record.key) { return false }
+    for header in self.headers {
+      var isFound: Bool = false
+      record.forEachHeader { name, value in
+        isFound = isFound || Self.equal(header.name, name) && header.value.map { Self.equal($0, value) } ?? true
+      }
+      if !isFound { return false }
+    }
+    for text in self.texts where !self.hasText(text, record.value) && !self.hasText(text, record.key) {
+      var isFound: Bool = false
+      record.forEachHeader { _, value in isFound = isFound || self.hasText(text, value) }
+      if !isFound { return false }
+    }
+    return self.fields.allSatisfy { record.value.map($0.test.matches) ?? false }
+  }
+
+  private func hasText(_ text: [UInt8], _ bytes: Bytes?) -> Bool {
+    guard let bytes else { return false }
+    guard self.ignoresCase else { return Self.has(text, bytes) }
+    if text.contains(where: { $0 >= 0x80 }) {
+      return Array(String(decoding: bytes, as: UTF8.self).lowercased().utf8).withUnsafeBytes { Self.has(text, $0) }
+    }
+    return withUnsafeTemporaryAllocation(byteCount: bytes.count, alignment: 1) { folded in
+      for index in 0..<bytes.count { folded[index] = bytes[index] | (bytes[index] &- UInt8(ascii: "A") < 26 ? 0x20 : 0) }
+      return Self.has(text, Bytes(rebasing: folded[..<bytes.count]))
+    }
+  }
+
+  private static func has(_ part: [UInt8], _ bytes: Bytes) -> Bool { apus_contains(bytes.baseAddress, bytes.count, part, part.count) != 0 }
+
+  private static func equal(_ wanted: [UInt8], _ bytes: Bytes?) -> Bool { bytes?.count == wanted.count && bytes!.elementsEqual(wanted) }
+}

@@ -93,3 +93,9 @@ class Scraped:
                 series, labels = re.match(r"(\w+)(?:\{(.*)\})? ", line).groups()
                 name = series if series in self.types else re.sub("_(bucket|sum|count)$", "", series)
                 self.labels[name] |= set(re.findall(r'(\w+)="(?:[^"\\]|\\.)*"', labels or "")) - {"le"}
+
+
+def samples(text, name, **labels):
+    """The values of the series of one metric that have these labels."""
+    lines = re.findall(rf"^{name}(\{{.*\}})? (\S+)$", text, re.MULTILINE)
+    return [float(value) for found, value in lines if all(re.search(f'[{{,]{key}="{labels[key]}"', found) for key in labels)]

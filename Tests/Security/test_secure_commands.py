@@ -95,7 +95,7 @@ def test_every_connecting_command(node, tmp_path):
         "group reset-offsets all --to-earliest --topic all --topic spare", "group delete-offsets all --topic spare", "group config all",
         "group delete all", "topic config all", "topic offsets all", "topic delete-records spare --all", "topic delete spare",
         "txn producers all", "broker config", "broker log-dirs", "broker api-versions", "cluster features",
-        "storage status", "storage give-up 1 --all",
+        "storage status", "storage give-up 1 --all", "telemetry subscribe", "telemetry list", "telemetry clients", "telemetry unsubscribe",
         "migrate status", "migrate finalize --dry-run", "cluster balance",
         "cluster status", "cluster leaders", "cluster explain all 0", "cluster elect --preferred --all", "cluster durability --apply",
         "cluster reassign plan --topic all", f"cluster reassign apply {plan}", "cluster reassign status",

@@ -30,5 +30,8 @@ function decoded(part) {
 export function choose(choices) {
   const now = here();
   history.replaceState(null, '', place(...now.parts, { ...now.choices, ...choices }));
-  dispatchEvent(new Event('choice'));
+  redraw();
 }
+
+/** Draws the page again, also for state that the address does not hold. */
+export const redraw = () => dispatchEvent(new Event('choice'));

@@ -5,30 +5,45 @@ import { h, render } from './dom.js';
 import { Live } from './live.js';
 import { account, loginForm } from './login.js';
 import { moment, sentence } from './text.js';
+import acls from './acls.js';
+import { broker, brokers } from './brokers.js';
+import clients from './clients.js';
+import configs from './configs.js';
 import events from './events.js';
 import group from './group.js';
 import groups from './groups.js';
 import leaders from './leaders.js';
 import messages from './messages.js';
+import moves from './moves.js';
 import overview from './overview.js';
 import partition from './partition.js';
 import partitions from './partitions.js';
+import quotas from './quotas.js';
+import recordSearch from './search.js';
 import topic from './topic.js';
 import topics from './topics.js';
+import users from './users.js';
 
 /**
  * By the address's first part, and by how many follow. A page has a `title`, names the documents that it needs as `sources`, and its `view`
- * describes what they say; with a `search` it can be searched.
+ * describes what they say; with a `search` it can be searched. `tabs` link to related pages, `redirect` can return another address, and
+ * `leave` is called when another page opens.
  */
 const pages = {
   '': [overview],
+  brokers: [brokers, broker],
   leaders: [leaders],
   partitions: [partitions, , partition],
   topics: [topics, topic],
   messages: [messages, messages],
+  search: [recordSearch],
   groups: [groups, group],
+  clients: [clients],
+  security: [users],
   events: [events],
 };
+/** These are not in the navigation bar. Each names the `section` that it belongs to. */
+const subpages = { moves: [moves], acls: [acls], quotas: [quotas], configs: { 2: configs } };
 const nowhere = {
   title: () => 'Page not found',
   sources: () => ({}),
@@ -42,6 +57,7 @@ const live = new Live(drawSoon);
 let about = null;
 const aboutSource = { path: '/api/console', every: 60_000 };
 let isDue = false;
+let shownPage = null;
 
 function drawSoon() {
   if (isDue) return;
@@ -67,7 +83,11 @@ function draw() {
   if (before !== undefined && about.login?.user && about.login.user !== before) return location.reload();
   if (about?.login?.user === null) return drawLogin();
   const { parts: [section = '', ...parts], choices } = here();
-  const page = pages[section]?.[parts.length] ?? nowhere;
+  const page = (pages[section] ?? subpages[section])?.[parts.length] ?? nowhere;
+  const target = page.redirect?.(parts, choices);
+  if (target) return location.replace(target);
+  if (page !== shownPage) shownPage?.leave?.();
+  shownPage = page;
   const sources = page.sources(parts, choices, live.documents);
   // Every page shows metadata, and must say when that is stale.
   const status = page !== nowhere && { status: { path: '/api/status', every: 2000, ifDenied: null } };
@@ -75,14 +95,15 @@ function draw() {
 
   const title = page.title(parts, live.documents, live.lostSince || live.errors.status);
   document.title = `${title} · Apus`;
-  render(header, bar(section), connection());
+  render(header, bar(page.section?.(parts) ?? section), connection());
   const isThere = Object.entries(sources).every(([name, source]) => source.optional || name in live.documents);
-  const isWaiting = !isThere && Object.keys(live.errors).length === 0 && !live.lostSince;
+  const isWaiting = !isThere && pageErrors(sources).length === 0 && !live.lostSince;
   render(main,
-    troubles(),
+    page.tabs && tabs(page.tabs, section),
+    troubles(sources),
     h('div', { class: 'head', key: 'head' }, h('h1', null, title), page.search && search(page.search, choices.find)),
     h('div', { key: `${section}/${parts.join('/')}` },
-      isThere && page.view(live.documents, { parts, choices, writes: about?.writes, live }),
+      isThere && page.view(live.documents, { parts, choices, writes: about?.writes, user: about?.login?.user, live }),
       isWaiting && h('p', { class: 'waiting' }, 'Loading…')));
 }
 
@@ -94,12 +115,18 @@ const bar = (section) => h('div', { class: 'bar' },
   h('span', { class: 'where' }, about && [about.node && `node ${about.node}, `, about.version]),
   about?.login && account(about.login));
 
+const tabs = (names, section) => h('nav', { class: 'tabs', key: 'tabs', 'aria-label': 'Related pages' },
+  names.map(([name, text]) => h('a', { href: place(name), 'aria-current': name === section && 'page' }, text)));
+
 const connection = () => h('div', { role: 'alert' }, live.lostSince && h('p', { class: 'trouble' },
   h('strong', null, `No connection to ${about?.node ? `node ${about.node}` : 'the console'} since `, moment(live.lostSince), '. '),
   'The data shown may be stale. This page reconnects automatically. You can also open the console on another node.'));
 
-function troubles() {
-  const messages = Object.entries(live.errors).map(([name, message]) => (name in live.documents ? `Not up to date: ${message}` : message));
+/** A part of a page shows its own error. */
+const pageErrors = (sources) => Object.entries(live.errors).filter(([name]) => !sources[name]?.isPart);
+
+function troubles(sources) {
+  const messages = pageErrors(sources).map(([name, message]) => (name in live.documents ? `Not up to date: ${message}` : message));
   if (live.documents.status?.stale) {
     messages.unshift('The controller quorum is lost. The topics, leaders and ISRs shown are stale: they are the last known ones.');
   }
@@ -112,6 +139,11 @@ const search = (label, value = '') => h('input', {
   oninput: (event) => choose({ find: event.target.value, rows: null }),
 });
 
+// The fragment names the page, so the skip link must not change it.
+document.querySelector('.skip').addEventListener('click', (event) => {
+  event.preventDefault();
+  main.focus();
+});
 addEventListener('choice', drawSoon);
 addEventListener('hashchange', () => {
   draw();

@@ -1,11 +1,13 @@
 // One consumer or share group: who is in it, and how far it has read.
 
-import { question } from './address.js';
+import { activity, activitySource } from './activity.js';
+import { place, question } from './address.js';
 import { h } from './dom.js';
+import { groupButtons } from './group-changes.js';
 import { lag } from './groups.js';
 import { partitionLink } from './stories.js';
 import { table } from './table.js';
-import { count, counted, duration } from './text.js';
+import { count, counted, duration, few } from './text.js';
 
 const shareColumns = [
   { title: 'Acquired', isNumber: true, isMinor: true, value: (row) => row.acquired },
@@ -17,8 +19,10 @@ const shareColumns = [
 export default {
   title: ([name]) => `Group ${name}`,
   search: 'Search members and partitions',
-  sources: ([id]) => ({ group: { path: `/api/group?${question({ id })}` } }),
-  view({ group }, { choices }) {
+  sources: ([id], _, { group }) => ({
+    group: { path: `/api/group?${question({ id })}`, every: group?.offsets.length > 1000 ? 5000 : 1000 }, ...activitySource({ group: id }),
+  }),
+  view({ group }, { choices, writes, live }) {
     const { state, coordinator, assignor, members, offsets } = group;
     const isShare = group.type === 'share';
     const clients = new Map(members.map((member) => [member.id, `${member.clientId} ${member.host}`]));
@@ -26,6 +30,10 @@ export default {
       h('p', { class: 'answer' }, answer(lag(group), isShare)),
       h('p', null, isShare && 'Share group. ', `${state}, coordinated by broker ${coordinator}`,
         assignor && `, partitions assigned by ${assignor}`, '.'),
+      h('div', { class: 'choices' },
+        h('a', { href: place('configs', 'group', group.name) }, 'Configs'),
+        writes && h('div', { class: 'actions' }, groupButtons(live, group))),
+      activity(live, ['lag']),
       table({
         noun: 'partition', rows: offsets, choices, key: (row) => `${row.topic}-${row.partition}`,
         empty: 'No assigned partitions or committed offsets.',
@@ -46,7 +54,7 @@ export default {
           { title: 'Host', value: (member) => member.host },
           {
             title: 'Assignment', value: (member) => member.partitions.join(', '),
-            cell: (member) => `${count(member.partitions.length)}: ${member.partitions.join(', ')}`,
+            cell: (member) => [`${count(member.partitions.length)}: `, few(member.partitions, String, 50)],
           },
           { title: 'Member', isMinor: true, value: (member) => [member.id, member.instance].filter(Boolean).join(', ') },
         ],

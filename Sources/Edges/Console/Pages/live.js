@@ -6,12 +6,12 @@ const PATIENCE = 15 * SECOND;
 const DENIED_INTERVAL = 30 * SECOND;
 
 /** One answer as text. Throws an error that says what, why and what next; its `isLost` says that nothing answers at all. */
-async function ask(path, options = {}) {
+export async function ask(path, options = {}, timeout = PATIENCE) {
   let response;
   try {
     response = await fetch(path, options);
   } catch (error) {
-    if (error.name === 'TimeoutError') throw new Error(`${path} timed out after ${PATIENCE / SECOND} s`);
+    if (error.name === 'TimeoutError') throw new Error(`${path} timed out after ${timeout / SECOND} s`);
     throw Object.assign(error, { isLost: error.name === 'TypeError' });
   }
   const text = await response.text();
@@ -31,7 +31,7 @@ export async function change(path, body) {
   return JSON.parse(await ask(path, { method: 'POST', headers, body: JSON.stringify(body) }));
 }
 
-const pause = (milliseconds, signal) => new Promise((resolve) => {
+export const pause = (milliseconds, signal) => new Promise((resolve) => {
   const timer = setTimeout(resolve, Math.min(milliseconds, 2 ** 31 - 1));
   signal.addEventListener('abort', () => { clearTimeout(timer); resolve(); }, { once: true });
 });
@@ -105,7 +105,7 @@ export class Live {
         // The session has ended. `about` reports how to log in.
         if (error.status === 401 && loop.name !== 'about') this.#restart(this.#loops.get('about'));
         if (error.status === 403) this.#deny(loop);
-        every = error.status === 403 ? DENIED_INTERVAL : SECOND;
+        every = error.status === 403 ? DENIED_INTERVAL : loop.isPart ? every : SECOND;
         loop.newest = null;
       }
       this.#changed();

@@ -1,8 +1,9 @@
-// The message browser: the records of a topic by offset, time or key.
+// The message browser: the records of a topic by offset or time.
 
 import { choose, place, question } from './address.js';
 import { button } from './changes.js';
 import { h } from './dom.js';
+import { localTime } from './fields.js';
 import { readable } from './payload.js';
 import { table } from './table.js';
 import { count, moment, size } from './text.js';
@@ -11,6 +12,8 @@ const HOUR = 3_600_000;
 /** Records of a partition that are asked for together, and partitions whose records are. */
 const LIMIT = 50;
 const TOGETHER = 32;
+/** With more partitions than this, the number is typed. */
+const LISTED = 500;
 
 /** Where to begin, and what that is in a request. */
 const starts = [
@@ -30,6 +33,9 @@ function chosen(topic, { partition }) {
 export default {
   title: ([name]) => (name ? `Messages in ${name}` : 'Messages'),
   search: 'Search loaded records',
+  // An address with a key is a search.
+  redirect: ([topic], { key, partition = null, from, at = null }) => topic && key
+    && place('search', { topic, partition, key, ...(['offset', 'time'].includes(from) && { [from]: at }) }),
   sources([name], choices, { topic }) {
     if (!name) return { topics: { path: '/api/topics' } };
     const [, , start] = starts.find(([from]) => from === (choices.from ?? '')) ?? starts[0];
@@ -37,7 +43,7 @@ export default {
     const isLive = !choices.from && !choices.open && !choices.still;
     const records = chosen(topic, choices).map((each) => {
       const { partition } = each;
-      const query = { topic: name, partition, limit: LIMIT, ...start(choices.at, each), ...(choices.key && { key: choices.key }) };
+      const query = { topic: name, partition, limit: LIMIT, ...start(choices.at, each) };
       const path = `/api/records?${question(query)}`;
       return [`records ${partition}`, { path, every: Infinity, version: isLive ? each.endOffset : undefined, optional: true }];
     });
@@ -51,7 +57,7 @@ export default {
     return [
       form(topic, choices, shown, writes && produce(live, topic)),
       answers.length < shown.length && h('p', { class: 'waiting' }, `Reading ${count(shown.length - answers.length)} partitions…`),
-      answers.length > 0 && recordTable(answers, choices),
+      answers.length > 0 && recordTable(byTime(answers, choices), choices),
       shown.length === 1 && answers.length === 1 && further(answers[0], shown[0]),
     ];
   },
@@ -72,7 +78,10 @@ function form({ topic, partitions }, choices, shown, produceButton) {
   const anew = (chosen) => choose({ open: null, rows: null, ...chosen });
   const options = (pairs) => pairs.map(([value, text]) => h('option', { value }, text));
   return h('div', { class: 'choices' },
-    h('label', null, 'Partition ', h('select', {
+    h('label', null, 'Partition ', partitions.length > LISTED ? h('input', {
+      type: 'number', min: 0, max: partitions.length - 1, value: choices.partition ?? '0',
+      onchange: ({ target }) => anew({ partition: target.value }),
+    }) : h('select', {
       value: choices.partition ?? (isTogether ? '' : String(shown[0].partition)),
       onchange: ({ target }) => anew({ partition: target.value }),
     }, isTogether && options([['', 'all']]), options(partitions.map(({ partition }) => [String(partition), partition])))),
@@ -87,9 +96,9 @@ function form({ topic, partitions }, choices, shown, produceButton) {
       type: 'datetime-local', step: 1, 'aria-label': 'Time', value: localTime(Number(choices.at)),
       onchange: ({ target }) => target.value && anew({ at: new Date(target.value).getTime() }),
     }),
-    h('label', null, 'Key ', h('input', {
-      type: 'text', value: choices.key ?? '', spellcheck: 'false', onchange: ({ target }) => anew({ key: target.value }),
-    })),
+    h('form', { key: 'key', onsubmit: (event) => searchKey(event, topic) },
+      h('label', null, 'Key ', h('input', { type: 'text', name: 'key', spellcheck: 'false', autocomplete: 'off' })),
+      ' ', h('button', null, 'Search the topic')),
     !choices.from && h('label', null, h('input', {
       type: 'checkbox', checked: !choices.still, onchange: ({ target }) => choose({ still: target.checked ? null : 1 }),
     }), ' live'),
@@ -97,19 +106,25 @@ function form({ topic, partitions }, choices, shown, produceButton) {
     produceButton);
 }
 
-/** As `datetime-local` wants it: the reader's own time without its zone. */
-function localTime(milliseconds) {
-  const offset = new Date(milliseconds).getTimezoneOffset() * 60_000;
-  return new Date(milliseconds - offset).toISOString().slice(0, 19);
+function searchKey(event, topic) {
+  event.preventDefault();
+  location.hash = place('search', { topic, key: event.target.elements.key.value });
 }
 
 // What is there
 
-function recordTable(answers, choices) {
+function byTime(answers, choices) {
   const isNewest = !choices.from;
   const direction = isNewest ? -1 : 1;
-  const rows = answers.flatMap((answer) => answer.records).sort((a, b) => direction * (a.ts - b.ts || a.offset - b.offset));
-  const id = (row) => `${row.partition}-${row.offset}`;
+  return answers.flatMap((answer) => answer.records).sort((a, b) => direction * (a.ts - b.ts || a.offset - b.offset));
+}
+
+/** In the results of a search, each offset links to the records that follow it. */
+export function recordTable(rows, choices, { isSearch, hasTopics } = {}) {
+  const id = (row) => `${hasTopics ? `${row.topic}-` : ''}${row.partition}-${row.offset}`;
+  const link = ({ topic, partition, offset }) => h('a', {
+    href: place('messages', topic, { partition, from: 'offset', at: offset }),
+  }, count(offset));
   const value = (row) => {
     const isOpen = choices.open === id(row);
     return h('button', { class: 'opener', 'aria-expanded': String(isOpen), onclick: () => choose({ open: isOpen ? null : id(row) }) },
@@ -117,12 +132,11 @@ function recordTable(answers, choices) {
   };
   return table({
     noun: 'record', rows, choices, key: id, detail: (row) => choices.open === id(row) && detail(row),
-    empty: !choices.key ? 'No records.'
-      : `No record with this key in the scanned range${isNewest ? '; only the newest records were scanned' : ''}.`,
     columns: [
       { title: 'Time', value: (row) => row.ts, cell: (row) => moment(row.ts, { precise: true }) },
+      ...(hasTopics ? [{ title: 'Topic', value: (row) => row.topic }] : []),
       { title: 'Partition', isNumber: true, isMinor: true, value: (row) => row.partition },
-      { title: 'Offset', isNumber: true, isMinor: true, value: (row) => row.offset },
+      { title: 'Offset', isNumber: true, isMinor: true, value: (row) => row.offset, cell: isSearch && link },
       { title: 'Key', value: (row) => row.key, cell: (row) => preview(row.key, row.keyBase64, 30) },
       { title: 'Value', value: (row) => row.payload, cell: value },
     ],
@@ -149,7 +163,7 @@ function detail({ headers, key, keyBase64, keyByteCount, offset, partition, payl
     line('Time', moment(ts, { precise: true }), tstype === 'create' ? ', CreateTime' : ', LogAppendTime'));
 }
 
-/** The way to what lies before and behind, in one partition. Where a search for a key has found nothing in time, it is not known. */
+/** The way to what lies before and behind, in one partition. */
 function further({ records, next, end }, { startOffset }) {
   if (next === null || end === null) return null;
   const first = records[0]?.offset ?? next;

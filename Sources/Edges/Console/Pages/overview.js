@@ -1,5 +1,6 @@
 // What is wrong, what happened, and how each node is.
 
+import { activity, activitySource } from './activity.js';
 import { place } from './address.js';
 import { h } from './dom.js';
 import { map } from './map.js';
@@ -28,8 +29,9 @@ export default {
     status: { path: '/api/status', ifDenied: null },
     leaders: { path: '/api/leaders', news: true },
     events: { path: `/api/events?limit=${LOOKED_AT}&only=elections`, news: true, ifDenied: DENIED },
+    ...activitySource(),
   }),
-  view({ status, leaders, events }, { choices }) {
+  view({ status, leaders, events }, { choices, live }) {
     if (!status) {
       return h('p', null, 'The overview needs DESCRIBE on the cluster. You can still open your ',
         h('a', { href: place('topics') }, 'topics'), ' and ', h('a', { href: place('groups') }, 'groups'), '.');
@@ -55,6 +57,7 @@ export default {
         h('h2', { id: 'nodes' }, 'Nodes'),
         h('div', { class: 'nodes' }, nodes(status).map((node) => card(node, status, leaders))),
         legend),
+      activity(live),
     ];
   },
 };
@@ -99,10 +102,10 @@ const counts = (partitions) => h('dl', { class: 'counts' }, [
   ['under-replicated', 'underReplicated', { show: 'short' }],
   ['below min.insync.replicas', 'underMinIsr', { show: 'short' }],
   ['not led by the preferred leader', 'notPreferred', { show: 'moved' }],
-  ['being reassigned', 'reassigning', {}],
-].map(([name, member, choices]) => h('div', null,
+  ['being reassigned', 'reassigning', {}, 'moves'],
+].map(([name, member, choices, page = 'partitions']) => h('div', null,
   h('dt', null, name),
-  h('dd', null, partitions[member] > 0 ? h('a', { href: place('partitions', choices) }, count(partitions[member])) : '0'))));
+  h('dd', null, partitions[member] > 0 ? h('a', { href: place(page, choices) }, count(partitions[member])) : '0'))));
 
 /** Brokers and controllers: a node may be one of them or both. */
 function nodes({ brokers = [], quorum }) {
@@ -117,7 +120,8 @@ function card({ id, broker, voter }, { quorum, brokers }, leaders) {
   const state = broker && standing(broker, quorum);
   const isTroubled = state && state.split(', ').some((word) => !['alive', 'maintenance', 'decommissioning', 'cordoned'].includes(word));
   return h('article', { key: id, class: isTroubled ? 'troubled' : null, 'aria-label': `node ${id}` },
-    h('h3', null, `Node ${id}`, state && h('span', { class: 'state' }, state)),
+    h('h3', null, broker ? h('a', { href: place('brokers', id) }, `Node ${id}`) : `Node ${id}`,
+      state && h('span', { class: 'state' }, state)),
     h('dl', null,
       h('dt', null, 'Controller'), h('dd', null, raft(voter, quorum)),
       broker && [

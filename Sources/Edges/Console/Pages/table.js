@@ -9,6 +9,7 @@ const STEP = 200;
 
 /** What a row is searched by, made once for each. */
 const searched = new WeakMap();
+const collator = new Intl.Collator('en', { numeric: true });
 
 /**
  * `columns`: `{ title, value, cell, isNumber, isMinor }`. A row is sorted and searched by its `value`, and shows it unless `cell` gives
@@ -37,6 +38,15 @@ export function table({ noun, columns, rows, key, detail, choices, empty = `No $
   ];
 }
 
+/** A column of numbers that `format` shows. A missing one is a dash. */
+export const numberColumn = (title, value, format) => ({
+  title, isNumber: true, value, cell: (row) => (typeof value(row) === 'number' ? format(value(row), row) : '–'),
+});
+
+/** A list with the column of each row's buttons, or an empty list. */
+export const actionColumn = (isShown, buttons) => (
+  isShown ? [{ title: 'Actions', cell: (row) => h('div', { class: 'actions' }, buttons(row)) }] : []);
+
 const kind = ({ isNumber, isMinor }) => [isNumber && 'number', isMinor && 'minor'].filter(Boolean).join(' ') || null;
 
 function shown(row, { value, cell }) {
@@ -50,17 +60,17 @@ export function matching(rows, columns, find = '') {
   const parts = find.toLowerCase().split(/\s+/).filter(Boolean);
   if (parts.length === 0) return rows;
   return rows.filter((row) => {
-    if (!searched.has(row)) searched.set(row, columns.map((column) => column.value(row)).join('\n').toLowerCase());
+    if (!searched.has(row)) searched.set(row, columns.map((column) => column.value?.(row)).join('\n').toLowerCase());
     return parts.every((part) => searched.get(row).includes(part));
   });
 }
 
 function sorted(rows, columns, sort = '') {
   const column = columns.find(({ title }) => title === sort.replace(/^-/, ''));
-  if (!column) return rows;
+  if (!column?.value) return rows;
   const direction = sort.startsWith('-') ? -1 : 1;
   const isMissing = (value) => value === null || value === undefined;
-  const compare = (a, b) => (typeof a === 'number' ? a - b : a.localeCompare(b, 'en', { numeric: true }));
+  const compare = (a, b) => (typeof a === 'number' ? a - b : collator.compare(a, b));
   // What is not known comes last, whichever way.
   return rows.map((row) => [column.value(row), row])
     .sort(([a], [b]) => (isMissing(a) || isMissing(b) ? isMissing(a) - isMissing(b) : direction * compare(a, b)))
@@ -69,6 +79,7 @@ function sorted(rows, columns, sort = '') {
 
 function heading(column, sort) {
   const { title, isNumber } = column;
+  if (!column.value) return h('th', { scope: 'col', class: 'aside' }, title);
   const order = sort === title ? 'ascending' : sort === `-${title}` ? 'descending' : null;
   // Of numbers one wants to see the largest first.
   const isNextDescending = order === null ? isNumber : order === 'ascending';

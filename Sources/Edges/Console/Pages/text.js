@@ -34,6 +34,27 @@ export function size(bytes) {
   return `${unit === 0 || amount >= 100 ? Math.round(amount) : amount.toPrecision(3)} ${units[unit]}`;
 }
 
+const rounded = (number) => count(number >= 100 ? Math.round(number) : Number(number.toPrecision(number >= 10 ? 3 : 2)));
+export const byteRate = (bytes) => `${size(bytes)}/s`;
+export const recordRate = (records) => `${rounded(records)}/s`;
+export const milliseconds = (number) => `${rounded(number)} ms`;
+
+export const percentBar = (percent, label) => h('span', { class: 'percent' },
+  h('progress', { max: 100, value: String(percent), 'aria-label': label }), h('span', null, `${Math.floor(percent)}%`));
+
+/** `a, b, c and 7 more`. */
+export const few = (items, show, limit = 3) => [
+  items.slice(0, limit).map((item, index) => [index > 0 && ', ', show(item)]),
+  items.length > limit && ` and ${count(items.length - limit)} more`,
+];
+
+/** The value as it was set, and what it means. */
+export function configValue([config, value]) {
+  const number = Number.isSafeInteger(Number(value)) ? Number(value) : 0;
+  const meaning = !(number > 0) ? null : config.endsWith('.ms') ? duration(number) : config.endsWith('.bytes') ? size(number) : null;
+  return [value, meaning && h('span', { class: 'aside' }, ` ${meaning}`)];
+}
+
 /** A moment in the reader's own zone, in UTC on hover. */
 export function moment(milliseconds, { precise = false } = {}) {
   const [date, now] = [new Date(milliseconds), new Date()];

@@ -1,17 +1,23 @@
 // One topic: its configuration, and how much its partitions hold.
 
+import { activity, activitySource } from './activity.js';
 import { place, question } from './address.js';
-import { button } from './changes.js';
 import { h } from './dom.js';
+import { lagSources, lagTable } from './lag.js';
+import { part } from './parts.js';
 import { legend, replicas } from './replicas.js';
 import { partitionLink } from './stories.js';
-import { table } from './table.js';
-import { counted, duration, size } from './text.js';
+import { numberColumn, table } from './table.js';
+import { configValue, counted, duration, size } from './text.js';
+import { topicButtons } from './topic-changes.js';
 
 export default {
   title: ([name]) => `Topic ${name}`,
   search: 'Search partitions and configs',
-  sources: ([name]) => ({ topic: { path: `/api/topic?${question({ name })}` } }),
+  sources: ([name], _, documents) => ({
+    topic: { path: `/api/topic?${question({ name })}`, every: documents.topic?.partitions.length > 1000 ? 5000 : 1000 },
+    ...activitySource({ topic: name }), ...lagSources(documents, { topic: name }),
+  }),
   view({ topic: { configs, internal, partitions } }, { parts: [name], choices, writes, live }) {
     const rows = partitions.map((each) => ({ ...each, topic: name }));
     const total = rows.some((each) => each.size !== null) ? size(rows.reduce((sum, each) => sum + (each.size ?? 0), 0)) : 'size unknown';
@@ -21,12 +27,17 @@ export default {
     const amount = `${counted(rows.length, 'partition')}, ${total}${tiered.length > 0 ? ` local, ${remote} in the object store` : ''}`;
     return [
       h('div', { class: 'choices' },
-        h('span', null, amount), h('a', { href: place('messages', name) }, 'Messages'), writes && !internal && remove(live, name, amount)),
+        h('span', null, amount), h('a', { href: place('messages', name) }, 'Messages'),
+        h('a', { href: place('search', { topic: name }) }, 'Search records'), h('a', { href: place('configs', 'topic', name) }, 'Configs'),
+        writes && !internal && h('div', { class: 'actions' }, topicButtons(live, name, rows.length))),
       table({
         noun: 'config', rows: Object.entries(configs ?? {}), choices, key: ([config]) => config,
         empty: configs ? 'No topic-level overrides. The broker defaults apply.' : 'The configs need DESCRIBE_CONFIGS on the topic.',
-        columns: [{ title: 'Config', value: ([config]) => config }, { title: 'Value', value: ([, value]) => value, cell: readable }],
+        columns: [{ title: 'Config', value: ([config]) => config }, { title: 'Value', value: ([, value]) => value, cell: configValue }],
       }),
+      activity(live, ['bytes', 'records']),
+      part(live, 'lag', 'Consumers', (lag) => lagTable(lag.rows, { live, choices }, 'No group that you may see reads this topic.')),
+      h('h2', { key: 'partitions' }, 'Partitions'),
       table({
         noun: 'partition', rows, choices, key: (row) => row.partition,
         columns: [
@@ -43,9 +54,7 @@ export default {
   },
 };
 
-const sizeColumn = (title, member) => ({
-  title, isNumber: true, value: (row) => row[member], cell: (row) => (row[member] === null ? '–' : size(row[member])),
-});
+const sizeColumn = (title, member) => numberColumn(title, (row) => row[member], size);
 
 const remoteLogs = (rows, choices) => table({
   noun: 'tiered partition', rows, choices, key: (row) => row.partition,
@@ -61,18 +70,4 @@ const remoteLogs = (rows, choices) => table({
     },
     { title: 'Oldest local segment', value: (row) => row.holdText },
   ],
-});
-
-/** The value as it was set, and what it means. */
-function readable([config, value]) {
-  const number = Number(value);
-  const meaning = !(number > 0) ? null : config.endsWith('.ms') ? duration(number) : config.endsWith('.bytes') ? size(number) : null;
-  return [value, meaning && h('span', { class: 'aside' }, ` ${meaning}`)];
-}
-
-const remove = (live, name, amount) => button(live, {
-  name: 'Delete the topic', path: '/api/topics/delete', body: () => ({ name }), isDangerous: true,
-  text: `Deletes topic ${name} and all its records (${amount}) from every broker. This cannot be undone.`,
-  fields: [{ name: 'confirmation', label: 'Type the topic name to confirm', pattern: name.replaceAll('.', '\\.'), title: name }],
-  then: () => { location.hash = place('topics'); },
 });

@@ -4,6 +4,7 @@ import pytest
 from playwright.sync_api import expect, sync_playwright
 
 from Harness.cluster import STEADY, Cluster, free_ports
+from Harness.secure_cluster import SecureCluster, password_of
 
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
 # Others may be busy on this machine.
@@ -26,7 +27,7 @@ def open_page(browser):
     """Opens a page of a console; nothing may go wrong in it until the test ends."""
     opened, errors = [], []
 
-    def open_page(url, address="", width=1280, scheme="light", **more):
+    def open_page(url, address="", width=1280, scheme="light", login=None, **more):
         page = browser.new_context(viewport={"width": width, "height": 900}, color_scheme=scheme, **more).new_page()
         page.set_default_timeout(60_000)
         page.on("pageerror", lambda error: errors.append(str(error)))
@@ -34,6 +35,8 @@ def open_page(browser):
         # Whatever harms from outside leaves this behind.
         page.on("dialog", lambda dialog: errors.append(f"a dialog: {dialog.message}"))
         opened.append(page)
+        if login:
+            assert page.request.post(f"{url}/api/login", data=login, headers={"X-Apus-Console": "1"}).ok
         page.goto(f"{url}/{address}")
         return page
 
@@ -60,3 +63,25 @@ def cluster(tmp_path_factory):
         cluster.wait_replicated("orders")
         cluster.console = f"http://127.0.0.1:{port}"
         yield cluster
+
+
+@pytest.fixture(scope="module")
+def secured(tmp_path_factory):
+    """One broker with logins and ACLs, whose console may write."""
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    settings = STEADY | {
+        "http.listener": address, "console.writes.enable": "true", "console.history.interval.ms": 200, "offsets.topic.num.partitions": 1,
+    }
+    with SecureCluster(tmp_path_factory.mktemp("secured"), settings=settings, protocol="SASL_PLAINTEXT") as cluster:
+        cluster.console = f"http://{address}"
+        yield cluster
+
+
+@pytest.fixture
+def visit(secured, open_page):
+    """Opens a page of `secured` as a user."""
+    def visit(address, user="admin", **more):
+        login = {"username": user, "password": password_of(user)}
+        return open_page(secured.console, address, login=login, **more)
+
+    return visit

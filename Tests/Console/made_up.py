@@ -6,11 +6,12 @@ import time
 from collections import deque
 from itertools import count, cycle, islice
 
+from made_up_views import MARKUP, MadeUpViews
+
 BROKERS = range(1, 6)
 SUBJECTS = ["orders", "payments", "clicks", "invoices", "shipments", "sessions", "stock", "prices", "mails", "audit"]
 # Partitions of one topic after the other.
 SIZES = [12, 48, 3, 96, 6, 24, 1, 192, 12, 50]
-MARKUP = '<img src=x onerror="window.harmed = true"><script>window.harmed = true</script>'
 WAYS_TO_BREAK_OUT = [MARKUP, f'"\'>{MARKUP}', "javascript:window.harmed=true", "{{constructor.constructor('window.harmed=true')()}}"]
 
 
@@ -31,11 +32,13 @@ def now():
     return int(time.time() * 1000)
 
 
-class MadeUp:
+class MadeUp(MadeUpViews):
     def __init__(self, partitions, fails_every=None):
         """fails_every: seconds after which another broker fails, to come back half that time later."""
         self.lock = threading.Lock()
         self.fenced = {}
+        self.writes = False
+        self.groups = ["billing", "search", *WAYS_TO_BREAK_OUT]
         # A real log forgets, too.
         self.events = deque(maxlen=50_000)
         self.offsets = count()
@@ -121,7 +124,7 @@ class MadeUp:
             return answer(**parameters)
 
     def get_console(self):
-        return {"version": "0.1.0", "writes": False, "node": 1}
+        return {"version": "0.1.0", "writes": self.writes, "node": 1}
 
     def get_status(self):
         short = sum(len(each["isr"]) < len(each["replicas"]) for each in self.partitions)
@@ -177,7 +180,7 @@ class MadeUp:
         return {"topic": name, "id": "madeUp", "internal": False, "configs": {"retention.ms": "86400000", "note": MARKUP}, "partitions": partitions}
 
     def get_groups(self):
-        return [{"name": name, "state": "Stable", "type": "consumer"} for name in ["billing", "search", *WAYS_TO_BREAK_OUT]]
+        return [{"name": name, "state": "Stable", "type": "consumer"} for name in self.groups]
 
     def get_group(self, id):
         offsets = [

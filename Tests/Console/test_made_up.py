@@ -13,6 +13,9 @@ PAGES = {
     "overview": "#/", "leaders": "#/leaders", "partitions": "#/partitions", "partition": "#/partitions/orders/0", "topics": "#/topics",
     "topic": "#/topics/orders", "messages": "#/messages", "records": "#/messages/orders?partition=0&open=0-3", "groups": "#/groups", "events": "#/events?show=all",
     "nowhere": "#/nowhere/at/all",
+    "search": "#/search?topic=orders&key=a", "group": "#/groups/billing", "configs": "#/configs/topic/orders?open=retention.ms",
+    "brokers": "#/brokers", "broker": "#/brokers/1", "moves": "#/moves", "clients": "#/clients?open=checkout", "users": "#/security",
+    "acls": "#/acls", "quotas": "#/quotas",
 }
 
 
@@ -28,6 +31,7 @@ def made_up():
 def small():
     """The same with few partitions: each sign of a page is looked at."""
     with Pages(MadeUp(20)) as pages:
+        pages.source.writes = True
         pages.source.fence(3)
         yield pages
 
@@ -35,6 +39,7 @@ def small():
 def shown(page):
     expect(page.get_by_role("heading", level=1)).to_be_visible()
     expect(page.get_by_text("Loading…")).to_be_hidden()
+    expect(page.get_by_text("Reading…")).to_have_count(0)
 
 
 @pytest.mark.parametrize("name", PAGES)
@@ -74,7 +79,7 @@ def test_ten_thousand_partitions(made_up, open_page):
 def test_markup_stays_text(made_up, open_page):
     open_page.expects_refusals = True
     page = open_page(made_up.url, "#/groups")
-    links = page.locator("tbody a")
+    links = page.locator("tbody td:first-child a")
     expect(links).to_have_count(6)
     for name in links.all_inner_texts():
         page.goto(f"{made_up.url}/#/groups")
@@ -112,4 +117,4 @@ def test_nothing_is_asked_for_that_nobody_sees(made_up, open_page):
         page.evaluate(hide, False)
     page.wait_for_timeout(1500)
     # Only what this page shows.
-    assert {url.removeprefix(made_up.url) for url in asked} == {"/api/topics", "/api/console", "/api/status"}
+    assert {url.removeprefix(made_up.url) for url in asked} == {"/api/topics", "/api/usage", "/api/console", "/api/status"}

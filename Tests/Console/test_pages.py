@@ -6,6 +6,8 @@ import re
 import pytest
 from playwright.sync_api import expect
 
+from console_steps import rows
+
 MARKUP = '<img src=x onerror="window.harmed = true">'
 VALUE = '{"id": 12345678901234567890, "price": 1.10, "items": [], "note": %s}' % json.dumps(MARKUP)
 
@@ -20,10 +22,6 @@ def records(cluster):
     cluster.apus("produce", "orders", "--json", input="".join(json.dumps(line) + "\n" for line in lines))
     cluster.apus("produce", "orders", "--partition", 4, input=b"\x00\xff\xfebytes\n", text=False)
     cluster.apus("consume", "orders", "--group", MARKUP, "--from-beginning", "--count", 2, "--json")
-
-
-def rows(page, caption):
-    return page.locator("table", has=page.locator("caption", has_text=caption)).locator("tbody tr")
 
 
 def test_leaders_are_who_the_cluster_says(cluster, open_page):
@@ -166,3 +164,19 @@ def test_load_and_maintenance_of_a_broker(cluster, open_page):
     finally:
         cluster.apus("cluster", "maintenance", "disable", 2)
     expect(card.locator(".state")).to_have_text("alive")
+
+
+@pytest.mark.long
+def test_a_reassignment_is_followed_to_its_end(cluster, open_page, tmp_path):
+    cluster.apus("topic", "create", "moving", "--replica-assignment", "1")
+    cluster.wait_for_metadata()
+    cluster.apus("produce", "moving", input=f"{'x' * 1000}\n" * 5000)
+    plan = tmp_path / "plan.json"
+    plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": "moving", "partition": 0, "replicas": [2]}]}))
+    cluster.apus("cluster", "reassign", "apply", plan, "--throttle", 1024)
+    page = open_page(cluster.console, "#/moves")
+    expect(rows(page, "1 partition").locator("td:nth-child(-n+3)")).to_have_text(["moving-0", "1", "2"])
+    expect(page.locator(".answer")).to_contain_text("MiB left to copy")
+    cluster.apus("cluster", "reassign", "apply", plan, "--throttle", 1 << 30, "--wait")
+    expect(page.get_by_text("No reassignment is in progress.")).to_be_visible()
+    assert cluster.partitions("moving")[0]["replicas"] == [2]

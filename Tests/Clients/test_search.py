@@ -6,6 +6,7 @@ import subprocess
 import urllib.error
 import urllib.parse
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from confluent_kafka import Producer
@@ -133,6 +134,20 @@ def test_the_console_pages_through_many_partitions(broker):
     found = steps(broker, topic="wide", limit=100)
     assert sorted(map(int, payloads(found))) == list(range(450))
     assert found[0]["total"] == sum(step["searched"] for step in found) == 450
+
+
+def test_concurrent_requests_do_not_hide_topics_from_each_other(broker):
+    def ask(number):
+        if number % 3 == 0:
+            assert "orders" in [row["topic"] for row in get(broker, "topics")]
+        elif number % 3 == 1:
+            assert len(get(broker, "topic", name="orders")["partitions"]) == 3
+        else:
+            with pytest.raises(urllib.error.HTTPError, match="404"):
+                get(broker, "search", topic="absent")
+
+    with ThreadPoolExecutor(6) as pool:
+        list(pool.map(ask, range(150)))
 
 
 def background(broker, *arguments):

@@ -23,8 +23,7 @@ package struct GroupSurvey: Sendable {
   package let metadata: ClusterMetadata
 
   package init(_ admin: KafkaAdmin) async throws(KafkaError) {
-    try await admin.refresh(nil)
-    let metadata: ClusterMetadata = try await admin.metadata()
+    let metadata: ClusterMetadata = try await admin.refresh(nil)
     let names: [KafkaUUID: String] = Dictionary(metadata.topics.map { ($0.value.id, $0.key) }) { $1 }
     let groups: [Group] = try await admin.onEveryBroker("list groups") { node throws(KafkaError) in
       let all: [Group] = try await admin.groups(on: node).map { Group(listing: $0) }

@@ -107,8 +107,7 @@ public final class KafkaAdmin: Sendable {
 
   /// Describes topics by name, or every topic of the cluster. One result per name, in order; all topics come sorted by name.
   public func describeTopics(_ names: [String]? = nil) async throws(KafkaError) -> [Result<TopicDescription, KafkaError>] {
-    try await self.refresh(names)
-    let metadata = try await self.metadata()
+    let metadata = try await self.refresh(names)
     let wanted = names ?? metadata.topics.keys.sorted()
     return wanted.map { name in
       guard let topic = metadata.topics[name] else { return .failure(Self.missing("topic \(name)")) }
@@ -314,11 +313,12 @@ extension KafkaAdmin {
     Dictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }.map { ($0.key, $0.value.sorted()) }
   }
 
-  func refresh(_ topics: [String]?) async throws(KafkaError) {
+  @discardableResult
+  func refresh(_ topics: [String]?) async throws(KafkaError) -> ClusterMetadata {
     try await self.cluster.retrying("fetch metadata") { () throws(KafkaError) in
       try await self.cluster.onLoop { [cluster] in
-        if let topics { for topic in topics { cluster.forget(topic: topic) } }
-        return cluster.refreshMetadata(topics: topics.map(Set.init))
+        cluster.refreshMetadata(topics: topics.map(Set.init), elsewhere: false, replacing: topics?.isEmpty == false)
+          .map { cluster.metadata }
       }
     }
   }

@@ -207,16 +207,22 @@ public final class ClusterClient: @unchecked Sendable {
 
   /// Asks for `topics`; nil is every topic of the cluster.
   public func refreshMetadata(topics: Set<String>?, elsewhere: Bool = false) -> EventLoopFuture<Void> {
+    self.refreshMetadata(topics: topics, elsewhere: elsewhere, replacing: false)
+  }
+
+  /// - Parameter replacing: the response replaces what is known of `topics`, even with an error. Until it arrives, others who share
+  ///   this client still find them.
+  func refreshMetadata(topics: Set<String>?, elsewhere: Bool, replacing: Bool) -> EventLoopFuture<Void> {
     self.eventLoop.preconditionInEventLoop()
     if let refreshing = self.refreshing {
       let covered = refreshing.topics.map { known in topics.map { known.isSuperset(of: $0) } ?? false } ?? true
-      if covered { return refreshing.future }
+      if covered, !replacing { return refreshing.future }
       let over = refreshing.future.flatMapError { _ in self.eventLoop.makeSucceededVoidFuture() }
-      return over.flatMap { self.refreshMetadata(topics: topics, elsewhere: elsewhere) }
+      return over.flatMap { self.refreshMetadata(topics: topics, elsewhere: elsewhere, replacing: replacing) }
     }
     let future = self.metadataConnection(elsewhere: elsewhere).flatMap {
       self.lastAsked = $0.address
-      return self.askForMetadata(topics, on: $0)
+      return self.askForMetadata(topics, on: $0, replacing: replacing)
     }
     self.refreshing = (future, topics)
     future.whenComplete { result in
@@ -243,7 +249,7 @@ public final class ClusterClient: @unchecked Sendable {
     }
   }
 
-  func askForMetadata(_ topics: Set<String>?, on connection: BrokerConnection) -> EventLoopFuture<Void> {
+  func askForMetadata(_ topics: Set<String>?, on connection: BrokerConnection, replacing: Bool = false) -> EventLoopFuture<Void> {
     if self.configuration.asksControllers { return self.askForControllers(on: connection) }
     let version: Int16
     do throws(KafkaError) {
@@ -261,6 +267,7 @@ public final class ClusterClient: @unchecked Sendable {
       if response.errorCode != .none { throw KafkaError(response.errorCode, about: "metadata") }
       // A broker that has just started may know nobody yet; an answer without brokers would cut us off.
       if response.brokers.isEmpty { throw KafkaError(.leaderNotAvailable, "the cluster metadata lists no brokers yet; try again") }
+      if replacing { for topic in topics ?? [] { self.forget(topic: topic) } }
       self.metadata.merge(response, namesAllTopics: topics == nil)
       self.updateRoster()
     }

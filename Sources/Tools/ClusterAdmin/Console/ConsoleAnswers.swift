@@ -12,6 +12,8 @@ package final class ConsoleAnswers: Sendable {
   package let admin: KafkaAdmin
   private let chronicle: ClusterChronicle
   private let views: ConsoleViews
+  /// For a group's page, which would otherwise fetch the same records at every poll.
+  private let lagReader: Mutex<LagReader> = Mutex(LagReader())
   /// The brokers of the last status, so that the console keeps working when its bootstrap brokers fail.
   private let knownBrokers = Mutex<[BrokerAddress]>([])
 
@@ -66,7 +68,10 @@ package final class ConsoleAnswers: Sendable {
     case .group(let name):
       let group = try await self.admin.describeGroup(name)
       if group.isShareGroup { return try await ShareGroupReport(group, self.admin).json }
-      return GroupReport.json(group, try await GroupReport.rows(of: group, self.admin), now: WallClock.milliseconds())
+      var reader = self.lagReader.withLock { $0 }
+      let rows = try await GroupReport.rows(of: group, reader: &reader, self.admin)
+      self.lagReader.withLock { [reader] in $0 = reader }
+      return GroupReport.json(group, rows, now: WallClock.milliseconds())
     case .records(let query): return try await ConsoleRecords(self.configuration).read(query)
     case .view(let view, let arguments): return try await self.views.document(view, arguments)
     case .action(let action, let arguments, let isPreview):

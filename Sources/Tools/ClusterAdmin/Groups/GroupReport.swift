@@ -1,11 +1,12 @@
 import JSON
 import KafkaClient
+import Model
 
 /// The offsets and lag of consumer groups, as `apus group` and the console report them.
 package enum GroupReport {
   /// One partition that the group reads or has read.
   package struct Row {
-    package var partition: TopicPartition
+    package var partition: KafkaClient.TopicPartition
     package var committed: Int64?
     package var end: Int64?
     /// When the oldest record was written that has not been read; 0 where that says a time before 1970.
@@ -17,12 +18,14 @@ package enum GroupReport {
     func lagMilliseconds(now: Int64) -> Int64? { self.lag == 0 ? 0 : self.oldest.map { max(0, now - $0) } }
   }
 
-  package static func rows(of group: GroupDescription, _ admin: KafkaAdmin) async throws -> [Row] {
+  package static func rows(of group: GroupDescription, reader: inout LagReader, _ admin: KafkaAdmin) async throws -> [Row] {
     let offsets = try await admin.groupOffsets(group.name)
-    var members: [TopicPartition: GroupDescription.Member] = [:]
+    var members: [KafkaClient.TopicPartition: GroupDescription.Member] = [:]
     for member in group.members { for partition in member.partitions { members[partition] = member } }
-    let positions = Set(offsets.keys).union(members.keys).sorted().map { GroupProgress.Position($0, committed: offsets[$0]?.offset) }
-    var reader = LagReader()
+    let topics = try await admin.metadata().topics
+    let positions = Set(offsets.keys).union(members.keys).sorted().map {
+      GroupProgress.Position($0, topicID: topics[$0.topic]?.id ?? .zero, committed: offsets[$0]?.offset)
+    }
     let result = await reader.read([GroupProgress(group.name, positions)], admin)
     if let failure = result.failure { throw failure }
     var rows: [Row] = result.rows[0] ?? []

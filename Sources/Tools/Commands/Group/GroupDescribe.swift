@@ -59,7 +59,8 @@ struct GroupDescribe: AsyncParsableCommand {
       ShareGroupText.print(report)
       return nil
     }
-    let rows = try await GroupReport.rows(of: group, admin)
+    var reader = LagReader()
+    let rows = try await GroupReport.rows(of: group, reader: &reader, admin)
     let now = WallClock.milliseconds()
     if self.json { return GroupReport.json(group, rows, now: now) }
     output.line("Group \(group.name): \(group.state), \(group.members.count) members"

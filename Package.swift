@@ -168,7 +168,7 @@ let package = Package(
       dependencies: ["Base", "Model", "Compression", "Records", "Wire", "Election", "Raft", "ConfigCore", "Metadata", "Replication",
         "Groups", "Shares", "Transactions", "LogCore", "Environment", "Peers", "Storage", "Controller", "Broker", "VirtualWorld", "ElectionLab",
         "AccessControl",
-        "Tiering", "RemoteLog", nioCore],
+        "Telemetry", "Tiering", "RemoteLog", nioCore],
       path: "Sources/Lab/ClusterSimulation", swiftSettings: common + mutants),
     .target(name: "ElectionLab", dependencies: ["Base", "Model", "Election", "ElectionVariants", "Raft", heap],
       path: "Sources/Lab/ElectionLab", swiftSettings: common),

@@ -43,7 +43,7 @@ def applications(cluster):
 
 def test_librdkafka(cluster):
     producers = [Producer({"bootstrap.servers": cluster.bootstrap, "client.id": name}) for name in ("app", "app", "other")]
-    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "client.id": "reading-app", "group.id": "g"})
+    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "client.id": "reading-app", "group.id": "g", "enable.auto.commit": False})
     consumer.subscribe(["t"])
 
     def work():
@@ -61,7 +61,8 @@ def test_librdkafka(cluster):
     wait_until(lambda: applications(cluster)["app"]["instances"] == 2, "both instances", 30)
     found = applications(cluster)
     assert set(found) == {"app", "reading-app"} and found["app"]["software"][0].startswith("confluent-kafka-python 2.")
-    assert set(found["app"]["latencyMs"]) == {"produce", "queue", "throttle"} and set(found["app"]["events"]) == {"connection"}
+    assert {"queue", "throttle"} <= set(found["app"]["latencyMs"]) and "commit" not in found["reading-app"]["latencyMs"]
+    assert set(found["app"]["events"]) == {"connection"}
     consumer.close()
 
 

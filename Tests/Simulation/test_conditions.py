@@ -98,6 +98,10 @@ def test_delegation_tokens_survive_faults(options):
     assert {"token-created", "token-renewed", "token-revoked"} <= set(coverage)
 
 
+def test_client_telemetry_survives_faults():
+    assert "metrics-pushed" in passing("--seed 1 --seeds 2 --seconds 35 --load varied --conditions telemetry,security")[-1]["coverage"]
+
+
 def test_a_remote_log_survives_unclean_elections():
     coverage = passing("--seed 3 --seeds 1 --seconds 20 --load varied --faults unclean --conditions tiered-storage")[-1]["coverage"]
     assert {"remote-read", "manifest-page", "time-query", "wrote-without-store"} <= set(coverage)

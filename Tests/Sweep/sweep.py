@@ -48,6 +48,8 @@ FIRST_WITH_TOKENS = 9_303_100
 FIRST_WITH_SHARE_GROUPS = 9_304_000
 # From this seed on, fifteen of 29 chunks have tiered storage, unless they have delays or an adopted cluster.
 FIRST_WITH_TIERING = 9_304_300
+# From this seed on, eight of 31 chunks have client telemetry.
+FIRST_WITH_TELEMETRY = 9_304_350
 # Seeds of one process, and of one kind of cluster.
 CHUNK = 50
 COLUMNS = ["first_seed", "seeds", "commit", "least_virtual_seconds", "failed"]
@@ -79,6 +81,8 @@ def options_of(seed):
     is_tiered = seed >= FIRST_WITH_TIERING and (seed - FIRST_WITH_TIERING) // CHUNK % 29 < 15
     if is_tiered and not any(each in names for each in ("slow", "adopted")):
         names = f"{names},tiered-storage".lstrip(",")
+    if seed >= FIRST_WITH_TELEMETRY and (seed - FIRST_WITH_TELEMETRY) // CHUNK % 31 % 4 == 0:
+        names = f"{names},telemetry".lstrip(",")
     conditions = ["--conditions", names] if names else []
     return ["--seed", str(seed), "--seconds", "75", "--load", "varied" if "slow" in names else "mixed", *cluster, *faults, *conditions]
 

@@ -33,11 +33,12 @@ public struct ApplicationTable: Sendable {
   private var applications: [String: Application] = [:]
   private var sweptAt: Instant = .origin
   private let sizeMax: Int
+  private let mutant: TelemetryMutant?
   /// Applications, instances and series. At most `sizeMax`.
   private(set) var size: Int = 0
   public private(set) var droppedCount: Int = 0
 
-  public init(sizeMax: Int = 100_000) { self.sizeMax = sizeMax }
+  public init(sizeMax: Int = 100_000, mutant: TelemetryMutant? = nil) { (self.sizeMax, self.mutant) = (sizeMax, mutant) }
 
   /// - Parameter interval: nil for an instance's last push.
   public mutating func add(_ push: ClientPush, from client: TelemetryClient, interval: Duration?, now: Instant) {
@@ -52,6 +53,7 @@ public struct ApplicationTable: Sendable {
     self.size += needed
     var application: Application = self.applications.removeValue(forKey: client.clientID) ?? Application()
     var instance: Instance = Instance(client: client, expiresAt: now + (interval.map { max($0 * 3, .seconds(10)) } ?? .zero))
+    if interval == nil, self.mutant == .resetsCountersOnTermination { application.counters = [:] }
     for point in push.points {
       if application.counters[point.series] == nil {
         // Series by topic or node leave half of the table to the main series of later clients.

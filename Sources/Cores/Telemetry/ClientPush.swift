@@ -59,6 +59,8 @@ public struct ClientPush: Sendable {
     }
     // Java sends NaN for an average without samples. The upper limit keeps all sums finite.
     guard point.value.magnitude < 1e30, !series.isCounter || point.value >= 0 else { return }
+    // librdkafka sends 0 instead, which would lower the mean of the busy instances.
+    if point.value == 0, series.name.hasSuffix(".latency.avg") || series.name.hasSuffix(".latency.max") { return }
     guard (point.series.hasAttributes ? self.attributedCount : self.points.count - self.attributedCount) < Self.pointCountMax else {
       self.droppedCount += 1
       return

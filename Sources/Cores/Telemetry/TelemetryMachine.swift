@@ -65,8 +65,9 @@ public struct TelemetryMachine: Sendable {
   private var queuedByteCount: Int = 0
   private var sweptAt: Instant = .origin
   private let byteCountMax: Int
+  private let mutant: TelemetryMutant?
 
-  public init(byteCountMax: Int) { self.byteCountMax = byteCountMax }
+  public init(byteCountMax: Int, mutant: TelemetryMutant? = nil) { (self.byteCountMax, self.mutant) = (byteCountMax, mutant) }
 
   /// Returns `.none` if the push is to be decoded. `finish` must follow then.
   public mutating func admit(
@@ -81,7 +82,9 @@ public struct TelemetryMachine: Sendable {
     if subscriptionID != order.id || order.metrics.isEmpty { return .unknownSubscriptionId }
     if byteCount > self.byteCountMax { return .telemetryTooLarge }
     if let error = self.instances[id]?.error.take() { return error }
-    if let known, known.orderID == order.id, now < known.nextPushAt, !isTerminating { return .throttlingQuotaExceeded }
+    if let known, known.orderID == order.id, now < known.nextPushAt, !isTerminating, self.mutant != .acceptsEarlyPushes {
+      return .throttlingQuotaExceeded
+    }
     if known == nil && self.instances.count >= Self.instanceCountMax || self.queuedByteCount >= Self.queuedByteCountMax {
       return .throttlingQuotaExceeded
     }

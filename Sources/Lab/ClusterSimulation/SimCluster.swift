@@ -32,6 +32,7 @@ final class SimCluster: Sendable {
   let security: SecurityWorkload?
   /// Nil without the `tokens` condition.
   let tokens: TokenWorkload?
+  let pusher: SimPusher?
   /// Nil without the `adopted` condition.
   let adoption: AdoptionWorkload?
   /// Nil without the `share-groups` condition.
@@ -113,6 +114,7 @@ final class SimCluster: Sendable {
       plan.isSecured ? SecurityWorkload(client("security", 100), intruder: client(intruder, 101), brokers: brokers, topic: topics[0]) : nil
     let (owner, delegate) = (SimulatedLogin.clientID(of: TokenWorkload.user), SimulatedLogin.clientID(withTokenOf: TokenWorkload.user))
     self.tokens = plan.hasTokens ? TokenWorkload(client(owner, 102), delegate: client(delegate, 103)) : nil
+    self.pusher = plan.hasTelemetry ? SimPusher(client("pusher", 110)) : nil
     self.queue = plan.deadLetters == nil ? nil : QueueWorkload(world: world, board: board)
     self.adoption = plan.adoption.map { AdoptionWorkload($0, client("migration", 110), topic: topics[0]) }
     (self.plan, self.world, self.board, self.ledger) = (plan, world, board, ledger)

@@ -60,6 +60,7 @@ public struct Simulation {
     self.cluster.ledgerReader?.start()
     self.cluster.security?.start()
     self.cluster.tokens?.start()
+    self.cluster.pusher?.start()
     self.cluster.adoption?.start()
     self.cluster.queue?.start(in: self)
     if self.cluster.plan.clocks.contains(where: { $0.driftPartsPerMillion != 0 }) { self.board.count(.clockError) }
@@ -209,6 +210,7 @@ public struct Simulation {
     for writer in self.cluster.writers { writer.stop() }
     self.cluster.security?.stop()
     self.cluster.tokens?.stop()
+    self.cluster.pusher?.stop()
     self.cluster.adoption?.stop()
     let patience = self.cluster.plan.healing
     guard

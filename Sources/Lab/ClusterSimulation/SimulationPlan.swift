@@ -75,6 +75,7 @@ struct SimulationPlan: Sendable {
   var upkeep: [String] = []
   var isSecured: Bool = false
   var hasTokens: Bool = false
+  var hasTelemetry: Bool = false
   var hasSilentHost: Bool = false
   var adoption: AdoptionPlan?
   var tiering: TieringPlan?

@@ -1,9 +1,11 @@
 import Base
 import Compression
+import JSON
 import Model
 import NIOCore
 import Records
 import TLS
+import Telemetry
 import Wire
 
 /// What the fuzzer attacks. Each takes any bytes and must neither trap nor hang; where something decodes, encoding it and
@@ -31,6 +33,10 @@ enum FuzzTarget: String, CaseIterable {
   case keystore
   /// A properties file of a node or a client, with config providers and initial users.
   case config
+  /// The metrics of a PushTelemetry request.
+  case telemetry
+  /// A record's value, as a search for a JSON field scans it.
+  case field
 
   func run(_ bytes: UnsafeRawBufferPointer) {
     switch self {
@@ -45,6 +51,8 @@ enum FuzzTarget: String, CaseIterable {
     case .oauth: SecurityTargets.oauth(Array(bytes))
     case .keystore: KeyStoreFuzzing.parse(Array(bytes))
     case .config: SecurityTargets.config(Array(bytes))
+    case .telemetry: precondition((try? ClientPush(Array(bytes)))?.points.allSatisfy { $0.value.isFinite } ?? true)
+    case .field: _ = JSONFieldTest(path: "a.0.b", value: "1.0").matches(bytes)
     }
   }
 

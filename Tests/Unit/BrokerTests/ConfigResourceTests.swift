@@ -67,7 +67,7 @@ struct ConfigResourceTests {
     let response = try node.ask(
       IncrementalAlterConfigsRequest(
         resources: [
-          .init(resourceType: 16, resourceName: "g", configs: [.init(name: "interval.ms", configOperation: 0, value: "1000")]),
+          .init(resourceType: 16, resourceName: "g", configs: [.init(name: "interval.ms", configOperation: 0, value: "1")]),
           .init(resourceType: 8, resourceName: "1", configs: [.init(name: "root", configOperation: 0, value: "WARN")]),
           .init(resourceType: 2, resourceName: "t", configs: [.init(name: "retention.ms", configOperation: 0, value: "5")]),
         ]))

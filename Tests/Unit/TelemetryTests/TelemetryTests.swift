@@ -30,7 +30,8 @@ private func at(_ seconds: Int) -> Instant { .origin + .seconds(seconds) }
     ("match", "client.id=a", .invalidConfig), ("match", "client_id=(", .invalidConfig), ("match", "client_id", .invalidConfig),
   ])
   func mistakesGetKafkasCodes(name: String, value: String, code: ErrorCode) {
-    #expect(#expect(throws: ApiError.self) { try ClientSubscription([name: value]) }?.code == code)
+    let error = #expect(throws: ApiError.self) { try ClientSubscription([name: value]) }
+    #expect(error?.code == code)
   }
 }
 
@@ -114,7 +115,7 @@ private func at(_ seconds: Int) -> Instant { .origin + .seconds(seconds) }
 
   @Test func unusableValuesAreSkipped() throws {
     let metrics = [
-      self.metric("org.apache.kafka.a", 1.5), self.metric("b", .nan), self.metric("c", -1, isDelta: true),
+      self.metric("org.apache.kafka.a", 1.5), self.metric("b", .nan), self.metric("b.latency.avg", 0), self.metric("c", -1, isDelta: true),
       self.metric("d", 2, isDelta: true),
     ]
     #expect(
@@ -154,11 +155,14 @@ private func at(_ seconds: Int) -> Instant { .origin + .seconds(seconds) }
   @Test mutating func itKeepsTheLatestRates() {
     for step in 1...300 { self.add(step) }
     #expect(self.history.samples.map(\.time.rawValue) == Array(61...300))
-    #expect(self.history.samples.allSatisfy { [topic] in $0.rates(of: topic)?.recordsIn == 5 && $0.rates(of: .zero)?.recordsIn == 0 })
+    for (topic, rate) in [(self.topic, 5), (.zero, 0)] as [(KafkaUUID, Float)] {
+      let rates = Set(self.history.samples.map { $0.rates(of: topic)?.recordsIn })
+      #expect(rates == [rate])
+    }
   }
 
   @Test mutating func anUnknownLagIsNeverZero() {
-    self.add(1, (1...1_100).map { ("g\($0)", $0) })
+    self.add(1, (1...1_100).map { (lag: Int64) in ("g\(lag)", lag) })
     self.add(2, [("g1", nil), ("g1100", 0)])
     #expect(self.history.samples.map { $0.lag(of: "g1") } == [nil, nil])
     #expect(self.history.samples.map { $0.lag(of: "g1100") } == [1_100, 0])

@@ -32,13 +32,19 @@ final class ClientTelemetry<Env: Environment>: Sendable {
   private let cache: MetadataCache<Env>
   private let state: Mutex<State>
   /// Event loops never take this lock.
-  private let table: Mutex<ApplicationTable> = Mutex(ApplicationTable())
+  private let table: Mutex<ApplicationTable>
 
   private var config: MonitoringConfig { self.node.config.monitoring }
 
   init(node: NodeContext<Env>, cache: MetadataCache<Env>) {
     (self.node, self.cache) = (node, cache)
-    self.state = Mutex(State(machine: TelemetryMachine(byteCountMax: node.config.monitoring.telemetryByteCountMax)))
+    #if APUS_MUTANTS
+      let mutant: TelemetryMutant? = node.environment.mutant.flatMap { TelemetryMutant(rawValue: $0) }
+    #else
+      let mutant: TelemetryMutant? = nil
+    #endif
+    self.state = Mutex(State(machine: TelemetryMachine(byteCountMax: node.config.monitoring.telemetryByteCountMax, mutant: mutant)))
+    self.table = Mutex(ApplicationTable(mutant: mutant))
   }
 
   /// Not for event loops.

@@ -28,6 +28,8 @@ public struct Conditions: Sendable, Hashable {
     case shareGroups = "share-groups"
     /// Topics are tiered, to an object store that is slow, fails and loses responses.
     case tieredStorage = "tiered-storage"
+    /// An application pushes client metrics.
+    case telemetry
   }
 
   /// All of these apply. The seed chooses their parameters, except for those set below.

@@ -19,6 +19,7 @@ extension SimulationPlan {
     if options.conditions.kinds.contains(.tieredStorage), !self.delays.isSlow, self.adoption == nil { self.addTiering(seed: seed) }
     self.isSecured = options.conditions.kinds.contains(.security)
     self.hasTokens = options.conditions.kinds.contains(.tokens)
+    self.hasTelemetry = options.conditions.kinds.contains(.telemetry)
     self.hasSilentHost = options.conditions.kinds.contains(.silentHost)
     if options.conditions.kinds.contains(.newAddresses) {
       self.changesAddresses = true
@@ -53,6 +54,7 @@ extension SimulationPlan {
     if self.deadLetters != nil { parts.append("a share group") }
     if self.tiering != nil { parts.append("tiered storage") }
     if self.hasTokens { parts.append("delegation tokens") }
+    if self.hasTelemetry { parts.append("client telemetry") }
     return parts.map { "; " + $0 }.joined()
   }
 

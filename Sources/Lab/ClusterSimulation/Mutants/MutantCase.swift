@@ -93,6 +93,9 @@
       MutantCase("confirmsUnstoredAcknowledgements", 6..<40, faults: [.power], load: .varied, conditions: Conditions([.shareGroups])),
       MutantCase("revokedTokenStays", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.tokens])),
       MutantCase("removesValidTokens", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.tokens]), quick: true),
+      // Client telemetry.
+      MutantCase("acceptsEarlyPushes", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.telemetry])),
+      MutantCase("resetsCountersOnTermination", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.telemetry])),
       // Tiered storage.
       MutantCase("deletesBeforeUpload", 2..<6, nodes: 1, seconds: 28, faults: [], load: .varied, conditions: Self.tiered, quick: true),
       MutantCase("uploadsOpenTransactions", 7..<37, nodes: 1, seconds: 28, faults: [], load: .transactions, conditions: Self.tiered),

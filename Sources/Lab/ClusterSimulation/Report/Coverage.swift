@@ -16,7 +16,7 @@ public struct Coverage: Sendable, Hashable {
     // Lasting conditions.
     case timedFailover, replicaMoved, directoryFailed, deletedByAge, deletedBySize, consumerReset, followerReset
     case securityCreated, securityRemoved, accessGranted, accessRevoked, accessDenied
-    case tokenCreated, tokenRenewed, tokenRevoked
+    case tokenCreated, tokenRenewed, tokenRevoked, metricsPushed
     case settingAccepted, settingRejected, migrationFinalized
     case silentHost
     case shareDelivered, shareRedelivered, shareConfirmed, shareUnconfirmed, workerCrashed, deadLetter

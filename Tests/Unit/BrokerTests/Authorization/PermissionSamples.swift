@@ -217,7 +217,7 @@ extension AuthorizedNode {
       .init(DescribeClusterRequest(), role: .broker),
       .init(DescribeClusterRequest(activity: ActivityQuery.applications.rawValue), .cluster(.describe), role: .broker),
       .init(GetTelemetrySubscriptionsRequest()),
-      .init(PushTelemetryRequest()),
+      .init(PushTelemetryRequest(), error: .invalidRequest),
       .init(DescribeClusterRequest(endpointType: 2), .cluster(.alter), role: .controller),
       .init(ApiVersionsRequest(clientSoftwareName: "apus", clientSoftwareVersion: "0")),
       .init(SaslHandshakeRequest(), error: .illegalSaslState),

@@ -120,7 +120,8 @@ def test_what_is_advertised(broker):
     with Connection(broker) as connection:
         versions = api_versions(connection)
     assert versions[0] == (0, 13) and versions[1] == (4, 18) and versions[3] == (0, 13)
-    assert versions[71] == versions[72] == (0, 0)
+    # Clients would use telemetry although no subscription exists.
+    assert not {71, 72} & set(versions)
 
 
 def test_unknown_keys_do_not_disturb(broker, healthy):

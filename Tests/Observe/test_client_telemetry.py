@@ -160,6 +160,15 @@ def test_a_client_without_a_subscription_logs_nothing(cluster):
     assert {level for level, _ in lines} == {logging.DEBUG}
 
 
+def test_the_apis_are_listed_only_while_a_subscription_exists(start):
+    broker = start()
+    for verb, expected in (("list", set()), ("subscribe", {71, 72}), ("unsubscribe", set())):
+        apus("telemetry", verb, "--bootstrap", broker.address)
+        broker.stop()
+        with Connection(broker.start()) as connection:
+            assert {71, 72} & set(api_versions(connection)) == expected
+
+
 def test_it_can_be_turned_off(start):
     broker = start({"telemetry.enable": "false"})
     apus("telemetry", "subscribe", "--bootstrap", broker.address)

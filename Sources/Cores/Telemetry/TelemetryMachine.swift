@@ -40,7 +40,7 @@ public struct TelemetryOrder: Hashable, Sendable {
     self.metrics = prefixes.contains("*") ? ["*"] : prefixes
     self.interval = matching.reduce(.seconds(prefixes.isEmpty ? 60 : 300)) { min($0, $1.interval) }
     let text: String = "\(client.instanceID),\(self.interval.wholeMilliseconds)," + self.metrics.joined(separator: ",")
-    // FNV-1a. With any ID but 0, librdkafka logs a line, which would appear in every client of a cluster that collects nothing.
+    // FNV-1a. With any ID but 0, librdkafka logs a line, although it has nothing to push.
     self.id = prefixes.isEmpty ? 0 : Int32(bitPattern: text.utf8.reduce(2_166_136_261) { ($0 ^ UInt32($1)) &* 16_777_619 })
   }
 }

@@ -8,7 +8,7 @@ public final class MonitoringKeys: KeyGroup {
     "The maximum number of series of one metric in a scrape. apus_metrics_omitted_series counts the rest.")
   public let telemetryEnable: BrokerKey<Bool> = .init(
     "telemetry.enable", .boolean, "true", kafka: .lacks,
-    "Whether clients are offered the telemetry APIs (KIP-714). They push metrics only if a client metrics subscription matches them.")
+    "Whether clients are offered the telemetry APIs (KIP-714) while the cluster has a client metrics subscription.")
   public let telemetryMaxBytes: BrokerKey<Int> = .init(
     "telemetry.max.bytes", .int, "1048576", .atLeast(1), kafka: .has,
     "The maximum size of the metrics in one push. After decompression they may be 8 times as large.")

@@ -15,6 +15,8 @@ public struct MetadataImage: Sendable, Hashable {
   /// The topics whose names hold `.` or `_`, by their name with every `.` made a `_`.
   private var collisions: TreeDictionary<String, [String]> = [:]
   private var configs: TreeDictionary<ConfigResource, ConfigValues> = [:]
+  /// The keys of `configs` that are client metrics subscriptions.
+  private var subscriptions: Set<ConfigResource> = []
   public private(set) var partitionCount = 0
   /// In the order of their ids.
   public private(set) var brokers: [BrokerRegistration] = []
@@ -58,10 +60,9 @@ public struct MetadataImage: Sendable, Hashable {
   public func configs(of resource: ConfigResource) -> ConfigValues { self.configs[resource] ?? [:] }
   /// In the order of kind and name.
   public var configuredResources: [ConfigResource] { self.configs.keys.sorted() }
-  /// In the order of their names. Visits every configured resource.
-  public var clientSubscriptions: [ConfigValues] {
-    self.configs.keys.lazy.filter { $0.kind == .clientMetrics }.sorted().map(self.configs(of:))
-  }
+  /// In the order of their names.
+  public var clientSubscriptions: [ConfigValues] { self.subscriptions.sorted().map(self.configs(of:)) }
+  public var hasClientSubscriptions: Bool { !self.subscriptions.isEmpty }
 
   public func featureLevel(_ name: String) -> Int16? { self.features.first { $0.name == name }?.level }
   public var metadataVersion: Int16 { self.featureLevel(MetadataVersion.feature) ?? 0 }
@@ -209,6 +210,9 @@ public struct MetadataImage: Sendable, Hashable {
   private mutating func setConfig(_ resource: ConfigResource, _ name: String, _ value: String?, _ delta: inout MetadataDelta) {
     self.configs[resource, default: [:]][name] = value
     if self.configs[resource] == [:] { self.configs[resource] = nil }
+    if resource.kind == .clientMetrics {
+      if self.configs[resource] == nil { self.subscriptions.remove(resource) } else { self.subscriptions.insert(resource) }
+    }
     delta.changedConfigs.insert(resource)
   }
 

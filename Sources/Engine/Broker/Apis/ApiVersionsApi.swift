@@ -45,7 +45,9 @@ final class ApiVersionsApi<Env: Environment>: Sendable {
   private func apiVersionsResponse(_ error: ErrorCode, version: Int16, _ role: ListenerRole, isApus: Bool = false) -> ApiVersionsResponse {
     var response = ApiVersionsResponse(errorCode: error)
     if error == .invalidRequest { return response }
-    let hidden: [ApiKey] = self.node.config.monitoring.offersTelemetry ? [] : [.getTelemetrySubscriptions, .pushTelemetry]
+    // A Java client that sees these APIs asks for its subscription at every interval, and logs each response.
+    let offersTelemetry: Bool = self.node.config.monitoring.offersTelemetry && self.cache.catalog.image.hasClientSubscriptions
+    let hidden: [ApiKey] = offersTelemetry ? [] : [.getTelemetrySubscriptions, .pushTelemetry]
     response.apiKeys = self.routes.served(on: role).filter { (isApus || !$0.isPrivate) && !hidden.contains($0.key) }.map {
       .init(apiKey: $0.key.rawValue, minVersion: $0.advertisedMin, maxVersion: $0.versions.upperBound)
     }

@@ -56,7 +56,7 @@ final class ClientTelemetry<Env: Environment>: Sendable {
   }
 
   func identify(_ connectionID: UInt64, _ request: ApiVersionsRequest) {
-    guard self.config.offersTelemetry, !request.clientSoftwareName.isEmpty else { return }
+    guard self.config.offersTelemetry, self.cache.catalog.image.hasClientSubscriptions, !request.clientSoftwareName.isEmpty else { return }
     let software: (String, String) = (ClientPush.text(request.clientSoftwareName.utf8), ClientPush.text(request.clientSoftwareVersion.utf8))
     self.state.withLock { $0.software[connectionID] = software }
   }

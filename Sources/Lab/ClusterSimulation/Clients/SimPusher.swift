@@ -41,14 +41,20 @@ final class SimPusher: Sendable {
   func start() {
     if self.state.withLock({ $0.isStopped }) { return }
     _ = self.client.environment.schedule(after: .milliseconds(self.client.random(50...500))) {
-      self.client.anyPeer().call(GetTelemetrySubscriptionsRequest(), timeout: self.timeout) { result in
-        guard let order = try? result.get() else { return self.start() }
-        if order.requestedMetrics.isEmpty { self.subscribe() } else { self.push(order) }
+      let peer: Peer<WorldNode> = self.connect()
+      peer.call(GetTelemetrySubscriptionsRequest(), timeout: self.timeout) { result in
+        peer.close()
+        if let order = try? result.get(), !order.requestedMetrics.isEmpty { self.push(order) } else { self.subscribe() }
       }
     }
   }
 
   func stop() { self.state.withLock { $0.isStopped = true } }
+
+  /// A connection from before the subscription would not know the APIs.
+  private func connect() -> Peer<WorldNode> {
+    Peer(self.client.anyPeer().address, for: .data, clientID: self.client.name, environment: self.client.environment)
+  }
 
   private func subscribe() {
     let request: IncrementalAlterConfigsRequest = .init(resources: [
@@ -59,8 +65,9 @@ final class SimPusher: Sendable {
 
   /// All requests share a connection, so they reach one process in order.
   private func push(_ order: GetTelemetrySubscriptionsResponse) {
-    let peer: Peer<WorldNode> = self.client.anyPeer()
+    let peer: Peer<WorldNode> = self.connect()
     let outcomes: ResponseCollector<Outcome> = ResponseCollector(count: 5) {
+      peer.close()
       self.check($0)
       self.start()
     }

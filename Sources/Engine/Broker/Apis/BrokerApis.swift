@@ -48,7 +48,7 @@ final class BrokerApis<Env: Environment>: Sendable {
     (self.node, self.common, self.markerWriter) = (node, common, coordinators.markerWriter)
     self.traffic = Traffic(loops: node.environment.loops)
     self.telemetry = ClientTelemetry(node: node, cache: cache)
-    self.activity = ActivityApi(node: node, cache: cache, telemetry: self.telemetry)
+    self.activity = ActivityApi(node: node, cache: cache, telemetry: self.telemetry, coordinators: coordinators)
 
     let controllerClient = ControllerClient(node: node, channel: channel, metadata: shared.metadata, logWork: replicas.logWork)
     let producerIDs = ProducerIDBlock(node: node, controllerClient: controllerClient)

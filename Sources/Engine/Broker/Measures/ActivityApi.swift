@@ -1,6 +1,7 @@
 import AccessControl
 import Base
 import Environment
+import Groups
 import Metadata
 import Model
 import Synchronization
@@ -19,9 +20,10 @@ final class ActivityApi<Env: Environment>: Sendable {
   private let node: NodeContext<Env>
   private let cache: MetadataCache<Env>
   private let telemetry: ClientTelemetry<Env>
+  private let coordinators: CoordinatorManager<Env>
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, telemetry: ClientTelemetry<Env>) {
-    (self.node, self.cache, self.telemetry) = (node, cache, telemetry)
+  init(node: NodeContext<Env>, cache: MetadataCache<Env>, telemetry: ClientTelemetry<Env>, coordinators: CoordinatorManager<Env>) {
+    (self.node, self.cache, self.telemetry, self.coordinators) = (node, cache, telemetry, coordinators)
   }
 
   func handle(_ query: ActivityQuery, _ context: RequestContext<Env>, _ request: DescribeClusterRequest) {
@@ -55,7 +57,9 @@ final class ActivityApi<Env: Environment>: Sendable {
         return row
       }
     case .topicHistory: response.samples = samples.map { Self.row($0.time, $0.rates(of: image.topicID(name) ?? .zero)) }
-    case .groupHistory: response.samples = samples.map { Self.row($0.time, nil, lag: $0.lag(of: name)) }
+    case .groupHistory:
+      let isVisible: Bool = access.map { self.showsLag(of: name, to: $0) } ?? true
+      response.samples = samples.map { Self.row($0.time, nil, lag: $0.lag(of: name).flatMap { isVisible || $0 == 0 ? $0 : nil }) }
     case .topicRates:
       guard let latest = samples.last else { return DescribeClusterResponse() }
       response.samples = latest.topics.compactMap { id, rates in
@@ -65,6 +69,16 @@ final class ActivityApi<Env: Environment>: Sendable {
     case .applications: response.applications = self.telemetry.measures.applications.map { self.application($0) }
     }
     return response
+  }
+
+  /// A group's lag is a sum over its topics, so the user must be allowed to describe them all. Only its coordinator knows them.
+  private func showsLag(of group: String, to access: RequestAccess) -> Bool {
+    if access.allowsCluster(.describe, logsDenial: false) { return true }
+    let own: [GroupCommits] = (self.coordinators.groups.commits + self.coordinators.shares.commits).filter {
+      ExactName($0.group) == ExactName(group)
+    }
+    let topics: Set<String> = Set(own.flatMap { $0.commits }.map { $0.partition.topic })
+    return !topics.isEmpty && topics.allSatisfy { access.allows(.describe, .topic, $0, logsDenial: false) }
   }
 
   private static func row(_ time: Timestamp, _ rates: ActivityHistory.Rates?, lag: Int64? = nil, topic: String = "") -> Row {

@@ -60,8 +60,29 @@ def test_kafkas_reset_flags(run):
     cases = {"--shift-by -6": [1, 0], f"--to-datetime {moment}": [6, 6], "--by-duration PT2H59M": [8, 8], "--by-duration 1d": [0, 0]}
     for flags, expected in cases.items():
         assert [row["to"] for row in run(f"group reset-offsets billing --all-topics {flags} --dry-run --json")] == expected
-    for flags in ("--by-duration P1M", "--to-latest --all-topics --topic orders"):
+    for flags in ("--by-duration P1M", "--by-duration 60", "--to-latest --all-topics --topic orders"):
         assert run(f"group reset-offsets billing {flags}", check=False).returncode == 64
+
+
+@pytest.mark.parametrize(
+    ("line", "warning"),
+    [
+        ("audit --topic orders --shift-by 1", "there is no committed offset"),
+        ("audit --shift-by -11", "has no offset -1; using 0"),
+        ("audit --to-datetime 2099-01-01T00:00:00.000", "no record is that late"),
+        ("adit --topic orders --to-latest", "does not exist yet"),
+    ],
+)
+def test_a_surprising_reset_warns(run, line, warning):
+    assert warning in run(f"group reset-offsets {line} --dry-run").stderr
+
+
+def test_a_commit_past_the_end_is_not_taken_for_no_lag(broker, run):
+    consumer = Consumer({"bootstrap.servers": broker.address, "group.id": "ahead"})
+    consumer.commit(offsets=[TopicPartition("refunds", 0, 500)], asynchronous=False)
+    consumer.close()
+    for line in ("group list", "group describe --group ahead", "topic describe refunds"):
+        assert "500 is past the end of refunds-0" in run(line).stderr
 
 
 @pytest.mark.parametrize(("flag", "seconds"), [("--set", 50), ("--config", 55)])

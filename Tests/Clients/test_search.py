@@ -70,6 +70,8 @@ def payloads(found):
         ("--grep trace-4599", {"text": "trace-4599"}, []),
         ("--grep TRACE-4599 -i", {"text": "TRACE-4599", "ignoreCase": "true"}, [4_599]),
         ("--grep -12é -i", {"text": "-12é", "ignoreCase": "true"}, [12]),
+        ("--grep Zürich", {"text": "Zürich"}, [7]),
+        ("--grep ZÜRICH -i", {"text": "ZÜRICH", "ignoreCase": "true"}, [7]),
         ("--header retry", {"header": "retry"}, [0, 2_000, 4_000]),
         ("--header retry --header trace=Trace-0É", {"header": "retry\ntrace=Trace-0É"}, [0]),
         ("--field user.id=42", {"field": "user.id=42"}, range(42, COUNT, 1_000)),
@@ -96,6 +98,7 @@ def test_several_topics(broker):
             broker, "consume", "orders", "packed", "--from-beginning", "--count", 2 * COUNT, "--format", "%t ", *mode
         ).stdout.split()
         assert names.count("orders") == names.count("packed") == COUNT
+    assert len(run(broker, "consume", "orders,packed", "--key", "order-1", "--key", "order-2").stdout.splitlines()) == 4
     missing = run(broker, "consume", "orders", "odrers", "--key", "order-1", check=False)
     assert (missing.returncode, missing.stdout) == (1, "") and "odrers" in missing.stderr
 
@@ -213,6 +216,8 @@ def test_a_lost_broker_makes_results_incomplete_and_says_so(tmp_path):
         assert (payloads(found), found[0]["skipped"]) == (["hit 0"], [1])
         groups = run(node, "group", "list")
         assert " 1+ " in groups.stdout and "single-1 has no leader" in groups.stderr
+        # It must not wait for a leader.
+        assert "single-1 has no leader" in run(node, "group", "describe", "g", "--timeout", "1h").stderr
         assert "node 3" in get(node, "disks")["warnings"][0]
         for state, topic, partition in [
             ("under-replicated", "double", 1),

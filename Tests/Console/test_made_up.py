@@ -6,7 +6,7 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import expect
 
-from made_up import MARKUP, MadeUp
+from made_up import MARKUP, MadeUp, Refused
 from pages import Pages
 
 PAGES = {
@@ -118,3 +118,12 @@ def test_nothing_is_asked_for_that_nobody_sees(made_up, open_page):
     page.wait_for_timeout(1500)
     # Only what this page shows.
     assert {url.removeprefix(made_up.url) for url in asked} == {"/api/topics", "/api/usage", "/api/console", "/api/status"}
+
+
+def test_the_overview_needs_no_metadata_log(made_up, open_page, monkeypatch):
+    def as_kafka(*_, **__):
+        raise Refused("the brokers of this cluster do not let clients read the metadata log", 501)
+
+    open_page.expects_refusals = True
+    monkeypatch.setattr(MadeUp, "get_events", as_kafka)
+    expect(open_page(made_up.url, "#/").get_by_text("the brokers are not Apus")).to_be_visible()

@@ -17,6 +17,14 @@ public struct JSONFieldTest: Hashable, Sendable {
   /// Every matching document without a backslash contains these bytes.
   public var requiredBytes: [UInt8] { self.value?.withUnsafeBytes { Array(Scan.withoutTrailingZeros($0)) } ?? [] }
 
+  /// They come right after this: the last name of the path, with its closing quote. Nil if that may be an index.
+  public var requiredName: [UInt8]? {
+    guard let name = self.path.split(separator: UInt8(ascii: ".")).last, self.path.last != UInt8(ascii: "."),
+      Int(String(decoding: name, as: UTF8.self)) == nil
+    else { return nil }
+    return name + [UInt8(ascii: "\"")]
+  }
+
   public func matches(_ document: UnsafeRawBufferPointer) -> Bool {
     self.path.withUnsafeBytes { path in
       (self.value ?? []).withUnsafeBytes { value in
@@ -107,7 +115,7 @@ public struct JSONFieldTest: Hashable, Sendable {
       scanning: while end < count {
         switch bytes[end] {
         case UInt8(ascii: "\""):
-          end &+= 1
+          end = Self.skipPlainWords(bytes, from: end &+ 1)
           while end < count, bytes[end] != UInt8(ascii: "\"") { end &+= bytes[end] == UInt8(ascii: "\\") ? 2 : 1 }
         case UInt8(ascii: "{"), UInt8(ascii: "["): depth += 1
         case UInt8(ascii: "}"), UInt8(ascii: "]"): if depth == 0 { break scanning } else { depth -= 1 }
@@ -118,6 +126,19 @@ public struct JSONFieldTest: Hashable, Sendable {
       }
       self.position = min(end, count)
       return Bytes(rebasing: bytes[start..<self.position])
+    }
+
+    /// Passes eight bytes at a time, while none is a quote or a backslash.
+    private static func skipPlainWords(_ bytes: Bytes, from start: Int) -> Int {
+      let ones: UInt64 = 0x0101_0101_0101_0101
+      var end: Int = start
+      while end &+ 8 <= bytes.count {
+        let word: UInt64 = bytes.loadUnaligned(fromByteOffset: end, as: UInt64.self)
+        let (quotes, backslashes): (UInt64, UInt64) = (word ^ ones &* 0x22, word ^ ones &* 0x5C)
+        if ((quotes &- ones) & ~quotes | (backslashes &- ones) & ~backslashes) & ones << 7 != 0 { break }
+        end &+= 8
+      }
+      return end
     }
 
     /// `token` is a string with its quotes.

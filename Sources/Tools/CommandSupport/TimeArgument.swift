@@ -26,6 +26,7 @@ package struct TimeArgument: Hashable, Sendable {
 
   /// A duration before now, also in the ISO 8601 form of Kafka's scripts.
   package static func parseAge(_ argument: String) throws -> TimeArgument {
+    if argument.last?.isLetter != true { throw ValidationError("the duration needs a unit, as in 90m.") }
     guard argument.lowercased().hasPrefix("p") else { return try self.parseStrictly("-" + argument) }
     guard argument.lowercased().wholeMatch(of: #/p(?:\d+d)?(?:t(?:\d+h)?(?:\d+m)?(?:[\d.]+s)?)?/#) != nil else {
       throw ValidationError("write days, hours, minutes and seconds, as in P1DT2H30M5S.")

@@ -2,6 +2,8 @@ import Base
 import JSON
 import Testing
 
+@testable import ClusterAdmin
+
 @Suite struct JSONFieldTests {
   private static let document = #"""
     { "skip": {"id": 1, "s": "}\"]"}, "id": 9007199254740993, "price": 1.50, "n": 100, "ok": true, "none": null, "a.b": {"c": "dot"},
@@ -10,7 +12,7 @@ import Testing
 
   private func matches(_ condition: String, _ bytes: [UInt8] = Array(Self.document.utf8)) -> Bool {
     let parts = condition.split(separator: "=", omittingEmptySubsequences: false).map(String.init)
-    return bytes.withUnsafeBytes(JSONFieldTest(path: parts[0], value: parts.dropFirst().first).matches)
+    return bytes.withUnsafeBytes(FieldCondition(JSONFieldTest(path: parts[0], value: parts.dropFirst().first)).matches)
   }
 
   @Test(arguments: [
@@ -18,6 +20,9 @@ import Testing
     "user.tags=y", "user.tags[1]=y", "items.sku=b", ".items[].sku=a", "items.2.sku=b", "empty=",
   ])
   func found(condition: String) {
+    // Without a backslash, the byte search decides first.
+    let plain = Self.document.replacing(#"\u00e9"#, with: "é").replacing(#"\/"#, with: "/").replacing(#"\""#, with: "")
+    #expect(self.matches(condition, Array(plain.utf8)))
     #expect(self.matches(condition) && self.matches(condition, [0xEF, 0xBB, 0xBF] + Self.document.utf8))
   }
 

@@ -50,7 +50,7 @@ function applications(rows, choices) {
         latencyColumn('Produce', 'produce'),
         latencyColumn('Fetch', 'fetch', 'share_fetch'),
         { ...latencyColumn('Commit', 'commit'), isMinor: true },
-        eventColumn('Errors', ['record_error', 'failed_rebalance', 'failed_authentication'], true),
+        eventColumn('Errors', ['record_error', 'failed_authentication'], true),
         eventColumn('Retries', ['record_retry']),
         eventColumn('Connects', ['connection']),
         { ...numberColumn('Last push', (client) => client.ageMs, (age) => `${duration(age)} ago`), isMinor: true },

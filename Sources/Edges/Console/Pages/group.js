@@ -27,7 +27,8 @@ export default {
     const isShare = group.type === 'share';
     const clients = new Map(members.map((member) => [member.id, `${member.clientId} ${member.host}`]));
     return [
-      h('p', { class: 'answer' }, answer(lag(group), isShare)),
+      h('p', { class: 'answer' }, answer(lag(group), isShare),
+        offsets.some((row) => row.problem) && ' The lag may be too low: see the problems below.'),
       h('p', null, isShare && 'Share group. ', `${state}, coordinated by broker ${coordinator}`,
         assignor && `, partitions assigned by ${assignor}`, '.'),
       h('div', { class: 'choices' },

@@ -104,8 +104,8 @@ export class Live {
         else this.errors[loop.name] = error.message;
         // The session has ended. `about` reports how to log in.
         if (error.status === 401 && loop.name !== 'about') this.#restart(this.#loops.get('about'));
-        if (error.status === 403) this.#deny(loop);
-        every = error.status === 403 ? DENIED_INTERVAL : loop.isPart ? every : SECOND;
+        if (isWithheld(error)) this.#deny(loop);
+        every = isWithheld(error) ? DENIED_INTERVAL : loop.isPart ? every : SECOND;
         loop.newest = null;
       }
       this.#changed();
@@ -139,7 +139,7 @@ export class Live {
       newest = await ask('/api/events?limit=1', { signal: AbortSignal.any([signal, AbortSignal.timeout(PATIENCE)]) });
     } catch (error) {
       if (signal.aborted || error.isLost) throw error;
-      if (error.status === 403) loop.deniedUntil = performance.now() + DENIED_INTERVAL;
+      if (isWithheld(error)) loop.deniedUntil = performance.now() + DENIED_INTERVAL;
       return true;
     }
     loop.quiet = newest === loop.newest ? loop.quiet + 1 : 0;
@@ -148,3 +148,6 @@ export class Live {
     return loop.quiet < 2 || loop.quiet % 10 === 0;
   }
 }
+
+/** The user may not see it, or the cluster is Kafka and does not serve it. */
+const isWithheld = ({ status }) => status === 403 || status === 501;

@@ -51,7 +51,8 @@ export default {
           h('h2', { id: 'last' }, 'Last elections'),
           last.length > 0
             ? storyList(last, { choices, isCut: events.length === LOOKED_AT })
-            : h('p', { class: 'empty' }, events === DENIED ? 'Your ACLs do not allow this.' : 'No recent elections in the metadata log.'),
+            : h('p', { class: 'empty' },
+              events === DENIED ? 'Your ACLs do not allow this, or the brokers are not Apus.' : 'No recent elections in the metadata log.'),
           h('p', null, h('a', { href: place('events') }, 'All events')))),
       h('section', { 'aria-labelledby': 'nodes' },
         h('h2', { id: 'nodes' }, 'Nodes'),

@@ -207,8 +207,15 @@ public final class KafkaAdmin: Sendable {
   public func listOffsets(
     _ specs: [TopicPartition: OffsetSpec], readCommitted: Bool = false
   ) async throws(KafkaError) -> [TopicPartition: Result<ListedOffset, KafkaError>] {
+    try await self.listOffsets(specs, readCommitted: readCommitted, waitsForLeaders: true)
+  }
+
+  /// - Parameter waitsForLeaders: false fails a partition as soon as it has no leader, for reports that are needed during an outage.
+  package func listOffsets(
+    _ specs: [TopicPartition: OffsetSpec], readCommitted: Bool = false, waitsForLeaders: Bool
+  ) async throws(KafkaError) -> [TopicPartition: Result<ListedOffset, KafkaError>] {
     var results: [TopicPartition: Result<ListedOffset, KafkaError>] = [:]
-    try await self.perLeader(Array(specs.keys), "list offsets") { node, partitions throws(KafkaError) in
+    try await self.perLeader(Array(specs.keys), "list offsets", waitsForLeaders: waitsForLeaders) { node, partitions throws(KafkaError) in
       var request = ListOffsetsRequest(replicaId: -1, isolationLevel: readCommitted ? 1 : 0, timeoutMs: self.timeoutMs)
       request.topics = Self.grouped(partitions).map { topic, partitions in
         .init(name: topic, partitions: partitions.map { .init(partitionIndex: $0.partition, timestamp: specs[$0]!.wireValue) })
@@ -349,7 +356,7 @@ extension KafkaAdmin {
   ///
   /// `send` reports the failures of single partitions; `failed` gets those that stand in the end.
   func perLeader(
-    _ partitions: [TopicPartition], _ operation: String,
+    _ partitions: [TopicPartition], _ operation: String, waitsForLeaders: Bool = true,
     send: (Int32, [TopicPartition]) async throws(KafkaError) -> [TopicPartition: KafkaError],
     failed: (TopicPartition, KafkaError) -> Void
   ) async throws(KafkaError) {
@@ -357,8 +364,7 @@ extension KafkaAdmin {
     var last: [TopicPartition: KafkaError] = [:]
     do throws(KafkaError) {
       try await self.cluster.retrying(operation) { () throws(KafkaError) in
-        try await self.refresh(Array(Set(left.map(\.topic))))
-        let metadata = try await self.metadata()
+        let metadata = try await self.refresh(Array(Set(left.map(\.topic))))
         var byLeader: [Int32: [TopicPartition]] = [:]
         last = [:]
         for partition in left {
@@ -370,8 +376,10 @@ extension KafkaAdmin {
           } else if metadata.partition(partition.partition, of: partition.topic) == nil {
             // A partition that is not there will not come by waiting.
             last[partition] = KafkaError(.invalidArgument, "topic \(partition.topic) has no partition \(partition.partition)")
-          } else {
+          } else if waitsForLeaders {
             last[partition] = KafkaError(.leaderNotAvailable, about: "\(partition)")
+          } else {
+            failed(partition, KafkaError(.leaderNotAvailable, about: "\(partition)"))
           }
         }
         for (leader, partitions) in byLeader.sorted(by: { $0.key < $1.key }) {

@@ -28,8 +28,10 @@ package struct OffsetRanges: Sendable {
     left.removeAll { self.ranges[$0] != nil }
     if left.isEmpty { return }
     do throws(KafkaError) {
-      let ends = try await admin.listOffsets(Dictionary(left.map { ($0, .latest) }) { $1 }).compactMapValues { try? $0.get().offset }
-      let starts = ends.isEmpty ? [:] : try await admin.listOffsets(ends.mapValues { _ in .earliest })
+      let ends = try await admin.listOffsets(Dictionary(left.map { ($0, .latest) }) { $1 }, waitsForLeaders: false).compactMapValues {
+        try? $0.get().offset
+      }
+      let starts = ends.isEmpty ? [:] : try await admin.listOffsets(ends.mapValues { _ in .earliest }, waitsForLeaders: false)
       for (partition, end) in ends { self.ranges[partition] = OffsetRange(start: (try? starts[partition]?.get().offset) ?? 0, end: end) }
     } catch {
       (self.unreachable, self.failure) = (Set(left), error)

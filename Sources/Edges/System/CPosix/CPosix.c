@@ -174,6 +174,8 @@ int apus_lock_code(void) {
   return is_locked;
 }
 
-int apus_contains(const void *bytes, long count, const void *pattern, long pattern_count) {
-  return pattern_count == 0 || (count >= pattern_count && memmem(bytes, (size_t)count, pattern, (size_t)pattern_count) != NULL);
+long apus_find(const void *bytes, long count, const void *pattern, long pattern_count) {
+  if (pattern_count == 0) return 0;
+  const char *found = count < pattern_count ? NULL : memmem(bytes, (size_t)count, pattern, (size_t)pattern_count);
+  return found == NULL ? -1 : found - (const char *)bytes;
 }

@@ -31,8 +31,8 @@ package final class ConsoleAnswers: Sendable {
       return try await self.document(question)
     } catch let refusal as ConsoleRefusal {
       throw refusal
-    } catch let error as MetadataLogNotServed where error.isDenied {
-      throw ConsoleRefusal(403, error.description)
+    } catch let error as MetadataLogNotServed {
+      throw ConsoleRefusal(error.isDenied ? 403 : 501, error.description)
     } catch let error as KafkaError {
       throw ConsoleRefusal(Self.status(of: error), error.description)
     } catch let error as CommandFailure {

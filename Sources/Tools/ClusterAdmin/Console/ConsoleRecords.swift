@@ -43,7 +43,7 @@ struct ConsoleRecords {
       }
     consumer.assign([TopicPartition(topic: query.topic, partition: query.partition): start])
     var page = RecordPage(limit: query.limit)
-    let filter = try RecordFilter(key: query.key)
+    let filter = try RecordFilter(keys: query.key.map { [$0] } ?? [])
     var (next, end, scanned): (Int64?, Int64?, Int) = (nil, nil, 0)
     reading: while scanned < Self.scannedMax, let event = try await consumer.next() {
       switch event {

@@ -52,7 +52,8 @@ struct ConsoleSearch {
     self.range = try SearchRange(
       from: starts.first ?? .earliest, endOffset: arguments.optionalNumber("endOffset"), endTime: arguments.optionalNumber("endTime"))
     self.filter = try RecordFilter(
-      key: arguments.optionalText("key"), texts: lines("text"), ignoresCase: arguments.flag("ignoreCase"), headers: lines("header"),
+      keys: arguments.optionalText("key").map { [$0] } ?? [], texts: lines("text"), ignoresCase: arguments.flag("ignoreCase"),
+      headers: lines("header"),
       fields: lines("field"))
     self.cursor = try Cursor(arguments.optionalText("cursor") ?? "0", topic: self.topic)
     self.page = RecordPage(limit: Int(try arguments.optionalNumber("limit", in: 1...1_000) ?? 50))
@@ -71,11 +72,12 @@ struct ConsoleSearch {
     if self.cursor.spans.isEmpty {
       let rest: [TopicPartition] = online.filter { $0.partition >= first }
       let asked: [TopicPartition] = first == 0 ? rest : Array(rest.prefix(4 * Self.partitionCountMax))
-      let spans: [TopicPartition: SearchSpan] = try await self.range.spans(of: asked, readCommitted: isCommitted, admin)
+      var lost: Set<TopicPartition> = Set(offline)
+      let spans: [TopicPartition: SearchSpan] = try await self.range.spans(of: asked, readCommitted: isCommitted, offline: &lost, admin)
       let next: Int32 =
         (spans.keys.sorted().dropFirst(Self.partitionCountMax).first ?? rest.dropFirst(asked.count).first)?.partition ?? .max
       (self.cursor.first, self.cursor.spans) = (next, spans.filter { $0.key.partition < next })
-      skipped += offline.filter { $0.partition >= first && $0.partition < next }
+      skipped += lost.sorted().filter { $0.partition >= first && $0.partition < next }
       if first == 0 { total = spans.values.reduce(0) { $0 &+ $1.count } }
     }
     if !self.cursor.spans.isEmpty { try await self.read() }

@@ -52,13 +52,8 @@ package struct GroupOverview: Sendable, TableReport {
       var (row, positions): (Row, [GroupProgress.Position]) = (await Self.row(of: group, admin), [])
       row.parts.removeAll { topics?.contains($0.topic) == false }
       for (partition, offset) in group.committed.sorted(by: { $0.key < $1.key }) where topics?.contains(partition.topic) ?? true {
-        guard let leader = survey.metadata.partition(partition.partition, of: partition.topic)?.leader else { continue }
-        if leader < 0 {
-          // Asking for its offsets would only time out.
-          row.parts.append(Part(topic: partition.topic, problem: "\(partition) has no leader"))
-        } else {
-          positions.append(.init(partition, topicID: survey.metadata.topics[partition.topic]?.id ?? .zero, committed: offset))
-        }
+        guard let topic = survey.metadata.topics[partition.topic] else { continue }
+        positions.append(.init(partition, topicID: topic.id, committed: offset))
       }
       if topics != nil, row.parts.isEmpty, positions.isEmpty { continue }
       self.rows.append(row)
@@ -68,8 +63,7 @@ package struct GroupOverview: Sendable, TableReport {
     for (index, group) in progress.enumerated() {
       for (place, position) in group.positions.enumerated() {
         let found: GroupReport.Row? = result.rows[index]?[place]
-        let problem: String? =
-          found?.lag != nil ? nil : result.failure?.description ?? "the end offset of \(position.partition) is not known"
+        let problem: String? = found == nil ? result.failure?.description : found?.problem
         self.rows[index].parts.append(
           Part(topic: position.partition.topic, lag: found?.lag, milliseconds: found?.lagMilliseconds(now: now), problem: problem))
       }
@@ -105,8 +99,10 @@ package struct GroupOverview: Sendable, TableReport {
   package var json: JSONValue { .array(self.rows.map { $0.json }) }
   package var lines: [String] { Self.lines(self.rows) }
 
-  package var warnings: [String] {
-    Dictionary(grouping: self.rows) { $0.problem }.compactMap { problem, rows in
+  package var warnings: [String] { Self.warnings(self.rows) }
+
+  package static func warnings(_ rows: [Row]) -> [String] {
+    Dictionary(grouping: rows) { $0.problem }.compactMap { problem, rows in
       problem.map { "\(ClusterText.some(rows.map { $0.listing.name })): \($0)" }
     }.sorted()
   }

@@ -15,6 +15,13 @@ package enum GroupReport {
 
     package var lag: Int64? { self.end.flatMap { end in self.committed.map { max(0, end - $0) } } }
 
+    /// Why the lag is missing or misleading.
+    package var problem: String? {
+      guard let end else { return "\(self.partition) has no leader, or its end offset is not known" }
+      guard let committed, committed > end else { return nil }
+      return "the committed offset \(committed) is past the end of \(self.partition), \(end); records can be skipped"
+    }
+
     func lagMilliseconds(now: Int64) -> Int64? { self.lag == 0 ? 0 : self.oldest.map { max(0, now - $0) } }
   }
 
@@ -43,7 +50,7 @@ package enum GroupReport {
         ("topic", .string(row.partition.topic)), ("partition", .integer(Int64(row.partition.partition))),
         ("committed", ClusterText.json(row.committed)), ("end", ClusterText.json(row.end)), ("lag", ClusterText.json(row.lag)),
         ("lagMs", ClusterText.json(row.lagMilliseconds(now: now))),
-        ("member", row.member.map { .string($0.id) } ?? .null),
+        ("member", row.member.map { .string($0.id) } ?? .null), ("problem", ClusterText.json(row.problem)),
       ])
     }
     return Self.json(group, offsets: offsets)

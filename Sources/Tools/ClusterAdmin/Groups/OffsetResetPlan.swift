@@ -14,7 +14,7 @@ package struct OffsetResetPlan {
   /// Only `current` can give an offset outside the log.
   package private(set) var targets: [TopicPartition: Int64] = [:]
   let ends: [TopicPartition: Int64]
-  /// For listed offsets that the log lacks.
+  /// Where the result may not be what was meant.
   package private(set) var warnings: [String] = []
 
   package init(_ target: Target, of partitions: [TopicPartition], _ offsets: GroupOffsets, _ admin: KafkaAdmin) async throws {
@@ -38,8 +38,15 @@ package struct OffsetResetPlan {
         case .listed(let listed): listed[partition] ?? current
         }
       let offset: Int64 = target == .current ? wanted : min(max(wanted, start), end)
-      if offset != wanted, case .listed = target { self.warnings.append("\(partition) has no offset \(wanted); using \(offset).") }
+      if offset != wanted { self.warnings.append("\(partition) has no offset \(wanted); using \(offset).") }
       self.targets[partition] = offset
     }
+    func warn(_ reason: String, _ affected: [TopicPartition]) {
+      if !affected.isEmpty { self.warnings.append("\(ClusterText.some(affected.map { "\($0)" })): \(reason).") }
+    }
+    if case .shift = target {
+      warn("there is no committed offset, so the shift starts at the end", partitions.filter { offsets.current[$0] == nil })
+    }
+    if case .time = target { warn("no record is that late, so the offset is the end", partitions.filter { found[$0] == nil }) }
   }
 }

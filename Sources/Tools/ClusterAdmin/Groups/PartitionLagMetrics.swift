@@ -26,7 +26,9 @@ struct PartitionLagMetrics: Sendable {
   var kafkaFamilies: [MetricFamily] {
     var members: MetricFamily = .init("kafka_consumergroup_members", .gauge, "Members of the group.")
     for group in self.groups { if let count = group.memberCount { members.add(Double(count), ("consumergroup", group.group)) } }
-    return [members] + self.withSum("lag", "Lag") { $0.lag } + self.withSum("current_offset", "Committed offset") { $0.committed }
+    // It is negative there if the commit is past the end.
+    let lags: [MetricFamily] = self.withSum("lag", "Lag") { row in row.end.flatMap { end in row.committed.map { end &- $0 } } }
+    return [members] + lags + self.withSum("current_offset", "Committed offset") { $0.committed }
   }
 
   private func withSum(_ name: String, _ meaning: String, _ value: (GroupReport.Row) -> Int64?) -> [MetricFamily] {

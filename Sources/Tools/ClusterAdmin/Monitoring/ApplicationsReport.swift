@@ -61,7 +61,7 @@ package struct ApplicationsReport: TableReport {
       }
       let cells: [String] = [
         row.clientID, "\(row.instanceCount)", latency("produce"), latency("fetch"), latency("commit"),
-        count("record_error", "failed_rebalance", "failed_authentication"), count("record_retry"), count("connection"),
+        count("record_error", "failed_authentication"), count("record_retry"), count("connection"),
         Readable.age(row.age),
         row.software.joined(separator: ", "),
       ]

@@ -23,10 +23,20 @@ package struct ClientSubscriptions: TableReport {
     }
   }
 
+  /// When a new subscription takes effect.
+  package static func advice(isFirst: Bool) -> String {
+    isFirst
+      ? "This is the cluster's first subscription. Running clients push only after a restart."
+      : "Running clients notice within a minute, and push after one more interval."
+  }
+
   /// Creates or replaces one. Without `metrics`, it collects latency and errors.
   package static func set(
     _ name: String, metrics: [String], interval: Duration, match: [String], validateOnly: Bool = false, _ admin: KafkaAdmin
   ) async throws {
+    for prefix in metrics where prefix != "*" && (prefix.contains("*") || prefix.hasPrefix("producer") || prefix.hasPrefix("consumer")) {
+      throw CommandFailure("no metric begins with '\(prefix)': use * alone, or a prefix such as \(ClientSeries.namePrefix)producer.")
+    }
     let keys: ClientMetricsKeys = Keys.clientMetrics
     let changes: [String: ConfigChange] = [
       keys.metrics.name: .set((metrics.isEmpty ? ClientSignals.prefixes : metrics).joined(separator: ",")),

@@ -8,23 +8,24 @@ import Records
 package struct RecordFilter: Sendable {
   private typealias Bytes = UnsafeRawBufferPointer
 
-  private let key: [UInt8]?
-  /// In lower case if the case is ignored.
-  private let texts: [[UInt8]]
+  /// Any of them.
+  private let keys: [[UInt8]]
+  /// Each in all its spellings, and in lower case if the case is ignored.
+  private let texts: [[[UInt8]]]
   private let ignoresCase: Bool
   private var headers: [(name: [UInt8], value: [UInt8]?)] = []
-  private var fields: [(test: JSONFieldTest, required: [UInt8])] = []
+  private var fields: [FieldCondition] = []
 
   /// - Parameters:
   ///   - texts: each must be in the key, the value or a header's value.
   ///   - headers: `name` or `name=value`.
   ///   - fields: `path` or `path=value`.
   package init(
-    key: String? = nil, texts: [String] = [], ignoresCase: Bool = false, headers: [String] = [], fields: [String] = []
+    keys: [String] = [], texts: [String] = [], ignoresCase: Bool = false, headers: [String] = [], fields: [String] = []
   ) throws(CommandFailure) {
     if texts.contains("") { throw CommandFailure("the text to search for is empty") }
-    (self.key, self.ignoresCase) = (key.map { Array($0.utf8) }, ignoresCase)
-    self.texts = texts.map { Array((ignoresCase ? $0.lowercased() : $0).utf8) }
+    (self.keys, self.ignoresCase) = (keys.map { Array($0.utf8) }, ignoresCase)
+    self.texts = texts.map { Self.spellings(of: $0, ignoresCase: ignoresCase) }
     for header in headers {
       let (name, value): (String, String?) = try Self.split(header, "a header as NAME or NAME=VALUE")
       self.headers.append((Array(name.utf8), value.map { Array($0.utf8) }))
@@ -37,9 +38,22 @@ package struct RecordFilter: Sendable {
       }
       var wanted: String? = value
       if let value, case .string(let unquoted)? = try? JSONParser.parse(value) { wanted = unquoted }
-      let test: JSONFieldTest = JSONFieldTest(path: path, value: wanted)
-      self.fields.append((test, test.requiredBytes))
+      self.fields.append(FieldCondition(JSONFieldTest(path: path, value: wanted)))
     }
+  }
+
+  /// Python and others write each character outside ASCII as a JSON escape, such as `\u00c4`.
+  private static func spellings(of text: String, ignoresCase: Bool) -> [[UInt8]] {
+    let lower: String = text.lowercased()
+    let cases: [String] = ignoresCase ? [text, lower, text.uppercased(), lower.prefix(1).uppercased() + lower.dropFirst()] : [text]
+    let escaped: [String] = cases.flatMap { text in
+      [false, true].map { isUpper in
+        text.utf16.map { unit -> String in
+          unit < 0x80 ? String(Unicode.Scalar(UInt8(unit))) : "\\u" + String(0x10000 + Int(unit), radix: 16, uppercase: isUpper).dropFirst()
+        }.joined()
+      }
+    }
+    return Array(Set(([text] + escaped).map { Array((ignoresCase ? $0.lowercased() : $0).utf8) }))
   }
 
   private static func split(_ text: String, _ form: String) throws(CommandFailure) -> (String, String?) {
@@ -48,14 +62,14 @@ package struct RecordFilter: Sendable {
     return (String(parts[0]), parts.count == 2 ? String(parts[1]) : nil)
   }
 
-  package var isEmpty: Bool { self.key == nil && self.texts.isEmpty && self.headers.isEmpty && self.fields.isEmpty }
+  package var isEmpty: Bool { self.keys.isEmpty && self.texts.isEmpty && self.headers.isEmpty && self.fields.isEmpty }
 
-  /// Calls `body` for each match, until it returns false. One look at a whole batch rules most batches out.
+  /// Calls `body` for each match, until it returns false. Text is first looked for in the whole batch, which rules most out.
   package func forEachMatch(in batch: ConsumedBatch, _ body: (StoredRecord) -> Bool) throws(KafkaError) {
     let (isLogAppendTime, isEmpty): (Bool, Bool) = (batch.view.header.attributes.isLogAppendTime, self.isEmpty)
     var isCandidate: Bool = isEmpty
     try batch.forEachRaw { offset, timestamp, raw, bytes in
-      isCandidate = isCandidate || self.mayMatch(bytes)
+      isCandidate = isCandidate || self.texts.allSatisfy { self.hasText($0, bytes) }
       if !isCandidate { return false }
       let record: StoredRecord = StoredRecord(
         partition: batch.partition, offset: offset, timestamp: timestamp, isLogAppendTime: isLogAppendTime, raw: raw, bytes: bytes)
@@ -63,13 +77,8 @@ package struct RecordFilter: Sendable {
     }
   }
 
-  private func mayMatch(_ batch: Bytes) -> Bool {
-    self.texts.allSatisfy { self.hasText($0, batch) }
-      && self.fields.allSatisfy { Self.has($0.required, batch) || Self.has([UInt8(ascii: "\\")], batch) }
-  }
-
   private func matches(_ record: StoredRecord) -> Bool {
-    if let key, !Self.equal(key, record.key) { return false }
+    if !self.keys.isEmpty, !self.keys.contains(where: { Self.equal($0, record.key) }) { return false }
     for header in self.headers {
       var isFound: Bool = false
       record.forEachHeader { name, value in
@@ -82,11 +91,16 @@ package struct RecordFilter: Sendable {
       record.forEachHeader { _, value in isFound = isFound || self.hasText(text, value) }
       if !isFound { return false }
     }
-    return self.fields.allSatisfy { record.value.map($0.test.matches) ?? false }
+    for field in self.fields { guard let value = record.value, field.matches(value) else { return false } }
+    return true
   }
 
-  private func hasText(_ text: [UInt8], _ bytes: Bytes?) -> Bool {
+  private func hasText(_ spellings: [[UInt8]], _ bytes: Bytes?) -> Bool {
     guard let bytes else { return false }
+    return spellings.contains { self.hasSpelling($0, bytes) }
+  }
+
+  private func hasSpelling(_ text: [UInt8], _ bytes: Bytes) -> Bool {
     guard self.ignoresCase else { return Self.has(text, bytes) }
     if text.contains(where: { $0 >= 0x80 }) {
       return Array(String(decoding: bytes, as: UTF8.self).lowercased().utf8).withUnsafeBytes { Self.has(text, $0) }
@@ -97,7 +111,7 @@ package struct RecordFilter: Sendable {
     }
   }
 
-  private static func has(_ part: [UInt8], _ bytes: Bytes) -> Bool { apus_contains(bytes.baseAddress, bytes.count, part, part.count) != 0 }
+  private static func has(_ part: [UInt8], _ bytes: Bytes) -> Bool { apus_find(bytes.baseAddress, bytes.count, part, part.count) >= 0 }
 
   private static func equal(_ wanted: [UInt8], _ bytes: Bytes?) -> Bool { bytes?.count == wanted.count && bytes!.elementsEqual(wanted) }
 }

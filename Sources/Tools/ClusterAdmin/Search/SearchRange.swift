@@ -1,5 +1,7 @@
 import KafkaClient
 
+import enum Model.ErrorCode
+
 /// The part of a partition that a search has yet to read.
 package struct SearchSpan: Hashable, Sendable {
   /// Timestamps are not in order. So a search goes on until this many records in a row are past its end time.
@@ -58,19 +60,28 @@ package struct SearchRange: Sendable {
     return (online.sorted(), offline.sorted())
   }
 
-  /// Leaves out the partitions with nothing in the range.
-  package func spans(of partitions: [TopicPartition], readCommitted: Bool, _ admin: KafkaAdmin) async throws -> [TopicPartition: SearchSpan]
+  /// Leaves out the partitions with nothing in the range. Those without a leader are added to `offline`.
+  package func spans(of partitions: [TopicPartition], readCommitted: Bool, offline: inout Set<TopicPartition>, _ admin: KafkaAdmin)
+    async throws -> [TopicPartition: SearchSpan]
   {
     if partitions.isEmpty { return [:] }
     func list(_ spec: OffsetSpec) async throws -> [TopicPartition: Int64] {
-      try await admin.offsets(spec, of: partitions, readCommitted: readCommitted).filter { $0.value >= 0 }
+      let specs: [TopicPartition: OffsetSpec] = Dictionary(partitions.map { ($0, spec) }) { $1 }
+      var offsets: [TopicPartition: Int64] = [:]
+      for (partition, result) in try await admin.listOffsets(specs, readCommitted: readCommitted, waitsForLeaders: false) {
+        do throws(KafkaError) { offsets[partition] = try result.get().offset } catch {
+          guard error.code == .leaderNotAvailable else { throw error }
+          offline.insert(partition)
+        }
+      }
+      return offsets.filter { $0.value >= 0 }
     }
     let ends: [TopicPartition: Int64] = try await list(.latest)
     let starts: [TopicPartition: Int64] =
       if case .timestamp(let time) = self.start { try await list(.timestamp(time)) } else { try await list(.earliest) }
     let late: [TopicPartition: Int64] = if let endTime { try await list(.timestamp(endTime)) } else { [:] }
     var spans: [TopicPartition: SearchSpan] = [:]
-    for (partition, end) in ends {
+    for (partition, end) in ends where !offline.contains(partition) {
       let wanted: Int64 =
         switch self.start {
         case .earliest, .timestamp: 0

@@ -29,10 +29,10 @@ package struct PartitionMeasures {
     if leaders.isEmpty { return [:] }
     let unserved = await Self.unserved(leaders, admin)
     let served = leaders.filter { !unserved.contains($0.key) }
-    for (partition, result) in try await admin.listOffsets(served.mapValues { _ in .earliest }) {
+    for (partition, result) in try await admin.listOffsets(served.mapValues { _ in .earliest }, waitsForLeaders: false) {
       measures[partition, default: PartitionMeasures()].start = try? result.get().offset
     }
-    for (partition, result) in try await admin.listOffsets(served.mapValues { _ in .latest }) {
+    for (partition, result) in try await admin.listOffsets(served.mapValues { _ in .latest }, waitsForLeaders: false) {
       measures[partition, default: PartitionMeasures()].end = try? result.get().offset
     }
     // A leader may have been replaced while the offsets were listed.

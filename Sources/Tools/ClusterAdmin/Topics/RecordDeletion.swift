@@ -30,10 +30,10 @@ package struct RecordDeletion {
 
 extension KafkaAdmin {
   /// The offset of each partition, or -1 where no record matches. Throws if any lookup fails.
-  package func offsets(_ spec: OffsetSpec, of partitions: [TopicPartition], readCommitted: Bool = false) async throws -> [TopicPartition:
+  package func offsets(_ spec: OffsetSpec, of partitions: [TopicPartition]) async throws -> [TopicPartition:
     Int64]
   {
-    try await self.listOffsets(Dictionary(partitions.map { ($0, spec) }) { $1 }, readCommitted: readCommitted).mapValues {
+    try await self.listOffsets(Dictionary(partitions.map { ($0, spec) }) { $1 }).mapValues {
       try $0.get().offset
     }
   }

@@ -87,7 +87,9 @@ struct ConsumeCommand: AsyncParsableCommand {
     if let format { do { _ = try RecordFormat(format) } catch { throw ValidationError("\(error).") } }
   }
 
-  private var topics: [String] { Set(self.names).sorted() }
+  private var topics: [String] {
+    Set(self.names.flatMap { $0.split(separator: ",", omittingEmptySubsequences: false).map(String.init) }).sorted()
+  }
 
   private func printer() throws -> RecordPrinter {
     let format: RecordFormat? = self.json ? nil : try RecordFormat(self.format ?? "%s\\n")

@@ -5,8 +5,10 @@ import KafkaClient
 
 /// The options of `apus consume` that select records, and that end the reading.
 struct SearchOptions: ParsableArguments {
-  @Option(name: .long, parsing: .unconditional, help: ArgumentHelp("Only records with exactly this key.", valueName: "key"))
-  var key: String?
+  @Option(
+    name: .long, parsing: .unconditionalSingleValue,
+    help: ArgumentHelp("Only records with exactly this key; repeat it for any of several.", valueName: "key"))
+  var key: [String] = []
   @Option(
     name: .long, parsing: .unconditionalSingleValue,
     help: ArgumentHelp("Only records with this literal text in the key, the value or a header; may be repeated.", valueName: "text"))
@@ -31,7 +33,7 @@ struct SearchOptions: ParsableArguments {
 
   func filter() throws -> RecordFilter {
     do {
-      return try RecordFilter(key: self.key, texts: self.grep, ignoresCase: self.ignoreCase, headers: self.header, fields: self.field)
+      return try RecordFilter(keys: self.key, texts: self.grep, ignoresCase: self.ignoreCase, headers: self.header, fields: self.field)
     } catch {
       throw ValidationError(TerminalText.escaped("\(error)."))
     }

@@ -12,7 +12,10 @@ struct SearchRun: Sendable {
   func run(topics: [String], partitions numbers: [Int32], _ base: ConsumerConfiguration) async throws {
     let (spans, offline): ([TopicPartition: SearchSpan], [TopicPartition]) = try await ClusterCommand.withAdmin(base.client) { admin in
       let partitions = try await SearchRange.partitions(of: topics, numbers: numbers, admin)
-      return (try await self.range.spans(of: partitions.online, readCommitted: base.readCommitted, admin), partitions.offline)
+      var offline: Set<TopicPartition> = Set(partitions.offline)
+      return (
+        try await self.range.spans(of: partitions.online, readCommitted: base.readCommitted, offline: &offline, admin), offline.sorted()
+      )
     }
     var configuration: ConsumerConfiguration = base
     configuration.offsetReset = .earliest

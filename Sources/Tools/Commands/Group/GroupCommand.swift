@@ -21,7 +21,7 @@ struct GroupList: AsyncParsableCommand {
     commandName: "list", abstract: "List groups with their states and lag.",
     discussion: """
       LAG counts the records after the committed offsets. BEHIND is the age of the oldest of them, and needs READ on the topics. A + \
-      marks a lag that leaves out unavailable partitions. A - means unknown, or that the group has committed nothing.
+      marks a lag that may be too low, with a warning. A - means unknown, or that the group has committed nothing.
 
       Exit codes: 0 success; 1 cluster unreachable or unknown --topic; 64 usage error.
       """)

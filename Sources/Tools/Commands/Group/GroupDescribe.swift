@@ -18,10 +18,14 @@ struct GroupDescribe: AsyncParsableCommand {
       Exit codes: 0 success; 1 a group was not found, or cluster unreachable; 64 usage error.
       """)
 
-  @Argument(help: "Group ids.") var names: [String] = []
+  @Argument(help: "Group ids.") var ids: [String] = []
+  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A group id, as in Kafka's script.", valueName: "id"))
+  var group: [String] = []
   @Flag(name: .long, help: "Describe every group.") var allGroups: Bool = false
   @Flag(name: .long, help: "Print a JSON object; with several ids or --all-groups, an array of them.") var json = false
   @OptionGroup var client: ClientOptions
+
+  private var names: [String] { self.ids + self.group }
 
   func validate() throws { if self.names.isEmpty != self.allGroups { throw ValidationError("Specify either group ids or --all-groups.") } }
 
@@ -62,6 +66,7 @@ struct GroupDescribe: AsyncParsableCommand {
     var reader = LagReader()
     let rows = try await GroupReport.rows(of: group, reader: &reader, admin)
     let now = WallClock.milliseconds()
+    for problem in rows.compactMap(\.problem).prefix(5) { StandardError.line("Warning: group \(name): \(problem)") }
     if self.json { return GroupReport.json(group, rows, now: now) }
     output.line("Group \(group.name): \(group.state), \(group.members.count) members"
       + (group.assignor.isEmpty ? "" : ", assigned by \(group.assignor)") + ", coordinated by broker \(group.coordinator)")

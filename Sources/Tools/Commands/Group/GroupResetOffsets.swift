@@ -89,6 +89,7 @@ struct GroupResetOffsets: AsyncParsableCommand {
       }
       let plan = try await OffsetResetPlan(self.target(listed), of: partitions, offsets, admin)
       let targets = plan.targets
+      if offsets.group == nil, committed.isEmpty { StandardError.line("Note: group \(self.name) does not exist yet; a reset creates it.") }
       for warning in plan.warnings { StandardError.line("Warning: \(warning)") }
       if self.export {
         var output = StandardOutput()

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterAdmin
 import CommandSupport
+import KafkaClient
 
 /// `apus telemetry`
 struct TelemetryCommand: AsyncParsableCommand {
@@ -17,7 +18,7 @@ struct TelemetrySubscribe: AsyncParsableCommand {
     discussion: """
       Example: apus telemetry subscribe billing --match 'client_id=billing-.*' --interval 10s
 
-      Running clients notice within a minute, and push after one more interval.
+      Restart the clients that connected while the cluster had no subscription. Others notice within a minute.
 
       Exit codes: 0 success; 1 request rejected; 64 usage error.
       """)
@@ -36,11 +37,18 @@ struct TelemetrySubscribe: AsyncParsableCommand {
   var match: [String] = []
   @OptionGroup var client: ClientOptions
 
-  func validate() throws { try NameCheck.validate([self.name]) }
+  func validate() throws {
+    try NameCheck.validate([self.name])
+    guard (.milliseconds(100) ... .seconds(3_600)).contains(self.interval.duration) else {
+      throw ValidationError("--interval must be from 100ms to 1h. A number without a unit counts seconds.")
+    }
+  }
 
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
+      let isFirst: Bool = try await MonitoringAdmin(admin).subscriptions().isEmpty
       try await ClientSubscriptions.set(self.name, metrics: self.metrics, interval: self.interval.duration, match: self.match, admin)
+      StandardError.line("Note: " + ClientSubscriptions.advice(isFirst: isFirst))
     }
   }
 }
@@ -63,7 +71,9 @@ struct TelemetryClients: AsyncParsableCommand {
     try await TopicCommand.withAdmin(self.client) { admin in
       let report: ApplicationsReport = try await ApplicationsReport(admin)
       Listing.print(report, json: self.json)
-      if !self.json, report.lines.isEmpty { StandardError.line("No client has pushed metrics; see `apus telemetry subscribe`.") }
+      if !self.json, report.lines.isEmpty {
+        StandardError.line("No client has pushed metrics. That needs a subscription, a client started after it, and one interval.")
+      }
     }
   }
 }

@@ -41,8 +41,10 @@ struct TopicDescribe: AsyncParsableCommand {
         if hasFailed { throw ExitCode.failure }
         return
       }
-      let consumers = await self.consumers(of: topics, admin.cluster.configuration)
       let measures = try await PartitionMeasures.take(of: topics, admin)
+      // That waits for a failed leader to be replaced.
+      if !topics.isEmpty { topics = zip(topics, try await admin.describeTopics(topics.map(\.name))).map { (try? $1.get()) ?? $0 } }
+      let consumers = await self.consumers(of: topics, admin.cluster.configuration)
       var output = StandardOutput()
       if self.json {
         var described: [JSONValue] = []
@@ -55,7 +57,10 @@ struct TopicDescribe: AsyncParsableCommand {
         for (index, topic) in topics.enumerated() {
           if index > 0 { output.line("") }
           for line in Self.text(topic, try await Self.configs(of: topic, admin), measures) { output.line(line) }
-          if let groups = consumers?[topic.name] { for line in [""] + GroupOverview.lines(groups) { output.line(line) } }
+          guard let groups = consumers?[topic.name] else { continue }
+          for line in [""] + GroupOverview.lines(groups) { output.line(line) }
+          output.flush()
+          for warning in GroupOverview.warnings(groups) { StandardError.line("Warning: \(warning)") }
         }
       }
       output.flush()

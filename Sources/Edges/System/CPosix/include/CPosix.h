@@ -45,5 +45,5 @@ void apus_share_malloc_arena(void);
 /// instead, so that the kernel counts it as recently used, and returns 0.
 int apus_lock_code(void);
 
-/// Whether the `count` bytes contain the pattern.
-int apus_contains(const void *bytes, long count, const void *pattern, long pattern_count);
+/// The index of the pattern in the `count` bytes, or -1.
+long apus_find(const void *bytes, long count, const void *pattern, long pattern_count);

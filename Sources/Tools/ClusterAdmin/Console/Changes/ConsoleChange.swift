@@ -76,9 +76,10 @@ struct ConsoleChange {
       name, metrics: list("metrics"), interval: interval ?? ClientSubscriptions.defaultInterval, match: list("match"),
       validateOnly: self.isPreview, self.admin)
     guard self.isPreview else { return Effect() }
-    let verb: String = try await MonitoringAdmin(self.admin).subscriptions().contains(name) ? "Replaces" : "Creates"
+    let existing: [String] = try await MonitoringAdmin(self.admin).subscriptions()
+    let verb: String = existing.contains(name) ? "Replaces" : "Creates"
     return Effect(sentences: [
-      "\(verb) the subscription \(name).", "Running clients notice within a minute, and push after one more interval.",
+      "\(verb) the subscription \(name).", ClientSubscriptions.advice(isFirst: existing.isEmpty),
     ])
   }
 

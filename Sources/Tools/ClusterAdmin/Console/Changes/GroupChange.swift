@@ -1,5 +1,7 @@
+import Base
 import CommandSupport
 import Console
+import JSON
 import KafkaClient
 
 /// The console's changes to the group `name`. `topic` and `partition` narrow them.
@@ -36,11 +38,22 @@ struct GroupChange {
     }
   }
 
+  /// A checksum of the committed offsets and of the topics' IDs.
+  private func state(of partitions: [TopicPartition]) async throws -> String {
+    let ids: [String] = try await self.change.admin.describeTopics(Set(partitions.map { $0.topic }).sorted()).map { try $0.get().id ?? "" }
+    let text: String = (ids + partitions.map { "\(self.offsets.current[$0]?.offset ?? -1)" }).joined(separator: ",")
+    return String(Array(text.utf8).withUnsafeBytes { CRC32C.checksum($0) })
+  }
+
   func resetOffsets() async throws -> Effect {
     if let obstacle = self.offsets.obstacle { throw ConsoleRefusal(409, obstacle + RemainingMembers.advice(self.offsets.group)) }
     let pinned: [TopicPartition: Int64]? = try self.change.pinnedOffsets()
     let partitions: [TopicPartition] = if let pinned { pinned.keys.sorted() } else { try await self.selection() }
     if partitions.isEmpty { throw CommandFailure("group \(self.name) has no committed offsets: specify a topic") }
+    let state: String = try await self.state(of: partitions)
+    if let previewed = try self.arguments.optionalText("state"), previewed != state {
+      throw ConsoleRefusal(409, "the offsets or topics of group \(self.name) have changed since the preview; nothing was reset")
+    }
     let plan: OffsetResetPlan = try await OffsetResetPlan(
       pinned.map { .listed($0) } ?? self.target(), of: partitions, self.offsets, self.change.admin)
     guard self.change.isPreview else {
@@ -51,8 +64,9 @@ struct GroupChange {
     let repeated: String = ClusterText.counted(Int(moves.filter { $0 < 0 }.reduce(0, &-)), "record")
     let lag: String = ClusterText.counted(Int(plan.targets.reduce(0) { $0 &+ (plan.ends[$1.key] ?? $1.value) &- $1.value }), "record")
     var effect: Effect = Effect(
-      sentences: ["Group \(self.name) skips \(skipped), and reads \(repeated) again.", "Its lag in these partitions becomes \(lag)."],
-      isDestructive: true, details: self.offsets.table(of: partitions, to: plan.targets).lines)
+      sentences: ["Group \(self.name) skips \(skipped), and reads \(repeated) again.", "Its lag in these partitions becomes \(lag)."]
+        + plan.warnings.prefix(5),
+      isDestructive: true, details: self.offsets.table(of: partitions, to: plan.targets).lines, pinned: [("state", .string(state))])
     effect.pin(plan.targets)
     return effect
   }

@@ -123,6 +123,14 @@ def test_a_client_changes_brokers_and_its_text_stays_text(cluster, tools):
     assert {name for name in Scraped(*texts).types if name.startswith("apus_client_")} | {"apus_client_latency_seconds"} == documented
 
 
+def test_a_debug_bundle_hides_the_client_ids(cluster, tmp_path):
+    assert RawClient(cluster, "payroll-app").push(payload("y", 1)) == "NONE"
+    wait_until(lambda: "payroll-app" in metrics(cluster)[0], "the push", 10)
+    cluster.apus("debug", "bundle", "--http", cluster.nodes[1].settings["http.listener"], "--output", tmp_path / "bundle.tar.gz")
+    archive = gzip.decompress((tmp_path / "bundle.tar.gz").read_bytes())
+    assert b"apus_client_instances{" in archive and b"payroll" not in archive
+
+
 def test_bad_pushes_are_rejected(cluster):
     client = RawClient(cluster)
     assert client.push(bytes(100_001)) == "TELEMETRY_TOO_LARGE"

@@ -19,6 +19,9 @@ REGRESSIONS = [
     # The first two lost leader epochs on a full disk. In the others, a disk failed while a follower skipped the remote log.
     (seed, "--seconds 75 --load mixed --faults all --conditions leader-policy,share-groups,tiered-storage")
     for seed in (9304300, 9304319, 9304337, 9304341)
+] + [
+    # A topic was deleted while its replica moved to another log directory.
+    (9304402, "--seconds 75 --load mixed --faults all --conditions log-dirs,leader-policy,mistakes,share-groups,tiered-storage"),
 ]
 
 

@@ -115,7 +115,8 @@ struct ReplicaMove<Env: Environment>: Sendable {
   }
 
   private func abandon(_ error: StorageError?) {
-    if let error {
+    // A deleted topic takes its files away from under the copy.
+    if let error, !self.partition.isDeleted {
       let what = "moving \(self.partition.topicPartition) to \(self.target.path)"
       self.services.node.events.record(.backgroundWorkFailed(what: what, cause: error))
     }

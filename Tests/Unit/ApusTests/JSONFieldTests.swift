@@ -29,6 +29,16 @@ import Testing
   @Test(arguments: ["id=1", "id=9007199254740992", "n=1", "user.id=4", "use", "user.id.x", "sku", "items.0.sku=b", "items.3", "a", "ok="])
   func notFound(condition: String) { #expect(!self.matches(condition)) }
 
+  @Test(arguments: [1, 2, 15, 16]) func aNameIsFoundAtEveryPosition(length: Int) {
+    let name = String(repeating: "n", count: length)
+    for before in 0..<40 {
+      for after in 0..<20 {
+        let bytes = Array(repeating: 32, count: before) + Array("{\"\(name)\":1}".utf8) + Array(repeating: 32, count: after)
+        #expect(self.matches("\(name)=1", bytes))
+      }
+    }
+  }
+
   @Test func damagedTextEndsTheScan() {
     var generator = SeededGenerator(seed: 1)
     for _ in 0..<3_000 {

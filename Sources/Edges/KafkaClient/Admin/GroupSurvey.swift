@@ -24,14 +24,13 @@ package struct GroupSurvey: Sendable {
 
   package init(_ admin: KafkaAdmin) async throws(KafkaError) {
     let metadata: ClusterMetadata = try await admin.refresh(nil)
-    let names: [KafkaUUID: String] = Dictionary(metadata.topics.map { ($0.value.id, $0.key) }) { $1 }
     let groups: [Group] = try await admin.onEveryBroker("list groups") { node throws(KafkaError) in
       let all: [Group] = try await admin.groups(on: node).map { Group(listing: $0) }
       var (done, rest): ([Group], ArraySlice<Group>) = (all.filter { $0.isShareGroup }, all.filter { !$0.isShareGroup }[...])
       while !rest.isEmpty {
         var chunk: Chunk = Chunk(Array(rest.prefix(Self.groupsPerRequest)), node: node, admin: admin)
         try await chunk.readMembers()
-        try await chunk.readOffsets(names)
+        try await chunk.readOffsets()
         done += chunk.groups
         rest = rest.dropFirst(Self.groupsPerRequest)
       }
@@ -73,11 +72,12 @@ package struct GroupSurvey: Sendable {
       }
     }
 
-    mutating func readOffsets(_ names: [KafkaUUID: String]) async throws(KafkaError) {
+    mutating func readOffsets() async throws(KafkaError) {
       let request: OffsetFetchRequest = OffsetFetchRequest(
         groupId: self.groups[0].listing.name, topics: nil, groups: self.groups.map { .init(groupId: $0.listing.name, topics: nil) })
       var missing: Set<Int> = Set(self.groups.indices)
-      for group in try await self.admin.cluster.send(request, to: .node(self.node)).groups {
+      // Later versions lack the names of topics.
+      for group in try await self.admin.cluster.send(request, to: .node(self.node), notAbove: 9).groups {
         guard let place = self.places[Array(group.groupId.utf8)] else { continue }
         missing.remove(place)
         if group.errorCode != .none {
@@ -85,9 +85,8 @@ package struct GroupSurvey: Sendable {
         }
         if let error = self.groups[place].error, error.isRetriable { throw error }
         for topic in group.topics {
-          guard let name = topic.name.isEmpty ? names[topic.topicId] : topic.name else { continue }
           for partition in topic.partitions where partition.committedOffset >= 0 {
-            self.groups[place].committed[TopicPartition(topic: name, partition: partition.partitionIndex)] = partition.committedOffset
+            self.groups[place].committed[TopicPartition(topic: topic.name, partition: partition.partitionIndex)] = partition.committedOffset
           }
         }
       }

@@ -90,19 +90,17 @@ extension KafkaAdmin {
 
   /// What a group has committed.
   public func groupOffsets(_ name: String) async throws(KafkaError) -> [TopicPartition: CommittedGroupOffset] {
-    // Versions from 10 on know topics by their ids only.
-    try await self.refresh(nil)
+    try await self.refresh([])
     return try await self.cluster.withCoordinator(of: name, "fetch offsets") { node throws(KafkaError) in
       let request = OffsetFetchRequest(groupId: name, topics: nil, groups: [.init(groupId: name, topics: nil)])
-      let response = try await self.cluster.send(request, to: .node(node))
+      // Later versions know topics by their IDs only, which takes the metadata of all topics.
+      let response = try await self.cluster.send(request, to: .node(node), notAbove: 9)
       var offsets: [TopicPartition: CommittedGroupOffset] = [:]
-      let metadata = try await self.metadata()
       if let group = response.groups.first {
         if group.errorCode != .none { throw KafkaError(group.errorCode, about: "group \(name)", needs: .describe) }
         for topic in group.topics {
-          guard let topicName = topic.name.isEmpty ? metadata.name(of: topic.topicId) : topic.name else { continue }
           for partition in topic.partitions where partition.committedOffset >= 0 {
-            offsets[TopicPartition(topic: topicName, partition: partition.partitionIndex)] = CommittedGroupOffset(
+            offsets[TopicPartition(topic: topic.name, partition: partition.partitionIndex)] = CommittedGroupOffset(
               offset: partition.committedOffset, leaderEpoch: partition.committedLeaderEpoch, metadata: partition.metadata ?? "")
           }
         }

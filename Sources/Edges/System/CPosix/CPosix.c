@@ -174,8 +174,35 @@ int apus_lock_code(void) {
   return is_locked;
 }
 
+typedef char Bytes16 __attribute__((vector_size(16)));
+
+/// Tests 16 positions at once for the pattern's first and last byte. memmem advances by less than the pattern's length in each step.
+/// There must be at least 16 positions. The last step overlaps the one before.
+static long find_short(const char *bytes, long count, const char *pattern, long pattern_count) {
+  const long last = pattern_count - 1, last_start = count - last - 16;
+  const char head = pattern[0], tail = pattern[last];
+  for (long start = 0;; start += 16) {
+    if (start > last_start) start = last_start;
+    Bytes16 heads, tails;
+    uint64_t hits[2];
+    memcpy(&heads, bytes + start, 16);
+    memcpy(&tails, bytes + start + last, 16);
+    const Bytes16 both = (Bytes16)((heads == head) & (tails == tail)) & 1;
+    memcpy(hits, &both, 16);
+    while (hits[0] | hits[1]) {
+      const long at = start + (hits[0] ? __builtin_ctzll(hits[0]) : 64 + __builtin_ctzll(hits[1])) / 8;
+      if (memcmp(bytes + at, pattern, (size_t)last) == 0) return at;
+      if (hits[0]) hits[0] &= hits[0] - 1; else hits[1] &= hits[1] - 1;
+    }
+    if (start == last_start) return -1;
+  }
+}
+
 long apus_find(const void *bytes, long count, const void *pattern, long pattern_count) {
   if (pattern_count == 0) return 0;
+  if (__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ && pattern_count > 1 && pattern_count <= 16 && count >= pattern_count + 15) {
+    return find_short(bytes, count, pattern, pattern_count);
+  }
   const char *found = count < pattern_count ? NULL : memmem(bytes, (size_t)count, pattern, (size_t)pattern_count);
   return found == NULL ? -1 : found - (const char *)bytes;
 }

@@ -19,8 +19,6 @@ struct SearchRun: Sendable {
     }
     var configuration: ConsumerConfiguration = base
     configuration.offsetReset = .earliest
-    // A search is often slower than its fetches. A long queue would then leave the CPU's cache, and fault in new pages all the time.
-    configuration.prefetchByteCount = 4 << 20
     let signals: StopSignals = StopSignals.install()
     let consumer: KafkaConsumer = KafkaConsumer(configuration) { ConnectivityReport.show($0) }
     let watch: StallWatch = StallWatch(consumer, timeout: configuration.outageTimeout)

@@ -280,7 +280,7 @@ def test_a_group_changes_its_protocol_member_by_member(group):
     everybody = group(3)
 
     def kind():
-        return everybody.nodes.apus("group", "list").stdout.splitlines()[1].split()[-1]
+        return everybody.nodes.apus("group", "list").stdout.splitlines()[1].split()[2]
 
     old = [everybody.join(library) for library in ("librdkafka", "kafka-python")]
     everybody.settle()
@@ -364,7 +364,8 @@ def test_commands(group, protocol):
     assert [(each["topic"], each["partition"], each["committed"], each["lagMs"]) for each in found["offsets"]] == [
         (topic, 0, 10, 0), (topic, 1, 10, 0)]
     assert f"{topic}  " in nodes.apus("group", "describe", "group").stdout
-    assert nodes.apus("group", "list").stdout.splitlines()[1].split() == ["group", "Stable", protocol]
+    assert nodes.apus("group", "list", "--no-lag").stdout.splitlines()[1].split() == ["group", "Stable", protocol]
+    assert nodes.apus("group", "list").stdout.splitlines()[1].split()[:4] == ["group", "Stable", protocol, "2"]
     refused = nodes.apus("group", "reset-offsets", "group", "--to-earliest", check=False)
     assert refused.returncode == 1 and "group group has 2 members: stop all consumers" in refused.stderr
     assert "group group has 2 members" in nodes.apus("group", "reset-offsets", "group", "--to-earliest", "--dry-run").stderr

@@ -15,7 +15,7 @@ from Tests.Migration.kafka_cluster import APUS, KAFKA, needs_kafka
 AREAS = sorted({each.area for each in all_cases()})
 # Kafka's APIs without cases, below a quotation from the manual.
 WITHOUT_CASES = {
-    "The Streams rebalance protocol, two-phase commit": {88, 89},
+    "The Streams rebalance protocol and two-phase commit": {88, 89},
 }
 
 

@@ -140,7 +140,7 @@ def test_offsets_are_reset_and_deleted(queue: Queue) -> None:
     name = queue.name
     queue.add("abcd")
     queue.run("group", "reset-offsets", name, "--share", "--topic", name, "--to-offset", 2)
-    assert {"name": name, "state": "Empty", "type": "share"} in json.loads(queue.run("group", "list", "--json"))
+    assert {"name": name, "state": "Empty", "type": "share"} in json.loads(queue.run("group", "list", "--no-lag", "--json"))
     assert queue.take(1) == [("c", 1)]
     queue.run("group", "reset-offsets", name, "--to-earliest")
     queue.run("group", "reset-offsets", name, "--by", 1)

@@ -148,7 +148,8 @@ struct ApiVersionsTests {
   }
 
   @Test("What Kafka knows and is not served here is refused in its own form, in order, and the connection goes on",
-    arguments: WireCatalog.requests.map { $0.apiKey }.filter { ApiVersionsTests.kafka[$0] == nil })
+    arguments: WireCatalog.requests.map { $0.apiKey }
+      .filter { ApiVersionsTests.kafka[$0] == nil && $0 != .getTelemetrySubscriptions && $0 != .pushTelemetry })
   func unserved(key: ApiKey) throws {
     let node = try TestNode()
     let type = try #require(WireCatalog.requests.first { $0.apiKey == key })

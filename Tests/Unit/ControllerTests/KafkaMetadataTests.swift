@@ -63,6 +63,7 @@ import Wire
       .clientQuota(.init(entity: [.init(entityType: "ip", entityName: "localhost")], key: "connection_creation_rate", value: 5)),
       .clientQuota(.init(entity: [.init(entityType: "ip", entityName: "::0001")], key: "connection_creation_rate", value: 5)),
       .config(.init(resourceType: 16, resourceName: "all", name: "metrics", value: "*")),
+      .config(.init(resourceType: 16, resourceName: "lookahead", name: "match", value: "client_id=(?!a).*")),
     ]
     let removed: [MetadataRecord] = [
       .delegationToken(.init(owner: "User:a", requester: "User:a", tokenId: "gone")), .removeDelegationToken(.init(tokenId: "gone")),

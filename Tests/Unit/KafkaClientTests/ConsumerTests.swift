@@ -326,10 +326,8 @@ import Wire
   @Test func aDeleteHorizonIsNoTimeOfARecord() async throws {
     let cluster = try await FakeCluster()
     let batch = try Self.batch(["a"], timestamp: 1000)
-    var (bytes, header) = (batch.bytes, batch.header)
-    header.attributes.hasDeleteHorizon = true
-    header.baseTimestamp = Timestamp(9000)
-    bytes.withUnsafeMutableReadableBytes { header.write(to: $0) }
+    let remainder = try batch.remainder(using: RecordWorkspace(), deleteHorizon: Timestamp(9000), marksHorizon: true) { _ in true }
+    let bytes: ByteBuffer = if case .part(let part) = remainder { part } else { ByteBuffer() }
     let compacted = try RecordBatchView(frontOf: bytes)
     cluster.state.withLock { $0.append(compacted) }
     let admin = KafkaAdmin(cluster.configuration)

@@ -7,9 +7,9 @@ enum ImportTable {
   private static let formats = ["Compression", "JSON", "Protobuf", "Records", "Wire"]
   private static let cores = [
     "Election", "Raft", "ElectionVariants", "AccessControl", "ConfigCore", "Metadata", "Replication", "Groups", "Transactions",
-    "Shares", "LogCore", "Tiering", "Telemetry",
+    "Shares", "LogCore", "Tiering", "Telemetry", "Mirroring",
   ]
-  private static let engine = ["Environment", "Storage", "Peers", "RemoteLog", "Controller", "Broker"]
+  private static let engine = ["Environment", "Storage", "Peers", "RemoteLog", "Mirrors", "Controller", "Broker"]
   private static let edges = [
     "TLS", "HTTPRequests", "SASL", "NIOServer", "NIONetwork", "PosixDisk", "Observability", "KafkaClient", "Console", "ObjectStores",
   ]
@@ -34,6 +34,7 @@ enum ImportTable {
     "LogCore": ["Base", "Model", "Collections"],
     "Tiering": ["Base", "Model", "LogCore"],
     "Telemetry": ["Base", "Model", "Protobuf", "AccessControl", "ConfigCore"],
+    "Mirroring": ["Base", "Model", "AccessControl", "ConfigCore", "Metadata"],
     "Election": ["Base", "Model"],
     "Raft": ["Base", "Model", "Election"],
     "ElectionVariants": ["Base", "Model", "Election"],
@@ -42,12 +43,14 @@ enum ImportTable {
     "Peers": ["Base", "Model", "Wire", "Environment", "NIOCore"],
     "RemoteLog": Set(
       Self.ground + ["Compression", "Records", "Wire", "LogCore", "Replication", "Tiering", "Environment", "Peers", "NIOCore"]),
+    "Mirrors": Set(
+      Self.ground + ["Records", "Wire", "AccessControl", "ConfigCore", "Metadata", "Mirroring", "Environment", "Peers", "NIOCore"]),
     "Controller": [
       "Base", "Model", "Compression", "JSON", "Wire", "Records", "Election", "Raft", "ConfigCore", "Metadata", "LogCore", "Storage",
       "Environment", "Peers", "NIOCore", "AccessControl",
     ],
     "Broker": Set(
-      Self.ground + Self.formats + Self.cores + ["Environment", "Peers", "Storage", "RemoteLog", "Controller", "NIOCore", "Collections"]),
+      Self.ground + Self.formats + Self.cores + Self.engine.dropLast() + ["NIOCore", "Collections"]),
     "PosixDisk": ["Base", "Environment", "CPosix", "NIOCore"],
     "TLS": [
       "Base", "Model", "NIOCore", "NIOSSL", "NIOTLS", "Crypto", "CryptoExtras", "CCryptoBoringSSL", "SwiftASN1", "AccessControl",
@@ -80,7 +83,7 @@ enum ImportTable {
     "ClusterAdmin": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Controller", "NIONetwork",
       "Observability", "KafkaClient", "Console", "CommandSupport", "NIOCore", "AccessControl", "TLS", "SASL", "HTTPRequests",
-      "Tiering", "Telemetry", "RemoteLog", "Environment", "ObjectStores", "CPosix",
+      "Tiering", "Telemetry", "RemoteLog", "Environment", "ObjectStores", "CPosix", "Mirroring", "Mirrors",
     ],
     "LoadGenerator": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "KafkaClient", "CommandSupport", "Histogram", "NIOCore", "NIOPosix",
@@ -89,7 +92,7 @@ enum ImportTable {
     "Commands": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Environment", "Storage",
       "Controller", "NIONetwork", "PosixDisk", "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport",
-      "ClusterAdmin", "LoadGenerator", "ArgumentParser", "Logging", "NIOCore", "AccessControl", "TLS", "SASL",
+      "ClusterAdmin", "LoadGenerator", "ArgumentParser", "Logging", "NIOCore", "AccessControl", "TLS", "SASL", "Mirrors",
     ],
     "apus": ["BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "Server", "ArgumentParser"],
     "apus-lab": [

@@ -16,6 +16,11 @@ public struct ConsoleConfig: Hashable, Sendable {
   public var access: ConsoleAccess
   public var sessionTimeout: Duration
   public var metricsToken: Secret?
+  /// Of the built-in schema registry. Nil: it is off.
+  public var registryAddress: (host: String, port: Int)? { self.registryHost.map { ($0, self.registryPort) } }
+  private var registryHost: String?
+  private var registryPort: Int
+  public var registryURL: Secret?
 
   init(_ reader: BrokerConfigReader, security: SecurityConfig, listeners: ListenerConfig) throws(ConfigError) {
     self.access = try ConsoleAccess(reader, security: security, listeners: listeners)
@@ -25,13 +30,20 @@ public struct ConsoleConfig: Hashable, Sendable {
     self.hasPages = try reader.read(Keys.console.enable)
     self.allowsWrites = try reader.read(Keys.console.writesEnable)
     self.hosts = try reader.read(Keys.console.hosts).map { $0.lowercased() }
-    (self.host, self.port) = (nil, 0)
-    guard let text = reader.text(Keys.console.httpListener) else { return }
+    self.registryURL = reader.text(Keys.console.registryURL).map { Secret($0) }
+    (self.host, self.port) = try Self.address(Keys.console.httpListener, reader, of: "HTTP")
+    (self.registryHost, self.registryPort) = try Self.address(Keys.console.registryListener, reader, of: "it")
+  }
+
+  private static func address(
+    _ key: BrokerKey<String>, _ reader: BrokerConfigReader, of what: String
+  ) throws(ConfigError) -> (String?, Int) {
+    guard let text = reader.text(key) else { return (nil, 0) }
     guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]) else {
-      throw .invalid(Keys.console.httpListener.name, text, "use HOST:PORT, with a port from 0 to 65535, or an empty value to disable HTTP")
+      throw .invalid(key.name, text, "use HOST:PORT, with a port from 0 to 65535, or an empty value to disable \(what)")
     }
     var host = text[..<colon]
     if host.hasPrefix("["), host.hasSuffix("]") { host = host.dropFirst().dropLast() }
-    (self.host, self.port) = (host.isEmpty ? "0.0.0.0" : String(host), Int(port))
+    return (host.isEmpty ? "0.0.0.0" : String(host), Int(port))
   }
 }

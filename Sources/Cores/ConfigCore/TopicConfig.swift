@@ -74,6 +74,8 @@ public struct TopicConfig: Sendable, Hashable {
   public var remoteUploadInterval: Duration? = Keys.topic.remoteLogUploadIntervalMs.defaultValue
   /// `<store URL>/topics/<topic ID>`, normalized.
   public var restoreSource: String? = Keys.topic.remoteRestoreSource.defaultValue
+  /// Nil if the topic was never mirrored.
+  public var mirroring: TopicMirroring?
 
   /// The declared defaults.
   @inline(never) public init() {}

@@ -7,6 +7,7 @@ import OrderedCollections
 extension GroupMachine {
   mutating func commit(_ request: CommitOffsets, _ token: Token) {
     let group = request.id.group
+    if let since = request.mirroredSince { return self.copy(request, since: since, token) }
     if let error = self.objection(to: request) { return self.desk.answer(token, GroupRequest.commit(request).refusal(error)) }
     // Who commits lives.
     if !request.id.member.isEmpty { self.classicGroups[group]?.extendSession(of: request.id.member, &self.desk) }
@@ -28,6 +29,33 @@ extension GroupMachine {
             expireTime: expireTime, topicID: topicID))
         self.replay(record, writtenAt: self.desk.time, producer: request.producer)
         self.desk.write(record)
+      }
+      answer.append(TopicOffsets(topic: topic.topic, partitions: errors))
+    }
+    self.desk.answer(token, .commit(answer))
+  }
+
+  /// Stores a mirror's offsets. A group that reads a topic here, or has committed here, keeps its own: GROUP_SUBSCRIBED_TO_TOPIC.
+  private mutating func copy(_ request: CommitOffsets, since: [String: Timestamp], _ token: Token) {
+    let (group, time): (String, Timestamp) = (request.id.group, self.desk.time)
+    // Unchanged offsets are written again only so that they do not expire.
+    let renewal: Timestamp = Timestamp(time.rawValue - self.desk.settings.offsetRetention.wholeMilliseconds / 10)
+    var answer: [TopicOffsets<PartitionError>] = []
+    for topic in request.topics {
+      let classic: Bool? = self.classicGroups[group].map { $0.state != .empty && $0.subscribedTopics?.contains(topic.topic) ?? true }
+      let isRead: Bool = self.consumerGroups[group]?.reads(topic.topic) ?? classic ?? false
+      var errors: [PartitionError] = []
+      for each in topic.partitions {
+        let old: CommittedOffset? = self.offsets[group]?[topic.topic, each.partition]
+        let isOwn: Bool = isRead || old.map { !$0.isMirrored && $0.commitTime >= since[topic.topic] ?? .none } ?? false
+        errors.append(PartitionError(partition: each.partition, error: isOwn ? .groupSubscribedToTopic : .none))
+        if isOwn, self.desk.mutant != .mirrorsOverOwnOffsets { continue }
+        var new: CommittedOffset = .init(offset: each.offset, metadata: each.metadata ?? "", commitTime: time)
+        (new.topicID, new.isMirrored) = (topic.topicID ?? .zero, true)
+        if let old, old.commitTime > renewal, (old.offset, old.metadata, old.topicID) == (new.offset, new.metadata, new.topicID) {
+          continue
+        }
+        self.write(.offset(group: group, TopicPartition(topic.topic, each.partition), new))
       }
       answer.append(TopicOffsets(topic: topic.topic, partitions: errors))
     }

@@ -22,4 +22,6 @@ public enum GroupMutant: String, Hashable, Sendable, CaseIterable {
   case ignoresAssignmentEpochs
   /// A group without members disappears with its last offset.
   case forgetsGroupsWithoutOffsets
+  /// A mirror replaces the offsets that a group has committed here.
+  case mirrorsOverOwnOffsets
 }

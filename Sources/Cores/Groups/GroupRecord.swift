@@ -10,6 +10,8 @@ public struct CommittedOffset: Hashable, Sendable {
   public var expireTime: Timestamp
   /// Of the topic that it was committed for: another one may have the name by now. Zero where that was not noted.
   public var topicID: KafkaUUID
+  /// A mirror copied it from its source.
+  public var isMirrored: Bool = false
 
   public init(
     offset: Offset, leaderEpoch: LeaderEpoch = .unknown, metadata: String = "", commitTime: Timestamp, expireTime: Timestamp = .none,

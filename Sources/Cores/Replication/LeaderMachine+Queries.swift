@@ -41,6 +41,11 @@ extension LeaderMachine {
   /// `min.insync.replicas`, but no more than there are (KIP-966).
   public var minInSyncReplicas: Int { min(self.settings.minInSyncReplicas, self.replicaCount) }
 
+  /// Every replica that could be elected has reported exactly this log's end in this epoch.
+  public var areReplicasAtEnd: Bool {
+    !self.isUnderMinInSync && self.followers.allSatisfy { !$0.countsForHighWatermark || $0.durableEnd == self.log.logEndOffset }
+  }
+
   /// Whether somebody waits for a commit.
   public var isAwaitingCommit: Bool { !self.commits.isEmpty }
 

@@ -14,6 +14,7 @@ import Replication
 import Storage
 import Synchronization
 import Telemetry
+import Wire
 
 /// One node: it assembles the roles of `process.roles`, starts and stops them, and passes each request to the role of its listener.
 ///
@@ -311,6 +312,12 @@ public final class Broker<Env: Environment>: RequestHandler {
 
   /// Nil if tiered storage is off and no partition needs it.
   public var tieringMeasures: TieringMeasures? { self.brokerServer?.tiering.measures }
+
+  /// This broker's share of the mirrors. Nil without any. Blocks.
+  public var mirrorMeasures: (status: DescribeMirrorsResponse, copiedBytes: [(name: String, count: UInt64)])? {
+    guard let manager = self.brokerServer?.apis.mirrors.manager, !manager.context.image.mirrors.links.isEmpty else { return nil }
+    return (manager.describe(), manager.copiedByteCounts)
+  }
 
   public var shareMeasures: ShareMeasures { self.brokerServer?.apis.shares.partitions.measures ?? ShareMeasures() }
 

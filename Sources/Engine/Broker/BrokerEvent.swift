@@ -97,6 +97,8 @@ public enum BrokerEvent: Sendable {
   /// A record of a group or transaction that cannot be understood. The others are served.
   case coordinatorRecordIgnored(TopicPartition, Offset, reason: String)
   case tiering(TieringEvent)
+  /// A mirror or one of its partitions has a new problem. Nil: the partition is copied again.
+  case mirror(String, TopicPartition?, problem: String?)
   case topicConfigChanged(topic: String)
   /// A client changes how much a logger says, until the process ends.
   case logLevelChanged(logger: String, LogLevel, clientID: String?)

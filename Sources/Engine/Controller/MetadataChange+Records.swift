@@ -49,6 +49,7 @@ extension MetadataChange {
           requestId: receipt.requestID, appliedItems: receipt.items.map { .init(name: $0.name, number: $0.number, topicId: $0.topicID) }))
     case .security(let change): change.record
     case .kafka(let change): change.record
+    case .mirror(let change): .noOp(change.record)
     case .noOp: .noOp(NoOpRecord())
     }
   }
@@ -95,7 +96,8 @@ extension MetadataChange {
     case .noOp(let record) where record.requestId != .zero:
       let items = record.appliedItems.map { RequestReceipt.Item(name: $0.name, number: $0.number, topicID: $0.topicId) }
       self = .receipt(RequestReceipt(requestID: record.requestId, items: items))
-    case .noOp(let record): self = record.appliedItems.first.map { .security(.initialUser($0.name)) } ?? .noOp
+    case .noOp(let record):
+      self = try MirrorChange(record).map { .mirror($0) } ?? record.appliedItems.first.map { .security(.initialUser($0.name)) } ?? .noOp
     case .accessControlEntry(let record): self = .security(try SecurityChange(record))
     case .removeAccessControlEntry(let record): self = .security(.removeAcl(id: record.id))
     case .userScramCredential(let record): self = .security(try SecurityChange(record))

@@ -14,6 +14,10 @@ public enum MetadataRedaction {
       (credential.salt, credential.storedKey, credential.serverKey) = (hidden, hidden, hidden)
       return .userScramCredential(credential)
     }
+    if case .noOp(var noOp) = record, let credentials = noOp.mirrors.first?.credentials, !credentials.isEmpty {
+      noOp.mirrors[0].credentials = credentials.map { .init(name: $0.name, value: ByteBuffer(string: "[hidden]")) }
+      return .noOp(noOp)
+    }
     guard case .config(var config) = record, config.value != nil, Self.isSensitive(config) else { return nil }
     config.value = "[hidden]"
     return .config(config)
@@ -75,7 +79,7 @@ public enum MetadataRedaction {
       true
     case .config(let config): Self.isSensitive(config)
     // Receipts name deleted ACLs and initial users.
-    case .noOp(let noOp): !noOp.appliedItems.isEmpty
+    case .noOp(let noOp): !noOp.appliedItems.isEmpty || !noOp.mirrors.isEmpty
     case .topic, .partition, .partitionChange, .removeTopic, .registerBroker, .registerController, .unregisterController, .unregisterBroker,
       .brokerRegistrationChange, .fenceBroker, .unfenceBroker, .featureLevel, .producerIds, .clearElr, .zkMigrationState, .beginTransaction,
       .endTransaction, .abortTransaction:

@@ -45,6 +45,9 @@ public protocol Environment: Sendable {
   /// The object store at `url`. Does no I/O: a wrong URL or missing credentials fail its requests. Nil if the environment has no stores.
   func objectStore(at url: String) -> (any ObjectStore)?
 
+  /// Loads the security properties of a Kafka client, for connections to another cluster. Blocks.
+  func remoteLogin(_ properties: [String: [UInt8]]) throws(ApiError) -> RemoteLogin
+
   /// 64 random bits: for ids and seeds of cores' own generators.
   func entropy() -> UInt64
 
@@ -58,6 +61,7 @@ extension Environment {
   public var loops: EventLoops { .single }
   public var processorCount: Int { 1 }
   public func objectStore(at url: String) -> (any ObjectStore)? { nil }
+  public func remoteLogin(_ properties: [String: [UInt8]]) throws(ApiError) -> RemoteLogin { RemoteLogin(nil) }
 
   public func performAtLowPriority(_ body: @escaping @Sendable () -> Void) { body() }
 
@@ -117,6 +121,8 @@ public enum WorkLane: Hashable, Sendable {
   case tiering(worker: Int)
   /// Decoding of client telemetry, and reports of the broker's activity.
   case monitoring
+  /// Mirrors: their decisions, checksums and appends.
+  case mirroring(worker: Int)
   /// HMACs of delegation tokens.
   case security
   /// Deletion, retention, checkpoints: work nobody waits for.

@@ -70,6 +70,19 @@ public enum TargetListener: Hashable, Sendable {
   case controller
   /// `securityProtocol` is the code in the broker's registration.
   case broker(name: String, securityProtocol: Int16)
+  /// A broker of another cluster.
+  case remote(RemoteLogin)
+}
+
+/// The TLS and SASL settings for another cluster, in a form that only the environment's network knows. Only copies are equal.
+public final class RemoteLogin: Hashable, Sendable {
+  /// Nil for plaintext.
+  public let security: (any Sendable)?
+
+  public init(_ security: (any Sendable)?) { self.security = security }
+
+  public static func == (left: RemoteLogin, right: RemoteLogin) -> Bool { left === right }
+  public func hash(into hasher: inout Hasher) { hasher.combine(self.security == nil) }
 }
 
 /// Where a node listens: a name or an address (IPv6 without brackets), and a port.

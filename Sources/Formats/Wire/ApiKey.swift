@@ -1,4 +1,4 @@
-/// Kafka's API keys by the names of Apache Kafka 4.4, those that it no longer serves included. Key 93 is Apus's own; see `VersionTable`.
+/// Kafka's API keys by the names of Apache Kafka 4.4, those that it no longer serves included, and those of `apusOnly`.
 ///
 /// Which of them a node serves, and in which versions, is the node's to say (ApiVersions).
 public enum ApiKey: Int16, Sendable, Hashable, CaseIterable {
@@ -97,6 +97,12 @@ public enum ApiKey: Int16, Sendable, Hashable, CaseIterable {
   case deleteShareGroupOffsets = 92
   case getReplicaLogInfo = 93
   case unregisterController = 94
+  case alterMirror = 1000
+  case describeMirrors = 1001
+  case verifyMirror = 1002
+
+  /// Other brokers may use these numbers for something else.
+  public static let apusOnly: [ApiKey] = [.getReplicaLogInfo, .alterMirror, .describeMirrors, .verifyMirror]
 
   /// The first version with compact lengths and tagged fields (KIP-482), in the message and in its header; nil if none has them.
   public var firstFlexibleVersion: Int16? {
@@ -108,7 +114,8 @@ public enum ApiKey: Int16, Sendable, Hashable, CaseIterable {
       .assignReplicasToDirs, .listConfigResources, .describeTopicPartitions, .shareGroupHeartbeat, .shareGroupDescribe, .shareFetch,
       .shareAcknowledge, .addRaftVoter, .removeRaftVoter, .updateRaftVoter, .initializeShareGroupState, .readShareGroupState,
       .writeShareGroupState, .deleteShareGroupState, .readShareGroupStateSummary, .streamsGroupHeartbeat, .streamsGroupDescribe,
-      .describeShareGroupOffsets, .alterShareGroupOffsets, .deleteShareGroupOffsets, .getReplicaLogInfo, .unregisterController: 0
+      .describeShareGroupOffsets, .alterShareGroupOffsets, .deleteShareGroupOffsets, .getReplicaLogInfo, .unregisterController,
+      .alterMirror, .describeMirrors, .verifyMirror: 0
     case .writeTxnMarkers, .incrementalAlterConfigs, .describeClientQuotas, .alterClientQuotas, .beginQuorumEpoch, .endQuorumEpoch: 1
     case .stopReplica, .deleteRecords, .initProducerId, .describeAcls, .createAcls, .deleteAcls, .alterConfigs, .alterReplicaLogDirs,
       .describeLogDirs, .saslAuthenticate, .createPartitions, .createDelegationToken, .renewDelegationToken, .expireDelegationToken,

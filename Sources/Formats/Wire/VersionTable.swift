@@ -11,8 +11,8 @@ public struct VersionTable: Sendable, Hashable {
     for entry in response.apiKeys where entry.minVersion <= entry.maxVersion {
       self.ranges[entry.apiKey] = entry.minVersion...entry.maxVersion
     }
-    // Kafka uses key 93 for another API. Only Apus sends an incarnation id.
-    if response.brokerIncarnationId == .zero { self.ranges[ApiKey.getReplicaLogInfo.rawValue] = nil }
+    // Only Apus sends an incarnation id.
+    if response.brokerIncarnationId == .zero { for key in ApiKey.apusOnly { self.ranges[key.rawValue] = nil } }
   }
 
   /// The broker's range for the request with the number `apiKey`, or nil if it does not serve it.

@@ -9,7 +9,8 @@ package enum CommandList {
       ClusterCommand.self, BrokerCommand.self, TopicCommand.self, GroupCommand.self, TransactionCommand.self, ProduceCommand.self,
       ConsumeCommand.self, UserCommand.self, TokenCommand.self, AclCommand.self, QuotaCommand.self, SecurityCommand.self,
       ContextCommand.self, VerifyCommand.self, ExplainCommand.self, DoctorCommand.self, DebugCommand.self, ConsoleCommand.self,
-      TelemetryCommand.self, BenchCommand.self, LogCommand.self, StorageCommand.self, MigrateCommand.self, ConfigReferenceCommand.self,
+      TelemetryCommand.self, BenchCommand.self, LogCommand.self, StorageCommand.self, MigrateCommand.self, MirrorCommand.self,
+      ConfigReferenceCommand.self,
     ]
   }
 

@@ -79,5 +79,7 @@ struct ServerEnvironment: Environment {
 
   func objectStore(at url: String) -> (any ObjectStore)? { self.objectStores?.store(at: url) }
 
+  func remoteLogin(_ properties: [String: [UInt8]]) throws(ApiError) -> RemoteLogin { RemoteLogin(try MirrorLogin.security(properties)) }
+
   func entropy() -> UInt64 { UInt64.random(in: .min ... .max) }
 }

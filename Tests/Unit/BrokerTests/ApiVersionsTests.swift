@@ -25,8 +25,9 @@ struct ApiVersionsTests {
     .unregisterController: 0...0, .shareGroupHeartbeat: 1...1, .shareGroupDescribe: 1...1, .shareFetch: 1...2, .shareAcknowledge: 1...2,
     .initializeShareGroupState: 0...0, .readShareGroupState: 0...0, .writeShareGroupState: 0...1, .deleteShareGroupState: 0...0,
     .readShareGroupStateSummary: 0...1, .describeShareGroupOffsets: 0...1, .alterShareGroupOffsets: 0...0, .deleteShareGroupOffsets: 0...0,
+    .alterMirror: 0...0, .describeMirrors: 0...0, .verifyMirror: 0...0,
   ]
-  private static let advertised = Self.kafka.filter { $0.key != .getReplicaLogInfo }
+  private static let advertised = Self.kafka.filter { !ApiKey.apusOnly.contains($0.key) }
 
   @Test("Lists exactly what is served, in every version", arguments: Int16(0)...4)
   func ranges(version: Int16) throws {
@@ -42,8 +43,8 @@ struct ApiVersionsTests {
     // The level 0 of a feature was not foreseen before version 4.
     let features = ["eligible.leader.replicas.version", "group.version", "metadata.version", "share.version", "transaction.version"]
     let supported = [
-      "apus.migration.version", "apus.security.version", "apus.tiering.version", "eligible.leader.replicas.version", "group.version",
-      "metadata.version", "share.version", "streams.version", "transaction.version", "kraft.version",
+      "apus.migration.version", "apus.mirror.version", "apus.security.version", "apus.tiering.version", "eligible.leader.replicas.version",
+      "group.version", "metadata.version", "share.version", "streams.version", "transaction.version", "kraft.version",
     ]
     #expect(response.supportedFeatures.map(\.name) == (version >= 4 ? supported : version == 3 ? ["metadata.version"] : []))
     #expect(response.finalizedFeatures.map(\.name) == (version >= 3 ? features : []))

@@ -6,6 +6,12 @@ public final class ConsoleKeys: KeyGroup {
     The HOST:PORT on which the node serves metrics, health checks and the console. An empty value disables HTTP. If this key is not set \
     and the default port is in use, the node starts without HTTP.
     """)
+  public let registryListener: BrokerKey<String> = .init(
+    "schema.registry.listener", .string, nil, kafka: .lacks, traits: [.emptyMeansNone],
+    "The HOST:PORT on which a broker serves the built-in schema registry. It shares TLS and logins with the console. Off if unset.")
+  public let registryURL: BrokerKey<String> = .init(
+    "console.schema.registry.url", .password, nil, kafka: .lacks,
+    "Another schema registry, from which the console reads schemas for all its users. The URL may include user:password@.")
   public let enable: BrokerKey<Bool> = .init(
     "console.enable", .boolean, "true", kafka: .lacks, traits: [.safeValue("false")],
     "Whether http.listener serves the web console. /metrics, /healthz and /readyz are served either way.")

@@ -1,3 +1,4 @@
+import ConfigCore
 import Model
 
 /// Adds partitions to topics, each independently of the others' fate.
@@ -20,6 +21,8 @@ public struct CreatePartitions: RetriableRequest {
 
   public var topics: [Topic]
   public var validateOnly: Bool
+  /// A mirror adds the partitions to its read-only copy.
+  var followsSource: Bool = false
   public init(_ topics: [Topic], validateOnly: Bool = false) { (self.topics, self.validateOnly) = (topics, validateOnly) }
 
   /// In the order of the request; a name that comes twice is answered once.
@@ -54,6 +57,9 @@ public struct CreatePartitions: RetriableRequest {
           throw ApiError(
             .invalidPartitions,
             "The number of partitions of \(topic.name) cannot be changed: groups or transactions would lose their state.")
+        }
+        if !self.followsSource, let mirror = state.image.mirrors.mirroring(of: image.id)?.mirror {
+          throw TopicMirroring.readOnlyError(topic: topic.name, mirror: mirror)
         }
         let existing = image.partitions.count
         let additional = try self.additional(topic, existing)

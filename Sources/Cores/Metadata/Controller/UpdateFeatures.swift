@@ -99,7 +99,7 @@ public struct UpdateFeatures: RetriableRequest {
       }
     }
     if update.level < current {
-      if update.name == KRaftVersion.feature || update.name == SecurityVersion.feature || update.name == TieringVersion.feature {
+      if [KRaftVersion.feature, MirrorVersion.feature, SecurityVersion.feature, TieringVersion.feature].contains(update.name) {
         throw Self.refusal(update, "This feature cannot be downgraded.")
       }
       if type == .upgrade {

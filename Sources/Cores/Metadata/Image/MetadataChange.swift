@@ -27,6 +27,8 @@ public enum MetadataChange: Sendable, Hashable {
   case leaderRestriction(LeaderRestriction)
   indirect case security(SecurityChange)
   indirect case kafka(KafkaChange)
+  /// Stored in a NoOpRecord.
+  indirect case mirror(MirrorChange)
   case noOp
 }
 

@@ -19,6 +19,7 @@ public struct MetadataDelta: Sendable, Hashable {
   public var fencingCauses: [NodeID: FencingCause] = [:]
   public var changedControllers: UniqueList<NodeID> = []
   public var featuresChanged = false
+  public var mirrorsChanged: Bool = false
   public var aclsChanged: Bool = false
   public var scramCredentialsChanged: Bool = false
   public var clientQuotasChanged: Bool = false
@@ -37,6 +38,7 @@ public struct MetadataDelta: Sendable, Hashable {
     for broker in image.brokers { self.changedBrokers.insert(broker.nodeID) }
     for controller in image.controllers { self.changedControllers.insert(controller.nodeID) }
     self.featuresChanged = true
+    self.mirrorsChanged = !image.mirrors.links.isEmpty
     self.aclsChanged = !image.acls.isEmpty
     self.scramCredentialsChanged = !image.scramCredentials.isEmpty
     self.clientQuotasChanged = !image.clientQuotas.isEmpty
@@ -44,7 +46,7 @@ public struct MetadataDelta: Sendable, Hashable {
 
   public var isEmpty: Bool {
     self.createdTopics.isEmpty && self.removedTopics.isEmpty && self.changedPartitions.isEmpty && self.changedConfigs.isEmpty
-      && self.changedBrokers.isEmpty && self.changedControllers.isEmpty && !self.featuresChanged
+      && self.changedBrokers.isEmpty && self.changedControllers.isEmpty && !self.featuresChanged && !self.mirrorsChanged
       && !self.aclsChanged && !self.scramCredentialsChanged && !self.clientQuotasChanged && self.changedTokens.isEmpty
   }
 

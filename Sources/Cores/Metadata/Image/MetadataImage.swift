@@ -29,6 +29,7 @@ public struct MetadataImage: Sendable, Hashable {
   public private(set) var receipts = RequestReceipts()
   public private(set) var restrictions: LeaderRestrictions = LeaderRestrictions()
   private(set) var security: BoxedSecurityImage = BoxedSecurityImage()
+  public private(set) var mirrors: MirrorImage = MirrorImage()
   /// Kafka created the cluster, or it was exported to Kafka. Stays true when the migration is finalized; see `isAdopted`.
   public private(set) var hasKafkaOrigin: Bool = false
   /// Kafka 3's `ZkMigrationState`.
@@ -129,6 +130,7 @@ public struct MetadataImage: Sendable, Hashable {
       self.nextProducerID = next
     case .clearEligibleLeaderReplicas(let name): try self.clearEligibleLeaderReplicas(name, &delta)
     case .receipt(let receipt): self.receipts.append(receipt)
+    case .mirror(let change): try self.changeMirror(change, &delta)
     case .security(let change): try self.security.apply(change, into: &delta)
     case .kafka(.zooKeeperMigrationState(let state)): self.zooKeeperMigrationState = state
     case .kafka(.unused(let key, let value, let isRemoval)): self.security.setUnused(key, isRemoval ? nil : value)
@@ -136,6 +138,15 @@ public struct MetadataImage: Sendable, Hashable {
     }
     if !self.hasKafkaOrigin, change.showsKafkaOrigin { (self.hasKafkaOrigin, delta.featuresChanged) = (true, true) }
     self.offset = offset
+  }
+
+  private mutating func changeMirror(_ change: MirrorChange, _ delta: inout MetadataDelta) throws(ReplayError) {
+    if case .topic(let mirrored) = change {
+      guard let topic = self.topics[mirrored.topicID] else { throw .unknownTopic(mirrored.topicID) }
+      delta.changedConfigs.insert(.topic(topic.name))
+    }
+    self.mirrors.apply(change)
+    delta.mirrorsChanged = true
   }
 
   /// False if there is no such partition.
@@ -198,6 +209,7 @@ public struct MetadataImage: Sendable, Hashable {
     guard let topic = self.topics.removeValue(forKey: id) else { throw .unknownTopic(id) }
     self.topicIDs[topic.name] = nil
     self.configs[.topic(topic.name)] = nil
+    self.mirrors.removeTopic(id)
     self.partitionCount -= topic.partitions.count
     if TopicName.canCollide(topic.name) {
       let unified = TopicName.unified(topic.name)

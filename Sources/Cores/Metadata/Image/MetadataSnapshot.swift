@@ -5,7 +5,7 @@ import Model
 /// An image as records that give it again: the content of a snapshot of the metadata log, one record at a time.
 ///
 /// The order is fixed: features, brokers, controllers, topics with their partitions, configs, producer ids; each by name or number. Equal
-/// images give equal streams, whatever history they have. ACLs, credentials and quotas follow, then request receipts, oldest first.
+/// images give equal streams, whatever history they have. Security and mirrors follow, then request receipts, oldest first.
 public struct MetadataSnapshot: Sequence, IteratorProtocol, Sendable {
   private enum Stage { case features, brokers, controllers, topics, configs, producerIDs, security, receipts, end }
 
@@ -74,7 +74,7 @@ public struct MetadataSnapshot: Sequence, IteratorProtocol, Sendable {
       }
       _ = self.advance(to: .security)
     case .security:
-      self.pending = self.image.security.value.records.map { .security($0) }
+      self.pending = self.image.security.value.records.map { .security($0) } + self.image.mirrors.records.map { .mirror($0) }
       if !mutates(self.mutant, .snapshotForgetsKafkaOrigin) { self.pending += self.image.kafkaRecords.map { .kafka($0) } }
       _ = self.advance(to: .receipts)
     case .receipts:
@@ -150,6 +150,10 @@ extension MetadataDelta {
       self.changedControllers.insert(id)
     }
     self.featuresChanged = old.features != new.features || old.hasKafkaOrigin != new.hasKafkaOrigin
+    self.mirrorsChanged = old.mirrors != new.mirrors
+    for mirrored in new.mirrors.topics where old.mirrors[mirrored.topicID] != mirrored {
+      if let topic = new.topic(mirrored.topicID) { self.changedConfigs.insert(.topic(topic.name)) }
+    }
     self.aclsChanged = old.acls != new.acls
     self.scramCredentialsChanged = old.scramCredentials != new.scramCredentials
     self.clientQuotasChanged = old.clientQuotas != new.clientQuotas

@@ -58,6 +58,8 @@ public enum PartitionChangeReason: Int8, Sendable, Hashable, CaseIterable {
   case loadBalance = 28
   /// Other brokers cannot connect to the leader's broker.
   case unreachableLeader = 29
+  /// An operator had a mirrored partition truncated to what its source has.
+  case mirrorResync = 30
 }
 
 /// A change of one partition as it was replayed: what an operator is told when asking why a leader or an ISR is what it is.

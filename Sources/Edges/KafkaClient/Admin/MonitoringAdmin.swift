@@ -24,6 +24,10 @@ package struct MonitoringAdmin: Sendable {
     try await self.ask(DescribeLogDirsRequest(topics: nil), about: "log directories") { $0.errorCode }
   }
 
+  package func mirrors(refreshing name: String = "") async throws(KafkaError) -> Responses<DescribeMirrorsResponse> {
+    try await self.ask(DescribeMirrorsRequest(refresh: name), about: "mirrors") { $0.errorCode }
+  }
+
   /// The names of the client metrics subscriptions, in order.
   package func subscriptions() async throws(KafkaError) -> [String] {
     try await self.admin.cluster.retrying("list subscriptions") { () throws(KafkaError) in

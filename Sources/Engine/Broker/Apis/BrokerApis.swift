@@ -30,6 +30,7 @@ final class BrokerApis<Env: Environment>: Sendable {
   let classicGroups: ClassicGroupApis<Env>
   let consumerGroups: ConsumerGroupApis<Env>
   let shares: ShareApis<Env>
+  let mirrors: MirrorApis<Env>
   let groupAdmin: GroupAdminApis<Env>
   let committedOffsets: CommittedOffsetApis<Env>
   let initProducerID: InitProducerIdApi<Env>
@@ -89,6 +90,9 @@ final class BrokerApis<Env: Environment>: Sendable {
     self.shares = ShareApis(
       node: node, cache: cache, common: common, coordinators: coordinators, topicCreator: self.topicCreator, appender: appender,
       traffic: self.traffic)
+    let mirrors: MirrorContext<Env> = MirrorContext(
+      node: node, cache: cache, controller: controllerClient, groups: groups, topicCreator: self.topicCreator)
+    self.mirrors = MirrorApis(manager: MirrorManager(mirrors), forwarding: self.forwarding)
     self.groupAdmin = GroupAdminApis(groups: groups, rejector: rejector)
     self.committedOffsets = CommittedOffsetApis(cache: cache, groups: groups, rejector: rejector)
     self.initProducerID = InitProducerIdApi(producerIDs: producerIDs, transactions: transactions)

@@ -40,7 +40,8 @@ final class DeleteRecordsApi<Env: Environment>: Sendable {
         let outcome = found.flatMap { partition -> Result<Offset, ErrorCode.Refusal> in
           if TopicName.isInternal(topic.name) { return .failure(ErrorCode.Refusal(code: .invalidTopicException)) }
           // Segments of these are compacted, not cut, so their start does not move (Kafka's rule as well).
-          guard let policy = catalog.topic(.name(topic.name))?.config.cleanupPolicy, policy != .compact else {
+          guard let config = catalog.topic(.name(topic.name))?.config, config.cleanupPolicy != .compact, config.mirroring?.mirror == nil
+          else {
             return .failure(ErrorCode.Refusal(code: .policyViolation))
           }
           return LogRetention(partition).deleteRecords(before: asked.value, clientID: context.clientID)

@@ -16,6 +16,7 @@ final class ControllerApis<Env: Environment>: Sendable {
   let topics: TopicApis<Env>
   let alterConfigs: AlterConfigsApis<Env>
   let features: UpdateFeaturesApi<Env>
+  let mirrors: AlterMirrorApi<Env>
   let securityAlter: SecurityAlterApis<Env>
   let tokens: DelegationTokenApis<Env>
   let cluster: DescribeClusterApi<Env>
@@ -38,6 +39,7 @@ final class ControllerApis<Env: Environment>: Sendable {
     self.topics = TopicApis(controller: controller, decisions: decisions, mutations: MutationQuotas(node: node, controller: controller))
     self.alterConfigs = AlterConfigsApis(loggers: common.loggers, decisions: decisions)
     self.features = UpdateFeaturesApi(quorum: quorum, decisions: decisions)
+    self.mirrors = AlterMirrorApi(node: node, decisions: decisions)
     self.securityAlter = SecurityAlterApis(
       decisions: decisions, hasAuthorizer: node.authorization.authorizer != nil, keyDeriver: security.keyDeriver)
     self.tokens = DelegationTokenApis(node: node, controller: controller, decisions: decisions, signer: security.tokenSigner)

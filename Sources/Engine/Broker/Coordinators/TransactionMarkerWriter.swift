@@ -70,6 +70,8 @@ final class TransactionMarkerWriter<Env: Environment>: Sendable {
         let (result, effects) = LeaderLogWriter(partition).end(marker)
         partition.carryOut(effects)
         switch result {
+        // A mirrored topic has only its source's markers. A transaction can still name it, and must be able to end.
+        case .failure(let refusal) where refusal.code == .policyViolation: collector.note(.none, at: place)
         case .failure(let refusal): collector.note(refusal.code, at: place)
         case .success where self.node.environment.makes(.countsMarkersEarly): collector.note(.none, at: place)
         case .success(let end): partition.awaitCommit(.commit(CommitWait { collector.note($0, at: place) }), end)

@@ -17,7 +17,7 @@ final class BrokerMetadataPublisher<Env: Environment>: Sendable {
   init(
     nodeID: NodeID, cache: MetadataCache<Env>, logs: LogManager<Env>, replicas: ReplicaManager<Env>, replicator: Replicator<Env>,
     coordinators: CoordinatorManager<Env>, doubts: LeaderDoubts<Env>, relay: ProduceRelay<Env>, prompts: ClientPrompts<Env>?,
-    shares: SharePartitions<Env>, tiering: TieredStorage<Env>
+    shares: SharePartitions<Env>, tiering: TieredStorage<Env>, mirrors: MirrorManager<Env>
   ) {
     (self.nodeID, self.cache, self.replicas) = (nodeID, cache, replicas)
     self.lockedPublishers = [
@@ -41,6 +41,7 @@ final class BrokerMetadataPublisher<Env: Environment>: Sendable {
     self.unlockedPublishers = [
       { coordinators.applyBrokerChanges($0) },
       { shares.apply($0) },
+      { mirrors.apply($0) },
       { if $0.changesBrokerConfig { tiering.configure() } },
       { _ in relay.handoverChanged() },
       { _ in replicas.refillHeldReplicas() },

@@ -13,7 +13,7 @@ extension Partition {
   ///
   /// - Parameter standings: of the brokers that hold replicas; asked for only when this broker leads.
   func apply(_ image: PartitionImage, standings: () -> [BrokerStanding]) {
-    let registration = PartitionRegistration(image)
+    var registration = PartitionRegistration(image)
     func change(_ state: inout State, _ effects: inout Effects) -> BrokerEvent? {
       // A new replica may be in a consumer's rack.
       state.watchers.invalidate()
@@ -25,7 +25,7 @@ extension Partition {
       }
       if state.replica.isClosing, image.leader == self.node { return nil }
       PartitionTiering(self).attachIfNeeded(&state)
-      if PartitionTiering(self).defers(registration, standings, &state) {
+      if MirrorTruncation(self).defers(&registration, standings, &state) || PartitionTiering(self).defers(registration, standings, &state) {
         var leaderless = registration
         leaderless.leader = .none
         return self.follow(leaderless, &state, &effects)
@@ -113,6 +113,7 @@ extension Partition {
   /// Of no interest to a follower, or where the broker holds no replica.
   func standingChanged(_ standing: BrokerStanding) {
     self.step { state, effects in
+      MirrorTruncation(self).standingChanged(standing, &state)
       guard state.role == .leader else { return PartitionTiering(self).standingChanged(standing, &state) }
       // The broker may have moved to a consumer's rack.
       if state.replica.leader.assignedReplicas.contains(standing.node) { state.watchers.invalidate() }

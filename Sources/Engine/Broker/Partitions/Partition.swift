@@ -19,6 +19,9 @@ struct PartitionSettings: Sendable {
   /// Replicas of the topic that a replication quota holds for (KIP-73).
   var throttledLeaders = ThrottledReplicas.none
   var throttledFollowers = ThrottledReplicas.none
+  var mirroring: TopicMirroring?
+
+  var isReadOnly: Bool { self.mirroring?.mirror != nil }
 
   func quotas(of partition: PartitionID, on node: NodeID) -> ReplicaQuotas {
     ReplicaQuotas(
@@ -62,6 +65,7 @@ final class Partition<Env: Environment>: Sendable {
     var transactions: PartitionTransactions<Env>.State = .init()
     var flusher: PartitionFlusher<Env>.State = .init()
     var tiering: PartitionTiering<Env>.State = .init()
+    var mirror: MirrorTruncation<Env>.State = .init()
 
     init(log: PartitionLog<Env.Disk>, replica: ReplicaState<Waiter<Env>>, settings: PartitionSettings, sampler: CommitSampler) {
       self.log = log

@@ -113,7 +113,8 @@ final class ProduceAppender<Env: Environment>: Sendable {
     }
     let outcome = LeaderLogWriter(partition).append(
       batch, needsAll: request.acks == -1, proof: proof,
-      admitsStrangers: !batch.header.attributes.isTransactional || !ProduceRequest.addsPartitions(context.version))
+      admitsStrangers: !batch.header.attributes.isTransactional || !ProduceRequest.addsPartitions(context.version),
+      expectedOffset: Offset(data.expectedOffset))
     switch outcome {
     case .success(let appended):
       if !appended.isDuplicate {

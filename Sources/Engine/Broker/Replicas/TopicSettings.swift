@@ -21,6 +21,8 @@ final class TopicSettings<Env: Environment>: Sendable {
 
   func topicConfig(_ name: String, _ image: MetadataImage, _ defaults: TopicConfig) -> TopicConfig {
     let overrides = image.configs(of: .topic(name))
+    var defaults = defaults
+    defaults.mirroring = image.topicID(name).flatMap { image.mirrors.mirroring(of: $0) }
     if overrides.isEmpty, name != InternalTopic.shareState.rawValue { return defaults }
     var problems: [ConfigError] = []
     var config = TopicConfig(overrides: overrides, over: defaults, problems: &problems)
@@ -37,7 +39,7 @@ final class TopicSettings<Env: Environment>: Sendable {
     return PartitionSettings(
       log: LogConfig(config, segmentJitter: .milliseconds(jitter), producerIDExpiration: expiration),
       leader: self.leaderSettings(config), follower: self.followerSettings(config), flushInterval: config.flushInterval,
-      throttledLeaders: config.throttledLeaders, throttledFollowers: config.throttledFollowers)
+      throttledLeaders: config.throttledLeaders, throttledFollowers: config.throttledFollowers, mirroring: config.mirroring)
   }
 
   /// What leaders take from the configuration.

@@ -18,7 +18,7 @@ final class Route<Env: Environment>: Sendable {
   /// The active controller serves it, for whatever broker was asked.
   let isForwarded: Bool
   /// Kafka uses this key for another API, so only Apus's own nodes and commands see it listed. They send nothing that is not listed.
-  let isPrivate: Bool
+  var isPrivate: Bool { ApiKey.apusOnly.contains(self.key) }
   /// The required permission in words.
   let permission: String
   private let broker: Dispatch<BrokerApis<Env>>?
@@ -26,11 +26,11 @@ final class Route<Env: Environment>: Sendable {
 
   /// An API that is served on the kinds of listener for which it has a handler.
   init<Request: ApiRequest>(
-    _: Request.Type, requires permission: RoutePermission<Request>, advertisedMin: Int16? = nil, isPrivate: Bool = false,
+    _: Request.Type, requires permission: RoutePermission<Request>, advertisedMin: Int16? = nil,
     broker: Handler<BrokerApis<Env>, Request>? = nil, controller: Handler<ControllerApis<Env>, Request>? = nil
   ) {
     (self.key, self.versions, self.permission) = (Request.apiKey, Request.supportedVersions, permission.summary())
-    (self.advertisedMin, self.isForwarded, self.isPrivate) = (advertisedMin ?? Request.supportedVersions.lowerBound, false, isPrivate)
+    (self.advertisedMin, self.isForwarded) = (advertisedMin ?? Request.supportedVersions.lowerBound, false)
     (self.broker, self.controller) = (Self.decoding(broker, permission), Self.decoding(controller, permission))
   }
 
@@ -44,7 +44,7 @@ final class Route<Env: Environment>: Sendable {
     controller: @escaping Handler<ControllerApis<Env>, Request>
   ) {
     (self.key, self.versions, self.permission) = (Request.apiKey, Request.supportedVersions, permission.summary())
-    (self.advertisedMin, self.isForwarded, self.isPrivate) = (Request.supportedVersions.lowerBound, true, false)
+    (self.advertisedMin, self.isForwarded) = (Request.supportedVersions.lowerBound, true)
     self.controller = Self.decoding(controller, permission)
     self.broker = { apis, context, body, frame throws(WireError) in
       var reader = body

@@ -245,8 +245,13 @@ final class RouteTable<Env: Environment>: Sendable {
         DeleteShareGroupOffsetsRequest.self, requires: .group(.delete, { $0.groupId }, inHandler: "READ on each topic"),
         broker: { $0.shares.groups.handleDeleteOffsets($1, $2) }),
       Entry(
-        GetReplicaLogInfoRequest.self, requires: .cluster(.clusterAction), isPrivate: true,
+        GetReplicaLogInfoRequest.self, requires: .cluster(.clusterAction),
         broker: { $0.replicaLogInfo.handleGetReplicaLogInfo($1, $2) }),
+      Entry(
+        forwarding: AlterMirrorRequest.self, requires: .inHandler("ALTER on the cluster. Brokers: CLUSTER_ACTION on the cluster"),
+        intercept: { $0.mirrors.intercept($1, $2) }, controller: { $0.mirrors.handle($1, $2) }),
+      Entry(DescribeMirrorsRequest.self, requires: .cluster(.describe, or: .clusterAction), broker: { $0.mirrors.handleDescribe($1, $2) }),
+      Entry(VerifyMirrorRequest.self, requires: .cluster(.alter), broker: { $0.mirrors.handleVerify($1, $2) }),
       Entry(
         forwarding: UnregisterControllerRequest.self, requires: .cluster(.alter),
         controller: { $0.registrations.handleUnregisterController($1, $2) }),

@@ -59,7 +59,8 @@ final class BrokerServer<Env: Environment>: Sendable {
       tiering: self.tiering, seed: seed)
     self.publisher = BrokerMetadataPublisher(
       nodeID: node.config.nodeID, cache: cache, logs: logs, replicas: replicas, replicator: replicator, coordinators: coordinators,
-      doubts: doubts, relay: self.apis.relay, prompts: self.apis.prompts, shares: self.apis.shares.partitions, tiering: self.tiering)
+      doubts: doubts, relay: self.apis.relay, prompts: self.apis.prompts, shares: self.apis.shares.partitions, tiering: self.tiering,
+      mirrors: self.apis.mirrors.manager)
     self.loadReporter = LoadReporter(
       node: node, cache: cache, directories: logs.directories, traffic: self.apis.traffic, slot: membership.loadReports)
     self.controlledShutdown = ControlledShutdown(node: node, controller: shared.controller, membership: membership, relay: self.apis.relay)
@@ -180,6 +181,7 @@ final class BrokerServer<Env: Environment>: Sendable {
     self.loadReporter.start()
     self.logs.startCheckpoints()
     self.tiering.start()
+    self.apis.mirrors.manager.start()
   }
 
   // MARK: - Events
@@ -241,6 +243,7 @@ final class BrokerServer<Env: Environment>: Sendable {
     self.directoryAssignments.close()
     self.loadReporter.close()
     self.tiering.stop()
+    self.apis.mirrors.manager.stop()
     self.replicator.reachability.close()
     self.replicator.fetchers.close()
     self.coordinators.closeConnections()

@@ -26,6 +26,7 @@ final class ConsoleViews: Sendable {
     case .disks: return DiskUse.json(try await MonitoringAdmin(self.admin).storage())
     case .moves: return try await self.moves()
     case .history: return try await self.history(arguments)
+    case .mirrors: return Self.json(try await MirrorReport(self.admin))
     case .clients: return Self.json(try await ApplicationsReport(self.admin))
     case .subscriptions: return try await ClientSubscriptions(self.admin).json
     case .users: return .array(try await self.admin.describeScramCredentials().map(UserAccount.json))

@@ -2,7 +2,7 @@
 enum LoggedNames {
   private static let fields: [(key: String, kind: String)] = [
     ("topic=", "topic"), ("clientId=", "client"), ("group=", "group"), ("member=", "member"), ("transactionalId=", "transaction"),
-    ("principal=", "principal"), ("client_id=", "client"),
+    ("principal=", "principal"), ("client_id=", "client"), ("mirror=", "mirror"),
   ]
   /// Older flight recordings hold names inside one field: `event="stabilized(group: \"billing\", generation: 1, members: 2)"`.
   private static let legacyLabels: [(key: String, kind: String)] = [

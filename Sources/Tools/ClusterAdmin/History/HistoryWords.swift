@@ -56,6 +56,7 @@ package enum HistoryWords {
     case .directoryAssigned: return "a replica was assigned to a log directory"
     case .slowBroker: return "\(left) \(were) slow\(measured)"
     case .maintenance: return "\(left) \(were) in maintenance"
+    case .mirrorResync: return "an operator resynced the mirror"
     case .loadBalance: return "leader load was uneven\(measured)"
     case .unreachableLeader: return "other brokers could not connect to the leader"
     }

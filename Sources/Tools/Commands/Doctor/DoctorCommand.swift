@@ -47,6 +47,7 @@ struct DoctorCommand: AsyncParsableCommand {
     let isClient = self.data == nil && !Descriptor.isDirectory(data) && cluster.contains { $0.subject == "cluster" && $0.verdict == .good }
     // In an unhealthy cluster, the check would only wait for the brokers that are reported already.
     let isHealthy: Bool = !cluster.contains { $0.verdict == .bad || $0.subject == "health" }
-    return MachineCheck.all(data: isClient ? nil : data) + cluster + (isHealthy ? await ShareGroupCheck.all(configuration) : [])
+    let features: [Finding] = isHealthy ? await ShareGroupCheck.all(configuration) + MirrorCheck.all(configuration) : []
+    return MachineCheck.all(data: isClient ? nil : data) + cluster + features
   }
 }

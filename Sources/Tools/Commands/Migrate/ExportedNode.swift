@@ -69,6 +69,9 @@ struct ExportedNode {
   func checkCompleteness() throws {
     let inspection = MetadataInspection(logDirectory: self.metadataLogDirectory, on: PosixDisk())
     if inspection.image == nil, let finding = inspection.findings.first(where: { $0.isBlocking }) { throw CommandFailure(finding.message) }
+    if let mirror = inspection.image?.mirrors.links.first {
+      throw CommandFailure("Kafka cannot run mirror \(mirror.name). Promote its topics and delete it first")
+    }
     if let tiered = inspection.image?.tieredTopicNames, !tiered.isEmpty {
       throw CommandFailure(
         "Kafka cannot read Apus's tiered storage, which these topics use: \(tiered.joined(separator: ", ")). Copy the remote records that "

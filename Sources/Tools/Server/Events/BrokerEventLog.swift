@@ -167,6 +167,7 @@ struct BrokerEventLog: BrokerEvents {
       self.log.error(
         "invalid coordinator record skipped", metadata: ["partition": "\(partition)", "offset": "\(offset)", "reason": "\(reason)"])
     case .tiering(let event): TieringLog.record(event, in: self.log)
+    case .mirror(let name, let partition, let problem): MirrorLog.record(name, partition, problem: problem, in: self.log)
     case .topicConfigChanged(let topic): self.log.info("topic config changed", metadata: ["topic": "\(topic)"])
     case .topicConfigIgnored(let topic, let error):
       self.log.warning("topic config ignored", metadata: ["topic": "\(topic)", "reason": "\(error)"])

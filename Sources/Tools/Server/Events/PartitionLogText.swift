@@ -37,6 +37,7 @@ enum PartitionLogText {
     case .slowBroker: "slow broker"
     case .maintenance: "broker in maintenance"
     case .loadBalance: "load balancing"
+    case .mirrorResync: "mirror resync"
     case .unreachableLeader: "leader unreachable"
     case .diskFull: "disk full"
     case .logsCompared: "leader elected by comparing replica logs"

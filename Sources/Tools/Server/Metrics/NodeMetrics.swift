@@ -50,6 +50,7 @@ struct NodeMetrics: Sendable {
         "apus_unreachable_leaders", .gauge, "Brokers that this broker follows but cannot connect to.", self.broker.unreachableLeaderCount))
     families += self.events.registry.families + self.certificates.metrics + self.throttles()
     if let tiering = self.broker.tieringMeasures { families += TieringMetrics.families(tiering) }
+    if let (status, bytes) = self.broker.mirrorMeasures { families += MirrorMetrics.families(status, copiedBytes: bytes) }
     switch detail {
     case .cluster: break
     case .broker:

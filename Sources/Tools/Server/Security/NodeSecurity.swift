@@ -53,6 +53,7 @@ final class NodeSecurity: Sendable {
 
   /// Nil for a plaintext listener.
   func link(to target: TargetListener) -> LinkSecurity? {
+    if case .remote(let login) = target { return login.security as? LinkSecurity }
     guard case .broker(let name, let code) = target else { return self.controller }
     if name == self.interBrokerName, let link = self.interBroker, link.unusableReason == nil { return link }
     guard let wanted = SecurityProtocol(rawValue: code), wanted != .plaintext else { return nil }

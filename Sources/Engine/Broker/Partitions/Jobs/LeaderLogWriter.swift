@@ -1,4 +1,5 @@
 import Base
+import ConfigCore
 import Environment
 import LogCore
 import Model
@@ -48,16 +49,21 @@ struct LeaderLogWriter<Env: Environment>: Sendable {
   ///   - admitsStrangers: a producer whose past is not known here may begin anywhere. Not where each transaction has an epoch of its own,
   ///     and counts from 0 (KIP-890).
   func append(
-    _ batch: ValidatedBatch, needsAll: Bool, proof: TransactionProof = .none, admitsStrangers: Bool = true
+    _ batch: ValidatedBatch, needsAll: Bool, proof: TransactionProof = .none, admitsStrangers: Bool = true,
+    expectedOffset: Offset = .unknown
   ) -> Result<Appended, ApiError> {
     // A checksum that changes (LogAppendTime) is computed before the lock; it does not cover what the log itself sets.
     let header = batch.patchedHeader(baseOffset: .zero, leaderEpoch: .unknown)
     var failure: StorageError?
     let result: Result<Appended, ApiError> = self.partition.step { state, effects in
       let (now, lease) = (self.environment.now(), self.partition.surroundings.lease.current)
+      if let mirror = state.settings.mirroring?.mirror {
+        return .failure(TopicMirroring.readOnlyError(topic: self.partition.topicPartition.topic, mirror: mirror))
+      }
       if let refusal = state.replica.leader.refusalOfProduce(needsAll: needsAll, now: now, lease: lease) {
         return .failure(ApiError(refusal, refusal == .notEnoughReplicas ? Self.tooFewReplicas(state.replica.leader) : nil))
       }
+      if expectedOffset != .unknown, expectedOffset != state.log.logEndOffset { return .failure(ApiError(.offsetOutOfRange)) }
       do throws(StorageError) {
         if header.attributes.isTransactional, let refusal = try PartitionTransactions(self.partition).refusal(of: header, proof, &state) {
           return .failure(refusal)
@@ -169,7 +175,7 @@ struct LeaderLogWriter<Env: Environment>: Sendable {
   /// Appends a transaction's marker. The result is as for `write`.
   func end(_ marker: TransactionMarker) -> (Result<WrittenEnd, ErrorCode.Refusal>, Effects) {
     self.write([marker.batch(timestamp: self.environment.wallClock())]) { state throws(StorageError) in
-      try PartitionTransactions<Env>.admit(marker, &state)
+      state.settings.isReadOnly ? .policyViolation : try PartitionTransactions<Env>.admit(marker, &state)
     }
   }
 }

@@ -15,17 +15,7 @@ struct PartitionTiering<Env: Environment>: Sendable {
   /// Stored in `Partition.State`, under the partition lock.
   struct State: Sendable {
     fileprivate(set) var remote: RemotePartition?
-    fileprivate var election: Election?
-  }
-
-  /// What a resuming replica will lead with. A class, so that other partitions pay one word for it.
-  fileprivate final class Election: Sendable {
-    let registration: PartitionRegistration
-    let standings: [BrokerStanding]
-
-    init(_ registration: PartitionRegistration, _ standings: [BrokerStanding]) {
-      (self.registration, self.standings) = (registration, standings)
-    }
+    fileprivate var election: DeferredElection?
   }
 
   private let partition: Partition<Env>
@@ -109,14 +99,13 @@ struct PartitionTiering<Env: Environment>: Sendable {
       wasResuming || state.log.awaitsRemoteLog || unclean == registration.leaderEpoch
         || end == .zero && (unclean != .unknown || tiering.restoreSource != nil)
     else { return false }
-    state.tiering.election = Election(registration, standings())
+    state.tiering.election = DeferredElection(registration, standings())
     remote.beginResuming()
     return true
   }
 
   func standingChanged(_ standing: BrokerStanding, _ state: inout Partition<Env>.State) {
-    guard let election = state.tiering.election else { return }
-    state.tiering.election = Election(election.registration, election.standings.map { $0.node == standing.node ? standing : $0 })
+    state.tiering.election = state.tiering.election?.updated(standing)
   }
 
   /// Returns why it failed. Blocks.

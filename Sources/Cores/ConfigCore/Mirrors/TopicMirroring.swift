@@ -1,0 +1,20 @@
+import Model
+
+/// The part of a topic's configuration that comes from a mirror. No config key sets it.
+public struct TopicMirroring: Sendable, Hashable {
+  /// The mirror that keeps the topic read-only. Nil after the promotion.
+  public var mirror: String?
+  public var isCopying: Bool
+  public var truncationEpochs: [PartitionID: LeaderEpoch] = [:]
+  /// A replica must truncate here before it leads.
+  public var truncationOffsets: [PartitionID: Offset] = [:]
+
+  public init(mirror: String?, isCopying: Bool) { (self.mirror, self.isCopying) = (mirror, isCopying) }
+
+  /// No client retries this code.
+  public static func readOnlyError(topic: String, mirror: String) -> ApiError {
+    ApiError(
+      .policyViolation,
+      "Topic '\(topic)' is a read-only copy of mirror '\(mirror)'. Change it on the source, or run `apus mirror promote \(mirror)`.")
+  }
+}

@@ -1,0 +1,121 @@
+import Base
+import ConfigCore
+import Model
+
+/// Changes the state of a mirror's topics, each on its own.
+public struct ChangeMirroredTopics: RetriableRequest {
+  public enum Operation: Sendable {
+    /// Ends copying. The leaders then seal their partitions.
+    case promote
+    /// Turns a writable topic into a copy of the topic that was promoted from it.
+    case reverse(since: Timestamp)
+    /// Has partitions truncated at their diverging offsets.
+    case resync
+    /// Stores what partition leaders have found while the topic was in this state.
+    case report(MirroredTopic.State)
+  }
+
+  public struct Topic: Sendable {
+    public var id: KafkaUUID
+    public var sourceTopicID: KafkaUUID
+    public var partitions: [(id: PartitionID, leaderEpoch: LeaderEpoch, state: MirroredPartition)] = []
+
+    public init(id: KafkaUUID, sourceTopicID: KafkaUUID = .zero) { (self.id, self.sourceTopicID) = (id, sourceTopicID) }
+  }
+
+  /// One error or nil for each topic.
+  public typealias Response = [ApiError?]
+
+  private let operation: Operation
+  private let mirror: String
+  private let topics: [Topic]
+
+  public init(_ operation: Operation, mirror: String, topics: [Topic]) {
+    (self.operation, self.mirror, self.topics) = (operation, mirror, topics)
+  }
+
+  public func schedule(on state: ControllerMachine) -> RequestSchedule {
+    RequestSchedule(size: self.topics.reduce(0) { $0 + 1 + $1.partitions.count })
+  }
+
+  public func appliedItems(in response: Response) -> [RequestReceipt.Item] {
+    zip(self.topics, response).filter { $1 == nil }.map { topic, _ in RequestReceipt.Item(topicID: topic.id) }
+  }
+
+  public func decide(on state: ControllerMachine, nextOffset: Offset, applied: [RequestReceipt.Item]) throws(ApiError) -> Decision<Response>
+  {
+    let link: MirrorLink = try state.image.mirrors.link(named: self.mirror)
+    var done: Set<KafkaUUID> = Set(applied.map { $0.topicID })
+    var (records, errors): (BoundedRecords, Response) = (BoundedRecords(), [])
+    for topic in self.topics {
+      do throws(ApiError) {
+        if done.insert(topic.id).inserted { try records.append(contentsOf: try self.records(for: topic, link, state.image)) }
+        errors.append(nil)
+      } catch {
+        if error == BoundedRecords.tooMany { throw error }
+        errors.append(error)
+      }
+    }
+    return Decision(records.records, errors)
+  }
+
+  private func records(for asked: Topic, _ link: MirrorLink, _ image: MetadataImage) throws(ApiError) -> [MetadataChange] {
+    guard let topic = image.topic(asked.id), asked.partitions.allSatisfy({ topic[$0.id] != nil }) else {
+      throw ApiError(.unknownTopicOrPartition, "The topic or one of its partitions does not exist.")
+    }
+    let old: MirroredTopic? = image.mirrors[topic.id]
+    func current() throws(ApiError) -> MirroredTopic {
+      if let old, old.linkID == link.id { return old }
+      throw ApiError(.invalidRequest, "Topic '\(topic.name)' does not belong to mirror '\(link.name)'.")
+    }
+    var new: MirroredTopic
+    var elections: [MetadataChange] = []
+    switch self.operation {
+    case .promote:
+      new = try current()
+      if new.state == .copying { new.state = .promoting }
+    case .reverse(let since):
+      guard old?.state ?? .promoted == .promoted, !TopicName.isInternal(topic.name) else {
+        throw ApiError(.invalidRequest, "Topic '\(topic.name)' is already read-only.")
+      }
+      new = MirroredTopic(topicID: topic.id, linkID: link.id, sourceTopicID: asked.sourceTopicID, since: since)
+      for id in topic.partitions.indices.map({ PartitionID(Int32($0)) }) {
+        (new[id].divergingOffset, new[id].truncationEpoch) = (.zero, old?[id].truncationEpoch ?? .unknown)
+      }
+      for partition in asked.partitions { new[partition.id].divergingOffset = partition.state.divergingOffset ?? .zero }
+    case .resync:
+      new = try current()
+      if TopicConfig.usesTieredStorage(image.configs(of: .topic(topic.name))) {
+        throw ApiError(.invalidRequest, "Topic '\(topic.name)' is tiered and cannot be truncated. Delete it here to copy it again.")
+      }
+      elections = try Self.truncate(asked, topic, &new)
+    case .report(let state):
+      new = try current()
+      if new.state == state, state != .promoted { Self.store(asked, topic, &new) }
+    }
+    return (new == old ? [] : [.mirror(.topic(new))]) + elections
+  }
+
+  /// A new leader epoch makes the followers compare their logs.
+  private static func truncate(_ asked: Topic, _ topic: TopicImage, _ mirrored: inout MirroredTopic) throws(ApiError) -> [MetadataChange] {
+    try asked.partitions.map { asked throws(ApiError) in
+      guard mirrored.state == .copying, let partition = topic[asked.id], partition.leaderEpoch == asked.leaderEpoch,
+        let offset = asked.state.divergingOffset
+      else { throw ApiError(.invalidRequest, "Partition \(topic.name)-\(asked.id) has changed meanwhile. Try again.") }
+      (mirrored[asked.id].divergingOffset, mirrored[asked.id].isTruncating) = (offset, true)
+      mirrored[asked.id].truncationEpoch = LeaderEpoch(partition.leaderEpoch.rawValue + 1)
+      var change: PartitionChange = PartitionChange()
+      (change.leader, change.reason) = (partition.leader, .mirrorResync)
+      return .partitionChange(TopicIDPartition(topic.id, asked.id), change)
+    }
+  }
+
+  /// Reports of former leaders are dropped. The topic becomes writable with the report of its last sealed partition.
+  private static func store(_ asked: Topic, _ topic: TopicImage, _ mirrored: inout MirroredTopic) {
+    for (id, epoch, state) in asked.partitions where topic[id]?.leaderEpoch == epoch && mirrored[id].promotion?.isSealed != true {
+      (mirrored[id].divergingOffset, mirrored[id].isTruncating) = (state.divergingOffset, false)
+      mirrored[id].promotion = state.promotion ?? mirrored[id].promotion
+    }
+    if mirrored.partitions.count(where: { $0.promotion?.isSealed == true }) == topic.partitions.count { mirrored.state = .promoted }
+  }
+}

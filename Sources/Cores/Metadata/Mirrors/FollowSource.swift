@@ -1,0 +1,96 @@
+import AccessControl
+import Base
+import ConfigCore
+import Model
+
+/// Creates the copy of a source topic, or gives it the source's new partitions and changed configs.
+public struct FollowSourceTopic: ControllerRequest {
+  public typealias Response = Void
+
+  private let mirror: String
+  private let name: String
+  private let time: Timestamp
+  public var sourceTopicID: KafkaUUID = .zero
+  public var partitionCount: Int32 = 1
+  public var replicationFactor: Int16 = -1
+  public var configs: ConfigValues = [:]
+
+  public init(mirror: String, name: String, time: Timestamp) { (self.mirror, self.name, self.time) = (mirror, name, time) }
+
+  public func schedule(on state: ControllerMachine) -> RequestSchedule {
+    RequestSchedule(size: Int(self.partitionCount) + RequestSchedule.resourceWeight)
+  }
+
+  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Void> {
+    let link: MirrorLink = try state.image.mirrors.link(named: self.mirror)
+    let settings: MirrorSettings = try MirrorSettings(link.configs)
+    var records: BoundedRecords = BoundedRecords()
+    if settings.isPaused { return Decision([], ()) }
+    if let topic = state.image.topic(self.name) {
+      guard var mirrored = state.image.mirrors[topic.id], mirrored.linkID == link.id, mirrored.state == .copying else {
+        return Decision([], ())
+      }
+      if self.partitionCount > topic.partitions.count {
+        var request: CreatePartitions = CreatePartitions([.init(self.name, count: self.partitionCount)])
+        request.followsSource = true
+        let decision: Decision<[CreatePartitions.TopicResult]> = try request.decide(on: state, nextOffset: nextOffset)
+        if let error = decision.response.first?.error { throw error }
+        return decision.responding(())
+      }
+      if mirrored.sourceConfigs == self.configs { return Decision([], ()) }
+      try records.append(contentsOf: try self.configRecords(since: mirrored.sourceConfigs, state, nextOffset))
+      mirrored.sourceConfigs = self.configs
+      try records.append(.mirror(.topic(mirrored)))
+    } else if settings.includes(topic: self.name) {
+      let topic: CreateTopics.Topic = .init(
+        self.name, numPartitions: self.partitionCount, replicationFactor: self.replicationFactor,
+        configs: self.configs.pairs.map { .init(name: $0.name, value: $0.value) })
+      let decision: Decision<[CreateTopics.TopicResult]> = try CreateTopics([topic]).decide(on: state, nextOffset: nextOffset)
+      var mirrored: MirroredTopic = MirroredTopic(
+        topicID: try decision.response[0].outcome.get().topicID, linkID: link.id, sourceTopicID: self.sourceTopicID, since: self.time)
+      mirrored.sourceConfigs = self.configs
+      try records.append(contentsOf: decision.records + [.mirror(.topic(mirrored))])
+    }
+    return Decision(records.records, ())
+  }
+
+  private func configRecords(since old: ConfigValues, _ state: ControllerMachine, _ offset: Offset) throws(ApiError) -> [MetadataChange] {
+    var changes: [IncrementalAlterConfigs.Change] = []
+    for pair in old.pairs where self.configs[pair.name] == nil { changes.append(.init(pair.name, .delete, nil)) }
+    for pair in self.configs.pairs where old[pair.name] != pair.value { changes.append(.init(pair.name, .set, pair.value)) }
+    let request: IncrementalAlterConfigs = IncrementalAlterConfigs([.init(.topic(self.name), changes)])
+    let decision: Decision<[AlterConfigsResult]> = try request.decide(on: state, nextOffset: offset)
+    if let error = decision.response.first?.error { throw error }
+    return decision.records
+  }
+}
+
+/// Adds ACLs of the source, and removes copied ones that it no longer has. The cluster's own ACLs are never removed.
+public struct FollowSourceAcls: ControllerRequest {
+  public typealias Response = Void
+
+  private let mirror: String
+  private let added: [AclBinding]
+  private let removed: [KafkaUUID]
+
+  public init(mirror: String, added: [AclBinding], removed: [KafkaUUID]) {
+    (self.mirror, self.added, self.removed) = (mirror, added, removed)
+  }
+
+  public func schedule(on state: ControllerMachine) -> RequestSchedule { RequestSchedule(size: self.added.count + self.removed.count) }
+
+  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Void> {
+    let link: MirrorLink = try state.image.mirrors.link(named: self.mirror)
+    guard try MirrorSettings(link.configs).copiesAcls else { return Decision([], ()) }
+    let creation: Decision<[ApiError?]> = try CreateAcls(self.added.map { .success($0) }).decide(on: state, nextOffset: nextOffset)
+    // Without one DENY, the other rules could allow too much.
+    for case let error? in creation.response { throw error }
+    var changes: [SecurityChange] = []
+    for case .security(.acl(let id, let binding)) in creation.records {
+      let marked: KafkaUUID = KafkaUUID(high: link.id.high, low: id.low)
+      if state.image.acls[marked] == nil { changes.append(.acl(id: marked, binding)) }
+    }
+    for id in Set(self.removed).sorted() where id.high == link.id.high && state.image.acls[id] != nil { changes.append(.removeAcl(id: id)) }
+    return try state.securityDecision(changes, ())
+  }
+}

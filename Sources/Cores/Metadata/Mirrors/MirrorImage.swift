@@ -1,0 +1,152 @@
+import AccessControl
+import ConfigCore
+import HashTreeCollections
+import Model
+
+/// Levels of the feature `apus.mirror.version`. The first mirror sets level 1, which keeps out releases that would accept writes.
+public enum MirrorVersion {
+  public static let feature: String = "apus.mirror.version"
+  public static let supported: BrokerRegistration.FeatureRange = BrokerRegistration.FeatureRange(name: feature, versions: 0...1)
+}
+
+/// A mirror: this cluster's link to one source cluster.
+public struct MirrorLink: Sendable, Hashable {
+  /// A TLS or SASL property of a Kafka client. A key store's location holds the store itself.
+  public struct Credential: Sendable, Hashable {
+    public var name: String
+    public var value: Secret
+
+    public init(name: String, value: Secret) { (self.name, self.value) = (name, value) }
+  }
+
+  public var id: KafkaUUID
+  public var name: String
+  public var sourceClusterID: String
+  /// See `MirrorSettings`.
+  public var configs: ConfigValues
+  public var credentials: [Credential]
+
+  public init(id: KafkaUUID, name: String, sourceClusterID: String, configs: ConfigValues, credentials: [Credential]) {
+    (self.id, self.name, self.sourceClusterID, self.configs, self.credentials) = (id, name, sourceClusterID, configs, credentials)
+  }
+
+  /// A copied ACL shares half of its ID with the mirror, which tells it from the cluster's own.
+  public func hasCopied(_ acl: AclIndex.Entry) -> Bool { acl.id.high == self.id.high }
+}
+
+/// A topic that is or was a copy. The entry lasts as long as the topic, because a reversal needs it after the mirror is deleted.
+public struct MirroredTopic: Sendable, Hashable {
+  /// The numbers are stored.
+  public enum State: Int8, Sendable {
+    case copying = 0
+    /// Copying has ended. The topic is read-only until every partition is sealed.
+    case promoting = 1
+    case promoted = 2
+  }
+
+  public var topicID: KafkaUUID
+  public var linkID: KafkaUUID
+  /// Zero if the source has no topic IDs.
+  public var sourceTopicID: KafkaUUID
+  /// When copying began.
+  public var since: Timestamp
+  public var state: State = .copying
+  /// As last seen. Only their changes are applied, so a config that is changed here stays.
+  public var sourceConfigs: ConfigValues = [:]
+  /// Can be shorter than the topic.
+  public var partitions: [MirroredPartition] = []
+
+  public init(topicID: KafkaUUID, linkID: KafkaUUID, sourceTopicID: KafkaUUID, since: Timestamp) {
+    (self.topicID, self.linkID, self.sourceTopicID, self.since) = (topicID, linkID, sourceTopicID, since)
+  }
+
+  public subscript(id: PartitionID) -> MirroredPartition {
+    get { self.partitions.indices.contains(Int(id.rawValue)) ? self.partitions[Int(id.rawValue)] : MirroredPartition() }
+    set {
+      while self.partitions.count <= id.rawValue { self.partitions.append(MirroredPartition()) }
+      self.partitions[Int(id.rawValue)] = newValue
+    }
+  }
+}
+
+/// What every leader of a mirrored partition must know, besides its log.
+public struct MirroredPartition: Sendable, Hashable {
+  /// The state of the copy when copying ended.
+  public struct Promotion: Sendable, Hashable {
+    /// Below this offset the log equals the source's.
+    public var copiedEnd: Offset
+    /// The last known one, or `.unknown`.
+    public var sourceEnd: Offset
+    /// What the source received after this time may be missing.
+    public var completeTime: Timestamp
+    public var abortedCount: Int32
+    /// The abort markers are committed.
+    public var isSealed: Bool
+
+    public init(copiedEnd: Offset, sourceEnd: Offset, completeTime: Timestamp, abortedCount: Int32, isSealed: Bool) {
+      (self.copiedEnd, self.sourceEnd, self.completeTime) = (copiedEnd, sourceEnd, completeTime)
+      (self.abortedCount, self.isSealed) = (abortedCount, isSealed)
+    }
+  }
+
+  /// Records from here on are not known to be the source's. Nothing is copied while this is set.
+  public var divergingOffset: Offset?
+  /// An operator has agreed to remove those records.
+  public var isTruncating: Bool = false
+  /// The leader epoch of the last such truncation. Replicas treat it like an unclean election.
+  public var truncationEpoch: LeaderEpoch = .unknown
+  public var promotion: Promotion?
+
+  public init(divergingOffset: Offset? = nil, promotion: Promotion? = nil) {
+    (self.divergingOffset, self.promotion) = (divergingOffset, promotion)
+  }
+}
+
+/// Each replaces the previous entry.
+public enum MirrorChange: Sendable, Hashable {
+  case link(MirrorLink)
+  case removeLink(KafkaUUID)
+  case topic(MirroredTopic)
+}
+
+public struct MirrorImage: Sendable, Hashable {
+  /// In the order of their names.
+  public private(set) var links: [MirrorLink] = []
+  private var topicsByID: TreeDictionary<KafkaUUID, MirroredTopic> = [:]
+
+  /// In the order of their IDs.
+  public var topics: [MirroredTopic] { self.topicsByID.values.sorted { $0.topicID < $1.topicID } }
+
+  public subscript(topicID: KafkaUUID) -> MirroredTopic? { self.topicsByID[topicID] }
+  public func link(_ id: KafkaUUID) -> MirrorLink? { self.links.first { $0.id == id } }
+  public func topics(of link: KafkaUUID) -> [MirroredTopic] { self.topics.filter { $0.linkID == link } }
+
+  public func link(named name: String) throws(ApiError) -> MirrorLink {
+    if let link = self.links.first(where: { $0.name == name }) { return link }
+    throw ApiError(.resourceNotFound, "Mirror '\(name)' does not exist.")
+  }
+
+  var records: [MirrorChange] { self.links.map { .link($0) } + self.topics.map { .topic($0) } }
+
+  mutating func apply(_ change: MirrorChange) {
+    switch change {
+    case .link(let link): self.links = (self.links.filter { $0.id != link.id } + [link]).sorted { $0.name < $1.name }
+    case .removeLink(let id): self.links.removeAll { $0.id == id }
+    case .topic(let topic): self.topicsByID[topic.topicID] = topic
+    }
+  }
+
+  mutating func removeTopic(_ id: KafkaUUID) { self.topicsByID[id] = nil }
+
+  /// What the topic's replicas need to know.
+  public func mirroring(of topicID: KafkaUUID) -> TopicMirroring? {
+    guard let topic = self[topicID] else { return nil }
+    let name: String? = topic.state == .promoted ? nil : self.link(topic.linkID)?.name
+    var mirroring: TopicMirroring = TopicMirroring(mirror: name, isCopying: topic.state == .copying)
+    for (index, partition) in topic.partitions.enumerated() where partition.truncationEpoch != .unknown {
+      mirroring.truncationEpochs[PartitionID(Int32(index))] = partition.truncationEpoch
+      if partition.isTruncating { mirroring.truncationOffsets[PartitionID(Int32(index))] = partition.divergingOffset }
+    }
+    return mirroring
+  }
+}

@@ -1,0 +1,39 @@
+import Model
+
+/// Why a partition is not being copied.
+public struct MirrorFault: Error, Hashable, Sendable, CustomStringConvertible {
+  /// The raw values appear in JSON and metrics.
+  public enum Kind: String, Sendable, CaseIterable {
+    case sourceUnavailable = "source-unavailable"
+    case localUnavailable = "local-unavailable"
+    case loginRejected = "login-rejected"
+    case notAuthorized = "not-authorized"
+    case wrongCluster = "wrong-cluster"
+    case topicMissing = "topic-missing"
+    case topicRecreated = "topic-recreated"
+    case diverged
+    case recordsDeleted = "records-deleted"
+    case invalidRecords = "invalid-records"
+
+    /// Whether it usually ends without an operator.
+    public var isTransient: Bool { self == .sourceUnavailable || self == .localUnavailable }
+  }
+
+  public var kind: Kind
+  public var description: String
+  /// Truncating the copy here ends the fault.
+  public var resyncOffset: Offset?
+
+  public init(_ kind: Kind, _ description: String, resyncOffset: Offset? = nil) {
+    (self.kind, self.description, self.resyncOffset) = (kind, description, resyncOffset)
+  }
+
+  /// The source's error for one partition.
+  public init(_ code: ErrorCode) {
+    if code == .topicAuthorizationFailed {
+      self.init(.notAuthorized, "the mirror's user lacks READ on the source topic")
+    } else {
+      self.init(.sourceUnavailable, "the source responded with \(code)")
+    }
+  }
+}

@@ -1,0 +1,26 @@
+/// Deliberate bugs, for tests that have to find them.
+public enum MirrorMutant: String, Hashable, Sendable, CaseIterable {
+  /// Copying continues without a comparison of the last batch.
+  case trustsMirrorSource
+  /// Records that the source deleted before they were copied are skipped silently.
+  case skipsDeletedRecords
+  /// A partition is promoted with open transactions.
+  case promotesOpenTransactions
+  /// A promotion does not wait for the last records.
+  case promotesWithLag
+  /// A group's offset is copied ahead of the records.
+  case mirrorsOffsetsAhead
+  /// Producer IDs are copied unchanged.
+  case keepsSourceProducerIDs
+}
+
+extension MirrorMutant? {
+  /// Always false in a release build.
+  public func `is`(_ mutant: MirrorMutant) -> Bool {
+    #if APUS_MUTANTS
+      self == mutant
+    #else
+      false
+    #endif
+  }
+}

@@ -1,0 +1,39 @@
+import Environment
+import Metadata
+import Model
+import Wire
+
+/// What the mirrors of a broker use of it.
+struct MirrorContext<Env: Environment>: Sendable {
+  let node: NodeContext<Env>
+  let cache: MetadataCache<Env>
+  let controller: ControllerClient<Env>
+  let groups: GroupCoordinators<Env>
+  let topicCreator: TopicCreator<Env>
+  let peers: BrokerPeers<Env>
+
+  init(
+    node: NodeContext<Env>, cache: MetadataCache<Env>, controller: ControllerClient<Env>, groups: GroupCoordinators<Env>,
+    topicCreator: TopicCreator<Env>
+  ) {
+    (self.node, self.cache, self.controller, self.groups, self.topicCreator) = (node, cache, controller, groups, topicCreator)
+    self.peers = BrokerPeers("mirrors", config: node.config, environment: node.environment)
+  }
+
+  var image: MetadataImage { self.cache.catalog.image }
+
+  func partition(_ key: TopicIDPartition) -> Partition<Env>? { try? self.cache.catalog.partition(.id(key.topicID), key.partition).get() }
+
+  /// `done` gets the errors, on any thread.
+  func askController(_ request: AlterMirrorRequest, _ done: @escaping @Sendable ([String]) -> Void) {
+    self.controller.askController(request, timeout: .seconds(10)) {
+      $0.errorCode == .notController
+    } answer: { result in
+      switch result {
+      case .failure(let error): done(["The controller did not respond: \(error)"])
+      case .success(let response) where response.errorCode != .none: done([response.errorMessage ?? "\(response.errorCode)"])
+      case .success(let response): done(zip(request.topics, response.topicErrors).filter { !$1.isEmpty }.map { "Topic \($0.name): \($1)" })
+      }
+    }
+  }
+}

@@ -1,0 +1,55 @@
+import AccessControl
+import Metadata
+import Model
+import NIOCore
+import Wire
+
+/// What an AlterMirror request does.
+public enum MirrorOperation: Int8, Sendable {
+  case create = 0
+  case alter, delete, promote, reverse, resync
+  case followTopics = 16
+  case followAcls, reportCopying, reportPromoting
+
+  /// These need CLUSTER_ACTION instead of ALTER.
+  public var isFromBroker: Bool { self.rawValue >= Self.followTopics.rawValue }
+}
+
+extension AlterMirrorRequest {
+  public init(_ operation: MirrorOperation, _ name: String, topics: [Topic] = []) {
+    self.init(name: name, operation: operation.rawValue, topics: topics)
+  }
+
+  public func linkChange(_ operation: AlterMirror.Operation) -> AlterMirror {
+    var change: AlterMirror = AlterMirror(operation, name: self.name)
+    (change.changes, change.sourceClusterID) = (self.configs.map { ($0.name, $0.value) }, self.sourceClusterId)
+    change.credentials = self.credentials?.map { .init(name: $0.name, value: Secret(bytes: Array($0.value.readableBytesView))) }
+    return change
+  }
+
+  public func topicChange(_ operation: ChangeMirroredTopics.Operation) -> ChangeMirroredTopics {
+    let topics: [ChangeMirroredTopics.Topic] = self.topics.map { asked in
+      var topic: ChangeMirroredTopics.Topic = .init(id: asked.topicId, sourceTopicID: asked.sourceTopicId)
+      topic.partitions = asked.partitions.map { (PartitionID($0.partitionIndex), LeaderEpoch($0.leaderEpoch), $0.state) }
+      return topic
+    }
+    return ChangeMirroredTopics(operation, mirror: self.name, topics: topics)
+  }
+}
+
+extension AlterMirrorRequest.Partition {
+  public init(_ id: PartitionID, _ epoch: LeaderEpoch, _ state: MirroredPartition) {
+    self.init(partitionIndex: id.rawValue, leaderEpoch: epoch.rawValue, divergingOffset: state.divergingOffset?.rawValue ?? -1)
+    guard let promotion = state.promotion else { return }
+    (self.copiedEnd, self.sourceEnd) = (promotion.copiedEnd.rawValue, promotion.sourceEnd.rawValue)
+    (self.completeTimeMs, self.abortedCount, self.isSealed) = (promotion.completeTime.rawValue, promotion.abortedCount, promotion.isSealed)
+  }
+
+  fileprivate var state: MirroredPartition {
+    let promotion: MirroredPartition.Promotion = .init(
+      copiedEnd: Offset(self.copiedEnd), sourceEnd: Offset(self.sourceEnd), completeTime: Timestamp(self.completeTimeMs),
+      abortedCount: self.abortedCount, isSealed: self.isSealed)
+    return .init(
+      divergingOffset: self.divergingOffset < 0 ? nil : Offset(self.divergingOffset), promotion: self.copiedEnd < 0 ? nil : promotion)
+  }
+}

@@ -1,0 +1,51 @@
+import CommandSupport
+import KafkaClient
+import Mirrors
+import Model
+import Wire
+
+/// Requests about one mirror.
+package struct MirrorAdmin: Sendable {
+  package let name: String
+  let admin: KafkaAdmin
+
+  package init(_ name: String, _ admin: KafkaAdmin) { (self.name, self.admin) = (name, admin) }
+
+  /// `topics` keeps only the topics of these names, which must exist. An empty list keeps all.
+  package func status(of topics: [String] = [], refreshing: Bool = false) async throws -> MirrorStatus {
+    let all: [MirrorStatus] = try await MirrorReport(self.admin, refreshing: refreshing ? self.name : "").mirrors
+    guard var status = all.first(where: { $0.link.name == self.name }) else { throw MirrorReport.unknown(self.name, among: all) }
+    if let missing = Set(topics).subtracting(status.topics.map { $0.name }).min() {
+      throw CommandFailure("topic '\(missing)' does not belong to mirror '\(self.name)'")
+    }
+    if !topics.isEmpty { status.topics.removeAll { !topics.contains($0.name) } }
+    return status
+  }
+
+  /// The status after every broker has looked at the source again, or after five seconds.
+  package func freshStatus(of topics: [String] = []) async throws -> MirrorStatus {
+    let start: ContinuousClock.Instant = .now
+    while true {
+      let elapsed: Duration = .now - start
+      let status: MirrorStatus = try await self.status(of: topics, refreshing: true)
+      if elapsed > .seconds(5) || status.link.roundAgeMs >= 0 && .milliseconds(status.link.roundAgeMs) < elapsed { return status }
+      try await Task.sleep(for: .milliseconds(150))
+    }
+  }
+
+  package func send(_ request: AlterMirrorRequest) async throws {
+    let response: AlterMirrorResponse = try await self.admin.cluster.retrying("change mirror \(self.name)") { () throws(KafkaError) in
+      let response: AlterMirrorResponse = try await self.admin.cluster.send(request, to: .any)
+      if response.errorCode == .none { return response }
+      throw KafkaError(response.errorCode, response.errorMessage, about: "mirror \(self.name)")
+    }
+    let errors: [String] = response.topicErrors.filter { !$0.isEmpty }
+    if !errors.isEmpty { throw CommandFailure(errors.prefix(5).joined(separator: " ")) }
+  }
+
+  package func send(_ operation: MirrorOperation, topics: [AlterMirrorRequest.Topic]) async throws {
+    for first in stride(from: 0, to: topics.count, by: 200) {
+      try await self.send(AlterMirrorRequest(operation, self.name, topics: Array(topics[first...].prefix(200))))
+    }
+  }
+}

@@ -1,0 +1,92 @@
+import Base
+import CommandSupport
+import JSON
+import Metadata
+import Mirroring
+import Mirrors
+import Wire
+
+/// Promotes topics, and reports what each may lack.
+package struct MirrorPromotion: TableReport {
+  private let topics: [MirrorStatus.Topic]
+  private let isForced: Bool
+  package let warnings: [String]
+
+  /// Returns the status at the moment when nothing would be lost. Changes nothing.
+  package static func waitUntilReady(
+    _ mirror: MirrorAdmin, topics: [String], quietTime: Duration, limit: Duration, progress: (String) -> Void
+  ) async throws -> MirrorStatus {
+    var machine: PromotionMachine = PromotionMachine(quietTime: quietTime)
+    let start: ContinuousClock.Instant = .now
+    while true {
+      let askedAt: Instant = .origin + (.now - start)
+      let status: MirrorStatus = try await mirror.status(of: topics, refreshing: true)
+      guard !status.topics(in: .copying).isEmpty,
+        let obstacle = machine.obstacle(status.progress, status.rounds, askedAt: askedAt, now: .origin + (.now - start))
+      else { return status }
+      if status.isPaused { throw CommandFailure("the mirror is paused; resume it, or use --force if the source is gone") }
+      let cause: String = ([obstacle] + status.link.problems.prefix(1)).joined(separator: ". ")
+      if .now - start > limit + quietTime { throw CommandFailure("nothing was promoted: \(cause). If the source is gone, use --force") }
+      progress(cause)
+      try await Task.sleep(for: .milliseconds(250))
+    }
+  }
+
+  /// Ends copying, and waits until the topics of `status` accept writes.
+  package init(_ mirror: MirrorAdmin, _ status: MirrorStatus, isForced: Bool, timeout: Duration) async throws {
+    try await mirror.send(.promote, topics: status.topics(in: .copying).map { .init(topicId: $0.topicId) })
+    let (ids, deadline): (Set<String>, ContinuousClock.Instant) = (Set(status.topics.map { $0.name }), .now + timeout)
+    var topics: [MirrorStatus.Topic] = status.topics
+    while let open = topics.first(where: { $0.promotions.isEmpty }) {
+      if .now > deadline {
+        let cause: String =
+          open.partitions.first { !$0.fault.isEmpty }.map { " (partition \($0.partitionIndex): \($0.faultMessage))" } ?? ""
+        throw CommandFailure(
+          "copying has ended, but \(open.name) is still read-only\(cause). The brokers finish the promotion when they can")
+      }
+      try await Task.sleep(for: .milliseconds(50))
+      topics = try await mirror.status().topics.filter { ids.contains($0.name) }
+    }
+    (self.topics, self.isForced, self.warnings) = (
+      topics, isForced, MirrorReport.notes(on: status) + (isForced ? [] : status.link.problems)
+    )
+  }
+
+  /// Nil if the leader had not heard from the source.
+  private static func missingCount(_ row: DescribeMirrorsResponse.Promotion) -> Int64? {
+    row.sourceEnd < 0 ? nil : max(0, row.sourceEnd - row.copiedEnd)
+  }
+
+  package var lines: [String] {
+    let summary: String = "Promoted and writable: \(TopicPlan.list(self.topics.map { $0.name }))."
+    let isWhole: Bool = self.topics.flatMap { $0.promotions }.allSatisfy { Self.missingCount($0) ?? 0 == 0 && $0.abortedCount == 0 }
+    if isWhole, !self.isForced { return [summary] }
+    let titles: [String] = ["PARTITION", "COPIED-TO", "KNOWN-MISSING", "ABORTED-TXNS"]
+    var table: TextTable = TextTable([("TOPIC", .left)] + titles.map { ($0, .right) } + [("COMPLETE-UNTIL", .left)])
+    for topic in self.topics {
+      for (index, row) in topic.promotions.enumerated() {
+        let time: String = row.completeTimeMs < 0 ? "unknown" : TimeArgument.text(milliseconds: row.completeTimeMs)
+        table.add([
+          topic.name, "\(index)", "\(row.copiedEnd)", Self.missingCount(row).map { "\($0)" } ?? "unknown", "\(row.abortedCount)", time,
+        ])
+      }
+    }
+    return table.lines + [
+      summary, "Records that the source received after COMPLETE-UNTIL may be missing, and so may parts of their transactions.",
+      "Groups continue at their last copied offsets, and may read records again.",
+    ]
+  }
+
+  package var json: JSONValue {
+    .array(
+      self.topics.flatMap { topic in
+        topic.promotions.enumerated().map { index, row -> JSONValue in
+          .object([
+            ("topic", .string(topic.name)), ("partition", MirrorReport.number(index)), ("copiedTo", .integer(row.copiedEnd)),
+            ("knownMissing", ClusterText.json(Self.missingCount(row))), ("abortedTransactions", MirrorReport.number(row.abortedCount)),
+            ("completeUntilMs", MirrorReport.number(row.completeTimeMs)),
+          ])
+        }
+      })
+  }
+}

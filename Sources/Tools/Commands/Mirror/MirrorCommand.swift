@@ -1,0 +1,135 @@
+import ArgumentParser
+import ClusterAdmin
+import CommandSupport
+import ConfigCore
+import Mirrors
+import Wire
+
+/// `apus mirror`
+struct MirrorCommand: AsyncParsableCommand {
+  static let exitCodes: String = "Exit codes: 0 success; 1 request rejected or cluster unreachable; 64 usage error."
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "mirror", abstract: "Copy topics from another cluster, with the same offsets.",
+    discussion: "Run these commands against the cluster that gets the copy.\n\n" + Self.exitCodes,
+    subcommands: [
+      MirrorCreate.self, MirrorShow.self, MirrorVerify.self, MirrorPromote.self, MirrorReverse.self, MirrorResync.self, MirrorAlter.self,
+      MirrorPause.self, MirrorResume.self, MirrorDelete.self,
+    ])
+
+  static func print(_ line: String) {
+    var output: StandardOutput = StandardOutput()
+    output.line(line)
+  }
+}
+
+/// The mirror that a command is about, and its cluster.
+struct MirrorTarget: ParsableArguments {
+  @Argument(help: "The mirror's name.") var name: String
+  @OptionGroup var client: ClientOptions
+
+  func validate() throws { try NameCheck.validate([self.name]) }
+
+  func run(_ body: (MirrorAdmin) async throws -> Void) async throws {
+    try await TopicCommand.withAdmin(self.client) { try await body(MirrorAdmin(self.name, $0)) }
+  }
+
+  func send(_ request: AlterMirrorRequest, done: String) async throws {
+    try await self.run { try await $0.send(request) }
+    MirrorCommand.print("\(done) mirror \(self.name).")
+  }
+
+  func setPaused(_ isPaused: Bool) async throws {
+    var request: AlterMirrorRequest = AlterMirrorRequest(.alter, self.name)
+    request.configs = [.init(name: MirrorSettings.Key.paused.rawValue, value: isPaused ? "true" : nil)]
+    try await self.send(request, done: isPaused ? "Paused" : "Resumed")
+  }
+}
+
+/// `apus mirror create`
+struct MirrorCreate: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "create", abstract: "Start copying topics from a Kafka-compatible cluster. The copies are read-only.",
+    discussion: "Example: apus mirror create main --source kafka:9092 --topics '.*'\n\n" + MirrorCommand.exitCodes)
+
+  @OptionGroup var settings: MirrorOptions
+  @OptionGroup var target: MirrorTarget
+
+  func run() async throws {
+    let request: AlterMirrorRequest = try self.settings.request(.create, self.target.name)
+    try await self.target.run { mirror in
+      try await mirror.send(request)
+      let status: MirrorStatus? = try? await mirror.freshStatus()
+      MirrorCommand.print("Created mirror \(mirror.name), with \(status?.topics.count ?? 0) topic(s) so far. See `apus mirror status`.")
+      for problem in status?.link.problems ?? [] { StandardError.line("Warning: \(problem)") }
+    }
+  }
+}
+
+/// `apus mirror status`
+struct MirrorShow: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "status", abstract: "Show the lag and the problems of mirrors.",
+    discussion: """
+      TIME-LAG is the span of writes that losing the source now could cost.
+
+      Exit codes: 0 no problem; 1 request rejected or cluster unreachable; 2 a mirror has a problem; 64 usage error.
+      """, aliases: ["list"])
+
+  @Argument(help: "Default: all mirrors.") var name: String?
+  @Flag(help: "Show each partition.") var partitions: Bool = false
+  @Flag(help: "Print a JSON array.") var json: Bool = false
+  @OptionGroup var client: ClientOptions
+
+  func run() async throws {
+    try await TopicCommand.withAdmin(self.client) { admin in
+      var report: MirrorReport = try await MirrorReport(admin, only: self.name)
+      report.showsPartitions = self.partitions
+      Listing.print(report, json: self.json)
+      if report.mirrors.isEmpty, !self.json { StandardError.line("This cluster has no mirrors.") }
+      if report.mirrors.contains(where: { !MirrorReport.problems(of: $0).isEmpty }) { throw ExitCode(2) }
+    }
+  }
+}
+
+/// `apus mirror alter`
+struct MirrorAlter: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "alter", abstract: "Change a mirror's throttle, patterns, address or credentials.",
+    discussion: "A topic that no longer matches is copied until you promote or delete it.\n\n" + MirrorCommand.exitCodes)
+
+  @OptionGroup var settings: MirrorOptions
+  @OptionGroup var target: MirrorTarget
+
+  func run() async throws { try await self.target.send(self.settings.request(.alter, self.target.name), done: "Changed") }
+}
+
+/// `apus mirror pause`
+struct MirrorPause: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "pause", abstract: "Stop copying for now. The lag is still measured.", discussion: MirrorCommand.exitCodes)
+
+  @OptionGroup var target: MirrorTarget
+
+  func run() async throws { try await self.target.setPaused(true) }
+}
+
+/// `apus mirror resume`
+struct MirrorResume: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "resume", abstract: "Continue a paused mirror.", discussion: MirrorCommand.exitCodes)
+
+  @OptionGroup var target: MirrorTarget
+
+  func run() async throws { try await self.target.setPaused(false) }
+}
+
+/// `apus mirror delete`
+struct MirrorDelete: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "delete", abstract: "Delete a mirror whose topics are all promoted or deleted. Topics and ACLs stay.",
+    discussion: MirrorCommand.exitCodes)
+
+  @OptionGroup var target: MirrorTarget
+
+  func run() async throws { try await self.target.send(AlterMirrorRequest(.delete, self.target.name), done: "Deleted") }
+}

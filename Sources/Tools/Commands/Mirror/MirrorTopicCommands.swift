@@ -1,0 +1,159 @@
+import ArgumentParser
+import ClusterAdmin
+import CommandSupport
+import Metadata
+import Mirrors
+import Wire
+
+/// Some or all topics of a mirror.
+struct MirrorSelection: ParsableArguments {
+  @OptionGroup var target: MirrorTarget
+  @Argument(help: "Default: all topics of the mirror.") var topics: [String] = []
+
+  func status(_ mirror: MirrorAdmin) async throws -> MirrorStatus {
+    let status: MirrorStatus = try await mirror.status(of: self.topics)
+    if status.topics.isEmpty { throw CommandFailure("mirror '\(mirror.name)' has no topics; see `apus mirror status`") }
+    return status
+  }
+}
+
+/// Progress on standard error: one line at a terminal, and otherwise a new line every five seconds.
+private struct MirrorProgress {
+  var line: StatusLine = StatusLine()
+  private var printedAt: ContinuousClock.Instant = .now
+
+  mutating func show(_ text: String) {
+    self.line.show(String(text.prefix(120)))
+    guard !StandardError.isTerminal, .now - self.printedAt > .seconds(5) else { return }
+    StandardError.line(text)
+    self.printedAt = .now
+  }
+}
+
+/// `apus mirror promote`
+struct MirrorPromote: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "promote", abstract: "End copying, and open topics for writes.",
+    discussion: """
+      Stop the producers and consumers on the source first. The command waits until the source is idle, the lag is zero, no transaction \
+      is open and the groups' offsets are copied. Interrupting it until then changes nothing.
+
+      \(MirrorCommand.exitCodes)
+      """)
+
+  @Flag(help: "The source is gone: do not wait, abort open transactions, and report what may be missing.") var force: Bool = false
+  @Option(help: ArgumentHelp("How long the source must be unchanged.", valueName: "duration")) var idle: DurationArgument = .init(
+    .seconds(3))
+  @Option(help: ArgumentHelp("When to give up waiting.", valueName: "duration")) var wait: DurationArgument = .init(.seconds(300))
+  @Flag(help: "Print a JSON array.") var json: Bool = false
+  @OptionGroup var confirmation: Confirmation
+  @OptionGroup var selection: MirrorSelection
+
+  func run() async throws {
+    try await self.selection.target.run { mirror in
+      var status: MirrorStatus = try await self.selection.status(mirror)
+      if self.force {
+        let isLive: Bool = status.topics.contains { $0.partitions.contains { $0.isCopying && $0.sourceEndAgeMs < 2_000 } }
+        if isLive { StandardError.line("Warning: the source still responds. Without --force, nothing would be lost.") }
+        try self.confirmation.ask("Promote \(status.topics.count) topic(s), although records may be missing?")
+      } else {
+        var progress: MirrorProgress = MirrorProgress()
+        defer { progress.line.clear() }
+        status = try await MirrorPromotion.waitUntilReady(
+          mirror, topics: self.selection.topics, quietTime: self.idle.duration, limit: self.wait.duration
+        ) { progress.show("Waiting: \($0)") }
+      }
+      let timeout: Duration = self.selection.target.client.timeout.duration
+      Listing.print(try await MirrorPromotion(mirror, status, isForced: self.force, timeout: timeout), json: self.json)
+    }
+  }
+}
+
+/// `apus mirror verify`
+struct MirrorVerify: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "verify", abstract: "Compare the copied records with the source's, by checksum.",
+    discussion: """
+      The brokers read both sides completely, without the throttle. The counts include transaction markers. In a compacted topic, a \
+      record on one side only is no difference.
+
+      Exit codes: 0 equal; 1 request rejected or cluster unreachable; 2 a partition differs or was not verified; 64 usage error.
+      """)
+
+  @Flag(help: "Print a JSON array.") var json: Bool = false
+  @OptionGroup var selection: MirrorSelection
+
+  func run() async throws {
+    try await self.selection.target.run { mirror in
+      let (status, start): (MirrorStatus, ContinuousClock.Instant) = (try await self.selection.status(mirror), .now)
+      var progress: MirrorProgress = MirrorProgress()
+      let report: MirrorVerification = await MirrorVerification(mirror, status, timeout: self.selection.target.client.timeout.duration) {
+        progress.show(ProgressBar.text($0, of: $1, "offsets", elapsed: .now - start))
+      }
+      progress.line.clear()
+      Listing.print(report, json: self.json)
+      if !report.isGood { throw ExitCode(2) }
+    }
+  }
+}
+
+/// `apus mirror reverse`
+struct MirrorReverse: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "reverse", abstract: "Make a former source follow the topics that were promoted from it.",
+    discussion: """
+      Create a mirror on the former source first. Its topics become read-only, and keep their records.
+
+      \(MirrorCommand.exitCodes)
+      """)
+
+  @OptionGroup var confirmation: Confirmation
+  @OptionGroup var selection: MirrorSelection
+
+  func run() async throws {
+    try await self.selection.target.run { mirror in
+      let (status, names): (MirrorStatus, [String]) = (try await mirror.freshStatus(), self.selection.topics)
+      let topics: [AlterMirrorRequest.Topic] = status.reversals.filter { names.isEmpty || names.contains($0.name) }
+      let missing: String? = Set(names).subtracting(topics.map { $0.name }).min()
+      guard missing == nil, !topics.isEmpty else {
+        let cause: String =
+          "\(missing.map { "'\($0)' is not a" } ?? "there is no") writable topic here from which the source's was promoted"
+        throw CommandFailure(([cause] + status.link.problems).joined(separator: ". "))
+      }
+      try self.confirmation.ask("Make \(topics.count) topic(s) read-only here?", details: topics.prefix(20).map { $0.name })
+      try await mirror.send(.reverse, topics: topics)
+      MirrorCommand.print("\(topics.count) topic(s) are now read-only and follow the source. See `apus mirror status`.")
+    }
+  }
+}
+
+/// `apus mirror resync`
+struct MirrorResync: AsyncParsableCommand {
+  static let configuration: CommandConfiguration = CommandConfiguration(
+    commandName: "resync", abstract: "Delete the records that the source lacks from stopped partitions, and continue copying.",
+    discussion: """
+      Without --execute, it only lists the offsets. This may be the last copy of those records: save them with `apus consume`.
+
+      \(MirrorCommand.exitCodes)
+      """)
+
+  @Flag(help: "Delete the records.") var execute: Bool = false
+  @OptionGroup var selection: MirrorSelection
+
+  func run() async throws {
+    try await self.selection.target.run { mirror in
+      let status: MirrorStatus = try await self.selection.status(mirror)
+      let rows: [[String]] = status.topics(in: .copying).flatMap { topic in
+        topic.partitions.filter { $0.resyncOffset >= 0 }.map { row in
+          let first: Int64 = max(row.resyncOffset, row.logStartOffset)
+          return [topic.name, "\(row.partitionIndex)", "\(first)", "\(row.highWatermark - first)", row.fault]
+        }
+      }
+      if rows.isEmpty { return MirrorCommand.print("No partition needs a resync.") }
+      Listing.print(["TOPIC", "PARTITION", "DELETE-FROM", "OFFSETS", "CAUSE"], rows)
+      guard self.execute else { return MirrorCommand.print("Nothing was changed. Save the records that you need, then add --execute.") }
+      try await mirror.send(.resync, topics: status.resyncs)
+      MirrorCommand.print("Resyncing \(rows.count) partition(s).")
+    }
+  }
+}

@@ -191,3 +191,8 @@ def test_invalid_options_are_rejected(options, message):
     done = sim(options)
     assert done.returncode == 64
     assert message in done.stderr
+
+
+def test_a_mirror_survives_faults_promotion_and_reversal():
+    coverage = passing("--seed 1 --seeds 4 --seconds 35 --load mixed --conditions mirror")[-1]["coverage"]
+    assert {f"mirror-{each}" for each in ("compared", "diverged", "outrun", "promoted", "forced", "reversed")} <= set(coverage)

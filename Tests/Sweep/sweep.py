@@ -50,6 +50,8 @@ FIRST_WITH_SHARE_GROUPS = 9_304_000
 FIRST_WITH_TIERING = 9_304_300
 # From this seed on, eight of 31 chunks have client telemetry.
 FIRST_WITH_TELEMETRY = 9_304_350
+# From this seed on, thirteen of 37 chunks have a mirror, unless they have delays or an adopted cluster.
+FIRST_WITH_MIRROR = 9_304_500
 # Seeds of one process, and of one kind of cluster.
 CHUNK = 50
 COLUMNS = ["first_seed", "seeds", "commit", "least_virtual_seconds", "failed"]
@@ -83,6 +85,8 @@ def options_of(seed):
         names = f"{names},tiered-storage".lstrip(",")
     if seed >= FIRST_WITH_TELEMETRY and (seed - FIRST_WITH_TELEMETRY) // CHUNK % 31 % 4 == 0:
         names = f"{names},telemetry".lstrip(",")
+    if seed >= FIRST_WITH_MIRROR and (seed - FIRST_WITH_MIRROR) // CHUNK % 37 < 13:
+        names = f"{names},mirror".lstrip(",")
     conditions = ["--conditions", names] if names else []
     return ["--seed", str(seed), "--seconds", "75", "--load", "varied" if "slow" in names else "mixed", *cluster, *faults, *conditions]
 

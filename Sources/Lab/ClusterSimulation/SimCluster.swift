@@ -47,11 +47,13 @@ final class SimCluster: Sendable {
   private let clientEnvironments: [WorldNode]
   private let bootstrap: [NodeAddress]
 
-  init(seed: UInt64, options: SimulationOptions) {
+  /// - Parameter primary: makes this a standby in that cluster's world, without topics of its own.
+  init(seed: UInt64, options: SimulationOptions, beside primary: SimCluster? = nil) {
     self.seed = seed
-    let plan = SimulationPlan(seed: seed, options: options)
-    let world = World(seed: seed ^ 0x5EED)
-    let board = Board(world: world, traceCapacity: options.traceCapacity)
+    var plan = SimulationPlan(seed: seed, options: options)
+    if let primary { (plan.isStandby, plan.topics, plan.producers, plan.frameLatency) = (true, [], [], primary.plan.frameLatency) }
+    let world = primary?.world ?? World(seed: seed ^ 0x5EED)
+    let board = Board(world: world, traceCapacity: options.traceCapacity, primary: primary?.board)
     let ledger = Ledger(board: board, unclean: Set(plan.topics.filter(\.isUnclean).map(\.name)))
     world.net.setLatency(plan.frameLatency)
     let ids = (1...options.nodeCount + plan.brokerCount).map { NodeID(Int32($0)) }
@@ -72,7 +74,7 @@ final class SimCluster: Sendable {
     self.metadataCheck = MetadataCheck(self.nodes, board: board)
     // Some clients may be cut off from a node while others are not.
     self.clientEnvironments = (0..<2).map { number in
-      WorldNode(world.addMachine(), host: "client-\(number)", disk: FaultyDisk(seed: seed), in: world)
+      WorldNode(world.addMachine(), host: "client-\(plan.isStandby ? number + 2 : number)", disk: FaultyDisk(seed: seed), in: world)
     }
     self.clientMachines = self.clientEnvironments.map(\.machine)
     let bootstrap = brokers.map { NodeAddress(host: $0.host, port: NodeSettings.clientPort) }

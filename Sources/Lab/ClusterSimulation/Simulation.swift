@@ -67,6 +67,9 @@ public struct Simulation {
     if self.cluster.plan.topics.contains(where: \.isUnclean) { self.board.count(.uncleanTopic) }
     self.advance(by: max(.zero, self.cluster.plan.calm - (self.world.now - .origin)))
 
+    let mirror: MirrorWorkload? = MirrorWorkload(self.cluster, self.options)
+    defer { mirror?.end() }
+    mirror?.beginFaults()
     let injector = FaultInjector(cluster: self.cluster)
     injector.begin()
     let tiering = TieringWorkload(simulation: self)
@@ -76,6 +79,7 @@ public struct Simulation {
     ProgressCheck(simulation: self).checkStability(since: formed)
     injector.makeAllWell()
     tiering?.endFaults()
+    mirror?.endFaults()
     self.heal()
     tiering?.checkOutage()
     LeaderPolicyCheck(simulation: self).run()
@@ -86,6 +90,7 @@ public struct Simulation {
     person.run()
     self.finish()
     tiering?.audit()
+    mirror?.audit()
   }
 
   /// Lets time pass. False once a promise is broken.

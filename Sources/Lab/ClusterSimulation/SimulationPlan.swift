@@ -76,6 +76,9 @@ struct SimulationPlan: Sendable {
   var isSecured: Bool = false
   var hasTokens: Bool = false
   var hasTelemetry: Bool = false
+  var hasMirror: Bool = false
+  /// This is the second cluster of its world.
+  var isStandby: Bool = false
   var hasSilentHost: Bool = false
   var adoption: AdoptionPlan?
   var tiering: TieringPlan?

@@ -30,6 +30,8 @@ public struct Conditions: Sendable, Hashable {
     case tieredStorage = "tiered-storage"
     /// An application pushes client metrics.
     case telemetry
+    /// A second cluster mirrors the first. It is promoted, and the direction is reversed.
+    case mirror
   }
 
   /// All of these apply. The seed chooses their parameters, except for those set below.

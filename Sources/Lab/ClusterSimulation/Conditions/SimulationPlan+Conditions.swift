@@ -20,6 +20,7 @@ extension SimulationPlan {
     self.isSecured = options.conditions.kinds.contains(.security)
     self.hasTokens = options.conditions.kinds.contains(.tokens)
     self.hasTelemetry = options.conditions.kinds.contains(.telemetry)
+    self.hasMirror = options.conditions.kinds.contains(.mirror) && !self.delays.isSlow && self.adoption == nil
     self.hasSilentHost = options.conditions.kinds.contains(.silentHost)
     if options.conditions.kinds.contains(.newAddresses) {
       self.changesAddresses = true
@@ -54,6 +55,7 @@ extension SimulationPlan {
     if self.deadLetters != nil { parts.append("a share group") }
     if self.tiering != nil { parts.append("tiered storage") }
     if self.hasTokens { parts.append("delegation tokens") }
+    if self.hasMirror { parts.append("a mirror") }
     if self.hasTelemetry { parts.append("client telemetry") }
     return parts.map { "; " + $0 }.joined()
   }

@@ -26,7 +26,9 @@ struct NodeSettings: Sendable {
 
   static func host(_ id: NodeID) -> String { "node-\(id)" }
 
-  var host: String { self.otherHost ?? Self.host(self.id) }
+  var host: String { self.otherHost ?? self.host(of: self.id) }
+
+  private func host(of id: NodeID) -> String { self.plan.isStandby ? "standby-\(id)" : Self.host(id) }
 
   /// What a node of a dynamic quorum is told at its first start.
   var clusterID: String? { self.plan.isQuorumDynamic ? KafkaUUID(high: 0xA9, low: 0x05).description : nil }
@@ -43,10 +45,10 @@ struct NodeSettings: Sendable {
 
   private var quorum: [String] {
     if !self.plan.isQuorumDynamic {
-      let voters = self.controllers.map { "\($0)@\(Self.host($0)):\(Self.controllerPort)" }.joined(separator: ",")
+      let voters = self.controllers.map { "\($0)@\(self.host(of: $0)):\(Self.controllerPort)" }.joined(separator: ",")
       return [Keys.cluster.quorumVoters.line(voters)]
     }
-    let servers = self.controllers.map { "\(Self.host($0)):\(Self.controllerPort)" }.joined(separator: ",")
+    let servers = self.controllers.map { "\(self.host(of: $0)):\(Self.controllerPort)" }.joined(separator: ",")
     return [Keys.cluster.quorumBootstrapServers.line(servers), Keys.cluster.quorumAutoJoinEnable.line(self.plan.joinsQuorum)]
   }
 

@@ -93,6 +93,14 @@
       MutantCase("confirmsUnstoredAcknowledgements", 6..<40, faults: [.power], load: .varied, conditions: Conditions([.shareGroups])),
       MutantCase("revokedTokenStays", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.tokens])),
       MutantCase("removesValidTokens", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.tokens]), quick: true),
+      // Mirrors.
+      MutantCase("trustsMirrorSource", 1..<9, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
+      MutantCase("skipsDeletedRecords", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
+      MutantCase("promotesOpenTransactions", 1..<4, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
+      MutantCase("promotesWithLag", 2..<5, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
+      MutantCase("mirrorsOffsetsAhead", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
+      MutantCase("keepsSourceProducerIDs", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
+      MutantCase("mirrorsOverOwnOffsets", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
       // Client telemetry.
       MutantCase("acceptsEarlyPushes", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.telemetry])),
       MutantCase("resetsCountersOnTermination", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.telemetry])),

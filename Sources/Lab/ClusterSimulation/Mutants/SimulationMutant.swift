@@ -2,6 +2,7 @@
   import Environment
   import Groups
   import Metadata
+  import Mirroring
   import Raft
   import Replication
   import Shares
@@ -22,6 +23,7 @@
     private static let shares: [SimulationMutant] = ShareMutant.allCases.map { Self($0.rawValue) }
     private static let tiering: [SimulationMutant] = TieringMutant.allCases.map { Self($0.rawValue) }.filter { $0 != Self.sweep }
     private static let telemetry: [SimulationMutant] = TelemetryMutant.allCases.map { Self($0.rawValue) }
+    private static let mirrors: [SimulationMutant] = MirrorMutant.allCases.map { Self($0.rawValue) }
     private static let leaderPolicy: [SimulationMutant] = LeaderPolicyMutant.allCases.map { Self($0.rawValue) }
 
     /// Found by `WriteAheadSimulation`. No cluster seed is known that shows it.
@@ -55,6 +57,6 @@
     /// Those that only runs of clusters can find. The others have simulations of their own.
     public static let onlyInClusters: [SimulationMutant] =
       (EngineMutant.allCases.map(\.rawValue) + TransactionMutant.allCases.map(\.rawValue) + GroupMutant.allCases.map(\.rawValue))
-      .map { Self($0) }.filter { !Self.foundElsewhere.contains($0) } + Self.shares + Self.tiering + Self.telemetry
+      .map { Self($0) }.filter { !Self.foundElsewhere.contains($0) } + Self.shares + Self.tiering + Self.telemetry + Self.mirrors
   }
 #endif

@@ -12,16 +12,20 @@ final class Board: Sendable {
     var broken: Set<Violation.Property> = []
   }
   private let world: World
+  /// Gets the trace and the violations of a standby cluster, which keeps only its own counts.
+  private let primary: Board?
   private let state: Mutex<State>
   /// More would not help anybody.
   private static var violationsMax: Int { 5 }
 
-  init(world: World, traceCapacity: Int) {
+  init(world: World, traceCapacity: Int, primary: Board? = nil) {
+    self.primary = primary
     self.world = world
     self.state = Mutex(State(trace: Trace(capacity: traceCapacity)))
   }
 
   func record(_ event: Trace.Event, _ subject: Trace.Subject) {
+    if let primary { return primary.record(event, .client("standby \(subject)")) }
     let now = self.world.now
     self.state.withLock { $0.trace.record(event, subject, at: now) }
   }
@@ -29,6 +33,7 @@ final class Board: Sendable {
   func count(_ mark: Coverage.Mark, _ count: UInt64 = 1) { self.state.withLock { $0.coverage[mark] += count } }
 
   func violate(_ property: Violation.Property, _ text: String) {
+    if let primary { return primary.violate(property, "standby: \(text)") }
     let now = self.world.now
     self.state.withLock { state in
       state.trace.record(.note("VIOLATION of \(property.rawValue): \(text)"), .plan, at: now)

@@ -17,6 +17,7 @@ public struct Coverage: Sendable, Hashable {
     case timedFailover, replicaMoved, directoryFailed, deletedByAge, deletedBySize, consumerReset, followerReset
     case securityCreated, securityRemoved, accessGranted, accessRevoked, accessDenied
     case tokenCreated, tokenRenewed, tokenRevoked, metricsPushed
+    case mirrorCompared, mirrorDiverged, mirrorOutrun, mirrorPromoted, mirrorForced, mirrorReversed
     case settingAccepted, settingRejected, migrationFinalized
     case silentHost
     case shareDelivered, shareRedelivered, shareConfirmed, shareUnconfirmed, workerCrashed, deadLetter

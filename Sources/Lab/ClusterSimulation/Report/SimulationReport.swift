@@ -35,6 +35,8 @@ public struct Violation: Sendable, Hashable, CustomStringConvertible {
     case queue
     /// See `RemoteLogCheck` and `HistoryCheck`.
     case tiering
+    /// See `MirrorCheck`.
+    case mirror
     /// A live member is not fenced for a lost heartbeat response, and still receives its assignment.
     case lostResponses = "lost responses"
     /// What a group has committed does not go back.

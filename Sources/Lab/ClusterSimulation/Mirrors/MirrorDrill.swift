@@ -1,0 +1,131 @@
+import Base
+import ConfigCore
+import Metadata
+import Mirroring
+import Mirrors
+import Model
+import Records
+import VirtualWorld
+import Wire
+
+/// Takes one topic through a mirror's life: the source outruns it, it is promoted and reversed, and the new source loses records.
+struct MirrorDrill {
+  let forward: MirrorCheck
+  let mutant: MirrorMutant?
+
+  private var primary: SimSite { self.forward.source }
+  private var standby: SimSite { self.forward.copy }
+  private var backward: MirrorCheck { MirrorCheck(source: self.standby, copy: self.primary, board: self.forward.board) }
+  private var name: TopicPartition { TopicPartition(SimSite.name, PartitionID(0)) }
+
+  private func require(_ condition: Bool, _ complaint: String) throws { if !condition { throw SimSite.Failure(text: complaint) } }
+
+  func run(isForced: Bool) throws {
+    let topic: CreateTopicsRequest.CreatableTopic = .init(
+      name: SimSite.name, numPartitions: 1, replicationFactor: Int16(min(3, self.primary.cluster.brokers.count)))
+    try self.primary.ask(CreateTopicsRequest(topics: [topic], timeoutMs: 1_500), expecting: [.none, .topicAlreadyExists]) {
+      $0.topics[0].errorCode
+    }
+    try self.outrun()
+    try self.standby.write(1, expecting: .policyViolation)
+    try self.lagBehindGroups()
+    if isForced { try self.force() } else { try self.promote() }
+    try self.require(self.standby.committed("own", self.name) == 1, "a group lost the offset that it had committed on the standby")
+    try self.standby.commit(self.standby.write(Int(self.standby.world.draw(1...6))), group: "moved")
+    try self.reverse(hasDiverged: isForced)
+    try self.truncateSource()
+  }
+
+  private func outrun() throws {
+    try self.primary.write(3)
+    try self.forward.settle([self.name])
+    try self.standby.alter(.alter, [.paused: "true"])
+    let start: Int64 = try self.primary.write(3) - self.primary.world.draw(0...1)
+    let request: DeleteRecordsRequest = .init(topics: [.init(name: SimSite.name, partitions: [.init(offset: start)])], timeoutMs: 1_500)
+    try self.primary.ask(request) { $0.topics[0].partitions[0].errorCode }
+    try self.standby.alter(.alter, [.paused: nil])
+    try self.require(!self.forward.settle([self.name]) { _ in [.recordsDeleted] }.isEmpty, "the mirror skipped records silently")
+  }
+
+  private func lagBehindGroups() throws {
+    try self.standby.commit(1, group: "own")
+    try self.standby.alter(.alter, [.throttle: "1000"])
+    let end: Int64 = try self.primary.write(16)
+    for group in ["own", "moved"] { try self.primary.commit(end, group: group) }
+    let offset: Int64 = try self.standby.eventually("no offset was copied") {
+      try [self.standby.committed("moved", self.name)].first { $0 >= 0 }
+    }
+    try self.require(offset <= self.standby.offset(of: self.name), "offset \(offset) of a group is beyond the copy")
+  }
+
+  private func promote() throws {
+    var machine: PromotionMachine = PromotionMachine(quietTime: .milliseconds(500), mutant: self.mutant)
+    var askedAt: Instant = self.standby.world.now
+    MirrorWorkload.disturb(self.primary.cluster)
+    try self.standby.status("become ready") { status in
+      defer { askedAt = self.standby.world.now }
+      return machine.obstacle(status.progress, status.rounds, askedAt: askedAt, now: self.standby.world.now) == nil
+    }
+    try self.endCopying()
+    try self.forward.compare(self.name)
+    try self.forward.compareOffsets(of: "moved", self.name)
+    self.forward.board.count(.mirrorPromoted)
+  }
+
+  private func force() throws {
+    try self.standby.alter(.alter, [.throttle: nil])
+    try self.primary.ask(FindCoordinatorRequest(key: SimSite.name, keyType: 1), version: 3) { $0.errorCode }
+    let producer: InitProducerIdResponse = try self.primary.ask(
+      InitProducerIdRequest(transactionalId: SimSite.name, transactionTimeoutMs: 600_000)
+    ) {
+      $0.errorCode
+    }
+    let (id, epoch): (ProducerID, ProducerEpoch) = (ProducerID(producer.producerId), ProducerEpoch(producer.producerEpoch))
+    let end: Int64 = try self.primary.write(1, as: .init(producerID: id, producerEpoch: epoch, baseSequence: 0, isTransactional: true))
+    try self.forward.settle([self.name])
+    MirrorWorkload.setCut(true, self.primary.cluster.nodes, self.standby.cluster.nodes)
+    try self.primary.write(3)
+    let report: DescribeMirrorsResponse.Promotion? = try self.endCopying().topics.first { $0.name == SimSite.name }?.promotions.first
+    try self.require(report?.copiedEnd == end && report?.abortedCount == 1, "the report is wrong: \(String(describing: report))")
+    MirrorWorkload.setCut(false, self.primary.cluster.nodes, self.standby.cluster.nodes)
+    self.forward.board.count(.mirrorForced)
+  }
+
+  @discardableResult
+  private func endCopying() throws -> MirrorStatus {
+    try self.standby.alter(.promote, topics: self.standby.status("respond").topics.map { .init(topicId: $0.topicId) })
+    MirrorWorkload.disturb(self.standby.cluster)
+    let status: MirrorStatus = try self.standby.status("finish the promotion") { $0.topics(in: .promoted).count == $0.topics.count }
+    try self.require(self.standby.offset(of: self.name, stable: true) == self.standby.offset(of: self.name), "a transaction is still open")
+    return status
+  }
+
+  private func reverse(hasDiverged: Bool) throws {
+    let first: SeenBatch? = try self.primary.batches(of: self.name).first
+    try self.primary.mirror(self.standby, topics: [SimSite.name])
+    try self.primary.alter(.reverse, topics: self.primary.status("find the promoted topic") { !$0.reversals.isEmpty }.reversals)
+    try self.require(self.backward.settle([self.name]) { _ in [.diverged] }.isEmpty != hasDiverged, "the former source's own records")
+    try self.require(self.primary.batches(of: self.name).first?.header == first?.header, "the reversal copied everything again")
+    try self.require(
+      self.primary.offset(of: self.name, stable: true) == self.primary.offset(of: self.name), "the abort marker did not match")
+    try self.backward.compareOffsets(of: "moved", self.name)
+    self.forward.board.count(.mirrorReversed)
+  }
+
+  /// The source loses unsynced records, and has written more than before when the mirror looks again.
+  private func truncateSource() throws {
+    let configs: [IncrementalAlterConfigsRequest.AlterableConfig] = [
+      .init(name: Keys.topic.flushPolicy.name, value: "os"), .init(name: Keys.topic.uncleanLeaderElectionEnable.name, value: "true"),
+    ]
+    let request: IncrementalAlterConfigsRequest = .init(resources: [.init(resourceType: 2, resourceName: SimSite.name, configs: configs)])
+    try self.standby.ask(request) { $0.responses[0].errorCode }
+    try self.standby.write(6)
+    try self.backward.settle([self.name])
+    try self.primary.alter(.alter, [.paused: "true"])
+    for node in self.standby.cluster.nodes { node.cutPower() }
+    for node in self.standby.cluster.nodes { node.begin() }
+    try self.standby.write(7)
+    try self.primary.alter(.alter, [.paused: nil])
+    try self.backward.settle([self.name]) { _ in [.diverged] }
+  }
+}

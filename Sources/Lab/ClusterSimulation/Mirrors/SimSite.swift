@@ -1,0 +1,141 @@
+import Base
+import ConfigCore
+import Mirrors
+import Model
+import NIOCore
+import Peers
+import Records
+import Synchronization
+import VirtualWorld
+import Wire
+
+/// An operator's and an application's view of one of two clusters. Each call lets time pass until it has succeeded.
+struct SimSite {
+  struct Failure: Error { var text: String }
+
+  /// The name of the mirror in both directions, and of the topic for `MirrorDrill`.
+  static let name: String = "site"
+
+  let cluster: SimCluster
+  private let client: SimClient
+
+  init(_ cluster: SimCluster) { (self.cluster, self.client) = (cluster, cluster.client("operator", topic: Self.name)) }
+
+  var world: World { self.cluster.world }
+
+  /// Repeats `attempt` until it returns a value.
+  func eventually<Value>(_ complaint: @autoclosure () -> String, _ attempt: () throws -> Value?) throws -> Value {
+    let end: Instant = self.world.now + self.cluster.plan.healing + .seconds(45)
+    while self.world.now < end {
+      if let value = try attempt() { return value }
+      self.world.run(for: .milliseconds(40))
+    }
+    throw Failure(text: complaint())
+  }
+
+  /// Each time of the next broker.
+  private func askOnce<Request: ApiRequest>(_ request: Request, version: Int16 = .max) -> Request.Response? {
+    let result: Mutex<Result<Request.Response, PeerError>?> = Mutex(nil)
+    self.client.anyPeer().call(request, notAbove: version, timeout: .seconds(2)) { outcome in result.withLock { $0 = outcome } }
+    while result.withLock({ $0 == nil }) { self.world.run(for: .milliseconds(2)) }
+    return try? result.withLock { $0 }?.get()
+  }
+
+  @discardableResult
+  func ask<Request: ApiRequest>(
+    _ request: Request, version: Int16 = .max, expecting expected: [ErrorCode] = [.none], _ code: (Request.Response) -> ErrorCode?
+  ) throws -> Request.Response {
+    var last: Request.Response?
+    return try self.eventually("\(Request.apiKey.name) did not end with \(expected): \(last.map { "\($0)".prefix(300) } ?? "no response")")
+    {
+      last = self.askOnce(request, version: version)
+      return last.flatMap(code).map(expected.contains) == true ? last : nil
+    }
+  }
+
+  // MARK: - The mirror
+
+  /// The last one is in the failure.
+  @discardableResult
+  func status(_ goal: String, until condition: (MirrorStatus) throws -> Bool = { _ in true }) throws -> MirrorStatus {
+    var last: MirrorStatus?
+    return try self.eventually("the mirror did not \(goal): \(last?.link.problems ?? []) \(last?.progress ?? [])") {
+      last = MirrorStatus.all(self.cluster.brokers.compactMap { _ in self.askOnce(DescribeMirrorsRequest()) }).first
+      return try last.map(condition) == true ? last : nil
+    }
+  }
+
+  func alter(
+    _ operation: MirrorOperation, _ configs: KeyValuePairs<MirrorSettings.Key, String?> = [:], topics: [AlterMirrorRequest.Topic] = []
+  ) throws {
+    var request: AlterMirrorRequest = AlterMirrorRequest(operation, Self.name, topics: topics)
+    request.configs = configs.map { .init(name: $0.rawValue, value: $1) }
+    try self.ask(request, expecting: [.none, .duplicateResource]) { $0.errorCode }
+    // Until all brokers have applied it.
+    if operation == .alter { self.world.run(for: .milliseconds(600)) }
+  }
+
+  func mirror(_ source: SimSite, topics: [String]) throws {
+    let addresses: String = source.cluster.brokers.map { "\($0.host):\(NodeSettings.clientPort)" }.joined(separator: ",")
+    try self.alter(.create, [.source: addresses, .topics: topics.joined(separator: "|"), .interval: "700"])
+  }
+
+  // MARK: - Records and offsets
+
+  /// Writes batches of one record to the drill's topic, and returns the end offset.
+  @discardableResult
+  func write(_ count: Int, as attributes: RecordBatchBuilder.Attributes = .init(), expecting code: ErrorCode = .none) throws -> Int64 {
+    var end: Int64 = 0
+    for _ in 0..<count {
+      var builder: RecordBatchBuilder = RecordBatchBuilder(attributes, capacity: 1_024)
+      let value: ByteBuffer = ByteBuffer(string: "\(self.world.now.nanoseconds)" + String(repeating: ".", count: 400))
+      try builder.append(timestamp: self.client.environment.wallClock(), key: nil, value: value)
+      let data: ProduceRequest.PartitionProduceData = .init(
+        index: 0, records: .bytes(try builder.finish(using: RecordWorkspace().compressor)))
+      let request: ProduceRequest = ProduceRequest(
+        transactionalId: attributes.isTransactional ? Self.name : nil, acks: -1, timeoutMs: 1_500,
+        topicData: [.init(name: Self.name, partitionData: [data])])
+      let response: ProduceResponse = try self.ask(request, version: 12, expecting: [code]) {
+        $0.responses[0].partitionResponses[0].errorCode
+      }
+      end = response.responses[0].partitionResponses[0].baseOffset + 1
+    }
+    return end
+  }
+
+  func offset(of name: TopicPartition, latest: Bool = true, stable: Bool = false) throws -> Int64 {
+    let partition: ListOffsetsRequest.ListOffsetsPartition = .init(partitionIndex: name.partition.rawValue, timestamp: latest ? -1 : -2)
+    let request: ListOffsetsRequest = .init(
+      replicaId: -1, isolationLevel: stable ? 1 : 0, topics: [.init(name: name.topic, partitions: [partition])])
+    return try self.ask(request) { $0.topics[0].partitions[0].errorCode }.topics[0].partitions[0].offset
+  }
+
+  /// Skips what retention deletes meanwhile.
+  func batches(of name: TopicPartition) throws -> [SeenBatch] {
+    var (batches, next, end): ([SeenBatch], Int64, Int64) = try ([], self.offset(of: name, latest: false), self.offset(of: name))
+    while next < end {
+      let partition: FetchRequest.FetchPartition = .init(partition: name.partition.rawValue, fetchOffset: next, partitionMaxBytes: 1 << 20)
+      let request: FetchRequest = FetchRequest(maxWaitMs: 500, minBytes: 1, topics: [.init(topic: name.topic, partitions: [partition])])
+      let response: FetchResponse = try self.ask(request, version: 10, expecting: [.none, .offsetOutOfRange]) { response in
+        let data: FetchResponse.PartitionData? = response.responses.first?.partitions.first
+        return data?.errorCode == ErrorCode.none && SourceMessages.records(data).readableBytes == 0 ? nil : data?.errorCode
+      }
+      let found: [SeenBatch] = try SeenBatch.all(in: SourceMessages.records(response.responses[0].partitions[0]))
+      batches += found
+      (next, end) =
+        try found.last.map { ($0.header.nextOffset.rawValue, end) } ?? (self.offset(of: name, latest: false), self.offset(of: name))
+    }
+    return batches
+  }
+
+  func commit(_ offset: Int64, group: String) throws {
+    try self.ask(FindCoordinatorRequest(key: group), version: 3) { $0.errorCode }
+    let request: OffsetCommitRequest = .init(groupId: group, topics: [.init(name: Self.name, partitions: [.init(committedOffset: offset)])])
+    try self.ask(request, version: 8) { $0.topics[0].partitions[0].errorCode }
+  }
+
+  func committed(_ group: String, _ name: TopicPartition) throws -> Int64 {
+    let request: OffsetFetchRequest = .init(groupId: group, topics: [.init(name: name.topic, partitionIndexes: [name.partition.rawValue])])
+    return try self.ask(request, version: 7) { $0.errorCode }.topics[0].partitions[0].committedOffset
+  }
+}

@@ -1,0 +1,172 @@
+import JSON
+import Schemas
+
+/// Looking up and registering schemas. The work depends on the subject's versions, not on the size of the registry.
+extension RegistryMachine {
+  mutating func lookUp(_ subject: Subject, _ request: RegistryRequest, _ allows: Authorizer) throws(RegistryError) -> SchemaVersion {
+    let includesDeleted: Bool = request.listsDeleted
+    try self.state.require(subject, includesDeleted: includesDeleted)
+    var submission: Submission = try Submission(subject, request, self.state, allows)
+    let versions: [SchemaVersion] = self.state.versions(of: subject).filter { includesDeleted || !$0.isDeleted }
+    guard let found = try self.findInheriting(&submission, among: versions, allows) else { throw .missingSchema }
+    return found
+  }
+
+  mutating func register(_ subject: Subject, _ request: RegistryRequest, _ allows: Authorizer) throws(RegistryError) -> RegistryDecision {
+    var submission: Submission = try Submission(subject, request, self.state, allows)
+    // A client may cache the response, so it gets the schema in the form that it sent.
+    let format: String? = request["format"] ?? (submission.content.isSerialized ? "serialized" : nil)
+    var live: [SchemaVersion] = self.state.versions(of: subject).filter { !$0.isDeleted }
+    if let number = submission.version { live = number == VersionKey.latest ? live.suffix(1) : live.filter { $0.key.number == number } }
+    if let id = submission.id { live = live.filter { $0.id == id } }
+    if let found = try self.findInheriting(&submission, among: live, allows) {
+      return RegistryDecision(try self.formatted(found, as: format, allows).json)
+    }
+
+    try subject.validate(allowsContext: false)
+    try self.state.requireWritable(subject)
+    if submission.content.contract.hasSensitiveProperties { throw .unsupported("encrypting 'sensitive' metadata") }
+    guard (self.state.mode(of: subject) == .importing) == (submission.id != nil) else {
+      let reason: String = submission.id == nil ? "is in import mode, which needs an 'id'" : "is not in import mode"
+      throw RegistryError(.notPermitted, "Subject '\(subject)' \(reason).")
+    }
+    let version: SchemaVersion =
+      if let id = submission.id {
+        try self.importedVersion(&submission, id: id, allows)
+      } else {
+        try self.newVersion(&submission, isForced: request.flag("force"), allows)
+      }
+    return RegistryDecision(try self.formatted(version, as: format, allows).json, records: self.records(adding: version))
+  }
+
+  /// Tries the submission as it is, and then with the metadata and rules of the latest version, which it keeps.
+  private mutating func findInheriting(_ submission: inout Submission, among versions: [SchemaVersion], _ allows: Authorizer)
+    throws(RegistryError) -> SchemaVersion?
+  {
+    if let found = try self.find(&submission, among: versions, allows) { return found }
+    let inherited: DataContract = submission.content.contract.inheriting(self.state.latest(of: submission.subject)?.content.contract)
+    guard submission.id == nil, inherited != submission.content.contract else { return nil }
+    submission.content.contract = inherited
+    return try self.find(&submission, among: versions, allows)
+  }
+
+  private mutating func find(_ submission: inout Submission, among versions: [SchemaVersion], _ allows: Authorizer) throws(RegistryError)
+    -> SchemaVersion?
+  {
+    let candidates: [SchemaVersion] = versions.reversed().filter { submission.resembles($0.content) }
+    // This needs no parser, so it also finds a migrated schema that is invalid here.
+    if let found = candidates.first(where: { $0.content.text.hasSameBytes(as: submission.content.text) }) { return found }
+    let schema: ParsedSchema = try submission.parsed(self.state, allows)
+    let text: String = submission.text(of: schema)
+    if let found = candidates.first(where: { $0.content.text.hasSameBytes(as: text) }) { return found }
+    // A descriptor has no layout, and each registry prints it in its own way. Only the normalized forms are comparable.
+    let normalized: String? = submission.content.isSerialized ? schema.normalizedText : nil
+    for candidate in candidates {
+      guard let stored = try? self.cache.schema(of: candidate, in: self.state) else { continue }
+      if submission.text(of: stored).hasSameBytes(as: text) || normalized?.hasSameBytes(as: stored.normalizedText) == true {
+        return candidate
+      }
+    }
+    // Java's serializer sends the schema of a generated class, in which the referenced types are defined.
+    guard schema.format == .avro, submission.content.references.isEmpty, submission.id == nil else { return nil }
+    for version in versions.reversed() where !version.isDeleted && version.content.canBeInlined {
+      guard submission.content.contract.finds(version.content.contract),
+        let stored = try? self.cache.schema(of: version, in: self.state, inlines: true)
+      else { continue }
+      if submission.text(of: stored).hasSameBytes(as: text) { return version }
+    }
+    return nil
+  }
+
+  private mutating func newVersion(_ submission: inout Submission, isForced: Bool, _ allows: Authorizer) throws(RegistryError)
+    -> SchemaVersion
+  {
+    let subject: Subject = submission.subject
+    try self.state.requireSupportedConfig(subject)
+    let key: VersionKey = try self.nextKey(of: subject)
+    if let number = submission.version, number != VersionKey.latest, number != key.number {
+      throw .invalid("the next version is \(key.number), not \(number)")
+    }
+    if submission.version != nil || submission.content.contract.version ?? self.state.latest(of: subject)?.content.contract.version != nil {
+      submission.content.contract.version = String(key.number)
+    }
+    try submission.validate(self.state, allows)
+    let content: SchemaContent = try submission.storedContent(self.state, allows)
+    let history: [SchemaVersion] = self.state.versions(of: subject)
+    if isForced {
+      try RegistryPermission.alterConfig(subject: subject.description).require(allows)
+    } else {
+      let reasons: [String] = try self.incompatibilities(&submission, with: history, allows)
+      guard reasons.isEmpty else {
+        let start: String = "Schema being registered is incompatible with an earlier schema for subject \"\(subject)\""
+        throw RegistryError(.incompatibleSchema, "\(start), details: [\(reasons.joined(separator: ", "))]")
+      }
+    }
+    let deleted: SchemaVersion? = try self.find(&submission, among: history.filter { $0.isDeleted }, allows)
+    if let same = deleted ?? self.version(with: content, in: subject) ?? self.version(with: submission.content, in: subject) {
+      return same.copy(as: key)
+    }
+    guard self.state.highestID < Int32.max else { throw RegistryError(.notPermitted, "The highest schema ID is in use.") }
+    return SchemaVersion(key: key, id: self.state.highestID + 1, guid: self.state.guid(of: content), content: content)
+  }
+
+  private mutating func importedVersion(_ submission: inout Submission, id: Int, _ allows: Authorizer) throws(RegistryError)
+    -> SchemaVersion
+  {
+    let number: Int = submission.version ?? VersionKey.latest
+    let key: VersionKey = number > 0 ? VersionKey(subject: submission.subject, number: number) : try self.nextKey(of: submission.subject)
+    if let existing = self.state[key], existing.id != id { throw RegistryError(.notPermitted, "The \(key) already has ID \(existing.id).") }
+    let content: SchemaContent = try submission.storedContent(self.state, allows)
+    let version: SchemaVersion = SchemaVersion(key: key, id: id, guid: self.state.guid(of: content), content: content)
+    if let entry = self.state.byID[version.schemaID].first, let owner = self.state[entry.key] {
+      if let same = try self.find(&submission, among: [owner], allows) { return same.copy(as: key) }
+    } else if let fingerprint = self.state.retired[version.schemaID], fingerprint != version.fingerprint {
+      // The deleted schema may have been stored in canonical form.
+      var canonical: SchemaContent = content
+      canonical.text = try submission.text(of: submission.parsed(self.state, allows))
+      let restored: SchemaVersion = SchemaVersion(key: key, id: id, guid: self.state.guid(of: canonical), content: canonical)
+      if restored.fingerprint == fingerprint { return restored }
+    } else {
+      return version
+    }
+    throw RegistryError(.notPermitted, "ID \(id) was assigned to another schema, and IDs are never reused.")
+  }
+
+  private func nextKey(of subject: Subject) throws(RegistryError) -> VersionKey {
+    let last: SchemaVersion? =
+      self.mutant.is(.reusesDeletedVersions) ? self.state.latest(of: subject) : self.state.versions(of: subject).last
+    let number: Int = (last?.key.number ?? 0) + 1
+    guard number <= Int32.max else { throw RegistryError(.invalidVersion, "The highest version of subject '\(subject)' is in use.") }
+    return VersionKey(subject: subject, number: number)
+  }
+
+  /// A version of any subject in the same context. The content is compared, because GUIDs can collide.
+  private func version(with content: SchemaContent, in subject: Subject) -> SchemaVersion? {
+    for entry in self.state.byGUID[self.state.guid(of: content)] where entry.key.subject.context == subject.context {
+      if let version = self.state[entry.key], version.content == content { return version }
+    }
+    return nil
+  }
+
+  private func records(adding version: SchemaVersion) -> [RegistryRecord] {
+    let subject: Subject = version.key.subject
+    var records: [RegistryRecord] = []
+    if !self.state.contexts.contains(subject.parent) {
+      records.append(RecordKey.context(subject.parent).record([("tenant", "default"), ("context", .string(subject.contextName))]))
+    }
+    let deleted: [SchemaVersion] = self.state.versions(of: subject).filter { $0.isDeleted && $0.id == version.id }
+    if !deleted.isEmpty { records += self.state.tombstones(hiddenBy: deleted) }
+    records.append(version.record)
+    // A schema that is deleted and registered over and over leaves only one version.
+    for old in deleted where old.key.number < version.key.number {
+      if self.state.referrers[old.key].isEmpty { records += self.state.tombstones(for: .schema(old.key)) }
+    }
+    return records
+  }
+}
+
+extension SchemaVersion {
+  fileprivate func copy(as key: VersionKey) -> SchemaVersion {
+    SchemaVersion(key: key, id: self.id, guid: self.guid, content: self.content, digest: self.digest)
+  }
+}

@@ -7,11 +7,12 @@ enum ImportTable {
   private static let formats = ["Compression", "JSON", "Protobuf", "Records", "Wire"]
   private static let cores = [
     "Election", "Raft", "ElectionVariants", "AccessControl", "ConfigCore", "Metadata", "Replication", "Groups", "Transactions",
-    "Shares", "LogCore", "Tiering", "Telemetry", "Mirroring",
+    "Shares", "LogCore", "Tiering", "Telemetry", "Mirroring", "Schemas", "Subjects",
   ]
   private static let engine = ["Environment", "Storage", "Peers", "RemoteLog", "Mirrors", "Controller", "Broker"]
   private static let edges = [
     "TLS", "HTTPRequests", "SASL", "NIOServer", "NIONetwork", "PosixDisk", "Observability", "KafkaClient", "Console", "ObjectStores",
+    "SchemaRegistry",
   ]
   private static let production: [String] = [Self.ground, Self.formats, Self.cores, Self.engine, Self.edges].flatMap { $0 }
 
@@ -35,6 +36,8 @@ enum ImportTable {
     "Tiering": ["Base", "Model", "LogCore"],
     "Telemetry": ["Base", "Model", "Protobuf", "AccessControl", "ConfigCore"],
     "Mirroring": ["Base", "Model", "AccessControl", "ConfigCore", "Metadata"],
+    "Schemas": ["Base", "JSON", "Protobuf"],
+    "Subjects": ["Base", "Model", "JSON", "AccessControl", "Schemas"],
     "Election": ["Base", "Model"],
     "Raft": ["Base", "Model", "Election"],
     "ElectionVariants": ["Base", "Model", "Election"],
@@ -68,6 +71,10 @@ enum ImportTable {
     "NIONetwork": ["Base", "Wire", "Environment", "NIOCore", "NIOPosix", "TLS", "SASL", "NIOTLS"],
     "Observability": ["Base", "Model", "Environment", "CPosix", "Logging", "CoreMetrics"],
     "KafkaClient": Set(Self.ground + Self.formats + ["NIOCore", "NIOPosix", "Collections", "DequeModule", "AccessControl", "TLS", "SASL"]),
+    "SchemaRegistry": [
+      "Model", "JSON", "Records", "Wire", "AccessControl", "Schemas", "Subjects", "HTTPRequests", "KafkaClient", "Logging", "NIOCore",
+      "Crypto",
+    ],
     "Console": ["Base", "JSON", "CPages", "Logging", "NIOHTTP1", "NIOCore", "NIOPosix", "AccessControl", "TLS", "Crypto"],
     "VirtualWorld": ["Base", "Model", "Environment", "NIOCore", "Collections"],
     "ClusterSimulation": Set(
@@ -83,7 +90,7 @@ enum ImportTable {
     "ClusterAdmin": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Controller", "NIONetwork",
       "Observability", "KafkaClient", "Console", "CommandSupport", "NIOCore", "AccessControl", "TLS", "SASL", "HTTPRequests",
-      "Tiering", "Telemetry", "RemoteLog", "Environment", "ObjectStores", "CPosix", "Mirroring", "Mirrors",
+      "Tiering", "Telemetry", "RemoteLog", "Environment", "ObjectStores", "CPosix", "Mirroring", "Mirrors", "Schemas", "SchemaRegistry",
     ],
     "LoadGenerator": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "KafkaClient", "CommandSupport", "Histogram", "NIOCore", "NIOPosix",
@@ -92,7 +99,8 @@ enum ImportTable {
     "Commands": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Environment", "Storage",
       "Controller", "NIONetwork", "PosixDisk", "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport",
-      "ClusterAdmin", "LoadGenerator", "ArgumentParser", "Logging", "NIOCore", "AccessControl", "TLS", "SASL", "Mirrors",
+      "ClusterAdmin", "LoadGenerator", "ArgumentParser", "Logging", "NIOCore", "AccessControl", "TLS", "SASL", "Mirrors", "Schemas",
+      "SchemaRegistry",
     ],
     "apus": ["BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "Server", "ArgumentParser"],
     "apus-lab": [

@@ -1,3 +1,5 @@
+import AccessControl
+
 /// What a request needs to be allowed. A subject outside the default context is named `:.context:name`.
 public enum RegistryPermission: Hashable, Sendable, CustomStringConvertible {
   case read(subject: String)
@@ -22,8 +24,23 @@ public enum RegistryPermission: Hashable, Sendable, CustomStringConvertible {
     }
   }
 
+  /// Kafka's ACLs have no type for subjects, so a subject counts as its topic: its name without `-key` or `-value`.
+  public var acl: (operation: AclOperation, type: AclResourceType, name: String) {
+    func topic(_ subject: String) -> String { String(subject.dropLast(["-key", "-value"].first(where: subject.hasSuffix)?.count ?? 0)) }
+    return switch self {
+    case .read(let subject), .describeConfig(let subject): (.describe, .topic, topic(subject))
+    case .write(let subject): (.write, .topic, topic(subject))
+    case .delete(let subject): (.delete, .topic, topic(subject))
+    case .alterConfig(let subject): (.alterConfigs, .topic, topic(subject))
+    case .describeRegistry: (.describe, .cluster, AclResourceType.clusterName)
+    case .alterRegistry: (.alter, .cluster, AclResourceType.clusterName)
+    }
+  }
+
   func require(_ allows: Authorizer) throws(RegistryError) {
-    guard allows(self) else { throw RegistryError(.forbidden, "Not authorized to \(self).") }
+    if allows(self) { return }
+    let resource: String = self.acl.type == .topic ? "topic '\(self.acl.name)'" : "the cluster"
+    throw RegistryError(.forbidden, "Not authorized to \(self). It needs \(self.acl.operation.name) on \(resource).")
   }
 }
 

@@ -34,6 +34,11 @@ public struct RegistryRequest: Sendable {
     self.route = route
   }
 
+  public var isLookupByID: Bool {
+    if case .success(.schemaOfGUID) = self.route { return true }
+    return if case .success(.schema) = self.route { !self.flag("fetchMaxId") } else { false }
+  }
+
   /// Whether the decision may have records. Registering a schema that the subject already has yields none.
   public var writes: Bool { (try? self.route.get().writes) ?? false }
 

@@ -15,7 +15,7 @@ public struct ConsoleAuthentication: Sendable {
   var cookieName: String
   var sessionTimeout: Duration
   var logIn: LogIn
-  var identify: Identify
+  public var identify: Identify
 
   public init(methods: [Method], cookieName: String, sessionTimeout: Duration, logIn: @escaping LogIn, identify: @escaping Identify) {
     (self.methods, self.cookieName, self.sessionTimeout) = (methods, cookieName, sessionTimeout)

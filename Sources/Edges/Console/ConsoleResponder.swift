@@ -14,7 +14,7 @@ struct ConsoleResponder: Sendable {
 
   init(_ settings: ConsoleServer.Settings, _ source: ConsoleSource) {
     (self.settings, self.source, self.hosts) = (settings, source, HostRule(settings.hosts))
-    self.sessions = settings.authentication.map { ConsoleSessions($0, usesTLS: settings.tls != nil) }
+    self.sessions = settings.authentication.map { ConsoleSessions($0, usesTLS: settings.listener.tls != nil) }
   }
 
   func respond(to request: HTTPRequest) async -> HTTPResponse {

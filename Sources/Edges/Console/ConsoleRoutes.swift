@@ -2,7 +2,7 @@ import JSON
 
 /// A GET of `/api/<rawValue>` whose parameters the backend reads.
 public enum ConsoleView: String, Hashable, Sendable {
-  case search, lag, usage, configs, disks, moves, history, clients, subscriptions, users, acls, quotas, mirrors
+  case search, lag, usage, configs, disks, moves, history, clients, subscriptions, users, acls, quotas, mirrors, subjects, schema
 
   var parameters: [String] {
     switch self {
@@ -11,7 +11,8 @@ public enum ConsoleView: String, Hashable, Sendable {
         + ["offset", "time", "last", "endOffset", "endTime"]
     case .lag: ["topic", "times"]
     case .configs, .history: ["topic", "group", "broker"]
-    case .usage, .disks, .moves, .clients, .subscriptions, .users, .acls, .quotas, .mirrors: []
+    case .usage, .disks, .moves, .clients, .subscriptions, .users, .acls, .quotas, .mirrors, .subjects: []
+    case .schema: ["subject", "version", "against"]
     }
   }
 }

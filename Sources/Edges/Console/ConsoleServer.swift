@@ -1,10 +1,6 @@
 import AccessControl
 import JSON
 import Logging
-import NIOCore
-import NIOHTTP1
-import NIOPosix
-import TLS
 
 /// What a node says over HTTP.
 public struct ConsoleSource: Sendable {
@@ -29,11 +25,10 @@ public struct ConsoleSource: Sendable {
   }
 }
 
-/// An HTTP server with a thread of its own, so that nobody who looks on takes time from the event loops of Kafka's clients.
+/// Serves the console, metrics and health checks.
 public final class ConsoleServer: Sendable {
   public struct Settings: Sendable {
-    public var host: String
-    public var port: Int
+    public var listener: HTTPListener.Settings
     public var allowsWrites: Bool
     /// Names with a dot by which it may be opened.
     public var hosts: [String]
@@ -42,30 +37,20 @@ public final class ConsoleServer: Sendable {
     /// How somebody lets it be opened by another name, and lets it write.
     public var adviceOnHosts = "add the name to console.hosts"
     public var adviceOnWrites = "console.writes.enable=true"
-    /// Nil for plain HTTP.
-    public var tls: TLSContext?
-    public var reportTLSFailure: @Sendable (_ host: String, _ reason: String) -> Void = { _, _ in }
     /// If set, each request is served as its user, and `ConsoleSource.answer` is not called.
     public var authentication: ConsoleAuthentication?
     /// Nil if /metrics is open.
     public var metricsToken: Secret?
-    /// How long a client may take to send a request, and to read a response.
-    var timeout: TimeAmount = .seconds(30)
 
     public init(host: String, port: Int, allowsWrites: Bool, hosts: [String], about: [(String, JSONValue)]) {
-      (self.host, self.port, self.allowsWrites, self.hosts, self.about) = (host, port, allowsWrites, hosts, about)
+      (self.listener, self.allowsWrites, self.hosts, self.about) = (.init(host: host, port: port), allowsWrites, hosts, about)
     }
   }
 
-  /// More wait in the system's queue: who opens thousands must not take the node's descriptors.
-  private static let connectionsMax = 256
-
-  /// Never shut down: a request that is still running when the server stops must find its event loop.
-  private static let group: MultiThreadedEventLoopGroup = .init(numberOfThreads: 1)
+  private let listener: HTTPListener
 
   /// With the port that the system chose if it was 0.
-  public let port: Int
-  private let listener: any Channel
+  public var port: Int { self.listener.port }
 
   /// Takes the port and serves. Throws what the system says if it cannot.
   public init(_ settings: Settings, _ source: ConsoleSource, log: Logger) async throws {
@@ -73,33 +58,10 @@ public final class ConsoleServer: Sendable {
     // A read-only console needs request bodies only for logins.
     let loginByteCountMax: Int = settings.authentication == nil ? 0 : ConsoleCredential.byteCountMax
     let bodyByteCountMax: Int = settings.allowsWrites ? ConsoleResponder.bodyByteCountMax : loginByteCountMax
-    self.listener = try await ServerBootstrap(group: Self.group)
-      .serverChannelOption(ChannelOptions.socketOption(.so_reuseaddr), value: 1)
-      .serverChannelOption(ChannelOptions.backlog, value: 256)
-      .serverChannelOption(ChannelOptions.maxMessagesPerRead, value: 1)
-      .serverChannelInitializer { channel in
-        channel.eventLoop.makeCompletedFuture {
-          let backoff = AcceptBackoffHandler { error in
-            log.warning("http.listener cannot accept a connection; retrying in 1 s", metadata: ["error": "\(error)"])
-            return .seconds(1)
-          }
-          try channel.pipeline.syncOperations.addHandlers(backoff, AcceptLimiter(limit: Self.connectionsMax))
-        }
-      }
-      .childChannelOption(ChannelOptions.allowRemoteHalfClosure, value: settings.tls == nil)
-      .childChannelOption(ChannelOptions.tcpOption(.tcp_nodelay), value: 1)
-      .childChannelInitializer { channel in
-        channel.eventLoop.makeCompletedFuture {
-          if let tls = settings.tls { try channel.pipeline.syncOperations.addHandler(tls.makeServerHandler()) }
-          try channel.pipeline.syncOperations.configureHTTPServerPipeline()
-          try channel.pipeline.syncOperations.addHandler(
-            HTTPConnection(responder, bodyByteCountMax: bodyByteCountMax, settings: settings))
-        }
-      }
-      .bind(host: settings.host, port: settings.port).get()
-    self.port = self.listener.localAddress?.port ?? settings.port
+    let service = HTTPListener.Service(settings.listener, bodyByteCountMax: bodyByteCountMax, respond: responder.respond)
+    self.listener = try await HTTPListener(service, name: "http.listener", log: log)
   }
 
   /// Closes the port and all connections.
-  public func stop() async { try? await self.listener.close() }
+  public func stop() async { await self.listener.stop() }
 }

@@ -9,6 +9,8 @@ package struct HTTPRequest: Sendable {
   package var authorization: Secret?
   /// A URL-encoded body.
   package var form: String?
+  /// Replaces the method and the form. Redirects drop it.
+  package var rest: (method: String, contentType: String, body: [UInt8])?
 
   package init(_ url: HTTPURL, accept: String = "*/*", authorization: Secret? = nil, form: String? = nil) {
     (self.url, self.accept, self.authorization, self.form) = (url, accept, authorization, form)

@@ -43,6 +43,8 @@ package struct HTTPRequester: Sendable {
     package let status: Int
     package let body: [UInt8]
     let location: String?
+    /// The `WWW-Authenticate` header.
+    package let challenge: String?
   }
 
   private static let redirectCountMax: Int = 10
@@ -91,18 +93,22 @@ package struct HTTPRequester: Sendable {
     let client = HTTPClient(eventLoopGroup: Self.loops, configuration: configuration)
     defer { client.shutdown { _ in } }
 
-    var message = try route.request(for: request.url.target, method: request.form == nil ? .GET : .POST)
+    let method: HTTPMethod = request.rest.map { HTTPMethod(rawValue: $0.method) } ?? (request.form == nil ? .GET : .POST)
+    var message = try route.request(for: request.url.target, method: method)
     message.headers.add(contentsOf: [("Accept", request.accept), ("User-Agent", "apus"), ("Connection", "close")])
     if let authorization = request.authorization { message.headers.add(name: "Authorization", value: authorization.revealedText) }
     if let form = request.form {
       message.headers.add(name: "Content-Type", value: "application/x-www-form-urlencoded")
       message.body = .string(form)
+    } else if let rest = request.rest, !rest.body.isEmpty {
+      message.headers.add(name: "Content-Type", value: rest.contentType)
+      message.body = .bytes(rest.body)
     }
     let accumulator = ResponseAccumulator(request: message, maxBodySize: byteCountMax)
     let response = try client.execute(request: message, delegate: accumulator, deadline: deadline).futureResult.wait()
     if proxy != nil, response.status.code == 407 { throw HTTPClientError.proxyAuthenticationRequired }
     return Response(
       status: Int(response.status.code), body: response.body.map { Array($0.readableBytesView) } ?? [],
-      location: response.headers.first(name: "Location"))
+      location: response.headers.first(name: "Location"), challenge: response.headers.first(name: "WWW-Authenticate"))
   }
 }

@@ -10,7 +10,7 @@ package enum CommandList {
       ConsumeCommand.self, UserCommand.self, TokenCommand.self, AclCommand.self, QuotaCommand.self, SecurityCommand.self,
       ContextCommand.self, VerifyCommand.self, ExplainCommand.self, DoctorCommand.self, DebugCommand.self, ConsoleCommand.self,
       TelemetryCommand.self, BenchCommand.self, LogCommand.self, StorageCommand.self, MigrateCommand.self, MirrorCommand.self,
-      ConfigReferenceCommand.self,
+      SchemaCommand.self, ConfigReferenceCommand.self,
     ]
   }
 

@@ -2,6 +2,7 @@ import Console
 import JSON
 import KafkaClient
 import Observability
+import SchemaRegistry
 
 /// The admin client behind a node's web console and its consumer lag metrics.
 ///
@@ -14,7 +15,7 @@ package protocol ConsoleBackend: Sendable {
   ///   - bootstrap: returns the brokers to connect to; empty while none is registered.
   init(secure: @escaping @Sendable (inout ClientConfiguration) -> Void, _ bootstrap: @escaping @Sendable () -> [BrokerAddress])
 
-  func answer(_ question: ConsoleQuestion) async throws(ConsoleRefusal) -> JSONValue
+  func answer(_ question: ConsoleQuestion, registry: RegistryClient?) async throws(ConsoleRefusal) -> JSONValue
 
   /// Returns a function that reports the lag of `groups`.
   ///

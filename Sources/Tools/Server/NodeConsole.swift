@@ -1,3 +1,4 @@
+import AccessControl
 import Broker
 import BuildInfo
 import ConfigCore
@@ -11,13 +12,17 @@ import NIONetwork
 import NIOPosix
 import NIOServer
 import Observability
+import SchemaRegistry
 import Synchronization
 
-/// What a node answers over HTTP: metrics, health, and the console's pages.
+/// What a node answers over HTTP: metrics, health, the console's pages and the schema registry.
 struct NodeConsole {
+  private typealias Address = (host: String, port: Int)
+
   /// Nil if nobody asked for the port and it is somebody else's. The other nodes' consoles still need the samples.
-  private let server: ConsoleServer?
-  private let samplers: [Task<Void, Never>]
+  private var server: ConsoleServer?
+  private var registry: HTTPListener?
+  private var tasks: [Task<Void, Never>] = []
   private let backends: [any ConsoleBackend]
 
   /// Nil if it is off. Blocks.
@@ -27,11 +32,29 @@ struct NodeConsole {
     _ config: BrokerConfig, _ broker: Node.NodeBroker, _ metrics: NodeMetrics, _ flight: NodeFlight, listeners: [Listener], log: Logger,
     backend: any ConsoleBackend.Type, security: NodeSecurity
   ) throws(StartError) -> NodeConsole? {
-    guard let address = config.console.address else { return nil }
+    let registryAddress: Address? = config.cluster.isBroker ? config.console.registryAddress : nil
+    if config.console.address == nil, registryAddress == nil { return nil }
     let clients = ConsoleClients(config, broker, listeners: listeners, backend: backend, security: security)
     let answers = clients.client(nil)
-    let answer: ConsoleSource.Answer = { (question) throws(ConsoleRefusal) in try await answers.answer(question) }
-    let page = MetricsPage(metrics, lag: LocalLagSource(broker: broker).metrics(through: clients.node))
+    let registry: NodeRegistry? = registryAddress.map { _ in NodeRegistry(broker, clients: clients, log: log) }
+    let remote: RegistryClient? = try Self.remoteRegistry(config)
+    let schemas: @Sendable (AclSubject) -> RegistryClient? = { remote ?? registry?.client(for: $0) }
+    let control = ConsoleAccessControl(broker, clients: clients, anonymous: answers, security: security, log: log, schemas: schemas)
+    var console = NodeConsole(backends: [answers, clients.node])
+    if let registry, let address = registryAddress {
+      let (service, key) = (registry.service(control.registryAuthentication), Keys.console.registryListener.name)
+      let listener = Self.listener(address, key, receivesSecrets: config.console.access.mode == .sasl, security, log)
+      do { console.registry = try Blocking.wait { try await service.listen(listener, name: key, log: log) } } catch {
+        throw Self.refusal(address, key, error)
+      }
+      log.info("schema registry", metadata: ["url": "\(Self.url(listener, port: console.registry?.port ?? 0))"])
+      console.tasks.append(registry.start())
+    }
+    guard let address = config.console.address else { return console }
+    let answer: ConsoleSource.Answer = { (question) throws(ConsoleRefusal) in
+      try await answers.answer(question, registry: schemas(AclSubject(.anonymous, host: "")))
+    }
+    let page = MetricsPage(metrics, registry: registry, lag: LocalLagSource(broker: broker).metrics(through: clients.node))
     let interval = config.cluster.isBroker && config.console.hasPages ? config.monitoring.historyInterval : nil
     let sampler = interval.map { ActivitySampler(metrics, backend: clients.node, interval: $0) }
     let source = ConsoleSource(
@@ -41,53 +64,77 @@ struct NodeConsole {
     var settings = ConsoleServer.Settings(
       host: address.host, port: address.port, allowsWrites: config.console.allowsWrites, hosts: config.console.hosts,
       about: [("version", .string(BuildInfo.version)), ("node", .integer(Int64(config.nodeID.rawValue)))])
-    (settings.tls, settings.metricsToken) = (security.httpTLS, config.console.metricsToken)
+    (settings.metricsToken, settings.authentication) = (config.console.metricsToken, control.authentication)
+    let receivesSecrets = config.console.hasPages && config.console.access.mode == .sasl || settings.metricsToken != nil
+    let key: String = Keys.console.httpListener.name
+    settings.listener = Self.listener(address, key, receivesSecrets: receivesSecrets, security, log)
+    do {
+      console.server = try Blocking.wait { [settings] in try await ConsoleServer(settings, source, log: log) }
+      log.info("console", metadata: ["url": "\(Self.url(settings.listener, port: console.server?.port ?? 0))"])
+    } catch {
+      if config.console.isRequired { throw Self.refusal(address, key, error) }
+      log.warning("console and metrics disabled: \(Self.reason(address, key, error)); set http.listener to another address")
+    }
+    console.tasks += sampler?.start() ?? []
+    return console
+  }
+
+  private static func listener(
+    _ address: Address, _ key: String, receivesSecrets: Bool, _ security: NodeSecurity, _ log: Logger
+  ) -> HTTPListener.Settings {
+    var settings = HTTPListener.Settings(host: address.host, port: address.port)
+    settings.tls = security.httpTLS
     settings.reportTLSFailure = { host, reason in
       guard security.failureLog.admits(host: host, reason: reason) else { return }
       log.warning("TLS handshake failed", metadata: ["listener": "HTTP", "peer": "\(host)", "reason": "\(reason)"])
     }
-    let control = ConsoleAccessControl(broker, clients: clients, anonymous: answers, security: security, log: log)
-    settings.authentication = control.authentication
-    let receivesSecrets = config.console.hasPages && config.console.access.mode == .sasl || settings.metricsToken != nil
     if receivesSecrets, settings.tls == nil, !["127.0.0.1", "::1", "localhost"].contains(address.host) {
-      log.warning("http.listener receives credentials without encryption; set http.ssl.enable=true")
+      log.warning("\(key) receives credentials without encryption; set http.ssl.enable=true")
     }
-    do {
-      let server = try Blocking.wait { [settings] in try await ConsoleServer(settings, source, log: log) }
-      let host = address.host.contains(":") ? "[\(address.host)]" : address.host
-      log.info("console", metadata: ["url": "\(settings.tls == nil ? "http" : "https")://\(host):\(server.port)/"])
-      return NodeConsole(server: server, samplers: sampler?.start() ?? [], backends: [answers, clients.node])
-    } catch {
-      if config.console.isRequired { throw Self.refusal(address, error) }
-      log.warning("console and metrics disabled: \(Self.reason(address, error)); set http.listener to another address")
-      return NodeConsole(server: nil, samplers: sampler?.start() ?? [], backends: [clients.node])
+    return settings
+  }
+
+  private static func url(_ listener: HTTPListener.Settings, port: Int) -> String {
+    "\(listener.tls == nil ? "http" : "https")://\(listener.host.contains(":") ? "[\(listener.host)]" : listener.host):\(port)/"
+  }
+
+  private static func remoteRegistry(_ config: BrokerConfig) throws(StartError) -> RegistryClient? {
+    do { return try config.console.registryURL.map { try RemoteRegistry(urls: $0.revealedText).client } } catch {
+      throw StartError(.configuration, "\(Keys.console.registryURL.name): \(error)")
     }
   }
 
-  /// Throws if the port was asked for and cannot be had. Blocks.
+  /// Throws if a port was asked for and cannot be had. Blocks.
   static func checkPort(_ config: BrokerConfig) throws(StartError) {
-    guard let address = config.console.address, config.console.isRequired else { return }
-    do {
-      try ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
-        .serverChannelOption(ChannelOptions.socketOption(.so_reuseaddr), value: 1)
-        .bind(host: address.host, port: address.port).flatMap { $0.close() }.wait()
-    } catch {
-      throw Self.refusal(address, error)
+    _ = try Self.remoteRegistry(config)
+    let ports: [(String, Address?)] = [
+      (Keys.console.httpListener.name, config.console.isRequired ? config.console.address : nil),
+      (Keys.console.registryListener.name, config.cluster.isBroker ? config.console.registryAddress : nil),
+    ]
+    for case (let key, let address?) in ports {
+      do {
+        try ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+          .serverChannelOption(ChannelOptions.socketOption(.so_reuseaddr), value: 1)
+          .bind(host: address.host, port: address.port).flatMap { $0.close() }.wait()
+      } catch {
+        throw Self.refusal(address, key, error)
+      }
     }
   }
 
-  private static func reason(_ address: (host: String, port: Int), _ error: any Error) -> String {
-    "http.listener \(address.host):\(address.port) cannot be opened: \(SocketErrorText.reason(error))"
+  private static func reason(_ address: Address, _ key: String, _ error: any Error) -> String {
+    "\(key) \(address.host):\(address.port) cannot be opened: \(SocketErrorText.reason(error))"
   }
 
-  private static func refusal(_ address: (host: String, port: Int), _ error: any Error) -> StartError {
-    let advice = "choose another address with --set http.listener=HOST:PORT, or disable it with --set http.listener="
-    return StartError(.address, "\(Self.reason(address, error)); \(advice)")
+  private static func refusal(_ address: Address, _ key: String, _ error: any Error) -> StartError {
+    let advice = "choose another address with --set \(key)=HOST:PORT, or disable it with --set \(key)="
+    return StartError(.address, "\(Self.reason(address, key, error)); \(advice)")
   }
 
   func stop() {
     Blocking.wait {
-      for sampler in self.samplers { sampler.cancel() }
+      for task in self.tasks { task.cancel() }
+      await self.registry?.stop()
       await self.server?.stop()
       for backend in self.backends { await backend.close() }
     }

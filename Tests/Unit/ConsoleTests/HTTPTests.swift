@@ -23,7 +23,7 @@ import Testing
   /// Sends `text` to a new server and returns the status codes that arrive before the server closes the connection.
   private func statuses(_ text: String, halfClose: Bool = false, timeout: TimeAmount = .hours(1)) async throws -> [Int] {
     var settings = ConsoleServer.Settings(host: "127.0.0.1", port: 0, allowsWrites: true, hosts: [], about: [])
-    settings.timeout = timeout
+    settings.listener.timeout = timeout
     let source = ConsoleSource(metrics: { _ in ("text/plain", "") }, health: { (false, .null) }, flight: nil, answer: { _ in .null })
     let server = try await ConsoleServer(settings, source, log: Logger(label: "test"))
     let bootstrap = ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)

@@ -4,6 +4,8 @@ import JSON
 import KafkaClient
 import Metadata
 import Model
+import SchemaRegistry
+import Schemas
 import Synchronization
 
 /// Answers the console's questions as any client of the cluster would: with the documents of the commands' `--json`.
@@ -26,16 +28,18 @@ package final class ConsoleAnswers: Sendable {
 
   package func close() async { await self.admin.close() }
 
-  package func answer(_ question: ConsoleQuestion) async throws(ConsoleRefusal) -> JSONValue {
+  package func answer(_ question: ConsoleQuestion, registry: RegistryClient?) async throws(ConsoleRefusal) -> JSONValue {
     do {
-      return try await self.document(question)
+      return try await self.document(question, registry)
     } catch let refusal as ConsoleRefusal {
       throw refusal
     } catch let error as MetadataLogNotServed {
       throw ConsoleRefusal(error.isDenied ? 403 : 501, error.description)
     } catch let error as KafkaError {
       throw ConsoleRefusal(Self.status(of: error), error.description)
-    } catch let error as CommandFailure {
+    } catch let error as RegistryFailure {
+      throw ConsoleRefusal([403, 404].contains(error.status) ? error.status : 502, error.description)
+    } catch let error where error is CommandFailure || error is SchemaError {
       throw ConsoleRefusal(400, "\(error)")
     } catch {
       throw ConsoleRefusal(500, "\(error)")
@@ -52,7 +56,7 @@ package final class ConsoleAnswers: Sendable {
     }
   }
 
-  private func document(_ question: ConsoleQuestion) async throws -> JSONValue {
+  private func document(_ question: ConsoleQuestion, _ registry: RegistryClient?) async throws -> JSONValue {
     switch question {
     case .status: return try await self.clusterStatus()
     case .leaders:
@@ -72,11 +76,11 @@ package final class ConsoleAnswers: Sendable {
       let rows = try await GroupReport.rows(of: group, reader: &reader, self.admin)
       self.lagReader.withLock { [reader] in $0 = reader }
       return GroupReport.json(group, rows, now: WallClock.milliseconds())
-    case .records(let query): return try await ConsoleRecords(self.configuration).read(query)
-    case .view(let view, let arguments): return try await self.views.document(view, arguments)
+    case .records(let query): return try await ConsoleRecords(self.configuration).read(query, registry.map { RecordDecoder($0) })
+    case .view(let view, let arguments): return try await self.views.document(view, arguments, registry)
     case .action(let action, let arguments, let isPreview):
       return try await ConsoleChange(arguments: arguments, isPreview: isPreview, admin: self.admin).run(action).json
-    case .elect, .createTopic, .produce: return try await self.change(question)
+    case .elect, .createTopic, .produce: return try await self.change(question, registry)
     }
   }
 
@@ -130,7 +134,7 @@ package final class ConsoleAnswers: Sendable {
 
   // MARK: Changes
 
-  private func change(_ question: ConsoleQuestion) async throws -> JSONValue {
+  private func change(_ question: ConsoleQuestion, _ registry: RegistryClient?) async throws -> JSONValue {
     switch question {
     case .elect(let topic, let partition):
       let target = KafkaClient.TopicPartition(topic: topic, partition: partition)
@@ -138,8 +142,11 @@ package final class ConsoleAnswers: Sendable {
     case .createTopic(let name, let partitions, let replicationFactor):
       _ = try await self.admin.createTopics([NewTopic(name, partitions: partitions, replicationFactor: replicationFactor)])[0].get()
     case .produce(let topic, let partition, let key, let value):
+      var record = ProducerRecord(topic: topic, partition: partition, key: key.map { Array($0.utf8) }, value: value.map { Array($0.utf8) })
+      for (suffix, isKey) in [("-key", true), ("-value", false)] {
+        if let registry { try await RecordEncoder(registry, subject: topic + suffix, isKey: isKey)?.encodeText(of: &record) }
+      }
       let producer = try KafkaProducer(ProducerConfiguration(self.configuration))
-      let record = ProducerRecord(topic: topic, partition: partition, key: key.map { Array($0.utf8) }, value: value.map { Array($0.utf8) })
       let result: Result<RecordMetadata, KafkaError>
       do throws(KafkaError) { result = .success(try await producer.send(record)) } catch { result = .failure(error) }
       await producer.close()

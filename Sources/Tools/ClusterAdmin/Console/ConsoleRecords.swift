@@ -13,7 +13,7 @@ struct ConsoleRecords {
 
   init(_ configuration: ClientConfiguration) { self.configuration = configuration }
 
-  func read(_ query: ConsoleQuestion.RecordQuery) async throws -> JSONValue {
+  func read(_ query: ConsoleQuestion.RecordQuery, _ decoder: RecordDecoder?) async throws -> JSONValue {
     var configuration = ConsumerConfiguration(self.configuration)
     configuration.offsetReset = .earliest
     configuration.prefetchByteCount = 4 << 20
@@ -25,12 +25,14 @@ struct ConsoleRecords {
     }
     defer { watch.cancel() }
     let result: Result<JSONValue, any Error>
-    do { result = .success(try await Self.read(query, from: consumer)) } catch { result = .failure(error) }
+    do { result = .success(try await Self.read(query, decoder, from: consumer)) } catch { result = .failure(error) }
     await consumer.close()
     return try result.get()
   }
 
-  private static func read(_ query: ConsoleQuestion.RecordQuery, from consumer: KafkaConsumer) async throws -> JSONValue {
+  private static func read(
+    _ query: ConsoleQuestion.RecordQuery, _ decoder: RecordDecoder?, from consumer: KafkaConsumer
+  ) async throws -> JSONValue {
     let count = try await consumer.partitionCount(of: query.topic)
     guard query.partition < count else {
       throw ConsoleRefusal(404, "topic \(query.topic) has no partition \(query.partition): it has \(count)")
@@ -43,7 +45,7 @@ struct ConsoleRecords {
       }
     consumer.assign([TopicPartition(topic: query.topic, partition: query.partition): start])
     var page = RecordPage(limit: query.limit)
-    let filter = try RecordFilter(keys: query.key.map { [$0] } ?? [])
+    let filter = try RecordFilter(keys: query.key.map { [$0] } ?? [], decoder: decoder)
     var (next, end, scanned): (Int64?, Int64?, Int) = (nil, nil, 0)
     reading: while scanned < Self.scannedMax, let event = try await consumer.next() {
       switch event {
@@ -58,6 +60,7 @@ struct ConsoleRecords {
           break reading
         }
         (next, scanned) = (batch.lastOffset + 1, scanned + batch.storedRecordCount)
+        try await filter.prepare(batch)
         try filter.forEachMatch(in: batch) { record in
           if !page.add(record) { next = record.offset + 1 }
           return !page.isFull

@@ -1,6 +1,7 @@
 import Console
 import JSON
 import KafkaClient
+import SchemaRegistry
 
 /// One step of a search in the console. The browser sends the `cursor` back to go on, so the node keeps nothing between steps.
 struct ConsoleSearch {
@@ -34,6 +35,7 @@ struct ConsoleSearch {
   private let numbers: [Int32]
   private let range: SearchRange
   private let filter: RecordFilter
+  private let decoder: RecordDecoder?
   private var configuration: ConsumerConfiguration
   private var cursor: Cursor
   private var page: RecordPage
@@ -41,7 +43,7 @@ struct ConsoleSearch {
   /// Why the step made no progress.
   private var stall: String?
 
-  init(_ arguments: ConsoleArguments, _ client: ClientConfiguration) throws {
+  init(_ arguments: ConsoleArguments, _ client: ClientConfiguration, _ registry: RegistryClient?) throws {
     func lines(_ name: String) throws -> [String] { try arguments.optionalText(name)?.split { $0.isNewline }.map(String.init) ?? [] }
     let starts: [StartPosition] = try [
       arguments.optionalNumber("offset").map(StartPosition.offset), arguments.optionalNumber("time").map(StartPosition.timestamp),
@@ -51,10 +53,12 @@ struct ConsoleSearch {
     (self.topic, self.numbers) = (try arguments.text("topic"), try arguments.optionalID("partition").map { [$0] } ?? [])
     self.range = try SearchRange(
       from: starts.first ?? .earliest, endOffset: arguments.optionalNumber("endOffset"), endTime: arguments.optionalNumber("endTime"))
+    let decoder: RecordDecoder? = registry.map { RecordDecoder($0) }
+    self.decoder = decoder
     self.filter = try RecordFilter(
       keys: arguments.optionalText("key").map { [$0] } ?? [], texts: lines("text"), ignoresCase: arguments.flag("ignoreCase"),
       headers: lines("header"),
-      fields: lines("field"))
+      fields: lines("field"), decoder: decoder)
     self.cursor = try Cursor(arguments.optionalText("cursor") ?? "0", topic: self.topic)
     self.page = RecordPage(limit: Int(try arguments.optionalNumber("limit", in: 1...1_000) ?? 50))
     self.configuration = ConsumerConfiguration(client)
@@ -85,7 +89,7 @@ struct ConsoleSearch {
     return .object([
       ("records", .array(self.page.records)), ("searched", .integer(self.searchedCount)), ("total", ClusterText.json(total)),
       ("cursor", isDone ? .null : .string(self.cursor.text)), ("skipped", ClusterText.json(skipped.map { $0.partition })),
-      ("stall", ClusterText.json(self.stall)),
+      ("stall", ClusterText.json(self.stall)), ("undecoded", .integer(Int64(self.decoder?.failureCount ?? 0))),
     ])
   }
 

@@ -3,6 +3,7 @@ import ConfigCore
 import Console
 import JSON
 import KafkaClient
+import SchemaRegistry
 import Synchronization
 import Wire
 
@@ -15,10 +16,10 @@ final class ConsoleViews: Sendable {
 
   init(_ admin: KafkaAdmin, _ configuration: ClientConfiguration) { (self.admin, self.configuration) = (admin, configuration) }
 
-  func document(_ view: ConsoleView, _ arguments: ConsoleArguments) async throws -> JSONValue {
+  func document(_ view: ConsoleView, _ arguments: ConsoleArguments, _ registry: RegistryClient?) async throws -> JSONValue {
     switch view {
     case .search:
-      var search: ConsoleSearch = try ConsoleSearch(arguments, self.configuration)
+      var search: ConsoleSearch = try ConsoleSearch(arguments, self.configuration, registry)
       return try await search.step(self.admin)
     case .lag: return try await self.lag(arguments)
     case .usage: return Self.json(await TopicUsage(try await self.admin.describeTopics().compactMap { try? $0.get() }, self.admin))
@@ -26,6 +27,13 @@ final class ConsoleViews: Sendable {
     case .disks: return DiskUse.json(try await MonitoringAdmin(self.admin).storage())
     case .moves: return try await self.moves()
     case .history: return try await self.history(arguments)
+    case .subjects:
+      return .object([("hasRegistry", .bool(registry != nil)), ("subjects", try await registry?.call("GET", ["subjects"]) ?? .array([]))])
+    case .schema:
+      guard let registry else { throw ConsoleRefusal(404, "this console has no schema registry") }
+      return try await SubjectReport(
+        arguments.text("subject"), version: arguments.optionalNumber("version"), against: arguments.optionalNumber("against"), registry
+      ).json
     case .mirrors: return Self.json(try await MirrorReport(self.admin))
     case .clients: return Self.json(try await ApplicationsReport(self.admin))
     case .subscriptions: return try await ClientSubscriptions(self.admin).json

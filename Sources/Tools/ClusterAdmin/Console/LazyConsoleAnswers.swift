@@ -2,6 +2,7 @@ import Console
 import JSON
 import KafkaClient
 import Observability
+import SchemaRegistry
 import Synchronization
 
 /// Becomes a client of the cluster with the first question: a node that nobody looks at keeps no connections for it.
@@ -40,13 +41,13 @@ package final class LazyConsoleAnswers: Sendable {
   /// Nil while no broker is known.
   var admin: KafkaAdmin? { self.current?.admin }
 
-  package func answer(_ question: ConsoleQuestion) async throws(ConsoleRefusal) -> JSONValue {
+  package func answer(_ question: ConsoleQuestion, registry: RegistryClient?) async throws(ConsoleRefusal) -> JSONValue {
     defer { Self.openCount.subtract(1, ordering: .relaxed) }
     guard Self.openCount.add(1, ordering: .relaxed).newValue <= Self.openMax else {
       throw ConsoleRefusal(503, "too many concurrent requests (limit \(Self.openMax)); retry later")
     }
     guard let answers = self.current else { throw ConsoleRefusal(503, "no broker has registered with the cluster yet") }
-    return try await answers.answer(question)
+    return try await answers.answer(question, registry: registry)
   }
 
   package func groupLagMetrics(

@@ -1,6 +1,7 @@
 import FoundationEssentials
 import JSON
 import KafkaClient
+import Schemas
 
 /// The records of one response of the console, as `apus consume --json` writes them, but bounded in size.
 struct RecordPage {
@@ -25,8 +26,12 @@ struct RecordPage {
       ("offset", .integer(record.offset)), ("tstype", .string(record.isLogAppendTime ? "logappend" : "create")),
       ("ts", .integer(record.timestamp)), ("headers", .array(headers)),
     ]
-    for (name, bytes) in [("key", record.key), ("payload", record.value)] {
+    for (name, bytes, part) in [("key", record.key, record.decoded?.pointee.key), ("payload", record.value, record.decoded?.pointee.value)]
+    {
+      // Decoded JSON is text too, because a browser would round its long numbers.
       members.append((name, self.text(bytes)))
+      if let tag = part?.tag { members.append((name + "SchemaId", .string(tag.description))) }
+      if let error = part?.error { members.append((name + "Error", .string(error))) }
       guard let bytes else { continue }
       if bytes.count > Self.textByteCountMax { members.append((name + "ByteCount", .integer(Int64(bytes.count)))) }
       if String(validating: bytes, as: UTF8.self) == nil {

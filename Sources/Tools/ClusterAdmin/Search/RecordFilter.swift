@@ -15,16 +15,20 @@ package struct RecordFilter: Sendable {
   private let ignoresCase: Bool
   private var headers: [(name: [UInt8], value: [UInt8]?)] = []
   private var fields: [FieldCondition] = []
+  private let decoder: RecordDecoder?
 
   /// - Parameters:
   ///   - texts: each must be in the key, the value or a header's value.
   ///   - headers: `name` or `name=value`.
   ///   - fields: `path` or `path=value`.
   package init(
-    keys: [String] = [], texts: [String] = [], ignoresCase: Bool = false, headers: [String] = [], fields: [String] = []
+    keys: [String] = [], texts: [String] = [], ignoresCase: Bool = false, headers: [String] = [], fields: [String] = [],
+    decoder: RecordDecoder? = nil
   ) throws(CommandFailure) {
     if texts.contains("") { throw CommandFailure("the text to search for is empty") }
-    (self.keys, self.ignoresCase) = (keys.map { Array($0.utf8) }, ignoresCase)
+    // A decoded string has quotes.
+    self.keys = keys.map { Array($0.utf8) } + (decoder == nil ? [] : keys.map { JSONValue.string($0).bytes })
+    (self.ignoresCase, self.decoder) = (ignoresCase, decoder)
     self.texts = texts.map { Self.spellings(of: $0, ignoresCase: ignoresCase) }
     for header in headers {
       let (name, value): (String, String?) = try Self.split(header, "a header as NAME or NAME=VALUE")
@@ -64,15 +68,20 @@ package struct RecordFilter: Sendable {
 
   package var isEmpty: Bool { self.keys.isEmpty && self.texts.isEmpty && self.headers.isEmpty && self.fields.isEmpty }
 
+  /// Must precede `forEachMatch`.
+  package func prepare(_ batch: ConsumedBatch) async throws(KafkaError) { try await self.decoder?.prepare(batch) }
+
   /// Calls `body` for each match, until it returns false. Text is first looked for in the whole batch, which rules most out.
   package func forEachMatch(in batch: ConsumedBatch, _ body: (StoredRecord) -> Bool) throws(KafkaError) {
     let (isLogAppendTime, isEmpty): (Bool, Bool) = (batch.view.header.attributes.isLogAppendTime, self.isEmpty)
-    var isCandidate: Bool = isEmpty
+    var (isCandidate, buffers): (Bool, RecordDecoder.Buffers) = (isEmpty || self.decoder?.hasWork == true, .init())
+    let decoder: RecordDecoder? = self.decoder
     try batch.forEachRaw { offset, timestamp, raw, bytes in
       isCandidate = isCandidate || self.texts.allSatisfy { self.hasText($0, bytes) }
       if !isCandidate { return false }
       let record: StoredRecord = StoredRecord(
         partition: batch.partition, offset: offset, timestamp: timestamp, isLogAppendTime: isLogAppendTime, raw: raw, bytes: bytes)
+      if let decoder { return decoder.withDecoded(record, &buffers) { isEmpty || self.matches($0) ? body($0) : true } }
       return isEmpty || self.matches(record) ? body(record) : true
     }
   }

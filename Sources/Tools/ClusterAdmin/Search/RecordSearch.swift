@@ -23,7 +23,9 @@ package struct RecordSearch {
 
   /// Nil when all is searched, the consumer is closed or the task is cancelled.
   package func nextEvent() async throws(KafkaError) -> ConsumerEvent? {
-    self.spans.isEmpty || Task.isCancelled ? nil : try await self.consumer.next()
+    let event: ConsumerEvent? = self.spans.isEmpty || Task.isCancelled ? nil : try await self.consumer.next()
+    if case .batch(let batch)? = event { try await self.filter.prepare(batch) }
+    return event
   }
 
   /// Once `found` returns false, the search must not go on with this consumer.

@@ -12,6 +12,8 @@ package struct StoredRecord {
   package var bytes: UnsafeRawBufferPointer
   /// Only in a share group.
   package var deliveryCount: Int?
+  /// Set by `RecordDecoder`.
+  package var decoded: UnsafePointer<(key: DecodedPart, value: DecodedPart)>?
 
   package init(
     partition: TopicPartition, offset: Int64, timestamp: Int64, isLogAppendTime: Bool, raw: RawRecord, bytes: UnsafeRawBufferPointer,
@@ -21,8 +23,12 @@ package struct StoredRecord {
     (self.raw, self.bytes, self.deliveryCount) = (raw, bytes, deliveryCount)
   }
 
-  package var key: UnsafeRawBufferPointer? { self.raw.keyRange.map { UnsafeRawBufferPointer(rebasing: self.bytes[$0]) } }
-  package var value: UnsafeRawBufferPointer? { self.raw.valueRange.map { UnsafeRawBufferPointer(rebasing: self.bytes[$0]) } }
+  package var key: UnsafeRawBufferPointer? {
+    self.decoded?.pointee.key.json ?? self.raw.keyRange.map { UnsafeRawBufferPointer(rebasing: self.bytes[$0]) }
+  }
+  package var value: UnsafeRawBufferPointer? {
+    self.decoded?.pointee.value.json ?? self.raw.valueRange.map { UnsafeRawBufferPointer(rebasing: self.bytes[$0]) }
+  }
 
   /// Walks the headers: name, value (nil: null).
   package func forEachHeader(_ body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer?) -> Void) {

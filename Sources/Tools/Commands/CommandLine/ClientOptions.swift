@@ -35,12 +35,28 @@ struct ClientOptions: ParsableArguments {
     do { _ = try address.map { try ClientConfiguration(bootstrap: $0) } } catch { throw ValidationError("\(error)") }
   }
 
+  private static let profile: Mutex<(key: [String?], profile: ClientProfile)?> = Mutex(nil)
+
+  private func key(_ address: String?) -> [String?] {
+    [address, self.bootstrap, self.context] + SecurityKey.allCases.map { self.security.settings[$0] }
+  }
+
+  /// For this process's environment.
+  func sharedProfile(address: String? = nil) throws -> ClientProfile {
+    try Self.profile.withLock { known in
+      if let known, known.key == self.key(address) { return known.profile }
+      let profile = try self.profile(ProcessInfo.processInfo.environment, address: address)
+      known = (self.key(address), profile)
+      return profile
+    }
+  }
+
   /// - Parameter address: replaces --bootstrap.
   func configuration(address: String? = nil) throws -> ClientConfiguration {
-    let key = [address, self.bootstrap, self.context] + SecurityKey.allCases.map { self.security.settings[$0] }
+    let key = self.key(address)
     var configuration = try Self.loaded.withLock { loaded in
       if let loaded, loaded.key == key { return loaded.configuration }
-      let configuration = try self.profile(ProcessInfo.processInfo.environment, address: address).configuration()
+      let configuration = try self.sharedProfile(address: address).configuration()
       loaded = (key, configuration)
       return configuration
     }

@@ -49,6 +49,9 @@ struct ClientProfile {
 
   private subscript(key: SecurityKey) -> String? { self.sources.lazy.compactMap { $0[key] }.first }
 
+  /// From the environment or a context.
+  var registryURL: String? { (self.sources + self.fallbacks).lazy.compactMap { $0[.schemaRegistry] }.first }
+
   func tlsSettings() throws -> TLSSettings? {
     let flag = self[.tls]?.lowercased() ?? "false"
     guard ["true", "1", "false", "0"].contains(flag) else { throw CommandFailure("APUS_TLS must be true or false") }

@@ -44,6 +44,8 @@ enum SecurityKey: String, CaseIterable {
   case password
   case passwordFile = "password-file"
   case tokenFile = "token-file"
+  /// Its URL can hold a login.
+  case schemaRegistry = "schema-registry"
 
   var variable: String { "APUS_" + String(self.rawValue.uppercased().map { $0 == "-" ? "_" : $0 }) }
   var isSecret: Bool { self == .password || self == .tlsKeyPassword }

@@ -30,6 +30,7 @@ struct ConsoleCommand: AsyncParsableCommand {
   @Option(name: .long, help: ArgumentHelp("An additional allowed host name; may be repeated.", valueName: "name"))
   var host: [String] = []
   @Flag(name: .long, help: "With TLS or SASL, allow a --listen address that other machines can reach.") var shareCredentials: Bool = false
+  @OptionGroup var registry: RegistryOptions
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
@@ -38,11 +39,12 @@ struct ConsoleCommand: AsyncParsableCommand {
       throw ValidationError("Anyone who reaches \(self.listen) would act with your credentials. Use 127.0.0.1, or add --share-credentials.")
     }
     let answers = LazyConsoleAnswers(secure: { ($0.tls, $0.sasl) = (client.tls, client.sasl) }, { client.bootstrap })
+    let registry = try self.registry.optionalClient(self.client)
     let startedAt = WallClock.milliseconds()
     let source = ConsoleSource(
       metrics: { _ in (PrometheusText.contentType, PrometheusText.render(ProcessMeasures.families(startedAt: startedAt))) },
       health: { (true, .object([("ready", .bool(true))])) }, flight: nil,
-      answer: { (question) throws(ConsoleRefusal) in try await answers.answer(question) })
+      answer: { (question) throws(ConsoleRefusal) in try await answers.answer(question, registry: registry) })
     let signals = StopSignals.install()
     let server: ConsoleServer
     var settings = ConsoleServer.Settings(

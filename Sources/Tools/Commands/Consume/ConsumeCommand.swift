@@ -69,6 +69,7 @@ struct ConsumeCommand: AsyncParsableCommand {
   var groupProtocol: GroupConfiguration.Assignment?
   @OptionGroup var search: SearchOptions
   @OptionGroup var share: ShareOptions
+  @OptionGroup(title: "Schemas") var schemas: DecodingOptions
   @OptionGroup var client: ClientOptions
 
   func validate() throws {
@@ -93,7 +94,7 @@ struct ConsumeCommand: AsyncParsableCommand {
 
   private func printer() throws -> RecordPrinter {
     let format: RecordFormat? = self.json ? nil : try RecordFormat(self.format ?? "%s\\n")
-    return RecordPrinter(format: format, filter: try self.search.filter(), limit: self.count ?? .max)
+    return RecordPrinter(format: format, filter: try self.search.filter(self.schemas.decoder(self.client)), limit: self.count ?? .max)
   }
 
   var start: StartPosition? {
@@ -107,7 +108,9 @@ struct ConsumeCommand: AsyncParsableCommand {
     if self.count == 0 { return }
     if self.share.isEnabled, let group {
       let format: RecordFormat? = self.json ? nil : try RecordFormat(self.format ?? "%s\\n")
-      let worker: ShareWorker = ShareWorker(topics: self.topics, format: format, count: self.count, type: self.share.acknowledgeType)
+      let worker: ShareWorker = ShareWorker(
+        topics: self.topics, format: format, count: self.count, type: self.share.acknowledgeType,
+        decoder: try self.schemas.decoder(self.client))
       return try await worker.run(try self.client.configuration(), group: group, fromBeginning: self.fromBeginning)
     }
     var configuration = ConsumerConfiguration(try self.client.configuration())
@@ -167,7 +170,7 @@ struct ConsumeCommand: AsyncParsableCommand {
     var printer = try self.printer()
     while printer.count != self.count, !Task.isCancelled, let event = try await consumer.next() {
       guard case .batch(let batch) = event else { continue }
-      try printer.print(batch, to: &output)
+      try await printer.print(batch, to: &output)
       output.flush()
       // Nobody has read the last of it.
       if output.isBroken { return }
@@ -195,7 +198,7 @@ struct ConsumeCommand: AsyncParsableCommand {
       switch event {
       case nil: return
       case .batch(let batch)?:
-        try printer.print(batch, to: &output)
+        try await printer.print(batch, to: &output)
         progress.update(records: printer.count, bytes: printer.byteCount)
         if printer.count == self.count {
           progress.finish(records: printer.count, bytes: printer.byteCount)

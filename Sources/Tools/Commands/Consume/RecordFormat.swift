@@ -3,6 +3,7 @@ import FoundationEssentials
 import JSON
 import KafkaClient
 import Records
+import Schemas
 
 /// How `consume --format` writes a record: kcat's tokens (kcat -f).
 struct RecordFormat: Hashable, Sendable {
@@ -93,11 +94,11 @@ extension RecordFormat {
       switch token {
       case .literal(let bytes): output.append(contentsOf: bytes)
       case .value: if let value = record.value { output.append(contentsOf: value) }
-      case .valueByteCount: DecimalText.append(Int64(record.raw.valueByteCount), to: &output)
+      case .valueByteCount: DecimalText.append(Int64(record.value?.count ?? -1), to: &output)
       case .valueByteCountBinary:
-        withUnsafeBytes(of: Int32(clamping: record.raw.valueByteCount).bigEndian) { output.append(contentsOf: $0) }
+        withUnsafeBytes(of: Int32(clamping: record.value?.count ?? -1).bigEndian) { output.append(contentsOf: $0) }
       case .key: if let key = record.key { output.append(contentsOf: key) }
-      case .keyByteCount: DecimalText.append(Int64(record.raw.keyByteCount), to: &output)
+      case .keyByteCount: DecimalText.append(Int64(record.key?.count ?? -1), to: &output)
       case .timestamp: DecimalText.append(record.timestamp, to: &output)
       case .topic: output.append(contentsOf: topic)
       case .partition: DecimalText.append(Int64(record.partition.partition), to: &output)
@@ -136,17 +137,29 @@ enum RecordEnvelope {
       output.append(contentsOf: #","headersBase64":"#.utf8)
       Self.appendHeaders(of: record, asBase64: true, to: &output)
     }
-    output.append(contentsOf: #","key":"#.utf8)
-    if !Self.append(record.key, to: &output) {
-      output.append(contentsOf: #","keyBase64":"#.utf8)
-      Self.append(record.key, asBase64: true, to: &output)
-    }
-    output.append(contentsOf: #","payload":"#.utf8)
-    if !Self.append(record.value, to: &output) {
-      output.append(contentsOf: #","payloadBase64":"#.utf8)
-      Self.append(record.value, asBase64: true, to: &output)
-    }
+    Self.append(#","key"#, record.key, record.decoded?.pointee.key, to: &output)
+    Self.append(#","payload"#, record.value, record.decoded?.pointee.value, to: &output)
     output.append(contentsOf: "}\n".utf8)
+  }
+
+  /// Writes the members of a key or a value, whose names begin with `start`.
+  private static func append(_ start: String, _ bytes: UnsafeRawBufferPointer?, _ decoded: DecodedPart?, to output: inout [UInt8]) {
+    func begin(_ end: String) {
+      output.append(contentsOf: start.utf8)
+      output.append(contentsOf: end.utf8)
+    }
+    begin(#"":"#)
+    if let json = decoded?.json, let tag = decoded?.tag {
+      output.append(contentsOf: json)
+      begin(#"SchemaId":"#)
+      if case .id(let id) = tag { DecimalText.append(Int64(id), to: &output) } else { JSONText.append(tag.description, to: &output) }
+    } else if !Self.append(bytes, to: &output) {
+      begin(#"Base64":"#)
+      Self.append(bytes, asBase64: true, to: &output)
+    }
+    guard let error = decoded?.error else { return }
+    begin(#"Error":"#)
+    JSONText.append(error, to: &output)
   }
 
   /// Returns false if bytes were replaced.

@@ -26,7 +26,8 @@ struct RecordPrinter: Sendable {
     return !self.isFull
   }
 
-  mutating func print(_ batch: ConsumedBatch, to output: inout StandardOutput) throws {
+  mutating func print(_ batch: ConsumedBatch, to output: inout StandardOutput) async throws {
+    try await self.filter.prepare(batch)
     // Compaction may have left no record of it.
     self.nextOffset = batch.lastOffset + 1
     self.byteCount += batch.byteCount

@@ -31,9 +31,10 @@ struct SearchOptions: ParsableArguments {
 
   private var hasEnd: Bool { self.toTime != nil || self.endOffset != nil }
 
-  func filter() throws -> RecordFilter {
+  func filter(_ decoder: RecordDecoder? = nil) throws -> RecordFilter {
     do {
-      return try RecordFilter(keys: self.key, texts: self.grep, ignoresCase: self.ignoreCase, headers: self.header, fields: self.field)
+      return try RecordFilter(
+        keys: self.key, texts: self.grep, ignoresCase: self.ignoreCase, headers: self.header, fields: self.field, decoder: decoder)
     } catch {
       throw ValidationError(TerminalText.escaped("\(error)."))
     }

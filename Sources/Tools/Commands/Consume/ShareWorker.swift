@@ -11,6 +11,7 @@ struct ShareWorker: Sendable {
   let format: RecordFormat?
   let count: Int?
   let type: AcknowledgeType
+  let decoder: RecordDecoder?
 
   func run(_ client: ClientConfiguration, group: String, fromBeginning: Bool) async throws {
     try await ClusterCommand.withAdmin(client) { admin in
@@ -40,7 +41,7 @@ struct ShareWorker: Sendable {
     while left > 0, !output.isBroken,
       let records = try await consumer.poll(recordCountMax: min(left, consumer.configuration.recordCountMax))
     {
-      try self.process(records.prefix(left), of: consumer, to: &output)
+      try await self.process(records.prefix(left), of: consumer, to: &output)
       left -= records.count
       for case (let partition, let error?) in await consumer.commit() {
         StandardError.notice("Warning: printed records of \(partition) may be delivered again: \(error)")
@@ -50,11 +51,12 @@ struct ShareWorker: Sendable {
     if hasFailed, self.count != nil { throw CommandFailure("not all printed records were acknowledged") }
   }
 
-  private func process(_ records: ArraySlice<ShareRecord>, of consumer: KafkaShareConsumer, to output: inout StandardOutput) throws {
+  private func process(_ records: ArraySlice<ShareRecord>, of consumer: KafkaShareConsumer, to output: inout StandardOutput) async throws {
     var rest: ArraySlice<ShareRecord> = records
     while let source = rest.first?.source {
       let run: ArraySlice<ShareRecord> = rest.prefix { $0.source === source }
       rest = rest.dropFirst(run.count)
+      try await self.decoder?.prepare(source.batch)
       let text: [UInt8] = try self.text(of: run, in: source.batch)
       output.append { $0 += text }
       output.flush()
@@ -67,13 +69,17 @@ struct ShareWorker: Sendable {
     var rest: ArraySlice<ShareRecord> = records
     var text: [UInt8] = []
     let topic: [UInt8] = Array(batch.partition.topic.utf8)
+    var buffers: RecordDecoder.Buffers = RecordDecoder.Buffers()
+    func append(_ record: StoredRecord) -> Bool {
+      if let format { format.append(record, topic: topic, to: &text) } else { RecordEnvelope.append(record, to: &text) }
+      return true
+    }
     try batch.forEachRaw { offset, timestamp, raw, bytes in
       guard rest.first?.offset == offset else { return !rest.isEmpty }
       let record: StoredRecord = StoredRecord(
         partition: batch.partition, offset: offset, timestamp: timestamp, isLogAppendTime: batch.view.header.attributes.isLogAppendTime,
         raw: raw, bytes: bytes, deliveryCount: rest.removeFirst().deliveryCount)
-      if let format { format.append(record, topic: topic, to: &text) } else { RecordEnvelope.append(record, to: &text) }
-      return true
+      return self.decoder?.withDecoded(record, &buffers, append) ?? append(record)
     }
     return text
   }

@@ -2,6 +2,7 @@ import CommandSupport
 import ConfigCore
 import FoundationEssentials
 import JSON
+import SchemaRegistry
 
 #if canImport(Glibc)
   import Glibc
@@ -60,7 +61,9 @@ struct ClientContexts: Hashable {
   /// A context's security settings, in a fixed order.
   func settings(of name: String, revealsSecrets: Bool = false) -> [(String, String)] {
     SecurityKey.allCases.compactMap { key in
-      self.security[name]?[key].map { (key.rawValue, key.isSecret && !revealsSecrets ? "[hidden]" : $0) }
+      guard let value = self.security[name]?[key] else { return nil }
+      if key == .schemaRegistry, !revealsSecrets { return (key.rawValue, (try? RemoteRegistry(urls: value).urls) ?? "[hidden]") }
+      return (key.rawValue, key.isSecret && !revealsSecrets ? "[hidden]" : value)
     }
   }
 

@@ -66,6 +66,7 @@ struct ContextAdd: ParsableCommand {
   var bootstrap: String
   @Flag(name: .long, help: "Make it the current context. Implied if there is no current context.") var use = false
   @Flag(name: .long, help: "Store the password of --username in the contexts file, unencrypted.") var savePassword: Bool = false
+  @OptionGroup var registry: RegistryOptions
   @OptionGroup(title: "Security") var security: SecurityOptions
 
   func validate() throws {
@@ -76,6 +77,7 @@ struct ContextAdd: ParsableCommand {
 
   func run() throws {
     var settings = self.security.settings
+    settings[.schemaRegistry] = self.registry.schemaRegistry
     _ = try settings[.mechanism].map { try AccessControl.SASLMechanism(configured: $0, key: "--sasl-mechanism") }
     if self.savePassword {
       let environment = ProcessInfo.processInfo.environment

@@ -111,7 +111,7 @@ struct DebugBundle: AsyncParsableCommand {
     let questions: [(String, ConsoleQuestion)] = [
       ("status", .status), ("leaders", .leaders), ("topics", .topics), ("events", .events(limit: 5_000)), ("groups", .groups),
     ]
-    for (name, question) in questions { await gathering.add("cluster/\(name).json") { .document(try await answers.answer(question)) } }
+    for (name, question) in questions { await gathering.add("cluster/\(name).json") { .document(try await answers.answer(question, registry: nil)) } }
     // The first listing can fail or miss a group, for example while a coordinator loads.
     for case ("cluster/groups.json", .document(let listing)) in gathering.files {
       gathering.pseudonyms.learn(fromListing: listing, as: "group")
@@ -128,7 +128,7 @@ struct DebugBundle: AsyncParsableCommand {
         gathering.missing.append("cluster/groups/\(number + 1).json: \(error)")
         continue
       }
-      await gathering.add("cluster/groups/\(number + 1).json") { .document(try await answers.answer(.group(group))) }
+      await gathering.add("cluster/groups/\(number + 1).json") { .document(try await answers.answer(.group(group), registry: nil)) }
     }
     for broker in cluster.brokers where broker.isFenced != true {
       await gathering.add("cluster/brokers/\(broker.id).json") {

@@ -1,9 +1,13 @@
 import FoundationEssentials
 import JSON
 import KafkaClient
+import SchemaRegistry
+import Schemas
 
 /// A record in the JSON envelope that `consume --json` writes and kcat calls `-J`.
 enum JSONRecord {
+  typealias Encoders = (key: RecordEncoder?, value: RecordEncoder?)
+
   struct Failure: Error, CustomStringConvertible {
     var description: String
     init(_ description: String) { self.description = description }
@@ -14,11 +18,12 @@ enum JSONRecord {
   private static let base64Fields: [String] = ["payloadBase64", "keyBase64", "headersBase64"]
   /// What only describes a stored record, in the output of `consume --json` and of kcat; of no use here.
   private static let descriptions = ["topic", "offset", "tstype", "broker", "deliveryCount"]
+    + ["keySchemaId", "payloadSchemaId", "keyError", "payloadError"]
 
   /// Reads one line. `payload` or `value` is the value, absent or null a tombstone; `key`, `partition`, `ts` (milliseconds) and `headers`
   /// (a list of alternating names and values, or an object) may be left out. Members that only describe a stored record are ignored, others
   /// refused: a name that is misspelt would lose its value.
-  static func parse(_ line: UnsafeRawBufferPointer, topic: String) throws(Failure) -> ProducerRecord {
+  static func parse(_ line: UnsafeRawBufferPointer, topic: String, encoders: Encoders = (nil, nil)) throws(Failure) -> ProducerRecord {
     let value: JSONValue
     do throws(JSONParser.Failure) { value = try JSONParser.parse(line, keepsNumberText: true) } catch {
       // A record that ends with a line break has an open string on the line before.
@@ -45,7 +50,23 @@ enum JSONRecord {
     }
     record.headers = try Self.headers(value["headers"])
     for (name, encoded) in members where Self.base64Fields.contains(name) { try Self.apply(name, encoded, of: value, to: &record) }
+    try Self.encode(value["key"], "key", of: value, with: encoders.key, into: &record)
+    try Self.encode(value["payload"] ?? value["value"], "payload", of: value, with: encoders.value, into: &record)
     return record
+  }
+
+  /// Base64, and what `consume` could not decode, stay as they are. Null is a tombstone unless it was decoded.
+  private static func encode(
+    _ part: JSONValue?, _ name: String, of line: JSONValue, with encoder: RecordEncoder?, into record: inout ProducerRecord
+  ) throws(Failure) {
+    func has(_ suffix: String) -> Bool { line[name + suffix].map { $0 != .null } ?? false }
+    guard let encoder else {
+      guard has("SchemaId") else { return }
+      throw Failure("the \(name) was decoded, but has no subject to encode it by; to copy the bytes, consume with --no-schema")
+    }
+    guard let part, !has("Base64"), !has("Error") else { return }
+    if case .null = part, !has("SchemaId") { return }
+    do { try encoder.encode(part, into: &record) } catch { throw Failure(error.description) }
   }
 
   /// Data frames write a column that has gaps as `3.0`.

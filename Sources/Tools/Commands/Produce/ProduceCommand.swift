@@ -2,6 +2,8 @@ import ArgumentParser
 import Base
 import CommandSupport
 import KafkaClient
+import SchemaRegistry
+import Schemas
 import Synchronization
 
 #if canImport(Glibc)
@@ -60,6 +62,7 @@ struct ProduceCommand: AsyncParsableCommand {
   var batchSize: ByteCountArgument = ByteCountArgument(256 << 10)
   @Option(name: .long, help: ArgumentHelp("How long to wait for a batch to fill.", valueName: "duration"))
   var linger: DurationArgument = DurationArgument(.milliseconds(5))
+  @OptionGroup(title: "Schemas") var schemas: EncodingOptions
   @OptionGroup var client: ClientOptions
 
   @Option(
@@ -166,6 +169,7 @@ struct ProduceCommand: AsyncParsableCommand {
     var parser = LineParser(
       topic: self.topic, partition: self.partition, keySeparator: self.keySeparator.map(LineParser.separator), isJSON: self.json,
       headers: self.header.map { RecordHeader($0.name, text: $0.value) })
+    parser.encoders = try await self.schemas.encoders(for: self.topic, self.client)
     var bytes = 0
     while true {
       do { try reader.fill() } catch let failure as SystemFailure { throw self.unreadable(failure) }
@@ -211,12 +215,22 @@ struct LineParser {
   let isJSON: Bool
   let headers: [RecordHeader]
   var timestamps: TimestampCheck = TimestampCheck()
+  var encoders: JSONRecord.Encoders = (nil, nil)
 
   mutating func offer(
     _ line: UnsafeRawBufferPointer, number: Int, to state: inout ProducerState, timestamp: Int64
   ) throws(Failure) -> ProducerState.Offer {
     if self.isJSON { return try self.offerJSON(line, number: number, to: &state, timestamp: timestamp) }
     let (key, value) = self.split(line)
+    if self.encoders.key != nil || self.encoders.value != nil {
+      if line.allSatisfy({ $0 <= 0x20 }) { return .accepted }
+      var record = ProducerRecord(topic: self.topic, key: key.map(Array.init), value: Array(value))
+      do throws(SchemaError) {
+        try self.encoders.key?.encodeText(of: &record)
+        try self.encoders.value?.encodeText(of: &record)
+      } catch { throw Failure(reason: error.description) }
+      return self.offer(record, to: &state, timestamp: timestamp)
+    }
     return state.offer(
       topic: self.topic, partition: self.partition, key: key, value: value, headers: self.headers, timestamp: timestamp, waiter: nil,
       now: MonotonicClock.now())
@@ -258,11 +272,15 @@ struct LineParser {
   ) throws(Failure) -> ProducerState.Offer {
     var record: ProducerRecord
     do throws(JSONRecord.Failure) {
-      record = try JSONRecord.parse(line, topic: self.topic)
+      record = try JSONRecord.parse(line, topic: self.topic, encoders: self.encoders)
     } catch {
       throw Failure(reason: error.description)
     }
     if let given = record.timestamp { self.timestamps.check(given, line: number) }
+    return self.offer(record, to: &state, timestamp: timestamp)
+  }
+
+  private func offer(_ record: ProducerRecord, to state: inout ProducerState, timestamp: Int64) -> ProducerState.Offer {
     func offer(_ key: UnsafeRawBufferPointer?, _ value: UnsafeRawBufferPointer?) -> ProducerState.Offer {
       state.offer(
         topic: self.topic, partition: self.partition ?? record.partition, key: key, value: value, headers: record.headers + self.headers,

@@ -9,6 +9,7 @@ import Metadata
 import Model
 import NIOServer
 import SASL
+import SchemaRegistry
 
 /// Authenticates console users, and makes the authorization checks that the brokers cannot make for them.
 final class ConsoleAccessControl: Sendable {
@@ -20,8 +21,13 @@ final class ConsoleAccessControl: Sendable {
   private let server: SASLServer?
   private let failureLog: RateLimitedLog
   private let log: Logger
+  private let schemas: @Sendable (AclSubject) -> RegistryClient?
 
-  init(_ broker: Node.NodeBroker, clients: ConsoleClients, anonymous: any ConsoleBackend, security: NodeSecurity, log: Logger) {
+  init(
+    _ broker: Node.NodeBroker, clients: ConsoleClients, anonymous: any ConsoleBackend, security: NodeSecurity, log: Logger,
+    schemas: @escaping @Sendable (AclSubject) -> RegistryClient?
+  ) {
+    self.schemas = schemas
     let access = broker.config.console.access
     (self.broker, self.clients, self.anonymous, self.access) = (broker, clients, anonymous, access)
     (self.failureLog, self.log) = (security.failureLog, log)
@@ -41,6 +47,18 @@ final class ConsoleAccessControl: Sendable {
     return ConsoleAuthentication(
       methods: methods, cookieName: "apus-\(self.broker.clusterID)-\(config.nodeID)", sessionTimeout: config.console.sessionTimeout,
       logIn: self.logIn, identify: self.identify)
+  }
+
+  /// The registry authorizes its users itself, so it accepts every certificate that the HTTP listener has verified.
+  var registryAuthentication: ConsoleAuthentication? {
+    var authentication: ConsoleAuthentication? = self.authentication
+    authentication?.identify = { principal throws(ConsoleRefusal) in
+      guard self.access.mode == .anonymous || self.access.mode == .certificate && principal != .anonymous else {
+        throw ConsoleRefusal(401, self.access.mode == .sasl ? "login required" : "a client certificate is required")
+      }
+      return User(principal: principal, login: nil, backend: self.anonymous, control: self)
+    }
+    return authentication
   }
 
   private func logIn(_ credential: ConsoleCredential, host: String) async throws(ConsoleRefusal) -> any ConsoleUser {
@@ -104,7 +122,7 @@ final class ConsoleAccessControl: Sendable {
       let denial =
         "host ACLs restrict this user at \(host), and brokers would see the node's address; run 'apus console' on your own machine"
       try self.control.authorize(subject, denial: denial) { $0.allowsProxy(for: subject, in: $1) }
-      return try await self.backend.answer(question)
+      return try await self.backend.answer(question, registry: self.control.schemas(subject))
     }
 
     func authorizeDiagnostics(host: String) throws(ConsoleRefusal) {

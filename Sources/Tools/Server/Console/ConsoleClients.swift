@@ -11,6 +11,7 @@ import TLS
 struct ConsoleClients: Sendable {
   /// Has the node's own credentials.
   let node: any ConsoleBackend
+  let nodeConfiguration: @Sendable (_ clientID: String) -> ClientConfiguration
   private let backend: any ConsoleBackend.Type
   private let bootstrap: @Sendable () -> [BrokerAddress]
   private let tls: ClientTLS?
@@ -26,6 +27,11 @@ struct ConsoleClients: Sendable {
     let names = listener.name == interBroker ? ownNames : [listener.name]
     self.backend = backend
     self.node = backend.init(secure: { security.secure(&$0, listener: interBroker) }, { Self.brokers(broker, listeners, on: ownNames) })
+    self.nodeConfiguration = { clientID in
+      var configuration: ClientConfiguration = .init(bootstrap: Self.brokers(broker, listeners, on: ownNames), clientID: clientID)
+      security.secure(&configuration, listener: interBroker)
+      return configuration
+    }
     self.bootstrap = { Self.brokers(broker, listeners, on: names) }
     let context = security.credentials(of: listener.name)?.tls.map { server in
       var settings = server.settings

@@ -7,10 +7,11 @@ import Observability
 struct MetricsPage: Sendable {
   private let node: NodeMetrics
   private let lag: ConsoleBackend.LagMetrics
+  private let registry: NodeRegistry?
   private let kafkaNames: KafkaNodeMetrics?
 
-  init(_ node: NodeMetrics, lag: @escaping ConsoleBackend.LagMetrics) {
-    (self.node, self.lag) = (node, lag)
+  init(_ node: NodeMetrics, registry: NodeRegistry?, lag: @escaping ConsoleBackend.LagMetrics) {
+    (self.node, self.registry, self.lag) = (node, registry, lag)
     self.kafkaNames = node.broker.config.monitoring.servesKafkaNames ? KafkaNodeMetrics(node.broker, node.server) : nil
   }
 
@@ -23,6 +24,7 @@ struct MetricsPage: Sendable {
     }
     if detail == .topic || detail == .partition { families += TopicTrafficMetrics(broker, measures).families }
     families += self.lag(detail == .partition, self.kafkaNames != nil) + ClientMetrics.families(broker.telemetryMeasures)
+    families += self.registry?.families ?? []
     var omitted: MetricFamily = .init("apus_metrics_omitted_series", .gauge, "Series that metrics.series.max left out of this scrape.")
     for index in families.indices {
       let count: Int = families[index].limit(to: broker.config.monitoring.seriesMax)

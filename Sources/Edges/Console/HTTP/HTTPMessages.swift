@@ -19,7 +19,7 @@ struct HTTPRequest: Sendable {
   /// Nil if the body exceeded the size limit.
   let body: ByteBuffer?
   var peer: HTTPPeer = HTTPPeer()
-  private let query: Substring
+  let query: Substring
 
   init(_ head: HTTPRequestHead, body: ByteBuffer?) {
     var target: Substring = head.uri[...]

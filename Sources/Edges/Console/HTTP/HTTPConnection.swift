@@ -1,6 +1,7 @@
 import AccessControl
 import NIOCore
 import NIOHTTP1
+import Synchronization
 import TLS
 
 /// Collects each request of a connection and writes its response. NIO's pipelining handler delivers one request at a time.
@@ -8,9 +9,7 @@ final class HTTPConnection: ChannelDuplexHandler {
   typealias InboundIn = HTTPServerRequestPart
   typealias OutboundIn = HTTPServerResponsePart
 
-  private let responder: ConsoleResponder
-  private let bodyByteCountMax: Int
-  private let settings: ConsoleServer.Settings
+  private let service: HTTPListener.Service
   private var host: String = ""
   private var head: HTTPRequestHead?
   private var body: ByteBuffer?
@@ -19,12 +18,14 @@ final class HTTPConnection: ChannelDuplexHandler {
   private var task: Task<Void, Never>?
   private var isInputClosed: Bool = false
 
-  /// - Parameter bodyByteCountMax: a larger request body is read and discarded.
-  init(_ responder: ConsoleResponder, bodyByteCountMax: Int, settings: ConsoleServer.Settings) {
-    self.responder = responder
-    self.bodyByteCountMax = bodyByteCountMax
-    self.settings = settings
+  init(_ service: HTTPListener.Service) {
+    self.service = service
+    service.connectionCount.add(1, ordering: .relaxed)
   }
+
+  deinit { self.service.connectionCount.subtract(1, ordering: .relaxed) }
+
+  private var settings: HTTPListener.Settings { self.service.settings }
 
   func channelActive(context: ChannelHandlerContext) {
     self.host = context.remoteAddress?.ipAddress ?? ""
@@ -56,15 +57,16 @@ final class HTTPConnection: ChannelDuplexHandler {
       self.head = head
       self.body = ByteBuffer()
     case .body(let part):
-      if (self.body?.readableBytes ?? 0) + part.readableBytes > self.bodyByteCountMax { self.body = nil }
+      if (self.body?.readableBytes ?? 0) + part.readableBytes > self.service.bodyByteCountMax { self.body = nil }
       self.body?.writeImmutableBuffer(part)
     case .end:
-      guard let head = self.head.take() else { return }
+      guard var head = self.head.take() else { return }
+      if self.service.isCrowded { head.headers.replaceOrAdd(name: "Connection", value: "close") }
       self.timer?.cancel()
       var request = HTTPRequest(head, body: self.body.take())
       request.peer = HTTPPeer(host: self.host, principal: (try? self.settings.tls?.principal(of: context.channel)) ?? .anonymous)
-      self.task = Task { [request, responder = self.responder, channel = context.channel] in
-        let response: HTTPResponse = await responder.respond(to: request)
+      self.task = Task { [request, head, service = self.service, channel = context.channel] in
+        let response: HTTPResponse = await service.respond(request)
         let isSent: Bool = (try? await HTTPConnection.send(response, to: head, on: channel)) != nil
         if !isSent || !head.isKeepAlive { channel.close(promise: nil) }
       }

@@ -1,0 +1,70 @@
+/// What Confluent's serializers put before a record, or into a header, to name its schema. Protobuf's message indexes follow it.
+public enum SchemaTag: Hashable, Sendable, CustomStringConvertible {
+  case id(Int32)
+  case guid(UInt128)
+
+  public static func headerName(isKey: Bool) -> String { isKey ? "__key_schema_id" : "__value_schema_id" }
+
+  /// Nil if the bytes do not start with one. Small binary numbers also begin with zeros, and no schema has the ID 0.
+  public init?(startOf bytes: UnsafeRawBufferPointer, isHeader: Bool) {
+    if bytes.count >= 5, bytes[0] == 0 {
+      let id: Int32 = bytes[1..<5].reduce(0) { $0 << 8 | Int32($1) }
+      guard id > 0 else { return nil }
+      self = .id(id)
+    } else {
+      guard isHeader, bytes.count >= 17, bytes[0] == 1 else { return nil }
+      self = .guid(bytes[1..<17].reduce(0) { $0 << 8 | UInt128($1) })
+    }
+  }
+
+  public init?(guid text: String) {
+    guard let number = UInt128(text.filter { $0 != "-" }, radix: 16) else { return nil }
+    self = .guid(number)
+  }
+
+  public var byteCount: Int { if case .id = self { 5 } else { 17 } }
+
+  public var description: String {
+    switch self {
+    case .id(let id): "\(id)"
+    case .guid(let guid):
+      (0..<32).map { ([8, 12, 16, 20].contains($0) ? "-" : "") + String(guid >> (124 - 4 * $0) & 15, radix: 16) }.joined()
+    }
+  }
+
+  /// `message` is nil unless the schema is Protobuf.
+  public func bytes(message: [Int]?) -> [UInt8] {
+    var bytes: [UInt8] =
+      switch self {
+      case .id(let id): [0] + withUnsafeBytes(of: id.bigEndian, Array.init)
+      case .guid(let guid): [1] + withUnsafeBytes(of: guid.bigEndian, Array.init)
+      }
+    guard let message else { return bytes }
+    for number in message == [0] ? [0] : [message.count] + message {
+      var rest: Int = number << 1
+      while rest >= 0x80 {
+        bytes.append(UInt8(rest & 0x7F) | 0x80)
+        rest >>= 7
+      }
+      bytes.append(UInt8(rest))
+    }
+    return bytes
+  }
+
+  /// They are a count and the indexes, as zigzag varints. A count of 0 stands for the first message.
+  public static func takeMessageIndexes(from bytes: inout ArraySlice<UInt8>) throws(SchemaError) -> [Int] {
+    func next(limit: Int) throws(SchemaError) -> Int {
+      var value: Int = 0
+      for shift in stride(from: 0, to: 28, by: 7) {
+        guard let byte = bytes.popFirst() else { break }
+        value |= Int(byte & 0x7F) << shift
+        if value & 1 == 1 || value >> 1 > limit { break }
+        if byte < 0x80 { return value >> 1 }
+      }
+      throw SchemaError("the Protobuf message indexes are invalid")
+    }
+    var indexes: [Int] = []
+    for _ in 0..<(try next(limit: SchemaLimits.nestingMax)) { indexes.append(try next(limit: .max)) }
+    return indexes.isEmpty ? [0] : indexes
+  }
+}

@@ -1,0 +1,66 @@
+import JSON
+import KafkaClient
+import Schemas
+
+/// Encodes keys or values as Confluent's serializers do, by one version of a subject.
+package struct RecordEncoder: Sendable {
+  private let schema: ParsedSchema
+  private let message: [Int]
+  private let prefix: [UInt8]
+  private let name: String
+  private let isKey: Bool
+  /// Replaces the prefix.
+  private let header: RecordHeader?
+
+  /// Nil if the subject does not exist. `message` names a Protobuf message other than the first.
+  package init?(
+    _ registry: RegistryClient, subject: String, isKey: Bool, version: Int64? = nil, message: String? = nil, usesHeader: Bool = false
+  ) async throws {
+    let document: JSONValue
+    do throws(RegistryFailure) { document = try await registry.version(version, of: subject) } catch {
+      if error.code == 40401 { return nil }
+      throw error
+    }
+    // A rule can encrypt a field, which must not be written in the clear.
+    if ["domainRules", "encodingRules"].contains(where: { document["ruleSet"]?[$0]?.elements.isEmpty == false }) {
+      throw SchemaError("subject '\(subject)' has data contract rules, which apus cannot run")
+    }
+    (self.schema, self.isKey) = (try await registry.parse(document).schema, isKey)
+    self.name = "version \(document["version"]?.text ?? "?") of subject '\(subject)'"
+    var indexes: [Int]?
+    if case .protobuf(let schema) = self.schema { indexes = try message.map(schema.messageIndexes) ?? [0] }
+    if message != nil, indexes == nil { throw SchemaError("\(self.name) is not Protobuf, so it has no messages") }
+    let tag: SchemaTag? =
+      usesHeader ? document["guid"]?.stringValue.flatMap(SchemaTag.init) : document["id"]?.integerValue.map { .id(Int32(clamping: $0)) }
+    guard let bytes = tag?.bytes(message: indexes) else {
+      throw SchemaError("the registry has no \(usesHeader ? "GUID" : "ID") for \(self.name)")
+    }
+    (self.message, self.prefix) = (indexes ?? [], usesHeader ? [] : bytes)
+    self.header = usesHeader ? RecordHeader(SchemaTag.headerName(isKey: isKey), bytes) : nil
+  }
+
+  /// Sets the record's key or value.
+  package func encode(_ value: JSONValue, into record: inout ProducerRecord) throws(SchemaError) {
+    var bytes: [UInt8] = self.prefix
+    do { try self.schema.encode(value, message: self.message, into: &bytes) } catch {
+      throw SchemaError("the \(self.isKey ? "key" : "value") does not fit \(self.name): \(error)")
+    }
+    if self.isKey { record.key = bytes } else { record.value = bytes }
+    // A header that was copied from another record would win over the prefix.
+    record.headers.removeAll { $0.name == SchemaTag.headerName(isKey: self.isKey) }
+    if let header { record.headers.append(header) }
+  }
+
+  /// Replaces the record's key or value, which is JSON text. A string needs no quotes.
+  package func encodeText(of record: inout ProducerRecord) throws(SchemaError) {
+    guard let text = self.isKey ? record.key : record.value else { return }
+    do { try self.encode(text.withUnsafeBytes { try JSONParser.parse($0, keepsNumberText: true) }, into: &record) } catch {
+      if let first = text.first, !"{[\"".utf8.contains(first), let word = String(validating: text, as: UTF8.self),
+        (try? self.encode(.string(word), into: &record)) != nil
+      {
+        return
+      }
+      throw error as? SchemaError ?? SchemaError("the \(self.isKey ? "key" : "value") for \(self.name) is not JSON: \(error)")
+    }
+  }
+}

@@ -1,0 +1,149 @@
+import KafkaClient
+import Records
+import SchemaRegistry
+import Schemas
+import Synchronization
+
+/// What became of a record's key or value.
+package struct DecodedPart {
+  /// Nil if the part is shown raw.
+  package var json: UnsafeRawBufferPointer?
+  package var tag: SchemaTag?
+  package var error: String?
+}
+
+/// Turns keys and values with a schema ID into JSON. `prepare` fetches a batch's schemas, so that decoding never waits.
+package final class RecordDecoder: Sendable {
+  /// Reused between records.
+  package struct Buffers {
+    fileprivate var input: [UInt8] = []
+    fileprivate var output: [UInt8] = []
+
+    package init() {}
+  }
+
+  private struct Key: Hashable {
+    var tag: SchemaTag
+    var isKey: Bool
+  }
+
+  private struct Cache {
+    var schemas: [SchemaTag: ParsedSchema] = [:]
+    var byteCount: Int = 0
+    var failures: [Key: String] = [:]
+    /// The registry did not respond.
+    var outage: String?
+    var retryAt: ContinuousClock.Instant = .now
+    var warningCount: Int = 0
+    var hasWork: Bool = false
+  }
+
+  /// Each schema counts with a minimum, which also bounds their number.
+  private static var cacheByteCountMax: Int { 16 << 20 }
+  /// Binary data can look like any number of IDs.
+  private static var failureCountMax: Int { 32 }
+
+  private let registry: RegistryClient
+  private let warn: @Sendable (String) -> Void
+  private let cache: Mutex<Cache> = Mutex(Cache())
+
+  /// `warn` hears of the first ten records that stay raw, and then of ever fewer.
+  package init(_ registry: RegistryClient, warn: @escaping @Sendable (String) -> Void = { _ in }) {
+    (self.registry, self.warn) = (registry, warn)
+  }
+
+  /// Of keys and values that stayed raw.
+  var failureCount: Int { self.cache.withLock { $0.warningCount } }
+  /// Whether the last prepared batch has schema IDs.
+  var hasWork: Bool { self.cache.withLock { $0.hasWork } }
+
+  private static func tag(of record: StoredRecord, isKey: Bool) -> (tag: SchemaTag, header: UnsafeRawBufferPointer?)? {
+    guard let bytes = isKey ? record.key : record.value else { return nil }
+    var header: UnsafeRawBufferPointer?
+    record.forEachHeader { name, value in if name.elementsEqual(SchemaTag.headerName(isKey: isKey).utf8) { header = value } }
+    return SchemaTag(startOf: header ?? bytes, isHeader: header != nil).map { ($0, header) }
+  }
+
+  package func prepare(_ batch: ConsumedBatch) async throws(KafkaError) {
+    var (needed, seen): ([Key], Set<Key>) = ([], [])
+    try batch.forEachRaw { offset, _, raw, bytes in
+      let record: StoredRecord = .init(
+        partition: batch.partition, offset: offset, timestamp: 0, isLogAppendTime: false, raw: raw, bytes: bytes)
+      for side in 0...1 {
+        guard let tag = Self.tag(of: record, isKey: side == 0)?.tag else { continue }
+        let key: Key = Key(tag: tag, isKey: side == 0)
+        if key != needed.last, seen.insert(key).inserted { needed.append(key) }
+      }
+      return true
+    }
+    self.cache.withLock { cache in
+      if cache.byteCount > Self.cacheByteCountMax / 2 { (cache.schemas, cache.byteCount) = ([:], 0) }
+      cache.hasWork = !needed.isEmpty
+      if .now > cache.retryAt { (cache.failures, cache.outage) = ([:], nil) }
+    }
+    for key in needed {
+      let isWanted: Bool = self.cache.withLock { cache in
+        cache.schemas[key.tag] == nil && cache.failures[key] == nil && cache.outage == nil && cache.byteCount < Self.cacheByteCountMax
+          && cache.failures.keys.count { $0.isKey == key.isKey } < Self.failureCountMax
+      }
+      if isWanted { await self.fetch(key, subject: batch.partition.topic + (key.isKey ? "-key" : "-value")) }
+    }
+  }
+
+  private func fetch(_ key: Key, subject: String) async {
+    do {
+      let (schema, byteCount): (ParsedSchema, Int) = try await self.registry.parse(self.registry.document(key.tag, subject: subject))
+      self.cache.withLock { ($0.schemas[key.tag], $0.byteCount) = (schema, $0.byteCount + max(byteCount, 2_048)) }
+    } catch {
+      let isOutage: Bool = (error as? RegistryFailure).map { $0.status == 0 || $0.status == 401 || $0.status >= 500 } ?? false
+      self.cache.withLock { ($0.failures[key], $0.outage, $0.retryAt) = ("\(error)", isOutage ? "\(error)" : nil, .now + .seconds(10)) }
+    }
+  }
+
+  /// In `body`, the record's key and value are JSON where they could be decoded.
+  package func withDecoded(_ record: StoredRecord, _ buffers: inout Buffers, _ body: (StoredRecord) -> Bool) -> Bool {
+    buffers.output.removeAll(keepingCapacity: true)
+    var parts: (key: DecodedPart, value: DecodedPart) = (self.decode(record, isKey: true, &buffers), DecodedPart())
+    let keyEnd: Int = buffers.output.count
+    parts.value = self.decode(record, isKey: false, &buffers)
+    return buffers.output.withUnsafeBytes { text in
+      if keyEnd > 0 { parts.key.json = UnsafeRawBufferPointer(rebasing: text[..<keyEnd]) }
+      if text.count > keyEnd { parts.value.json = UnsafeRawBufferPointer(rebasing: text[keyEnd...]) }
+      return withUnsafePointer(to: &parts) { pointer in
+        var decoded: StoredRecord = record
+        decoded.decoded = pointer
+        return body(decoded)
+      }
+    }
+  }
+
+  private func decode(_ record: StoredRecord, isKey: Bool, _ buffers: inout Buffers) -> DecodedPart {
+    guard let bytes = isKey ? record.key : record.value else { return DecodedPart() }
+    let start: Int = buffers.output.count
+    do throws(SchemaError) {
+      guard let (tag, header) = Self.tag(of: record, isKey: isKey) else {
+        if isKey || String(validating: bytes, as: UTF8.self) != nil { return DecodedPart() }
+        throw SchemaError("it has no schema ID")
+      }
+      let schema: ParsedSchema = try self.cache.withLock { cache throws(SchemaError) in
+        if let schema = cache.schemas[tag] { return schema }
+        throw SchemaError("schema \(tag): \(cache.failures[Key(tag: tag, isKey: isKey)] ?? cache.outage ?? "there are too many other IDs")")
+      }
+      buffers.input.removeAll(keepingCapacity: true)
+      if let header { buffers.input.append(contentsOf: header) }
+      buffers.input.append(contentsOf: bytes)
+      var payload: ArraySlice<UInt8> = buffers.input[tag.byteCount...]
+      let message: [Int] = schema.format == .protobuf ? try SchemaTag.takeMessageIndexes(from: &payload) : []
+      do { try schema.decode(payload, message: message, into: &buffers.output) } catch { throw SchemaError("schema \(tag): \(error)") }
+      return DecodedPart(tag: tag)
+    } catch {
+      buffers.output.removeLast(buffers.output.count - start)
+      let count: Int = self.cache.withLock { exchange(&$0.warningCount, with: $0.warningCount + 1) } + 1
+      if count <= 10 || count.nonzeroBitCount == 1 {
+        let place: String = "the \(isKey ? "key" : "value") at offset \(record.offset) of \(record.partition)"
+        self.warn("cannot decode \(place)\(count > 10 ? " (\(count) so far)" : ""): \(error)")
+      }
+      return DecodedPart(error: error.description)
+    }
+  }
+}

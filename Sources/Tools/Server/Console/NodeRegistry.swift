@@ -1,0 +1,70 @@
+import AccessControl
+import Broker
+import ConfigCore
+import Console
+import JSON
+import KafkaClient
+import Logging
+import Metadata
+import Model
+import Observability
+import SchemaRegistry
+import Subjects
+import Synchronization
+
+/// The built-in schema registry of a broker, under the cluster's ACLs.
+struct NodeRegistry: Sendable {
+  private let registry: BuiltInRegistry
+  private let broker: Node.NodeBroker
+  private let authorizer: Authorizer?
+
+  init(_ broker: Node.NodeBroker, clients: ConsoleClients, log: Logger) {
+    self.broker = broker
+    self.authorizer = broker.config.security.authorizer.map {
+      Authorizer(superUsers: $0.superUsers, allowsEveryoneIfNoAclFound: $0.allowsEveryoneIfNoAclFound)
+    }
+    self.registry = BuiltInRegistry(log: log) {
+      var cluster: BuiltInRegistry.Cluster = .init()
+      guard let image = broker.securityImage else { return cluster }
+      (cluster.brokerCount, cluster.isAdopted) = (image.brokers.count, image.isAdopted)
+      // Conditional appends came with mirrors.
+      cluster.outdatedBroker = image.brokers.first { !$0.features.contains { $0.name == MirrorVersion.feature } }?.nodeID.rawValue
+      guard broker.condition.isReady else { return cluster }
+      var client: ClientConfiguration = clients.nodeConfiguration("apus-schema-registry")
+      (client.connectTimeout, client.requestTimeout) = (.seconds(1), .seconds(5))
+      (client.operationTimeout, client.unreachableTimeout) = (.seconds(5), .seconds(5))
+      cluster.client = client
+      return cluster
+    }
+  }
+
+  func start() -> Task<Void, Never> { Task { await self.registry.run() } }
+
+  func service(_ authentication: ConsoleAuthentication?) -> RESTService {
+    RESTService(
+      contentType: RegistryClient.contentType, bodyByteCountMax: RegistryRequest.bodyBytesMax, authentication: authentication,
+      errorBody: { JSONValue.object([("error_code", .integer(Int64($0.status))), ("message", .string($0.reason))]).bytes },
+      handle: self.handle)
+  }
+
+  /// For the console, within the process.
+  func client(for user: AclSubject) -> RegistryClient { RegistryClient { await self.handle($0, $1, $2, user) } }
+
+  var families: [MetricFamily] {
+    let measures: BuiltInRegistry.Measures = self.registry.measures.withLock { $0 }
+    return [
+      MetricFamily("apus_schema_registry_current", .gauge, "1 while the registry can read its topic.", Int64(measures.isCurrent ? 1 : 0)),
+      MetricFamily("apus_schema_registry_versions", .gauge, "Versions of all subjects.", Int64(measures.versionCount)),
+    ]
+  }
+
+  private func handle(_ method: String, _ target: String, _ body: [UInt8], _ user: AclSubject) async -> (status: Int, body: [UInt8]) {
+    let acls: AclIndex? = self.broker.securityImage?.acls
+    let decision: RegistryDecision = await self.registry.handle(method: method, target: target, body: body) { permission in
+      guard let authorizer = self.authorizer else { return true }
+      let (operation, type, name): (AclOperation, AclResourceType, String) = permission.acl
+      return acls.map { authorizer.authorize(user, operation, type, name, in: $0).isAllowed } ?? false
+    }
+    return (decision.status, decision.body)
+  }
+}

@@ -128,8 +128,8 @@ mutants: ## check that the simulator finds every deliberate bug
 	$(RELEASE) --product apus-lab --scratch-path .build/mutants -Xswiftc -DAPUS_MUTANTS
 	.build/mutants/release/apus-lab sim mutants
 
-run: build-apus ## a broker on 127.0.0.1:9092 with its data in ./apus-data
-	exec $(APUS) start
+run: build-apus ## a broker on 127.0.0.1:9092 and a schema registry on port 8081, with data in ./apus-data
+	APUS_SCHEMA_REGISTRY_LISTENER=$${APUS_SCHEMA_REGISTRY_LISTENER-127.0.0.1:8081} exec $(APUS) start
 
 cluster: build-apus ## start three nodes on this machine, with their data in ./apus-cluster
 	@Tests/Cluster/three.sh up

@@ -45,7 +45,7 @@ def backlog(source: Cluster, far: str, directory: Path, partitions: int, records
     topic = f"p{partitions}r{records}"
     # Sealing would begin in the middle of the rounds.
     source.apus("topic", "create", topic, "--replica-assignment", ",".join("1" * partitions), "--config", "segment.zstd.lag.ms=86400000")
-    source.apus("bench", "produce", "--topic", topic, "--records", records, "--acks", "all", "--idempotent", timeout=900)
+    source.apus("bench", "produce", "--topic", topic, "--records", records, "--acks", "all", timeout=900)
     size = stored(source.nodes[1], topic)
 
     def assign(replicas: list[int]) -> None:

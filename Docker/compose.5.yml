@@ -41,6 +41,7 @@ x-brokers: &brokers
   APUS_INTER_BROKER_LISTENER_NAME: CONTAINERS
   APUS_DEFAULT_REPLICATION_FACTOR: 3
   APUS_MIN_INSYNC_REPLICAS: 2
+  APUS_SCHEMA_REGISTRY_LISTENER: ":8081"
   APUS_BOOTSTRAP: localhost:19092
 
 services:
@@ -80,6 +81,7 @@ services:
     ports:
       - "127.0.0.1:${BROKER_PORT_1:-9092}:9092"
       - "127.0.0.1:${HTTP_PORT_1:-9644}:9644"
+      - "127.0.0.1:${REGISTRY_PORT_1:-8081}:8081"
     environment:
       <<: *brokers
       APUS_NODE_ID: 1
@@ -92,6 +94,7 @@ services:
     ports:
       - "127.0.0.1:${BROKER_PORT_2:-9094}:9092"
       - "127.0.0.1:${HTTP_PORT_2:-9645}:9644"
+      - "127.0.0.1:${REGISTRY_PORT_2:-8082}:8081"
     environment:
       <<: *brokers
       APUS_NODE_ID: 2
@@ -104,6 +107,7 @@ services:
     ports:
       - "127.0.0.1:${BROKER_PORT_3:-9096}:9092"
       - "127.0.0.1:${HTTP_PORT_3:-9646}:9644"
+      - "127.0.0.1:${REGISTRY_PORT_3:-8083}:8081"
     environment:
       <<: *brokers
       APUS_NODE_ID: 3
@@ -116,6 +120,7 @@ services:
     ports:
       - "127.0.0.1:${BROKER_PORT_4:-9098}:9092"
       - "127.0.0.1:${HTTP_PORT_4:-9647}:9644"
+      - "127.0.0.1:${REGISTRY_PORT_4:-8084}:8081"
     environment:
       <<: *brokers
       APUS_NODE_ID: 4
@@ -128,6 +133,7 @@ services:
     ports:
       - "127.0.0.1:${BROKER_PORT_5:-9100}:9092"
       - "127.0.0.1:${HTTP_PORT_5:-9648}:9644"
+      - "127.0.0.1:${REGISTRY_PORT_5:-8085}:8081"
     environment:
       <<: *brokers
       APUS_NODE_ID: 5

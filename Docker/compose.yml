@@ -28,6 +28,7 @@ x-settings: &settings
   APUS_INTER_BROKER_LISTENER_NAME: CONTAINERS
   APUS_DEFAULT_REPLICATION_FACTOR: 3
   APUS_MIN_INSYNC_REPLICAS: 2
+  APUS_SCHEMA_REGISTRY_LISTENER: ":8081"
   # Of the health check, which asks the node itself.
   APUS_BOOTSTRAP: localhost:19092
   LD_PRELOAD: /usr/local/lib/faults.so
@@ -39,6 +40,7 @@ services:
     ports:
       - "127.0.0.1:${BROKER_PORT_1:-9092}:9092"
       - "127.0.0.1:${HTTP_PORT_1:-9644}:9644"
+      - "127.0.0.1:${REGISTRY_PORT_1:-8081}:8081"
     environment:
       <<: *settings
       APUS_NODE_ID: 1
@@ -50,6 +52,7 @@ services:
     ports:
       - "127.0.0.1:${BROKER_PORT_2:-9094}:9092"
       - "127.0.0.1:${HTTP_PORT_2:-9645}:9644"
+      - "127.0.0.1:${REGISTRY_PORT_2:-8082}:8081"
     environment:
       <<: *settings
       APUS_NODE_ID: 2
@@ -61,6 +64,7 @@ services:
     ports:
       - "127.0.0.1:${BROKER_PORT_3:-9096}:9092"
       - "127.0.0.1:${HTTP_PORT_3:-9646}:9644"
+      - "127.0.0.1:${REGISTRY_PORT_3:-8083}:8081"
     environment:
       <<: *settings
       APUS_NODE_ID: 3

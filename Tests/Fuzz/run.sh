@@ -7,7 +7,7 @@ cd "$(dirname "$0")"
 CC=$(realpath ../../.ci/cc) swift build -c release --product fuzz -debug-info-format none
 # Swift leaks by design at exit (lazy globals), and symbolizing a trap can take minutes.
 export ASAN_OPTIONS=detect_leaks=0:symbolize=0
-for target in ${FUZZ_TARGETS:-stream message produce fetched metadata login sasl jaas oauth keystore config telemetry field}; do
+for target in ${FUZZ_TARGETS:-stream message produce fetched metadata login sasl jaas oauth keystore config telemetry field avro proto jsonschema rest}; do
   mkdir -p ".build/corpus/$target"
   if [ -d "Seeds/$target" ]; then cp "Seeds/$target"/* ".build/corpus/$target"; fi
   if [ "$target" = keystore ]; then cp -R ../Security/stores/. .build/corpus/keystore; fi

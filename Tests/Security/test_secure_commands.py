@@ -125,8 +125,8 @@ def test_every_connecting_command(node, tmp_path):
 
     commands = connecting_commands(json.loads(run("--experimental-dump-help").stdout)["command"])
     missing = {name for name in commands if not any(line.startswith(name) for line in [*accepted, *rejected, "doctor", "console"])}
-    # These have their own tests, below, in test_tokens.py or in Tests/Mirrors.
-    assert {name.split()[0] for name in missing} == {"acl", "user", "quota", "context", "debug", "token", "mirror"}
+    # These have their own tests, below, in test_tokens.py, Tests/Mirrors or Tests/Schemas.
+    assert {name.split()[0] for name in missing} == {"acl", "user", "quota", "context", "debug", "token", "mirror", "schema"}
 
 
 def test_debug_bundle_over_https_hides_users_and_secrets(node, tmp_path):

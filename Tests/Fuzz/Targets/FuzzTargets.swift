@@ -4,6 +4,7 @@ import JSON
 import Model
 import NIOCore
 import Records
+import Schemas
 import TLS
 import Telemetry
 import Wire
@@ -37,6 +38,10 @@ enum FuzzTarget: String, CaseIterable {
   case telemetry
   /// A record's value, as a search for a JSON field scans it.
   case field
+  /// Two schemas, a JSON value and a record, separated by `~`.
+  case avro, proto, jsonschema
+  /// Requests to the schema registry and records of its topic, one in each line.
+  case rest
 
   func run(_ bytes: UnsafeRawBufferPointer) {
     switch self {
@@ -53,6 +58,10 @@ enum FuzzTarget: String, CaseIterable {
     case .config: SecurityTargets.config(Array(bytes))
     case .telemetry: precondition((try? ClientPush(Array(bytes)))?.points.allSatisfy { $0.value.isFinite } ?? true)
     case .field: _ = JSONFieldTest(path: "a.0.b", value: "1.0").matches(bytes)
+    case .avro: SchemaTargets.schema(.avro, Array(bytes))
+    case .proto: SchemaTargets.schema(.protobuf, Array(bytes))
+    case .jsonschema: SchemaTargets.schema(.json, Array(bytes))
+    case .rest: SchemaTargets.registry(Array(bytes))
     }
   }
 

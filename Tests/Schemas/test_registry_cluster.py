@@ -1,0 +1,170 @@
+"""The registry through failures, beside another registry, on a mirror, and with security."""
+
+import itertools
+import json
+import struct
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import pytest
+import requests
+from confluent_kafka import Producer
+
+from Harness.cluster import STEADY, Cluster
+from Harness.mirror import Mirror
+from Harness.raw import Connection, header, string
+from Harness.registry import with_registry
+from Harness.secure_cluster import SecureCluster, password_of
+from Harness.waiting import wait_until
+from serializers import FORMATS, serde
+
+# The client backs off for seconds on a dead URL before it tries the next one, in every request.
+IMPATIENT = {"retries.wait.ms": 10}
+
+
+def register(url, subject, name="A", **more):
+    schema = json.dumps({"type": "fixed", "name": name, "size": 1})
+    return requests.post(f"{url}/subjects/{subject}/versions", json={"schema": schema}, timeout=60, **more)
+
+
+def get(url, path, **more):
+    return requests.get(url + path, timeout=60, **more).json()
+
+
+def names(url):
+    return {each["id"]: json.loads(each["schema"])["name"] for each in get(url, "/schemas?limit=-1")}
+
+
+def test_serializers_work_through_a_kill_of_each_node(tmp_path):
+    with with_registry(Cluster(tmp_path)) as cluster:
+        producer, written = Producer({"bootstrap.servers": cluster.bootstrap}), []
+        for topic in FORMATS:
+            cluster.apus("topic", "create", topic, "--partitions", 1)
+        for node in range(4):
+            if node:
+                cluster.nodes[node].kill()
+            for topic in FORMATS:
+                each = serde(topic, cluster.registry, revision=node, client_settings=IMPATIENT)
+                value, _ = each.write(topic, node)
+                producer.produce(topic, value)
+                written.append((topic, node, value))
+            for topic, revision, value in written:
+                each = serde(topic, cluster.registry, revision=revision, client_settings=IMPATIENT)
+                assert each.read(topic, value) == each.order(revision)
+            assert producer.flush(60) == 0
+            for topic in FORMATS:
+                done = cluster.apus("consume", topic, "--from-beginning", "--count", node + 1, "--schema-registry", cluster.registry)
+                assert [json.loads(line)["customer"]["name"] for line in done.stdout.splitlines()] == [f"Zoë {n}" for n in range(node + 1)]
+            if node:
+                cluster.start(node)
+        for node, topic in itertools.product(cluster.nodes.values(), FORMATS):
+            assert get(node.registry, f"/subjects/{topic}-value/versions") == [1, 2, 3, 4]
+
+
+def test_concurrent_registrations_get_distinct_ids_and_are_never_lost(tmp_path):
+    acknowledged, numbers, stop = [], itertools.count(), threading.Event()
+
+    def work(url):
+        while not stop.wait(0.02):
+            name = f"N{next(numbers)}"
+            with suppress(requests.RequestException):
+                if (response := register(url, name, name)).ok:
+                    acknowledged.append((response.json()["id"], name))
+
+    def progress():
+        target = len(acknowledged) + 20
+        wait_until(lambda: len(acknowledged) >= target, "registrations succeed", 90)
+
+    with with_registry(Cluster(tmp_path)) as cluster, ThreadPoolExecutor(6) as pool:
+        workers = [pool.submit(work, node.registry) for node in [*cluster.nodes.values()] * 2]
+        try:
+            progress()
+            leader = cluster.nodes[cluster.leader("_schemas", 0)]
+            leader.pause()
+            progress()
+            leader.resume()
+            cluster.wait_healthy()
+            for number, node in cluster.nodes.items():
+                node.kill()
+                progress()
+                cluster.start(number)
+        finally:
+            stop.set()
+            cluster.end()
+        for worker in workers:
+            worker.result()
+        cluster.start()
+        assert len(dict(acknowledged)) == len(acknowledged)
+        for node, (number, name) in zip(itertools.cycle(cluster.nodes.values()), acknowledged):
+            assert json.loads(get(node.registry, f"/schemas/ids/{number}")["schema"])["name"] == name
+
+
+def test_every_node_sees_a_write_at_once_and_the_last_one_still_serves_it(tmp_path):
+    with with_registry(Cluster(tmp_path, settings=STEADY)) as cluster:
+        for number, (writer, reader) in enumerate(itertools.permutations(cluster.nodes.values(), 2), 1):
+            assert register(writer.registry, number, f"N{number}").json()["id"] == number
+            assert names(reader.registry)[number] == f"N{number}"
+        for node in set(cluster.nodes.values()) - {reader}:
+            node.kill()
+        assert register(reader.registry, 1, "N1").json()["id"] == 1
+        assert register(reader.registry, "new", "New").status_code == 500
+
+
+def test_it_reads_another_registrys_records_and_writes_only_after_that_one_stops(site):
+    site.apus("topic", "create", "_schemas", "--partitions", 1)
+    value = {"subject": "old", "version": 3, "id": 41, "schema": '{"type":"fixed","name":"Old","size":1}', "deleted": False}
+    records = [{"key": "garbage"}, {"key": {"keytype": "SCHEMA", "subject": "old", "version": 3, "magic": 1}, "payload": value}]
+    site.apus("produce", "_schemas", "--json", input="\n".join(map(json.dumps, records)))
+    assert "cleanup.policy=compact" in register(site.registry, "new").text
+    site.apus("topic", "alter", "_schemas", "--config", "cleanup.policy=compact")
+    site.apus("consume", "_schemas", "--group", "creates-the-coordinator", "--from-beginning", "--count", 1)
+    with Connection(site.nodes[1]) as other:
+        group = string("schema-registry")
+        other.send(header(11, 0) + group + struct.pack(">ih", 120_000, 0) + string("sr") + struct.pack(">i", 1) + string("v0") + bytes(4))
+        joined = other.receive()
+        assert joined[4:6] == bytes(2)
+        assert "Another schema registry is active in group 'schema-registry'" in register(site.registry, "new").text
+        assert register(site.registry, "old", "Old").json()["id"] == 41
+        other.send(header(13, 0) + group + joined[14 : 16 + int.from_bytes(joined[14:16])])
+        assert other.receive()[4:6] == bytes(2)
+    assert register(site.registry, "new").json()["id"] == 42
+
+
+def test_a_mirror_keeps_schemas_and_ids(site, tmp_path):
+    register(site.registry, "a")
+    with with_registry(Cluster(tmp_path / "copy", 1, STEADY)) as copy:
+        assert names(copy.registry) == {}
+        mirror = Mirror(site, copy).create("_schemas")
+        register(site.registry, "b", "B")
+        wait_until(lambda: names(copy.registry) == {1: "A", 2: "B"}, "the schemas arrive")
+        rejected = register(copy.registry, "c", "C").json()
+        assert rejected["error_code"] == 42205 and "mirror" in rejected["message"]
+        mirror.promote()
+        assert register(copy.registry, "c", "C").json()["id"] == 3
+
+
+def test_a_deleted_topic_does_not_restart_the_ids(site):
+    register(site.registry, "a")
+    site.apus("topic", "delete", "_schemas", "--yes")
+    assert "_schemas was deleted" in register(site.registry, "b", "B").text
+    assert names(site.registry) == {1: "A"}
+
+
+def test_tls_users_and_acls(tmp_path):
+    with with_registry(SecureCluster(tmp_path, settings=STEADY | {"http.ssl.enable": "true"})) as cluster:
+        url, authority = cluster.registry, str(cluster.authority.certificate)
+        alice, bob = ({"auth": (user, password_of(user)), "verify": authority} for user in ("alice", "bob"))
+        with pytest.raises(requests.ConnectionError):
+            get(url.replace("https", "http"), "/subjects")
+        for login in None, ("alice", "wrong"):
+            assert get(url, "/subjects", auth=login, verify=authority)["error_code"] == 401
+        assert register(url, "orders-value", **alice).json()["error_code"] == 40301
+        cluster.apus("acl", "add", "--allow-principal", "User:alice", "--operation", "write", "--topic", "orders")
+        wait_until(lambda: register(url, "orders-value", **alice).ok, "the ACL applies")
+        assert register(url, "orders-key", headers={"Origin": "https://example.com"}, **alice).status_code == 403
+        assert get(url, "/subjects", **bob) == [] and "schema" not in get(url, "/schemas/ids/1", **bob)
+        assert cluster.apus("schema", "list", "--schema-registry", url, user="alice").stdout == "orders-value\n"
+        for command, permission in ("delete orders-value --yes", "DELETE"), ("config --compatibility none", "ALTER"):
+            assert permission in cluster.apus("schema", *command.split(), "--schema-registry", url, user="alice", check=False).stderr
+            cluster.apus("schema", *command.split(), "--schema-registry", url)

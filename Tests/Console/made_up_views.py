@@ -52,6 +52,29 @@ class MadeUpViews:
         moves = [move | {"topic": each["topic"], "partition": each["partition"]} for each in self.partitions]
         return {"underWay": moves, "decommissioning": [{"broker": 5, "replicas": len(moves), "moving": len(moves)}]}
 
+    def get_mirrors(self):
+        """The last partition of `orders` has stopped."""
+        copying = {"state": "copying", "endOffset": 90, "sourceEndOffset": 99, "cause": None, "message": None, "lagRecords": 9, "lagMs": 20}
+        partitions = [copying | {"partition": each["partition"]} for each in self.partitions if each["topic"] == "orders"]
+        lag = {"lagRecords": None, "lagMs": 4000}
+        partitions[-1].update(lag, state="stopped", cause="diverged", message=MARKUP)
+        return report([lag | {
+            "name": "old", "source": "kafka.example.com:9092", "paused": False, "configs": {"topics": ".*"}, "problems": [MARKUP],
+            "groupsWithOwnOffsets": ["billing"], "topics": [lag | {"topic": "orders", "state": "stopped", "partitions": partitions}],
+        }])
+
+    def get_subjects(self):
+        return {"hasRegistry": True, "subjects": [f"topic-{number}-value" for number in range(1, 10 * len(self.partitions))] + [MARKUP]}
+
+    def get_schema(self, subject, version=2, against=1):
+        fields = [f"   string field_{number} = {number};" for number in range(1, 21)]
+        difference = [" message Order {", *fields, "-  // A comment.", f"+  // {MARKUP}", " }"]
+        return {
+            "subject": subject, "version": int(version), "id": 7, "guid": None, "schemaType": "PROTOBUF", "versions": [1, 2],
+            "references": [{"name": MARKUP, "subject": MARKUP, "version": 1}], "compatibility": "BACKWARD", "against": int(against),
+            "text": "\n".join(line[1:] for line in difference if line[0] != "-"), "difference": difference,
+        }
+
     def get_clients(self):
         common = {"instances": 3, "hosts": ["10.0.1.7"], "ageMs": 4000, "latencyMs": {"produce": {"avg": 4.25, "max": 31}}}
         return report([

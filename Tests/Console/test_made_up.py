@@ -15,7 +15,8 @@ PAGES = {
     "nowhere": "#/nowhere/at/all",
     "search": "#/search?topic=orders&key=a", "group": "#/groups/billing", "configs": "#/configs/topic/orders?open=retention.ms",
     "brokers": "#/brokers", "broker": "#/brokers/1", "moves": "#/moves", "clients": "#/clients?open=checkout", "users": "#/security",
-    "acls": "#/acls", "quotas": "#/quotas",
+    "acls": "#/acls", "quotas": "#/quotas", "mirrors": "#/mirrors", "mirrored": "#/mirrors/old/orders", "subjects": "#/schemas",
+    "subject": "#/schemas/orders-value",
 }
 
 

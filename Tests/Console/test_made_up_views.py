@@ -31,6 +31,7 @@ def test_a_large_cluster_makes_small_pages(large, open_page):
     assert asked - {"status", "console", f"{large.url}/icon.svg"} == {"groups", "lag", "lag?times=true"}
     for address, captions in {
         "groups": ["1,000 groups"], "topics/orders": ["2 configs", "1,000 groups", "10,000 partitions"], "messages/orders": ["5 records"],
+        "mirrors": ["1 topic"], "mirrors/old/orders": ["10,000 partitions"], "schemas": ["100,000 subjects"],
         "acls": ["1,000 ACLs"], "moves": ["10,000 partitions"],
     }.items():
         page.goto(f"{large.url}/#/{address}")
@@ -50,6 +51,24 @@ def test_names_stay_text_and_nothing_offers_a_change(large, open_page):
         expect(page.locator("h1")).to_have_text(title)
         expect(page.locator("tbody").first).to_contain_text(MARKUP)
         expect(page.locator("main img, main button:text('…')")).to_have_count(0)
+
+
+def test_a_stopped_partition_is_listed_first(large, open_page):
+    page = open_page(large.url, "#/mirrors")
+    expect(page.locator(".answer")).to_have_text("Stopped: 1 of 10,000 partitions. Lag: unknown. Time lag: 4.0 s.")
+    expect(page.get_by_role("list", name="Problems")).to_contain_text(MARKUP)
+    page.get_by_role("link", name="orders").click()
+    expect(rows(page, "partitions").first).to_contain_text(re.compile(r"orders-9999.*stopped \(diverged\)"))
+    expect(rows(page, "partitions").nth(1)).to_have_text(MARKUP)
+
+
+def test_the_last_subject_is_found_and_stays_text(large, open_page):
+    page = open_page(large.url, "#/schemas")
+    page.get_by_role("searchbox").fill("harmed")
+    rows(page, "1 of 100,000 subjects").get_by_role("link").click()
+    expect(page.locator("h1")).to_have_text(f"Subject {MARKUP}")
+    expect(page.locator("ins")).to_have_text(f"+  // {MARKUP}")
+    expect(page.get_by_role("region", name="Changes")).to_contain_text("11 unchanged lines")
 
 
 def test_a_plot_has_gaps_and_is_read_by_keyboard(large, open_page):

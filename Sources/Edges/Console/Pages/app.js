@@ -14,11 +14,13 @@ import group from './group.js';
 import groups from './groups.js';
 import leaders from './leaders.js';
 import messages from './messages.js';
+import { mirroredTopic, mirrors } from './mirrors.js';
 import moves from './moves.js';
 import overview from './overview.js';
 import partition from './partition.js';
 import partitions from './partitions.js';
 import quotas from './quotas.js';
+import { subject, subjects } from './schemas.js';
 import recordSearch from './search.js';
 import topic from './topic.js';
 import topics from './topics.js';
@@ -37,8 +39,10 @@ const pages = {
   topics: [topics, topic],
   messages: [messages, messages],
   search: [recordSearch],
+  schemas: [subjects, subject],
   groups: [groups, group],
   clients: [clients],
+  mirrors: { 0: mirrors, 2: mirroredTopic },
   security: [users],
   events: [events],
 };

@@ -128,7 +128,7 @@ export function recordTable(rows, choices, { isSearch, hasTopics } = {}) {
   const value = (row) => {
     const isOpen = choices.open === id(row);
     return h('button', { class: 'opener', 'aria-expanded': String(isOpen), onclick: () => choose({ open: isOpen ? null : id(row) }) },
-      preview(row.payload, row.valueBase64, 200));
+      schemaLabel(row.payloadSchemaId, row.payloadError), preview(row.payload, row.valueBase64, 200));
   };
   return table({
     noun: 'record', rows, choices, key: id, detail: (row) => choices.open === id(row) && detail(row),
@@ -137,10 +137,20 @@ export function recordTable(rows, choices, { isSearch, hasTopics } = {}) {
       ...(hasTopics ? [{ title: 'Topic', value: (row) => row.topic }] : []),
       { title: 'Partition', isNumber: true, isMinor: true, value: (row) => row.partition },
       { title: 'Offset', isNumber: true, isMinor: true, value: (row) => row.offset, cell: isSearch && link },
-      { title: 'Key', value: (row) => row.key, cell: (row) => preview(row.key, row.keyBase64, 30) },
+      { title: 'Key', value: (row) => row.key, cell: (row) => [schemaLabel(null, row.keyError), preview(row.key, row.keyBase64, 30)] },
       { title: 'Value', value: (row) => row.payload, cell: value },
     ],
   });
+}
+
+function schemaLabel(id, error) {
+  if (error) return h('small', { class: 'bad' }, 'not decoded ');
+  return id && h('small', { class: 'aside' }, `schema ${id} `);
+}
+
+function schemaNote(id, error) {
+  if (error) return h('p', { class: 'wrapped' }, h('span', { class: 'bad' }, 'Not decoded: '), error);
+  return id && h('p', { class: 'aside' }, `Decoded with schema ID ${id}.`);
 }
 
 function preview(text, base64, length) {
@@ -149,15 +159,16 @@ function preview(text, base64, length) {
   return h('code', null, text.length > length ? `${text.slice(0, length)}…` : text);
 }
 
-function detail({ headers, key, keyBase64, keyByteCount, offset, partition, payload, payloadByteCount, ts, tstype, valueBase64 }) {
+function detail(row) {
+  const { headers, key, keyBase64, keyByteCount, offset, partition, payload, payloadByteCount, ts, tstype, valueBase64 } = row;
   const line = (name, ...content) => h('div', null, h('dt', null, name), h('dd', null, content));
-  const part = (name, { kind, text }, byteCount) => line([name, kind !== 'text' && h('p', null, kind)], h('pre', null, text),
+  const part = (name, { kind, text }, byteCount, note) => line([name, kind !== 'text' && h('p', null, kind)], note, h('pre', null, text),
     byteCount && h('p', null, `Truncated. The full size is ${size(byteCount)}.`));
   // Names and values take turns.
   const pairs = headers.flatMap((name, index) => (index % 2 === 0 ? [[name, headers[index + 1]]] : []));
   return h('dl', { class: 'record' },
-    part('Value', readable(payload, valueBase64), payloadByteCount),
-    part('Key', readable(key, keyBase64), keyByteCount),
+    part('Value', readable(payload, valueBase64), payloadByteCount, schemaNote(row.payloadSchemaId, row.payloadError)),
+    part('Key', readable(key, keyBase64), keyByteCount, schemaNote(row.keySchemaId, row.keyError)),
     pairs.map(([name, value]) => part(`Header ${name}`, readable(value))),
     line('Position', `partition ${partition}, offset ${offset}`),
     line('Time', moment(ts, { precise: true }), tstype === 'create' ? ', CreateTime' : ', LogAppendTime'));
@@ -174,13 +185,15 @@ function further({ records, next, end }, { startOffset }) {
     h('span', { class: 'aside' }, `Offsets ${count(startOffset)} to ${count(end)} are retained.`));
 }
 
+const encodingHint = (subject) => `If the subject ${subject} exists, enter JSON. The latest schema encodes it.`;
+
 const produce = (live, { topic, partitions }) => button(live, {
   name: 'Produce a message', path: '/api/records',
   text: `Appends one record to ${topic}. All consumers of the topic can read it. This cannot be undone.`,
   fields: [
     { name: 'partition', label: 'Partition (default: chosen by key)', type: 'number', min: 0, max: partitions.length - 1, required: false },
-    { name: 'key', label: 'Key (optional)', required: false },
-    { name: 'value', label: 'Value', isLong: true },
+    { name: 'key', label: 'Key (optional)', required: false, hint: encodingHint(`${topic}-key`) },
+    { name: 'value', label: 'Value', isLong: true, hint: encodingHint(`${topic}-value`) },
   ],
   body: ({ partition, key, value }) => ({ topic, partition: partition === '' ? null : partition, key: key || null, value }),
 });

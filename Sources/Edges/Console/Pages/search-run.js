@@ -15,6 +15,8 @@ export class SearchRun {
   state = 'paused';
   records = [];
   matchCount = 0;
+  /** The keys and values that were searched as raw bytes, because decoding failed. */
+  undecodedCount = 0;
   error = null;
   /** Why the last step read nothing. */
   stall = null;
@@ -78,6 +80,7 @@ export class SearchRun {
     signal.throwIfAborted();
     Object.assign(topic, { cursor: step.cursor, isDone: step.cursor === null, total: topic.total ?? step.total });
     topic.searched += step.searched;
+    this.undecodedCount += step.undecoded ?? 0;
     topic.skipped.push(...step.skipped);
     this.stall = topic.isDone ? null : step.stall;
     for (const record of step.records) this.#keep(record, budget);

@@ -60,6 +60,8 @@ function results(run, choices) {
       h('strong', { role: 'status' }, outcome(run, problems.length > 0)),
       h('span', { class: 'tally' }, tally(run))),
     h('div', { role: 'alert' }, problems.map((problem) => h('p', { class: 'trouble' }, problem))),
+    run.undecodedCount > 0 && h('div', { key: 'undecoded', class: 'notes' }, h('p', null,
+      `Keys or values that could not be decoded: ${count(run.undecodedCount)}. They were searched raw, so matches may be missing.`)),
     matchCount > records.length && h('p', { key: 'dropped', class: 'aside' },
       `The first ${count(matchCount - records.length)} matches are no longer shown. Narrow the search to see them.`),
     records.length > 0 && recordTable(records, { ...choices, rows: records.length }, { isSearch: true, hasTopics: topics.length > 1 }));

@@ -4,6 +4,7 @@ import { activity, activitySource } from './activity.js';
 import { place, question } from './address.js';
 import { h } from './dom.js';
 import { lagSources, lagTable } from './lag.js';
+import { readOnlyNote, readOnlySource } from './mirrors.js';
 import { part } from './parts.js';
 import { legend, replicas } from './replicas.js';
 import { partitionLink } from './stories.js';
@@ -16,7 +17,7 @@ export default {
   search: 'Search partitions and configs',
   sources: ([name], _, documents) => ({
     topic: { path: `/api/topic?${question({ name })}`, every: documents.topic?.partitions.length > 1000 ? 5000 : 1000 },
-    ...activitySource({ topic: name }), ...lagSources(documents, { topic: name }),
+    ...activitySource({ topic: name }), ...lagSources(documents, { topic: name }), ...readOnlySource,
   }),
   view({ topic: { configs, internal, partitions } }, { parts: [name], choices, writes, live }) {
     const rows = partitions.map((each) => ({ ...each, topic: name }));
@@ -26,6 +27,7 @@ export default {
       ? 'an unknown size' : size(tiered.reduce((sum, each) => sum + each.remoteSize, 0));
     const amount = `${counted(rows.length, 'partition')}, ${total}${tiered.length > 0 ? ` local, ${remote} in the object store` : ''}`;
     return [
+      readOnlyNote(live, name),
       h('div', { class: 'choices' },
         h('span', null, amount), h('a', { href: place('messages', name) }, 'Messages'),
         h('a', { href: place('search', { topic: name }) }, 'Search records'), h('a', { href: place('configs', 'topic', name) }, 'Configs'),

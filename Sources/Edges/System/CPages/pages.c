@@ -69,6 +69,9 @@ static const unsigned char map_js[] = {
 static const unsigned char messages_js[] = {
 #embed "../../Console/Pages/messages.js"
 };
+static const unsigned char mirrors_js[] = {
+#embed "../../Console/Pages/mirrors.js"
+};
 static const unsigned char moves_js[] = {
 #embed "../../Console/Pages/moves.js"
 };
@@ -95,6 +98,9 @@ static const unsigned char quotas_js[] = {
 };
 static const unsigned char replicas_js[] = {
 #embed "../../Console/Pages/replicas.js"
+};
+static const unsigned char schemas_js[] = {
+#embed "../../Console/Pages/schemas.js"
 };
 static const unsigned char search_form_js[] = {
 #embed "../../Console/Pages/search-form.js"
@@ -140,12 +146,13 @@ static const ApusPage pages[] = {
   PAGE("dom.js", dom_js), PAGE("events.js", events_js), PAGE("fields.js", fields_js), PAGE("group-changes.js", group_changes_js),
   PAGE("group.js", group_js), PAGE("groups.js", groups_js), PAGE("icon.svg", icon_svg), PAGE("index.html", index_html),
   PAGE("lag.js", lag_js), PAGE("leaders.js", leaders_js), PAGE("live.js", live_js), PAGE("login.js", login_js), PAGE("map.js", map_js),
-  PAGE("messages.js", messages_js), PAGE("moves.js", moves_js), PAGE("overview.js", overview_js), PAGE("partition.js", partition_js),
-  PAGE("partitions.js", partitions_js), PAGE("parts.js", parts_js), PAGE("payload.js", payload_js), PAGE("plot.js", plot_js),
-  PAGE("quotas.js", quotas_js), PAGE("replicas.js", replicas_js), PAGE("search-form.js", search_form_js),
-  PAGE("search-run.js", search_run_js), PAGE("search.js", search_js), PAGE("stories.js", stories_js), PAGE("style.css", style_css),
-  PAGE("subscriptions.js", subscriptions_js), PAGE("table.js", table_js), PAGE("text.js", text_js),
-  PAGE("topic-changes.js", topic_changes_js), PAGE("topic.js", topic_js), PAGE("topics.js", topics_js), PAGE("users.js", users_js),
+  PAGE("messages.js", messages_js), PAGE("mirrors.js", mirrors_js), PAGE("moves.js", moves_js), PAGE("overview.js", overview_js),
+  PAGE("partition.js", partition_js), PAGE("partitions.js", partitions_js), PAGE("parts.js", parts_js), PAGE("payload.js", payload_js),
+  PAGE("plot.js", plot_js), PAGE("quotas.js", quotas_js), PAGE("replicas.js", replicas_js), PAGE("schemas.js", schemas_js),
+  PAGE("search-form.js", search_form_js), PAGE("search-run.js", search_run_js), PAGE("search.js", search_js),
+  PAGE("stories.js", stories_js), PAGE("style.css", style_css), PAGE("subscriptions.js", subscriptions_js), PAGE("table.js", table_js),
+  PAGE("text.js", text_js), PAGE("topic-changes.js", topic_changes_js), PAGE("topic.js", topic_js), PAGE("topics.js", topics_js),
+  PAGE("users.js", users_js),
 };
 
 int apus_page_count(void) { return sizeof pages / sizeof pages[0]; }

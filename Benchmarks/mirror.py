@@ -16,8 +16,8 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from Benchmarks import conditions
 from Benchmarks.cost.trial import Trial
 from Benchmarks.matrix import processes
-from Harness.apus_process import BINARY, Apus
-from Harness.cluster import STEADY, Cluster
+from Harness.apus_process import BINARY
+from Harness.cluster import STEADY, Cluster, Node
 from Harness.mirror import Mirror
 from Harness.ports import free_ports
 from Harness.waiting import wait_until
@@ -26,17 +26,17 @@ ROUND_TRIP_MS = 100
 SETTINGS = STEADY | {"log.segment.delete.delay.ms": 0}
 
 
-def stored(node: Apus, topic: str) -> int:
+def stored(node: Node, topic: str) -> int:
     return sum(path.stat().st_size for path in Path(node.data).glob(f"{topic}-*/*.log"))
 
 
-def catch_up(node: Apus, topic: str, size: int, is_done: Callable[[], bool]) -> tuple[float, float]:
+def catch_up(node: Node, topic: str, size: int, is_done: Callable[[], bool]) -> tuple[float, float]:
     """Returns MB/s from the first stored byte until all is committed, and the peak of anonymous memory in MB."""
     began, peak, deadline = time.monotonic(), 0, time.monotonic() + 900
     while (count := stored(node, topic)) < size or not is_done():
         assert time.monotonic() < deadline, f"{topic} was not copied"
         began = began if count else time.monotonic()
-        peak = max(peak, int(re.findall(r"RssAnon:\s+(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[0]))
+        peak = max(peak, int(re.findall(r"RssAnon:\s+(\d+)", Path(f"/proc/{node.pid}/status").read_text())[0]))
         time.sleep(0.01)
     return size / 1e6 / (time.monotonic() - began), peak / 1024
 

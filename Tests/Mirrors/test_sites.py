@@ -44,6 +44,8 @@ def test_a_lost_site_comes_back_as_the_standby_and_takes_over_again(tmp_path):
         wait_until(lambda: committed(second, "g", "t").offset == 1, "the group follows")
         forward.run("pause")
         write(first, "t", ["lost"] * 5)
+        for group in "g", "unseen":
+            commit(first, group, "t", 8)
         forward.wait("t", "lagRecords", [5])
         first.end()
         (report,) = json.loads(forward.run("promote", "--force", "--json").stdout)
@@ -59,15 +61,34 @@ def test_a_lost_site_comes_back_as_the_standby_and_takes_over_again(tmp_path):
         back.run("reverse")
         back.wait_for_problem("offsets 3 to 7")
         assert ranges(first, "t") == [(0, 8)]
-        back.run("resync", "--execute")
+        assert "DELETE-FROM: g, unseen" in back.run("resync", "--execute").stdout
+        assert committed(first, "unseen", "t").offset == 3
         assert_copied(back, "t")
         back.promote()
         write(first, "t", "i")
         assert values(first, "t") == list("abcdefghi") and committed(first, "g", "t").offset == 6
         first.wait_replicated("t")
 
+        assert "former source" in back.run("reverse", check=False).stderr
         forward.create("t").run("reverse")
         assert_copied(forward, "t")
+        forward.promote()
+        assert "former source" in forward.run("reverse", check=False).stderr
+        back.run("reverse")
+
+
+def test_verify_and_delete_name_what_only_the_source_has(tmp_path):
+    with site(tmp_path / "a") as source, site(tmp_path / "b") as copy:
+        create(source, "t")
+        write(source, "t", "ab")
+        mirror = Mirror(source, copy).create("t")
+        mirror.promote()
+        copy.apus("topic", "delete-records", "t", "--all")
+        assert "equal, but only from offset 2" in mirror.run("verify").stdout
+        write(source, "t", "c")
+        mirror.wait_for_problem("1 record(s) in t")
+        assert "from offset 2 that were not copied" in mirror.run("verify", check=False).stdout
+        assert "1 record(s) in t" in mirror.run("delete").stderr
 
 
 def test_a_source_that_was_restored_from_a_backup_while_the_mirror_was_down(tmp_path):

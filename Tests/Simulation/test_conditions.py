@@ -196,3 +196,8 @@ def test_invalid_options_are_rejected(options, message):
 def test_a_mirror_survives_faults_promotion_and_reversal():
     coverage = passing("--seed 1 --seeds 4 --seconds 35 --load mixed --conditions mirror")[-1]["coverage"]
     assert {f"mirror-{each}" for each in ("compared", "diverged", "outrun", "promoted", "forced", "reversed")} <= set(coverage)
+
+
+@pytest.mark.parametrize("seed", [1, 6])
+def test_clocks_do_not_decide_whose_group_offset_a_mirror_keeps(seed):
+    assert "clock-error" in passing(f"--seed {seed} --seeds 1 --seconds 40 --faults all --load mixed --conditions mirror")[-1]["coverage"]

@@ -91,6 +91,7 @@ enum ImportTable {
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Controller", "NIONetwork",
       "Observability", "KafkaClient", "Console", "CommandSupport", "NIOCore", "AccessControl", "TLS", "SASL", "HTTPRequests",
       "Tiering", "Telemetry", "RemoteLog", "Environment", "ObjectStores", "CPosix", "Mirroring", "Mirrors", "Schemas", "SchemaRegistry",
+      "Groups",
     ],
     "LoadGenerator": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "KafkaClient", "CommandSupport", "Histogram", "NIOCore", "NIOPosix",

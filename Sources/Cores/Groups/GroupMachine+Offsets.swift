@@ -7,7 +7,7 @@ import OrderedCollections
 extension GroupMachine {
   mutating func commit(_ request: CommitOffsets, _ token: Token) {
     let group = request.id.group
-    if let since = request.mirroredSince { return self.copy(request, since: since, token) }
+    if request.isMirrored { return self.copy(request, token) }
     if let error = self.objection(to: request) { return self.desk.answer(token, GroupRequest.commit(request).refusal(error)) }
     // Who commits lives.
     if !request.id.member.isEmpty { self.classicGroups[group]?.extendSession(of: request.id.member, &self.desk) }
@@ -22,11 +22,14 @@ extension GroupMachine {
         let isTooLarge = each.metadata.map { $0.utf16.count > self.desk.settings.offsetMetadataByteCountMax } ?? false
         errors.append(PartitionError(partition: each.partition, error: isTooLarge ? .offsetMetadataTooLarge : .none))
         if isTooLarge { continue }
-        let record = GroupRecord.offset(
-          group: group, TopicPartition(topic.topic, each.partition),
-          CommittedOffset(
-            offset: each.offset, leaderEpoch: each.leaderEpoch, metadata: each.metadata ?? "", commitTime: self.desk.time,
-            expireTime: expireTime, topicID: topicID))
+        var offset: CommittedOffset = CommittedOffset(
+          offset: each.offset, leaderEpoch: each.leaderEpoch, metadata: each.metadata ?? "", commitTime: self.desk.time,
+          expireTime: expireTime, topicID: topicID)
+        offset.copyEpoch = self.desk.topics.copyEpoch(of: topicID)
+        if offset.copyEpoch != 0, each.metadata == CommittedOffset.resyncMetadata {
+          offset.copyEpoch = self.offsets[group]?[topic.topic, each.partition]?.copyEpoch ?? 0
+        }
+        let record = GroupRecord.offset(group: group, TopicPartition(topic.topic, each.partition), offset)
         self.replay(record, writtenAt: self.desk.time, producer: request.producer)
         self.desk.write(record)
       }
@@ -36,7 +39,7 @@ extension GroupMachine {
   }
 
   /// Stores a mirror's offsets. A group that reads a topic here, or has committed here, keeps its own: GROUP_SUBSCRIBED_TO_TOPIC.
-  private mutating func copy(_ request: CommitOffsets, since: [String: Timestamp], _ token: Token) {
+  private mutating func copy(_ request: CommitOffsets, _ token: Token) {
     let (group, time): (String, Timestamp) = (request.id.group, self.desk.time)
     // Unchanged offsets are written again only so that they do not expire.
     let renewal: Timestamp = Timestamp(time.rawValue - self.desk.settings.offsetRetention.wholeMilliseconds / 10)
@@ -44,14 +47,16 @@ extension GroupMachine {
     for topic in request.topics {
       let classic: Bool? = self.classicGroups[group].map { $0.state != .empty && $0.subscribedTopics?.contains(topic.topic) ?? true }
       let isRead: Bool = self.consumerGroups[group]?.reads(topic.topic) ?? classic ?? false
+      let epoch: Int32 = self.desk.topics.copyEpoch(of: topic.topicID ?? .zero)
       var errors: [PartitionError] = []
       for each in topic.partitions {
         let old: CommittedOffset? = self.offsets[group]?[topic.topic, each.partition]
-        let isOwn: Bool = isRead || old.map { !$0.isMirrored && $0.commitTime >= since[topic.topic] ?? .none } ?? false
-        errors.append(PartitionError(partition: each.partition, error: isOwn ? .groupSubscribedToTopic : .none))
-        if isOwn, self.desk.mutant != .mirrorsOverOwnOffsets { continue }
+        let isOwn: Bool = isRead || old?.copyEpoch == epoch && old?.topicID == topic.topicID
+        let error: ErrorCode = epoch == 0 ? .invalidRequest : isOwn ? .groupSubscribedToTopic : .none
+        errors.append(PartitionError(partition: each.partition, error: error))
+        if epoch == 0 || isOwn && self.desk.mutant != .mirrorsOverOwnOffsets { continue }
         var new: CommittedOffset = .init(offset: each.offset, metadata: each.metadata ?? "", commitTime: time)
-        (new.topicID, new.isMirrored) = (topic.topicID ?? .zero, true)
+        new.topicID = topic.topicID ?? .zero
         if let old, old.commitTime > renewal, (old.offset, old.metadata, old.topicID) == (new.offset, new.metadata, new.topicID) {
           continue
         }

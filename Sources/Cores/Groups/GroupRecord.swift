@@ -10,8 +10,10 @@ public struct CommittedOffset: Hashable, Sendable {
   public var expireTime: Timestamp
   /// Of the topic that it was committed for: another one may have the name by now. Zero where that was not noted.
   public var topicID: KafkaUUID
-  /// A mirror copied it from its source.
-  public var isMirrored: Bool = false
+  /// The topic's copy epoch if a client committed this on a mirror's copy, or 0. The mirror leaves it alone in that epoch.
+  public var copyEpoch: Int32 = 0
+  /// The metadata of a commit by `apus mirror resync`, which keeps the copy epoch.
+  public static let resyncMetadata: String = "rewound by apus mirror resync"
 
   public init(
     offset: Offset, leaderEpoch: LeaderEpoch = .unknown, metadata: String = "", commitTime: Timestamp, expireTime: Timestamp = .none,

@@ -112,8 +112,8 @@ public struct CommitOffsets: Sendable {
   /// A group that does not exist is GROUP_ID_NOT_FOUND rather than ILLEGAL_GENERATION. That came with groups whose coordinator assigns
   /// (KIP-848; version 9): their members do not commit by older versions.
   public var knowsMissingGroups: Bool
-  /// Set if a mirror copies the offsets: when it began to copy each topic.
-  public var mirroredSince: [String: Timestamp]?
+  /// A mirror copies the offsets from its source.
+  public var isMirrored: Bool = false
 
   public init(
     id: GroupMemberID, topics: [TopicOffsets<OffsetToCommit>], retention: Duration? = nil, producer: ProducerID? = nil,

@@ -12,6 +12,8 @@ public enum MirrorMutant: String, Hashable, Sendable, CaseIterable {
   case mirrorsOffsetsAhead
   /// Producer IDs are copied unchanged.
   case keepsSourceProducerIDs
+  /// The site that was promoted last can be made to follow the other.
+  case reversesNewerTopic
 }
 
 extension MirrorMutant? {

@@ -32,8 +32,9 @@ public struct OffsetPlan: Sendable {
   public init(source: [Group], previous: [Group], ends: [TopicPartition: CopyEnd], mutant: MirrorMutant? = nil) {
     var earlier: [[UInt8]: [Commit]] = Dictionary(previous.map { (Array($0.name.utf8), $0.commits) }) { $1 }
     for group in source {
-      let changed: Set<Commit> = Set(group.commits).symmetricDifference(earlier.removeValue(forKey: Array(group.name.utf8)) ?? [])
-      self.unsettledTopics.formUnion(changed.map { $0.partition.topic })
+      let before: [Commit] = earlier.removeValue(forKey: Array(group.name.utf8)) ?? []
+      let changed: Set<Commit> = Set(group.commits).symmetricDifference(before)
+      self.unsettledTopics.formUnion((group.commits + before).filter(changed.contains).map { $0.partition.topic })
       var commits: [Commit] = []
       for var commit in group.commits {
         let end: CopyEnd? = ends[commit.partition]

@@ -37,7 +37,7 @@ public struct SourceCluster: Sendable {
       throw MirrorFault(.topicRecreated, "the topic was deleted and recreated on the source; delete it here to copy the new one")
     }
     let index: Int = Int(partition.partition.rawValue)
-    guard index < topic.leaders.count else { throw MirrorFault(.topicMissing, "the source topic has no such partition") }
+    guard index < topic.leaders.count else { throw MirrorFault(.topicMissing, "the source topic has no such partition; add it there") }
     guard self.brokers.contains(topic.leaders[index].node) else { throw MirrorFault(.sourceUnavailable, "no leader on the source") }
     return topic.leaders[index]
   }

@@ -9,8 +9,11 @@ public struct TopicPlan: Sendable {
   public struct Origin: Sendable {
     public var topicID: KafkaUUID
     public var isPromoted: Bool
+    public var copyEpoch: Int32
 
-    public init(topicID: KafkaUUID, isPromoted: Bool) { (self.topicID, self.isPromoted) = (topicID, isPromoted) }
+    public init(topicID: KafkaUUID, isPromoted: Bool, copyEpoch: Int32) {
+      (self.topicID, self.isPromoted, self.copyEpoch) = (topicID, isPromoted, copyEpoch)
+    }
   }
 
   /// Copies, and topics that will be. All lists are in name order.
@@ -23,7 +26,10 @@ public struct TopicPlan: Sendable {
   /// Some topic exists on both sides and is not being copied, so the plan depends on the origins.
   public private(set) var needsOrigins: Bool = false
 
-  public init(_ link: MirrorLink, _ settings: MirrorSettings, source: SourceCluster, origins: [String: Origin], image: MetadataImage) {
+  public init(
+    _ link: MirrorLink, _ settings: MirrorSettings, source: SourceCluster, origins: [String: Origin], image: MetadataImage,
+    mutant: MirrorMutant? = nil
+  ) {
     var (conflicts, waiting): ([String], [String]) = ([], [])
     for name in source.topics.keys.sorted() {
       guard let topic = source.topics[name], !topic.leaders.isEmpty else { continue }
@@ -40,6 +46,8 @@ public struct TopicPlan: Sendable {
           if !isOwn { conflicts.append(name) }
           continue
         }
+        let isNewer: Bool = mirrored?.wasPromoted(after: topic.id, copyEpoch: origin.copyEpoch) == true
+        if origin.isPromoted, isNewer, !mutant.is(.reversesNewerTopic) { continue }
         if origin.isPromoted { self.reversible.append(name) } else { self.reversed.append(name) }
         if origin.isPromoted, !isOwn { waiting.append(name) }
       }
@@ -47,7 +55,7 @@ public struct TopicPlan: Sendable {
     self.note(conflicts, "a topic of that name exists here. Delete it here, or exclude it")
     self.note(waiting, "promoted on the source and still writable here. Run `apus mirror reverse \(link.name)`")
     if self.followed.isEmpty, !self.needsOrigins, image.mirrors.topics(of: link.id).isEmpty {
-      self.problems.append("The pattern must match whole names, and matches none of the topics that the mirror's user can see")
+      self.problems.append("The pattern must match whole names, as in a|b.*, and matches none of the topics that the mirror's user can see")
     }
   }
 

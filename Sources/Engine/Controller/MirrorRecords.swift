@@ -19,7 +19,7 @@ extension MirrorChange {
     case .topic(let topic):
       NoOpRecord(mirroredTopics: [
         .init(
-          topicId: topic.topicID, mirrorId: topic.linkID, sourceTopicId: topic.sourceTopicID, sinceMs: topic.since.rawValue,
+          topicId: topic.topicID, mirrorId: topic.linkID, sourceTopicId: topic.sourceTopicID, copyEpoch: topic.copyEpoch,
           state: topic.state.rawValue, sourceConfigs: topic.sourceConfigs.pairs.map { .init(name: $0.name, value: $0.value) },
           partitions: topic.partitions.map(Self.stored))
       ])
@@ -37,7 +37,7 @@ extension MirrorChange {
     } else if let stored = record.mirroredTopics.first {
       guard let state = MirroredTopic.State(rawValue: stored.state) else { throw .invalidField("LinkedTopic.state", Int64(stored.state)) }
       var topic: MirroredTopic = MirroredTopic(
-        topicID: stored.topicId, linkID: stored.mirrorId, sourceTopicID: stored.sourceTopicId, since: Timestamp(stored.sinceMs))
+        topicID: stored.topicId, linkID: stored.mirrorId, sourceTopicID: stored.sourceTopicId, copyEpoch: stored.copyEpoch)
       (topic.state, topic.partitions) = (state, stored.partitions.map(Self.partition))
       for config in stored.sourceConfigs { topic.sourceConfigs[config.name] = config.value }
       self = .topic(topic)

@@ -30,6 +30,7 @@ extension AlterMirrorRequest {
   public func topicChange(_ operation: ChangeMirroredTopics.Operation) -> ChangeMirroredTopics {
     let topics: [ChangeMirroredTopics.Topic] = self.topics.map { asked in
       var topic: ChangeMirroredTopics.Topic = .init(id: asked.topicId, sourceTopicID: asked.sourceTopicId)
+      topic.sourceCopyEpoch = asked.sourceCopyEpoch
       topic.partitions = asked.partitions.map { (PartitionID($0.partitionIndex), LeaderEpoch($0.leaderEpoch), $0.state) }
       return topic
     }

@@ -89,7 +89,7 @@ public struct MirrorStatus: Sendable {
   public var reversals: [AlterMirrorRequest.Topic] {
     self.link.reversibleTopics.map { topic in
       .init(
-        topicId: topic.topicId, sourceTopicId: topic.sourceTopicId, name: topic.name,
+        topicId: topic.topicId, sourceTopicId: topic.sourceTopicId, sourceCopyEpoch: topic.sourceCopyEpoch, name: topic.name,
         partitions: topic.copiedEnds.enumerated().map { .init(partitionIndex: Int32($0), divergingOffset: $1) })
     }
   }

@@ -18,6 +18,8 @@ public protocol GroupTopics: Sendable {
   /// How long a member may be silent in a group whose coordinator assigns; nil: as long as in any.
   func sessionTimeout(ofGroup name: String) -> Duration?
   func sessionTimeout(ofShareGroup name: String) -> Duration?
+  /// 0 unless a mirror copies the topic.
+  func copyEpoch(of topicID: KafkaUUID) -> Int32
   var hasAuthorizer: Bool { get }
   /// Whether a pattern subscription of `subject` may include the topic. A change needs a new `edition`.
   func isVisible(_ name: String, to subject: AclSubject) -> Bool
@@ -26,6 +28,7 @@ public protocol GroupTopics: Sendable {
 extension GroupTopics {
   public func sessionTimeout(ofGroup name: String) -> Duration? { nil }
   public func sessionTimeout(ofShareGroup name: String) -> Duration? { nil }
+  public func copyEpoch(of topicID: KafkaUUID) -> Int32 { 0 }
   public var hasAuthorizer: Bool { false }
   public func isVisible(_ name: String, to subject: AclSubject) -> Bool { true }
 }

@@ -8,7 +8,7 @@ public struct ChangeMirroredTopics: RetriableRequest {
     /// Ends copying. The leaders then seal their partitions.
     case promote
     /// Turns a writable topic into a copy of the topic that was promoted from it.
-    case reverse(since: Timestamp)
+    case reverse
     /// Has partitions truncated at their diverging offsets.
     case resync
     /// Stores what partition leaders have found while the topic was in this state.
@@ -18,6 +18,7 @@ public struct ChangeMirroredTopics: RetriableRequest {
   public struct Topic: Sendable {
     public var id: KafkaUUID
     public var sourceTopicID: KafkaUUID
+    public var sourceCopyEpoch: Int32 = 0
     public var partitions: [(id: PartitionID, leaderEpoch: LeaderEpoch, state: MirroredPartition)] = []
 
     public init(id: KafkaUUID, sourceTopicID: KafkaUUID = .zero) { (self.id, self.sourceTopicID) = (id, sourceTopicID) }
@@ -74,11 +75,16 @@ public struct ChangeMirroredTopics: RetriableRequest {
     case .promote:
       new = try current()
       if new.state == .copying { new.state = .promoting }
-    case .reverse(let since):
+    case .reverse:
       guard old?.state ?? .promoted == .promoted, !TopicName.isInternal(topic.name) else {
         throw ApiError(.invalidRequest, "Topic '\(topic.name)' is already read-only.")
       }
-      new = MirroredTopic(topicID: topic.id, linkID: link.id, sourceTopicID: asked.sourceTopicID, since: since)
+      if old?.wasPromoted(after: asked.sourceTopicID, copyEpoch: asked.sourceCopyEpoch) == true {
+        throw ApiError(.invalidRequest, "Topic '\(topic.name)' was last promoted here. Reverse it on the other cluster.")
+      }
+      new = MirroredTopic(
+        topicID: topic.id, linkID: link.id, sourceTopicID: asked.sourceTopicID,
+        copyEpoch: max(old?.copyEpoch ?? 0, asked.sourceCopyEpoch) &+ 1)
       for id in topic.partitions.indices.map({ PartitionID(Int32($0)) }) {
         (new[id].divergingOffset, new[id].truncationEpoch) = (.zero, old?[id].truncationEpoch ?? .unknown)
       }

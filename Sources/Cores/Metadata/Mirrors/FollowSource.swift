@@ -9,13 +9,12 @@ public struct FollowSourceTopic: ControllerRequest {
 
   private let mirror: String
   private let name: String
-  private let time: Timestamp
   public var sourceTopicID: KafkaUUID = .zero
   public var partitionCount: Int32 = 1
   public var replicationFactor: Int16 = -1
   public var configs: ConfigValues = [:]
 
-  public init(mirror: String, name: String, time: Timestamp) { (self.mirror, self.name, self.time) = (mirror, name, time) }
+  public init(mirror: String, name: String) { (self.mirror, self.name) = (mirror, name) }
 
   public func schedule(on state: ControllerMachine) -> RequestSchedule {
     RequestSchedule(size: Int(self.partitionCount) + RequestSchedule.resourceWeight)
@@ -47,7 +46,7 @@ public struct FollowSourceTopic: ControllerRequest {
         configs: self.configs.pairs.map { .init(name: $0.name, value: $0.value) })
       let decision: Decision<[CreateTopics.TopicResult]> = try CreateTopics([topic]).decide(on: state, nextOffset: nextOffset)
       var mirrored: MirroredTopic = MirroredTopic(
-        topicID: try decision.response[0].outcome.get().topicID, linkID: link.id, sourceTopicID: self.sourceTopicID, since: self.time)
+        topicID: try decision.response[0].outcome.get().topicID, linkID: link.id, sourceTopicID: self.sourceTopicID)
       mirrored.sourceConfigs = self.configs
       try records.append(contentsOf: decision.records + [.mirror(.topic(mirrored))])
     }

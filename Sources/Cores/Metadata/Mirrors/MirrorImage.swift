@@ -48,17 +48,20 @@ public struct MirroredTopic: Sendable, Hashable {
   public var linkID: KafkaUUID
   /// Zero if the source has no topic IDs.
   public var sourceTopicID: KafkaUUID
-  /// When copying began.
-  public var since: Timestamp
+  /// Rises with each reversal, above the source's.
+  public var copyEpoch: Int32
   public var state: State = .copying
   /// As last seen. Only their changes are applied, so a config that is changed here stays.
   public var sourceConfigs: ConfigValues = [:]
   /// Can be shorter than the topic.
   public var partitions: [MirroredPartition] = []
 
-  public init(topicID: KafkaUUID, linkID: KafkaUUID, sourceTopicID: KafkaUUID, since: Timestamp) {
-    (self.topicID, self.linkID, self.sourceTopicID, self.since) = (topicID, linkID, sourceTopicID, since)
+  public init(topicID: KafkaUUID, linkID: KafkaUUID, sourceTopicID: KafkaUUID, copyEpoch: Int32 = 1) {
+    (self.topicID, self.linkID, self.sourceTopicID, self.copyEpoch) = (topicID, linkID, sourceTopicID, copyEpoch)
   }
+
+  /// When two topics were promoted from each other, the one that was promoted last has the newer records.
+  public func wasPromoted(after other: KafkaUUID, copyEpoch: Int32) -> Bool { self.sourceTopicID == other && self.copyEpoch >= copyEpoch }
 
   public subscript(id: PartitionID) -> MirroredPartition {
     get { self.partitions.indices.contains(Int(id.rawValue)) ? self.partitions[Int(id.rawValue)] : MirroredPartition() }
@@ -109,6 +112,7 @@ public enum MirrorChange: Sendable, Hashable {
   case topic(MirroredTopic)
 }
 
+/// All mirrors and their topics.
 public struct MirrorImage: Sendable, Hashable {
   /// In the order of their names.
   public private(set) var links: [MirrorLink] = []

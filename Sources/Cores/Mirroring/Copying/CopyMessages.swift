@@ -52,6 +52,7 @@ public struct SourceQuery: Sendable, Hashable {
   public var byteCountMax: Int = .max
 }
 
+/// The source's response for one partition.
 public enum SourceResult: Sendable {
   public enum Comparison: Sendable, Hashable {
     /// Both sides have the same batch, which ends here. `epoch` is the source's.
@@ -92,6 +93,7 @@ public struct FetcherID: Sendable, Hashable {
   public init(node: NodeID, index: Int) { (self.node, self.index) = (node, index) }
 }
 
+/// One request to a broker of the source.
 public struct SourceRequest: Sendable, Hashable {
   public var fetcher: FetcherID
   /// Either all ask for ranges, or none does.
@@ -101,6 +103,7 @@ public struct SourceRequest: Sendable, Hashable {
   public var sentAt: Instant
 }
 
+/// What the broker does for `MirrorMachine`.
 public enum MirrorEffect: Sendable, Hashable {
   case send(SourceRequest)
   case refreshMetadata

@@ -86,6 +86,8 @@ public struct PartitionCopier: Sendable {
       self.leader = leader
       self.close(for: .zero, &step)
     case .failure(let fault):
+      // The source's last known end says nothing about this topic any more.
+      if fault.kind == .topicRecreated || fault.kind == .topicMissing && self.assignment.state == .promoted { self.lag = CopyLag() }
       if self.leader.take() != nil { self.close(for: .zero, &step) }
       self.note(fault, &step)
     }

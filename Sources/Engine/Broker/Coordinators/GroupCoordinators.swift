@@ -41,7 +41,7 @@ final class GroupCoordinators<Env: Environment>: Sendable {
 
   /// Reassigns subscriptions whose topics changed, and drops the committed offsets of deleted topics.
   func applyTopicChanges(_ update: MetadataUpdate) {
-    if update.changesSubscriptions { self.topicsChanged(update.image) }
+    if update.changesSubscriptions || update.delta.mirrorsChanged { self.topicsChanged(update.image) }
     let deleted = update.delta.removedTopics.map { $0.name }
     if !deleted.isEmpty { for coordinator in self.all { coordinator.topicsDeleted(deleted) } }
   }
@@ -117,6 +117,7 @@ private struct ImageTopics: GroupTopics {
   subscript(_ name: String) -> GroupTopic? {
     self.image.topic(name).map { GroupTopic(id: $0.id, partitionCount: Int32($0.partitions.count)) }
   }
+  func copyEpoch(of topicID: KafkaUUID) -> Int32 { self.image.mirrors[topicID].map { $0.state == .copying ? $0.copyEpoch : 0 } ?? 0 }
   var names: [String] { self.image.topicsByName.map { $0.name } }
   func sessionTimeout(ofGroup name: String) -> Duration? {
     GroupOverrides(self.image.configs(of: ConfigResource(.group, name))).sessionTimeout

@@ -16,7 +16,7 @@ extension GroupRecord {
         OffsetCommitValue(
           offset: offset.offset.rawValue, leaderEpoch: offset.leaderEpoch.rawValue, metadata: offset.metadata,
           commitTimestamp: offset.commitTime.rawValue, expireTimestamp: offset.expireTime.rawValue,
-          topicId: offset.topicID, isMirrored: offset.isMirrored
+          topicId: offset.topicID, copyEpoch: offset.copyEpoch
           // Version 1 alone says when an offset expires, and has neither a leader epoch nor a topic's id.
         ).encodedVersionPrefixed(version: offset.expireTime == .none ? 4 : 1).buffer
       }
@@ -44,7 +44,7 @@ extension GroupRecord {
           offset: Offset(value.offset), leaderEpoch: LeaderEpoch(value.leaderEpoch), metadata: value.metadata,
           commitTime: Timestamp(value.commitTimestamp), expireTime: Timestamp(value.expireTimestamp),
           topicID: value.topicId)
-        offset?.isMirrored = value.isMirrored
+        offset?.copyEpoch = value.copyEpoch
       }
       self = .offset(group: key.group, TopicPartition(key.topic, PartitionID(key.partition)), offset)
     case 2:

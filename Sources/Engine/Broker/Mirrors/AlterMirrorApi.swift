@@ -32,7 +32,7 @@ final class AlterMirrorApi<Env: Environment>: Sendable {
     if self.node.authorization.authorizer == nil, request.configs.contains(.init(name: MirrorSettings.Key.acls.rawValue, value: "true")) {
       throw ApiError(.securityDisabled, "This cluster has no authorizer, so copied ACLs would have no effect.")
     }
-    let (timeout, time): (Int32, Timestamp) = (self.decisions.controlTimeoutMs, self.node.environment.wallClock())
+    let timeout: Int32 = self.decisions.controlTimeoutMs
     func change(link operation: AlterMirror.Operation) {
       self.decisions.decideOnce(request.linkChange(operation), for: context, timeoutMs: timeout) { reply($0.map { [] }) }
     }
@@ -45,11 +45,11 @@ final class AlterMirrorApi<Env: Environment>: Sendable {
     case .alter: change(link: .alter)
     case .delete: change(link: .delete)
     case .promote: change(topics: .promote)
-    case .reverse: change(topics: .reverse(since: time))
+    case .reverse: change(topics: .reverse)
     case .resync: change(topics: .resync)
     case .reportCopying: change(topics: .report(.copying))
     case .reportPromoting: change(topics: .report(.promoting))
-    case .followTopics: self.follow(context, request, time: time, reply)
+    case .followTopics: self.follow(context, request, reply)
     case .followAcls:
       let added: [AclBinding] = try request.addedAcls.map { acl throws(ApiError) in
         try AclBinding(
@@ -62,12 +62,12 @@ final class AlterMirrorApi<Env: Environment>: Sendable {
   }
 
   /// Each topic is a decision of its own, so that no number of them is too large for one batch.
-  private func follow(_ context: RequestContext<Env>, _ request: AlterMirrorRequest, time: Timestamp, _ reply: @escaping Reply) {
+  private func follow(_ context: RequestContext<Env>, _ request: AlterMirrorRequest, _ reply: @escaping Reply) {
     let errors: ResponseCollector<ApiError?> = ResponseCollector(count: request.topics.count) { errors in
       reply(errors.contains { $0?.code == .notController } ? .failure(ApiError(.notController)) : .success(errors))
     }
     for (index, topic) in request.topics.enumerated() {
-      var change: FollowSourceTopic = FollowSourceTopic(mirror: request.name, name: topic.name, time: time)
+      var change: FollowSourceTopic = FollowSourceTopic(mirror: request.name, name: topic.name)
       (change.sourceTopicID, change.partitionCount, change.replicationFactor) = (
         topic.sourceTopicId, topic.partitionCount, topic.replicationFactor
       )

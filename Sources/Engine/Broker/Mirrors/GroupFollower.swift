@@ -152,12 +152,11 @@ struct GroupFollower<Env: Environment>: Sendable {
     let image: MetadataImage = self.context.image
     for (index, group) in plan.groups.enumerated() {
       var request: CommitOffsets = CommitOffsets(id: GroupMemberID(group: group.name, member: ""), topics: [])
-      request.mirroredSince = [:]
+      request.isMirrored = true
       for commit in group.commits {
         let name: String = commit.partition.topic
         guard let topic = self.mirrored(name, image) else { continue }
         if request.topics.last?.topic != name { request.topics.append(TopicOffsets(topic: name, topicID: topic.topicID, partitions: [])) }
-        request.mirroredSince?[name] = topic.since
         request.topics[request.topics.count - 1].partitions.append(
           OffsetToCommit(partition: commit.partition.partition, offset: commit.offset, metadata: commit.metadata))
       }

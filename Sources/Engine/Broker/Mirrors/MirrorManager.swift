@@ -85,7 +85,7 @@ final class MirrorManager<Env: Environment>: Sendable {
       guard let topic = image.topic(mirrored.topicID) else { return nil }
       return .init(
         name: topic.name, topicId: topic.id, mirrorName: image.mirrors.link(mirrored.linkID)?.name ?? "",
-        sourceTopicId: mirrored.sourceTopicID,
+        sourceTopicId: mirrored.sourceTopicID, copyEpoch: mirrored.copyEpoch,
         state: mirrored.state.rawValue, partitionCount: Int32(topic.partitions.count),
         promotions: mirrored.partitions.compactMap { mirrored.state == .promoted ? $0.promotion : nil }.map {
           .init(

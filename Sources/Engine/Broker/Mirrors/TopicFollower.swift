@@ -33,11 +33,16 @@ struct TopicFollower<Env: Environment>: Sendable {
     self.source.call(DescribeMirrorsRequest(), to: self.node) { result in
       let response: DescribeMirrorsResponse? = try? result.get()
       let topics: [String: MirrorStatus.Topic] = Dictionary((response?.topics ?? []).map { ($0.name, $0) }) { $1 }
-      let origins: [String: TopicPlan.Origin] = topics.mapValues { .init(topicID: $0.sourceTopicId, isPromoted: !$0.promotions.isEmpty) }
-      let plan: TopicPlan = TopicPlan(self.link, self.settings, source: self.cluster, origins: origins, image: self.context.image)
+      let origins: [String: TopicPlan.Origin] = topics.mapValues {
+        .init(topicID: $0.sourceTopicId, isPromoted: !$0.promotions.isEmpty, copyEpoch: $0.copyEpoch)
+      }
+      let plan: TopicPlan = TopicPlan(
+        self.link, self.settings, source: self.cluster, origins: origins, image: self.context.image, mutant: self.source.mutant)
       var outcome: Outcome = Outcome(reversed: Set(plan.reversed))
       outcome.reversible = plan.reversible.compactMap { topics[$0] }.map {
-        .init(name: $0.name, topicId: $0.sourceTopicId, sourceTopicId: $0.topicId, copiedEnds: $0.promotions.map { $0.copiedEnd })
+        .init(
+          name: $0.name, topicId: $0.sourceTopicId, sourceTopicId: $0.topicId, sourceCopyEpoch: $0.copyEpoch,
+          copiedEnds: $0.promotions.map { $0.copiedEnd })
       }
       if response?.errorCode == .clusterAuthorizationFailed, !plan.problems.isEmpty {
         outcome.problems = ["To reverse a promotion, the mirror's user needs DESCRIBE on the source cluster"]

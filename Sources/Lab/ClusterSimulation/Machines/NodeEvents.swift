@@ -135,6 +135,9 @@ struct NodeEvents: BrokerEvents {
       if case .syncedDataMissing = notice { return (.durability, "\(notice)") }
       return nil
     case .strayPartition where self.node.settings.plan.movesPartitions: return nil
+    // A standby creates this topic amid faults, and the controller cancels its growth to a fenced broker.
+    case .strayPartition(let path, "this broker is not one of its replicas")
+    where self.node.settings.plan.isStandby && path.contains(InternalTopic.offsets.rawValue): return nil
     // A move between log directories was interrupted.
     case .strayPartition(_, let reason) where LogDirectoryPlan.isDuplicate(strayReason: reason): return nil
     // Of a log that was never synced a loss of power may leave records, and not the file that says whose they are.

@@ -34,6 +34,15 @@ struct MirrorDrill {
     try self.standby.commit(self.standby.write(Int(self.standby.world.draw(1...6))), group: "moved")
     try self.reverse(hasDiverged: isForced)
     try self.truncateSource()
+    try self.moveBack()
+  }
+
+  /// Afterwards each site has been promoted from the other.
+  private func moveBack() throws {
+    try self.primary.alter(.promote, topics: self.primary.status("respond").topics.map { .init(topicId: $0.topicId) })
+    try self.standby.status("offer the reversal") { !$0.reversals.isEmpty }
+    self.primary.world.run(for: .seconds(2))
+    try self.require(self.primary.status("respond").reversals.isEmpty, "the live site can be made to follow the standby")
   }
 
   private func outrun() throws {

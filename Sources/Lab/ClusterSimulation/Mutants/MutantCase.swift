@@ -100,6 +100,7 @@
       MutantCase("promotesWithLag", 2..<5, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
       MutantCase("mirrorsOffsetsAhead", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
       MutantCase("keepsSourceProducerIDs", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
+      MutantCase("reversesNewerTopic", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
       MutantCase("mirrorsOverOwnOffsets", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
       // Client telemetry.
       MutantCase("acceptsEarlyPushes", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.telemetry])),

@@ -25,8 +25,10 @@ package struct MirrorPromotion: TableReport {
         let obstacle = machine.obstacle(status.progress, status.rounds, askedAt: askedAt, now: .origin + (.now - start))
       else { return status }
       if status.isPaused { throw CommandFailure("the mirror is paused; resume it, or use --force if the source is gone") }
-      let cause: String = ([obstacle] + status.link.problems.prefix(1)).joined(separator: ". ")
-      if .now - start > limit + quietTime { throw CommandFailure("nothing was promoted: \(cause). If the source is gone, use --force") }
+      let problems: [String] = status.link.problems.filter { !$0.hasPrefix("Not copying") }
+      let cause: String = ([obstacle] + problems.prefix(1)).joined(separator: ". ")
+      let hint: String = status.progress.contains { $0.problem != nil } ? ". If the source is gone, use --force" : ""
+      if .now - start > limit + quietTime { throw CommandFailure("nothing was promoted: \(cause)\(hint)") }
       progress(cause)
       try await Task.sleep(for: .milliseconds(250))
     }
@@ -35,8 +37,10 @@ package struct MirrorPromotion: TableReport {
   /// Ends copying, and waits until the topics of `status` accept writes.
   package init(_ mirror: MirrorAdmin, _ status: MirrorStatus, isForced: Bool, timeout: Duration) async throws {
     try await mirror.send(.promote, topics: status.topics(in: .copying).map { .init(topicId: $0.topicId) })
-    let (ids, deadline): (Set<String>, ContinuousClock.Instant) = (Set(status.topics.map { $0.name }), .now + timeout)
-    var topics: [MirrorStatus.Topic] = status.topics
+    // A repeated command prints the report again. Otherwise earlier promotions are left out.
+    var topics: [MirrorStatus.Topic] = status.topics.filter { $0.promotions.isEmpty }
+    if topics.isEmpty { topics = status.topics }
+    let (ids, deadline): (Set<String>, ContinuousClock.Instant) = (Set(topics.map { $0.name }), .now + timeout)
     while let open = topics.first(where: { $0.promotions.isEmpty }) {
       if .now > deadline {
         let cause: String =
@@ -48,7 +52,7 @@ package struct MirrorPromotion: TableReport {
       topics = try await mirror.status().topics.filter { ids.contains($0.name) }
     }
     (self.topics, self.isForced, self.warnings) = (
-      topics, isForced, MirrorReport.notes(on: status) + (isForced ? [] : status.link.problems)
+      topics, isForced, isForced ? [] : status.link.problems
     )
   }
 

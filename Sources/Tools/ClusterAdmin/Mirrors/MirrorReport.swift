@@ -31,22 +31,24 @@ package struct MirrorReport: TableReport {
     return CommandFailure("mirror '\(name)' does not exist; this cluster has \(others)")
   }
 
+  package static func lateRecords(of mirror: MirrorStatus) -> [String] {
+    mirror.topics(in: .promoted).compactMap { topic in
+      guard let count = Self.lag(topic.partitions.filter { $0.lagRecords > 0 }).records, count > 0 else { return nil }
+      return "The source has \(Readable.count(Int(count))) record(s) in \(topic.name) that were not copied before the promotion"
+    }
+  }
+
   /// One line for each kind of fault.
   package static func problems(of mirror: MirrorStatus) -> [String] {
     var faults: [String: [(name: String, row: Partition)]] = [:]
-    var problems: [String] = mirror.link.problems
-    for topic in mirror.topics {
-      if topic.state == MirroredTopic.State.promoted.rawValue {
-        guard let count = Self.lag(topic.partitions.filter { $0.lagRecords > 0 }).records, count > 0 else { continue }
-        problems.append("The source has \(Readable.count(Int(count))) record(s) in \(topic.name) that were not copied before the promotion")
-      } else {
-        for row in topic.partitions where !row.fault.isEmpty {
-          faults[row.fault, default: []].append(("\(topic.name)-\(row.partitionIndex)", row))
-        }
+    var problems: [String] = mirror.link.problems + Self.lateRecords(of: mirror)
+    for topic in mirror.topics where topic.state != MirroredTopic.State.promoted.rawValue {
+      for row in topic.partitions where !row.fault.isEmpty {
+        faults[row.fault, default: []].append(("\(topic.name)-\(row.partitionIndex)", row))
       }
     }
     for (kind, found) in faults.sorted(by: { $0.key < $1.key }) {
-      let others: String = found.count > 1 ? ". Also \(TopicPlan.list(found.dropFirst().map { $0.name }))" : ""
+      let others: String = found.count > 1 ? ". The same cause stops \(TopicPlan.list(found.dropFirst().map { $0.name }))" : ""
       let fix: String = found[0].row.resyncOffset >= 0 ? ". See `apus mirror resync \(mirror.link.name)`" : ""
       problems.append("\(found[0].name) (\(kind)): \(found[0].row.faultMessage)\(others)\(fix)")
     }
@@ -74,7 +76,9 @@ package struct MirrorReport: TableReport {
     if let excluded = mirror[.excludedTopics] { settings.append("except \(excluded)") }
     if let rate = mirror[.throttle].flatMap({ Int64($0) }) { settings.append("\(Readable.bytes(rate))/s per broker") }
     if mirror[.acls] == "true" { settings.append("with ACLs") }
-    settings.append(mirror.isPaused ? "paused" : "offsets of \(mirror.link.groupCount) group(s)")
+    if mirror.isPaused || mirror.link.groupCount > 0 {
+      settings.append(mirror.isPaused ? "paused" : "offsets of \(mirror.link.groupCount) group(s)")
+    }
     let titles: [String] = self.showsPartitions ? ["PARTITION", "LEADER", "END", "SOURCE-END"] : ["PARTITIONS"]
     var table: TextTable = TextTable([("TOPIC", .left)] + (titles + ["LAG", "TIME-LAG"]).map { ($0, .right) } + [("STATE", .left)])
     for topic in mirror.topics {
@@ -94,7 +98,11 @@ package struct MirrorReport: TableReport {
 
   package static func notes(on mirror: MirrorStatus) -> [String] {
     let groups: [String] = mirror.link.groupsWithOwnOffsets
-    return groups.isEmpty ? [] : ["Groups that have run here keep their own offsets: \(TopicPlan.list(groups))"]
+    return groups.isEmpty
+      ? []
+      : [
+        "Groups that have run here keep their own offsets: \(TopicPlan.list(groups)). To follow the source, see `apus group delete-offsets`"
+      ]
   }
 
   // MARK: - JSON

@@ -15,16 +15,26 @@ package struct MirrorVerification: TableReport {
     var lag: Int64
     var total: VerifyMirrorResponse = VerifyMirrorResponse()
     var error: String?
+    /// Retention has deleted the older records here, but not on the source.
+    var laterStart: Int64?
 
     var remainingCount: Int { self.isGood ? Int(max(0, self.request.endOffset - self.request.startOffset)) : 0 }
     var isGood: Bool { self.error == nil && self.total.differentOffset < 0 }
     var result: String {
-      self.error.map { "not verified: \($0)" } ?? (self.isGood ? "equal" : "differs from offset \(self.total.differentOffset)")
+      if self.isGood, let laterStart { return "equal, but only from offset \(laterStart)" }
+      return self.error.map { "not verified: \($0)" } ?? (self.isGood ? "equal" : "differs from offset \(self.total.differentOffset)")
     }
   }
 
   private var rows: [Row] = []
-  package var warnings: [String] { [] }
+  package var warnings: [String] {
+    let kept: [String] = Set(self.rows.filter { $0.isGood && $0.total.onlyHereCount > 0 }.map { $0.topic }).sorted()
+    if kept.isEmpty { return [] }
+    return [
+      "Only the source has compacted some records of \(TopicPlan.list(kept)). If the lag was ever above delete.retention.ms, "
+        + "deleted keys can remain here: delete the copy to copy it again."
+    ]
+  }
   package var isGood: Bool { self.rows.allSatisfy { $0.isGood } }
 
   package init(_ mirror: MirrorAdmin, _ status: MirrorStatus, timeout: Duration, progress: (_ done: Int, _ total: Int) -> Void) async {
@@ -39,6 +49,10 @@ package struct MirrorVerification: TableReport {
           row.total.differentOffset = max(each.resyncOffset, each.logStartOffset)
         } else if MirrorFault.Kind(rawValue: each.fault)?.isTransient == false || each.sourceEnd < 0 {
           row.error = each.fault.isEmpty ? "the source has not responded" : each.faultMessage
+        } else if !topic.promotions.isEmpty, each.lagRecords > 0 {
+          row.error = "the source has records from offset \(end) that were not copied"
+        } else if each.logStartOffset > each.sourceStart {
+          (row.laterStart, row.total.onlySourceCount) = (each.logStartOffset, max(0, min(each.logStartOffset, end) - each.sourceStart))
         }
         self.rows.append(row)
       }

@@ -131,5 +131,14 @@ struct MirrorDelete: AsyncParsableCommand {
 
   @OptionGroup var target: MirrorTarget
 
-  func run() async throws { try await self.target.send(AlterMirrorRequest(.delete, self.target.name), done: "Deleted") }
+  @OptionGroup var confirmation: Confirmation
+
+  func run() async throws {
+    try await self.target.run { mirror in
+      let late: [String] = MirrorReport.lateRecords(of: try await mirror.status())
+      for line in late { StandardError.line("Warning: \(line)") }
+      if !late.isEmpty { try self.confirmation.ask("Delete the mirror, and with it this warning?") }
+    }
+    try await self.target.send(AlterMirrorRequest(.delete, self.target.name), done: "Deleted")
+  }
 }

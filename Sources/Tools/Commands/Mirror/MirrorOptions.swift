@@ -29,7 +29,8 @@ struct MirrorOptions: ParsableArguments {
   var interval: DurationArgument?
 
   func validate() throws {
-    if let throttle, throttle.lowercased() != "off", ByteCountArgument(argument: throttle) == nil {
+    if self.source?.contains("/") == true { throw ValidationError("--source takes HOST:PORT, not a URL.") }
+    if let throttle, throttle.lowercased() != "off", ByteCountArgument(argument: throttle)?.byteCount ?? 0 <= 0 {
       throw ValidationError("--throttle must be a size such as 50MB, or off.")
     }
   }

@@ -42,8 +42,9 @@ struct MirrorPromote: AsyncParsableCommand {
       """)
 
   @Flag(help: "The source is gone: do not wait, abort open transactions, and report what may be missing.") var force: Bool = false
-  @Option(help: ArgumentHelp("How long the source must be unchanged.", valueName: "duration")) var idle: DurationArgument = .init(
-    .seconds(3))
+  @Option(help: ArgumentHelp("How long the source must be unchanged. Consumers commit every 5s.", valueName: "duration")) var idle:
+    DurationArgument = .init(
+      .seconds(6))
   @Option(help: ArgumentHelp("When to give up waiting.", valueName: "duration")) var wait: DurationArgument = .init(.seconds(300))
   @Flag(help: "Print a JSON array.") var json: Bool = false
   @OptionGroup var confirmation: Confirmation
@@ -52,6 +53,10 @@ struct MirrorPromote: AsyncParsableCommand {
   func run() async throws {
     try await self.selection.target.run { mirror in
       var status: MirrorStatus = try await self.selection.status(mirror)
+      if let note = MirrorReport.notes(on: status).first {
+        StandardError.line("Warning: \(note)")
+        if !self.force { try self.confirmation.ask("Promote with those offsets?") }
+      }
       if self.force {
         let isLive: Bool = status.topics.contains { $0.partitions.contains { $0.isCopying && $0.sourceEndAgeMs < 2_000 } }
         if isLive { StandardError.line("Warning: the source still responds. Without --force, nothing would be lost.") }
@@ -118,6 +123,7 @@ struct MirrorReverse: AsyncParsableCommand {
       guard missing == nil, !topics.isEmpty else {
         let cause: String =
           "\(missing.map { "'\($0)' is not a" } ?? "there is no") writable topic here from which the source's was promoted"
+          + "; run this on the former source"
         throw CommandFailure(([cause] + status.link.problems).joined(separator: ". "))
       }
       try self.confirmation.ask("Make \(topics.count) topic(s) read-only here?", details: topics.prefix(20).map { $0.name })
@@ -151,7 +157,10 @@ struct MirrorResync: AsyncParsableCommand {
       }
       if rows.isEmpty { return MirrorCommand.print("No partition needs a resync.") }
       Listing.print(["TOPIC", "PARTITION", "DELETE-FROM", "OFFSETS", "CAUSE"], rows)
+      let rewind: GroupRewind = try await GroupRewind(mirror, status)
+      if let summary = rewind.summary { MirrorCommand.print(TerminalText.escaped(summary)) }
       guard self.execute else { return MirrorCommand.print("Nothing was changed. Save the records that you need, then add --execute.") }
+      try await rewind.apply()
       try await mirror.send(.resync, topics: status.resyncs)
       MirrorCommand.print("Resyncing \(rows.count) partition(s).")
     }

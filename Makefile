@@ -13,6 +13,7 @@ SWIFT_FLAGS := -debug-info-format $(DEBUG_INFO) --disable-index-store
 SWIFT_BUILD := $(if $(wildcard .ci/cc),CC='$(CURDIR)/.ci/cc') \
   GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=67108864 swift build $(SWIFT_FLAGS)
 SMALL_BINARY := -Xswiftc -Xfrontend -Xswiftc -function-sections -Xswiftc -Xfrontend -Xswiftc -internalize-at-link \
+  -Xswiftc -Xllvm -Xswiftc -force-attribute=optsize \
   -Xcc -ffunction-sections -Xcc -fdata-sections -Xlinker --no-export-dynamic -Xlinker --icf=all
 PACK_RELOCATIONS := $(shell getconf GNU_LIBC_VERSION 2>/dev/null | awk -F '[ .]' '{ print ($$2 * 100 + $$3 >= 236) }')
 RELEASE := APUS_PACK_RELOCATIONS=$(PACK_RELOCATIONS) $(SWIFT_BUILD) -c release --static-swift-stdlib -Xswiftc -cross-module-optimization $(if $(filter Linux,$(shell uname)),$(SMALL_BINARY))

@@ -87,7 +87,7 @@ class Bed:
 def in_containers(engine, **environment):
     """With ports, names and images of its own, beside whatever runs on the same engine."""
     names = [f"{kind}_PORT_{number}" for kind in ["BROKER", "HTTP", "REGISTRY"] for number in (1, 2, 3)]
-    ports = dict(zip(names, map(str, free_ports(6))))
+    ports = dict(zip(names, map(str, free_ports(len(names)))))
     return Bed({
         **engine.environment, "DOCKER": engine.docker_command, "BED_IMAGE": "apus-bed-test", "BED_DIRECTORY": "/nowhere",
         "COMPOSE_PROJECT_NAME": f"apus-test-{os.getpid()}", **ports, **environment}, engine.inside)

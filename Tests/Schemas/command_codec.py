@@ -20,7 +20,9 @@ class Codec:
         cluster.apus("topic", "create", "t", "--partitions", 1)
 
     def post(self, path, schema_format, schema, references=()):
-        response = self.http.post(self.cluster.registry + path, json={"schemaType": schema_format, "schema": schema, "references": references})
+        response = self.http.post(
+            self.cluster.registry + path, json={"schemaType": schema_format, "schema": schema, "references": references}
+        )
         assert response.ok, (response.text, schema)
         return response.json()
 

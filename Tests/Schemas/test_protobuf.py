@@ -55,7 +55,12 @@ def test_records_match_google(codec, compiled, seed):
         kind, indexes = classes[1], [0, list(kind.DESCRIPTOR.nested_types).index(classes[1].DESCRIPTOR)]
 
     def as_json(payload, own_names=True):
-        return json_format.MessageToDict(kind.FromString(payload), preserving_proto_field_name=own_names, descriptor_pool=pool)
+        return json_format.MessageToDict(
+            kind.FromString(payload),
+            preserving_proto_field_name=own_names,
+            always_print_fields_with_no_presence=own_names,
+            descriptor_pool=pool,
+        )
 
     plain = [cases.fill(rng, kind(), classes).SerializeToString() for _ in range(30)]
     payloads = plain + [UNKNOWN.join(rng.sample(plain, 3)) for _ in range(15)]

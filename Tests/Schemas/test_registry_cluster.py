@@ -122,12 +122,12 @@ def test_it_reads_another_registrys_records_and_writes_only_after_that_one_stops
     with Connection(site.nodes[1]) as other:
         group = string("schema-registry")
         other.send(header(11, 0) + group + struct.pack(">ih", 120_000, 0) + string("sr") + struct.pack(">i", 1) + string("v0") + bytes(4))
-        joined = other.receive()
-        assert joined[4:6] == bytes(2)
+        _, joined = other.receive()
+        assert joined[:2] == bytes(2)
         assert "Another schema registry is active in group 'schema-registry'" in register(site.registry, "new").text
         assert register(site.registry, "old", "Old").json()["id"] == 41
-        other.send(header(13, 0) + group + joined[14 : 16 + int.from_bytes(joined[14:16])])
-        assert other.receive()[4:6] == bytes(2)
+        other.send(header(13, 0) + group + joined[10 : 12 + int.from_bytes(joined[10:12])])
+        assert other.receive()[1] == bytes(2)
     assert register(site.registry, "new").json()["id"] == 42
 
 
@@ -144,11 +144,30 @@ def test_a_mirror_keeps_schemas_and_ids(site, tmp_path):
         assert register(copy.registry, "c", "C").json()["id"] == 3
 
 
-def test_a_deleted_topic_does_not_restart_the_ids(site):
+def test_a_deleted_topic_is_restored_from_a_running_broker(site):
     register(site.registry, "a")
     site.apus("topic", "delete", "_schemas", "--yes")
     assert "_schemas was deleted" in register(site.registry, "b", "B").text
+    site.apus("topic", "create", "_schemas", "--partitions", 1, "--config", "cleanup.policy=compact")
+    assert "has lost schemas" in register(site.registry, "b", "B").text
+    (saved,) = get(site.registry, "/schemas?deleted=true&limit=-1")
+    key = {"keytype": "SCHEMA", "subject": "a", "version": 1, "magic": 1}
+    site.apus("produce", "_schemas", "--json", input=json.dumps({"key": key, "payload": saved}))
+    register(site.registry, "b", "B")
+    site.apus("topic", "alter", "_schemas", "--partitions", 2)
+    site.end()
+    assert names(site.start().registry) == {1: "A", 2: "B"}
+
+
+def test_an_emptied_topic_does_not_restart_the_ids(site):
+    register(site.registry, "a")
+    site.apus("topic", "alter", "_schemas", "--config", "cleanup.policy=delete")
+    site.apus("topic", "delete-records", "_schemas", "--all")
+    site.apus("topic", "alter", "_schemas", "--config", "cleanup.policy=compact")
+    wait_until(lambda: "has lost schemas" in site.log_text(), "a warning")
     assert names(site.registry) == {1: "A"}
+    site.end()
+    assert register(site.start().registry, "b", "B").json()["id"] == 2
 
 
 def test_tls_users_and_acls(tmp_path):

@@ -47,11 +47,11 @@ def test_the_life_of_a_subject(run):
     assert "not found" in json.loads(run(ALL + " --json").stdout)["payloadError"]
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_files_as_editors_save_them(run, tmp_path, encoding):
+@pytest.mark.parametrize(("encoding", "newline"), [("utf-8-sig", "\r"), ("utf-16", "\r\n")])
+def test_files_as_editors_save_them(run, tmp_path, encoding, newline):
     files = {"a.AVSC": order(), "a.Proto": 'syntax = "proto3"; // one\nmessage M {}', "a.json": '{\n"type": "object"}'}
     for name, text in files.items():
-        (tmp_path / name).write_text(f"\n{text}\n\n", encoding, newline="\r\n")
+        (tmp_path / name).write_text(f"\n{text}\n\n", encoding, newline=newline)
         assert run(f"schema register {name} {tmp_path / name}").stdout == run(f"schema register {name} -", text).stdout
 
 
@@ -63,7 +63,7 @@ def test_commands_and_serializers_read_each_other(site, run, schema_format):
         value, headers = each.write("t", number)
         producer.produce("t", value, headers=headers)
     assert producer.flush(30) == 0
-    run("produce t --json" + " --message shop.Order" * (schema_format == "PROTOBUF"), run(ALL + " --json").stdout)
+    run("produce t --json", run(ALL + " --json").stdout)
     copy = json.loads(run(ALL + " --json --no-schema").stdout.splitlines()[3])
     assert each.read("t", base64.b64decode(copy.get("payloadBase64", "")) or copy["payload"].encode()) == each.order(2)
     assert run(ALL + " --field id=2 --grep customer --format %o,").stdout == "1,3,"
@@ -78,12 +78,21 @@ def test_keys_and_records_that_do_not_fit(site, run):
     assert "does not fit version 1 of subject 't-value'" in run("produce t", '{"id": "x"}', 1).stderr
     run("produce t --json", '{"key": "k", "payload": {"id": 1}}\n{"key": "k", "payload": null}')
     run("produce t --no-schema", "\0\0\0\0\1")
+    assert run(ALL + " --raw-keys --format %K,").stdout == "-1,7,7,-1,"
     done = run(ALL + " --json")
     records = [json.loads(line) for line in done.stdout.splitlines()]
     assert [(each["key"], each["payload"]) for each in records] == [(None, "plain"), ("k", {"id": 1}), ("k", None), (None, "\0\0\0\0\1")]
     assert "truncated" in records[3]["payloadError"] and "offset 3" in done.stderr
     down = run(f"{ALL} --json --schema-registry http://me:hidden@127.0.0.1:{free_ports(1)[0]}")
     assert down.stdout.count("\n") == 4 and "cannot use the schema registry" in down.stderr and "hidden" not in down.stdout + down.stderr
+
+
+def test_a_search_or_a_group_stops_without_its_registry(run):
+    run("schema register t-value -", 'syntax = "proto3"; message M { bool ok = 1; }')
+    run("produce t", "{}")
+    for line in ALL + " --field ok=false", "consume t --from-beginning --count 1 --group g":
+        assert "cannot use the schema registry" in run(f"{line} --schema-registry 127.0.0.1:{free_ports(1)[0]}", code=1).stderr
+        assert run(line).stdout == '{"ok":false}\n'
 
 
 def test_a_context_and_the_console_decode(site, run, tmp_path):

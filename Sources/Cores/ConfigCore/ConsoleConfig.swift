@@ -39,7 +39,7 @@ public struct ConsoleConfig: Hashable, Sendable {
     _ key: BrokerKey<String>, _ reader: BrokerConfigReader, of what: String
   ) throws(ConfigError) -> (String?, Int) {
     guard let text = reader.text(key) else { return (nil, 0) }
-    guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]) else {
+    guard !text.contains("/"), let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]) else {
       throw .invalid(key.name, text, "use HOST:PORT, with a port from 0 to 65535, or an empty value to disable \(what)")
     }
     var host = text[..<colon]

@@ -64,7 +64,7 @@ public enum ParsedSchema: Sendable {
     switch self {
     case .avro(let schema): try schema.decode(payload, message: message, into: &output)
     case .json(let schema): try schema.decode(payload, message: message, into: &output)
-    case .protobuf(let schema): try schema.decode(payload, message: message, into: &output)
+    case .protobuf(let schema): try schema.decode(payload, message: message, showsDefaults: true, into: &output)
     }
   }
 

@@ -27,6 +27,9 @@ public struct RegistryMachine: Sendable {
     (self.state, self.cache, self.mutant) = (RegistryState(md5: md5), ParsedSchemaCache(bytesMax: cacheBytesMax), mutant)
   }
 
+  /// Keeps new schemas from the IDs that lost records may have had.
+  public mutating func reserveIDs(through id: Int) { self.state.reserveIDs(through: id) }
+
   /// Applies the next record of the log. Returns the reason if the record is skipped.
   @discardableResult
   public mutating func replay(key: [UInt8], value: [UInt8]?) -> String? { self.state.replay(key: key, value: value) }

@@ -66,6 +66,8 @@ public struct RegistryState: Sendable {
     }
   }
 
+  mutating func reserveIDs(through id: Int) { self.highestID = max(self.highestID, id) }
+
   private mutating func erase(_ key: RecordKey) {
     switch key {
     case .schema(let version): self.remove(version)

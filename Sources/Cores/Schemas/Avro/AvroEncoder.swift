@@ -152,6 +152,9 @@ struct AvroEncoder {
 
   /// Returns whether the value fits the type.
   private mutating func scalar(_ value: JSONValue, as index: Int) -> Bool {
+    if self.types[index].logical == .uuid, !self.isInDefault, case .string(let text) = value, AvroLogicalType.parseUUID(text) == nil {
+      return false
+    }
     let kind: AvroType.Kind = self.types[index].kind
     switch (kind, value) {
     case (.null, .null): break

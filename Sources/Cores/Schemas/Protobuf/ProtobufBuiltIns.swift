@@ -1,4 +1,5 @@
 /// The files that a schema may import without a reference. Only their names, numbers and types are here.
+/// They are those of Protocol Buffers (Google, BSD 3-Clause), googleapis (Apache 2.0) and Confluent's serializers (Apache 2.0).
 enum ProtobufBuiltIns {
   static func text(of path: String) -> String? {
     guard let body: String = Self.bodies[path] else { return nil }

@@ -5,6 +5,7 @@ import Protobuf
 struct ProtobufDecoder {
   private let types: [ProtobufType]
   private let messageByName: [String: Int]
+  var showsDefaults: Bool = false
   private var output: [UInt8] = []
   private var outputMax: Int = 0
   private var depth: Int = 0
@@ -52,7 +53,12 @@ struct ProtobufDecoder {
     switch self.types[type].wellKnown {
     case nil:
       if hasBraces { self.put("{") }
-      while let run: ArraySlice<ProtobufEntries.Entry> = entries.next() { try self.member(run) }
+      var unset: ArraySlice<ProtobufField> = self.showsDefaults ? self.types[type].fields[...] : []
+      while let run: ArraySlice<ProtobufEntries.Entry> = entries.next() {
+        try self.defaults(of: &unset, before: run[run.startIndex].field.number)
+        try self.member(run)
+      }
+      try self.defaults(of: &unset, before: .max)
       if hasBraces { self.put("}") }
     case .any: try self.any(url: entries.last(1), content: entries.last(2))
     case .wrapper: try self.field(self.types[type].fields[0], entries.all(1))
@@ -60,6 +66,20 @@ struct ProtobufDecoder {
       guard let run: ArraySlice<ProtobufEntries.Entry> = entries.next() else { return self.write("null") }
       try self.field(run[run.startIndex].field, run.map { $0.value })
     case let other?: try other.appendScalar(entries, to: &self.output)
+    }
+  }
+
+  /// Writes the fields whose absence means zero or empty.
+  private mutating func defaults(of fields: inout ArraySlice<ProtobufField>, before number: Int) throws(SchemaError) {
+    while let field: ProtobufField = fields.first, field.number <= number {
+      fields.removeFirst()
+      // A skipped field costs time too.
+      self.outputMax -= 1
+      guard field.number < number, field.omitsZero || field.isRepeated, !field.isExtension else { continue }
+      self.separate()
+      self.write(field.name, isQuoted: true)
+      self.put(":")
+      try self.field(field, [])
     }
   }
 

@@ -128,7 +128,7 @@ struct ProtobufLexer {
       guard self.byte(0) == slash, self.byte(1) == slash || self.byte(1) == star else { return }
       self.position += 2
       if self.byte(-1) == slash {
-        self.position = self.bytes[self.position...].firstIndex(of: 0x0A) ?? self.bytes.count
+        self.position = self.bytes[self.position...].firstIndex { $0 == 0x0A || $0 == 0x0D } ?? self.bytes.count
         continue
       }
       while self.byte(0) != star || self.byte(1) != slash {

@@ -63,7 +63,15 @@ public struct ProtobufSchema: Schema {
   }
 
   public func decode(_ payload: ArraySlice<UInt8>, message: [Int], into output: inout [UInt8]) throws(SchemaError) {
+    try self.decode(payload, message: message, showsDefaults: false, into: &output)
+  }
+
+  public func messageName(at indexes: [Int]) throws(SchemaError) -> String { self.types[try self.type(at: indexes)].fullName }
+
+  /// A search for `false` or 0 needs the defaults, which the JSON mapping otherwise leaves out.
+  func decode(_ payload: ArraySlice<UInt8>, message: [Int], showsDefaults: Bool, into output: inout [UInt8]) throws(SchemaError) {
     var decoder: ProtobufDecoder = ProtobufDecoder(types: self.types, messageByName: self.messageByName)
+    decoder.showsDefaults = showsDefaults
     try decoder.decode(payload, type: self.type(at: message), into: &output)
   }
 

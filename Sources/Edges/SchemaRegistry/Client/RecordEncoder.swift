@@ -5,12 +5,11 @@ import Schemas
 /// Encodes keys or values as Confluent's serializers do, by one version of a subject.
 package struct RecordEncoder: Sendable {
   private let schema: ParsedSchema
-  private let message: [Int]
-  private let prefix: [UInt8]
+  private let message: [Int]?
+  private let tag: SchemaTag
   private let name: String
   private let isKey: Bool
-  /// Replaces the prefix.
-  private let header: RecordHeader?
+  private let usesHeader: Bool
 
   /// Nil if the subject does not exist. `message` names a Protobuf message other than the first.
   package init?(
@@ -32,23 +31,25 @@ package struct RecordEncoder: Sendable {
     if message != nil, indexes == nil { throw SchemaError("\(self.name) is not Protobuf, so it has no messages") }
     let tag: SchemaTag? =
       usesHeader ? document["guid"]?.stringValue.flatMap(SchemaTag.init) : document["id"]?.integerValue.map { .id(Int32(clamping: $0)) }
-    guard let bytes = tag?.bytes(message: indexes) else {
+    guard let tag else {
       throw SchemaError("the registry has no \(usesHeader ? "GUID" : "ID") for \(self.name)")
     }
-    (self.message, self.prefix) = (indexes ?? [], usesHeader ? [] : bytes)
-    self.header = usesHeader ? RecordHeader(SchemaTag.headerName(isKey: isKey), bytes) : nil
+    (self.message, self.tag, self.usesHeader) = (indexes, tag, usesHeader)
   }
 
   /// Sets the record's key or value.
-  package func encode(_ value: JSONValue, into record: inout ProducerRecord) throws(SchemaError) {
-    var bytes: [UInt8] = self.prefix
-    do { try self.schema.encode(value, message: self.message, into: &bytes) } catch {
+  package func encode(_ value: JSONValue, message name: String? = nil, into record: inout ProducerRecord) throws(SchemaError) {
+    var message: [Int]? = self.message
+    if let name, case .protobuf(let schema) = self.schema { message = try schema.messageIndexes(named: name) }
+    let prefix: [UInt8] = self.tag.bytes(message: message)
+    var bytes: [UInt8] = self.usesHeader ? [] : prefix
+    do { try self.schema.encode(value, message: message ?? [], into: &bytes) } catch {
       throw SchemaError("the \(self.isKey ? "key" : "value") does not fit \(self.name): \(error)")
     }
     if self.isKey { record.key = bytes } else { record.value = bytes }
     // A header that was copied from another record would win over the prefix.
     record.headers.removeAll { $0.name == SchemaTag.headerName(isKey: self.isKey) }
-    if let header { record.headers.append(header) }
+    if self.usesHeader { record.headers.append(RecordHeader(SchemaTag.headerName(isKey: self.isKey), prefix)) }
   }
 
   /// Replaces the record's key or value, which is JSON text. A string needs no quotes.

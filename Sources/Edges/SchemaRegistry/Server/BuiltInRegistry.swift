@@ -36,6 +36,9 @@ package actor BuiltInRegistry {
   private let log: Logger
   private var topic: SchemaTopic?
   private var machine: RegistryMachine = BuiltInRegistry.emptyMachine
+  /// What was known before the topic was recreated or emptied. It serves reads until the topic has as many versions again.
+  private var former: RegistryMachine?
+  private var logStart: (offset: Int64, checkedAt: ContinuousClock.Instant) = (0, .now)
   private var position: (topic: KafkaUUID, offset: Int64, epoch: Int32)?
   /// Nil while the topic is missing.
   private var head: SchemaTopic.Head?
@@ -52,6 +55,7 @@ package actor BuiltInRegistry {
   package init(log: Logger, cluster: @escaping @Sendable () -> Cluster) { (self.log, self.cluster) = (log, cluster) }
 
   package nonisolated var unownedExecutor: UnownedSerialExecutor { self.executor.asUnownedSerialExecutor() }
+  private static var remedy: String { "This broker serves the schemas until it restarts. To restore them, see Docs/schemas.md" }
   private static var emptyMachine: RegistryMachine { RegistryMachine { Array(Insecure.MD5.hash(data: $0)) } }
 
   /// Follows the log until the task is cancelled.
@@ -71,6 +75,7 @@ package actor BuiltInRegistry {
     }
     await self.catchUp()
     while self.readAt == nil, self.failure == nil { await self.catchUp() }
+    if let known = self.former?.decide(request, allows: allows), known.status == 200, known.records.isEmpty { return known }
     let decision: RegistryDecision = self.machine.decide(request, allows: allows)
     if let failure = self.failure, self.readAt == nil || decision.status != 200 || !decision.records.isEmpty { return Self.failed(failure) }
     if decision.records.isEmpty { return decision }
@@ -85,7 +90,8 @@ package actor BuiltInRegistry {
   private static func failed(_ error: KafkaError) -> RegistryDecision {
     if error.code == .policyViolation { return RegistryDecision(RegistryError(.notPermitted, error.message)) }
     if error.code == .messageTooLarge { return RegistryDecision(RegistryError(.schemaTooLarge, error.message)) }
-    return RegistryDecision(RegistryError(error.isRetriable ? .timedOut : .storeFailed, "The schema store is unavailable: \(error)"))
+    let hint: String = error.code == .saslAuthenticationFailed ? ". The registry uses the broker's own inter-broker login" : ""
+    return RegistryDecision(RegistryError(error.isRetriable ? .timedOut : .storeFailed, "The schema store is unavailable: \(error)\(hint)"))
   }
 
   // MARK: - Writing
@@ -179,10 +185,16 @@ package actor BuiltInRegistry {
         self.head = nil
         return
       }
-      throw KafkaError(.invalidArgument, "topic \(SchemaTopic.name) was deleted. Save the schemas that this broker still serves")
+      throw KafkaError(.invalidArgument, "topic \(SchemaTopic.name) was deleted. \(Self.remedy)")
     }
+    var isReplaced: Bool = head.id != self.position?.topic
+    if !isReplaced, .now - self.logStart.checkedAt > .seconds(1) {
+      isReplaced = try await topic.offset(-2, at: head.leader) > self.logStart.offset
+      self.logStart.checkedAt = .now
+    }
+    if isReplaced { self.former = self.former ?? self.machine }
     // After a long outage, compaction may have removed tombstones.
-    if head.id != self.position?.topic || self.readAt.map({ .now - $0 > .seconds(3_600) }) == true { try await self.restart(topic, head) }
+    if isReplaced || self.readAt.map({ .now - $0 > .seconds(3_600) }) == true { try await self.restart(topic, head) }
     while head != self.head, let position = self.position {
       guard let bytes = try await topic.read(from: position.offset, lastEpoch: position.epoch, head) else {
         try await self.restart(topic, head)
@@ -195,11 +207,22 @@ package actor BuiltInRegistry {
       if self.position?.offset == position.offset { throw KafkaError(.offsetNotAvailable, about: "topic \(SchemaTopic.name)") }
     }
     self.head = head
+    guard let known = self.former?.state else { return }
+    if self.machine.state.versionCount < known.versionCount {
+      throw KafkaError(.invalidArgument, "topic \(SchemaTopic.name) has lost schemas. \(Self.remedy)")
+    }
+    self.machine.reserveIDs(through: known.highestID)
+    self.former = nil
   }
 
   private func restart(_ topic: SchemaTopic, _ head: SchemaTopic.Head) async throws(KafkaError) {
     let start: Int64 = try await topic.offset(-2, at: head.leader)
     (self.machine, self.position, self.head, self.readAt, self.attempt) = (Self.emptyMachine, (head.id, start, -1), nil, nil, nil)
+    self.logStart = (start, .now)
+    guard start > 0 else { return }
+    self.log.warning("schema registry's topic lacks its first records", metadata: ["count": "\(start)"])
+    // Unless it was imported, each ID took at least one offset.
+    self.machine.reserveIDs(through: min(Int(start), 1 << 30))
   }
 
   private func replay(_ bytes: ByteBuffer, from offset: Int64) throws(RecordError) {

@@ -35,7 +35,6 @@ struct SchemaTopic: Sendable {
       return nil
     }
     try Self.check(topic.errorCode)
-    guard topic.partitions.count <= 1 else { throw KafkaError(.invalidArgument, "topic \(Self.name) must have exactly one partition") }
     guard case let partition?? = topic.partitions.first, partition.leader >= 0 else {
       throw KafkaError(.leaderNotAvailable, about: "topic \(Self.name)")
     }
@@ -76,7 +75,10 @@ struct SchemaTopic: Sendable {
   func reasonNotToWrite() async throws(KafkaError) -> String? {
     let policy: String? = try await self.admin.describeConfigs(.topic(Self.name), names: ["cleanup.policy"]).first?.value
     guard policy == "compact" else { return "Retention would delete schemas: set cleanup.policy=compact on topic \(Self.name)." }
-    let metadata: ClusterMetadata = try await self.metadata(["__consumer_offsets"])
+    let metadata: ClusterMetadata = try await self.metadata(["__consumer_offsets", Self.name])
+    if metadata.topics[Self.name]?.partitions.count ?? 1 > 1 {
+      return "Topic \(Self.name) must have one partition. Back it up, recreate it and restore it."
+    }
     let coordinators: [Int32] = metadata.topics["__consumer_offsets"]?.partitions.map { $0?.leader ?? -1 } ?? []
     if coordinators.contains(-1) { throw KafkaError(.coordinatorNotAvailable, about: "the groups of other registries") }
     for node in Set(coordinators).sorted() {

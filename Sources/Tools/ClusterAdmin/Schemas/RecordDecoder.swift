@@ -9,6 +9,8 @@ package struct DecodedPart {
   /// Nil if the part is shown raw.
   package var json: UnsafeRawBufferPointer?
   package var tag: SchemaTag?
+  /// Protobuf's.
+  package var message: String?
   package var error: String?
 }
 
@@ -44,12 +46,16 @@ package final class RecordDecoder: Sendable {
   private static var failureCountMax: Int { 32 }
 
   private let registry: RegistryClient
+  private let skipsKeys: Bool
+  private let failsInOutage: Bool
   private let warn: @Sendable (String) -> Void
   private let cache: Mutex<Cache> = Mutex(Cache())
 
   /// `warn` hears of the first ten records that stay raw, and then of ever fewer.
-  package init(_ registry: RegistryClient, warn: @escaping @Sendable (String) -> Void = { _ in }) {
-    (self.registry, self.warn) = (registry, warn)
+  package init(
+    _ registry: RegistryClient, skipsKeys: Bool = false, failsInOutage: Bool = false, warn: @escaping @Sendable (String) -> Void = { _ in }
+  ) {
+    (self.registry, self.skipsKeys, self.failsInOutage, self.warn) = (registry, skipsKeys, failsInOutage, warn)
   }
 
   /// Of keys and values that stayed raw.
@@ -69,7 +75,7 @@ package final class RecordDecoder: Sendable {
     try batch.forEachRaw { offset, _, raw, bytes in
       let record: StoredRecord = .init(
         partition: batch.partition, offset: offset, timestamp: 0, isLogAppendTime: false, raw: raw, bytes: bytes)
-      for side in 0...1 {
+      for side in (self.skipsKeys ? 1 : 0)...1 {
         guard let tag = Self.tag(of: record, isKey: side == 0)?.tag else { continue }
         let key: Key = Key(tag: tag, isKey: side == 0)
         if key != needed.last, seen.insert(key).inserted { needed.append(key) }
@@ -88,6 +94,7 @@ package final class RecordDecoder: Sendable {
       }
       if isWanted { await self.fetch(key, subject: batch.partition.topic + (key.isKey ? "-key" : "-value")) }
     }
+    if self.failsInOutage, let outage = self.cache.withLock({ $0.outage }) { throw KafkaError(.connection, outage) }
   }
 
   private func fetch(_ key: Key, subject: String) async {
@@ -103,7 +110,9 @@ package final class RecordDecoder: Sendable {
   /// In `body`, the record's key and value are JSON where they could be decoded.
   package func withDecoded(_ record: StoredRecord, _ buffers: inout Buffers, _ body: (StoredRecord) -> Bool) -> Bool {
     buffers.output.removeAll(keepingCapacity: true)
-    var parts: (key: DecodedPart, value: DecodedPart) = (self.decode(record, isKey: true, &buffers), DecodedPart())
+    var parts: (key: DecodedPart, value: DecodedPart) = (
+      self.skipsKeys ? DecodedPart() : self.decode(record, isKey: true, &buffers), DecodedPart()
+    )
     let keyEnd: Int = buffers.output.count
     parts.value = self.decode(record, isKey: false, &buffers)
     return buffers.output.withUnsafeBytes { text in
@@ -135,7 +144,8 @@ package final class RecordDecoder: Sendable {
       var payload: ArraySlice<UInt8> = buffers.input[tag.byteCount...]
       let message: [Int] = schema.format == .protobuf ? try SchemaTag.takeMessageIndexes(from: &payload) : []
       do { try schema.decode(payload, message: message, into: &buffers.output) } catch { throw SchemaError("schema \(tag): \(error)") }
-      return DecodedPart(tag: tag)
+      guard case .protobuf(let file) = schema else { return DecodedPart(tag: tag) }
+      return DecodedPart(tag: tag, message: try file.messageName(at: message))
     } catch {
       buffers.output.removeLast(buffers.output.count - start)
       let count: Int = self.cache.withLock { exchange(&$0.warningCount, with: $0.warningCount + 1) } + 1

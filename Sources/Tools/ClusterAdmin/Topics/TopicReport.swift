@@ -18,6 +18,7 @@ package enum TopicReport {
     let contents: [String: String] = [
       "__consumer_offsets": "the offsets of every consumer group", "__transaction_state": "every transaction's state",
       "__share_group_state": "the start offsets and acknowledgements of every share group",
+      "_schemas": "the schemas without which Avro and Protobuf records cannot be read",
     ]
     return contents[name].map { "\(name) is an internal topic. It holds \($0)." }
   }

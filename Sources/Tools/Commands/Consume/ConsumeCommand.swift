@@ -94,7 +94,9 @@ struct ConsumeCommand: AsyncParsableCommand {
 
   private func printer() throws -> RecordPrinter {
     let format: RecordFormat? = self.json ? nil : try RecordFormat(self.format ?? "%s\\n")
-    return RecordPrinter(format: format, filter: try self.search.filter(self.schemas.decoder(self.client)), limit: self.count ?? .max)
+    // Without its registry, a group would commit records that nobody could read, and a search would miss matches.
+    let decoder: RecordDecoder? = try self.schemas.decoder(self.client, failsInOutage: self.group != nil || !self.search.filter().isEmpty)
+    return RecordPrinter(format: format, filter: try self.search.filter(decoder), limit: self.count ?? .max)
   }
 
   var start: StartPosition? {
@@ -110,7 +112,7 @@ struct ConsumeCommand: AsyncParsableCommand {
       let format: RecordFormat? = self.json ? nil : try RecordFormat(self.format ?? "%s\\n")
       let worker: ShareWorker = ShareWorker(
         topics: self.topics, format: format, count: self.count, type: self.share.acknowledgeType,
-        decoder: try self.schemas.decoder(self.client))
+        decoder: try self.schemas.decoder(self.client, failsInOutage: true))
       return try await worker.run(try self.client.configuration(), group: group, fromBeginning: self.fromBeginning)
     }
     var configuration = ConsumerConfiguration(try self.client.configuration())

@@ -153,6 +153,10 @@ enum RecordEnvelope {
       output.append(contentsOf: json)
       begin(#"SchemaId":"#)
       if case .id(let id) = tag { DecimalText.append(Int64(id), to: &output) } else { JSONText.append(tag.description, to: &output) }
+      if let message = decoded?.message {
+        begin(#"Message":"#)
+        JSONText.append(message, to: &output)
+      }
     } else if !Self.append(bytes, to: &output) {
       begin(#"Base64":"#)
       Self.append(bytes, asBase64: true, to: &output)

@@ -5,6 +5,7 @@ import FoundationEssentials
 import JSON
 import KafkaClient
 import SASL
+import SchemaRegistry
 
 /// `apus context`: clusters by name.
 struct ContextCommand: ParsableCommand {
@@ -66,18 +67,19 @@ struct ContextAdd: ParsableCommand {
   var bootstrap: String
   @Flag(name: .long, help: "Make it the current context. Implied if there is no current context.") var use = false
   @Flag(name: .long, help: "Store the password of --username in the contexts file, unencrypted.") var savePassword: Bool = false
-  @OptionGroup var registry: RegistryOptions
+  @Option(help: ArgumentHelp("A schema registry, or several with commas.", valueName: "url")) var schemaRegistry: String?
   @OptionGroup(title: "Security") var security: SecurityOptions
 
   func validate() throws {
     if self.name.isEmpty || self.name.contains(where: { $0.isWhitespace }) { throw ValidationError("A context name must be one word.") }
     if self.savePassword, self.security.username == nil { throw ValidationError("--save-password requires --username.") }
+    do { _ = try self.schemaRegistry.map { try RemoteRegistry(urls: $0) } } catch { throw ValidationError("\(error).") }
     do { _ = try ClientConfiguration(bootstrap: self.bootstrap, clientID: "apus-cli") } catch { throw ValidationError("\(error)") }
   }
 
   func run() throws {
     var settings = self.security.settings
-    settings[.schemaRegistry] = self.registry.schemaRegistry
+    settings[.schemaRegistry] = self.schemaRegistry
     _ = try settings[.mechanism].map { try AccessControl.SASLMechanism(configured: $0, key: "--sasl-mechanism") }
     if self.savePassword {
       let environment = ProcessInfo.processInfo.environment
@@ -92,6 +94,9 @@ struct ContextAdd: ParsableCommand {
     }
     try ClientContexts.change { contexts in
       if settings.isEmpty, contexts.security[self.name] != nil { StandardError.line("Note: the context's security settings were removed") }
+      if self.schemaRegistry == nil, contexts.security[self.name]?[.schemaRegistry] != nil {
+        StandardError.line("Note: the context's schema registry was removed")
+      }
       contexts.bootstraps[self.name] = self.bootstrap
       contexts.security[self.name] = settings.isEmpty ? nil : settings
       if self.use || contexts.current == nil { contexts.current = self.name }

@@ -111,7 +111,9 @@ struct DebugBundle: AsyncParsableCommand {
     let questions: [(String, ConsoleQuestion)] = [
       ("status", .status), ("leaders", .leaders), ("topics", .topics), ("events", .events(limit: 5_000)), ("groups", .groups),
     ]
-    for (name, question) in questions { await gathering.add("cluster/\(name).json") { .document(try await answers.answer(question, registry: nil)) } }
+    for (name, question) in questions {
+      await gathering.add("cluster/\(name).json") { .document(try await answers.answer(question, registry: nil)) }
+    }
     // The first listing can fail or miss a group, for example while a coordinator loads.
     for case ("cluster/groups.json", .document(let listing)) in gathering.files {
       gathering.pseudonyms.learn(fromListing: listing, as: "group")

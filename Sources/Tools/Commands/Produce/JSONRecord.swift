@@ -18,7 +18,7 @@ enum JSONRecord {
   private static let base64Fields: [String] = ["payloadBase64", "keyBase64", "headersBase64"]
   /// What only describes a stored record, in the output of `consume --json` and of kcat; of no use here.
   private static let descriptions = ["topic", "offset", "tstype", "broker", "deliveryCount"]
-    + ["keySchemaId", "payloadSchemaId", "keyError", "payloadError"]
+    + ["keySchemaId", "payloadSchemaId", "keyError", "payloadError", "keyMessage", "payloadMessage"]
 
   /// Reads one line. `payload` or `value` is the value, absent or null a tombstone; `key`, `partition`, `ts` (milliseconds) and `headers`
   /// (a list of alternating names and values, or an object) may be left out. Members that only describe a stored record are ignored, others
@@ -66,7 +66,8 @@ enum JSONRecord {
     }
     guard let part, !has("Base64"), !has("Error") else { return }
     if case .null = part, !has("SchemaId") { return }
-    do { try encoder.encode(part, into: &record) } catch { throw Failure(error.description) }
+    let message: String? = line[name + "Message"]?.stringValue
+    do { try encoder.encode(part, message: message, into: &record) } catch { throw Failure(error.description) }
   }
 
   /// Data frames write a column that has gaps as `3.0`.

@@ -50,8 +50,14 @@ struct DecodingOptions: ParsableArguments {
   @OptionGroup var registry: RegistryOptions
   @Flag(help: "Leave the bytes as they are, although a registry is set.") var noSchema: Bool = false
 
-  func decoder(_ options: ClientOptions) throws -> RecordDecoder? {
-    self.noSchema ? nil : try self.registry.optionalClient(options).map { RecordDecoder($0) { StandardError.notice("Warning: \($0)") } }
+  @Flag(help: "Leave the keys as they are. A binary number can look like a schema ID.") var rawKeys: Bool = false
+
+  func decoder(_ options: ClientOptions, failsInOutage: Bool) throws -> RecordDecoder? {
+    self.noSchema
+      ? nil
+      : try self.registry.optionalClient(options).map {
+        RecordDecoder($0, skipsKeys: self.rawKeys, failsInOutage: failsInOutage) { StandardError.notice("Warning: \($0)") }
+      }
   }
 }
 
@@ -79,8 +85,11 @@ struct EncodingOptions: ParsableArguments {
       let registry = try self.needsValue || self.needsKey ? source.client(options) : source.optionalClient(options)
     else { return (nil, nil) }
     let (keySubject, subject): (String, String) = (self.keySubject ?? topic + "-key", self.subject ?? topic + "-value")
-    let key: RecordEncoder? = try await RecordEncoder(
-      registry, subject: keySubject, isKey: true, message: self.keyMessage, usesHeader: self.schemaHeader)
+    let key: RecordEncoder? =
+      self.common.rawKeys && !self.needsKey
+      ? nil
+      : try await RecordEncoder(
+        registry, subject: keySubject, isKey: true, message: self.keyMessage, usesHeader: self.schemaHeader)
     let value: RecordEncoder? = try await RecordEncoder(
       registry, subject: subject, isKey: false, version: self.schemaVersion, message: self.message, usesHeader: self.schemaHeader)
     if key == nil, self.needsKey { throw CommandFailure("subject '\(keySubject)' does not exist; see `apus schema list`") }

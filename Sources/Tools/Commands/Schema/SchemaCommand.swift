@@ -104,6 +104,7 @@ struct SchemaConfig: AsyncParsableCommand {
   @Option(help: ArgumentHelp("BACKWARD, FORWARD or FULL, each also with _TRANSITIVE, or NONE.", valueName: "level")) var compatibility:
     String?
   @Option(help: "READWRITE, READONLY or IMPORT.") var mode: String?
+  @Flag(help: "Allow IMPORT although subjects exist.") var force: Bool = false
   @OptionGroup var target: SchemaTarget
 
   /// An unset shell variable must not change the whole registry.
@@ -113,10 +114,14 @@ struct SchemaConfig: AsyncParsableCommand {
     let (registry, scope): (RegistryClient, [String]) = (try self.target.registry(), self.subject.map { [$0] } ?? [])
     var shown: [(String, JSONValue)] = []
     for (path, name, value) in [("config", "compatibility", self.compatibility), ("mode", "mode", self.mode)] {
-      if let value { _ = try await registry.call("PUT", [path] + scope, body: .object([(name, .string(value.uppercased()))])) }
+      if let value {
+        _ = try await registry.call(
+          "PUT", [path] + scope, query: self.force ? "force=true" : "", body: .object([(name, .string(value.uppercased()))]))
+      }
       let current: JSONValue = try await registry.call("GET", [path] + scope, query: "defaultToGlobal=true")
       shown.append((name, current[name] ?? current[name + "Level"] ?? .null))
     }
+    if let subject, (try? await registry.version(nil, of: subject)) == nil { StandardError.line("Note: subject \(subject) has no schema.") }
     self.target.print(.object(shown), or: shown.map { "\($0)=\($1.stringValue ?? "")" })
   }
 }

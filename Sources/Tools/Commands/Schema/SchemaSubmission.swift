@@ -26,6 +26,9 @@ struct SchemaSubmission: ParsableArguments {
     if name.hasSuffix(".avsc") || ["record", "enum", "fixed"].contains(json?["type"]?.stringValue) { return .avro }
     if name.hasSuffix(".proto") || json == nil && text.contains("message ") { return .protobuf }
     if json?["$schema"] != nil || json?["properties"] != nil || json?["type"] == "object" { return .json }
+    if text.first(where: { !$0.isWhitespace }) == "{" {
+      do { _ = try JSONParser.parse(text) } catch { throw CommandFailure("\(self.file) is not valid JSON: \(error)") }
+    }
     throw ValidationError("Cannot tell the format of \(self.file). Specify --type.")
   }
 

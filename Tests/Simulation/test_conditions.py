@@ -22,6 +22,13 @@ REGRESSIONS = [
 ] + [
     # A topic was deleted while its replica moved to another log directory.
     (9304402, "--seconds 75 --load mixed --faults all --conditions log-dirs,leader-policy,mistakes,share-groups,tiered-storage"),
+] + [
+    # A tiered partition never got a record. In the last, retention moved a leader's log start beyond its high watermark.
+    (seed, "--seconds 75 --load mixed --faults all --conditions log-dirs,retention,security,mistakes,tiered-storage,telemetry,mirror")
+    for seed in (9304570, 9304571, 9304595)
+] + [
+    # The growth of a standby's offsets topic was canceled.
+    (23, "--seconds 40 --faults all --load mixed --conditions mirror"),
 ]
 
 

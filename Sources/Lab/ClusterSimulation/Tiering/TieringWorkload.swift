@@ -54,6 +54,12 @@ struct TieringWorkload {
     // A partition that is still empty after an unclean election needs the store to resume.
     self.cluster.probe.connect()
     guard self.settle({ self.unreadable() }), self.simulation.probeWrites("after the faults") else { return }
+    // The probes do not write to the transactions' topic.
+    for name in self.cluster.transactions.partitions where self.registration(of: name)?.uncleanLeaderEpoch ?? .unknown != .unknown {
+      guard self.cluster.brokers.allSatisfy({ $0.logs.read(name, durable: false).endOffset == .zero }) else { continue }
+      for replayer in self.replayers { replayer.stop() }
+      return
+    }
     self.cluster.board.record(.fault("the store is unavailable"), .plan)
     self.check.bucket.setOutage(.unavailable)
     defer { self.check.bucket.setOutage(nil) }

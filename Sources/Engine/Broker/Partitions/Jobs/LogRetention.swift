@@ -39,7 +39,9 @@ struct LogRetention<Env: Environment>: Sendable {
   /// The total retention of a tiered log: moves the log start offset, after which objects and segments are deleted. Blocks.
   func expire(before offset: Offset) {
     let start: Offset? = self.partition.stepWithAttachedLog { state, effects in
-      let target: Offset = min(offset, max(state.highWatermark, state.log.localLogStartOffset))
+      // After a restart, the high watermark can be below the local segments. A leader's log start waits for it.
+      let limit: Offset = state.role == .leader ? state.highWatermark : max(state.highWatermark, state.log.localLogStartOffset)
+      let target: Offset = min(offset, limit)
       guard target > state.log.logStartOffset, (try? state.log.advanceLogStart(to: target)) != nil else { return nil }
       self.noteLogStart(&state, &effects)
       return target

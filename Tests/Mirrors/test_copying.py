@@ -234,3 +234,12 @@ def test_mistakes_change_nothing(mirror, topic):
     assert "no authorizer" in mirror.run("alter", "--acls", check=False).stderr
     write(mirror.copy, topic, "c")
     assert values(mirror.copy, topic) == ["b", "c"]
+
+
+def test_a_pause_that_outlasts_the_tombstones_is_a_problem(mirror, topic):
+    create(mirror.source, topic, "cleanup.policy=compact", "delete.retention.ms=100")
+    mirror.source.apus("produce", topic, "--json", input='{"key": "k", "payload": "v"}')
+    caught_up(mirror.create(topic), topic)
+    mirror.run("pause")
+    mirror.source.apus("produce", topic, "--json", input='{"key": "k"}')
+    mirror.wait_for_problem("above delete.retention.ms")

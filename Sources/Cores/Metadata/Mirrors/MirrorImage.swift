@@ -63,6 +63,12 @@ public struct MirroredTopic: Sendable, Hashable {
   /// When two topics were promoted from each other, the one that was promoted last has the newer records.
   public func wasPromoted(after other: KafkaUUID, copyEpoch: Int32) -> Bool { self.sourceTopicID == other && self.copyEpoch >= copyEpoch }
 
+  /// The source's compaction removes tombstones of this age.
+  public func canMissTombstones(lagMs: Int64) -> Bool {
+    self.sourceConfigs[Keys.topic.cleanupPolicy.name]?.contains("compact") == true
+      && lagMs > self.sourceConfigs[Keys.topic.deleteRetentionMs.name].flatMap { Int64($0) } ?? .max
+  }
+
   public subscript(id: PartitionID) -> MirroredPartition {
     get { self.partitions.indices.contains(Int(id.rawValue)) ? self.partitions[Int(id.rawValue)] : MirroredPartition() }
     set {

@@ -75,11 +75,19 @@ final class MirrorManager<Env: Environment>: Sendable {
       guard let task = self.task(link.id) else { continue }
       task.describe(into: &response.mirrors[response.mirrors.count - 1])
       let reversed: Set<String> = task.reversedTopics
+      var stale: Set<String> = []
       for copier in task.fetcher.machine.partitions {
         guard var row = self.row(copier) else { continue }
         if reversed.contains(copier.assignment.name.topic) { row.lagRecords = -1 }
         rows[copier.assignment.key.topicID, default: []].append(row)
+        if !row.isCopying, row.highWatermark > 0, image.mirrors[copier.assignment.key.topicID]?.canMissTombstones(lagMs: row.lagMs) == true
+        {
+          stale.insert(copier.assignment.name.topic)
+        }
       }
+      if stale.isEmpty { continue }
+      response.mirrors[response.mirrors.count - 1].problems.append(
+        "The lag of \(TopicPlan.list(stale.ordered())) is above delete.retention.ms, so deleted keys can remain here")
     }
     response.topics = image.mirrors.topics.compactMap { mirrored in
       guard let topic = image.topic(mirrored.topicID) else { return nil }

@@ -160,6 +160,8 @@ def test_the_nodes_of_a_compose_file_are_one_cluster(contain, file, network):
             environment = {key: value.replace(f"{other}:", f"{address}:") for key, value in environment.items()}
         environment["APUS_LISTENERS"] = environment["APUS_LISTENERS"].replace("://:", f"://{addresses[name]}:")
         environment["APUS_HTTP_LISTENER"] = addresses[name] + image_environment()["APUS_HTTP_LISTENER"]
+        if registry := environment.get("APUS_SCHEMA_REGISTRY_LISTENER"):
+            environment["APUS_SCHEMA_REGISTRY_LISTENER"] = addresses[name] + registry
         service["container"] = contain({**environment, "APUS_BOOTSTRAP": f"{addresses[name]}:19092"})
     brokers = {name: service for name, service in nodes.items() if "broker" in service["environment"]["APUS_PROCESS_ROLES"]}
     for service in nodes.values():
@@ -192,6 +194,7 @@ def test_the_secured_overlay_is_one_cluster(contain, tmp_path):
         merged = base[address]["environment"] | overlay[address]["environment"]
         environment = {key: str(value).replace("://:", f"://{address}:") for key, value in merged.items() if key.startswith("APUS_")}
         environment |= {"APUS_HTTP_LISTENER": f"{address}:9644", "APUS_BOOTSTRAP": f"{address}:19092"}
+        environment["APUS_SCHEMA_REGISTRY_LISTENER"] = address + environment["APUS_SCHEMA_REGISTRY_LISTENER"]
         containers.append(contain(environment, overlay[address]["command"]))
     for container in containers:
         wait_until(container.wait_until_ready().is_healthy, "the health check passes")

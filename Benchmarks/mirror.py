@@ -125,10 +125,12 @@ def main() -> None:
             node.settings["listeners"] += f",FAR://127.0.0.1:{port}"
             node.settings["advertised.listeners"] = f"PLAINTEXT://{node.address},FAR://127.0.0.1:{far}"
         stack.enter_context(source)
+        # First, because the disk stays busy after a backlog is deleted.
+        delays = lag(source, directory, options.seconds)
         for partitions, factor, rounds in (1, 1, options.rounds), (12, 1, options.rounds), (12, 4, 1):
             lines.append(backlog(source, f"127.0.0.1:{far}", directory, partitions, options.records * factor, rounds))
             print(lines[-1], flush=True)
-        lines += ["", lag(source, directory, options.seconds)]
+        lines += ["", delays]
     print(lines[-1])
     options.output.write_text("\n".join(conditions.header("Mirroring", conditions.own_command(), root) + lines) + "\n")
 

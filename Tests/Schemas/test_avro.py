@@ -77,3 +77,8 @@ def test_compatibility_matches_apache_avro(codec):
         assert RULES.intersection(re.findall(r"\w+", " ".join(reasons))) == expected, (reader, writer)
         seen.update(expected or ["compatible"])
     assert all(seen[outcome] >= 5 for outcome in [*RULES, "compatible"]), seen
+
+
+def test_a_uuid_that_fastavro_could_not_read_is_rejected(codec):
+    with pytest.raises(codec.Rejected, match="a UUID"):
+        codec.encode("AVRO", '{"type": "string", "logicalType": "uuid"}', ['"no"'])

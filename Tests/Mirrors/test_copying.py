@@ -143,6 +143,15 @@ def test_groups_follow_unless_they_have_run_here(mirror, topic):
         assert mirror.status()["groupsWithOwnOffsets"] == ["g-committed", "g-reading"]
 
 
+def test_group_ids_outside_ascii_follow(mirror, topic):
+    create(mirror.source, topic)
+    write(mirror.source, topic, range(10))
+    caught_up(mirror.create(topic), topic)
+    for group in "facturación", "注文":
+        commit(mirror.source, group, topic, 7)
+        wait_until(lambda group=group: committed(mirror.copy, group, topic).offset == 7, "the offset follows")
+
+
 def test_a_paused_mirror_shows_its_lag(mirror, topic):
     create(mirror.source, topic)
     write(mirror.source, topic, range(3))

@@ -41,6 +41,14 @@ def test_patterns_agree_with_re(codec):
     assert_accepts(codec, schema, [[{"hit" if re.search(pattern, text) else "miss": text} for pattern in patterns] for text in texts])
 
 
+def test_a_negated_class_may_contain_a_negated_escape(codec):
+    schema = {"type": "string", "pattern": r"^[^\W\d]\w*$"}
+    assert_accepts(codec, schema, ["a", "_id9"])
+    for value in "9a", "-a", "é", "":
+        with pytest.raises(codec.Rejected, match=r"\$: pattern"):
+            assert_accepts(codec, schema, [value])
+
+
 def test_an_error_names_the_field_and_the_keyword(codec):
     with pytest.raises(codec.Rejected, match=r"\$\.ids\[1\]: maximum"):
         assert_accepts(codec, {"properties": {"ids": {"items": {"maximum": 2**70}}}}, [{"ids": [2**70, 2**70 + 1]}])

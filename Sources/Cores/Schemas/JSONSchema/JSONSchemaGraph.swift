@@ -119,10 +119,12 @@ struct JSONSchemaName: Hashable, Comparable, CustomStringConvertible {
 
 /// Limits the work of one operation. Reading 32 bytes counts as one step.
 struct JSONSchemaBudget {
-  private var bytesLeft: Int = SchemaLimits.stepsMax * 32
+  static var exceeded: SchemaError { SchemaError("too complex: the check needs more than \(SchemaLimits.stepsMax) steps") }
+
+  var bytesLeft: Int = SchemaLimits.stepsMax * 32
 
   mutating func spend(steps: Int = 0, bytes: Int = 0) throws(SchemaError) {
     self.bytesLeft -= steps * 32 + bytes
-    if self.bytesLeft < 0 { throw SchemaError("too complex: the check needs more than \(SchemaLimits.stepsMax) steps") }
+    if self.bytesLeft < 0 { throw Self.exceeded }
   }
 }

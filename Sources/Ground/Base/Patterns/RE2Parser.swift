@@ -1,7 +1,6 @@
-/// Reads the text of a `TopicPattern`.
-struct TopicPatternParser {
-  typealias Node = TopicPattern.Node
-  typealias Malformed = TopicPattern.Malformed
+/// Reads a regular expression in the syntax of RE2.
+struct RE2Parser {
+  typealias Node = RE2Compiler.Node
 
   private let text: [Unicode.Scalar]
   private(set) var position = 0
@@ -34,14 +33,14 @@ struct TopicPatternParser {
     return nil
   }
 
-  mutating func choice(depth: Int) throws(Malformed) -> Node {
-    guard depth < TopicPattern.depthMax else { throw Malformed(reason: "its groups are nested too deeply") }
+  mutating func choice(depth: Int) throws(PatternError) -> Node {
+    guard depth < RE2Compiler.depthMax else { throw .unsupported("its groups are nested too deeply") }
     var nodes = [try self.sequence(depth: depth)]
     while self.take("|") { nodes.append(try self.sequence(depth: depth)) }
     return nodes.count == 1 ? nodes[0] : .choice(nodes)
   }
 
-  private mutating func sequence(depth: Int) throws(Malformed) -> Node {
+  private mutating func sequence(depth: Int) throws(PatternError) -> Node {
     var nodes: [Node] = []
     while let next = self.next {
       if !self.isQuoted, next == "|" || next == ")" { break }
@@ -52,14 +51,14 @@ struct TopicPatternParser {
       var node: Node
       if self.isQuoted {
         self.position += 1
-        node = self.node(AsciiSet(next))
+        node = self.node(ScalarSet(next))
         if self.take("\\E") { self.isQuoted = false }
       } else {
         node = try self.atom(depth: depth)
       }
       if !self.isQuoted, let (least, most) = try self.count() {
         node = .repeated(node, atLeast: least, atMost: most)
-        guard try self.count() == nil else { throw Malformed(reason: "nested repetition operator") }
+        guard try self.count() == nil else { throw .malformed("nested repetition operator") }
       }
       nodes.append(node)
     }
@@ -67,7 +66,7 @@ struct TopicPatternParser {
   }
 
   /// How often what is before may come; nil where that is not said.
-  private mutating func count() throws(Malformed) -> (Int, Int?)? {
+  private mutating func count() throws(PatternError) -> (Int, Int?)? {
     defer {
       // A name matches as a whole or not at all: how greedily does not matter.
       _ = self.next == "?" && self.position > 0 && ["*", "+", "?", "}"].contains(self.text[self.position - 1]) ? self.take("?") : false
@@ -86,7 +85,7 @@ struct TopicPatternParser {
       self.position = start
       return nil
     }
-    guard least <= 1_000, most ?? 0 <= 1_000, most ?? least >= least else { throw Malformed(reason: "repetition count out of range") }
+    guard least <= 1_000, most ?? 0 <= 1_000, most ?? least >= least else { throw .malformed("repetition count out of range") }
     return (least, most)
   }
 
@@ -99,7 +98,7 @@ struct TopicPatternParser {
     return value
   }
 
-  private mutating func atom(depth: Int) throws(Malformed) -> Node {
+  private mutating func atom(depth: Int) throws(PatternError) -> Node {
     let character = self.text[self.position]
     self.position += 1
     switch character {
@@ -108,26 +107,26 @@ struct TopicPatternParser {
     case ".": return .character(.all)
     case "^": return .start
     case "$": return .end
-    case "*", "+", "?": throw Malformed(reason: "nothing to repeat before \(character)")
+    case "*", "+", "?": throw .malformed("nothing to repeat before \(character)")
     case "\\":
       if self.take("b") { return .boundary(true) }
       if self.take("B") { return .boundary(false) }
       if self.take("A") { return .start }
       if self.take("z") { return .end }
       return self.node(try self.escaped())
-    default: return self.node(AsciiSet(character))
+    default: return self.node(ScalarSet(character))
     }
   }
 
-  private func node(_ set: AsciiSet) -> Node { .character(self.ignoresCase ? set.ignoringCase : set) }
+  private func node(_ set: ScalarSet) -> Node { .character(self.ignoresCase ? set.ignoringCase : set) }
 
-  private mutating func group(depth: Int) throws(Malformed) -> Node {
+  private mutating func group(depth: Int) throws(PatternError) -> Node {
     let outer = self.ignoresCase
     if self.take("?") {
       if self.take("P<") || self.take("<") {
         // What a name stands for nobody asks.
-        guard let name = self.take(upTo: ">"), !name.isEmpty, name.utf8.allSatisfy(AsciiSet.words.contains) else {
-          throw Malformed(reason: "invalid group name")
+        guard let name = self.take(upTo: ">"), !name.isEmpty, name.utf8.allSatisfy({ ScalarSet.words.hasInRanges(UInt32($0)) }) else {
+          throw .malformed("invalid group name")
         }
       } else if try self.flags() {
         return .empty
@@ -135,12 +134,12 @@ struct TopicPatternParser {
     }
     defer { self.ignoresCase = outer }
     let node = try self.choice(depth: depth + 1)
-    guard self.take(")") else { throw Malformed(reason: "missing closing )") }
+    guard self.take(")") else { throw .malformed("missing closing )") }
     return node
   }
 
   /// `i:` of `(?i:...)`, or `i)` of `(?i)`, which holds for the rest of the group around it. Whether it was the latter.
-  private mutating func flags() throws(Malformed) -> Bool {
+  private mutating func flags() throws(PatternError) -> Bool {
     var isOn = true
     while let flag = self.next {
       self.position += 1
@@ -151,47 +150,45 @@ struct TopicPatternParser {
       case "-" where isOn: isOn = false
       case ":": return false
       case ")": return true
-      default: throw Malformed(reason: "unsupported syntax after (?")
+      default: throw .malformed("unsupported syntax after (?")
       }
     }
-    throw Malformed(reason: "missing closing )")
+    throw .malformed("missing closing )")
   }
 
-  private mutating func escaped() throws(Malformed) -> AsciiSet {
-    guard let character = self.next else { throw Malformed(reason: "trailing backslash") }
+  private mutating func escaped() throws(PatternError) -> ScalarSet {
+    guard let character = self.next else { throw .malformed("trailing backslash") }
     self.position += 1
     switch character {
     case "d": return .digits
     case "w": return .words
     case "s": return .spaces
-    case "D": return AsciiSet.digits.inverted
-    case "W": return AsciiSet.words.inverted
-    case "S": return AsciiSet.spaces.inverted
-    case "a": return AsciiSet("\u{07}")
-    case "f": return AsciiSet("\u{0C}")
-    case "t": return AsciiSet("\t")
-    case "n": return AsciiSet("\n")
-    case "r": return AsciiSet("\r")
-    case "v": return AsciiSet("\u{0B}")
+    case "D": return ScalarSet.digits.inverted
+    case "W": return ScalarSet.words.inverted
+    case "S": return ScalarSet.spaces.inverted
+    case "a": return ScalarSet("\u{07}")
+    case "f": return ScalarSet("\u{0C}")
+    case "t": return ScalarSet("\t")
+    case "n": return ScalarSet("\n")
+    case "r": return ScalarSet("\r")
+    case "v": return ScalarSet("\u{0B}")
     case "x":
       let isLong = self.take("{")
       let digits = isLong ? self.take(upTo: "}") : self.take(2)
-      guard let digits, let value = UInt32(digits, radix: 16), value <= 0x10FFFF else {
-        throw Malformed(reason: "invalid hexadecimal number after \\x")
+      guard let digits, let value = UInt32(digits, radix: 16), value <= ScalarSet.valueMax else {
+        throw .malformed("invalid hexadecimal number after \\x")
       }
-      var set = AsciiSet()
-      set.insert(value)
-      return set
+      return ScalarSet(ranges: [value...value])
     case "p", "P":
       let isLong = self.take("{")
       var name = (isLong ? self.take(upTo: "}") : self.take(1)) ?? ""
       let isInverted = (character == "P") != (name.hasPrefix("^"))
       if name.hasPrefix("^") { name.removeFirst() }
-      guard let set = AsciiSet(unicodeClass: name) else { throw Malformed(reason: "the class \\\(character){\(name)} is not supported") }
+      guard let set = ScalarSet(unicodeClass: name) else { throw .malformed("the class \\\(character){\(name)} is not supported") }
       return isInverted ? set.inverted : set
     case _ where character.properties.isAlphabetic || character.properties.numericType != nil:
-      throw Malformed(reason: "\\\(character) is not supported")
-    default: return AsciiSet(character)
+      throw .malformed("\\\(character) is not supported")
+    default: return ScalarSet(character)
     }
   }
 
@@ -202,21 +199,18 @@ struct TopicPatternParser {
   }
 
   /// What comes next between brackets. Only a single character has a value, and can begin or end a range.
-  private mutating func classMember() throws(Malformed) -> (set: AsciiSet, value: UInt32?) {
+  private mutating func classMember() throws(PatternError) -> (set: ScalarSet, value: UInt32?) {
     let character = self.text[self.position]
     self.position += 1
-    guard character == "\\" else { return (AsciiSet(character), character.value) }
+    guard character == "\\" else { return (ScalarSet(character), character.value) }
     let isClass = self.next.map { "dDsSwWpP".unicodeScalars.contains($0) } ?? false
     let set = try self.escaped()
-    if isClass { return (set, nil) }
-    // To a name all beyond ASCII are the same.
-    let value: UInt8 = (0..<128).first { set.contains($0) } ?? 128
-    return (set, UInt32(value))
+    return (set, isClass ? nil : set.ranges.first?.lowerBound)
   }
 
-  private mutating func characterClass() throws(Malformed) -> Node {
+  private mutating func characterClass() throws(PatternError) -> Node {
     let isInverted = self.take("^")
-    var set = AsciiSet()
+    var members: [ScalarSet] = []
     var isFirst = true
     while let next = self.next, next != "]" || isFirst {
       isFirst = false
@@ -224,21 +218,25 @@ struct TopicPatternParser {
         var name = self.take(upTo: ":]") ?? ""
         let isNot = name.hasPrefix("^")
         if isNot { name.removeFirst() }
-        guard let named = AsciiSet(posixClass: name) else { throw Malformed(reason: "the class [:\(name):] is not known") }
-        set.formUnion(isNot ? named.inverted : named)
+        guard let named = ScalarSet(posixClass: name) else { throw .malformed("the class [:\(name):] is not known") }
+        members.append(isNot ? named.inverted : named)
         continue
       }
       let (own, first) = try self.classMember()
-      set.formUnion(own)
+      members.append(own)
       guard let first, self.next == "-", self.position + 1 < self.text.count, self.text[self.position + 1] != "]" else { continue }
       self.position += 1
-      guard let last = try self.classMember().value, first <= last else {
-        throw Malformed(reason: "invalid character range at \(self.position)")
+      // Stored patterns may have a reversed range outside ASCII that begins with an escape. It matches only its first scalar.
+      let lastMin: UInt32 = next == "\\" ? min(first, 128) : first
+      guard let last = try self.classMember().value, last >= lastMin else {
+        throw .malformed("invalid character range at \(self.position)")
       }
-      if first < 128 { for value in first...min(last, 127) { set.insert(value) } }
+      if first <= last { members.append(ScalarSet(ranges: [first...last])) }
     }
-    guard self.take("]") else { throw Malformed(reason: "missing closing ]") }
+    guard self.take("]") else { throw .malformed("missing closing ]") }
+    var set: ScalarSet = ScalarSet(ranges: members.flatMap { $0.ranges }, categories: members.reduce(0) { $0 | $1.categories })
     if self.ignoresCase { set = set.ignoringCase }
-    return .character(isInverted ? set.inverted : set)
+    set.isNegated = isInverted
+    return .character(set)
   }
 }

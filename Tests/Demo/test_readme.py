@@ -82,7 +82,7 @@ def test_word_limit(page):
 
 def test_the_changelog_has_a_section_for_each_release():
     headings = re.findall(r"^## (.+)$", read("CHANGELOG.md"), re.MULTILINE)
-    assert headings[-2:] == ["0.1.0 (commit 4534aab)", "0.1.0 (commit 309f17b)"]
+    assert headings[-3:] == ["0.2.0 (commit 6e3d95bb)", "0.1.0 (commit 4534aab)", "0.1.0 (commit 309f17b)"]
 
 
 @pytest.mark.parametrize(("file", "pattern"), [

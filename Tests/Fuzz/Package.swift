@@ -54,7 +54,7 @@ let package = Package(
     .target(name: "AccessControl", dependencies: ["Base", "Model", hashTrees], path: "Sources/Cores/AccessControl", swiftSettings: common),
     .target(name: "ConfigCore", dependencies: ["Base", "Model", "AccessControl"],
       path: "Sources/Cores/ConfigCore", swiftSettings: common),
-    .target(name: "Protobuf", path: "Sources/Formats/Protobuf", swiftSettings: common),
+    .target(name: "Protobuf", dependencies: ["Base"], path: "Sources/Formats/Protobuf", swiftSettings: common),
     .target(name: "Schemas", dependencies: ["Base", "JSON", "Protobuf"], path: "Sources/Cores/Schemas", swiftSettings: common),
     .target(name: "Subjects", dependencies: ["Base", "Model", "JSON", "AccessControl", "Schemas"], path: "Sources/Cores/Subjects",
       swiftSettings: common),

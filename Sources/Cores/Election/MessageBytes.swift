@@ -1,3 +1,5 @@
+import Base
+
 /// The bytes of a message while it is written or read: integers of variable length, strings and lists behind their length.
 public struct MessageBytes: Hashable, Sendable {
   public private(set) var bytes: [UInt8]
@@ -52,16 +54,10 @@ public struct MessageBytes: Hashable, Sendable {
   }
 
   public mutating func readInteger<Value: FixedWidthInteger & SignedInteger>(as _: Value.Type = Value.self) throws(MessageError) -> Value {
-    var raw: UInt64 = 0
-    var shift: UInt64 = 0
-    while true {
-      let byte = try self.readByte()
-      if shift == 63, byte > 1 { throw .outOfRange }
-      raw |= UInt64(byte & 0x7F) << shift
-      if byte < 0x80 { break }
-      shift += 7
-      if shift > 63 { throw .outOfRange }
-    }
+    var rest: ArraySlice<UInt8> = self.bytes[self.position...]
+    let raw: UInt64
+    do { raw = try Varint.take(from: &rest, bitWidth: 64) } catch { throw error == .truncated ? .truncated : .outOfRange }
+    self.position = rest.startIndex
     guard let value = Value(exactly: Int64(bitPattern: raw >> 1) ^ -Int64(bitPattern: raw & 1)) else { throw .outOfRange }
     return value
   }

@@ -1,3 +1,5 @@
+import Base
+
 /// What Confluent's serializers put before a record, or into a header, to name its schema. Protobuf's message indexes follow it.
 public enum SchemaTag: Hashable, Sendable, CustomStringConvertible {
   case id(Int32)
@@ -54,13 +56,7 @@ public enum SchemaTag: Hashable, Sendable, CustomStringConvertible {
   /// They are a count and the indexes, as zigzag varints. A count of 0 stands for the first message.
   public static func takeMessageIndexes(from bytes: inout ArraySlice<UInt8>) throws(SchemaError) -> [Int] {
     func next(limit: Int) throws(SchemaError) -> Int {
-      var value: Int = 0
-      for shift in stride(from: 0, to: 28, by: 7) {
-        guard let byte = bytes.popFirst() else { break }
-        value |= Int(byte & 0x7F) << shift
-        if value & 1 == 1 || value >> 1 > limit { break }
-        if byte < 0x80 { return value >> 1 }
-      }
+      if let value: UInt64 = try? Varint.take(from: &bytes, bitWidth: 28), value & 1 == 0, value >> 1 <= limit { return Int(value >> 1) }
       throw SchemaError("the Protobuf message indexes are invalid")
     }
     var indexes: [Int] = []

@@ -1,3 +1,4 @@
+import Base
 import Logging
 import Model
 
@@ -79,7 +80,7 @@ public struct LogLine {
     let milliseconds = time.rawValue
     let day = Int64((Double(milliseconds) / 86_400_000).rounded(.down))
     let ofDay = milliseconds - day * 86_400_000
-    let date = Self.date(daysSince1970: day)
+    let date = CivilTime.date(days: day)
     self.append(date.year, 4)
     self.append("-")
     self.append(date.month, 2)
@@ -100,17 +101,5 @@ public struct LogLine {
     let digits = String(number)
     for _ in digits.utf8.count..<max(width, digits.utf8.count) { self.append("0") }
     self.append(digits)
-  }
-
-  /// The date of the proleptic Gregorian calendar, by counting in eras of 400 years that begin in March.
-  private static func date(daysSince1970: Int64) -> (year: Int64, month: Int64, day: Int64) {
-    let days = daysSince1970 + 719_468
-    let era = (days >= 0 ? days : days - 146_096) / 146_097
-    let ofEra = days - era * 146_097
-    let yearOfEra = (ofEra - ofEra / 1_460 + ofEra / 36_524 - ofEra / 146_096) / 365
-    let ofYear = ofEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-    let marchMonth = (5 * ofYear + 2) / 153
-    let month = marchMonth < 10 ? marchMonth + 3 : marchMonth - 9
-    return (yearOfEra + era * 400 + (month <= 2 ? 1 : 0), month, ofYear - (153 * marchMonth + 2) / 5 + 1)
   }
 }

@@ -1,3 +1,5 @@
+import Base
+
 /// Walks the fields of one Protocol Buffers message, without a schema. A nested message is the `bytes` of its field.
 public struct ProtobufReader {
   public struct Malformed: Error, Hashable, CustomStringConvertible {
@@ -62,12 +64,9 @@ public struct ProtobufReader {
   }
 
   private mutating func varint() throws(Malformed) -> UInt64 {
-    var value: UInt64 = 0
-    for shift in stride(from: 0, to: 64, by: 7) {
-      guard let byte = self.rest.popFirst() else { break }
-      value |= UInt64(byte & 0x7F) << shift
-      if byte < 0x80 { return value }
-    }
+    // Protocol Buffers allows ten full bytes, and ignores the excess bits.
+    if let value: UInt64 = try? Varint.take(from: &self.rest, bitWidth: 70) { return value }
+    self.rest = self.rest.dropFirst(Varint.maximumByteCount64)
     throw Malformed(description: "a varint is cut off or too long")
   }
 

@@ -1,3 +1,4 @@
+import Base
 import Model
 import NIOCore
 
@@ -121,17 +122,25 @@ extension WireReader {
   }
 
   private mutating func readVarint(_ field: StaticString, bits: UInt64) throws(WireError) -> UInt64 {
-    var value: UInt64 = 0
-    var shift: UInt64 = 0
-    while true {
-      let byte = UInt64(try self.readInteger(field, as: UInt8.self))
-      let digits = byte & 0x7F
-      // The last byte carries only the bits that the type has left: 4 of 32, 1 of 64.
-      guard shift < bits, bits - shift >= 7 || digits >> (bits - shift) == 0 else { throw .varintTooLong(self.place(field)) }
-      value |= digits << shift
-      if byte & 0x80 == 0 { return value }
-      shift += 7
+    let byteCountMax: Int = (Int(bits) + 6) / 7
+    var count: Int = 0
+    let value: UInt64? = self.buffer.withUnsafeReadableBytes {
+      try? Varint.read($0, at: &count, maximumByteCount: byteCountMax, bitWidth: bits)
     }
+    guard let value else { throw self.invalidVarint(field, bits: bits, byteCountMax: byteCountMax) }
+    self.buffer.moveReaderIndex(forwardBy: count)
+    return value
+  }
+
+  /// The error's position is after the first byte that does not fit the type, or at the end of the buffer.
+  @inline(never)
+  private mutating func invalidVarint(_ field: StaticString, bits: UInt64, byteCountMax: Int) -> WireError {
+    let last: UInt8 = self.buffer.getInteger(at: self.buffer.readerIndex + byteCountMax - 1, as: UInt8.self) ?? 0
+    let excess: UInt8 = (last & 0x7F) >> (bits % 7)
+    let count: Int = excess == 0 ? byteCountMax + 1 : byteCountMax
+    let isTruncated: Bool = count > self.remaining
+    self.buffer.moveReaderIndex(forwardBy: min(count, self.remaining))
+    return isTruncated ? self.truncated(field, needed: 1) : .varintTooLong(self.place(field))
   }
 }
 

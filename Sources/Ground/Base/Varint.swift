@@ -72,6 +72,18 @@ public enum Varint {
     throw .overlong
   }
 
+  /// Removes an unsigned value of up to `bitWidth` bits from the front of `bytes`; leaves them alone when it throws.
+  /// The width is at least 7. Bits beyond the 64th are dropped.
+  @inlinable
+  public static func take(from bytes: inout ArraySlice<UInt8>, bitWidth: Int) throws(VarintError) -> UInt64 {
+    var count: Int = 0
+    let value: UInt64 = try bytes.withUnsafeBufferPointer { (buffer: UnsafeBufferPointer<UInt8>) throws(VarintError) -> UInt64 in
+      try Self.read(UnsafeRawBufferPointer(buffer), at: &count, maximumByteCount: (bitWidth + 6) / 7, bitWidth: UInt64(bitWidth))
+    }
+    bytes = bytes[(bytes.startIndex + count)...]
+    return value
+  }
+
   // MARK: Writing
 
   /// How many bytes the unsigned value takes, 1 to 10.

@@ -1,3 +1,5 @@
+import Base
+
 /// A 128-bit identifier in Kafka's form: topic ids, directory ids, incarnation ids and (as text) cluster ids.
 ///
 /// Its text form is unpadded URL-safe base64 of the 16 bytes, 22 characters (`org.apache.kafka.common.Uuid`).
@@ -22,40 +24,18 @@ public struct KafkaUUID: Hashable, Sendable, Comparable, CustomStringConvertible
     }
   }
 
-  private static let alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_".utf8)
-
   public var description: String {
-    // 22 digits of 6 bits; the last carries 2 bits of the value and 4 bits of padding.
-    var text: [UInt8] = []
-    text.reserveCapacity(22)
-    for digit in 0..<22 { text.append(Self.alphabet[Int(self.bits(at: digit * 6))]) }
-    return String(decoding: text, as: UTF8.self)
-  }
-
-  /// The six bits that start `position` bits from the most significant end, zero-filled past the 128th.
-  private func bits(at position: Int) -> UInt64 {
-    var value: UInt64 = 0
-    for bit in position..<position + 6 {
-      let set: UInt64 = bit < 64 ? (self.high >> (63 - bit)) & 1 : bit < 128 ? (self.low >> (127 - bit)) & 1 : 0
-      value = value << 1 | set
-    }
-    return value
+    let value: UInt128 = UInt128(self.high) << 64 | UInt128(self.low)
+    return Base64Text.urlSafe((0..<16).map { (index: Int) -> UInt8 in UInt8(truncatingIfNeeded: value >> (120 - 8 * index)) })
   }
 
   /// Parses the text form; nil unless it is exactly 22 characters of URL-safe base64.
   public init?(_ text: some StringProtocol) {
-    let digits = Array(text.utf8)
-    guard digits.count == 22 else { return nil }
-    var (high, low): (UInt64, UInt64) = (0, 0)
-    for (index, digit) in digits.enumerated() {
-      guard let value = Self.alphabet.firstIndex(of: digit) else { return nil }
-      for bit in 0..<6 {
-        let position = index * 6 + bit
-        let set = UInt64((value >> (5 - bit)) & 1)
-        if position < 64 { high |= set << (63 - position) } else if position < 128 { low |= set << (127 - position) }
-      }
-    }
-    self.init(high: high, low: low)
+    guard text.utf8.count == 22, !text.utf8.contains(where: { "+/=".utf8.contains($0) }),
+      let bytes: [UInt8] = Base64Text.decode(String(text))
+    else { return nil }
+    let value: UInt128 = bytes.reduce(0) { $0 << 8 | UInt128($1) }
+    self.init(high: UInt64(value >> 64), low: UInt64(truncatingIfNeeded: value))
   }
 
   public static func < (a: KafkaUUID, b: KafkaUUID) -> Bool { (a.high, a.low) < (b.high, b.low) }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Base
 import KafkaClient
 
 /// A point in time: a date such as `2026-11-23 17:46:00 +0100` (UTC without a zone), an epoch timestamp, or a duration before now.
@@ -120,10 +121,10 @@ package struct TimeArgument: Hashable, Sendable {
       return value
     }
     let parts = match.output
-    let year = try number(parts.1, "year", 0...9999)
-    let month = try number(parts.2, "month", 1...12)
-    let day = try number(parts.3, "day of that month", 1...Self.dayCount(ofMonth: month, year: year))
-    let hours = Self.days(year: year, month: month, day: day) * 24 + (try number(parts.4, "hour", 0...23))
+    let year = Int64(try number(parts.1, "year", 0...9999))
+    let month = Int64(try number(parts.2, "month", 1...12))
+    let day = try number(parts.3, "day of that month", 1...Int(CivilTime.dayCount(year: year, month: month)))
+    let hours = Int(CivilTime.days(year: year, month: month, day: Int64(day))) * 24 + (try number(parts.4, "hour", 0...23))
     var minutes = hours * 60 + (try number(parts.5, "minute", 0...59))
     if let zone = parts.8, !["z", "utc", "gmt"].contains(zone) {
       // Without a time of day, the end of 2026-03-01-12 is more likely an hour than an offset.
@@ -136,35 +137,14 @@ package struct TimeArgument: Hashable, Sendable {
     return Int64(minutes * 60 + (try number(parts.6, "second", 0...60))) * 1000 + Self.milliseconds(fraction: parts.7)
   }
 
-  private static func dayCount(ofMonth month: Int, year: Int) -> Int {
-    let isLeap = (year % 4 == 0 && year % 100 != 0) || year % 400 == 0
-    return month == 2 ? (isLeap ? 29 : 28) : [4, 6, 9, 11].contains(month) ? 30 : 31
-  }
-
-  /// Days from 1970-01-01 in the Gregorian calendar, counted in eras of 400 years that begin in March.
-  private static func days(year: Int, month: Int, day: Int) -> Int {
-    let shifted = month <= 2 ? year - 1 : year
-    let era = (shifted >= 0 ? shifted : shifted - 399) / 400
-    let yearOfEra = shifted - era * 400
-    let dayOfYear = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1
-    return era * 146_097 + yearOfEra * 365 + yearOfEra / 4 - yearOfEra / 100 + dayOfYear - 719_468
-  }
-
   /// `2026-11-23T17:46:00.123Z`.
   package static func text(milliseconds: Int64) -> String {
     let days = Int(milliseconds.quotientAndFloor(dividingBy: 86_400_000))
     let rest = Int(milliseconds - Int64(days) * 86_400_000)
-    let z = days + 719_468
-    let era = (z >= 0 ? z : z - 146_096) / 146_097
-    let dayOfEra = z - era * 146_097
-    let yearOfEra = (dayOfEra - dayOfEra / 1460 + dayOfEra / 36524 - dayOfEra / 146_096) / 365
-    let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-    let shifted = (5 * dayOfYear + 2) / 153
-    let month = shifted < 10 ? shifted + 3 : shifted - 9
-    let year = yearOfEra + era * 400 + (month <= 2 ? 1 : 0)
+    let (year, month, day): (Int64, Int64, Int64) = CivilTime.date(days: Int64(days))
     func two(_ value: Int) -> String { value < 10 ? "0\(value)" : "\(value)" }
     let milli = rest % 1000
-    return "\(year)-\(two(month))-\(two(dayOfYear - (153 * shifted + 2) / 5 + 1))T\(two(rest / 3_600_000)):\(two(rest / 60000 % 60)):"
+    return "\(year)-\(two(Int(month)))-\(two(Int(day)))T\(two(rest / 3_600_000)):\(two(rest / 60000 % 60)):"
       + "\(two(rest / 1000 % 60)).\(milli < 100 ? "0" : "")\(two(milli))Z"
   }
 }

@@ -1,4 +1,5 @@
 import AccessControl
+import Base
 
 /// A SCRAM user from the configuration, in the syntax of `kafka-storage format --add-scram`.
 public struct InitialScramUser: Sendable, Hashable {
@@ -94,20 +95,13 @@ private struct ScramUserParser {
     return String(decoding: bytes, as: UTF8.self)
   }
 
-  /// The cores cannot import Foundation's decoder.
+  /// Accepts only the standard alphabet, with any padding.
   private func base64(_ name: String, _ fields: [String: String]) throws(ConfigError) -> Secret? {
     guard var digits = fields[name].map({ Array($0.utf8) }) else { return nil }
     while digits.last == UInt8(ascii: "=") { digits.removeLast() }
-    let alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
-    let values = digits.compactMap { alphabet.firstIndex(of: $0) }
-    guard !values.isEmpty, values.count == digits.count, values.count % 4 != 1 else { throw self.error("\(name) is not valid Base64") }
-    var (bytes, bits, bitCount) = ([UInt8](), 0, 0)
-    for value in values {
-      (bits, bitCount) = ((bits << 6 | value) & 0xFFFF, bitCount + 6)
-      if bitCount < 8 { continue }
-      bitCount -= 8
-      bytes.append(UInt8(truncatingIfNeeded: bits >> bitCount))
-    }
+    guard !digits.isEmpty, !digits.contains(where: { "-_".utf8.contains($0) }),
+      let bytes: [UInt8] = Base64Text.decode(String(decoding: digits, as: UTF8.self))
+    else { throw self.error("\(name) is not valid Base64") }
     return Secret(bytes: bytes)
   }
 }

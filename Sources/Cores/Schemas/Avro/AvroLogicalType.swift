@@ -1,3 +1,4 @@
+import Base
 import JSON
 
 /// How the value of a primitive or fixed type is shown.

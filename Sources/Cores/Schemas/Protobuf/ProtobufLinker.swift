@@ -1,3 +1,5 @@
+import Base
+
 /// Loads files in the order of their imports: declares and resolves their names, and builds the type table.
 struct ProtobufLinker: Sendable {
   /// Has the files that define options, which a schema may use without an import.

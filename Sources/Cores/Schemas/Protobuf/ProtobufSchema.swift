@@ -1,3 +1,4 @@
+import Base
 import JSON
 
 /// A Protocol Buffers file, from .proto text or from a base64 `FileDescriptorProto`.

@@ -1,9 +1,9 @@
 /// Base64 (RFC 4648).
-enum Base64Text {
+public enum Base64Text {
   private static let alphabet: [UInt8] = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
 
   /// The standard alphabet, with padding and without quotes.
-  static func append(_ bytes: UnsafeRawBufferPointer, to output: inout [UInt8]) {
+  public static func append(_ bytes: UnsafeRawBufferPointer, to output: inout [UInt8]) {
     let alphabet: [UInt8] = Self.alphabet
     for start in stride(from: 0, to: bytes.count, by: 3) {
       let count: Int = bytes.count - start
@@ -17,8 +17,21 @@ enum Base64Text {
     }
   }
 
+  /// The URL-safe alphabet, without padding.
+  public static func urlSafe(_ bytes: [UInt8]) -> String {
+    var text: [UInt8] = []
+    text.reserveCapacity(bytes.count / 3 * 4 + 4)
+    bytes.withUnsafeBytes { Self.append($0, to: &text) }
+    while text.last == UInt8(ascii: "=") { text.removeLast() }
+    for index in text.indices {
+      if text[index] == UInt8(ascii: "+") { text[index] = UInt8(ascii: "-") }
+      if text[index] == UInt8(ascii: "/") { text[index] = UInt8(ascii: "_") }
+    }
+    return String(decoding: text, as: UTF8.self)
+  }
+
   /// Accepts the standard and the URL-safe alphabet, with or without padding.
-  static func decode(_ text: String) -> [UInt8]? {
+  public static func decode(_ text: String) -> [UInt8]? {
     var bytes: [UInt8] = []
     var group: UInt32 = 0
     var bitCount: Int = 0

@@ -1,32 +1,53 @@
-/// ISO 8601 text in the proleptic Gregorian calendar, counted from 1970-01-01, without leap seconds. The text has no quotes.
-enum CivilTime {
-  static let secondsPerDay: Int64 = 86_400
+/// The proleptic Gregorian calendar and its ISO 8601 text, counted from 1970-01-01, without leap seconds. The text has no quotes.
+public enum CivilTime {
+  public static let secondsPerDay: Int64 = 86_400
   /// The years 1 to 9999.
-  static let days: ClosedRange<Int64> = -719_162...2_932_896
+  public static let days: ClosedRange<Int64> = -719_162...2_932_896
   /// The years 1 to 9999.
-  static let seconds: ClosedRange<Int64> = -62_135_596_800...253_402_300_799
+  public static let seconds: ClosedRange<Int64> = -62_135_596_800...253_402_300_799
+
+  /// The date that is `days` after 1970-01-01. Its year may be outside 1 to 9999.
+  public static func date(days: Int64) -> (year: Int64, month: Int64, day: Int64) {
+    // Years start in March here, so that a leap day is the last day. An era has 400 years.
+    let shifted: Int64 = days + 719_468
+    let era: Int64 = (shifted >= 0 ? shifted : shifted - 146_096) / 146_097
+    let dayOfEra: Int64 = shifted - era * 146_097
+    let leapDays: Int64 = dayOfEra / 1_460 - dayOfEra / 36_524 + dayOfEra / 146_096
+    let yearOfEra: Int64 = (dayOfEra - leapDays) / 365
+    let dayOfYear: Int64 = dayOfEra - Self.start(yearOfEra: yearOfEra)
+    let month: Int64 = (5 * dayOfYear + 2) / 153
+    let year: Int64 = era * 400 + yearOfEra + month / 10
+    return (year, (month + 2) % 12 + 1, dayOfYear - Self.start(monthFromMarch: month) + 1)
+  }
+
+  /// The days from 1970-01-01 to a date. Month 13 is January of the next year.
+  public static func days(year: Int64, month: Int64, day: Int64) -> Int64 {
+    let shifted: Int64 = month < 3 ? year - 1 : year
+    let era: Int64 = (shifted >= 0 ? shifted : shifted - 399) / 400
+    let yearStart: Int64 = era * 146_097 + Self.start(yearOfEra: shifted - era * 400)
+    let monthStart: Int64 = Self.start(monthFromMarch: (month + 9) % 12)
+    return yearStart + monthStart + day - 719_469
+  }
+
+  public static func dayCount(year: Int64, month: Int64) -> Int64 {
+    Self.days(year: year, month: month + 1, day: 1) - Self.days(year: year, month: month, day: 1)
+  }
+
+  private static func start(yearOfEra year: Int64) -> Int64 { 365 * year + year / 4 - year / 100 }
+  private static func start(monthFromMarch month: Int64) -> Int64 { (153 * month + 2) / 5 }
 
   /// `2024-02-29`. The caller checks the value against `days`.
-  static func appendDate(days: Int64, to output: inout [UInt8]) {
-    // Years start in March here, so that a leap day is the last day. An era has 400 years.
-    let shifted: UInt32 = UInt32(truncatingIfNeeded: days &+ 719_468)
-    let dayOfEra: UInt32 = shifted % 146_097
-    let leapDays: UInt32 = dayOfEra / 1_460 - dayOfEra / 36_524 + dayOfEra / 146_096
-    let yearOfEra: UInt32 = (dayOfEra - leapDays) / 365
-    let yearStart: UInt32 = 365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100
-    let dayOfYear: UInt32 = dayOfEra - yearStart
-    let month: UInt32 = (5 * dayOfYear + 2) / 153
-    let monthStart: UInt32 = (153 * month + 2) / 5
-    let year: UInt32 = shifted / 146_097 * 400 + yearOfEra + month / 10
-    Self.append(year, width: 4, to: &output)
+  public static func appendDate(days: Int64, to output: inout [UInt8]) {
+    let (year, month, day): (Int64, Int64, Int64) = Self.date(days: days)
+    Self.append(UInt32(truncatingIfNeeded: year), width: 4, to: &output)
     output.append(UInt8(ascii: "-"))
-    Self.append((month + 2) % 12 + 1, width: 2, to: &output)
+    Self.append(UInt32(month), width: 2, to: &output)
     output.append(UInt8(ascii: "-"))
-    Self.append(dayOfYear - monthStart + 1, width: 2, to: &output)
+    Self.append(UInt32(day), width: 2, to: &output)
   }
 
   /// `23:59:59.250`, from the seconds since midnight.
-  static func appendTime(seconds: Int64, nanoseconds: Int64, fractionDigits: Int? = nil, to output: inout [UInt8]) {
+  public static func appendTime(seconds: Int64, nanoseconds: Int64, fractionDigits: Int? = nil, to output: inout [UInt8]) {
     let seconds: UInt32 = UInt32(truncatingIfNeeded: seconds)
     Self.append(seconds / 3_600, width: 2, to: &output)
     output.append(UInt8(ascii: ":"))
@@ -37,7 +58,7 @@ enum CivilTime {
   }
 
   /// `2024-02-29T23:59:59.250`, without a zone. The caller checks the value against `seconds`.
-  static func appendTimestamp(seconds: Int64, nanoseconds: Int64, fractionDigits: Int? = nil, to output: inout [UInt8]) {
+  public static func appendTimestamp(seconds: Int64, nanoseconds: Int64, fractionDigits: Int? = nil, to output: inout [UInt8]) {
     let rest: Int64 = seconds % Self.secondsPerDay
     Self.appendDate(days: seconds / Self.secondsPerDay - (rest < 0 ? 1 : 0), to: &output)
     output.append(UInt8(ascii: "T"))
@@ -46,7 +67,7 @@ enum CivilTime {
   }
 
   /// `.250`, with 0, 3, 6 or 9 digits. The default is the fewest that lose nothing.
-  static func appendFraction(nanoseconds: Int64, digits: Int? = nil, to output: inout [UInt8]) {
+  public static func appendFraction(nanoseconds: Int64, digits: Int? = nil, to output: inout [UInt8]) {
     let value: UInt32 = UInt32(truncatingIfNeeded: nanoseconds)
     let width: Int = digits ?? (value == 0 ? 0 : value.isMultiple(of: 1_000_000) ? 3 : value.isMultiple(of: 1_000) ? 6 : 9)
     guard width > 0 else { return }
@@ -56,21 +77,21 @@ enum CivilTime {
   }
 
   /// The days of `2024-02-29`.
-  static func parseDate(_ text: String) -> Int64? {
+  public static func parseDate(_ text: String) -> Int64? {
     var scanner: Scanner = Scanner(text)
     guard let days: Int64 = scanner.date(), scanner.rest.isEmpty else { return nil }
     return days
   }
 
   /// The time since midnight of `23:59:59.25`.
-  static func parseTime(_ text: String) -> (seconds: Int64, nanoseconds: Int64)? {
+  public static func parseTime(_ text: String) -> (seconds: Int64, nanoseconds: Int64)? {
     var scanner: Scanner = Scanner(text)
     guard let time: (Int64, Int64) = scanner.time(), scanner.rest.isEmpty else { return nil }
     return time
   }
 
   /// RFC 3339 with an optional zone. The result is in UTC and within `seconds`.
-  static func parseTimestamp(_ text: String) -> (seconds: Int64, nanoseconds: Int64, hasZone: Bool)? {
+  public static func parseTimestamp(_ text: String) -> (seconds: Int64, nanoseconds: Int64, hasZone: Bool)? {
     var scanner: Scanner = Scanner(text)
     guard let days: Int64 = scanner.date(), scanner.take("T") || scanner.take("t"),
       let time: (seconds: Int64, nanoseconds: Int64) = scanner.time()
@@ -116,16 +137,7 @@ enum CivilTime {
       guard let year: Int64 = self.number(width: 4, in: 1...9_999), self.take("-"),
         let month: Int64 = self.number(width: 2, in: 1...12), self.take("-"), let day: Int64 = self.number(width: 2, in: 1...31)
       else { return nil }
-      let days: Int64 = Self.firstDay(year: year, month: month) + day - 1
-      return days < Self.firstDay(year: year, month: month + 1) ? days : nil
-    }
-
-    static func firstDay(year: Int64, month: Int64) -> Int64 {
-      let years: Int64 = month < 3 ? year - 1 : year
-      let months: Int64 = (month + 9) % 12
-      let leapDays: Int64 = years / 4 - years / 100 + years / 400
-      let dayOfYear: Int64 = (153 * months + 2) / 5
-      return years * 365 + leapDays + dayOfYear - 719_468
+      return day <= CivilTime.dayCount(year: year, month: month) ? CivilTime.days(year: year, month: month, day: day) : nil
     }
 
     mutating func hoursAndMinutes() -> Int64? {

@@ -103,7 +103,7 @@ let package = Package(
     .target(name: "Shares", dependencies: ["Base", "Model", "AccessControl", orderedCollections],
       path: "Sources/Cores/Shares", swiftSettings: core + mutants),
     .target(name: "LogCore", dependencies: ["Base", "Model"], path: "Sources/Cores/LogCore", swiftSettings: core + mutants),
-    .target(name: "Protobuf", path: "Sources/Formats/Protobuf", swiftSettings: common),
+    .target(name: "Protobuf", dependencies: ["Base"], path: "Sources/Formats/Protobuf", swiftSettings: common),
     .target(name: "Telemetry", dependencies: ["Base", "Model", "Protobuf", "AccessControl", "ConfigCore"],
       path: "Sources/Cores/Telemetry", swiftSettings: core),
     .target(name: "Tiering", dependencies: ["Base", "Model", "LogCore"], path: "Sources/Cores/Tiering", swiftSettings: core + mutants),

@@ -111,7 +111,7 @@ private func logs() {
 /// A log in a directory of its own.
 private struct LogBench {
   private let path: String
-  private var log: PartitionLog<PosixDisk>
+  private var log: PartitionLog
   private let now = Timestamp(1_700_000_000_000)
 
   init() throws {

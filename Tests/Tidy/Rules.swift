@@ -6,7 +6,6 @@ enum Rules {
     Rule(name: "no order of a hashed collection leaks from a core", check: Self.hashedLoops),
     Rule(name: "unchecked Sendable only at the edges", check: Self.uncheckedSendable),
     Rule(name: "no lock around a bare closure", check: Self.lockedClosures),
-    Rule(name: "the engine is specialized", check: Self.unspecialized),
     Rule(name: "the libraries behind the commands do not print", check: Self.printing),
     Rule(name: "no part holds or extends a whole node", check: Self.wholeNode),
     Rule(name: "files and lines keep their size", check: Self.sizes),
@@ -92,21 +91,11 @@ enum Rules {
     }
   }
 
-  /// Other modules do not get the body of a generic function that holds a key path to a computed property, or sorts as the standard library
-  /// does. It then runs with its types looked up at run time, and so does all that it calls.
-  static func unspecialized(_ file: SourceText) -> [Offence] {
-    guard file.layer == "Engine" else { return [] }
-    let keyPath = #/(?:[mM]ap|filter|contains|allSatisfy|first)\((?:\w+:\s*)?\\\.[a-zA-Z]\w*/#
-    let sorting = #/\.sort(?:ed)?(?:\(\)|\(by:|\s*\{)/#
-    return file.offences(in: file.code, matching: keyPath, hints: ["\\."]) { "\($0): write a closure instead of the key path" }
-      + file.offences(in: file.code, matching: sorting, hints: [".sort"]) { "\($0): use Base's `ordered`" }
-  }
-
   /// A part that can reach an assembly can reach all the other parts. An extension in another file needs the owner's state not private.
   static func wholeNode(_ file: SourceText) -> [Offence] {
     guard file.target == "Broker", !file.path.hasSuffix("/Broker.swift") else { return [] }
     let pattern = #/
-      \b(?:let|var) \s+ \w+ : \s* (?: Broker|BrokerServer|ControllerServer|SharedServer ) <
+      \b(?:let|var) \s+ \w+ : \s* (?: Broker|BrokerServer|ControllerServer|SharedServer ) \b (?! \. )
       | ^extension \s+ (?: Broker | \w+(?: Server|Manager|Apis? ) ) \b
       /#.wordBoundaryKind(.simple)
     return file.offences(in: file.code, matching: pattern) { "\($0): add a type, and pass it only the parts that it uses" }

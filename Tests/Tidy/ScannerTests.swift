@@ -68,22 +68,12 @@ import Testing
     #expect(Rules.printing(self.file("StandardError.line(a)", path: "Sources/Tools/Commands/X.swift")).isEmpty)
   }
 
-  @Test func unspecialized() {
-    let engine = "Sources/Engine/Broker/X.swift"
-    #expect(Rules.unspecialized(self.file("let a = b.map(\\.name)", path: engine)).count == 1)
-    #expect(Rules.unspecialized(self.file("if a.contains(where: \\.isOpen) {", path: engine)).count == 1)
-    #expect(Rules.unspecialized(self.file("for a in b.sorted(by: { $0.c < $1.c }) {", path: engine)).count == 1)
-    #expect(Rules.unspecialized(self.file("let a = b.sorted { $0 < $1 }", path: engine)).count == 1)
-    #expect(Rules.unspecialized(self.file("let a = b.map { $0.name }.ordered()", path: engine)).isEmpty)
-    #expect(Rules.unspecialized(self.file("let a = b.map(\\.name)", path: "Sources/Tools/apus/X.swift")).isEmpty)
-  }
-
   @Test func wholeNode() {
     let part = "Sources/Engine/Broker/X.swift"
-    for code in ["private let broker: Broker<Env>", "weak var all: BrokerServer<Env>?", "extension Broker {", "extension LogManager {"] {
+    for code in ["private let broker: Broker", "weak var all: BrokerServer?", "extension Broker {", "extension LogManager {"] {
       #expect(Rules.wholeNode(self.file(code, path: part)).count == 1, "\(code)")
     }
-    for code in ["let peers: BrokerPeers<Env>", "extension BrokerStanding {"] {
+    for code in ["let peers: BrokerPeers", "extension BrokerStanding {"] {
       #expect(Rules.wholeNode(self.file(code, path: part)).isEmpty, "\(code)")
     }
   }

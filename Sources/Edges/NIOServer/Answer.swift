@@ -2,15 +2,9 @@ import Broker
 import Environment
 import NIOCore
 
-/// One answer on its way out of a connection: an `OutgoingFrame` that has forgotten which kind of disk its files are on.
-///
-/// The code of a generic class that is called through NIO's protocols is never specialised, and costs several times as much; so from
-/// here to the socket nothing is generic.
+/// A response on its way out of a connection: an `OutgoingFrame` with its size. A single buffer needs no array.
 public struct Answer: Sendable {
-  public enum Piece: Sendable {
-    case bytes(ByteBuffer)
-    case file(any DiskFile, position: Int64, byteCount: Int)
-  }
+  public typealias Piece = OutgoingFrame.Piece
   private enum Content: Sendable {
     case bytes(ByteBuffer)
     case pieces([Piece])
@@ -40,20 +34,12 @@ public struct Answer: Sendable {
     self.memoryByteCount = memoryByteCount
   }
 
-  public init<File: DiskFile>(_ frame: OutgoingFrame<File>) {
+  public init(_ frame: OutgoingFrame) {
     if frame.pieces.count == 1, case .bytes(let bytes) = frame.pieces[0] {
       self.init(bytes)
-      return
+    } else {
+      self.init(frame.pieces)
     }
-    var pieces: [Piece] = []
-    pieces.reserveCapacity(frame.pieces.count)
-    for piece in frame.pieces {
-      switch piece {
-      case .bytes(let bytes): pieces.append(.bytes(bytes))
-      case .file(let file, let position, let byteCount): pieces.append(.file(file, position: position, byteCount: byteCount))
-      }
-    }
-    self.init(pieces)
   }
 
   /// Its pieces in order.

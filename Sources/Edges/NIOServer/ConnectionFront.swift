@@ -10,16 +10,11 @@ public protocol ConnectionFront: AnyObject {
 }
 
 /// Stands between a connection and a `RequestHandler`.
-///
-/// This one serves any handler and so is not specialised for one; a front for one type of handler, in a module that knows it, is
-/// faster and otherwise the same.
-final class HandlerFront<Handler: RequestHandler>: ConnectionFront, ResponseSink, Sendable {
-  typealias File = Handler.File
-
-  private let handler: Handler
+final class HandlerFront: ConnectionFront, ResponseSink, Sendable {
+  private let handler: any RequestHandler
   private let connection: Connection
 
-  init(_ handler: Handler, _ connection: Connection) {
+  init(_ handler: any RequestHandler, _ connection: Connection) {
     self.handler = handler
     self.connection = connection
     handler.connected(connection.client)
@@ -30,7 +25,8 @@ final class HandlerFront<Handler: RequestHandler>: ConnectionFront, ResponseSink
   }
 
   func disconnected() { self.handler.disconnected(self.connection.client) }
-  func deliver(_ frame: OutgoingFrame<File>?, slot: UInt64) { self.connection.deliver(frame.map { Answer($0) }, slot: slot) }
+  func deliver(_ frame: OutgoingFrame?, slot: UInt64) { self.connection.deliver(frame.map { Answer($0) }, slot: slot) }
+  func deliver(bytes: ByteBuffer, slot: UInt64) { self.connection.deliver(Answer(bytes), slot: slot) }
   func close(reason: String) { self.connection.close(reason: reason) }
   func closeGracefully(reason: String) { self.connection.closeGracefully(reason: reason) }
   func mute(for duration: Duration) { self.connection.mute(for: duration) }

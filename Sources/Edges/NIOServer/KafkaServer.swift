@@ -164,7 +164,7 @@ public final class KafkaServer: Sendable {
   }
 
   /// Begins to accept connections on every listener and to give their requests to `handler`.
-  public func serve(_ handler: some RequestHandler) { self.serve { HandlerFront(handler, $0) } }
+  public func serve(_ handler: any RequestHandler) { self.serve { HandlerFront(handler, $0) } }
 
   /// Begins to accept connections on every listener and to give their requests to fronts that `makeFront` makes.
   public func serve(_ makeFront: @escaping FrontMaker) {

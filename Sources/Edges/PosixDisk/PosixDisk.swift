@@ -11,7 +11,7 @@ import Environment
 #endif
 
 /// The operating system's file system behind the `DiskPort`.
-public struct PosixDisk: DiskPort {
+public final class PosixDisk: DiskPort {
   public init() {}
 
   public func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> PosixFile {

@@ -20,26 +20,24 @@ import Wire
 ///
 /// `open` reads what is on disk, `start` joins the quorum and the cluster, `handle` serves, and `shutDown` ends it. Requests are served on
 /// the thread that brings them, and a request that waits holds no thread.
-public final class Broker<Env: Environment>: RequestHandler {
-  public typealias File = Env.Disk.File
-
-  let shared: SharedServer<Env>
+public final class Broker: RequestHandler {
+  let shared: SharedServer
   /// Nil on a dedicated controller.
-  let brokerServer: BrokerServer<Env>?
+  let brokerServer: BrokerServer?
   /// Nil on a dedicated broker.
-  let controllerServer: ControllerServer<Env>?
+  let controllerServer: ControllerServer?
   /// Until when this broker may act as a leader. A broker gives it up when it joins, before it has anything to lead.
   public let lease = ServingLease(.unlimited)
   /// The way to the active controller.
-  private let channel: QuorumChannel<Env>
+  private let channel: QuorumChannel
   private let isShutdownRequested = Atomic(false)
 
-  private var node: NodeContext<Env> { self.shared.node }
-  public var environment: Env { self.node.environment }
+  private var node: NodeContext { self.shared.node }
+  public var environment: any Environment { self.node.environment }
   public var config: BrokerConfig { self.node.config }
   public var dynamicConfig: DynamicConfigPublisher { self.node.dynamicConfig }
   public var clusterID: String { self.node.clusterID }
-  public var controller: ControllerDriver<Env> { self.shared.controller }
+  public var controller: ControllerDriver { self.shared.controller }
 
   // MARK: - Assembly
 
@@ -56,7 +54,7 @@ public final class Broker<Env: Environment>: RequestHandler {
   ///   - securityAdmin: the first users, and the cryptography for SCRAM credentials and delegation tokens.
   ///   - nodePrincipals: the principals that this node has on controller listeners.
   public static func open(
-    environment: Env, staticConfig: StaticConfig, endpoints: [Listener]? = nil, controllerEndpoints: [Listener]? = nil,
+    environment: any Environment, staticConfig: StaticConfig, endpoints: [Listener]? = nil, controllerEndpoints: [Listener]? = nil,
     clusterID: String? = nil, isFirst: Bool = false, leadership: Leadership = .votes, events: any BrokerEvents,
     logLevels: (any LogLevels)? = nil, openFilesMax: OpenFileLimit = OpenFileLimit(),
     securityAdmin: SecurityAdminSetup = SecurityAdminSetup(), nodePrincipals: [Principal] = []
@@ -83,7 +81,7 @@ public final class Broker<Env: Environment>: RequestHandler {
     if !opener.plan.mayBootstrap, cluster.isController { events.record(.awaitingExistingCluster(path: directory.path)) }
     setup.settings.initialUsers = securityAdmin.initialUsers
     setup.settings.scramDecoyKey = securityAdmin.decoyKey
-    let controller: ControllerDriver<Env>
+    let controller: ControllerDriver
     do throws(ControllerLoadError) {
       let report: RecoveryReport?
       (controller, report) = try ControllerDriver.open(
@@ -94,7 +92,7 @@ public final class Broker<Env: Environment>: RequestHandler {
       throw .controller(error)
     }
     if config.security.isEnabled || !config.security.initialUsers.isEmpty {
-      do throws(DiskError) { try environment.disk.removeAccessForOthers(directory.directory(of: RaftDriver<Env>.topicPartition)) } catch {
+      do throws(DiskError) { try environment.disk.removeAccessForOthers(directory.directory(of: RaftDriver.topicPartition)) } catch {
         events.record(.configWarning("other users of this machine may be able to read credentials in the metadata log: \(error)"))
       }
     }
@@ -115,7 +113,7 @@ public final class Broker<Env: Environment>: RequestHandler {
   }
 
   private init(
-    _ shared: SharedServer<Env>, endpoints: [Listener], controllerEndpoints: [Listener], controllerListener: String,
+    _ shared: SharedServer, endpoints: [Listener], controllerEndpoints: [Listener], controllerListener: String,
     security: SecurityAdminSetup, seed: UInt64
   ) {
     let (node, controller, roles) = (shared.node, shared.controller, shared.node.config.cluster)
@@ -168,7 +166,7 @@ public final class Broker<Env: Environment>: RequestHandler {
         self.controllerChanged()
       },
       becameActive: { self.controllerChanged() }, failed: { self.brokerServer?.metadataLogFailed() })
-    let outcome = DelayedOperation<Env, Result<Void, BrokerStartError>>(done)
+    let outcome = DelayedOperation<Result<Void, BrokerStartError>>(done)
     let finish: @Sendable (MetadataImage) -> Void = { image in
       self.finishStart(image, began)
       outcome.complete(.success(()))
@@ -244,7 +242,7 @@ public final class Broker<Env: Environment>: RequestHandler {
 
   public func connected(_ client: ClientContext) {}
 
-  public func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply<Env.Disk.File>) {
+  public func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply) {
     if client.role == .broker, let broker = self.brokerServer { return broker.apis.handle(frame, from: client, reply: reply) }
     if client.role == .controller, let controller = self.controllerServer { return controller.handle(frame, from: client, reply: reply) }
     reply.sink.close(reason: "process.roles does not include the role of listener \(client.listener)")
@@ -324,7 +322,7 @@ public final class Broker<Env: Environment>: RequestHandler {
   /// The earliest and the latest offset, as ListOffsets returns them to a consumer. Nil unless this broker leads the partition.
   public func offsetRange(of name: TopicPartition) -> (start: Offset, end: Offset)? {
     guard case .success(let partition) = self.shared.cache.catalog.partition(.name(name.topic), name.partition) else { return nil }
-    let reader: PartitionReader<Env> = PartitionReader(partition)
+    let reader: PartitionReader = PartitionReader(partition)
     guard case .success(let end) = reader.offset(of: .latest, currentLeaderEpoch: .unknown, seesUncommitted: false),
       case .success(let start) = reader.offset(of: .earliest, currentLeaderEpoch: .unknown, seesUncommitted: false)
     else { return nil }
@@ -359,7 +357,7 @@ public final class Broker<Env: Environment>: RequestHandler {
 
   /// Hands the quorum over, in so far as there are other voters.
   private func leaveQuorum(_ next: @escaping @Sendable () -> Void) {
-    let once = DelayedOperation<Env, Void>(timeoutResult: (), next)
+    let once = DelayedOperation<Void>(timeoutResult: (), next)
     once.expire(after: self.config.cluster.requestTimeout * 2, timerOf: self.environment)
     self.controller.handOver { once.complete(()) }
   }

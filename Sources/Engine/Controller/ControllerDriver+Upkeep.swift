@@ -173,7 +173,7 @@ extension ControllerDriver {
   /// By which a broker knows that another node of Apus asks, and tells its incarnation.
   public static var softwareName: String { "apus" }
 
-  private func peer(_ address: NodeAddress) -> Peer<Env> {
+  private func peer(_ address: NodeAddress) -> Peer {
     Peer(address, for: .control, clientID: "controller-\(self.setup.raft.local.node)", environment: self.environment)
   }
 

@@ -21,7 +21,7 @@ import Synchronization
 /// ```
 /// standby --the quorum elects this node--> leading --all before its epoch is applied--> active --deposed, handed over--> standby
 /// ```
-public final class ControllerDriver<Env: Environment>: Sendable {
+public final class ControllerDriver: Sendable {
   /// What a step leaves to do once the state is unlocked, in order.
   typealias Aftermath = [@Sendable () -> Void]
 
@@ -88,7 +88,7 @@ public final class ControllerDriver<Env: Environment>: Sendable {
     var failure: ApiError?
     var whenHandedOver: [@Sendable () -> Void] = []
     var whenDrained: (@Sendable () -> Void)?
-    var timer: Env.Timer?
+    var timer: (any TimerHandle)?
     var armedFor: Instant?
   }
 
@@ -98,9 +98,9 @@ public final class ControllerDriver<Env: Environment>: Sendable {
     var leader = QuorumLeader(node: nil, epoch: .unknown)
   }
 
-  public let quorum: RaftDriver<Env>
+  public let quorum: RaftDriver
   let setup: ControllerSetup
-  let environment: Env
+  let environment: any Environment
   let listener: any MetadataListener
   let seed: UInt64
   let state: Mutex<State>
@@ -110,7 +110,7 @@ public final class ControllerDriver<Env: Environment>: Sendable {
   ///
   /// - Parameter seed: of the random choices (elections, topic ids, placement).
   public static func open(
-    _ setup: ControllerSetup, environment: Env, store: LogDirectory<Env.Disk>, seed: UInt64, listener: any MetadataListener
+    _ setup: ControllerSetup, environment: any Environment, store: LogDirectory, seed: UInt64, listener: any MetadataListener
   ) throws(ControllerLoadError) -> (controller: ControllerDriver, report: RecoveryReport?) {
     let relay = QuorumRelay()
     do throws(MetadataLogError) {
@@ -131,7 +131,7 @@ public final class ControllerDriver<Env: Environment>: Sendable {
   }
 
   private init(
-    _ quorum: RaftDriver<Env>, _ setup: ControllerSetup, _ environment: Env, _ seed: UInt64, _ listener: any MetadataListener
+    _ quorum: RaftDriver, _ setup: ControllerSetup, _ environment: any Environment, _ seed: UInt64, _ listener: any MetadataListener
   ) {
     (self.quorum, self.setup, self.environment, self.seed, self.listener) = (quorum, setup, environment, seed, listener)
     let image = MetadataImage(clusterID: setup.raft.clusterID)
@@ -277,8 +277,6 @@ private final class Once: Sendable {
 }
 
 /// Hands the quorum's events on, since the quorum is made before its driver.
-///
-/// By a closure, which belongs to one environment's controller: a generic class behind a protocol is the same code for all.
 private final class QuorumRelay: QuorumListener {
   /// Not a closure by itself: a `Mutex` of one wraps it in another thunk each time that it is looked at, without end.
   struct Target {

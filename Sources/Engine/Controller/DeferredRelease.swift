@@ -9,7 +9,7 @@ final class DeferredRelease: Sendable {
   private init(_ value: any Sendable) { self.value = Mutex(value) }
 
   /// Keeps `value` for a second, so that this is its last reference.
-  static func free(_ value: any Sendable, in environment: some Environment) {
+  static func free(_ value: any Sendable, in environment: any Environment) {
     let held = DeferredRelease(value)
     _ = environment.schedule(after: .seconds(1)) { environment.submit(to: .controller) { held.value.withLock { $0 = nil } } }
   }

@@ -7,7 +7,7 @@
 ///
 /// A sync that failed is no better the second time: what it lost can still be read, and the next sync passes it over and returns. Only what
 /// is written again is synced again.
-public protocol DiskPort: Sendable {
+public protocol DiskPort: AnyObject, Sendable {
   associatedtype File: DiskFile
   associatedtype Lock: Sendable
 

@@ -5,11 +5,10 @@ import Model
 /// randomness.
 ///
 /// Production is real files, NIO's sockets, timers and threads; the simulator is one thread, virtual time and a seeded generator.
-/// Engine code is generic over it (`Environment`), never existential, so that the hot path is specialised.
-public protocol Environment: Sendable {
+/// The engine holds it as `any Environment`, so that it is compiled once for both.
+public protocol Environment: AnyObject, Sendable {
   associatedtype Disk: DiskPort
   associatedtype Network: NetworkPort
-  associatedtype Timer: TimerHandle
 
   var disk: Disk { get }
   var network: Network { get }
@@ -23,11 +22,11 @@ public protocol Environment: Sendable {
   func wallClock() -> Timestamp
 
   /// Runs `body` once, `delay` from now, on any thread but the control thread. A cancelled timer does not run, unless it had begun to.
-  func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> Timer
+  func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> any TimerHandle
 
   /// The same for timers that must not be late, whatever data there is to be moved: elections and sessions end by them.
   /// `body` runs on the control thread and must not take a partition lock.
-  func scheduleControl(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> Timer
+  func scheduleControl(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> any TimerHandle
 
   /// Runs `body` on the control thread once that has served its sockets and due timers: for long work that is done in slices.
   func yieldControl(_ body: @escaping @Sendable () -> Void)
@@ -65,7 +64,7 @@ extension Environment {
 
   public func performAtLowPriority(_ body: @escaping @Sendable () -> Void) { body() }
 
-  public func scheduleControl(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> Timer {
+  public func scheduleControl(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> any TimerHandle {
     self.schedule(after: delay, body)
   }
 

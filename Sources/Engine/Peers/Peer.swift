@@ -12,7 +12,7 @@ import Wire
 /// failure detector learns of a death as early as the system tells.
 ///
 /// Every call may come from any thread. Completions run with no lock held, on the network's thread, the timer's, or the caller's.
-public final class Peer<Env: Environment>: Sendable {
+public final class Peer: Sendable {
   /// A request that was not sent yet, because nobody knows the other node's versions.
   private struct Draft: Sendable {
     var deadline: Instant
@@ -28,7 +28,7 @@ public final class Peer<Env: Environment>: Sendable {
     var complete: Completion
   }
   private struct State: Sendable {
-    var link: Env.Network.Link?
+    var link: (any NetworkLink)?
     /// Counts connections, so that a late event of an earlier one is told apart.
     var generation: UInt64 = 0
     var versions: VersionTable?
@@ -36,7 +36,7 @@ public final class Peer<Env: Environment>: Sendable {
     /// In the order of sending.
     var waiting: [Waiting] = []
     var nextCorrelationID: Int32 = 0
-    var timer: Env.Timer?
+    var timer: (any TimerHandle)?
     var timerDeadline = Instant.distantFuture
     var isClosed = false
     var usesFallback = false
@@ -48,7 +48,7 @@ public final class Peer<Env: Environment>: Sendable {
 
   public let address: NodeAddress
   public let fallback: NodeAddress?
-  private let environment: Env
+  private let environment: any Environment
   private let traffic: Traffic
   private let clientID: String
   private let onDisconnect: @Sendable (LinkFailure) -> Void
@@ -59,7 +59,7 @@ public final class Peer<Env: Environment>: Sendable {
   ///   - clientID: how this node names itself in its requests.
   ///   - onDisconnect: a connection ended that this side did not close, or could not be made.
   public init(
-    _ address: NodeAddress, fallback: NodeAddress? = nil, for traffic: Traffic, clientID: String, environment: Env,
+    _ address: NodeAddress, fallback: NodeAddress? = nil, for traffic: Traffic, clientID: String, environment: any Environment,
     onDisconnect: @escaping @Sendable (LinkFailure) -> Void = { _ in }
   ) {
     self.address = address

@@ -1,4 +1,5 @@
 import Base
+import Environment
 import Model
 import Synchronization
 import Tiering
@@ -74,7 +75,8 @@ public final class RemoteLogs: Sendable {
     TieringMeasures(
       url: self.services.bucket.url, fault: self.catalog.fault ?? self.offsets.fault,
       partitions: self.partitions.withLock { $0 }.compactMap { partition in partition.status.map { (partition.name, $0) } },
-      traffic: self.services.traffic.counts.withLock { $0 }, cacheByteCount: self.downloads.byteCount, now: self.services.runtime.now())
+      traffic: self.services.traffic.counts.withLock { $0 }, cacheByteCount: self.downloads.byteCount,
+      now: self.services.runtime.environment.now())
   }
 
   private func visit(_ partitions: ArraySlice<RemotePartition>, _ input: TieringMachine.Input, _ done: @escaping RemoteRuntime.Work) {

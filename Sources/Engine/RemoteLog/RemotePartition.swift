@@ -44,7 +44,8 @@ public final class RemotePartition: Sendable {
     (self.services, self.downloads, self.catalog) = (services, downloads, catalog)
     self.objects = ManifestObjects(of: key, in: services.bucket)
     self.readers = WaitingReaders(of: replica, services: services)
-    var machine: TieringMachine = TieringMachine(seed: services.runtime.entropy(), pageSegmentCount: services.sizes.pageSegmentCount)
+    var machine: TieringMachine = TieringMachine(
+      seed: services.runtime.environment.entropy(), pageSegmentCount: services.sizes.pageSegmentCount)
     machine.mutant = services.runtime.mutant
     self.state = Mutex(State(machine: machine))
   }
@@ -76,7 +77,7 @@ public final class RemotePartition: Sendable {
   /// On the control lane.
   func step(_ input: TieringMachine.Input) {
     guard !self.hasEnded, let log = self.replica.localLog() else { return self.published.withLock { $0 = Published(hasEnded: true) } }
-    let (mayWrite, now): (Bool, Instant) = (self.catalog.allowsWrites(to: self.key.topicID), self.services.runtime.now())
+    let (mayWrite, now): (Bool, Instant) = (self.catalog.allowsWrites(to: self.key.topicID), self.services.runtime.environment.now())
     var effects: [TieringMachine.Effect] = []
     let (manifest, status): (RemoteManifest?, TieringStatus) = self.state.withLock { state in
       state.machine.handle(input, log, mayWrite: mayWrite, now: now, into: &effects)
@@ -131,7 +132,7 @@ public final class RemotePartition: Sendable {
       }
     case .delete(let names): self.run(within: upkeep) { done in bucket.delete(names.map { directory + $0 }) { done($0.map { .done }) } }
     case .resume(let summary, let epoch):
-      self.services.runtime.submit(self.services.runtime.uploadLane(UInt64(self.key.partition.rawValue))) {
+      self.services.runtime.environment.submit(to: self.services.runtime.uploadLane(UInt64(self.key.partition.rawValue))) {
         do throws(TieringFault) { try self.replica.resume(after: summary, epoch: epoch) } catch { return self.send(.failed(error)) }
         if summary.endOffset > log.lineage.end { self.services.report(.resumed(self.name, summary.startOffset..<summary.endOffset)) }
         self.send(.done)
@@ -162,7 +163,7 @@ public final class RemotePartition: Sendable {
     self.objects.load(known: self.manifest) { result in
       let stored: ManifestObjects.Loaded?
       do throws(TieringFault) { stored = try result.get() } catch { return done(.failure(error)) }
-      let now: Instant = self.services.runtime.now()
+      let now: Instant = self.services.runtime.environment.now()
       let hasJustFailed: Bool =
         self.state.withLock { $0.failedRebuild }.map { $0.start == log.lineage.start && now - $0.time < .seconds(600) } ?? false
       // The machine puts back a manifest that it wrote itself.

@@ -45,7 +45,7 @@ final class RemoteServices: Sendable {
   func stop() { self.stopped.store(true, ordering: .relaxed) }
 
   func onControlLane(_ work: @escaping RemoteRuntime.Work) {
-    if !self.isStopped { self.runtime.submit(RemoteRuntime.controlLane) { if !self.isStopped { work() } } }
+    if !self.isStopped { self.runtime.environment.submit(to: RemoteRuntime.controlLane) { if !self.isStopped { work() } } }
   }
 
   /// The partition that a restored one reads from.
@@ -56,7 +56,7 @@ final class RemoteServices: Sendable {
 
   /// An outage fails every partition alike.
   func report(_ fault: TieringFault, of partition: TopicPartition?) {
-    let now: Instant = self.runtime.now()
+    let now: Instant = self.runtime.environment.now()
     let isDue: Bool = self.lastReports.withLock { times in
       if let last = times[fault.kind], now - last < .seconds(60) { return false }
       times[fault.kind] = now
@@ -67,8 +67,8 @@ final class RemoteServices: Sendable {
 
   private static func bucket(at url: String, _ runtime: RemoteRuntime, _ traffic: StoreTraffic) -> Bucket {
     Bucket(runtime.store(url), traffic: traffic) { delay, retry in
-      let random: UInt64 = runtime.entropy()
-      runtime.after(delay * (50 + Int(random % 100)) / 100) { runtime.submit(runtime.uploadLane(random), retry) }
+      let random: UInt64 = runtime.environment.entropy()
+      runtime.after(delay * (50 + Int(random % 100)) / 100) { runtime.environment.submit(to: runtime.uploadLane(random), retry) }
     }
   }
 }

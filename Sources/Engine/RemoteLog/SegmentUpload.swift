@@ -45,11 +45,11 @@ final class SegmentUpload: Sendable {
     self.state.withLock { $0.openCount += 1 }
     let runtime: RemoteRuntime = self.services.runtime
     self.services.uploads.acquire {
-      runtime.submit(runtime.uploadLane(planned.id.nonce)) {
+      runtime.environment.submit(to: runtime.uploadLane(planned.id.nonce)) {
         do throws(TieringFault) {
           if let fault = self.state.withLock({ $0.fault }) { throw fault }
           let blocks: [LocalBatches] = try self.read(planned, from: progress.encoder?.segment.endOffset ?? planned.baseOffset)
-          runtime.atLowPriority { self.send(blocks, of: planned, progress) }
+          runtime.environment.performAtLowPriority { self.send(blocks, of: planned, progress) }
         } catch { self.endPart(error) }
       }
     }
@@ -69,7 +69,8 @@ final class SegmentUpload: Sendable {
 
   private func send(_ blocks: [LocalBatches], of planned: RemoteSegment, _ before: Progress) {
     var progress: Progress = before
-    var encoder: SegmentEncoder = progress.encoder ?? SegmentEncoder(planned, level: self.level, time: self.services.runtime.wallClock())
+    var encoder: SegmentEncoder =
+      progress.encoder ?? SegmentEncoder(planned, level: self.level, time: self.services.runtime.environment.wallClock())
     progress.byteCount += blocks.reduce(0) { $0 + $1.bytes.readableBytes }
     let isFull: Bool = progress.byteCount >= Self.blocksPerUpload * self.services.sizes.blockByteCount
     let isLast: Bool = isFull || blocks.last?.endOffset == planned.endOffset

@@ -1,4 +1,5 @@
 import Base
+import Environment
 import Replication
 import Synchronization
 
@@ -38,12 +39,12 @@ final class TransferLimit: Sendable {
   }
 
   /// For work whose size was not known before.
-  func record(byteCount: Int) { self.state.withLock { $0.quota.record(byteCount, now: self.runtime.now()) } }
+  func record(byteCount: Int) { self.state.withLock { $0.quota.record(byteCount, now: self.runtime.environment.now()) } }
 
   func release() { self.update { $0.runningCount -= 1 } }
 
   private func update(_ change: (inout State) -> Void) {
-    let now: Instant = self.runtime.now()
+    let now: Instant = self.runtime.environment.now()
     var pause: Duration?
     let ready: [Job] = self.state.withLock { state in
       change(&state)

@@ -3,8 +3,8 @@ import Model
 import Records
 
 /// Walks the batch headers of a stretch of a segment that is known to be good, without reading the records.
-struct BatchCursor<Disk: DiskPort> {
-  private let content: SegmentContent<Disk>
+struct BatchCursor {
+  private let content: SegmentContent
   private let end: Int64
   private let path: String
   private let chunkByteCount: Int
@@ -14,7 +14,7 @@ struct BatchCursor<Disk: DiskPort> {
   private(set) var position: Int64
 
   /// - Parameter chunkByteCount: how much is read at a time: little for a look-up, more for a walk through small batches.
-  init(_ content: SegmentContent<Disk>, path: String, from position: Int64, to end: Int64, chunkByteCount: Int = 4096) {
+  init(_ content: SegmentContent, path: String, from position: Int64, to end: Int64, chunkByteCount: Int = 4096) {
     (self.content, self.path, self.position, self.end, self.chunkByteCount) = (content, path, position, end, chunkByteCount)
   }
 

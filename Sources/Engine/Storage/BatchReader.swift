@@ -21,11 +21,11 @@ struct ExpectedHeaders: Hashable, Sendable {
 }
 
 /// Reads the batches of a segment one after the other, whole, and holds each against its checksum and what else it has to be.
-struct BatchReader<Disk: DiskPort>: Sendable {
+struct BatchReader: Sendable {
   private static var windowByteCount: Int64 { 1 << 20 }
   /// A length above this is believed only if another batch follows: a wrong one must not cost a gigabyte of memory.
   private static var unquestionedByteCount: Int64 { 8 << 20 }
-  private let segment: Segment<Disk>
+  private let segment: Segment
   private let expected: ExpectedHeaders
   /// Where the next batch begins.
   private(set) var position: Int64
@@ -36,17 +36,17 @@ struct BatchReader<Disk: DiskPort>: Sendable {
   /// What was read from `position` on.
   private var window = ByteBuffer()
 
-  init(_ segment: Segment<Disk>, _ expected: ExpectedHeaders) {
+  init(_ segment: Segment, _ expected: ExpectedHeaders) {
     (self.segment, self.expected, self.position, self.nextOffset) = (segment, expected, 0, segment.baseOffset)
   }
 
   /// From a batch in the middle of the segment on, which begins with an offset.
-  init(_ segment: Segment<Disk>, _ expected: ExpectedHeaders, from position: Int64, startOffset: Offset) {
+  init(_ segment: Segment, _ expected: ExpectedHeaders, from position: Int64, startOffset: Offset) {
     (self.segment, self.expected, self.position, self.nextOffset) = (segment, expected, position, startOffset)
   }
 
   /// From a batch in the middle of the segment on, which holds an offset or is the first behind it.
-  init(_ segment: Segment<Disk>, _ expected: ExpectedHeaders, from position: Int64, holding offset: Offset) {
+  init(_ segment: Segment, _ expected: ExpectedHeaders, from position: Int64, holding offset: Offset) {
     (self.segment, self.expected, self.position, self.nextOffset) = (segment, expected, position, offset)
     self.heldOffset = offset
   }
@@ -125,7 +125,7 @@ struct BatchReader<Disk: DiskPort>: Sendable {
   }
 
   /// Frames end where batches do. Past the cache: who reads everything once would only push others out of it.
-  private mutating func read(_ sealed: SealedFile<Disk>) throws(StorageError) {
+  private mutating func read(_ sealed: SealedFile) throws(StorageError) {
     let table = try sealed.table()
     guard let index = table.frame(at: self.position), table.frames[index].start == self.position else { return try self.checkLength(1) }
     self.window = try sealed.read(table.frames[index])

@@ -11,21 +11,21 @@ import LogCore
 /// 4. The second sync makes the names durable. Only then may the recovery points move.
 ///
 /// A failed sync of the file system does not say which file it concerns. Each log then syncs its own files, which its ticket has kept open.
-public struct CheckpointBatch<Disk: DiskPort> {
+public struct CheckpointBatch {
   /// Bounds the memory of the encoded snapshots.
   private static var byteCountMax: Int { 64 << 20 }
 
-  private let store: LogDirectory<Disk>
-  private var tickets: [CheckpointTicket<Disk>] = []
+  private let store: LogDirectory
+  private var tickets: [CheckpointTicket] = []
   private var fileCount: Int = 0
   private var byteCount: Int = 0
 
-  public init(in store: LogDirectory<Disk>) { self.store = store }
+  public init(in store: LogDirectory) { self.store = store }
 
   /// The batch should run before another ticket is begun.
   public var isFull: Bool { self.byteCount >= Self.byteCountMax || !self.store.mayAwaitFileSystemSync(fileCount: self.fileCount) }
 
-  public mutating func add(_ ticket: CheckpointTicket<Disk>) {
+  public mutating func add(_ ticket: CheckpointTicket) {
     self.tickets.append(ticket)
     self.fileCount += ticket.files.count
     for snapshot in ticket.snapshots { self.byteCount += snapshot.bytes.count }
@@ -63,7 +63,7 @@ public struct CheckpointBatch<Disk: DiskPort> {
   }
 
   /// Skips the tickets that have failed.
-  private func perform(_ indices: [Int], _ errors: inout [DiskError?], _ step: (CheckpointTicket<Disk>) throws(DiskError) -> Void) {
+  private func perform(_ indices: [Int], _ errors: inout [DiskError?], _ step: (CheckpointTicket) throws(DiskError) -> Void) {
     for index in indices where errors[index] == nil {
       do throws(DiskError) { try step(self.tickets[index]) } catch { errors[index] = error }
     }

@@ -5,7 +5,7 @@ import Model
 import Synchronization
 
 /// The offset checkpoints of a log directory: in memory at once, in the files when `write` is called.
-final class CheckpointStore<Disk: DiskPort>: Sendable {
+final class CheckpointStore: Sendable {
   private struct Table {
     var offsets: [TopicPartition: Offset] = [:]
     var isChanged = false
@@ -38,14 +38,14 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
     /// The files were found after an unclean stop: a crash may bring back others, until they are written once.
     var isInDoubt: Bool
   }
-  private let disk: Disk
+  private let disk: any DiskPort
   private let directory: String
-  private let names: DirectoryNames<Disk>
+  private let names: DirectoryNames
   private let tables: Mutex<Tables>
   /// Held while files are written, so that an older table never replaces a younger.
   private let writing = Mutex<Void>(())
 
-  init(disk: Disk, names: DirectoryNames<Disk>, isInDoubt: Bool, notices: inout [StorageNotice]) throws(StorageError) {
+  init(disk: any DiskPort, names: DirectoryNames, isInDoubt: Bool, notices: inout [StorageNotice]) throws(StorageError) {
     let directory = names.path
     (self.disk, self.directory, self.names) = (disk, directory, names)
     var tables = Tables(isInDoubt: isInDoubt)
@@ -70,7 +70,7 @@ final class CheckpointStore<Disk: DiskPort>: Sendable {
   }
 
   private static func read(
-    _ name: String, _ disk: Disk, _ directory: String, _ notices: inout [StorageNotice]
+    _ name: String, _ disk: any DiskPort, _ directory: String, _ notices: inout [StorageNotice]
   ) throws(StorageError) -> Table {
     let path = directory + "/" + name
     guard let text = try onDisk({ () throws(DiskError) in try SmallFile.readText(path, on: disk) }) else { return Table() }

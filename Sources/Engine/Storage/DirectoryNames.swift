@@ -5,13 +5,13 @@ import Synchronization
 ///
 /// A sync that fails may have lost the names of all of them, and only one is told. The next sync, whoever asks for it, changes the
 /// directory first, so that it is written anew.
-final class DirectoryNames<Disk: DiskPort>: Sendable {
+final class DirectoryNames: Sendable {
   let path: String
-  private let disk: Disk
+  private let disk: any DiskPort
   /// Held while the directory is synced, so that nobody is told of success while another's failure is on its way.
   private let isInDoubt = Mutex(false)
 
-  init(_ path: String, on disk: Disk) { (self.path, self.disk) = (path, disk) }
+  init(_ path: String, on disk: any DiskPort) { (self.path, self.disk) = (path, disk) }
 
   /// What another process last synced may have failed.
   func doubt() { self.isInDoubt.withLock { $0 = true } }

@@ -4,7 +4,7 @@ import Model
 
 extension DirectoryLayout.Directory {
   /// Looks at a log directory without changing it. A path that is no directory counts as empty; opening it reports the cause. Blocks.
-  public init(_ path: String, on disk: some DiskPort) throws(StorageError) {
+  public init(_ path: String, on disk: any DiskPort) throws(StorageError) {
     self.init(path: path)
     self.mountPoint = disk.mountPoint(of: path)
     guard (try? disk.kind(of: path)) == .directory else { return }
@@ -31,12 +31,12 @@ extension DirectoryLayout.Directory {
 
 extension DirectoryRoster {
   /// Nil if the log directory has no valid roster. Blocks.
-  public static func read(in path: String, on disk: some DiskPort) throws(DiskError) -> DirectoryRoster? {
+  public static func read(in path: String, on disk: any DiskPort) throws(DiskError) -> DirectoryRoster? {
     try SmallFile.readText("\(path)/\(Self.fileName)", on: disk).flatMap { DirectoryRoster(text: $0) }
   }
 
   /// Durable once the log directory is synced. Blocks.
-  public func write(in path: String, on disk: some DiskPort) throws(DiskError) {
+  public func write(in path: String, on disk: any DiskPort) throws(DiskError) {
     try SmallFile.replace("\(path)/\(Self.fileName)", with: self.text, on: disk)
   }
 }

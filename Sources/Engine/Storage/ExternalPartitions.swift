@@ -7,13 +7,13 @@ import Synchronization
 ///
 /// Without its volume, such a directory is empty and looks like a log whose creation was interrupted. A file lists them, so that they stay
 /// offline instead of starting again at offset 0. All methods block.
-final class ExternalPartitions<Disk: DiskPort>: Sendable {
-  private let disk: Disk
-  private let names: DirectoryNames<Disk>
+final class ExternalPartitions: Sendable {
+  private let disk: any DiskPort
+  private let names: DirectoryNames
   /// Held while the file is written.
   private let listed: Mutex<Set<TopicPartition>>
 
-  init(_ names: DirectoryNames<Disk>, on disk: Disk) throws(DiskError) {
+  init(_ names: DirectoryNames, on disk: any DiskPort) throws(DiskError) {
     let path = names.path + "/" + LogDirectoryFile.externalPartitions
     var listed: Set<TopicPartition> = []
     if try disk.kind(of: path) != nil, let text = try SmallFile.readText(path, on: disk) {
@@ -63,13 +63,13 @@ final class ExternalPartitions<Disk: DiskPort>: Sendable {
   }
 
   /// For a path that was not found.
-  static func rejectBrokenLink(_ path: String, on disk: Disk) throws(StorageError) {
+  static func rejectBrokenLink(_ path: String, on disk: any DiskPort) throws(StorageError) {
     if try onDisk({ () throws(DiskError) in try disk.placement(of: path) }) != .plain { throw .brokenLink(path, on: disk) }
   }
 }
 
 extension StorageError {
-  static func brokenLink(_ path: String, on disk: some DiskPort) -> StorageError {
+  static func brokenLink(_ path: String, on disk: any DiskPort) -> StorageError {
     var target = "a target"
     if case .link(let name)? = try? disk.placement(of: path) { target = name }
     return .offline(path: path, reason: "it is a symbolic link to \(target), which does not exist; \(self.absentVolumeAdvice(path))")

@@ -6,16 +6,16 @@ import Synchronization
 ///
 /// Such a sync reports the write errors of every program, once, and does not say which file they hit. After an error it therefore no longer
 /// counts, and callers sync their own files instead.
-final class FileSystemSync<Disk: DiskPort>: Sendable {
+final class FileSystemSync: Sendable {
   /// As in `FileStatus.fileSystem`.
   let id: UInt64
   /// Open from before the first write, because errors are reported only from then on.
-  private let anchor: Disk.File
+  private let anchor: any DiskFile
   private let errors: SyncErrorLatch = SyncErrorLatch()
   private let trusted: Atomic<Bool>
   private let unreportedFailure: Mutex<DiskError?> = Mutex(nil)
 
-  init(of directory: String, on disk: Disk) throws(DiskError) {
+  init(of directory: String, on disk: any DiskPort) throws(DiskError) {
     let path = directory + "/" + LogDirectoryFile.lock
     let anchor = try disk.open(path, .create)
     let id = try disk.status(of: path).fileSystem

@@ -5,8 +5,8 @@ import Model
 /// A sparse index of one segment: the entries of this run of the process in memory until they are written, the others in the file.
 ///
 /// Look-ups read the file with a few positioned reads; nothing is mapped, and a segment that nobody reads costs no memory.
-struct IndexFile<Entry: IndexEntry, Disk: DiskPort>: Sendable {
-  let slot: FileSlot<Disk>
+struct IndexFile<Entry: IndexEntry>: Sendable {
+  let slot: FileSlot
   let baseOffset: Offset
   /// Entries that are in the file. Nil until somebody asks.
   private var writtenCount: Int?
@@ -25,7 +25,7 @@ struct IndexFile<Entry: IndexEntry, Disk: DiskPort>: Sendable {
   private static var memoryCountMax: Int { 8192 }
 
   /// - Parameter isNew: there is no file yet, or what there is counts for nothing.
-  init(slot: FileSlot<Disk>, baseOffset: Offset, isNew: Bool, isOptional: Bool = false) {
+  init(slot: FileSlot, baseOffset: Offset, isNew: Bool, isOptional: Bool = false) {
     (self.slot, self.baseOffset, self.isOptional) = (slot, baseOffset, isOptional)
     self.writtenCount = isNew ? 0 : nil
   }

@@ -38,12 +38,12 @@ struct LeaderEpochHistory: Sendable {
   mutating func noteWritten(_ text: String?) { if text == self.cache.checkpointText { self.isUnwritten = false } }
 
   /// Replaces the file now. The next checkpoint still writes it. Blocks.
-  func write(in directory: String, on disk: some DiskPort, synced: Bool = true) throws(DiskError) {
+  func write(in directory: String, on disk: any DiskPort, synced: Bool = true) throws(DiskError) {
     try SmallFile.replace(Self.path(in: directory), with: Array(self.cache.checkpointText.utf8), on: disk, synced: synced)
   }
 
   /// Nil, with a notice, if the file is damaged. A missing file has no epochs.
-  static func read(in directory: String, on disk: some DiskPort, report: inout RecoveryReport) throws(StorageError) -> LeaderEpochCache? {
+  static func read(in directory: String, on disk: any DiskPort, report: inout RecoveryReport) throws(StorageError) -> LeaderEpochCache? {
     let path = Self.path(in: directory)
     do throws(DiskError) {
       guard let text = try SmallFile.readText(path, on: disk) else { return LeaderEpochCache() }

@@ -8,7 +8,7 @@ import Records
 ///
 /// It returns nothing that this process has neither written nor verified. A sealed segment's frames are verified at every read, other
 /// batches at their first.
-struct LocalRead<Disk: DiskPort>: Sendable {
+struct LocalRead: Sendable {
   let offset: Offset
   /// Above `offset`, and at most `readableEnd`.
   let end: Offset
@@ -17,11 +17,11 @@ struct LocalRead<Disk: DiskPort>: Sendable {
   let readableEnd: Offset
   let epochs: LeaderEpochCache
 
-  private var emptySlice: LogSlice<Disk.File> { LogSlice(file: nil, position: 0, byteCount: 0, nextOffset: self.offset) }
+  private var emptySlice: LogSlice { LogSlice(file: nil, position: 0, byteCount: 0, nextOffset: self.offset) }
 
   func slice(
-    of segments: inout LocalSegments<Disk>, maxBytes: Int, mayBlock: Bool, memoryByteCountMax: Int
-  ) throws(StorageError) -> LogSlice<Disk.File> {
+    of segments: inout LocalSegments, maxBytes: Int, mayBlock: Bool, memoryByteCountMax: Int
+  ) throws(StorageError) -> LogSlice {
     var index = segments.index(for: self.offset)
     while true {
       let isSealed = segments[index].sealed != nil
@@ -47,13 +47,13 @@ struct LocalRead<Disk: DiskPort>: Sendable {
   ///
   /// - Parameter start: where the batch begins that holds `offset`, if that is known.
   private func slice(
-    in index: Int, of segments: inout LocalSegments<Disk>, maxBytes: Int, startingAt start: Int64? = nil
-  ) throws(StorageError) -> LogSlice<Disk.File>? {
+    in index: Int, of segments: inout LocalSegments, maxBytes: Int, startingAt start: Int64? = nil
+  ) throws(StorageError) -> LogSlice? {
     let segmentEnd = segments.endOffset(of: index)
     let start = if let start { start } else { try segments.position(of: self.offset, in: index) }
     guard start < segments[index].byteCount else { return nil }
     let limit = self.end >= segmentEnd ? segments[index].byteCount : try segments.position(of: self.end, in: index)
-    var slice = LogSlice<Disk.File>(file: nil, position: start, byteCount: 0, nextOffset: self.offset)
+    var slice = LogSlice(file: nil, position: start, byteCount: 0, nextOffset: self.offset)
     guard limit > start else { return slice }
     var stop: Boundary
     if limit - start <= Int64(maxBytes) {
@@ -93,7 +93,7 @@ struct LocalRead<Disk: DiskPort>: Sendable {
 
   /// Up to where, at most `end`, the batches from `start` on are intact. Throws `.corrupt` if the first is damaged.
   private func intactEnd(
-    from start: Int64, upTo end: Int64, in index: Int, of segments: inout LocalSegments<Disk>
+    from start: Int64, upTo end: Int64, in index: Int, of segments: inout LocalSegments
   ) throws(StorageError) -> Int64 {
     if let sealed = segments[index].sealed {
       let intactEnd = try sealed.intactEnd(from: start, upTo: end)
@@ -117,7 +117,7 @@ struct LocalRead<Disk: DiskPort>: Sendable {
 
   /// Where `offset` is, if the damaged batch at `position` only claims to hold it. Nil: it does hold it.
   private func position(
-    after damage: StorageError, at position: Int64, in index: Int, of segments: LocalSegments<Disk>
+    after damage: StorageError, at position: Int64, in index: Int, of segments: LocalSegments
   ) throws(StorageError) -> Int64? {
     guard damage.damagedFile != nil else { return nil }
     var segment = segments[index]
@@ -135,7 +135,7 @@ struct LocalRead<Disk: DiskPort>: Sendable {
   private static var prefetchChunkByteCount: Int { 256 << 10 }
 
   /// What has to be decompressed, cached or verified before the read can run without blocking; nil if nothing.
-  private func coldRead(in index: Int, of segments: inout LocalSegments<Disk>, maxBytes: Int) throws(StorageError) -> ColdRead? {
+  private func coldRead(in index: Int, of segments: inout LocalSegments, maxBytes: Int) throws(StorageError) -> ColdRead? {
     guard let sealed = segments[index].sealed else {
       if let uncached = self.uncachedRead(in: index, of: &segments, maxBytes: maxBytes) { return uncached }
       return try self.uncheckedRead(in: index, of: &segments, maxBytes: maxBytes)
@@ -148,7 +148,7 @@ struct LocalRead<Disk: DiskPort>: Sendable {
     return sealed.holds(range) ? nil : ColdRead { () throws(StorageError) in try sealed.load(range) }
   }
 
-  private func uncheckedRead(in index: Int, of segments: inout LocalSegments<Disk>, maxBytes: Int) throws(StorageError) -> ColdRead? {
+  private func uncheckedRead(in index: Int, of segments: inout LocalSegments, maxBytes: Int) throws(StorageError) -> ColdRead? {
     if segments[index].trustedFrom == 0 { return nil }
     let start = try segments.position(of: self.offset, in: index)
     let end = min(start + Int64(max(maxBytes, 1)), segments[index].byteCount, segments[index].trustedFrom)
@@ -157,7 +157,7 @@ struct LocalRead<Disk: DiskPort>: Sendable {
     return ColdRead { () throws(StorageError) in try segment.check(from: start, upTo: end, holding: offset, expected) }
   }
 
-  private func uncachedRead(in index: Int, of segments: inout LocalSegments<Disk>, maxBytes: Int) -> ColdRead? {
+  private func uncachedRead(in index: Int, of segments: inout LocalSegments, maxBytes: Int) -> ColdRead? {
     if self.isCached(in: index, of: &segments, maxBytes: maxBytes) { return nil }
     // The copy shares this, so that the checksums it verifies count for the log.
     _ = segments.checkedBytes(of: index)
@@ -170,7 +170,7 @@ struct LocalRead<Disk: DiskPort>: Sendable {
   }
 
   /// True also after an error, which the read itself reports.
-  private func isCached(in index: Int, of segments: inout LocalSegments<Disk>, maxBytes: Int) -> Bool {
+  private func isCached(in index: Int, of segments: inout LocalSegments, maxBytes: Int) -> Bool {
     let byteCount = segments[index].byteCount
     let isActive = index == segments.activeIndex
     // Only what this process wrote or checked can be assumed to be cached.
@@ -191,7 +191,7 @@ struct LocalRead<Disk: DiskPort>: Sendable {
     return file.isCached(start..<start + min(Int64(max(maxBytes, 1)), byteCount - start))
   }
 
-  private func prefetch(from segments: inout LocalSegments<Disk>, maxBytes: Int) throws(StorageError) {
+  private func prefetch(from segments: inout LocalSegments, maxBytes: Int) throws(StorageError) {
     let slice = try self.slice(of: &segments, maxBytes: maxBytes, mayBlock: true, memoryByteCountMax: .max)
     guard let file = slice.file else { return }
     for done in stride(from: 0, to: slice.byteCount, by: Self.prefetchChunkByteCount) {

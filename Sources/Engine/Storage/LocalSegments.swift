@@ -11,9 +11,9 @@ import Records
 ///
 /// Invariants of an open log: base offsets ascend, there is a segment, and the last one is active. `endOffset` follows its last batch.
 /// Whatever moves or removes a batch forgets the cached boundaries.
-struct LocalSegments<Disk: DiskPort>: Sendable {
+struct LocalSegments: Sendable {
   var config: LogConfig
-  private(set) var all: [Segment<Disk>] = []
+  private(set) var all: [Segment] = []
   /// The offset that the next batch gets.
   private(set) var endOffset: Offset
   /// What was repaired in the log's directory since `takeNotices`.
@@ -21,12 +21,12 @@ struct LocalSegments<Disk: DiskPort>: Sendable {
   private var boundaries: BoundaryCache = BoundaryCache()
   private let topicPartition: TopicPartition
   private let directory: String
-  private let store: LogDirectory<Disk>
+  private let store: LogDirectory
   /// Nil for the metadata log, whose readers do not use it.
   private let recentWrites: RecentWrites?
 
   /// No segments yet: `load` or `add` comes next.
-  init(of topicPartition: TopicPartition, in store: LogDirectory<Disk>, config: LogConfig, endOffset: Offset) {
+  init(of topicPartition: TopicPartition, in store: LogDirectory, config: LogConfig, endOffset: Offset) {
     self.topicPartition = topicPartition
     self.directory = store.directory(of: topicPartition)
     self.store = store
@@ -37,10 +37,10 @@ struct LocalSegments<Disk: DiskPort>: Sendable {
 
   // MARK: The list
 
-  subscript(index: Int) -> Segment<Disk> { @inline(__always) get { self.all[index] } }
+  subscript(index: Int) -> Segment { @inline(__always) get { self.all[index] } }
   var count: Int { self.all.count }
   var activeIndex: Int { self.all.count - 1 }
-  var active: Segment<Disk> { @inline(__always) get { self.all[self.all.count - 1] } }
+  var active: Segment { @inline(__always) get { self.all[self.all.count - 1] } }
   /// Of the first segment. The log may start later.
   var baseOffset: Offset { self.all[0].baseOffset }
 
@@ -127,7 +127,7 @@ struct LocalSegments<Disk: DiskPort>: Sendable {
 
   /// Scans a segment, moves `endOffset` to its last valid batch, and cuts off what follows that.
   mutating func recover(
-    _ index: Int, from point: Offset, gapsEnd: Offset, scanner: inout SegmentScanner<Disk>, epochs: inout LeaderEpochCache,
+    _ index: Int, from point: Offset, gapsEnd: Offset, scanner: inout SegmentScanner, epochs: inout LeaderEpochCache,
     report: inout RecoveryReport
   ) throws(StorageError) -> RecoveryScan {
     let syncedEnd = index < self.activeIndex ? min(report.recoveryPoint, self.all[index + 1].baseOffset) : report.recoveryPoint
@@ -230,8 +230,8 @@ struct LocalSegments<Disk: DiskPort>: Sendable {
   }
 
   /// Writes the new index entries. Returns the files to sync, and the marks for `noteIndexesSynced` afterwards.
-  mutating func writeIndexes() throws(StorageError) -> (files: [Disk.File], marks: [IndexMark]) {
-    var files: [Disk.File] = []
+  mutating func writeIndexes() throws(StorageError) -> (files: [any DiskFile], marks: [IndexMark]) {
+    var files: [any DiskFile] = []
     var marks: [IndexMark] = []
     for index in self.all.indices {
       try onDisk { () throws(DiskError) in
@@ -277,7 +277,7 @@ struct LocalSegments<Disk: DiskPort>: Sendable {
   ///
   /// - Parameter repairs: rebuilds a damaged index, which reads the whole segment, instead of throwing.
   mutating func indexedPosition(before offset: Offset, in index: Int, repairs: Bool) throws(StorageError) -> Int64 {
-    func lookUp(_ segment: inout Segment<Disk>) throws(StorageError) -> Int64 {
+    func lookUp(_ segment: inout Segment) throws(StorageError) -> Int64 {
       try segment.offsetIndex.last { $0.offset <= offset }?.position ?? 0
     }
     return repairs ? try self.withIndexes(of: index, lookUp) : try lookUp(&self.all[index])
@@ -293,7 +293,7 @@ struct LocalSegments<Disk: DiskPort>: Sendable {
   }
 
   /// The next batch of `batches`, which was made for this segment.
-  mutating func next(_ batches: inout SurvivingBatches<Disk>, in index: Int) throws(StorageError) -> (header: BatchHeader, position: Int64)?
+  mutating func next(_ batches: inout SurvivingBatches, in index: Int) throws(StorageError) -> (header: BatchHeader, position: Int64)?
   {
     try batches.next(of: &self.all[index])
   }
@@ -310,7 +310,7 @@ struct LocalSegments<Disk: DiskPort>: Sendable {
 
   /// Runs a look-up. If it finds an index file missing or wrong, rebuilds the segment's indexes and runs it again.
   private mutating func withIndexes<Result>(
-    of index: Int, _ lookUp: (inout Segment<Disk>) throws(StorageError) -> Result
+    of index: Int, _ lookUp: (inout Segment) throws(StorageError) -> Result
   ) throws(StorageError) -> Result {
     do {
       return try lookUp(&self.all[index])
@@ -403,7 +403,7 @@ struct LocalSegments<Disk: DiskPort>: Sendable {
   // MARK: Retention and rewriting
 
   /// Takes closed segments off the front and closes their files. The caller deletes them.
-  mutating func takeFirst(_ count: Int) -> [Segment<Disk>] {
+  mutating func takeFirst(_ count: Int) -> [Segment] {
     precondition(count < self.all.count, "the active segment stays")
     let removed = Array(self.all[..<count])
     self.all.removeFirst(count)
@@ -422,14 +422,14 @@ struct LocalSegments<Disk: DiskPort>: Sendable {
   }
 
   /// Puts one segment in the `place` of others. The caller has renamed the files.
-  mutating func replace(_ place: Range<Int>, with segment: Segment<Disk>) {
+  mutating func replace(_ place: Range<Int>, with segment: Segment) {
     for old in self.all[place] { old.release() }
     self.all.replaceSubrange(place, with: CollectionOfOne(segment))
     self.boundaries.removeAll()
   }
 
   /// Replaces a segment's offset and time indexes with those of `rebuilt`, a copy of it.
-  mutating func replaceIndexes(of index: Int, from rebuilt: Segment<Disk>) throws(StorageError) {
+  mutating func replaceIndexes(of index: Int, from rebuilt: Segment) throws(StorageError) {
     self.all[index].offsetIndex = rebuilt.offsetIndex
     self.all[index].timeIndex = rebuilt.timeIndex
     try onDisk { () throws(DiskError) in
@@ -507,7 +507,7 @@ struct LocalSegments<Disk: DiskPort>: Sendable {
     }
   }
 
-  private func removeFiles(of segment: Segment<Disk>) throws(StorageError) {
+  private func removeFiles(of segment: Segment) throws(StorageError) {
     segment.release()
     try onDisk { () throws(DiskError) in
       // The log file last: as long as it is there, the next start finds the segment.

@@ -8,9 +8,9 @@ import Synchronization
 ///
 /// All logs of a directory share its bound on open files and register their recovery points here; the owner calls
 /// `writeCheckpoints` every few seconds on the background lane and `closeCleanly` when every log is closed.
-public final class LogDirectory<Disk: DiskPort>: Sendable {
+public final class LogDirectory: Sendable {
   public let path: String
-  public let disk: Disk
+  public let disk: any DiskPort
   public let metaProperties: MetaProperties
   /// The last process closed every log: nothing needs to be checked.
   public let wasClosedCleanly: Bool
@@ -18,19 +18,19 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   public let cleanShutdownBrokerEpoch: BrokerEpoch?
   /// What the last `noteSynced` said: whatever the broker vouched for since it registered with that epoch is here, however it stopped.
   public let syncedBrokerEpoch: BrokerEpoch?
-  public let files: OpenFileCache<Disk>
-  public let writeAhead: WriteAheadLog<Disk>
+  public let files: OpenFileCache
+  public let writeAhead: WriteAheadLog
   /// What was repaired or passed over while opening.
   public let notices: [StorageNotice]
-  let checkpoints: CheckpointStore<Disk>
+  let checkpoints: CheckpointStore
   let recentWrites: RecentWrites = RecentWrites()
-  let names: DirectoryNames<Disk>
-  let replay: WriteAheadReplay<Disk>
-  private let lock: Mutex<Disk.Lock?>
+  let names: DirectoryNames
+  let replay: WriteAheadReplay
+  private let lock: Mutex<(any Sendable)?>
   /// Of the syncs of closed logs' files.
   private let closedLogErrors = SyncErrorLatch()
-  let fileSystem: FileSystemSync<Disk>
-  let external: ExternalPartitions<Disk>
+  let fileSystem: FileSystemSync
+  let external: ExternalPartitions
   /// Whether one sync of the file system reports every write error. If not, only the sync of each file counts.
   public var trustsFileSystemSync: Bool { self.fileSystem.isTrusted }
   #if APUS_MUTANTS
@@ -65,12 +65,13 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   ///   - openFilesMax: how many files of logs and indexes are kept open at one time.
   ///   - frames: for what is read of sealed segments.
   public static func open(
-    disk: Disk, path: String, nodeID: NodeID, clusterID: String?, newClusterID: String, openFilesMax: OpenFileLimit = OpenFileLimit(),
+    disk: any DiskPort, path: String, nodeID: NodeID, clusterID: String?, newClusterID: String,
+    openFilesMax: OpenFileLimit = OpenFileLimit(),
     frames: FrameCache = FrameCache(byteCountMax: 16 << 20), writeAhead: WriteAheadConfig = .disabled,
     generator: inout some RandomNumberGenerator, mutant: EngineMutant? = nil
   ) throws(StorageError) -> LogDirectory {
     try onDisk { () throws(DiskError) in try self.createDirectory(path, on: disk) }
-    let lock: Disk.Lock
+    let lock: any Sendable
     do throws(DiskError) { lock = try disk.lock(path + "/" + LogDirectoryFile.lock) } catch {
       throw error.kind == .locked ? .directoryInUse(path: path) : .disk(error)
     }
@@ -137,9 +138,9 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
   }
 
   private init(
-    path: String, disk: Disk, metaProperties: MetaProperties, marker: String?, synced: String?, files: OpenFileCache<Disk>,
-    checkpoints: CheckpointStore<Disk>, names: DirectoryNames<Disk>, lock: sending Disk.Lock, fileSystem: FileSystemSync<Disk>,
-    external: ExternalPartitions<Disk>, notices: [StorageNotice], writeAhead: WriteAheadConfig, replay: WriteAheadReplay<Disk>,
+    path: String, disk: any DiskPort, metaProperties: MetaProperties, marker: String?, synced: String?, files: OpenFileCache,
+    checkpoints: CheckpointStore, names: DirectoryNames, lock: sending any Sendable, fileSystem: FileSystemSync,
+    external: ExternalPartitions, notices: [StorageNotice], writeAhead: WriteAheadConfig, replay: WriteAheadReplay,
     mutant: EngineMutant?
   ) {
     self.path = path
@@ -174,7 +175,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
 
   /// Creates the directory and those above it that are missing, and makes their names durable: else a loss of power could take the
   /// directory as a whole, with all that was synced in it.
-  private static func createDirectory(_ path: String, on disk: Disk) throws(DiskError) {
+  private static func createDirectory(_ path: String, on disk: any DiskPort) throws(DiskError) {
     var missing: [String] = []
     var next = path
     while try disk.kind(of: next) == nil {
@@ -201,7 +202,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
 
   /// Reads `meta.properties` and holds it against what this process is, or writes it into a new directory.
   private static func identify(
-    disk: Disk, path: String, nodeID: NodeID, clusterID: String?, newClusterID: String, generator: inout some RandomNumberGenerator
+    disk: any DiskPort, path: String, nodeID: NodeID, clusterID: String?, newClusterID: String, generator: inout some RandomNumberGenerator
   ) throws(StorageError) -> MetaProperties {
     let file = path + "/" + LogDirectoryFile.metaProperties
     let newDirectoryID = KafkaUUID.random(using: &generator)
@@ -222,7 +223,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
     return properties
   }
 
-  private static func write(_ properties: MetaProperties, disk: Disk, path: String) throws(StorageError) {
+  private static func write(_ properties: MetaProperties, disk: any DiskPort, path: String) throws(StorageError) {
     try onDisk { () throws(DiskError) in
       try SmallFile.replace(path + "/" + LogDirectoryFile.metaProperties, with: properties.text, on: disk)
       try disk.syncDirectory(path)
@@ -382,7 +383,7 @@ public final class LogDirectory<Disk: DiskPort>: Sendable {
       + names.filter { $0 == LogFileName.partitionMetadata || $0 == LogFileName.leaderEpochCheckpoint }
       + names.filter { $0.hasSuffix(LogFileName.temporarySuffix) }
     for name in unsynced {
-      let file: Disk.File
+      let file: any DiskFile
       do throws(DiskError) { file = try self.disk.open(directory + "/" + name, .readWrite) } catch {
         // It was deleted or moved since the listing.
         if error.kind == .notFound { continue }

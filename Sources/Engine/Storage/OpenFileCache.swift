@@ -8,20 +8,20 @@ import Synchronization
 /// Files open on demand and close behind the back of those who do not use them just then: whoever got a file from
 /// `FileSlot.open` keeps it open for as long as he holds it. "Least useful" is by the clock rule (a second chance for what
 /// was used since the hand last passed), so that a use costs no more than a flag.
-public final class OpenFileCache<Disk: DiskPort>: Sendable {
+public final class OpenFileCache: Sendable {
   private struct Ring {
-    var slots: [FileSlot<Disk>] = []
+    var slots: [FileSlot] = []
     var hand = 0
     /// The index of each slot, so that closing thousands of logs does not search the ring for each file.
     var places: [ObjectIdentifier: Int] = [:]
 
-    mutating func append(_ slot: FileSlot<Disk>) {
+    mutating func append(_ slot: FileSlot) {
       self.places[ObjectIdentifier(slot)] = self.slots.count
       self.slots.append(slot)
     }
 
     /// The last slot takes the place.
-    mutating func remove(at index: Int) -> FileSlot<Disk> {
+    mutating func remove(at index: Int) -> FileSlot {
       self.slots.swapAt(index, self.slots.count - 1)
       self.places[ObjectIdentifier(self.slots[index])] = index
       let slot = self.slots.removeLast()
@@ -29,20 +29,20 @@ public final class OpenFileCache<Disk: DiskPort>: Sendable {
       return slot
     }
   }
-  let disk: Disk
+  let disk: any DiskPort
   let limit: OpenFileLimit
   private let ring = Mutex(Ring())
   /// What was decompressed of the sealed ones.
   public let frames: FrameCache
 
-  public init(disk: Disk, limit: OpenFileLimit, frames: FrameCache) {
+  public init(disk: any DiskPort, limit: OpenFileLimit, frames: FrameCache) {
     (self.disk, self.limit, self.frames) = (disk, limit, frames)
   }
 
   public var openCount: Int { self.ring.withLock { $0.slots.count } }
 
   /// Takes a slot that has just been opened into the ring, and closes another if that is one too many.
-  fileprivate func admit(_ slot: FileSlot<Disk>) {
+  fileprivate func admit(_ slot: FileSlot) {
     self.ring.withLock { ring in
       // It was released and opened again, and the `forget` is still to come.
       if ring.places[ObjectIdentifier(slot)] != nil { return }
@@ -67,7 +67,7 @@ public final class OpenFileCache<Disk: DiskPort>: Sendable {
     }
   }
 
-  fileprivate func forget(_ slot: FileSlot<Disk>) {
+  fileprivate func forget(_ slot: FileSlot) {
     self.ring.withLock { ring in
       guard let index = ring.places[ObjectIdentifier(slot)], !slot.isAdmitted else { return }
       _ = ring.remove(at: index)
@@ -76,13 +76,13 @@ public final class OpenFileCache<Disk: DiskPort>: Sendable {
 }
 
 /// One file that is opened when it is needed.
-public final class FileSlot<Disk: DiskPort>: Sendable {
+public final class FileSlot: Sendable {
   private struct State {
-    var file: Disk.File?
+    var file: (any DiskFile)?
     var wasUsed = false
     var isAdmitted = false
   }
-  private let cache: OpenFileCache<Disk>
+  private let cache: OpenFileCache
   private let directory: String
   private let baseOffset: Offset
   private let kind: LogFileName.Kind
@@ -90,7 +90,7 @@ public final class FileSlot<Disk: DiskPort>: Sendable {
   private let state = Mutex(State())
 
   /// - Parameter suffix: behind the file's name, while it does not count.
-  init(directory: String, baseOffset: Offset, kind: LogFileName.Kind, suffix: String, cache: OpenFileCache<Disk>) {
+  init(directory: String, baseOffset: Offset, kind: LogFileName.Kind, suffix: String, cache: OpenFileCache) {
     (self.directory, self.baseOffset, self.kind, self.suffix, self.cache) = (directory, baseOffset, kind, suffix, cache)
   }
 
@@ -99,10 +99,10 @@ public final class FileSlot<Disk: DiskPort>: Sendable {
 
   fileprivate var isAdmitted: Bool { self.state.withLock { $0.isAdmitted } }
 
-  var fileIfOpen: Disk.File? { self.state.withLock { $0.file } }
+  var fileIfOpen: (any DiskFile)? { self.state.withLock { $0.file } }
 
   /// The file, opened for reading and writing if it is not open. With `.create`, made if it is missing.
-  func open(_ mode: OpenMode = .readWrite) throws(DiskError) -> Disk.File {
+  func open(_ mode: OpenMode = .readWrite) throws(DiskError) -> any DiskFile {
     if let file = self.state.withLock({ state in
       state.wasUsed = true
       return state.file
@@ -121,7 +121,7 @@ public final class FileSlot<Disk: DiskPort>: Sendable {
     return file
   }
 
-  private func openFile(_ mode: OpenMode) throws(DiskError) -> Disk.File {
+  private func openFile(_ mode: OpenMode) throws(DiskError) -> any DiskFile {
     do throws(DiskError) { return try self.cache.disk.open(self.path, mode) } catch {
       guard error.isTransient else { throw error }
     }

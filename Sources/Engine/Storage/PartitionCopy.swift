@@ -9,15 +9,15 @@ import Model
 /// lane: copyClosed() until nothing is left    owner: closes the log    lane: finish()
 /// ```
 /// Until `finish` has returned the partition lies where it lay; what was copied by then has a name that the next start removes.
-public struct PartitionCopy<Disk: DiskPort>: Sendable {
+public struct PartitionCopy: Sendable {
   private static var chunkByteCount: Int { 1 << 20 }
   public let partition: TopicPartition
-  private let source: LogDirectory<Disk>
-  private let target: LogDirectory<Disk>
+  private let source: LogDirectory
+  private let target: LogDirectory
   private let path: String
 
   /// - Parameter id: makes the name of the copy unique.
-  public init(of partition: TopicPartition, from source: LogDirectory<Disk>, to target: LogDirectory<Disk>, id: KafkaUUID) {
+  public init(of partition: TopicPartition, from source: LogDirectory, to target: LogDirectory, id: KafkaUUID) {
     (self.partition, self.source, self.target) = (partition, source, target)
     self.path = target.path + "/" + LogFileName.futureDirectory(partition, id: id)
   }

@@ -7,23 +7,23 @@ import Synchronization
 /// Opens many partitions' logs on as many threads as call `work`, as at the start of a broker.
 ///
 /// Each thread takes the next partition when it is done with one, so that a few large ones do not hold up the rest.
-public final class PartitionLoader<Disk: DiskPort>: Sendable {
+public final class PartitionLoader: Sendable {
   public struct Outcome: Sendable {
     public let topicPartition: TopicPartition
-    public let result: Result<(log: PartitionLog<Disk>, report: RecoveryReport), StorageError>
+    public let result: Result<(log: PartitionLog, report: RecoveryReport), StorageError>
   }
   private struct State {
     var next = 0
     var outcomes: [Outcome] = []
   }
-  private let store: LogDirectory<Disk>
+  private let store: LogDirectory
   private let partitions: [TopicPartition]
   private let now: Timestamp
   private let config: @Sendable (TopicPartition) -> LogConfig
   private let state = Mutex(State())
 
   public init(
-    store: LogDirectory<Disk>, partitions: [TopicPartition], now: Timestamp, config: @escaping @Sendable (TopicPartition) -> LogConfig
+    store: LogDirectory, partitions: [TopicPartition], now: Timestamp, config: @escaping @Sendable (TopicPartition) -> LogConfig
   ) {
     (self.store, self.partitions, self.now, self.config) = (store, partitions, now, config)
   }
@@ -38,7 +38,7 @@ public final class PartitionLoader<Disk: DiskPort>: Sendable {
       }
       guard let partition else { return false }
       let result = Result { () throws(StorageError) in
-        try PartitionLog<Disk>.open(in: self.store, topicPartition: partition, config: self.config(partition), now: self.now)
+        try PartitionLog.open(in: self.store, topicPartition: partition, config: self.config(partition), now: self.now)
       }
       let isLast = self.state.withLock { state in
         state.outcomes.append(Outcome(topicPartition: partition, result: result))

@@ -3,20 +3,20 @@ import LogCore
 import Model
 
 /// What must be durable before the recovery point may move up to the flushed offset: indexes, producer snapshots, leader epochs.
-public struct CheckpointTicket<Disk: DiskPort>: Sendable {
+public struct CheckpointTicket: Sendable {
   /// The recovery point once this is complete.
   public let recoveryPoint: Offset
   let generation: UInt64
   let gate: SnapshotGate
   let directory: String
-  let files: [Disk.File]
+  let files: [any DiskFile]
   let indexes: [IndexMark]
-  let snapshots: [ProducerSnapshots<Disk>.Pending]
+  let snapshots: [ProducerSnapshots.Pending]
   let leaderEpochs: String?
   /// Snapshots that newer ones make useless.
   let obsolete: [Offset]
-  let disk: Disk
-  let writeAhead: WriteAheadLog<Disk>
+  let disk: any DiskPort
+  let writeAhead: WriteAheadLog
   let topicPartition: TopicPartition
   /// `LogDirectory.syncFileSystem` does not reach the log's files.
   let isExternal: Bool
@@ -76,12 +76,12 @@ extension PartitionLog {
   ///
   /// To be called every few seconds for logs that were appended to, and after a roll. The point reaches the disk with
   /// `LogDirectory.writeCheckpoints`.
-  public mutating func beginCheckpoint() throws(StorageError) -> CheckpointTicket<Disk>? {
+  public mutating func beginCheckpoint() throws(StorageError) -> CheckpointTicket? {
     try self.requireOnline()
     return try self.beginCheckpoint(snapshotAtEnd: self.producers.wantsSnapshot(at: self.logEndOffset))
   }
 
-  mutating func beginCheckpoint(snapshotAtEnd: Bool) throws(StorageError) -> CheckpointTicket<Disk>? {
+  mutating func beginCheckpoint(snapshotAtEnd: Bool) throws(StorageError) -> CheckpointTicket? {
     let isBehind = self.recoveryPoint < self.flushedOffset
     guard isBehind || self.hasUnwrittenFiles || snapshotAtEnd else { return nil }
     let (files, indexes) = try self.segments.writeIndexes()
@@ -101,7 +101,7 @@ extension PartitionLog {
   }
 
   /// Takes note that a ticket's `run` returned, or `failed`: then the next one does it all again.
-  public mutating func completeCheckpoint(_ ticket: CheckpointTicket<Disk>, failed: Bool = false) {
+  public mutating func completeCheckpoint(_ ticket: CheckpointTicket, failed: Bool = false) {
     // What was deleted is forgotten, and must not be remembered again.
     guard !failed, ticket.generation == self.gate.generation, self.state != .deleted else { return }
     self.segments.noteIndexesSynced(ticket.indexes)

@@ -3,12 +3,12 @@ import LogCore
 import Model
 
 /// The part of a flush that blocks: syncs what was written when it was begun.
-public struct FlushTicket<Disk: DiskPort>: Sendable {
+public struct FlushTicket: Sendable {
   /// A segment's file, and its size when the flush began.
   struct Part: Sendable {
     let baseOffset: Offset
     let byteCount: Int64
-    let file: Disk.File
+    let file: any DiskFile
   }
 
   /// What is durable when `run` has returned.
@@ -19,15 +19,15 @@ public struct FlushTicket<Disk: DiskPort>: Sendable {
   /// Apart from the active segment, so that the usual flush allocates nothing.
   let closed: [Part]
   let active: Part?
-  let metadataFile: Disk.File?
+  let metadataFile: (any DiskFile)?
   let directories: [String]
-  let store: LogDirectory<Disk>
+  let store: LogDirectory
   /// The log uses the write-ahead log, which has to learn of a failed sync.
   let mayHaveEntries: Bool
   /// `LogDirectory.syncFileSystem` does not reach the log's files.
   let isExternal: Bool
   /// Set if a commit to the write-ahead log can replace the sync.
-  public let writeAheadCandidate: WriteAheadCandidate<Disk>?
+  public let writeAheadCandidate: WriteAheadCandidate?
 
   /// Blocks: on the sync lane of the log's directory. An error means that the log is to be taken offline, never tried again:
   /// the system has dropped the error, and perhaps the data. Only one for want of a descriptor (`isTransient`) synced nothing: the
@@ -48,7 +48,7 @@ public struct FlushTicket<Disk: DiskPort>: Sendable {
     for directory in self.directories { try self.store.syncDirectory(directory) }
   }
 
-  private func sync(_ file: Disk.File) throws(DiskError) {
+  private func sync(_ file: any DiskFile) throws(DiskError) {
     if self.mayHaveEntries { try self.store.writeAhead.syncing { () throws(DiskError) in try file.sync() } } else { try file.sync() }
   }
 }
@@ -56,27 +56,27 @@ public struct FlushTicket<Disk: DiskPort>: Sendable {
 extension PartitionLog {
   /// Begins to make everything appended so far durable, or with `sealedOnly` what lies in closed segments. Nil if that is so
   /// already. The owner has one ticket under way at a time: what is appended meanwhile is the next one's.
-  public mutating func beginFlush(sealedOnly: Bool = false) throws(StorageError) -> FlushTicket<Disk>? {
+  public mutating func beginFlush(sealedOnly: Bool = false) throws(StorageError) -> FlushTicket? {
     try self.requireOnline()
     let end = sealedOnly ? self.activeSegmentBaseOffset : self.logEndOffset
     guard self.durability.needsFlush(upTo: end) else { return nil }
-    var closed: [FlushTicket<Disk>.Part] = []
-    var activePart: FlushTicket<Disk>.Part?
+    var closed: [FlushTicket.Part] = []
+    var activePart: FlushTicket.Part?
     // By index, because a log can have thousands of segments and each copy retains all their files.
     for index in 0..<self.segments.count where self.segments.all[index].isUnsynced && self.segments.all[index].baseOffset < end {
       let segment = self.segments[index]
       let file = try onDisk { () throws(DiskError) in try segment.file() }
-      let part = FlushTicket<Disk>.Part(baseOffset: segment.baseOffset, byteCount: segment.byteCount, file: file)
+      let part = FlushTicket.Part(baseOffset: segment.baseOffset, byteCount: segment.byteCount, file: file)
       if index == self.segments.activeIndex { activePart = part } else { closed.append(part) }
     }
-    var metadataFile: Disk.File?
+    var metadataFile: (any DiskFile)?
     if self.durability.isMetadataUnsynced {
       let path = self.directory + "/" + LogFileName.partitionMetadata
       metadataFile = try onDisk { () throws(DiskError) in try self.store.disk.open(path, .readWrite) }
     }
     let active = self.segments.active
     let boundary = Boundary(offset: end, segmentBaseOffset: active.baseOffset, position: sealedOnly ? 0 : active.byteCount)
-    var candidate: WriteAheadCandidate<Disk>?
+    var candidate: WriteAheadCandidate?
     if !sealedOnly, let topicID = self.durability.writeAheadTopicID, let activePart, closed.isEmpty, metadataFile == nil,
       active.syncedByteCount >= 0
     {
@@ -99,14 +99,14 @@ extension PartitionLog {
   }
 
   /// The records of the active segment that the next flush will sync. Nil if there are none, or their file is not held open.
-  public var pendingWriteback: Writeback<Disk.File>? {
+  public var pendingWriteback: Writeback? {
     let active = self.segments.active
     return active.unsyncedFile.map { Writeback(file: $0, range: max(0, active.syncedByteCount)..<active.byteCount) }
   }
 
   /// Takes note that a ticket's `run` returned. Returns the flushed offset as it is now.
   @discardableResult
-  public mutating func completeFlush(_ ticket: FlushTicket<Disk>) -> Offset {
+  public mutating func completeFlush(_ ticket: FlushTicket) -> Offset {
     // What was truncated since may have been written anew, and of that the ticket knows nothing.
     guard ticket.generation == self.gate.generation, case .online = self.state else { return self.flushedOffset }
     // Another thread's sync of the directory has failed: it may have lost the name of a new segment, and the ticket was not told.

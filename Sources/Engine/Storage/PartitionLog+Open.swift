@@ -11,7 +11,7 @@ extension PartitionLog {
   /// the indexes stay on disk. After an unclean one (or if the tail is not as it should be) every batch from the recovery point
   /// on is checked, the log is cut before the first bad one, and the indexes behind the recovery point are made anew. Blocks.
   public static func open(
-    in store: LogDirectory<Disk>, topicPartition: TopicPartition, config: LogConfig, now: Timestamp
+    in store: LogDirectory, topicPartition: TopicPartition, config: LogConfig, now: Timestamp
   ) throws(StorageError) -> (log: PartitionLog, report: RecoveryReport) {
     var report = RecoveryReport(topicPartition: topicPartition, wasClean: store.wasClosedCleanly, recoveryPoint: .zero)
     let log = try self.open(in: store, topicPartition: topicPartition, config: config, now: now, report: &report)
@@ -24,7 +24,7 @@ extension PartitionLog {
   /// - Parameter forcesRecovery: checks the log even if its directory was closed cleanly.
   /// - Parameter mustBeComplete: throws `incomplete` if synced records are missing, and keeps the checkpoints that show it.
   public static func open(
-    in store: LogDirectory<Disk>, topicPartition: TopicPartition, topicID: KafkaUUID? = nil, config: LogConfig, now: Timestamp,
+    in store: LogDirectory, topicPartition: TopicPartition, topicID: KafkaUUID? = nil, config: LogConfig, now: Timestamp,
     forcesRecovery: Bool = false, mustBeComplete: Bool = false, report: inout RecoveryReport
   ) throws(StorageError) -> PartitionLog {
     let placement = try store.locate(topicPartition)
@@ -131,7 +131,7 @@ struct DirectoryContents {
   var hasRemoteSummary: Bool = false
 
   /// Lists the directory, and removes what an interrupted deletion or replacement left.
-  init(of directory: String, on disk: some DiskPort, report: inout RecoveryReport) throws(StorageError) {
+  init(of directory: String, on disk: any DiskPort, report: inout RecoveryReport) throws(StorageError) {
     let entries: [DirectoryEntry]
     do throws(DiskError) {
       entries = try SwapFiles(directory: directory, disk: disk).recoveredEntries()

@@ -13,9 +13,9 @@ public struct ColdRead: Sendable {
 /// A run of whole batches in one segment: to be sent from its file, or read into memory, where those of a sealed segment are.
 ///
 /// The file stays open as long as the slice lives, also when its segment is deleted meanwhile.
-public struct LogSlice<File: DiskFile>: Sendable {
+public struct LogSlice: Sendable {
   /// Nil if the slice is empty.
-  public var file: File?
+  public var file: (any DiskFile)?
   /// The first byte of the slice in the file.
   public var position: Int64
   public var byteCount: Int
@@ -58,7 +58,7 @@ extension PartitionLog {
   /// `localLogStartOffset <= offset <= logEndOffset`.
   public mutating func read(
     from offset: Offset, maxBytes: Int, upTo end: Offset, minOneBatch: Bool, isPatient: Bool = true, memoryByteCountMax: Int = .max
-  ) throws(StorageError) -> LogSlice<Disk.File> {
+  ) throws(StorageError) -> LogSlice {
     guard offset >= self.localLogStartOffset, offset <= self.logEndOffset else {
       throw .offsetOutOfRange(requested: offset, logStartOffset: self.logStartOffset, logEndOffset: self.logEndOffset)
     }
@@ -75,7 +75,7 @@ extension PartitionLog {
     guard offset < end, maxBytes > 0 || minOneBatch else {
       return LogSlice(file: nil, position: 0, byteCount: 0, nextOffset: offset)
     }
-    let read = LocalRead<Disk>(offset: offset, end: end, minOneBatch: minOneBatch, readableEnd: readableEnd, epochs: self.epochs.cache)
+    let read = LocalRead(offset: offset, end: end, minOneBatch: minOneBatch, readableEnd: readableEnd, epochs: self.epochs.cache)
     return try read.slice(of: &self.segments, maxBytes: maxBytes, mayBlock: isPatient, memoryByteCountMax: memoryByteCountMax)
   }
 }

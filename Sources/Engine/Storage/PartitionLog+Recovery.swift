@@ -19,7 +19,7 @@ extension PartitionLog {
     // All of it is read again: what the checkpoint says may be of records that an emptied log had before.
     var epochs = point <= self.segments.baseOffset ? LeaderEpochCache() : self.leaderEpochs
     epochs.truncate(toEnd: epochsEnd)
-    var scanner = SegmentScanner<Disk>(isCredulous: self.store.makes(.recoversUnchecked))
+    var scanner = SegmentScanner(isCredulous: self.store.makes(.recoversUnchecked))
     var hasChanged = false
     var index = first
     while index < self.segments.count {
@@ -101,7 +101,7 @@ extension PartitionLog {
 }
 
 /// Reads segments batch by batch and verifies their checksums.
-struct SegmentScanner<Disk: DiskPort> {
+struct SegmentScanner {
   private static var windowByteCount: Int { 1 << 20 }
   /// A deliberate bug.
   private let isCredulous: Bool
@@ -115,7 +115,7 @@ struct SegmentScanner<Disk: DiskPort> {
   ///
   /// - Parameter syncedEnd: what is not whole below this offset was damaged after it had been synced. It is passed over.
   mutating func scan(
-    _ segment: inout Segment<Disk>, recoveryPoint: Offset, syncedEnd: Offset, gapsEnd: Offset, epochs: inout LeaderEpochCache,
+    _ segment: inout Segment, recoveryPoint: Offset, syncedEnd: Offset, gapsEnd: Offset, epochs: inout LeaderEpochCache,
     interval: Int, report: inout RecoveryReport
   ) throws(StorageError) -> RecoveryScan {
     var scan = try Self.start(in: &segment, recoveryPoint: recoveryPoint, gapsEnd: gapsEnd, interval: interval, report: &report)
@@ -164,7 +164,7 @@ struct SegmentScanner<Disk: DiskPort> {
 
   /// Where the scan begins: the indexes keep their entries up to there, if they can be trusted, and lose the others.
   private static func start(
-    in segment: inout Segment<Disk>, recoveryPoint: Offset, gapsEnd: Offset, interval: Int, report: inout RecoveryReport
+    in segment: inout Segment, recoveryPoint: Offset, gapsEnd: Offset, interval: Int, report: inout RecoveryReport
   ) throws(StorageError) -> RecoveryScan {
     let fromStart = RecoveryScan(
       segmentBaseOffset: segment.baseOffset, position: 0, nextOffset: segment.baseOffset, wholeFrom: gapsEnd)
@@ -207,7 +207,7 @@ struct SegmentScanner<Disk: DiskPort> {
   /// Those with impossible offsets are none of the log's, and one that comes later than expected counts only if no other is found, and
   /// its successor follows.
   private mutating func batch(
-    behind damage: Int64, within offsets: ClosedRange<Offset>, expectedBy latest: Offset, of file: Disk.File, end: Int64
+    behind damage: Int64, within offsets: ClosedRange<Offset>, expectedBy latest: Offset, of file: any DiskFile, end: Int64
   ) throws(StorageError) -> (position: Int64, header: BatchHeader)? {
     if let damaged = try self.header(at: damage, of: file, end: end), damaged.totalByteCount >= BatchHeader.byteCount {
       let next = damage + Int64(damaged.totalByteCount)
@@ -236,7 +236,7 @@ struct SegmentScanner<Disk: DiskPort> {
 
   /// Whether the log goes on behind the batch, or ends there.
   private mutating func hasSuccessor(
-    _ header: BatchHeader, at position: Int64, of file: Disk.File, end: Int64
+    _ header: BatchHeader, at position: Int64, of file: any DiskFile, end: Int64
   ) throws(StorageError) -> Bool {
     let next = position + Int64(header.totalByteCount)
     guard next < end else { return true }
@@ -245,7 +245,7 @@ struct SegmentScanner<Disk: DiskPort> {
 
   /// The header of the batch there, if that is whole.
   private mutating func wholeHeader(
-    at position: Int64, within offsets: ClosedRange<Offset>, of file: Disk.File, end: Int64
+    at position: Int64, within offsets: ClosedRange<Offset>, of file: any DiskFile, end: Int64
   ) throws(StorageError) -> BatchHeader? {
     guard let header = try self.header(at: position, of: file, end: end), header.magic == 2, offsets.contains(header.baseOffset),
       header.lastOffsetDelta >= 0, header.totalByteCount >= BatchHeader.byteCount, Int64(header.totalByteCount) <= end - position,
@@ -256,7 +256,7 @@ struct SegmentScanner<Disk: DiskPort> {
 
   // MARK: Reading
 
-  private mutating func fill(from position: Int64, of file: Disk.File) throws(StorageError) {
+  private mutating func fill(from position: Int64, of file: any DiskFile) throws(StorageError) {
     self.windowStart = position
     var failure: DiskError?
     self.windowCount = self.window.withUnsafeMutableBytes { buffer in
@@ -272,7 +272,7 @@ struct SegmentScanner<Disk: DiskPort> {
     position >= self.windowStart && position + Int64(count) <= self.windowStart + Int64(self.windowCount)
   }
 
-  private mutating func header(at position: Int64, of file: Disk.File, end: Int64) throws(StorageError) -> BatchHeader? {
+  private mutating func header(at position: Int64, of file: any DiskFile, end: Int64) throws(StorageError) -> BatchHeader? {
     guard end - position >= Int64(BatchHeader.byteCount) else { return nil }
     if !self.covers(position, BatchHeader.byteCount) { try self.fill(from: position, of: file) }
     guard self.covers(position, BatchHeader.byteCount) else { return nil }
@@ -281,7 +281,7 @@ struct SegmentScanner<Disk: DiskPort> {
   }
 
   /// The CRC-32C of the batch at `position`, read in pieces if it is larger than the window.
-  private mutating func checksum(of file: Disk.File, at position: Int64, byteCount: Int64) throws(StorageError) -> UInt32 {
+  private mutating func checksum(of file: any DiskFile, at position: Int64, byteCount: Int64) throws(StorageError) -> UInt32 {
     var (crc, done) = (UInt32(0), position + Int64(BatchHeader.crcCoverageStart))
     let end = position + byteCount
     while done < end {

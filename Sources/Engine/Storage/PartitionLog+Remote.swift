@@ -15,7 +15,7 @@ extension PartitionLog {
   /// No record below the local segments is newer.
   public var remoteMaxTimestamp: Timestamp { self.hasRemoteRecords ? self.start.remoteMaxTimestamp : .none }
 
-  var summaryFile: RemoteSummaryFile<Disk> { RemoteSummaryFile(directory: self.directory, disk: self.store.disk) }
+  var summaryFile: RemoteSummaryFile { RemoteSummaryFile(directory: self.directory, disk: self.store.disk) }
 
   /// May read time indexes. If one cannot be read, no segment counts as old.
   public mutating func segmentSummaries(failure: inout StorageError?) -> [SegmentSummary] {
@@ -43,7 +43,7 @@ extension PartitionLog {
   /// Replaces the log with one that has only these remote records. A crash on the way leaves it empty at offset 0. Blocks.
   public mutating func restart(after summary: RemoteLogSummary, producers: [UInt8]?, now: Timestamp) throws(StorageError) {
     try self.truncateFully(to: .zero, now: now)
-    let (disk, end): (Disk, Offset) = (self.store.disk, summary.endOffset)
+    let (disk, end): (any DiskPort, Offset) = (self.store.disk, summary.endOffset)
     do throws(StorageError) {
       try self.segments.removeAll(restartingAt: end)
       try onDisk { () throws(DiskError) in
@@ -74,7 +74,7 @@ extension PartitionLog {
     let isLost: Bool = self.logEndOffset == .zero && summary.endOffset > .zero
     if isLost {
       // Or a restart was interrupted.
-      summary = RemoteSummaryFile<Disk>.lostLog
+      summary = RemoteSummaryFile.lostLog
       try self.producers.snapshots.removeFiles { _ in true }
       try onDisk { () throws(DiskError) in
         try self.summaryFile.write(summary)

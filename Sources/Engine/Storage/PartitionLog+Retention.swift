@@ -3,16 +3,16 @@ import LogCore
 import Model
 
 /// Files that are no longer part of a log and are to go: renamed first, removed after a while.
-public struct SegmentRemoval<Disk: DiskPort>: Sendable {
+public struct SegmentRemoval: Sendable {
   /// Base offsets of the segments and why each goes.
   public let segments: [(baseOffset: Offset, reason: RetentionRule.Reason)]
   public let byteCount: Int64
   /// How long to wait between `mark` and `remove` (`file.delete.delay.ms`).
   public let delay: Duration
   let paths: [String]
-  let disk: Disk
+  let disk: any DiskPort
   /// One whose name another has taken. To give back the room of a large file takes long: not while the log waits, but when this goes.
-  var nameless: Disk.File?
+  var nameless: (any DiskFile)?
 
   /// Renames the files to `.deleted`, oldest first. By the log's owner, before anybody can make the same paths anew.
   public func mark() throws(DiskError) {
@@ -35,12 +35,12 @@ public struct SegmentRemoval<Disk: DiskPort>: Sendable {
 }
 
 /// What retention is about to remove, and what must be durable before.
-public struct RetentionTicket<Disk: DiskPort>: Sendable {
+public struct RetentionTicket: Sendable {
   let generation: UInt64
   let segments: [(baseOffset: Offset, reason: RetentionRule.Reason)]
-  let checkpoint: CheckpointTicket<Disk>?
+  let checkpoint: CheckpointTicket?
   /// For a log that is or was tiered: what it knows of the records below the first segment that stays.
-  var remote: (summary: RemoteLogSummary, file: RemoteSummaryFile<Disk>, gate: SnapshotGate)?
+  var remote: (summary: RemoteLogSummary, file: RemoteSummaryFile, gate: SnapshotGate)?
   /// Only the segments say which leader epochs their records have, so not even a full disk deletes them without the summary.
   var needsSummary: Bool = false
 
@@ -64,13 +64,13 @@ public struct RetentionTicket<Disk: DiskPort>: Sendable {
 }
 
 /// A log that was deleted, and whose directory is to go.
-public struct DirectoryRemoval<Disk: DiskPort>: Sendable {
+public struct DirectoryRemoval: Sendable {
   /// Where the directory is once it is marked.
   public let path: String
   /// How long to wait between `mark` and `run` (`file.delete.delay.ms`).
   public let delay: Duration
   let topicPartition: TopicPartition
-  let store: LogDirectory<Disk>
+  let store: LogDirectory
   let gate: SnapshotGate
 
   /// Renames the log's directory, so that one of the same name can be made, and forgets its checkpoints. Blocks, and is to be called
@@ -122,7 +122,7 @@ extension PartitionLog {
   /// - Parameter uploadedEnd: nor does anything of a tiered log at or above this, unless it is below the log start offset.
   public mutating func beginRetention(
     highWatermark: Offset, uploadedEnd: Offset = .zero, now: Timestamp
-  ) throws(StorageError) -> RetentionTicket<Disk>? {
+  ) throws(StorageError) -> RetentionTicket? {
     try self.requireOnline()
     let summaries = try self.segments.summaries(withTimestamps: self.config.retentionAge != nil || self.isTiered)
     let limit = self.isTiered ? min(highWatermark, max(uploadedEnd, self.logStartOffset)) : highWatermark
@@ -132,7 +132,7 @@ extension PartitionLog {
     guard !decision.reasons.isEmpty else { return nil }
     if decision.rollsActiveSegment { try self.rollActive(now: now) }
     // The producers of what goes are known from the snapshot at the first segment that stays, so that should be there first.
-    var checkpoint: CheckpointTicket<Disk>?
+    var checkpoint: CheckpointTicket?
     if !self.producers.snapshots.pending.isEmpty {
       do throws(StorageError) { checkpoint = try self.beginCheckpoint(snapshotAtEnd: false) } catch {
         guard case .disk(let cause) = error, cause.kind == .noSpace else { throw error }
@@ -154,8 +154,8 @@ extension PartitionLog {
   /// Takes the segments of a ticket out of the log whose `run` returned `isCheckpointed`. Nil if they are no longer there: the log was
   /// truncated or ended meanwhile.
   public mutating func completeRetention(
-    _ ticket: RetentionTicket<Disk>, isCheckpointed: Bool
-  ) throws(StorageError) -> SegmentRemoval<Disk>? {
+    _ ticket: RetentionTicket, isCheckpointed: Bool
+  ) throws(StorageError) -> SegmentRemoval? {
     guard case .online = self.state, ticket.generation == self.gate.generation else { return nil }
     if let checkpoint = ticket.checkpoint { self.completeCheckpoint(checkpoint, failed: !isCheckpointed) }
     let count = ticket.segments.count
@@ -196,7 +196,7 @@ extension PartitionLog {
 
   /// Ends the log for good. Its files stay where they are until the ticket's `mark`.
   /// - Parameter id: makes the new name of the directory unique.
-  public mutating func delete(id: KafkaUUID) throws(StorageError) -> DirectoryRemoval<Disk> {
+  public mutating func delete(id: KafkaUUID) throws(StorageError) -> DirectoryRemoval {
     try self.markDeleted()
     return self.store.removal(of: self.topicPartition, id: id, delay: self.config.fileDeleteDelay, gate: self.gate)
   }
@@ -205,11 +205,11 @@ extension PartitionLog {
 extension LogDirectory {
   /// The removal of a partition's directory whose log is not open.
   /// - Parameter id: makes the new name of the directory unique.
-  public func removal(of partition: TopicPartition, id: KafkaUUID, delay: Duration) -> DirectoryRemoval<Disk> {
+  public func removal(of partition: TopicPartition, id: KafkaUUID, delay: Duration) -> DirectoryRemoval {
     self.removal(of: partition, id: id, delay: delay, gate: SnapshotGate())
   }
 
-  func removal(of partition: TopicPartition, id: KafkaUUID, delay: Duration, gate: SnapshotGate) -> DirectoryRemoval<Disk> {
+  func removal(of partition: TopicPartition, id: KafkaUUID, delay: Duration, gate: SnapshotGate) -> DirectoryRemoval {
     DirectoryRemoval(
       path: self.path + "/" + LogFileName.deletedDirectory(partition, id: id), delay: delay, topicPartition: partition, store: self,
       gate: gate)

@@ -29,8 +29,8 @@ extension PartitionLog {
 
 /// The aborted transactions of which a reader of `offset..<end` may meet records, by the order of their markers, which lie in the segment
 /// at `start` or behind it.
-func abortedTransactions<Disk>(
-  in segments: inout [Segment<Disk>], at start: Int, from offset: Offset, upTo end: Offset
+func abortedTransactions(
+  in segments: inout [Segment], at start: Int, from offset: Offset, upTo end: Offset
 ) throws(StorageError) -> [AbortedTransaction] {
   var found: [AbortedTransaction] = []
   for index in start..<segments.count {

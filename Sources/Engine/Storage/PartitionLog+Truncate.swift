@@ -47,7 +47,7 @@ extension PartitionLog {
         // Neither the old segments nor the new one may be found with the other's summary.
         try onDisk { () throws(DiskError) in
           try self.store.disk.syncDirectory(self.directory)
-          try self.summaryFile.write(self.awaitsRemoteLog ? RemoteSummaryFile<Disk>.lostLog : summary)
+          try self.summaryFile.write(self.awaitsRemoteLog ? RemoteSummaryFile.lostLog : summary)
           try self.store.disk.syncDirectory(self.directory)
         }
       }

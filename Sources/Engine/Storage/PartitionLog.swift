@@ -23,7 +23,7 @@ import Records
 /// fails half way.
 ///
 /// Invariants: `logStartOffset <= localLogStartOffset <= logEndOffset`, `recoveryPoint <= flushedOffset <= logEndOffset`.
-public struct PartitionLog<Disk: DiskPort>: Sendable {
+public struct PartitionLog: Sendable {
   public enum State: Hashable, Sendable {
     case online
     /// Nothing is appended any more. What is known to be durable can be read.
@@ -35,12 +35,12 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
   public let topicPartition: TopicPartition
   public let directory: String
   public private(set) var state: State = .online
-  let store: LogDirectory<Disk>
+  let store: LogDirectory
   /// Counts the truncations: a ticket from before one must not vouch for what came after.
   let gate = SnapshotGate()
   var start: LogStartOffsets
-  var segments: LocalSegments<Disk>
-  var producers: LogProducers<Disk>
+  var segments: LocalSegments
+  var producers: LogProducers
   var epochs: LeaderEpochHistory
   var durability: LogDurability
   var replacement: PendingReplacement = PendingReplacement()
@@ -64,7 +64,7 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
   public var leaderEpochs: LeaderEpochCache { self.epochs.cache }
 
   init(
-    topicPartition: TopicPartition, topicID: KafkaUUID?, store: LogDirectory<Disk>, segments: LocalSegments<Disk>, logStartOffset: Offset,
+    topicPartition: TopicPartition, topicID: KafkaUUID?, store: LogDirectory, segments: LocalSegments, logStartOffset: Offset,
     leaderEpochs: LeaderEpochCache, producers: ProducerTable, snapshots: [Offset]
   ) {
     let directory = store.directory(of: topicPartition)
@@ -84,13 +84,13 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
   ///
   /// Throws `.alreadyExists` if the partition's directory has a log already.
   public static func create(
-    in store: LogDirectory<Disk>, topicPartition: TopicPartition, topicID: KafkaUUID?, config: LogConfig, startOffset: Offset = .zero,
+    in store: LogDirectory, topicPartition: TopicPartition, topicID: KafkaUUID?, config: LogConfig, startOffset: Offset = .zero,
     awaitsRemoteLog: Bool = false, now: Timestamp
   ) throws(StorageError) -> PartitionLog {
     let directory = store.directory(of: topicPartition)
     let disk = store.disk
     let placement = try store.locate(topicPartition)
-    try StrayRestoration<Disk>.requireFinished(topicPartition, in: store)
+    try StrayRestoration.requireFinished(topicPartition, in: store)
     if try onDisk({ () throws(DiskError) in try disk.kind(of: directory) }) != nil {
       let names = try onDisk { () throws(DiskError) in try disk.list(directory) }.map { $0.name }
       guard names.allSatisfy({ LogFileName.parse($0) == nil }), !store.isUnrelatedDirectory(topicPartition) else {
@@ -110,7 +110,7 @@ public struct PartitionLog<Disk: DiskPort>: Sendable {
     try onDisk { () throws(DiskError) in
       try disk.createDirectory(directory)
       if awaitsRemoteLog {
-        try log.summaryFile.write(RemoteSummaryFile<Disk>.lostLog)
+        try log.summaryFile.write(RemoteSummaryFile.lostLog)
         try disk.syncDirectory(directory)
         (log.start.keepsSummary, log.start.replacesLostLog) = (true, true)
       }

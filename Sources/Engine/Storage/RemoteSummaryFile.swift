@@ -6,9 +6,9 @@ import Model
 ///
 /// A log that is opened otherwise begins at its first segment. A tiered leader that did would delete its remote log. So without an intact
 /// file, a tiered log trusts `log-start-offset-checkpoint`: a start that is too low loses nothing.
-struct RemoteSummaryFile<Disk: DiskPort>: Sendable {
+struct RemoteSummaryFile: Sendable {
   let directory: String
-  let disk: Disk
+  let disk: any DiskPort
 
   /// Says only that there were records: a summary that ends beyond an empty log.
   static var lostLog: RemoteLogSummary {

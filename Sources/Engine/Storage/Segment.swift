@@ -23,15 +23,15 @@ struct IndexMark: Sendable {
 }
 
 /// One segment of a partition's log: its file, its indexes, and what is known of its contents.
-struct Segment<Disk: DiskPort>: Sendable {
+struct Segment: Sendable {
   let baseOffset: Offset
-  private(set) var log: FileSlot<Disk>
+  private(set) var log: FileSlot
   /// Nil: the log lies as it was written.
-  private(set) var sealed: SealedFile<Disk>?
-  var offsetIndex: IndexFile<OffsetIndexEntry, Disk>
-  var timeIndex: IndexFile<TimeIndexEntry, Disk>
+  private(set) var sealed: SealedFile?
+  var offsetIndex: IndexFile<OffsetIndexEntry>
+  var timeIndex: IndexFile<TimeIndexEntry>
   /// The aborted transactions whose markers are here. There is a file only if there are some.
-  var transactionIndex: IndexFile<AbortedTransaction, Disk>
+  var transactionIndex: IndexFile<AbortedTransaction>
   /// Where the next batch goes: the bytes of the file that count.
   var byteCount: Int64 = 0
   /// How much of that is known to be durable.
@@ -53,7 +53,7 @@ struct Segment<Disk: DiskPort>: Sendable {
   /// It was tried to seal it, and it would not have shrunk.
   var resistsSealing = false
   /// Holds the file open while it has bytes that are not synced.
-  private(set) var unsyncedFile: Disk.File?
+  private(set) var unsyncedFile: (any DiskFile)?
   /// From here on this process has written the file or checked it, which is enough to give it out.
   var trustedFrom: Int64
   /// What else of it was held against its checksums since the log was opened.
@@ -63,10 +63,10 @@ struct Segment<Disk: DiskPort>: Sendable {
 
   /// - Parameter suffix: behind the names of its files, while they do not count.
   init(
-    baseOffset: Offset, directory: String, files: OpenFileCache<Disk>, isNew: Bool, isSealed: Bool = false, now: Timestamp,
+    baseOffset: Offset, directory: String, files: OpenFileCache, isNew: Bool, isSealed: Bool = false, now: Timestamp,
     suffix: String = ""
   ) {
-    func slot(_ kind: LogFileName.Kind) -> FileSlot<Disk> {
+    func slot(_ kind: LogFileName.Kind) -> FileSlot {
       FileSlot(directory: directory, baseOffset: baseOffset, kind: kind, suffix: suffix, cache: files)
     }
     self.baseOffset = baseOffset
@@ -94,18 +94,18 @@ struct Segment<Disk: DiskPort>: Sendable {
   var isUnsynced: Bool { self.syncedByteCount < self.byteCount }
 
   /// The file that is written to. Not of a sealed segment.
-  func file() throws(DiskError) -> Disk.File {
+  func file() throws(DiskError) -> any DiskFile {
     if let file = self.unsyncedFile { return file }
     return try self.log.open()
   }
 
   /// What is to be read of it.
-  func content() throws(StorageError) -> SegmentContent<Disk> {
+  func content() throws(StorageError) -> SegmentContent {
     if let sealed { return .sealed(sealed) }
     return .plain(try onDisk { () throws(DiskError) in try self.file() })
   }
 
-  func cursor(from position: Int64, to end: Int64? = nil, chunkByteCount: Int = 4096) throws(StorageError) -> BatchCursor<Disk> {
+  func cursor(from position: Int64, to end: Int64? = nil, chunkByteCount: Int = 4096) throws(StorageError) -> BatchCursor {
     BatchCursor(
       try self.content(), path: self.log.path, from: position, to: end ?? self.byteCount, chunkByteCount: chunkByteCount)
   }
@@ -155,7 +155,7 @@ struct Segment<Disk: DiskPort>: Sendable {
   ) throws(SegmentWriteFailure) {
     let position = self.byteCount
     let end = position + Int64(body.readableBytes)
-    let file: Disk.File
+    let file: any DiskFile
     do throws(DiskError) { file = try self.file() } catch { throw .notBegun(error) }
     if config.reservesAhead,
       let target = ReservationRule.reservation(endPosition: end, reserved: self.reservedByteCount, segmentBytes: config.segmentBytes)
@@ -188,7 +188,7 @@ struct Segment<Disk: DiskPort>: Sendable {
   }
 
   /// Cuts what a failed write may have left off the file.
-  private mutating func undoTornWrite(_ file: Disk.File, _ failure: DiskError) -> SegmentWriteFailure {
+  private mutating func undoTornWrite(_ file: any DiskFile, _ failure: DiskError) -> SegmentWriteFailure {
     do throws(DiskError) { try file.truncate(to: self.byteCount) } catch { return .torn(failure, undoing: error) }
     self.reservedByteCount = 0
     // The cut has to be synced with what comes next, also if that is in another segment.
@@ -313,7 +313,7 @@ struct Segment<Disk: DiskPort>: Sendable {
     try self.transactionIndex.write()
   }
 
-  func openUnsyncedIndexes(into files: inout [Disk.File]) throws(DiskError) {
+  func openUnsyncedIndexes(into files: inout [any DiskFile]) throws(DiskError) {
     if self.offsetIndex.isUnsynced { files.append(try self.offsetIndex.slot.open()) }
     if self.timeIndex.isUnsynced { files.append(try self.timeIndex.slot.open()) }
     if self.transactionIndex.isUnsynced { files.append(try self.transactionIndex.slot.open()) }
@@ -371,7 +371,7 @@ struct Segment<Disk: DiskPort>: Sendable {
   // MARK: The files
 
   /// The log goes to a sealed file. Nothing was written to the other.
-  mutating func seal(in directory: String, _ files: OpenFileCache<Disk>, suffix: String) {
+  mutating func seal(in directory: String, _ files: OpenFileCache, suffix: String) {
     self.log = FileSlot(directory: directory, baseOffset: self.baseOffset, kind: .sealedLog, suffix: suffix, cache: files)
     self.sealed = SealedFile(slot: self.log, cache: files.frames)
   }
@@ -421,6 +421,6 @@ struct Segment<Disk: DiskPort>: Sendable {
   }
 
   /// The segment's files, the log first.
-  var slots: [FileSlot<Disk>] { [self.log, self.offsetIndex.slot, self.timeIndex.slot, self.transactionIndex.slot] }
+  var slots: [FileSlot] { [self.log, self.offsetIndex.slot, self.timeIndex.slot, self.transactionIndex.slot] }
   var paths: [String] { self.slots.map { $0.path } }
 }

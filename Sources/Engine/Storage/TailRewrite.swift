@@ -10,13 +10,13 @@ import Records
 /// After a sync that failed the system takes the pages for clean. They can be read like any others, a later sync passes them over and
 /// returns, and with the power they are gone. So nothing that is read after an unclean stop may count as durable before it was written
 /// anew and synced. What lies below the recovery point was synced by one that returned.
-struct TailRewrite<Disk: DiskPort> {
+struct TailRewrite {
   private static var chunkByteCount: Int { 1 << 20 }
-  private let disk: Disk
-  private let files: OpenFileCache<Disk>
+  private let disk: any DiskPort
+  private let files: OpenFileCache
   private var chunk: [UInt8] = []
 
-  init(disk: Disk, files: OpenFileCache<Disk>) { (self.disk, self.files) = (disk, files) }
+  init(disk: any DiskPort, files: OpenFileCache) { (self.disk, self.files) = (disk, files) }
 
   /// Rewrites a partition's files. Blocks.
   /// - Parameter synced: syncs each file, and the directory. Otherwise the caller syncs all of the file system.
@@ -57,7 +57,7 @@ struct TailRewrite<Disk: DiskPort> {
   }
 
   /// Changes a directory and changes it back, so that a sync writes it, with whatever names an earlier one may have lost.
-  static func touch(_ directory: String, on disk: Disk) throws(DiskError) {
+  static func touch(_ directory: String, on disk: any DiskPort) throws(DiskError) {
     // Found by the next start, it is removed.
     let path = directory + "/" + LogFileName.touch + LogFileName.temporarySuffix
     _ = try disk.open(path, .create)
@@ -86,7 +86,7 @@ struct TailRewrite<Disk: DiskPort> {
     } catch { throw .disk(error) }
   }
 
-  private mutating func copy(_ count: Int, at position: Int64, of file: Disk.File) throws(DiskError) -> Int {
+  private mutating func copy(_ count: Int, at position: Int64, of file: any DiskFile) throws(DiskError) -> Int {
     var failure: DiskError?
     let done = self.chunk.withUnsafeMutableBytes { buffer in
       do throws(DiskError) {

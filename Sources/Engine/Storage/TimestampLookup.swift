@@ -13,13 +13,13 @@ public struct TimestampedOffset: Hashable, Sendable {
 }
 
 /// Finds a record by its timestamp among the offsets `start..<end` of a log's local segments.
-struct TimestampLookup<Disk: DiskPort> {
+struct TimestampLookup {
   let start: Offset
   let end: Offset
   let decompressor: Decompressor
 
   /// With nil, finds the record with the largest timestamp.
-  func find(_ timestamp: Timestamp?, in segments: inout LocalSegments<Disk>) throws(StorageError) -> TimestampedOffset? {
+  func find(_ timestamp: Timestamp?, in segments: inout LocalSegments) throws(StorageError) -> TimestampedOffset? {
     guard let timestamp else { return try self.youngest(in: &segments) }
     return try self.first(notOlderThan: timestamp, in: &segments)
   }
@@ -29,7 +29,7 @@ struct TimestampLookup<Disk: DiskPort> {
   /// Exact to the record: the time index leads to the batch, and the batch is read (and decompressed) for the record. Reads the
   /// indexes of old segments the first time: may take a few milliseconds then.
   private func first(
-    notOlderThan timestamp: Timestamp, in segments: inout LocalSegments<Disk>
+    notOlderThan timestamp: Timestamp, in segments: inout LocalSegments
   ) throws(StorageError) -> TimestampedOffset? {
     for index in segments.index(for: self.start)..<segments.count {
       guard segments[index].byteCount > 0, segments[index].baseOffset < self.end else { continue }
@@ -55,7 +55,7 @@ struct TimestampLookup<Disk: DiskPort> {
   ///
   /// What each segment knows of itself says where to look. Only where its youngest lies outside of what may be seen its headers are read,
   /// from the last entry of its time index on.
-  private func youngest(in segments: inout LocalSegments<Disk>) throws(StorageError) -> TimestampedOffset? {
+  private func youngest(in segments: inout LocalSegments) throws(StorageError) -> TimestampedOffset? {
     let first = segments.index(for: self.start)
     // Where the youngest batch has no such record, since the log starts within it or compaction has emptied it, its segment is looked
     // through instead.
@@ -84,7 +84,7 @@ struct TimestampLookup<Disk: DiskPort> {
 
   /// The same of those batches of a segment that lie between the log's start and `end`; `.none` if there is no time.
   private func visibleMaxTimestamp(
-    in index: Int, of segments: inout LocalSegments<Disk>, usesIndex: Bool
+    in index: Int, of segments: inout LocalSegments, usesIndex: Bool
   ) throws(StorageError) -> (timestamp: Timestamp, offset: Offset) {
     var (best, start) = ((timestamp: Timestamp.none, offset: Offset.unknown), self.start)
     if usesIndex, let entry = try segments.lastTimeEntry(in: index, where: { $0.offset < self.end }), entry.offset >= start {
@@ -109,7 +109,7 @@ struct TimestampLookup<Disk: DiskPort> {
   }
 
   private func record(
-    notOlderThan timestamp: Timestamp, _ header: BatchHeader, at position: Int64, in segment: Segment<Disk>
+    notOlderThan timestamp: Timestamp, _ header: BatchHeader, at position: Int64, in segment: Segment
   ) throws(StorageError) -> TimestampedOffset? {
     var records = try self.records(header, at: position, in: segment)
     while let record = try self.next(&records, at: position, in: segment) {
@@ -120,14 +120,14 @@ struct TimestampLookup<Disk: DiskPort> {
     return nil
   }
 
-  private func records(_ header: BatchHeader, at position: Int64, in segment: Segment<Disk>) throws(StorageError) -> RecordIterator {
+  private func records(_ header: BatchHeader, at position: Int64, in segment: Segment) throws(StorageError) -> RecordIterator {
     let bytes = try segment.batch(header, at: position)
     do { return try RecordBatchView(frontOf: bytes).records(using: self.decompressor) } catch {
       throw .corrupt(path: segment.log.path, position: position, reason: "\(error)")
     }
   }
 
-  private func next(_ records: inout RecordIterator, at position: Int64, in segment: Segment<Disk>) throws(StorageError) -> RecordView? {
+  private func next(_ records: inout RecordIterator, at position: Int64, in segment: Segment) throws(StorageError) -> RecordView? {
     do { return try records.next() } catch {
       throw .corrupt(path: segment.log.path, position: position, reason: "\(error)")
     }

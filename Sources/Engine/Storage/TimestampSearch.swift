@@ -8,8 +8,8 @@ import Model
 /// ```
 /// owner: beginSearch(for:upTo:)    lane: search.run()    owner: completeSearch(search)
 /// ```
-public struct TimestampSearch<Disk: DiskPort>: Sendable {
-  var segments: LocalSegments<Disk>
+public struct TimestampSearch: Sendable {
+  var segments: LocalSegments
   let start: Offset
   let generation: UInt64
   let timestamp: Timestamp?
@@ -18,7 +18,7 @@ public struct TimestampSearch<Disk: DiskPort>: Sendable {
 
   /// Reads and decompresses batches. Blocks.
   public mutating func run() {
-    let lookup = TimestampLookup<Disk>(start: self.start, end: self.end, decompressor: Decompressor())
+    let lookup = TimestampLookup(start: self.start, end: self.end, decompressor: Decompressor())
     do throws(StorageError) { self.result = .success(try lookup.find(self.timestamp, in: &self.segments)) } catch {
       self.result = .failure(error)
     }
@@ -27,7 +27,7 @@ public struct TimestampSearch<Disk: DiskPort>: Sendable {
 
 extension PartitionLog {
   /// Begins to search below `end` for the first record at or after `timestamp`. With nil, for the record with the largest timestamp.
-  public func beginSearch(for timestamp: Timestamp?, upTo end: Offset) -> TimestampSearch<Disk> {
+  public func beginSearch(for timestamp: Timestamp?, upTo end: Offset) -> TimestampSearch {
     TimestampSearch(
       segments: self.segments.copyForReading(), start: self.localLogStartOffset, generation: self.gate.generation, timestamp: timestamp,
       end: end)
@@ -37,7 +37,7 @@ extension PartitionLog {
   ///
   /// Repeats the search if records were removed meanwhile, or if it found a damaged index, which only the log itself can replace. The
   /// first run has loaded most of what the second one reads.
-  public mutating func completeSearch(_ search: TimestampSearch<Disk>) throws(StorageError) -> TimestampedOffset? {
+  public mutating func completeSearch(_ search: TimestampSearch) throws(StorageError) -> TimestampedOffset? {
     let isValid = search.generation == self.gate.generation && search.start == self.localLogStartOffset && search.segments.notices.isEmpty
     let hasSucceeded = if case .success? = search.result { true } else { false }
     let hasSameSegments = self.segments.reconcile(with: search.segments, keepsTimes: isValid && hasSucceeded)
@@ -59,7 +59,7 @@ extension PartitionLog {
     try self.lookup(upTo: end, decompressor).find(nil, in: &self.segments)
   }
 
-  private func lookup(upTo end: Offset, _ decompressor: Decompressor) -> TimestampLookup<Disk> {
+  private func lookup(upTo end: Offset, _ decompressor: Decompressor) -> TimestampLookup {
     TimestampLookup(start: self.localLogStartOffset, end: end, decompressor: decompressor)
   }
 }

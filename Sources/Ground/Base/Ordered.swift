@@ -1,8 +1,7 @@
 extension Sequence {
   /// The elements in order, equal ones as they stood: what `sorted(by:)` gives.
   ///
-  /// For generic code that other modules use. A generic function that calls the standard library's sort itself is not specialized for them,
-  /// nor is anything that this function calls.
+  /// It compiles faster, because the standard library's sort is specialized again for each caller.
   ///
   /// - Parameter areInOrder: whether the first comes before the second; false for equal ones.
   public func ordered(by areInOrder: (Element, Element) -> Bool) -> [Element] {

@@ -48,7 +48,7 @@ public final class VirtualEnvironment: Environment {
     self.state.withLock { Timestamp($0.wallClockAtOrigin + $0.now.nanoseconds / 1_000_000) }
   }
 
-  public func schedule(after delay: Duration, _ body: @escaping Body) -> VirtualTimer {
+  public func schedule(after delay: Duration, _ body: @escaping Body) -> any TimerHandle {
     self.state.withLock { state in
       let order = state.nextOrder
       state.nextOrder += 1

@@ -19,10 +19,8 @@ import Storage
 
 /// One node: its listeners, its broker, and the threads of both.
 struct Node {
-  typealias NodeBroker = Broker<ServerEnvironment>
-
   private let server: KafkaServer
-  private let broker: NodeBroker
+  private let broker: Broker
   private let lanes: WorkLanes
   private let console: NodeConsole?
   /// The addresses that are bound, in the order of `listeners`, those of the controller last.
@@ -92,13 +90,13 @@ struct Node {
       }
     }
     // Other nodes are answered before this one is ready: without that there is no quorum, and nobody could tell that it lives.
-    server.serve { BrokerFront(broker, $0) }
+    server.serve(broker)
   }
 
   private static func open(
     _ config: NodeConfig, _ identity: Identity, _ security: NodeSecurity, _ server: KafkaServer, _ lanes: WorkLanes, _ events: NodeEvents,
     _ log: Logger, _ logLevels: any LogLevels, _ descriptorsMax: Int
-  ) throws(StartError) -> ([ListenerAddress], advertised: [Listener], NodeBroker) {
+  ) throws(StartError) -> ([ListenerAddress], advertised: [Listener], Broker) {
     // The ports first: a second broker started by mistake should not touch a directory.
     var bound: [ListenerAddress] = []
     let cluster = config.broker.cluster
@@ -133,9 +131,9 @@ struct Node {
     // Files stop short of where clients are turned away, so that there is room for some more of these.
     let openFilesMax = OpenFileLimit(share) { server.connectionCount + PosixFile.openCount < descriptorsMax - descriptorsMax / 8 }
     try StartupCheck.run(config.broker, clusterID: identity.clusterID, log: log)
-    let broker: NodeBroker
+    let broker: Broker
     do throws(BrokerStartError) {
-      broker = try NodeBroker.open(
+      broker = try Broker.open(
         environment: environment, staticConfig: config.settings,
         endpoints: endpoints.listeners, controllerEndpoints: endpoints.controllers, clusterID: identity.clusterID,
         isFirst: identity.isFirst, events: events, logLevels: logLevels, openFilesMax: openFilesMax, securityAdmin: security.admin,

@@ -29,7 +29,7 @@ struct NodeConsole {
   ///
   /// - Parameter listeners: where clients reach this node.
   static func open(
-    _ config: BrokerConfig, _ broker: Node.NodeBroker, _ metrics: NodeMetrics, _ flight: NodeFlight, listeners: [Listener], log: Logger,
+    _ config: BrokerConfig, _ broker: Broker, _ metrics: NodeMetrics, _ flight: NodeFlight, listeners: [Listener], log: Logger,
     backend: any ConsoleBackend.Type, security: NodeSecurity
   ) throws(StartError) -> NodeConsole? {
     let registryAddress: Address? = config.cluster.isBroker ? config.console.registryAddress : nil
@@ -140,7 +140,7 @@ struct NodeConsole {
     }
   }
 
-  private static func health(of broker: Node.NodeBroker) -> (isReady: Bool, report: JSONValue) {
+  private static func health(of broker: Broker) -> (isReady: Bool, report: JSONValue) {
     let condition = broker.condition
     return (
       condition.isReady,

@@ -17,7 +17,7 @@ import PosixDisk
 #endif
 
 /// The real world: files, the system's clocks, event-loop timers, threads, and the system's randomness.
-struct ServerEnvironment: Environment {
+final class ServerEnvironment: Environment {
   let disk = PosixDisk()
   let network: NIONetwork
   let lanes: WorkLanes
@@ -27,9 +27,17 @@ struct ServerEnvironment: Environment {
   /// The control thread.
   let loop: any EventLoop
   /// Runs the control connections that use TLS or SASL.
-  var secureLoop: (any EventLoop)?
+  let secureLoop: (any EventLoop)?
   /// Nil if tiered storage is off.
-  var objectStores: ObjectStoreFactory?
+  let objectStores: ObjectStoreFactory?
+
+  init(
+    network: NIONetwork, lanes: WorkLanes, loops: EventLoops, timerGroup: any EventLoopGroup, loop: any EventLoop,
+    secureLoop: (any EventLoop)?, objectStores: ObjectStoreFactory?
+  ) {
+    (self.network, self.lanes, self.loops, self.timerGroup) = (network, lanes, loops, timerGroup)
+    (self.loop, self.secureLoop, self.objectStores) = (loop, secureLoop, objectStores)
+  }
 
   var processorCount: Int { ThreadCounts.processorCount }
 
@@ -50,7 +58,7 @@ struct ServerEnvironment: Environment {
     return Timestamp(Int64(time.tv_sec) * 1_000 + Int64(time.tv_nsec) / 1_000_000)
   }
 
-  func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> NIOTimer {
+  func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> any TimerHandle {
     // `body` may wait for a partition lock, which an append holds while the kernel throttles it.
     if let own = MultiThreadedEventLoopGroup.currentEventLoop, !self.loop.inEventLoop, own !== self.secureLoop,
       own !== self.objectStores?.loop
@@ -60,7 +68,7 @@ struct ServerEnvironment: Environment {
     return NIOTimer(after: delay, on: self.timerGroup.next(), body)
   }
 
-  func scheduleControl(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> NIOTimer {
+  func scheduleControl(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> any TimerHandle {
     NIOTimer(after: delay, on: self.loop, body)
   }
 

@@ -20,7 +20,7 @@ struct StartupCheck {
   private let config: BrokerConfig
   private let log: Logger
   private let disk: PosixDisk = PosixDisk()
-  private let markers: MigrationMarkers<PosixDisk>
+  private let markers: MigrationMarkers
   private var clusterID: String?
   private var locks: [String: PosixLock] = [:]
   /// The paths of the formatted directories, by directory ID.
@@ -129,7 +129,7 @@ struct StartupCheck {
   }
 
   /// Each of these mistakes would start a second cluster on Kafka's data.
-  private func checkTopology(_ directories: [KafkaDirectory<PosixDisk>], _ image: MetadataImage?) throws {
+  private func checkTopology(_ directories: [KafkaDirectory], _ image: MetadataImage?) throws {
     let first = self.config.metadataLogDirectory
     for directory in directories where directory.path != first {
       if directory.partitions.contains(where: { $0.topic == TopicName.clusterMetadata }) {
@@ -146,7 +146,7 @@ struct StartupCheck {
     }
   }
 
-  private func problems(in directory: KafkaDirectory<PosixDisk>) throws -> [String] {
+  private func problems(in directory: KafkaDirectory) throws -> [String] {
     let found = Mutex<[String]>([])
     try directory.forEachPartition { partition throws(DiskError) in
       if let problem = try directory.unsupportedData(in: partition, isThorough: false) { found.withLock { $0.append(problem) } }

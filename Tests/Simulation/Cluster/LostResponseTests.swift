@@ -48,7 +48,7 @@ import Wire
   }
 
   private func ask<Request: ApiRequest>(
-    _ request: Request, _ fault: Fault, once isApplied: (ControllerDriver<WorldNode>) -> Bool
+    _ request: Request, _ fault: Fault, once isApplied: (ControllerDriver) -> Bool
   ) throws -> Request.Response {
     // Opens the connection for forwarded requests.
     _ = try self.ask(ListPartitionReassignmentsRequest())

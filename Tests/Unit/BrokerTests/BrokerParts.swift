@@ -6,17 +6,17 @@ import Transactions
 
 // Shortcuts to the parts of a node, for tests that inspect them or play the controller themselves.
 extension Broker {
-  private var server: BrokerServer<Env> { self.brokerServer! }
+  private var server: BrokerServer { self.brokerServer! }
 
   var brokerEpoch: BrokerEpoch { self.shared.node.brokerEpoch }
   var incarnationID: KafkaUUID { self.shared.node.incarnationID }
   var deadlineCount: Int { self.shared.node.deadlines.count }
   var waitingFetchCount: Int { self.shared.apis.connectionWaits.count }
-  var catalog: Catalog<Env> { self.shared.cache.catalog }
-  var directories: ServedDirectories<Env> { self.shared.logs.directories }
-  var fetchers: ReplicaFetchers<Env> { self.server.replicator.fetchers }
-  var markerPeers: BrokerPeers<Env> { self.server.coordinators.markerPeers }
-  var verificationPeers: BrokerPeers<Env> { self.server.coordinators.verificationPeers }
+  var catalog: Catalog { self.shared.cache.catalog }
+  var directories: ServedDirectories { self.shared.logs.directories }
+  var fetchers: ReplicaFetchers { self.server.replicator.fetchers }
+  var markerPeers: BrokerPeers { self.server.coordinators.markerPeers }
+  var verificationPeers: BrokerPeers { self.server.coordinators.verificationPeers }
 
   func noteRegistration(_ epoch: BrokerEpoch) { self.server.noteRegistration(epoch) }
   func connect(to controller: any ControllerChannel) { self.server.replicator.connect(to: controller) }

@@ -13,8 +13,6 @@ import Wire
 
 /// A client connection that records how long the broker mutes it.
 private final class QuotaClient: ResponseSink {
-  typealias File = FaultyFile
-
   let client: TestClient
   let user: String
   let clientID: String
@@ -27,7 +25,7 @@ private final class QuotaClient: ResponseSink {
   /// For the last request.
   var mutedMs: Int32 { Int32(self.muted.withLock { $0.wholeMilliseconds }) }
 
-  func deliver(_ frame: OutgoingFrame<FaultyFile>?, slot: UInt64) { self.client.sink.deliver(frame, slot: slot) }
+  func deliver(_ frame: OutgoingFrame?, slot: UInt64) { self.client.sink.deliver(frame, slot: slot) }
   func close(reason: String) { self.client.sink.close(reason: reason) }
   func mute(for duration: Duration) { self.muted.withLock { $0 = max($0, duration) } }
 

@@ -11,7 +11,7 @@ import VirtualWorld
   @Test(arguments: Completion.allCases, [false, true]) func theFirstResultWins(completion: Completion, usesOwnTimer: Bool) throws {
     let node = try TestNode()
     let results = Mutex<[String]>([])
-    let operation = DelayedOperation<VirtualEnvironment, String>(timeoutResult: "timed out") { result in
+    let operation = DelayedOperation<String>(timeoutResult: "timed out") { result in
       results.withLock { $0.append(result) }
     }
     if completion == .beforeArming { operation.complete("done") }

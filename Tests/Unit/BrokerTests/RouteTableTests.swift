@@ -33,7 +33,7 @@ import Wire
   }
 
   @Test func keysOutsideTheTableHaveNoRoute() {
-    let routes = RouteTable<VirtualEnvironment>()
+    let routes = RouteTable()
     #expect(routes[-1] == nil && routes[.max] == nil && routes[0]?.key == .produce)
   }
 

@@ -17,7 +17,7 @@ struct PowerIsOff: Error {}
 final class TestNode {
   let environment: VirtualEnvironment
   let events = EventList()
-  let broker: Broker<VirtualEnvironment>
+  let broker: Broker
   var disk: FaultyDisk { self.environment.disk }
   private var nextConnectionID: UInt64 = 1
   private(set) var client: TestClient
@@ -131,10 +131,9 @@ final class TestClient: Sendable {
 
 /// Keeps the answers of one connection by slot.
 final class TestSink: ResponseSink {
-  typealias File = FaultyFile
   private struct State: Sendable {
     var slots: UInt64 = 0
-    var frames: [UInt64: OutgoingFrame<FaultyFile>?] = [:]
+    var frames: [UInt64: OutgoingFrame?] = [:]
     var closeReason: String?
     var answeredTwice = false
   }
@@ -146,7 +145,7 @@ final class TestSink: ResponseSink {
       return state.slots
     }
   }
-  func deliver(_ frame: OutgoingFrame<FaultyFile>?, slot: UInt64) {
+  func deliver(_ frame: OutgoingFrame?, slot: UInt64) {
     self.state.withLock { state in
       if state.frames[slot] != nil { state.answeredTwice = true }
       state.frames[slot] = .some(frame)
@@ -157,7 +156,7 @@ final class TestSink: ResponseSink {
   var closeReason: String? { self.state.withLock { $0.closeReason } }
   var answeredTwice: Bool { self.state.withLock { $0.answeredTwice } }
   /// Nil: not answered. `.some(nil)`: no answer is due.
-  func frame(_ slot: UInt64) -> OutgoingFrame<FaultyFile>?? { self.state.withLock { $0.frames[slot] } }
+  func frame(_ slot: UInt64) -> OutgoingFrame?? { self.state.withLock { $0.frames[slot] } }
 
   /// The answer's bytes as they would go over the wire.
   func bytes(_ slot: UInt64) throws -> ByteBuffer? {

@@ -21,7 +21,7 @@ final class ClusterNode: Sendable {
   let id: NodeID
   let incarnation: UInt64
   let environment: WorldNode
-  let controller: ControllerDriver<WorldNode>
+  let controller: ControllerDriver
   let journal = Journal()
   let loaded = Answer<Result<MetadataImage, ControllerLoadError>>()
   /// Where the logs of the broker's replicas end, as it says.

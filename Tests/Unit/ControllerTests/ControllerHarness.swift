@@ -58,8 +58,8 @@ let testClusterID = "controller-test-cluste"
 /// A node that is a quorum by itself, on a memory disk: from an empty directory or after a stop. Its work runs when the test says so.
 struct LoneController {
   let environment: ManualEnvironment
-  let store: LogDirectory<MemoryDisk>
-  let controller: ControllerDriver<ManualEnvironment>
+  let store: LogDirectory
+  let controller: ControllerDriver
   let report: RecoveryReport?
   let journal = Journal()
 
@@ -79,7 +79,7 @@ struct LoneController {
     if starting { try self.start() }
   }
 
-  static func store(on disk: MemoryDisk, seed: UInt64 = 1) throws -> LogDirectory<MemoryDisk> {
+  static func store(on disk: MemoryDisk, seed: UInt64 = 1) throws -> LogDirectory {
     var generator = SeededGenerator(seed: seed)
     return try LogDirectory.open(
       disk: disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: testClusterID, generator: &generator)

@@ -229,7 +229,7 @@ import Wire
     let node = try Self.manyTopics(disk, MetadataHistory())
     let id = try #require(node.controller.quorum.machine.log.latestSnapshot?.id)
     let directory = "/data/__cluster_metadata-0/"
-    let name = { (term: Int32) in directory + SnapshotFiles<MemoryDisk>.name(LogEnd(term: Term(term), index: id.index)) + ".checkpoint" }
+    let name = { (term: Int32) in directory + SnapshotFiles.name(LogEnd(term: Term(term), index: id.index)) + ".checkpoint" }
     try disk.rename(name(id.term.rawValue), to: name(id.term.rawValue + 4))
     let again = try LoneController(disk, seed: 6, starting: false)
     #expect(again.controller.quorum.machine.log.startIndex == id.index)

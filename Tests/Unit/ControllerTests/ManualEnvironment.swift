@@ -30,7 +30,7 @@ final class ManualEnvironment: Environment {
       return Timestamp(state.time)
     }
   }
-  func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> Timer { Timer() }
+  func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> any TimerHandle { Timer() }
   func submit(to lane: WorkLane, _ body: @escaping @Sendable () -> Void) { self.state.withLock { $0.work.append(body) } }
   func yieldControl(_ body: @escaping @Sendable () -> Void) { self.submit(to: .controller, body) }
   func entropy() -> UInt64 { self.state.withLock { $0.generator.next() } }

@@ -5,8 +5,6 @@ import Synchronization
 
 /// A broker that is told by the first byte of a request what to do with it.
 final class EchoHandler: RequestHandler {
-  typealias File = TestFile
-
   enum Command: UInt8 {
     /// Answer with the request's bytes at once.
     case echo = 1
@@ -46,7 +44,7 @@ final class EchoHandler: RequestHandler {
   func connected(_ client: ClientContext) { self.seen.withLock { $0.connected += 1 } }
   func disconnected(_ client: ClientContext) { self.seen.withLock { $0.disconnected += 1 } }
 
-  func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply<TestFile>) {
+  func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply) {
     self.seen.withLock { $0.requests += 1 }
     switch Command(rawValue: frame.getInteger(at: frame.readerIndex) ?? 0) {
     case .echo, nil: reply.send(Self.answer(frame))
@@ -70,7 +68,7 @@ final class EchoHandler: RequestHandler {
     }
   }
 
-  private static func answer(_ frame: ByteBuffer) -> OutgoingFrame<TestFile> {
+  private static func answer(_ frame: ByteBuffer) -> OutgoingFrame {
     var head = ByteBuffer()
     head.writeInteger(Int32(frame.readableBytes))
     return OutgoingFrame([.bytes(head), .bytes(frame)])

@@ -13,7 +13,6 @@ import Testing
 @Suite(.serialized) struct EventLoopTests {
   /// Responds with the loop that serves the request, and the loop that its connection's ID names.
   private final class LoopReporter: RequestHandler {
-    typealias File = TestFile
     let loops: EventLoops
     let stackDepths: Mutex<Set<Int>> = Mutex([])
 
@@ -27,7 +26,7 @@ import Testing
 
     func disconnected(_ client: ClientContext) {}
 
-    func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply<TestFile>) {
+    func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply) {
       let body = [UInt8(self.loops.current), UInt8(client.connectionID % UInt64(self.loops.count))]
       reply.send(bytes: ByteBuffer(bytes: framed(body + frame.readableBytesView)))
     }

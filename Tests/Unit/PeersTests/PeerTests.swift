@@ -66,7 +66,7 @@ import Wire
     let world = World(seed: 1)
     let a: WorldNode
     let b: WorldNode
-    let peer: Peer<WorldNode>
+    let peer: Peer
     let answers = Mutex<[Answer]>([])
     let losses = Mutex<[LinkFailure]>([])
 

@@ -19,8 +19,10 @@ import Wire
     func close() { self.inner.close() }
   }
 
-  private struct SlowNode: Environment, NetworkPort {
+  private final class SlowNode: Environment, NetworkPort {
     let node: WorldNode
+
+    init(node: WorldNode) { self.node = node }
 
     var disk: WorldNode.Disk { self.node.disk }
     var network: SlowNode { self }
@@ -28,7 +30,7 @@ import Wire
     func wallClock() -> Timestamp { self.node.wallClock() }
     func entropy() -> UInt64 { self.node.entropy() }
     func submit(to lane: WorkLane, _ body: @escaping @Sendable () -> Void) { self.node.submit(to: lane, body) }
-    func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> WorldNode.Timer {
+    func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> any TimerHandle {
       self.node.schedule(after: delay, body)
     }
 
@@ -42,11 +44,11 @@ import Wire
 
   private let rig: PeerTests.Rig = PeerTests.Rig()
 
-  private func makePeer() -> Peer<SlowNode> {
+  private func makePeer() -> Peer {
     Peer(NodeAddress(host: "b", port: 9092), for: .control, clientID: "node-1", environment: SlowNode(node: self.rig.a))
   }
 
-  private func ask(_ peer: Peer<SlowNode>, timeout: Duration) {
+  private func ask(_ peer: Peer, timeout: Duration) {
     peer.call(PeerTests.Request(), timeout: timeout) { answer in self.rig.answers.withLock { $0.append(answer) } }
     self.rig.world.run(for: timeout + .milliseconds(10))
   }

@@ -55,7 +55,7 @@ private struct WrittenLogs {
   @discardableResult
   mutating func checkpoint(meanwhile: (WriteAheadFixture) throws -> Void = { _ in }) throws -> [DiskError?] {
     var batch = CheckpointBatch(in: self.node.store)
-    var tickets: [CheckpointTicket<FaultyDisk>] = []
+    var tickets: [CheckpointTicket] = []
     for index in self.node.logs.indices {
       guard let ticket = try self.node.logs[index].beginCheckpoint() else { continue }
       tickets.append(ticket)
@@ -182,7 +182,7 @@ struct CheckpointBatchTests {
   @Test func aTruncationBetweenTheStepsLeavesNoSnapshotOfWhatItRemoved() throws {
     var logs = try WrittenLogs()
     let disk = logs.node.disk
-    let log = Mutex<PartitionLog<FaultyDisk>?>(nil)
+    let log = Mutex<PartitionLog?>(nil)
     try logs.checkpoint { node in
       log.withLock { $0 = node.logs[0] }
       disk.probe.observe { call in

@@ -91,7 +91,7 @@ struct CompactionSimulation {
         disk: self.disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", openFilesMax: OpenFileLimit(8),
         generator: &self.generator)
       store.keepKafkaFormat(self.options.keepsKafkaFormat)
-      var log: PartitionLog<FaultyDisk>
+      var log: PartitionLog
       if try self.disk.kind(of: store.directory(of: self.partition)) == nil {
         guard self.durableEnd == 0 else { throw Failure(description: "the directory is gone") }
         (self.records, self.end, self.open, self.sequences) = ([], 0, [:], [:])
@@ -125,7 +125,7 @@ struct CompactionSimulation {
     }
   }
 
-  private mutating func step(_ log: inout PartitionLog<FaultyDisk>, _ store: LogDirectory<FaultyDisk>) throws {
+  private mutating func step(_ log: inout PartitionLog, _ store: LogDirectory) throws {
     self.clock += Int64.random(in: 0...200, using: &self.generator)
     switch Int.random(in: 0..<100, using: &self.generator) {
     case 0..<60: try self.append(&log)
@@ -144,7 +144,7 @@ struct CompactionSimulation {
 
   // MARK: Writing
 
-  private mutating func append(_ log: inout PartitionLog<FaultyDisk>) throws {
+  private mutating func append(_ log: inout PartitionLog) throws {
     var attributes = RecordBatchBuilder.Attributes()
     if self.options.hasTransactions, self.chance(2) {
       let producer = Int64.random(in: 1...3, using: &self.generator)
@@ -178,7 +178,7 @@ struct CompactionSimulation {
     _ = try log.append(header(of: batch), batch: batch, leaderEpoch: LeaderEpoch(0), now: Timestamp(self.clock))
   }
 
-  private mutating func end(_ producer: Int64, from first: Int64, _ log: inout PartitionLog<FaultyDisk>) throws {
+  private mutating func end(_ producer: Int64, from first: Int64, _ log: inout PartitionLog) throws {
     let isCommit = self.chance(2)
     let batch = try EndTransactionMarker(isCommit: isCommit, coordinatorEpoch: 0).batch(
       producerID: ProducerID(producer), producerEpoch: ProducerEpoch(0), timestamp: Timestamp(self.clock), using: RecordWorkspace())
@@ -194,14 +194,14 @@ struct CompactionSimulation {
     self.ending = nil
   }
 
-  private mutating func flush(_ log: inout PartitionLog<FaultyDisk>) throws {
+  private mutating func flush(_ log: inout PartitionLog) throws {
     try log.flush()
     self.durableEnd = self.end
   }
 
-  private mutating func checkpoint(_ log: inout PartitionLog<FaultyDisk>) throws { try log.checkpoint() }
+  private mutating func checkpoint(_ log: inout PartitionLog) throws { try log.checkpoint() }
 
-  private mutating func truncate(_ log: inout PartitionLog<FaultyDisk>) throws {
+  private mutating func truncate(_ log: inout PartitionLog) throws {
     // A replica cuts what was not committed: nothing of a decided transaction, and nothing that was compacted.
     let floor = max(self.doubtEnd, self.records.last { $0.offset < self.durableEnd }?.offset ?? 0)
     guard self.open.isEmpty, self.end > self.durableEnd, floor <= self.durableEnd else { return }
@@ -216,7 +216,7 @@ struct CompactionSimulation {
 
   // MARK: Compaction
 
-  private mutating func compact(_ log: inout PartitionLog<FaultyDisk>) throws {
+  private mutating func compact(_ log: inout PartitionLog) throws {
     let mark = log.logEndOffset
     guard let candidate = try log.compactionCandidate(highWatermark: mark, now: Timestamp(self.clock)) else { return }
     let memory = self.chance(3) ? Int.random(in: 96...400, using: &self.generator) : 1 << 16
@@ -281,7 +281,7 @@ struct CompactionSimulation {
   // MARK: Comparing
 
   /// The records that a reader of committed transactions gets, and those of open ones.
-  private mutating func read(_ log: inout PartitionLog<FaultyDisk>) throws -> [Record] {
+  private mutating func read(_ log: inout PartitionLog) throws -> [Record] {
     let bytes = try log.readAll(maxBytes: Int.random(in: 1...2_000, using: &self.generator))
     let aborted = try log.abortedTransactions(from: log.logStartOffset, upTo: log.logEndOffset)
     var found: [Record] = []
@@ -307,7 +307,7 @@ struct CompactionSimulation {
     return found
   }
 
-  private mutating func compare(_ log: inout PartitionLog<FaultyDisk>) throws {
+  private mutating func compare(_ log: inout PartitionLog) throws {
     guard log.logEndOffset.rawValue == self.end else { throw Failure(description: "the end is \(log.logEndOffset), not \(self.end)") }
     let found = try self.read(&log)
     let expected = self.records.filter { !self.aborted.contains($0.offset) }
@@ -320,7 +320,7 @@ struct CompactionSimulation {
 
   /// After a restart, or a round with a small map: nothing may be there that was not, nor be lost that was durable and is not followed by
   /// another record of its key. What is there is the model from now on.
-  private mutating func adopt(_ log: inout PartitionLog<FaultyDisk>, isRestart: Bool = true) throws {
+  private mutating func adopt(_ log: inout PartitionLog, isRestart: Bool = true) throws {
     let (found, end) = (try self.read(&log), log.logEndOffset.rawValue)
     if let ending, end > ending.marker { self.aborted.formUnion(ending.records) }
     self.ending = nil

@@ -17,9 +17,9 @@ struct DamageTests {
     private static let partition = TopicPartition("t", PartitionID(0))
     let disk: FaultyDisk
     var generator: SeededGenerator
-    private var store: LogDirectory<FaultyDisk>
+    private var store: LogDirectory
     private let config: LogConfig
-    var log: PartitionLog<FaultyDisk>
+    var log: PartitionLog
     var batches: [ByteBuffer] = []
     var offsets: [Range<Int64>] = []
     var timestamps: [Int64] = []
@@ -100,7 +100,7 @@ struct DamageTests {
       self.log = try PartitionLog.open(in: self.store, topicPartition: Self.partition, config: self.config, now: Timestamp(1)).log
     }
 
-    private static func open(_ disk: FaultyDisk, _ generator: inout SeededGenerator) throws -> LogDirectory<FaultyDisk> {
+    private static func open(_ disk: FaultyDisk, _ generator: inout SeededGenerator) throws -> LogDirectory {
       try LogDirectory.open(
         disk: disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", openFilesMax: OpenFileLimit(8),
         generator: &generator)

@@ -27,7 +27,7 @@ import VirtualWorld
     return (fixture, records)
   }
 
-  private func exporter(_ disk: FaultyDisk) throws -> DirectoryExport<FaultyDisk> {
+  private func exporter(_ disk: FaultyDisk) throws -> DirectoryExport {
     DirectoryExport([try KafkaDirectory("/data", on: disk)], markers: MigrationMarkers(metadataLogDirectory: "/data", on: disk), on: disk)
   }
 

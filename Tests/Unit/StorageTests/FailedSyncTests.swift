@@ -150,7 +150,7 @@ import VirtualWorld
   @Test(arguments: [0, 1]) func aNewDirectoryWhoseNameCouldNotBeSyncedIsMadeAnew(after count: Int) throws {
     let disk = FaultyDisk(seed: 1)
     disk.inject(DiskFault(.syncDirectory, .io, after: count))
-    func open() throws -> LogDirectory<FaultyDisk> {
+    func open() throws -> LogDirectory {
       var generator = SeededGenerator(seed: 1)
       return try LogDirectory.open(
         disk: disk, path: "/var/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", generator: &generator)

@@ -13,11 +13,11 @@ struct FaultyLog {
   let disk: FaultyDisk
   let partition = TopicPartition("t", PartitionID(0))
   let config: LogConfig
-  var store: LogDirectory<FaultyDisk>
-  var log: PartitionLog<FaultyDisk>
+  var store: LogDirectory
+  var log: PartitionLog
   var report = RecoveryReport(topicPartition: TopicPartition("t", PartitionID(0)), wasClean: true, recoveryPoint: .zero)
 
-  static func directory(_ disk: FaultyDisk) throws -> LogDirectory<FaultyDisk> {
+  static func directory(_ disk: FaultyDisk) throws -> LogDirectory {
     var generator = SeededGenerator(seed: 1)
     return try LogDirectory.open(disk: disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", generator: &generator)
   }

@@ -62,7 +62,7 @@ struct FileSystemSyncTests {
     }
   }
 
-  private func unflushedLog(in store: LogDirectory<ErrorHidingDisk>) throws -> PartitionLog<ErrorHidingDisk> {
+  private func unflushedLog(in store: LogDirectory) throws -> PartitionLog {
     var log = try PartitionLog.create(in: store, topicPartition: self.partition, topicID: nil, config: LogConfig(), now: Timestamp(0))
     try log.append(makeBatch(values: [[1]], producerID: 1, producerEpoch: 0, baseSequence: 0))
     return log
@@ -70,11 +70,11 @@ struct FileSystemSyncTests {
 }
 
 /// Like overlayfs: a fault of one file fails that file's sync, and not the sync of the file system.
-private struct ErrorHidingDisk: DiskPort {
+private final class ErrorHidingDisk: DiskPort {
   let base = FaultyDisk(seed: 1)
   let syncsFileSystemsSafely = false
 
-  func openDirectory() throws -> LogDirectory<Self> {
+  func openDirectory() throws -> LogDirectory {
     var generator = SeededGenerator(seed: 1)
     return try LogDirectory.open(disk: self, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", generator: &generator)
   }

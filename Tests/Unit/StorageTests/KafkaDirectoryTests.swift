@@ -38,7 +38,7 @@ import VirtualWorld
     return disk
   }
 
-  private func start(_ disk: FaultyDisk) throws -> (log: PartitionLog<FaultyDisk>, notices: [StorageNotice]) {
+  private func start(_ disk: FaultyDisk) throws -> (log: PartitionLog, notices: [StorageNotice]) {
     let markers = MigrationMarkers(metadataLogDirectory: "/data", on: disk)
     if try markers.needsAdoption("/data") { try KafkaDirectory("/data", on: disk).adopt(markers, newToken: KafkaUUID(high: 1, low: 1)) }
     let store = try WriteAheadFixture.open(disk)

@@ -8,7 +8,7 @@ import VirtualWorld
 
 extension LogSimulation {
   /// Asks the log everything that it answers, and the model too.
-  mutating func compare(_ log: inout PartitionLog<FaultyDisk>) throws {
+  mutating func compare(_ log: inout PartitionLog) throws {
     guard log.logStartOffset.rawValue == self.logStartOffset else {
       throw Failure(description: "the log starts at \(log.logStartOffset), not \(self.logStartOffset)")
     }
@@ -48,7 +48,7 @@ extension LogSimulation {
     return (open, aborted)
   }
 
-  private mutating func compareTransactions(_ log: inout PartitionLog<FaultyDisk>) throws {
+  private mutating func compareTransactions(_ log: inout PartitionLog) throws {
     let (open, aborted) = self.transactions
     let first = try log.firstUnstableOffset(highWatermark: log.logEndOffset)
     // Of one whose beginning was deleted the log may know the beginning or not.
@@ -71,7 +71,7 @@ extension LogSimulation {
     }
   }
 
-  private mutating func compareRead(_ log: inout PartitionLog<FaultyDisk>, _ visible: [StoredBatch]) throws {
+  private mutating func compareRead(_ log: inout PartitionLog, _ visible: [StoredBatch]) throws {
     guard log.logStartOffset < log.logEndOffset else { return }
     let from = Offset(Int64.random(in: log.logStartOffset.rawValue..<log.logEndOffset.rawValue, using: &self.generator))
     let end = Offset(Int64.random(in: from.rawValue...log.logEndOffset.rawValue, using: &self.generator))
@@ -94,7 +94,7 @@ extension LogSimulation {
     }
   }
 
-  private mutating func compareTimestamps(_ log: inout PartitionLog<FaultyDisk>, _ visible: [StoredBatch]) throws {
+  private mutating func compareTimestamps(_ log: inout PartitionLog, _ visible: [StoredBatch]) throws {
     let records = visible.flatMap { batch in
       batch.timestamps.enumerated().map { (offset: batch.header.baseOffset + Int64($0.offset), timestamp: $0.element) }
     }.filter { $0.offset.rawValue >= self.logStartOffset }

@@ -169,7 +169,7 @@ struct LogSimulation {
     self.disk.inject(DiskFault(operation, .io, after: Int.random(in: 0...20, using: &self.generator)))
   }
 
-  private mutating func openDirectory() throws -> LogDirectory<FaultyDisk> {
+  private mutating func openDirectory() throws -> LogDirectory {
     let store = try LogDirectory.open(
       disk: self.disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", openFilesMax: OpenFileLimit(8),
       generator: &self.generator)
@@ -177,7 +177,7 @@ struct LogSimulation {
     return store
   }
 
-  private mutating func openLog(_ store: LogDirectory<FaultyDisk>) throws -> PartitionLog<FaultyDisk> {
+  private mutating func openLog(_ store: LogDirectory) throws -> PartitionLog {
     self.wasClosedCleanly = false
     let directory = store.directory(of: self.partition)
     if try self.disk.kind(of: directory) == nil {
@@ -200,7 +200,7 @@ struct LogSimulation {
   }
 
   /// What recovery found must be a prefix of what was appended, with everything that was durable in it.
-  private mutating func compareAfterRestart(_ log: inout PartitionLog<FaultyDisk>) throws {
+  private mutating func compareAfterRestart(_ log: inout PartitionLog) throws {
     // The start may be an older one, whose checkpoint was written; never one that was not reached.
     guard (self.durableLogStart...self.logStartOffset).contains(log.logStartOffset.rawValue) else {
       throw Failure(description: "log start \(log.logStartOffset), expected \(self.durableLogStart)...\(self.logStartOffset)")
@@ -251,7 +251,7 @@ struct LogSimulation {
 
   // MARK: A step
 
-  private mutating func step(_ log: inout PartitionLog<FaultyDisk>, _ store: LogDirectory<FaultyDisk>) throws {
+  private mutating func step(_ log: inout PartitionLog, _ store: LogDirectory) throws {
     self.clock += Int64.random(in: 0...300, using: &self.generator)
     switch Int.random(in: 0..<100, using: &self.generator) {
     case 0..<55: try self.append(&log)
@@ -279,14 +279,14 @@ struct LogSimulation {
   }
 
   /// The end of an open transaction.
-  private mutating func makeMarker(_ producer: Int64, _ log: PartitionLog<FaultyDisk>) -> (ByteBuffer, StoredBatch) {
+  private mutating func makeMarker(_ producer: Int64, _ log: PartitionLog) -> (ByteBuffer, StoredBatch) {
     let marker = EndTransactionMarker(isCommit: self.chance(2), coordinatorEpoch: 3)
     let batch = try! marker.batch(
       producerID: ProducerID(producer), producerEpoch: ProducerEpoch(0), timestamp: Timestamp(self.clock), using: RecordWorkspace())
     return (batch, self.stored(batch, [self.clock], log))
   }
 
-  private mutating func makeStoredBatch(_ log: PartitionLog<FaultyDisk>) -> (ByteBuffer, StoredBatch) {
+  private mutating func makeStoredBatch(_ log: PartitionLog) -> (ByteBuffer, StoredBatch) {
     var attributes = RecordBatchBuilder.Attributes()
     if self.options.hasTransactions, self.chance(2) {
       let id = 1_000 + self.producerBase + Int64.random(in: 0...2, using: &self.generator)
@@ -313,7 +313,7 @@ struct LogSimulation {
     return (batch, self.stored(batch, timestamps, log))
   }
 
-  private mutating func stored(_ batch: ByteBuffer, _ timestamps: [Int64], _ log: PartitionLog<FaultyDisk>) -> StoredBatch {
+  private mutating func stored(_ batch: ByteBuffer, _ timestamps: [Int64], _ log: PartitionLog) -> StoredBatch {
     var header = header(of: batch)
     header.baseOffset = log.logEndOffset
     if self.chance(15) { self.epoch += 1 }
@@ -323,7 +323,7 @@ struct LogSimulation {
     return StoredBatch(header: header, bytes: bytes, timestamps: timestamps)
   }
 
-  private mutating func append(_ log: inout PartitionLog<FaultyDisk>) throws {
+  private mutating func append(_ log: inout PartitionLog) throws {
     let (batch, stored) = self.makeStoredBatch(log)
     guard stored.bytes.count <= self.config.segmentBytes else { return }
     // In the model before it is in the log: if the power goes now, it may be there or not.
@@ -346,7 +346,7 @@ struct LogSimulation {
     }
   }
 
-  private mutating func flush(_ log: inout PartitionLog<FaultyDisk>) throws {
+  private mutating func flush(_ log: inout PartitionLog) throws {
     guard let ticket = try log.beginFlush(sealedOnly: self.chance(5)) else { return }
     self.trace.append("flush to \(ticket.endOffset)")
     let covered = self.batches.count { $0.header.lastOffset < ticket.endOffset }
@@ -359,7 +359,7 @@ struct LogSimulation {
     if flushed >= ticket.endOffset { self.durableCount = max(self.durableCount, min(covered, self.batches.count)) }
   }
 
-  private mutating func truncate(_ log: inout PartitionLog<FaultyDisk>) throws {
+  private mutating func truncate(_ log: inout PartitionLog) throws {
     guard let batch = self.batches.randomElement(using: &self.generator), batch.header.lastOffset.rawValue >= self.logStartOffset else {
       return
     }
@@ -385,7 +385,7 @@ struct LogSimulation {
     try self.compare(&log)
   }
 
-  private mutating func removeOld(_ log: inout PartitionLog<FaultyDisk>) throws {
+  private mutating func removeOld(_ log: inout PartitionLog) throws {
     if self.chance(2) {
       let target = Int64.random(in: self.logStartOffset...log.logEndOffset.rawValue, using: &self.generator)
       self.logStartOffset = target
@@ -400,7 +400,7 @@ struct LogSimulation {
     if self.chance(6), self.options.truncates { try self.truncate(&log) }
     let before = log.logStartOffset
     // What is about to be removed may come back or not if the power goes now.
-    let removal: SegmentRemoval<FaultyDisk>?
+    let removal: SegmentRemoval?
     do { removal = try log.completeRetention(ticket, isCheckpointed: try ticket.run()) } catch {
       self.logStartOffset = log.logEndOffset.rawValue
       throw error
@@ -415,7 +415,7 @@ struct LogSimulation {
     }
   }
 
-  private mutating func repeatLast(_ log: inout PartitionLog<FaultyDisk>) throws {
+  private mutating func repeatLast(_ log: inout PartitionLog) throws {
     // Any of the last five of a producer: so many may be in flight, and the answers of all be lost.
     let sent = self.batches.filter { $0.header.producerID.rawValue >= 0 && !$0.header.attributes.isControl }
     guard let newest = sent.last else { return }

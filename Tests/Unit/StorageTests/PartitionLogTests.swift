@@ -203,7 +203,7 @@ import VirtualWorld
     let directory = TemporaryDirectory()
     var store = try directory.open(openFilesMax: 16)
     let config = LogConfig(holdsUnsyncedFiles: false)
-    var logs: [PartitionLog<PosixDisk>] = []
+    var logs: [PartitionLog] = []
     for index in 0..<100 {
       logs.append(
         try PartitionLog.create(
@@ -227,7 +227,7 @@ import VirtualWorld
     @Test func newPartitionsHoldNoFilesOpenBeyondTheLimit() throws {
       let directory = TemporaryDirectory()
       let store = try directory.open(openFilesMax: 16)
-      var logs: [PartitionLog<PosixDisk>] = []
+      var logs: [PartitionLog] = []
       for index in 0..<100 {
         let partition = TopicPartition("t", PartitionID(Int32(index)))
         logs.append(

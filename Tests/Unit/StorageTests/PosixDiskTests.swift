@@ -14,7 +14,7 @@ final class TemporaryDirectory {
   init() { self.path = NSTemporaryDirectory() + "/apus-storage-\(UUID().uuidString)" }
   deinit { try? FileManager.default.removeItem(atPath: self.path) }
 
-  func open(clusterID: String? = nil, openFilesMax: Int = 64) throws -> LogDirectory<PosixDisk> {
+  func open(clusterID: String? = nil, openFilesMax: Int = 64) throws -> LogDirectory {
     var generator = SystemRandomNumberGenerator()
     return try LogDirectory.open(
       disk: PosixDisk(), path: self.path, nodeID: NodeID(1), clusterID: clusterID, newClusterID: "cluster-a",

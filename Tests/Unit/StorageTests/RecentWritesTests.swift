@@ -13,7 +13,7 @@ import VirtualWorld
   }
 
   /// One batch from memory and from its file.
-  private func read(_ log: inout PartitionLog<FaultyDisk>, at offset: Offset) throws -> (cached: [UInt8]?, stored: [UInt8]) {
+  private func read(_ log: inout PartitionLog, at offset: Offset) throws -> (cached: [UInt8]?, stored: [UInt8]) {
     let slice = try log.read(from: offset, maxBytes: 1, upTo: log.logEndOffset, minOneBatch: true)
     var buffer = ByteBuffer()
     let isCached = slice.tail?.read(at: slice.position, byteCount: slice.byteCount, into: &buffer) == true

@@ -10,7 +10,7 @@ struct SealedDamageTests {
 
   /// Ten records in one sealed frame, and one behind them.
   /// - Parameter place: of the byte that changes, given the file's size.
-  private func log(damagedAt place: (Int) -> Int) throws -> (log: PartitionLog<FaultyDisk>, bytes: [UInt8]) {
+  private func log(damagedAt place: (Int) -> Int) throws -> (log: PartitionLog, bytes: [UInt8]) {
     var faulty = try FaultyLog(LogConfig(sealing: SealingConfig(lag: .zero, segmentByteCountMin: 1)))
     for _ in 0..<10 { try faulty.log.append(makeBatch(values: [[UInt8](repeating: 1, count: 500)])) }
     try faulty.log.roll(now: Timestamp(0))

@@ -35,10 +35,10 @@ import VirtualWorld
   }
 
   @discardableResult
-  private func restore(on disk: FaultyDisk, leaderEpoch: Int32 = 2, seed: UInt64 = 1) throws -> StrayRestoration<FaultyDisk>.Outcome {
+  private func restore(on disk: FaultyDisk, leaderEpoch: Int32 = 2, seed: UInt64 = 1) throws -> StrayRestoration.Outcome {
     let store = try WriteAheadFixture.open(disk)
     let restoration = try StrayRestoration([store], on: disk)
-    let target = StrayRestoration<FaultyDisk>.Target(
+    let target = StrayRestoration.Target(
       partition: self.partition, topicID: WriteAheadFixture.topicID, leaderEpoch: LeaderEpoch(leaderEpoch))
     try restoration.prepare(stray: self.stray, for: target)
     var generator = SeededGenerator(seed: seed)

@@ -10,7 +10,7 @@ import VirtualWorld
 
 @Suite("Transactions in a log")
 struct TransactionTests {
-  private func send(_ log: inout PartitionLog<FaultyDisk>, _ producer: Int64, _ sequence: Int32, epoch: Int16 = 0) throws {
+  private func send(_ log: inout PartitionLog, _ producer: Int64, _ sequence: Int32, epoch: Int16 = 0) throws {
     var builder = RecordBatchBuilder(
       .init(producerID: ProducerID(producer), producerEpoch: ProducerEpoch(epoch), baseSequence: sequence, isTransactional: true))
     try builder.append(timestamp: Timestamp(1), key: nil, value: ByteBuffer(string: "value"))
@@ -18,7 +18,7 @@ struct TransactionTests {
   }
 
   private func end(
-    _ log: inout PartitionLog<FaultyDisk>, _ producer: Int64, epoch: Int16 = 0, isCommit: Bool, coordinatorEpoch: Int32 = 0
+    _ log: inout PartitionLog, _ producer: Int64, epoch: Int16 = 0, isCommit: Bool, coordinatorEpoch: Int32 = 0
   ) throws {
     let batch = try EndTransactionMarker(isCommit: isCommit, coordinatorEpoch: coordinatorEpoch).batch(
       producerID: ProducerID(producer), producerEpoch: ProducerEpoch(epoch), timestamp: Timestamp(1), using: RecordWorkspace())
@@ -102,7 +102,7 @@ struct TransactionTests {
     return faulty
   }
 
-  private func scrub(_ log: inout PartitionLog<FaultyDisk>, from offset: Offset) throws {
+  private func scrub(_ log: inout PartitionLog, from offset: Offset) throws {
     let scrub = try #require(try log.beginScrub(from: offset, now: Timestamp(1)))
     while case .working = try scrub.step(byteCount: 1 << 20) {}
     #expect(scrub.lacksTransactions)

@@ -11,13 +11,13 @@ struct WriteAheadFixture {
   let disk: FaultyDisk
   let config: LogConfig
   let mutant: EngineMutant?
-  var store: LogDirectory<FaultyDisk>
-  var logs: [PartitionLog<FaultyDisk>] = []
+  var store: LogDirectory
+  var logs: [PartitionLog] = []
 
   static let topicID = KafkaUUID(high: 1, low: 2)
   static func partition(_ index: Int) -> TopicPartition { TopicPartition("t", PartitionID(Int32(index))) }
 
-  static func open(_ disk: FaultyDisk, mutant: EngineMutant? = nil) throws -> LogDirectory<FaultyDisk> {
+  static func open(_ disk: FaultyDisk, mutant: EngineMutant? = nil) throws -> LogDirectory {
     var generator = SeededGenerator(seed: 1)
     return try LogDirectory.open(
       disk: disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", openFilesMax: OpenFileLimit(24),
@@ -31,7 +31,7 @@ struct WriteAheadFixture {
     try self.checkpoint()
   }
 
-  func create(_ index: Int, topicID: KafkaUUID = Self.topicID) throws -> PartitionLog<FaultyDisk> {
+  func create(_ index: Int, topicID: KafkaUUID = Self.topicID) throws -> PartitionLog {
     var log = try PartitionLog.create(
       in: self.store, topicPartition: Self.partition(index), topicID: topicID, config: self.config, now: Timestamp(0))
     try log.flush()
@@ -62,7 +62,7 @@ struct WriteAheadFixture {
   /// Appends a record to every log and commits them together. Returns which of them the write-ahead log took.
   @discardableResult
   mutating func commit(_ batch: ByteBuffer = makeBatch(values: [[1, 2, 3]])) throws -> [Bool] {
-    var tickets: [FlushTicket<FaultyDisk>] = []
+    var tickets: [FlushTicket] = []
     for index in self.logs.indices {
       try self.logs[index].append(batch)
       if let ticket = try self.logs[index].beginFlush() { tickets.append(ticket) }

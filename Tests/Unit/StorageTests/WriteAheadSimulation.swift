@@ -16,7 +16,7 @@ private struct WriteAheadSimulation {
   /// The checksum of each log's batches. A batch has one record.
   private var written: [[UInt32]] = [[], [], []]
   private var durableCounts = [0, 0, 0]
-  private var tickets: [FlushTicket<FaultyDisk>?] = [nil, nil, nil]
+  private var tickets: [FlushTicket?] = [nil, nil, nil]
   private var checkpoint: WriteAheadMachine.Checkpoint?
 
   init(seed: UInt64, mutant: EngineMutant?) throws {

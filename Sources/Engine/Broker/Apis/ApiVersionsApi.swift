@@ -7,20 +7,20 @@ import Raft
 import Wire
 
 /// ApiVersions (KIP-35, KIP-511, KIP-584, KIP-1242): the first request of every client.
-final class ApiVersionsApi<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let quorum: RaftDriver<Env>
-  private let routes: RouteTable<Env>
+final class ApiVersionsApi: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let quorum: RaftDriver
+  private let routes: RouteTable
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, quorum: RaftDriver<Env>, routes: RouteTable<Env>) {
+  init(node: NodeContext, cache: MetadataCache, quorum: RaftDriver, routes: RouteTable) {
     self.node = node
     self.cache = cache
     self.quorum = quorum
     self.routes = routes
   }
 
-  func handleApiVersions(_ context: RequestContext<Env>, _ request: ApiVersionsRequest) {
+  func handleApiVersions(_ context: RequestContext, _ request: ApiVersionsRequest) {
     // Other nodes learn by the answer that the process lives. A client would take it for a broker that serves, and lose its next request
     // with the connection: that ends aiokafka's transactional producer for good, which tries again after a failed handshake.
     if self.node.isLoading, context.client.role == .broker, request.clientSoftwareName != "apus" {
@@ -38,7 +38,7 @@ final class ApiVersionsApi<Env: Environment>: Sendable {
   }
 
   /// A version newer than ours: the client learns which there are, in the version that everybody reads.
-  func refuseApiVersions(_ context: RequestContext<Env>) {
+  func refuseApiVersions(_ context: RequestContext) {
     context.respond(self.apiVersionsResponse(.unsupportedVersion, version: 0, context.client.role), version: 0)
   }
 

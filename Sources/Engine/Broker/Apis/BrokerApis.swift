@@ -6,43 +6,43 @@ import NIOCore
 import Wire
 
 /// The handlers of the broker listeners, Kafka's `KafkaApis`. `RouteTable` says which one serves which API.
-final class BrokerApis<Env: Environment>: Sendable {
-  let common: CommonApis<Env>
+final class BrokerApis: Sendable {
+  let common: CommonApis
   let traffic: Traffic
-  let telemetry: ClientTelemetry<Env>
-  let activity: ActivityApi<Env>
-  let forwarding: ForwardingManager<Env>
-  let topicCreator: TopicCreator<Env>
-  let relay: ProduceRelay<Env>
-  let prompts: ClientPrompts<Env>?
-  let followerFetch: FollowerFetchApi<Env>
-  let produce: ProduceApi<Env>
-  let fetch: FetchApi<Env>
-  let offsets: OffsetApis<Env>
-  let topicMetadata: MetadataApis<Env>
-  let topicPartitions: DescribeTopicPartitionsApi<Env>
-  let deleteRecords: DeleteRecordsApi<Env>
-  let logDirs: LogDirApis<Env>
-  let replicaLogInfo: ReplicaLogInfoApi<Env>
-  let cluster: DescribeClusterApi<Env>
-  let localConfigs: LocalConfigApis<Env>
-  let findCoordinator: FindCoordinatorApi<Env>
-  let classicGroups: ClassicGroupApis<Env>
-  let consumerGroups: ConsumerGroupApis<Env>
-  let shares: ShareApis<Env>
-  let mirrors: MirrorApis<Env>
-  let groupAdmin: GroupAdminApis<Env>
-  let committedOffsets: CommittedOffsetApis<Env>
-  let initProducerID: InitProducerIdApi<Env>
-  let transactions: TransactionApis<Env>
-  let transactionAdmin: TransactionAdminApis<Env>
-  let txnOffsetCommit: TxnOffsetCommitApi<Env>
-  let markerWriter: TransactionMarkerWriter<Env>
-  private let node: NodeContext<Env>
+  let telemetry: ClientTelemetry
+  let activity: ActivityApi
+  let forwarding: ForwardingManager
+  let topicCreator: TopicCreator
+  let relay: ProduceRelay
+  let prompts: ClientPrompts?
+  let followerFetch: FollowerFetchApi
+  let produce: ProduceApi
+  let fetch: FetchApi
+  let offsets: OffsetApis
+  let topicMetadata: MetadataApis
+  let topicPartitions: DescribeTopicPartitionsApi
+  let deleteRecords: DeleteRecordsApi
+  let logDirs: LogDirApis
+  let replicaLogInfo: ReplicaLogInfoApi
+  let cluster: DescribeClusterApi
+  let localConfigs: LocalConfigApis
+  let findCoordinator: FindCoordinatorApi
+  let classicGroups: ClassicGroupApis
+  let consumerGroups: ConsumerGroupApis
+  let shares: ShareApis
+  let mirrors: MirrorApis
+  let groupAdmin: GroupAdminApis
+  let committedOffsets: CommittedOffsetApis
+  let initProducerID: InitProducerIdApi
+  let transactions: TransactionApis
+  let transactionAdmin: TransactionAdminApis
+  let txnOffsetCommit: TxnOffsetCommitApi
+  let markerWriter: TransactionMarkerWriter
+  private let node: NodeContext
 
   init(
-    shared: SharedServer<Env>, channel: QuorumChannel<Env>, replicas: ReplicaManager<Env>, replicator: Replicator<Env>,
-    coordinators: CoordinatorManager<Env>, doubts: LeaderDoubts<Env>, tiering: TieredStorage<Env>, seed: UInt64
+    shared: SharedServer, channel: QuorumChannel, replicas: ReplicaManager, replicator: Replicator,
+    coordinators: CoordinatorManager, doubts: LeaderDoubts, tiering: TieredStorage, seed: UInt64
   ) {
     let (node, cache, logs, common) = (shared.node, shared.cache, shared.logs, shared.apis)
     let (rejector, groups, transactions) = (common.rejector, coordinators.groups, coordinators.transactions)
@@ -63,7 +63,7 @@ final class BrokerApis<Env: Environment>: Sendable {
     self.relay = ProduceRelay(node: node, cache: cache, appender: appender, transactionalAppender: transactionalAppender)
     self.produce = ProduceApi(appender: appender, transactionalAppender: transactionalAppender, relay: self.relay, prompts: self.prompts)
 
-    let fetchSessions = FetchSessions<Env>(sessionsMax: node.config.fetchSessionsMax, seed: seed)
+    let fetchSessions = FetchSessions(sessionsMax: node.config.fetchSessionsMax, seed: seed)
     let responder = FetchResponder(
       node: node, cache: cache, traffic: self.traffic, connectionWaits: common.connectionWaits, fetchSessions: fetchSessions)
     self.followerFetch = FollowerFetchApi(
@@ -90,7 +90,7 @@ final class BrokerApis<Env: Environment>: Sendable {
     self.shares = ShareApis(
       node: node, cache: cache, common: common, coordinators: coordinators, topicCreator: self.topicCreator, appender: appender,
       traffic: self.traffic)
-    let mirrors: MirrorContext<Env> = MirrorContext(
+    let mirrors: MirrorContext = MirrorContext(
       node: node, cache: cache, controller: controllerClient, groups: groups, topicCreator: self.topicCreator)
     self.mirrors = MirrorApis(manager: MirrorManager(mirrors), forwarding: self.forwarding)
     self.groupAdmin = GroupAdminApis(groups: groups, rejector: rejector)
@@ -102,7 +102,7 @@ final class BrokerApis<Env: Environment>: Sendable {
       node: node, cache: cache, groups: groups, verifier: coordinators.verifier, committedOffsets: self.committedOffsets)
   }
 
-  func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply<Env.Disk.File>) {
+  func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply) {
     self.common.router.route(frame, from: client, reply: reply) { route, context, body throws(WireError) in
       // Who asks for the versions learns that the process lives; anything else would be told of a cluster that is not known yet.
       if self.node.isLoading, route.key != .apiVersions { return context.close(reason: "the broker is starting") }
@@ -119,12 +119,12 @@ final class BrokerApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleDescribeCluster(_ context: RequestContext<Env>, _ request: DescribeClusterRequest) {
+  func handleDescribeCluster(_ context: RequestContext, _ request: DescribeClusterRequest) {
     guard let query = ActivityQuery(rawValue: request.activity) else { return self.cluster.handleDescribeCluster(context, request) }
     self.activity.handle(query, context, request)
   }
 
-  func handleApiVersions(_ context: RequestContext<Env>, _ request: ApiVersionsRequest) {
+  func handleApiVersions(_ context: RequestContext, _ request: ApiVersionsRequest) {
     self.prompts?.identify(context, request)
     self.telemetry.identify(context.client.connectionID, request)
     self.common.apiVersions.handleApiVersions(context, request)

@@ -3,20 +3,20 @@ import Controller
 import Environment
 
 /// The router and the handlers that broker and controller listeners share.
-final class CommonApis<Env: Environment>: Sendable {
-  let routes = RouteTable<Env>()
+final class CommonApis: Sendable {
+  let routes = RouteTable()
   let connectionWaits: ConnectionWaits
-  let rejector: RequestRejector<Env>
-  let router: RequestRouter<Env>
-  let apiVersions: ApiVersionsApi<Env>
-  let loggers: LoggerConfigs<Env>
-  let configs: DescribeConfigsApi<Env>
-  let securityDescribe: SecurityDescribeApis<Env>
-  let describeTokens: DescribeTokensApi<Env>
-  let metadataLog: MetadataLogApis<Env>
+  let rejector: RequestRejector
+  let router: RequestRouter
+  let apiVersions: ApiVersionsApi
+  let loggers: LoggerConfigs
+  let configs: DescribeConfigsApi
+  let securityDescribe: SecurityDescribeApis
+  let describeTokens: DescribeTokensApi
+  let metadataLog: MetadataLogApis
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, quorum: RaftDriver<Env>, metadata: MetadataSubscription,
+    node: NodeContext, cache: MetadataCache, quorum: RaftDriver, metadata: MetadataSubscription,
     logLevels: (any LogLevels)?, tokenSigner: (any DelegationTokenSigner)?
   ) {
     self.connectionWaits = ConnectionWaits(loops: node.environment.loops)

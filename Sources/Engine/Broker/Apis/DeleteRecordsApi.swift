@@ -7,24 +7,24 @@ import Peers
 import Wire
 
 /// DeleteRecords (KIP-107): moves the start of logs forward, and answers when all live replicas have done so.
-final class DeleteRecordsApi<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
+final class DeleteRecordsApi: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>) {
+  init(node: NodeContext, cache: MetadataCache) {
     self.node = node
     self.cache = cache
   }
 
   /// A partition that is waited for, and where the answer speaks of it.
   private struct Place: Sendable {
-    var partition: Partition<Env>
+    var partition: Partition
     var offset: Offset
     var topicIndex: Int
     var partitionIndex: Int
   }
 
-  func handleDeleteRecords(_ context: RequestContext<Env>, _ request: DeleteRecordsRequest) {
+  func handleDeleteRecords(_ context: RequestContext, _ request: DeleteRecordsRequest) {
     let catalog = self.cache.catalog
     var response = DeleteRecordsResponse()
     var waits: [Place] = []
@@ -64,11 +64,11 @@ final class DeleteRecordsApi<Env: Environment>: Sendable {
   }
 
   /// Waits for the low watermark of each partition.
-  private func respondWhenDeleted(_ context: RequestContext<Env>, _ response: DeleteRecordsResponse, _ places: [Place], timeout: Duration) {
-    let operation = DelayedOperation<Env, Bool>(timeoutResult: true)
+  private func respondWhenDeleted(_ context: RequestContext, _ response: DeleteRecordsResponse, _ places: [Place], timeout: Duration) {
+    let operation = DelayedOperation<Bool>(timeoutResult: true)
     let collector = ResponseCollector<(ErrorCode, Offset)>(count: places.count) { _ in operation.complete(false) }
     let waiters = places.enumerated().map { index, place in
-      Waiter<Env>.commit(CommitWait { collector.note(($0, place.partition.lowWatermark), at: index) })
+      Waiter.commit(CommitWait { collector.note(($0, place.partition.lowWatermark), at: index) })
     }
     operation.onCompletion { isTimedOut in
       var response = response

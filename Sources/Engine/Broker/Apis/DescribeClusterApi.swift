@@ -9,20 +9,20 @@ import Raft
 import Wire
 
 /// DescribeCluster (KIP-700): the cluster's id, and on a broker's listener its brokers, on a controller's its controllers (KIP-919).
-final class DescribeClusterApi<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let controller: ControllerDriver<Env>
-  private let replicator: Replicator<Env>?
+final class DescribeClusterApi: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let controller: ControllerDriver
+  private let replicator: Replicator?
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, controller: ControllerDriver<Env>, replicator: Replicator<Env>?) {
+  init(node: NodeContext, cache: MetadataCache, controller: ControllerDriver, replicator: Replicator?) {
     self.node = node
     self.cache = cache
     self.controller = controller
     self.replicator = replicator
   }
 
-  func handleDescribeCluster(_ context: RequestContext<Env>, _ request: DescribeClusterRequest) {
+  func handleDescribeCluster(_ context: RequestContext, _ request: DescribeClusterRequest) {
     if context.client.role == .controller, context.access?.allowsCluster(.alter) == false {
       return context.reject(request, .denied(.alter, .cluster))
     }
@@ -48,7 +48,7 @@ final class DescribeClusterApi<Env: Environment>: Sendable {
   }
 
   private func describeBrokers(
-    _ request: DescribeClusterRequest, _ context: RequestContext<Env>, _ response: inout DescribeClusterResponse
+    _ request: DescribeClusterRequest, _ context: RequestContext, _ response: inout DescribeClusterResponse
   ) {
     let catalog = self.cache.catalog
     response.clusterId = catalog.image.clusterID
@@ -67,7 +67,7 @@ final class DescribeClusterApi<Env: Environment>: Sendable {
 
   /// Those that registered, and voters that did not, or not yet, as the quorum knows them. A leader that is not among them on this listener
   /// is not named, as in Kafka.
-  private func describeControllers(_ context: RequestContext<Env>, _ response: inout DescribeClusterResponse) {
+  private func describeControllers(_ context: RequestContext, _ response: inout DescribeClusterResponse) {
     let listener = context.client.listener
     let image = self.controller.image
     var controllers = image.controllers.compactMap { controller in

@@ -6,18 +6,18 @@ import Model
 import Wire
 
 /// DescribeConfigs (KIP-133, KIP-226, KIP-569) and ListConfigResources (KIP-1142).
-final class DescribeConfigsApi<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let loggers: LoggerConfigs<Env>
+final class DescribeConfigsApi: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let loggers: LoggerConfigs
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, loggers: LoggerConfigs<Env>) {
+  init(node: NodeContext, cache: MetadataCache, loggers: LoggerConfigs) {
     self.node = node
     self.cache = cache
     self.loggers = loggers
   }
 
-  func handleDescribeConfigs(_ context: RequestContext<Env>, _ request: DescribeConfigsRequest) {
+  func handleDescribeConfigs(_ context: RequestContext, _ request: DescribeConfigsRequest) {
     let catalog = self.cache.catalog
     let layers = self.node.configLayers(catalog.image)
     var response = DescribeConfigsResponse()
@@ -41,7 +41,7 @@ final class DescribeConfigsApi<Env: Environment>: Sendable {
   }
 
   private func descriptions(
-    of resource: DescribeConfigsRequest.DescribeConfigsResource, _ context: RequestContext<Env>, _ image: MetadataImage,
+    of resource: DescribeConfigsRequest.DescribeConfigsResource, _ context: RequestContext, _ image: MetadataImage,
     _ layers: BrokerConfigLayers
   ) -> Result<[ConfigDescription], ApiError> {
     let name = resource.resourceName
@@ -87,7 +87,7 @@ final class DescribeConfigsApi<Env: Environment>: Sendable {
       configType: description.type?.rawValue ?? 0, documentation: request.includeDocumentation ? description.documentation : nil)
   }
 
-  func handleListConfigResources(_ context: RequestContext<Env>, _ request: ListConfigResourcesRequest) {
+  func handleListConfigResources(_ context: RequestContext, _ request: ListConfigResourcesRequest) {
     // v0 was ListClientMetricsResources.
     let supported: [Int8] = [2, 4, 8, 16, 32]
     let wanted = context.version == 0 ? [16] : request.resourceTypes.isEmpty ? supported : request.resourceTypes

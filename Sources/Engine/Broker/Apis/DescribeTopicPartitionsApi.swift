@@ -7,15 +7,15 @@ import Model
 import Wire
 
 /// DescribeTopicPartitions (KIP-966): the partitions of topics, one page at a time.
-final class DescribeTopicPartitionsApi<Env: Environment>: Sendable {
+final class DescribeTopicPartitionsApi: Sendable {
   private typealias Topic = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic
 
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
+  private let node: NodeContext
+  private let cache: MetadataCache
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>) { (self.node, self.cache) = (node, cache) }
+  init(node: NodeContext, cache: MetadataCache) { (self.node, self.cache) = (node, cache) }
 
-  func handleDescribeTopicPartitions(_ context: RequestContext<Env>, _ request: DescribeTopicPartitionsRequest) {
+  func handleDescribeTopicPartitions(_ context: RequestContext, _ request: DescribeTopicPartitionsRequest) {
     let catalog = self.cache.catalog
     let asksForAll = request.topics.isEmpty
     var names = asksForAll ? catalog.image.topicsByName.map { $0.name } : Array(Set(request.topics.map { $0.name })).ordered()

@@ -18,16 +18,16 @@ extension InternalTopic {
 }
 
 /// FindCoordinator: which broker a group or a transactional id belongs to. The first to ask has the topic made that they are kept in.
-final class FindCoordinatorApi<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let doubts: LeaderDoubts<Env>
-  private let rejector: RequestRejector<Env>
-  private let topicCreator: TopicCreator<Env>
+final class FindCoordinatorApi: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let doubts: LeaderDoubts
+  private let rejector: RequestRejector
+  private let topicCreator: TopicCreator
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, doubts: LeaderDoubts<Env>, rejector: RequestRejector<Env>,
-    topicCreator: TopicCreator<Env>
+    node: NodeContext, cache: MetadataCache, doubts: LeaderDoubts, rejector: RequestRejector,
+    topicCreator: TopicCreator
   ) {
     self.node = node
     self.cache = cache
@@ -36,7 +36,7 @@ final class FindCoordinatorApi<Env: Environment>: Sendable {
     self.topicCreator = topicCreator
   }
 
-  func handleFindCoordinator(_ context: RequestContext<Env>, _ request: FindCoordinatorRequest) {
+  func handleFindCoordinator(_ context: RequestContext, _ request: FindCoordinatorRequest) {
     var unique = request
     guard self.rejector.mayName(&unique.coordinatorKeys, context, by: { $0 }) else { return }
     let request = unique
@@ -62,7 +62,7 @@ final class FindCoordinatorApi<Env: Environment>: Sendable {
     }
   }
 
-  private static func rejection(of key: String, _ topic: InternalTopic, _ context: RequestContext<Env>) -> ApiError? {
+  private static func rejection(of key: String, _ topic: InternalTopic, _ context: RequestContext) -> ApiError? {
     switch topic {
     case .offsets: return context.allows(.describe, .group, key) ? nil : .denied(.describe, .group)
     case .transactions: return context.allows(.describe, .transactionalID, key) ? nil : .denied(.describe, .transactionalID)
@@ -75,7 +75,7 @@ final class FindCoordinatorApi<Env: Environment>: Sendable {
   }
 
   private func coordinator(
-    of key: String, _ topic: InternalTopic, _ context: RequestContext<Env>
+    of key: String, _ topic: InternalTopic, _ context: RequestContext
   ) -> FindCoordinatorResponse.Coordinator {
     guard let leader = self.cache.coordinator(of: key, topic),
       let endpoint = self.cache.catalog.endpoint(of: leader, listener: context.client.listener)
@@ -87,7 +87,7 @@ final class FindCoordinatorApi<Env: Environment>: Sendable {
   }
 
   /// One coordinator stands at the top before version 4.
-  private func answer(_ context: RequestContext<Env>, _ coordinators: [FindCoordinatorResponse.Coordinator]) {
+  private func answer(_ context: RequestContext, _ coordinators: [FindCoordinatorResponse.Coordinator]) {
     var response = FindCoordinatorResponse(coordinators: coordinators)
     if context.version < 4, let only = coordinators.first {
       (response.errorCode, response.errorMessage) = (only.errorCode, only.errorMessage)

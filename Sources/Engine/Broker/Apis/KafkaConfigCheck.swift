@@ -7,13 +7,13 @@ import Wire
 
 /// While the cluster is adopted, checks a change of broker configs against the file of each broker that it affects. Kafka asks only the
 /// broker that receives the request, and the others find out at their next start.
-struct KafkaConfigCheck<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
+struct KafkaConfigCheck: Sendable {
+  private let node: NodeContext
   private let image: MetadataImage
 
   private static var timeout: Duration { .seconds(2) }
 
-  init(node: NodeContext<Env>, image: MetadataImage) { (self.node, self.image) = (node, image) }
+  init(node: NodeContext, image: MetadataImage) { (self.node, self.image) = (node, image) }
 
   /// Calls `done` once, from any thread, with the errors by position in the request.
   func run(_ changes: [BrokerConfigCheck.Change], _ done: @escaping @Sendable ([Int: ApiError]) -> Void) {
@@ -30,7 +30,7 @@ struct KafkaConfigCheck<Env: Environment>: Sendable {
   }
 
   /// A broker that is down or does not answer must not block a change. Its file is assumed to be like this broker's.
-  private func askForFile(_ broker: BrokerRegistration, _ peers: BrokerPeers<Env>, _ done: @escaping @Sendable (KafkaNodeRules) -> Void) {
+  private func askForFile(_ broker: BrokerRegistration, _ peers: BrokerPeers, _ done: @escaping @Sendable (KafkaNodeRules) -> Void) {
     let id = broker.nodeID
     let assumed = KafkaNodeRules(nodeID: id, staticConfig: self.node.staticConfig)
     guard id != self.node.config.nodeID, !broker.isFenced, let peer = peers.peer(to: id, self.image) else { return done(assumed) }

@@ -6,21 +6,21 @@ import Model
 import Wire
 
 /// A broker's own part of IncrementalAlterConfigs and AlterConfigs: it sets log levels, validates broker configs and forwards the rest.
-final class LocalConfigApis<Env: Environment>: Sendable {
+final class LocalConfigApis: Sendable {
   /// The outcome of each resource, by position in the request. Success is `ErrorCode.none`.
   private typealias Outcomes = [Int: ApiError]
 
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let forwarding: ForwardingManager<Env>
-  private let loggers: LoggerConfigs<Env>
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let forwarding: ForwardingManager
+  private let loggers: LoggerConfigs
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, forwarding: ForwardingManager<Env>, loggers: LoggerConfigs<Env>) {
+  init(node: NodeContext, cache: MetadataCache, forwarding: ForwardingManager, loggers: LoggerConfigs) {
     (self.node, self.cache, self.forwarding, self.loggers) = (node, cache, forwarding, loggers)
   }
 
   /// Returns false, without responding, if the controller decides all of the request.
-  func intercept(_ context: RequestContext<Env>, _ request: IncrementalAlterConfigsRequest) -> Bool {
+  func intercept(_ context: RequestContext, _ request: IncrementalAlterConfigsRequest) -> Bool {
     let kinds = request.resources.map { ConfigResource.Kind(rawValue: $0.resourceType) }
     guard kinds.contains(where: Self.isLocal) else { return false }
     var (check, settled) = (self.makeCheck(), Self.unknownTypes(among: kinds))
@@ -42,7 +42,7 @@ final class LocalConfigApis<Env: Environment>: Sendable {
   }
 
   /// Returns false, without responding, if the controller decides all of the request.
-  func intercept(_ context: RequestContext<Env>, _ request: AlterConfigsRequest) -> Bool {
+  func intercept(_ context: RequestContext, _ request: AlterConfigsRequest) -> Bool {
     let kinds = request.resources.map { ConfigResource.Kind(rawValue: $0.resourceType) }
     guard kinds.contains(where: Self.isLocal) else { return false }
     var (check, settled) = (self.makeCheck(), Self.unknownTypes(among: kinds))
@@ -74,7 +74,7 @@ final class LocalConfigApis<Env: Environment>: Sendable {
   }
 
   private func finish<Request: ConfigChangeRequest>(
-    _ context: RequestContext<Env>, _ request: Request, _ check: BrokerConfigCheck, _ settled: Outcomes
+    _ context: RequestContext, _ request: Request, _ check: BrokerConfigCheck, _ settled: Outcomes
   ) {
     KafkaConfigCheck(node: self.node, image: check.image).run(check.changesForKafka) { errors in
       self.forward(context, request, check, settled.merging(errors) { first, _ in first })
@@ -83,7 +83,7 @@ final class LocalConfigApis<Env: Environment>: Sendable {
 
   /// Forwards the resources without an outcome, and responds in the order of the request.
   private func forward<Request: ConfigChangeRequest>(
-    _ context: RequestContext<Env>, _ request: Request, _ check: BrokerConfigCheck, _ settled: Outcomes
+    _ context: RequestContext, _ request: Request, _ check: BrokerConfigCheck, _ settled: Outcomes
   ) {
     check.finish { error in
       var settled = settled

@@ -7,19 +7,19 @@ import Synchronization
 import Wire
 
 /// Describes this broker's log directories and moves replicas between them.
-final class LogDirApis<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let directories: ServedDirectories<Env>
-  private let background: BackgroundWork<Env>
-  private let rewriter: LogRewriter<Env>
-  private let replicas: ReplicaManager<Env>
-  private let tiering: TieredStorage<Env>
-  private let moves = ReplicaMoves<Env>()
+final class LogDirApis: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let directories: ServedDirectories
+  private let background: BackgroundWork
+  private let rewriter: LogRewriter
+  private let replicas: ReplicaManager
+  private let tiering: TieredStorage
+  private let moves = ReplicaMoves()
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, directories: ServedDirectories<Env>, background: BackgroundWork<Env>,
-    rewriter: LogRewriter<Env>, replicas: ReplicaManager<Env>, tiering: TieredStorage<Env>
+    node: NodeContext, cache: MetadataCache, directories: ServedDirectories, background: BackgroundWork,
+    rewriter: LogRewriter, replicas: ReplicaManager, tiering: TieredStorage
   ) {
     self.node = node
     self.cache = cache
@@ -31,7 +31,7 @@ final class LogDirApis<Env: Environment>: Sendable {
   }
 
   /// DescribeLogDirs (KIP-113, KIP-827): how much each partition takes on disk, and how much room there is.
-  func handleDescribeLogDirs(_ context: RequestContext<Env>, _ request: DescribeLogDirsRequest) {
+  func handleDescribeLogDirs(_ context: RequestContext, _ request: DescribeLogDirsRequest) {
     let wanted = request.topics.map { topics in
       Set(topics.flatMap { topic in topic.partitions.map { TopicPartition(topic.topic, PartitionID($0)) } })
     }
@@ -55,7 +55,7 @@ final class LogDirApis<Env: Environment>: Sendable {
   }
 
   private func describe(
-    _ directory: ServedDirectory<Env>, _ wanted: Set<TopicPartition>?
+    _ directory: ServedDirectory, _ wanted: Set<TopicPartition>?
   ) -> DescribeLogDirsResponse.DescribeLogDirsResult {
     var result = DescribeLogDirsResponse.DescribeLogDirsResult(logDir: directory.path)
     result.isCordoned = directory.isCordoned.load(ordering: .relaxed)
@@ -94,7 +94,7 @@ final class LogDirApis<Env: Environment>: Sendable {
 
   /// AlterReplicaLogDirs (KIP-113): moves replicas of this broker from one of its log directories to another. Answered when the move has
   /// begun; DescribeLogDirs tells of the copy until it is over.
-  func handleAlterReplicaLogDirs(_ context: RequestContext<Env>, _ request: AlterReplicaLogDirsRequest) {
+  func handleAlterReplicaLogDirs(_ context: RequestContext, _ request: AlterReplicaLogDirsRequest) {
     if request.giveUp { return self.giveUp(context, request.dirs.flatMap { $0.topics }) }
     var paths = TopicEntries<String>()
     for wanted in request.dirs {
@@ -116,7 +116,7 @@ final class LogDirApis<Env: Environment>: Sendable {
   }
 
   /// A replica that is not held is left alone, and that is no error: the request may be a retry.
-  private func giveUp(_ context: RequestContext<Env>, _ topics: [AlterReplicaLogDirsRequest.AlterReplicaLogDirTopic]) {
+  private func giveUp(_ context: RequestContext, _ topics: [AlterReplicaLogDirsRequest.AlterReplicaLogDirTopic]) {
     let names = Set(topics.flatMap { topic in topic.partitions.map { TopicPartition(topic.name, PartitionID($0)) } })
     let clientID = context.clientID
     self.replicas.giveUp(names) { released in
@@ -129,7 +129,7 @@ final class LogDirApis<Env: Environment>: Sendable {
     }
   }
 
-  private func move(_ name: TopicPartition, to target: ServedDirectory<Env>?, path: String) -> ErrorCode {
+  private func move(_ name: TopicPartition, to target: ServedDirectory?, path: String) -> ErrorCode {
     guard let target else { return self.directories.missing.contains(path) ? .kafkaStorageError : .logDirNotFound }
     if target.health.hasFailed { return .kafkaStorageError }
     switch self.cache.catalog.partition(.name(name.topic), name.partition) {

@@ -5,11 +5,11 @@ import Model
 import Wire
 
 /// The BROKER_LOGGER resource (KIP-412): levels of this process's loggers, seen and changed while it runs. Nothing of it is stored.
-final class LoggerConfigs<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
+final class LoggerConfigs: Sendable {
+  private let node: NodeContext
   private let logLevels: (any LogLevels)?
 
-  init(node: NodeContext<Env>, logLevels: (any LogLevels)?) {
+  init(node: NodeContext, logLevels: (any LogLevels)?) {
     self.node = node
     self.logLevels = logLevels
   }

@@ -8,16 +8,16 @@ import Replication
 import Wire
 
 /// Metadata: which topics there are and who leads them; creates what is missing if it may.
-final class MetadataApis<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let doubts: LeaderDoubts<Env>
-  private let topicCreator: TopicCreator<Env>
-  private let prompts: ClientPrompts<Env>?
+final class MetadataApis: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let doubts: LeaderDoubts
+  private let topicCreator: TopicCreator
+  private let prompts: ClientPrompts?
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, doubts: LeaderDoubts<Env>, topicCreator: TopicCreator<Env>,
-    prompts: ClientPrompts<Env>?
+    node: NodeContext, cache: MetadataCache, doubts: LeaderDoubts, topicCreator: TopicCreator,
+    prompts: ClientPrompts?
   ) {
     self.node = node
     self.cache = cache
@@ -26,7 +26,7 @@ final class MetadataApis<Env: Environment>: Sendable {
     self.prompts = prompts
   }
 
-  func handleMetadata(_ context: RequestContext<Env>, _ request: MetadataRequest) {
+  func handleMetadata(_ context: RequestContext, _ request: MetadataRequest) {
     let asksForAll = request.topics == nil || (context.version == 0 && request.topics?.isEmpty == true)
     let topics = request.topics ?? []
     if context.version < 12, topics.contains(where: { $0.name == nil || $0.topicId != .zero }) {
@@ -77,7 +77,7 @@ final class MetadataApis<Env: Environment>: Sendable {
   }
 
   private func metadataResponse(
-    _ context: RequestContext<Env>, _ request: MetadataRequest, asksForAll: Bool, creationProblems: [String: ErrorCode] = [:]
+    _ context: RequestContext, _ request: MetadataRequest, asksForAll: Bool, creationProblems: [String: ErrorCode] = [:]
   ) -> MetadataResponse {
     let catalog = self.cache.catalog
     let doubted = self.doubts.doubted()
@@ -136,7 +136,7 @@ final class MetadataApis<Env: Environment>: Sendable {
   }
 
   private func describe(
-    _ topic: TopicImage, in catalog: Catalog<Env>, _ doubted: Set<NodeID>, _ request: MetadataRequest, _ context: RequestContext<Env>
+    _ topic: TopicImage, in catalog: Catalog, _ doubted: Set<NodeID>, _ request: MetadataRequest, _ context: RequestContext
   ) -> MetadataResponse.MetadataResponseTopic {
     var described = MetadataResponse.MetadataResponseTopic()
     described.name = topic.name

@@ -51,18 +51,18 @@ struct ListedOffset: Hashable, Sendable {
 }
 
 /// ListOffsets (KIP-79, KIP-734): offsets by time, and the ends of the log.
-final class OffsetApis<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let metadataLog: MetadataLogApis<Env>
+final class OffsetApis: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let metadataLog: MetadataLogApis
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, metadataLog: MetadataLogApis<Env>) {
+  init(node: NodeContext, cache: MetadataCache, metadataLog: MetadataLogApis) {
     self.node = node
     self.cache = cache
     self.metadataLog = metadataLog
   }
 
-  func handleListOffsets(_ context: RequestContext<Env>, _ request: ListOffsetsRequest) {
+  func handleListOffsets(_ context: RequestContext, _ request: ListOffsetsRequest) {
     let searches = request.topics.contains { topic in
       topic.partitions.contains { OffsetQuery($0.timestamp, version: context.version)?.isSearch == true }
     }
@@ -84,11 +84,11 @@ final class OffsetApis<Env: Environment>: Sendable {
   }
 
   /// Asks again for the partitions that wait for the object store, until the request's timeout (KIP-1075). No thread waits meanwhile.
-  private func respond(_ context: RequestContext<Env>, _ request: ListOffsetsRequest, _ response: ListOffsetsResponse, began: Instant?) {
+  private func respond(_ context: RequestContext, _ request: ListOffsetsRequest, _ response: ListOffsetsResponse, began: Instant?) {
     guard response.topics.contains(where: { $0.partitions.contains { $0.errorCode == RemoteOffsetQuery.pending } }) else {
       return context.respond(response)
     }
-    let environment: Env = self.node.environment
+    let environment: any Environment = self.node.environment
     let began: Instant = began ?? environment.now()
     let waited: Duration = environment.now() - began
     let timeout: Duration =
@@ -100,7 +100,7 @@ final class OffsetApis<Env: Environment>: Sendable {
   }
 
   private func listOffsets(
-    _ context: RequestContext<Env>, _ request: ListOffsetsRequest, addsLocalStart: Bool = false,
+    _ context: RequestContext, _ request: ListOffsetsRequest, addsLocalStart: Bool = false,
     earlier: (response: ListOffsetsResponse, began: Instant)? = nil
   ) {
     var known: [TopicPartition: ListedOffset] = [:]
@@ -178,7 +178,7 @@ final class OffsetApis<Env: Environment>: Sendable {
 
   /// OffsetForLeaderEpoch (KIP-101, KIP-320): where an epoch ended, so that a client or a follower can tell whether its log has parted
   /// from ours.
-  func handleOffsetForLeaderEpoch(_ context: RequestContext<Env>, _ request: OffsetForLeaderEpochRequest) {
+  func handleOffsetForLeaderEpoch(_ context: RequestContext, _ request: OffsetForLeaderEpochRequest) {
     let catalog = self.cache.catalog
     var response = OffsetForLeaderEpochResponse()
     for topic in request.topics {

@@ -8,11 +8,11 @@ import Wire
 
 /// GetReplicaLogInfo (KIP-966): where the logs of this broker's replicas end, whoever leads them, for a controller that must elect one of
 /// those that are not in sync.
-final class ReplicaLogInfoApi<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
+final class ReplicaLogInfoApi: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>) {
+  init(node: NodeContext, cache: MetadataCache) {
     self.node = node
     self.cache = cache
   }
@@ -20,7 +20,7 @@ final class ReplicaLogInfoApi<Env: Environment>: Sendable {
   /// As Kafka answers for.
   private static var logInfoCountMax: Int { 1_000 }
 
-  func handleGetReplicaLogInfo(_ context: RequestContext<Env>, _ request: GetReplicaLogInfoRequest) {
+  func handleGetReplicaLogInfo(_ context: RequestContext, _ request: GetReplicaLogInfoRequest) {
     let catalog = self.cache.catalog
     var response = GetReplicaLogInfoResponse(brokerEpoch: self.node.brokerEpoch.rawValue)
     var count = 0
@@ -40,7 +40,7 @@ final class ReplicaLogInfoApi<Env: Environment>: Sendable {
   }
 
   private static func logInfo(
-    _ topic: KafkaUUID, _ id: Int32, _ catalog: Catalog<Env>
+    _ topic: KafkaUUID, _ id: Int32, _ catalog: Catalog
   ) -> GetReplicaLogInfoResponse.PartitionLogInfo {
     switch catalog.partition(.id(topic), PartitionID(id)) {
     case .failure(let refusal):
@@ -58,13 +58,13 @@ final class ReplicaLogInfoApi<Env: Environment>: Sendable {
 
   /// Where the replica's log ends, whoever leads, and up to where it knows it to be committed; nil once its disk has failed.
   private static func positions(
-    of partition: Partition<Env>
+    of partition: Partition
   ) -> (lastEpoch: LeaderEpoch, end: Offset, highWatermark: Offset, committedEpoch: LeaderEpoch)? {
     let highWatermark = partition.highWatermark
     return partition.state.withLock { state in
       guard state.log.state == .online, !state.hasFailed else { return nil }
       let committed = highWatermark > state.log.logStartOffset ? state.log.leaderEpochs.epoch(at: highWatermark + -1) : nil
-      return (Partition<Env>.lastEpoch(state.log), state.log.logEndOffset, highWatermark, committed ?? .unknown)
+      return (Partition.lastEpoch(state.log), state.log.logEndOffset, highWatermark, committed ?? .unknown)
     }
   }
 }

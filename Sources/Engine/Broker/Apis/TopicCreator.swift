@@ -7,15 +7,15 @@ import Synchronization
 import Wire
 
 /// Has the controller create topics with this broker's settings: automatic ones, and the internal ones.
-final class TopicCreator<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let controllerClient: ControllerClient<Env>
-  private let forwarding: ForwardingManager<Env>
+final class TopicCreator: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let controllerClient: ControllerClient
+  private let forwarding: ForwardingManager
   /// Topics whose rejection was logged.
   private let logged = Mutex(ToldOnce<String>())
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, controllerClient: ControllerClient<Env>, forwarding: ForwardingManager<Env>) {
+  init(node: NodeContext, cache: MetadataCache, controllerClient: ControllerClient, forwarding: ForwardingManager) {
     self.node = node
     self.cache = cache
     self.controllerClient = controllerClient
@@ -23,7 +23,7 @@ final class TopicCreator<Env: Environment>: Sendable {
   }
 
   /// Forwards a request for an internal topic with this broker's settings. Returns false, without responding, for any other request.
-  func intercept(_ context: RequestContext<Env>, _ request: CreateTopicsRequest) -> Bool {
+  func intercept(_ context: RequestContext, _ request: CreateTopicsRequest) -> Bool {
     guard let completed = TopicCreationDefaults(config: self.node.config, staticConfig: self.node.staticConfig).completing(request) else {
       return false
     }
@@ -44,7 +44,7 @@ final class TopicCreator<Env: Environment>: Sendable {
 
   /// Creates topics that a client asked for by name, with the broker's defaults. `answer` gets the names that could not be created and why.
   func createTopicsAutomatically(
-    _ names: [String], for context: RequestContext<Env>, answer: @escaping @Sendable ([String: ErrorCode]) -> Void
+    _ names: [String], for context: RequestContext, answer: @escaping @Sendable ([String: ErrorCode]) -> Void
   ) {
     let allowed = context.hasClusterPermission(.create) ? names : names.filter { context.allows(.create, .topic, $0) }
     // With an authorizer the request is forwarded as the client, and the controller charges the quota.
@@ -63,7 +63,7 @@ final class TopicCreator<Env: Environment>: Sendable {
 
   /// Creates topics that this broker itself needs, or its client. `answer` gets the names of those that are not there after it, and why.
   private func createTopics(
-    _ names: [String], as client: RequestContext<Env>? = nil, configs: [CreateTopicsRequest.CreatableTopicConfig] = [],
+    _ names: [String], as client: RequestContext? = nil, configs: [CreateTopicsRequest.CreatableTopicConfig] = [],
     answer: @escaping @Sendable ([String: ApiError]) -> Void
   ) {
     let (defaults, image) = (
@@ -96,7 +96,7 @@ final class TopicCreator<Env: Environment>: Sendable {
 
   /// The controller authorizes the request as `client`, or as this broker if that is nil.
   private func send(
-    _ request: CreateTopicsRequest, as client: RequestContext<Env>?,
+    _ request: CreateTopicsRequest, as client: RequestContext?,
     answer: @escaping @Sendable (Result<CreateTopicsResponse, ApiError>) -> Void
   ) {
     let timeout = Duration.milliseconds(Int64(request.timeoutMs))

@@ -17,8 +17,8 @@ struct PartitionDescription: Sendable {
   ///   - listener: the client's; a leader that is not reachable there is as good as none.
   ///   - distinguishesListener: whether the client knows the error LISTENER_NOT_FOUND (Metadata v6).
   ///   - doubted: brokers that may just have died, and are not named as leaders.
-  init<Env: Environment>(
-    _ partition: PartitionImage, in catalog: Catalog<Env>, listener: String, distinguishesListener: Bool = true,
+  init(
+    _ partition: PartitionImage, in catalog: Catalog, listener: String, distinguishesListener: Bool = true,
     doubted: Set<NodeID> = []
   ) {
     func isAlive(_ node: NodeID) -> Bool { catalog.image.broker(node).map { !$0.isFenced } ?? false }

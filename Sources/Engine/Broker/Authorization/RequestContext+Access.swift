@@ -11,7 +11,7 @@ extension RequestContext {
 
   /// An unknown topic ID passes: the caller finds no topic in the same `catalog`, and reports `UNKNOWN_TOPIC_ID`.
   @inline(__always)
-  func allows(_ operation: AclOperation, _ topic: TopicReference, in catalog: Catalog<Env>, logsDenial: Bool = true) -> Bool {
+  func allows(_ operation: AclOperation, _ topic: TopicReference, in catalog: Catalog, logsDenial: Bool = true) -> Bool {
     guard let access = self.access else { return true }
     let name: String? = if case .name(let name) = topic { name } else { catalog.topic(topic)?.name }
     return name.map { access.allows(operation, .topic, $0, logsDenial: logsDenial) } ?? true

@@ -5,16 +5,16 @@ import Model
 import Wire
 
 /// IncrementalAlterConfigs (KIP-339) and the older AlterConfigs: decided by the controller.
-final class AlterConfigsApis<Env: Environment>: Sendable {
-  private let loggers: LoggerConfigs<Env>
-  private let decisions: ControllerDecisions<Env>
+final class AlterConfigsApis: Sendable {
+  private let loggers: LoggerConfigs
+  private let decisions: ControllerDecisions
 
-  init(loggers: LoggerConfigs<Env>, decisions: ControllerDecisions<Env>) {
+  init(loggers: LoggerConfigs, decisions: ControllerDecisions) {
     self.loggers = loggers
     self.decisions = decisions
   }
 
-  func handleIncrementalAlterConfigs(_ context: RequestContext<Env>, _ request: IncrementalAlterConfigsRequest) {
+  func handleIncrementalAlterConfigs(_ context: RequestContext, _ request: IncrementalAlterConfigsRequest) {
     // Decided here: what is refused, and the log levels, which are this process's own. The rest is the controller's.
     var settled: [(place: Int, ApiError?)] = []
     var resources: [IncrementalAlterConfigs.Resource] = []
@@ -44,7 +44,7 @@ final class AlterConfigsApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleAlterConfigs(_ context: RequestContext<Env>, _ request: AlterConfigsRequest) {
+  func handleAlterConfigs(_ context: RequestContext, _ request: AlterConfigsRequest) {
     var settled: [(place: Int, ApiError?)] = []
     var resources: [AlterConfigs.Resource] = []
     for (place, asked) in request.resources.enumerated() {

@@ -6,17 +6,17 @@ import Model
 import Wire
 
 /// BrokerHeartbeat (KIP-631): a broker says that it is alive, and what it wants.
-final class BrokerHeartbeatApi<Env: Environment>: Sendable {
-  private let controller: ControllerDriver<Env>
-  private let rejector: RequestRejector<Env>
-  private let heartbeatConnections = HeartbeatConnections<Env>()
+final class BrokerHeartbeatApi: Sendable {
+  private let controller: ControllerDriver
+  private let rejector: RequestRejector
+  private let heartbeatConnections = HeartbeatConnections()
 
-  init(controller: ControllerDriver<Env>, rejector: RequestRejector<Env>) {
+  init(controller: ControllerDriver, rejector: RequestRejector) {
     self.controller = controller
     self.rejector = rejector
   }
 
-  func handleBrokerHeartbeat(_ context: RequestContext<Env>, _ request: BrokerHeartbeatRequest) {
+  func handleBrokerHeartbeat(_ context: RequestContext, _ request: BrokerHeartbeatRequest) {
     var heartbeat = Metadata.BrokerHeartbeat(
       nodeID: NodeID(request.brokerId), epoch: BrokerEpoch(request.brokerEpoch), metadataOffset: Offset(request.currentMetadataOffset),
       wantsFence: request.wantFence, wantsShutdown: request.wantShutDown, offlineDirectories: request.offlineLogDirs,

@@ -5,27 +5,27 @@ import NIOCore
 import Wire
 
 /// The handlers of the controller listeners. `RouteTable` says which one serves which API.
-final class ControllerApis<Env: Environment>: Sendable {
-  let common: CommonApis<Env>
-  let raft: RaftApis<Env>
-  let quorumAdmin: QuorumAdminApis<Env>
-  let heartbeats: BrokerHeartbeatApi<Env>
-  let registrations: RegistrationApis<Env>
-  let replicaState: ReplicaStateApis<Env>
-  let partitionAdmin: PartitionAdminApis<Env>
-  let topics: TopicApis<Env>
-  let alterConfigs: AlterConfigsApis<Env>
-  let features: UpdateFeaturesApi<Env>
-  let mirrors: AlterMirrorApi<Env>
-  let securityAlter: SecurityAlterApis<Env>
-  let tokens: DelegationTokenApis<Env>
-  let cluster: DescribeClusterApi<Env>
-  private let envelopes: EnvelopeApi<Env>
+final class ControllerApis: Sendable {
+  let common: CommonApis
+  let raft: RaftApis
+  let quorumAdmin: QuorumAdminApis
+  let heartbeats: BrokerHeartbeatApi
+  let registrations: RegistrationApis
+  let replicaState: ReplicaStateApis
+  let partitionAdmin: PartitionAdminApis
+  let topics: TopicApis
+  let alterConfigs: AlterConfigsApis
+  let features: UpdateFeaturesApi
+  let mirrors: AlterMirrorApi
+  let securityAlter: SecurityAlterApis
+  let tokens: DelegationTokenApis
+  let cluster: DescribeClusterApi
+  private let envelopes: EnvelopeApi
   private let metadata: MetadataSubscription
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, controller: ControllerDriver<Env>, metadata: MetadataSubscription,
-    common: CommonApis<Env>, security: SecurityAdminSetup
+    node: NodeContext, cache: MetadataCache, controller: ControllerDriver, metadata: MetadataSubscription,
+    common: CommonApis, security: SecurityAdminSetup
   ) {
     (self.common, self.metadata) = (common, metadata)
     let (quorum, rejector) = (controller.quorum, common.rejector)
@@ -47,25 +47,25 @@ final class ControllerApis<Env: Environment>: Sendable {
     self.envelopes = EnvelopeApi(node: node, controller: controller, routes: common.routes)
   }
 
-  func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply<Env.Disk.File>) {
+  func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply) {
     self.common.router.route(frame, from: client, reply: reply) { route, context, body throws(WireError) in
       try route.dispatch(to: self, context, body: body, frame: frame)
     }
   }
 
-  func handleEnvelope(_ context: RequestContext<Env>, _ request: EnvelopeRequest) {
+  func handleEnvelope(_ context: RequestContext, _ request: EnvelopeRequest) {
     self.envelopes.handleEnvelope(context, request) { self.handle($0, from: $1, reply: $2) }
   }
 
-  func handleDescribeAcls(_ context: RequestContext<Env>, _ request: DescribeAclsRequest) {
+  func handleDescribeAcls(_ context: RequestContext, _ request: DescribeAclsRequest) {
     self.metadata.afterChanges { self.common.securityDescribe.handleDescribeAcls(context, request) }
   }
 
-  func handleDescribeUserScramCredentials(_ context: RequestContext<Env>, _ request: DescribeUserScramCredentialsRequest) {
+  func handleDescribeUserScramCredentials(_ context: RequestContext, _ request: DescribeUserScramCredentialsRequest) {
     self.metadata.afterChanges { self.common.securityDescribe.handleDescribeUserScramCredentials(context, request) }
   }
 
-  func handleDescribeConfigs(_ context: RequestContext<Env>, _ request: DescribeConfigsRequest) {
+  func handleDescribeConfigs(_ context: RequestContext, _ request: DescribeConfigsRequest) {
     // A client sees the change that it has just made.
     self.metadata.afterChanges { self.common.configs.handleDescribeConfigs(context, request) }
   }

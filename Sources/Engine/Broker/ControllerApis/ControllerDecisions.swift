@@ -4,11 +4,11 @@ import Metadata
 import Model
 
 /// Submits requests to this node's controller, each with a deadline.
-final class ControllerDecisions<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let controller: ControllerDriver<Env>
+final class ControllerDecisions: Sendable {
+  private let node: NodeContext
+  private let controller: ControllerDriver
 
-  init(node: NodeContext<Env>, controller: ControllerDriver<Env>) {
+  init(node: NodeContext, controller: ControllerDriver) {
     self.node = node
     self.controller = controller
   }
@@ -18,7 +18,7 @@ final class ControllerDecisions<Env: Environment>: Sendable {
 
   /// Has this node's controller decide `request`, and answers with what became of it, at the latest after `timeout`.
   func decide<Request: ControllerRequest>(
-    _ request: Request, for context: RequestContext<Env>, timeoutMs: Int32,
+    _ request: Request, for context: RequestContext, timeoutMs: Int32,
     answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
   ) {
     let call = self.operation(for: context, timeoutMs: timeoutMs, answer)
@@ -27,7 +27,7 @@ final class ControllerDecisions<Env: Environment>: Sendable {
 
   /// Like `decide`, but a broker's retry of a forwarded request gets the outcome of the attempt that took effect.
   func decideOnce<Request: RetriableRequest>(
-    _ request: Request, for context: RequestContext<Env>, timeoutMs: Int32,
+    _ request: Request, for context: RequestContext, timeoutMs: Int32,
     answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
   ) {
     self.decide(Deduplicated(request, id: context.requestID), for: context, timeoutMs: timeoutMs, answer: answer)
@@ -37,7 +37,7 @@ final class ControllerDecisions<Env: Environment>: Sendable {
   ///
   /// A decision without records needs no commit. A replaced controller could otherwise report that there is nothing to revoke.
   func decideOnCurrentState<Request: RetriableRequest>(
-    _ request: Request, for context: RequestContext<Env>, answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
+    _ request: Request, for context: RequestContext, answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
   ) {
     let call = self.operation(for: context, timeoutMs: self.controlTimeoutMs, answer)
     let once = Deduplicated(request, id: context.requestID)
@@ -52,10 +52,10 @@ final class ControllerDecisions<Env: Environment>: Sendable {
 
   /// An operation for the controller to complete. It fails with REQUEST_TIMED_OUT after `timeoutMs`.
   func operation<Value: Sendable>(
-    for context: RequestContext<Env>, timeoutMs: Int32, _ completion: @escaping @Sendable (Result<Value, ApiError>) -> Void
-  ) -> DelayedOperation<Env, Result<Value, ApiError>> {
+    for context: RequestContext, timeoutMs: Int32, _ completion: @escaping @Sendable (Result<Value, ApiError>) -> Void
+  ) -> DelayedOperation<Result<Value, ApiError>> {
     let timedOut = ApiError(.requestTimedOut, "Timed out waiting for the controller. The request may still take effect.")
-    let operation = DelayedOperation<Env, Result<Value, ApiError>>(timeoutResult: .failure(timedOut)) { result in
+    let operation = DelayedOperation<Result<Value, ApiError>>(timeoutResult: .failure(timedOut)) { result in
       if case .failure(let error) = result { context.noteNotController(error) }
       completion(result)
     }

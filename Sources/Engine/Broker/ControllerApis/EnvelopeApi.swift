@@ -6,12 +6,12 @@ import NIOCore
 import Wire
 
 /// Envelope (KIP-590): unwraps a forwarded request, runs it through `dispatch` and wraps its response.
-final class EnvelopeApi<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let controller: ControllerDriver<Env>
-  private let routes: RouteTable<Env>
+final class EnvelopeApi: Sendable {
+  private let node: NodeContext
+  private let controller: ControllerDriver
+  private let routes: RouteTable
 
-  init(node: NodeContext<Env>, controller: ControllerDriver<Env>, routes: RouteTable<Env>) {
+  init(node: NodeContext, controller: ControllerDriver, routes: RouteTable) {
     self.node = node
     self.controller = controller
     self.routes = routes
@@ -19,7 +19,7 @@ final class EnvelopeApi<Env: Environment>: Sendable {
 
   /// A request that a broker passes on for its client. It is authorized as that client, even if the broker is this node.
   func handleEnvelope(
-    _ context: RequestContext<Env>, _ request: EnvelopeRequest, dispatch: (ByteBuffer, ClientContext, Reply<Env.Disk.File>) -> Void
+    _ context: RequestContext, _ request: EnvelopeRequest, dispatch: (ByteBuffer, ClientContext, Reply) -> Void
   ) {
     guard let principal = request.requestPrincipal.flatMap({ Principal(envelopeData: $0) }) else {
       return context.respond(EnvelopeResponse(errorCode: .principalDeserializationFailure))
@@ -37,7 +37,7 @@ final class EnvelopeApi<Env: Environment>: Sendable {
       return context.respond(EnvelopeResponse(errorCode: .unsupportedVersion))
     }
     if !self.controller.isActive { return context.respond(EnvelopeResponse(errorCode: .notController)) }
-    let sink = CapturedReply<Env.Disk.File>(requestID: request.requestId) { outcome in
+    let sink = CapturedReply(requestID: request.requestId) { outcome in
       switch outcome {
       case .frame(let bytes): context.respond(EnvelopeResponse(responseData: bytes, errorCode: .none))
       case .notController: context.respond(EnvelopeResponse(errorCode: .notController))

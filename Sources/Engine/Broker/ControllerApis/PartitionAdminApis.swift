@@ -7,19 +7,19 @@ import Model
 import Wire
 
 /// An administrator's changes to leaders and replica assignments.
-final class PartitionAdminApis<Env: Environment>: Sendable {
-  private let controller: ControllerDriver<Env>
-  private let decisions: ControllerDecisions<Env>
+final class PartitionAdminApis: Sendable {
+  private let controller: ControllerDriver
+  private let decisions: ControllerDecisions
   private let staticConfig: StaticConfig
 
-  init(controller: ControllerDriver<Env>, decisions: ControllerDecisions<Env>, staticConfig: StaticConfig) {
+  init(controller: ControllerDriver, decisions: ControllerDecisions, staticConfig: StaticConfig) {
     self.staticConfig = staticConfig
     self.controller = controller
     self.decisions = decisions
   }
 
   /// ElectLeaders (KIP-460, KIP-183): leaders at an administrator's wish.
-  func handleElectLeaders(_ context: RequestContext<Env>, _ request: ElectLeadersRequest) {
+  func handleElectLeaders(_ context: RequestContext, _ request: ElectLeadersRequest) {
     let topics = request.topicPartitions?.map { topic in
       ElectLeaders.Topic(topic.topic, topic.partitions.map { PartitionID($0) })
     }
@@ -60,7 +60,7 @@ final class PartitionAdminApis<Env: Environment>: Sendable {
   }
 
   /// AlterPartitionReassignments and ListPartitionReassignments (KIP-455).
-  func handleAlterPartitionReassignments(_ context: RequestContext<Env>, _ request: AlterPartitionReassignmentsRequest) {
+  func handleAlterPartitionReassignments(_ context: RequestContext, _ request: AlterPartitionReassignmentsRequest) {
     if request.maintenanceBrokerId != -1 || request.decommissionBrokerId != -1 { return self.restrictBroker(context, request) }
     let partitions = request.topics.flatMap { topic in
       topic.partitions.map { partition in
@@ -91,7 +91,7 @@ final class PartitionAdminApis<Env: Environment>: Sendable {
   }
 
   /// Sets a broker's maintenance mode, or begins or cancels its decommission.
-  private func restrictBroker(_ context: RequestContext<Env>, _ request: AlterPartitionReassignmentsRequest) {
+  private func restrictBroker(_ context: RequestContext, _ request: AlterPartitionReassignmentsRequest) {
     let isMaintenance = request.maintenanceBrokerId != -1
     guard request.topics.isEmpty, !isMaintenance || request.decommissionBrokerId == -1 else {
       return context.reject(request, ApiError(.invalidRequest, "One request cannot combine maintenance, decommission and reassignments."))
@@ -111,7 +111,7 @@ final class PartitionAdminApis<Env: Environment>: Sendable {
     self.decisions.decideOnCurrentState(change, for: context, answer: answer)
   }
 
-  func handleListPartitionReassignments(_ context: RequestContext<Env>, _ request: ListPartitionReassignmentsRequest) {
+  func handleListPartitionReassignments(_ context: RequestContext, _ request: ListPartitionReassignmentsRequest) {
     let query = ListPartitionReassignments(
       request.topics?.map { topic in .init(topic.name, topic.partitionIndexes.map { PartitionID($0) }) })
     let call = self.decisions.operation(for: context, timeoutMs: request.timeoutMs) {
@@ -139,7 +139,7 @@ final class PartitionAdminApis<Env: Environment>: Sendable {
   }
 
   private func describeControllers(
-    _ image: MetadataImage, _ context: RequestContext<Env>, _ response: inout ListPartitionReassignmentsResponse
+    _ image: MetadataImage, _ context: RequestContext, _ response: inout ListPartitionReassignmentsResponse
   ) {
     for controller in image.controllers {
       for listener in controller.endpoints {

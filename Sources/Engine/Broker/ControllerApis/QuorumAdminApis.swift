@@ -7,13 +7,13 @@ import Raft
 import Wire
 
 /// Describes the controller quorum and changes its voters.
-final class QuorumAdminApis<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let quorum: RaftDriver<Env>
-  private let rejector: RequestRejector<Env>
-  private let decisions: ControllerDecisions<Env>
+final class QuorumAdminApis: Sendable {
+  private let node: NodeContext
+  private let quorum: RaftDriver
+  private let rejector: RequestRejector
+  private let decisions: ControllerDecisions
 
-  init(node: NodeContext<Env>, quorum: RaftDriver<Env>, rejector: RequestRejector<Env>, decisions: ControllerDecisions<Env>) {
+  init(node: NodeContext, quorum: RaftDriver, rejector: RequestRejector, decisions: ControllerDecisions) {
     self.node = node
     self.quorum = quorum
     self.rejector = rejector
@@ -21,7 +21,7 @@ final class QuorumAdminApis<Env: Environment>: Sendable {
   }
 
   /// DescribeQuorum (KIP-836): how far each replica of the metadata log has come, by its leader.
-  func handleDescribeQuorum(_ context: RequestContext<Env>, _ request: DescribeQuorumRequest) {
+  func handleDescribeQuorum(_ context: RequestContext, _ request: DescribeQuorumRequest) {
     guard request.topics.count == 1, request.topics[0].topicName == TopicName.clusterMetadata, request.topics[0].partitions.count == 1,
       request.topics[0].partitions[0].partitionIndex == 0
     else {
@@ -73,14 +73,14 @@ final class QuorumAdminApis<Env: Environment>: Sendable {
   }
 
   /// AddRaftVoter and RemoveRaftVoter (KIP-853).
-  func handleAddRaftVoter(_ context: RequestContext<Env>, _ request: AddRaftVoterRequest) {
+  func handleAddRaftVoter(_ context: RequestContext, _ request: AddRaftVoterRequest) {
     self.changeVoter(
       ReplicaKey(NodeID(request.voterId), request.voterDirectoryId), adds: true, context,
       change: { done in self.quorum.serve(request) { done($0.errorCode) } },
       respond: { context.respond(AddRaftVoterResponse(errorCode: $0)) })
   }
 
-  func handleRemoveRaftVoter(_ context: RequestContext<Env>, _ request: RemoveRaftVoterRequest) {
+  func handleRemoveRaftVoter(_ context: RequestContext, _ request: RemoveRaftVoterRequest) {
     self.changeVoter(
       ReplicaKey(NodeID(request.voterId), request.voterDirectoryId), adds: false, context,
       change: { done in self.quorum.serve(request) { done($0.errorCode) } },
@@ -89,7 +89,7 @@ final class QuorumAdminApis<Env: Environment>: Sendable {
 
   /// A forwarded request succeeds if the change was needed when it first arrived and is committed now.
   private func changeVoter(
-    _ voter: ReplicaKey, adds: Bool, _ context: RequestContext<Env>,
+    _ voter: ReplicaKey, adds: Bool, _ context: RequestContext,
     change: @escaping @Sendable (@escaping @Sendable (ErrorCode) -> Void) -> Void, respond: @escaping @Sendable (ErrorCode) -> Void
   ) {
     let finish: @Sendable (ErrorCode) -> Void = { code in

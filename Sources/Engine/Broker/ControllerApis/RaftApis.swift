@@ -6,20 +6,20 @@ import Model
 import Wire
 
 /// The requests of the quorum's replicas: `RaftMachine` answers them, with Kafka's errors.
-final class RaftApis<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let quorum: RaftDriver<Env>
-  private let rejector: RequestRejector<Env>
-  private let metadataLog: MetadataLogApis<Env>
+final class RaftApis: Sendable {
+  private let node: NodeContext
+  private let quorum: RaftDriver
+  private let rejector: RequestRejector
+  private let metadataLog: MetadataLogApis
 
-  init(node: NodeContext<Env>, quorum: RaftDriver<Env>, rejector: RequestRejector<Env>, metadataLog: MetadataLogApis<Env>) {
+  init(node: NodeContext, quorum: RaftDriver, rejector: RequestRejector, metadataLog: MetadataLogApis) {
     self.node = node
     self.quorum = quorum
     self.rejector = rejector
     self.metadataLog = metadataLog
   }
 
-  func handleFetch(_ context: RequestContext<Env>, _ request: FetchRequest) {
+  func handleFetch(_ context: RequestContext, _ request: FetchRequest) {
     let replica = context.version >= 15 ? request.replicaState.replicaId : request.replicaId
     // Replicas that look for the leader do not say who they are either, but to which cluster they belong.
     if replica < 0, request.clusterId == nil, let fetch = MetadataFetch(request, bytesMax: self.node.config.fetchBytesMax) {
@@ -40,7 +40,7 @@ final class RaftApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleVote(_ context: RequestContext<Env>, _ request: VoteRequest) {
+  func handleVote(_ context: RequestContext, _ request: VoteRequest) {
     let sender = request.topics.first?.partitions.first?.replicaId ?? -1
     self.quorum.serve(request) { response in
       self.rejector.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, sender, context)
@@ -50,7 +50,7 @@ final class RaftApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleBeginQuorumEpoch(_ context: RequestContext<Env>, _ request: BeginQuorumEpochRequest) {
+  func handleBeginQuorumEpoch(_ context: RequestContext, _ request: BeginQuorumEpochRequest) {
     let sender = request.topics.first?.partitions.first?.leaderId ?? -1
     self.quorum.serve(request) { response in
       self.rejector.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, sender, context)
@@ -60,7 +60,7 @@ final class RaftApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleEndQuorumEpoch(_ context: RequestContext<Env>, _ request: EndQuorumEpochRequest) {
+  func handleEndQuorumEpoch(_ context: RequestContext, _ request: EndQuorumEpochRequest) {
     let sender = request.topics.first?.partitions.first?.leaderId ?? -1
     self.quorum.serve(request) { response in
       self.rejector.note(response.errorCode, response.topics.first?.partitions.first?.errorCode, sender, context)
@@ -70,7 +70,7 @@ final class RaftApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleFetchSnapshot(_ context: RequestContext<Env>, _ request: FetchSnapshotRequest) {
+  func handleFetchSnapshot(_ context: RequestContext, _ request: FetchSnapshotRequest) {
     if request.replicaId < 0, request.clusterId == nil { return self.metadataLog.handleSnapshotFetch(context, request) }
     if let error = self.node.authorization.metadataReplicationError(context.client, api: .fetchSnapshot) {
       return context.reject(request, error)
@@ -83,7 +83,7 @@ final class RaftApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleUpdateRaftVoter(_ context: RequestContext<Env>, _ request: UpdateRaftVoterRequest) {
+  func handleUpdateRaftVoter(_ context: RequestContext, _ request: UpdateRaftVoterRequest) {
     self.quorum.serve(request) {
       // Kafka voters also send this in a static quorum, and accept the rejection.
       if $0.errorCode != .unsupportedVersion { self.rejector.note($0.errorCode, request.voterId, context) }
@@ -93,7 +93,7 @@ final class RaftApis<Env: Environment>: Sendable {
 
   /// The leader's address in a response belongs to this node's first controller listener. A replica that uses another one, during a
   /// migration, gets no address and takes it from its own voter set.
-  private func usesOtherListener(_ context: RequestContext<Env>) -> Bool {
+  private func usesOtherListener(_ context: RequestContext) -> Bool {
     self.node.config.cluster.controllerListenerNames.dropFirst().contains(context.client.listener)
   }
 }

@@ -6,19 +6,19 @@ import Model
 import Wire
 
 /// Registers and unregisters nodes, and allocates producer IDs to registered brokers.
-final class RegistrationApis<Env: Environment>: Sendable {
-  private let controller: ControllerDriver<Env>
-  private let rejector: RequestRejector<Env>
-  private let decisions: ControllerDecisions<Env>
+final class RegistrationApis: Sendable {
+  private let controller: ControllerDriver
+  private let rejector: RequestRejector
+  private let decisions: ControllerDecisions
 
-  init(controller: ControllerDriver<Env>, rejector: RequestRejector<Env>, decisions: ControllerDecisions<Env>) {
+  init(controller: ControllerDriver, rejector: RequestRejector, decisions: ControllerDecisions) {
     self.controller = controller
     self.rejector = rejector
     self.decisions = decisions
   }
 
   /// BrokerRegistration (KIP-631): a broker says that it is there.
-  func handleBrokerRegistration(_ context: RequestContext<Env>, _ request: BrokerRegistrationRequest) {
+  func handleBrokerRegistration(_ context: RequestContext, _ request: BrokerRegistrationRequest) {
     do throws(ApiError) {
       let registration = try Self.registration(request)
       let answer: @Sendable (Result<BrokerEpoch, ApiError>) -> Void = { result in
@@ -55,7 +55,7 @@ final class RegistrationApis<Env: Environment>: Sendable {
   }
 
   /// ControllerRegistration (KIP-919): a controller says where it is reached and what it can work with.
-  func handleControllerRegistration(_ context: RequestContext<Env>, _ request: ControllerRegistrationRequest) {
+  func handleControllerRegistration(_ context: RequestContext, _ request: ControllerRegistrationRequest) {
     do throws(ApiError) {
       let registration = try Self.registration(request)
       self.decisions.decide(RegisterController(registration), for: context, timeoutMs: self.decisions.controlTimeoutMs) { result in
@@ -67,7 +67,7 @@ final class RegistrationApis<Env: Environment>: Sendable {
     } catch { self.answer(error, request, context) }
   }
 
-  private func answer(_ error: ApiError?, _ request: ControllerRegistrationRequest, _ context: RequestContext<Env>) {
+  private func answer(_ error: ApiError?, _ request: ControllerRegistrationRequest, _ context: RequestContext) {
     self.rejector.note(error?.code ?? .none, request.controllerId, context)
     context.respond(ControllerRegistrationResponse(errorCode: error?.code ?? .none, errorMessage: error?.message))
   }
@@ -113,7 +113,7 @@ final class RegistrationApis<Env: Environment>: Sendable {
   }
 
   /// UnregisterBroker: the cluster forgets a broker that will not come back.
-  func handleUnregisterBroker(_ context: RequestContext<Env>, _ request: UnregisterBrokerRequest) {
+  func handleUnregisterBroker(_ context: RequestContext, _ request: UnregisterBrokerRequest) {
     self.decisions.decideOnce(UnregisterBroker(nodeID: NodeID(request.brokerId)), for: context, timeoutMs: self.decisions.controlTimeoutMs)
     { result in
       switch result {
@@ -124,7 +124,7 @@ final class RegistrationApis<Env: Environment>: Sendable {
   }
 
   /// UnregisterController (KIP-1312): the cluster forgets a controller that has left the quorum.
-  func handleUnregisterController(_ context: RequestContext<Env>, _ request: UnregisterControllerRequest) {
+  func handleUnregisterController(_ context: RequestContext, _ request: UnregisterControllerRequest) {
     let removal = UnregisterController(nodeID: NodeID(request.controllerId))
     self.decisions.decideOnce(removal, for: context, timeoutMs: self.decisions.controlTimeoutMs) { result in
       switch result {
@@ -135,7 +135,7 @@ final class RegistrationApis<Env: Environment>: Sendable {
   }
 
   /// AllocateProducerIds (KIP-730): a broker takes a block of producer ids.
-  func handleAllocateProducerIds(_ context: RequestContext<Env>, _ request: AllocateProducerIdsRequest) {
+  func handleAllocateProducerIds(_ context: RequestContext, _ request: AllocateProducerIdsRequest) {
     let allocation = AllocateProducerIDs(nodeID: NodeID(request.brokerId), epoch: BrokerEpoch(request.brokerEpoch))
     self.decisions.decide(allocation, for: context, timeoutMs: self.decisions.controlTimeoutMs) { result in
       switch result {

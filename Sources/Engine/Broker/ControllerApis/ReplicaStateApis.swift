@@ -4,17 +4,17 @@ import Model
 import Wire
 
 /// What brokers report about their replicas.
-final class ReplicaStateApis<Env: Environment>: Sendable {
-  private let rejector: RequestRejector<Env>
-  private let decisions: ControllerDecisions<Env>
+final class ReplicaStateApis: Sendable {
+  private let rejector: RequestRejector
+  private let decisions: ControllerDecisions
 
-  init(rejector: RequestRejector<Env>, decisions: ControllerDecisions<Env>) {
+  init(rejector: RequestRejector, decisions: ControllerDecisions) {
     self.rejector = rejector
     self.decisions = decisions
   }
 
   /// AlterPartition (KIP-497): the leader of partitions asks for another ISR.
-  func handleAlterPartition(_ context: RequestContext<Env>, _ request: AlterPartitionRequest) {
+  func handleAlterPartition(_ context: RequestContext, _ request: AlterPartitionRequest) {
     var partitions: [Metadata.AlterPartition.Partition] = []
     for topic in request.topics {
       for partition in topic.partitions {
@@ -70,7 +70,7 @@ final class ReplicaStateApis<Env: Environment>: Sendable {
   }
 
   /// AssignReplicasToDirs (KIP-858): a broker says in which of its log directories replicas are.
-  func handleAssignReplicasToDirs(_ context: RequestContext<Env>, _ request: AssignReplicasToDirsRequest) {
+  func handleAssignReplicasToDirs(_ context: RequestContext, _ request: AssignReplicasToDirsRequest) {
     var assignments: [AssignReplicasToDirectories.Assignment] = []
     for directory in request.directories {
       for topic in directory.topics {

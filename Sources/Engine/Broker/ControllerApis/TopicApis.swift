@@ -6,16 +6,16 @@ import Model
 import Wire
 
 /// CreateTopics, DeleteTopics, CreatePartitions: decided by the controller, answered when the decision is committed.
-final class TopicApis<Env: Environment>: Sendable {
-  private let controller: ControllerDriver<Env>
-  private let decisions: ControllerDecisions<Env>
-  private let mutations: MutationQuotas<Env>
+final class TopicApis: Sendable {
+  private let controller: ControllerDriver
+  private let decisions: ControllerDecisions
+  private let mutations: MutationQuotas
 
-  init(controller: ControllerDriver<Env>, decisions: ControllerDecisions<Env>, mutations: MutationQuotas<Env>) {
+  init(controller: ControllerDriver, decisions: ControllerDecisions, mutations: MutationQuotas) {
     (self.controller, self.decisions, self.mutations) = (controller, decisions, mutations)
   }
 
-  func handleCreateTopics(_ context: RequestContext<Env>, _ request: CreateTopicsRequest) {
+  func handleCreateTopics(_ context: RequestContext, _ request: CreateTopicsRequest) {
     let (allowed, denied) = context.access?.split(request) ?? (request, [])
     let (request, charge) = self.mutations.admit(allowed, context)
     let topics = request.topics.map { CreateTopics.Topic($0) }
@@ -50,7 +50,7 @@ final class TopicApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleDeleteTopics(_ context: RequestContext<Env>, _ request: DeleteTopicsRequest) {
+  func handleDeleteTopics(_ context: RequestContext, _ request: DeleteTopicsRequest) {
     let (allowed, denied) = context.access?.split(request, in: self.controller.image, requestID: context.requestID) ?? (request, [])
     let (request, charge) = self.mutations.admit(allowed, context)
     let topics =
@@ -75,7 +75,7 @@ final class TopicApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleCreatePartitions(_ context: RequestContext<Env>, _ request: CreatePartitionsRequest) {
+  func handleCreatePartitions(_ context: RequestContext, _ request: CreatePartitionsRequest) {
     let (allowed, denied) = context.access?.split(request) ?? (request, [])
     let (request, charge) = self.mutations.admit(allowed, context)
     let topics = request.topics.map { topic in

@@ -7,16 +7,16 @@ import Wire
 
 /// UpdateFeatures (KIP-584). `kraft.version` is the quorum's own (KIP-853): what is asked for is checked as a whole, the quorum is raised,
 /// and then the rest is written.
-final class UpdateFeaturesApi<Env: Environment>: Sendable {
-  private let quorum: RaftDriver<Env>
-  private let decisions: ControllerDecisions<Env>
+final class UpdateFeaturesApi: Sendable {
+  private let quorum: RaftDriver
+  private let decisions: ControllerDecisions
 
-  init(quorum: RaftDriver<Env>, decisions: ControllerDecisions<Env>) {
+  init(quorum: RaftDriver, decisions: ControllerDecisions) {
     self.quorum = quorum
     self.decisions = decisions
   }
 
-  func handleUpdateFeatures(_ context: RequestContext<Env>, _ request: UpdateFeaturesRequest) {
+  func handleUpdateFeatures(_ context: RequestContext, _ request: UpdateFeaturesRequest) {
     let updates = request.featureUpdates.map { update in
       let type: Metadata.UpdateFeatures.UpgradeType = update.allowDowngrade ? .safeDowngrade : .upgrade
       return Metadata.UpdateFeatures.Update(
@@ -47,7 +47,7 @@ final class UpdateFeaturesApi<Env: Environment>: Sendable {
   }
 
   private func decideFeatures(
-    _ decision: Metadata.UpdateFeatures, _ context: RequestContext<Env>, _ request: UpdateFeaturesRequest
+    _ decision: Metadata.UpdateFeatures, _ context: RequestContext, _ request: UpdateFeaturesRequest
   ) {
     self.decisions.decideOnce(decision, for: context, timeoutMs: request.timeoutMs) { result in
       switch result {

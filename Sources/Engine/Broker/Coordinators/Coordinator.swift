@@ -40,7 +40,7 @@ enum CoordinatorStep: Sendable {
 /// The machine decides, behind a lock; what it writes goes to the partition, and its answers wait until that is committed. When the
 /// partition comes to this broker its log is read first. If it cannot be written to after all, the machine is given up and the log is read
 /// again, so that nobody is ever told what was not stored.
-final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable {
+final class Coordinator<Machine: CoordinatorMachine>: Sendable {
   /// Something to do with the machine.
   typealias Turn = @Sendable (inout Machine, Instant, Timestamp, inout [Machine.Effect]) -> Void
 
@@ -61,7 +61,7 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
     /// Nil: this broker does not lead the partition, or is still reading it.
     var machine: Machine?
     /// Everything that was decided is below. Nil: nothing was written since the log was read.
-    var written: Partition<Env>.WrittenEnd?
+    var written: Partition.WrittenEnd?
     var armedFor: Instant?
     /// To be done as soon as the log has been read and can be written to.
     var postponed: [Turn] = []
@@ -81,24 +81,24 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
     var conclusions: [@Sendable (ErrorCode) -> Void] = []
     /// What those are told now; nil: they wait until `awaited` is committed.
     var code: ErrorCode?
-    var awaited: Partition<Env>.WrittenEnd?
+    var awaited: Partition.WrittenEnd?
     var commits: Commits?
     var events: [BrokerEvent] = []
     /// The log could not be written to, and is to be read again.
     var mustReload = false
     /// What came of writing to the partition.
-    var effects: Partition<Env>.Effects?
+    var effects: Partition.Effects?
   }
 
-  let partition: Partition<Env>
-  private let environment: Env
-  private let deadlines: DeadlineQueue<Env>
+  let partition: Partition
+  private let environment: any Environment
+  private let deadlines: DeadlineQueue
   private let events: any BrokerEvents
   private let trade: Trade
   private let loadingLane: WorkLane
   private let state = Mutex(State())
 
-  init(partition: Partition<Env>, trade: Trade, loadingLane: WorkLane) {
+  init(partition: Partition, trade: Trade, loadingLane: WorkLane) {
     self.partition = partition
     self.environment = partition.environment
     self.deadlines = partition.surroundings.deadlines
@@ -106,7 +106,7 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
     (self.trade, self.loadingLane) = (trade, loadingLane)
   }
 
-  private var log: LeaderLogWriter<Env> { LeaderLogWriter(self.partition) }
+  private var log: LeaderLogWriter { LeaderLogWriter(self.partition) }
 
   // MARK: Whether this broker leads
 
@@ -364,7 +364,7 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
 
   private func write(
     _ records: [(key: ByteBuffer, value: ByteBuffer?)], as writer: TransactionalWriter?
-  ) -> (Result<Partition<Env>.WrittenEnd, ErrorCode.Refusal>, Partition<Env>.Effects) {
+  ) -> (Result<Partition.WrittenEnd, ErrorCode.Refusal>, Partition.Effects) {
     let time = self.environment.wallClock()
     let compressor = RecordWorkspace().compressor
     var attributes = RecordBatchBuilder.Attributes()
@@ -382,7 +382,7 @@ final class Coordinator<Env: Environment, Machine: CoordinatorMachine>: Sendable
       }
       if !builder.isEmpty { batches.append(try builder.finish(using: compressor)) }
     } catch {
-      return (.failure(.init(code: .recordListTooLarge)), Partition<Env>.Effects())
+      return (.failure(.init(code: .recordListTooLarge)), Partition.Effects())
     }
     return self.log.write(batches)
   }

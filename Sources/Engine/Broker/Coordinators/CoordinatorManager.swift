@@ -2,17 +2,17 @@ import Environment
 import Metadata
 
 /// Owns a broker's group, share and transaction coordinators, and their connections to other brokers.
-final class CoordinatorManager<Env: Environment>: Sendable {
-  let groups: GroupCoordinators<Env>
-  let shares: ShareCoordinators<Env>
-  let transactions: TransactionCoordinators<Env>
-  let markerWriter: TransactionMarkerWriter<Env>
-  let verifier: TransactionVerifier<Env>
+final class CoordinatorManager: Sendable {
+  let groups: GroupCoordinators
+  let shares: ShareCoordinators
+  let transactions: TransactionCoordinators
+  let markerWriter: TransactionMarkerWriter
+  let verifier: TransactionVerifier
   /// Separate connections: responses come in request order, and a marker takes as long as a commit.
-  let markerPeers: BrokerPeers<Env>
-  let verificationPeers: BrokerPeers<Env>
+  let markerPeers: BrokerPeers
+  let verificationPeers: BrokerPeers
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>) {
+  init(node: NodeContext, cache: MetadataCache) {
     self.markerPeers = BrokerPeers("markers", config: node.config, environment: node.environment)
     self.verificationPeers = BrokerPeers("transactions", config: node.config, environment: node.environment)
     self.groups = GroupCoordinators(node: node, cache: cache)

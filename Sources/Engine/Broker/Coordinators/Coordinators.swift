@@ -4,29 +4,29 @@ import Model
 import Synchronization
 
 /// The coordinators of one internal topic on this broker: one for each of its partitions that has a replica here.
-final class Coordinators<Env: Environment, Machine: CoordinatorMachine>: Sendable {
+final class Coordinators<Machine: CoordinatorMachine>: Sendable {
   private struct Entry: Sendable {
-    var partition: Partition<Env>
-    var coordinator: Coordinator<Env, Machine>
+    var partition: Partition
+    var coordinator: Coordinator<Machine>
   }
   private let entries = Mutex<[PartitionID: Entry]>([:])
   private let loadingThreads: Int
 
   init(loadingThreads: Int) { self.loadingThreads = loadingThreads }
 
-  subscript(_ partition: PartitionID) -> Coordinator<Env, Machine>? { self.entries.withLock { $0[partition]?.coordinator } }
+  subscript(_ partition: PartitionID) -> Coordinator<Machine>? { self.entries.withLock { $0[partition]?.coordinator } }
 
   /// In the order of the partitions.
-  var all: [Coordinator<Env, Machine>] {
+  var all: [Coordinator<Machine>] {
     self.entries.withLock { entries in entries.ordered { $0.key < $1.key }.map { $0.value.coordinator } }
   }
 
   /// The topic has changed, or who leads its partitions. Nil: there is none.
-  func follow(_ topic: HostedTopic<Env>?, _ trade: Coordinator<Env, Machine>.Trade) {
+  func follow(_ topic: HostedTopic?, _ trade: Coordinator<Machine>.Trade) {
     let partitions = topic?.hostedPartitions ?? []
-    let (left, present) = self.entries.withLock { entries -> ([Coordinator<Env, Machine>], [Coordinator<Env, Machine>]) in
+    let (left, present) = self.entries.withLock { entries -> ([Coordinator<Machine>], [Coordinator<Machine>]) in
       let ids = Set(partitions.map { $0.topicPartition.partition })
-      var left: [Coordinator<Env, Machine>] = []
+      var left: [Coordinator<Machine>] = []
       for (id, entry) in entries.ordered(by: { $0.key < $1.key }) where !ids.contains(id) {
         left.append(entry.coordinator)
         entries[id] = nil

@@ -7,7 +7,7 @@ import Wire
 
 typealias GroupReply = @Sendable (GroupAnswer) -> Void
 /// The coordinator of the groups of one partition of `__consumer_offsets`.
-typealias GroupCoordinator<Env: Environment> = Coordinator<Env, GroupMachine<GroupReply>>
+typealias GroupCoordinator = Coordinator<GroupMachine<GroupReply>>
 
 extension GroupMachine: CoordinatorMachine {
   mutating func replay(key: ByteBuffer, value: ByteBuffer?, writtenAt time: Timestamp, producer: ProducerID?) throws(WireError) {

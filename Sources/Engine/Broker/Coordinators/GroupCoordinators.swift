@@ -7,22 +7,22 @@ import Model
 import Synchronization
 
 /// The coordinators of groups on this broker, and the topics that they know of.
-final class GroupCoordinators<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let coordinators: Coordinators<Env, GroupMachine<GroupReply>>
+final class GroupCoordinators: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let coordinators: Coordinators<GroupMachine<GroupReply>>
   private let topics = Mutex<any GroupTopics>(ImageTopics(MetadataImage(clusterID: ""), edition: 0))
   private let config: GroupConfig
-  private let shareStates: Mutex<ShareStateClient<Env>?> = Mutex(nil)
+  private let shareStates: Mutex<ShareStateClient?> = Mutex(nil)
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>) {
+  init(node: NodeContext, cache: MetadataCache) {
     (self.node, self.cache) = (node, cache)
     (self.config, self.coordinators) = (node.config.groups, Coordinators(loadingThreads: node.coordinatorLoadingThreads))
   }
 
-  var all: [GroupCoordinator<Env>] { self.coordinators.all }
+  var all: [GroupCoordinator] { self.coordinators.all }
 
-  subscript(_ partition: PartitionID) -> GroupCoordinator<Env>? { self.coordinators[partition] }
+  subscript(_ partition: PartitionID) -> GroupCoordinator? { self.coordinators[partition] }
 
   /// The groups of the coordinators that serve requests, in no particular order.
   var commits: [GroupCommits] {
@@ -58,7 +58,7 @@ final class GroupCoordinators<Env: Environment>: Sendable {
 
   /// Replies with `GROUP_AUTHORIZATION_FAILED` unless the client may perform `operation` on the group.
   func askGroup(
-    _ group: String, _ request: GroupRequest, requiring operation: AclOperation, _ context: RequestContext<Env>,
+    _ group: String, _ request: GroupRequest, requiring operation: AclOperation, _ context: RequestContext,
     _ reply: @escaping GroupReply
   ) {
     guard context.allows(operation, .group, group) else { return reply(request.refusal(.groupAuthorizationFailed)) }
@@ -73,7 +73,7 @@ final class GroupCoordinators<Env: Environment>: Sendable {
   }
 
   /// Before the first request.
-  func connect(to client: ShareStateClient<Env>) { self.shareStates.withLock { $0 = client } }
+  func connect(to client: ShareStateClient) { self.shareStates.withLock { $0 = client } }
 
   /// - Parameter error: of the write that recorded the change.
   private func changeShareState(_ change: ShareStateChange, _ error: ErrorCode) {
@@ -93,7 +93,7 @@ final class GroupCoordinators<Env: Environment>: Sendable {
   /// The partitions of `__consumer_offsets` that are here have changed, or who leads them.
   func followGroups() {
     let (topic, mutant) = (self.cache.catalog.topic(.name(InternalTopic.offsets.rawValue)), self.node.environment.mutantName)
-    let trade = GroupCoordinator<Env>.trade(
+    let trade = GroupCoordinator.trade(
       GroupSettings(self.config, self.node.config.shares), loadByteCount: self.config.offsetsLoadBufferBytes, mutant: mutant,
       topics: { [weak self] in self?.currentTopics }, changeShareState: { [weak self] in self?.changeShareState($0, $1) })
     self.coordinators.follow(topic, trade)

@@ -6,7 +6,7 @@ import Synchronization
 import Wire
 
 /// The producer ids this broker may give out, a block at a time.
-final class ProducerIDBlock<Env: Environment>: Sendable {
+final class ProducerIDBlock: Sendable {
   typealias Answer = @Sendable (Result<ProducerID, ApiError>) -> Void
 
   private struct State: Sendable {
@@ -15,11 +15,11 @@ final class ProducerIDBlock<Env: Environment>: Sendable {
     /// Who came while a block was on its way. Bounded: every connection waits for its answer before it asks again.
     var waiting: [Answer] = []
   }
-  private let node: NodeContext<Env>
-  private let controllerClient: ControllerClient<Env>
+  private let node: NodeContext
+  private let controllerClient: ControllerClient
   private let state = Mutex(State())
 
-  init(node: NodeContext<Env>, controllerClient: ControllerClient<Env>) { (self.node, self.controllerClient) = (node, controllerClient) }
+  init(node: NodeContext, controllerClient: ControllerClient) { (self.node, self.controllerClient) = (node, controllerClient) }
 
   func take(answer: @escaping Answer) {
     let (id, mustAsk): (ProducerID?, Bool) = self.state.withLock { state in

@@ -8,7 +8,7 @@ import Wire
 
 typealias TransactionReply = @Sendable (TransactionAnswer) -> Void
 /// The coordinator of the transactions of one partition of `__transaction_state`.
-typealias TransactionCoordinator<Env: Environment> = Coordinator<Env, TransactionMachine<TransactionReply>>
+typealias TransactionCoordinator = Coordinator<TransactionMachine<TransactionReply>>
 
 extension TransactionMachine: CoordinatorMachine {
   mutating func replay(key: ByteBuffer, value: ByteBuffer?, writtenAt time: Timestamp, producer: ProducerID?) throws {

@@ -5,20 +5,20 @@ import Model
 import Transactions
 
 /// The transaction coordinators on this broker: one for each hosted partition of `__transaction_state`.
-final class TransactionCoordinators<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let coordinators: Coordinators<Env, TransactionMachine<TransactionReply>>
-  private let markers: TransactionMarkers<Env>
+final class TransactionCoordinators: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let coordinators: Coordinators<TransactionMachine<TransactionReply>>
+  private let markers: TransactionMarkers
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, markerWriter: TransactionMarkerWriter<Env>, markerPeers: BrokerPeers<Env>) {
+  init(node: NodeContext, cache: MetadataCache, markerWriter: TransactionMarkerWriter, markerPeers: BrokerPeers) {
     self.node = node
     self.cache = cache
     self.coordinators = Coordinators(loadingThreads: node.coordinatorLoadingThreads)
     self.markers = TransactionMarkers(node: node, cache: cache, coordinators: self.coordinators, writer: markerWriter, peers: markerPeers)
   }
 
-  var all: [TransactionCoordinator<Env>] { self.coordinators.all }
+  var all: [TransactionCoordinator] { self.coordinators.all }
 
   /// Fails the waiting requests of partitions that this broker no longer leads.
   func leadersChanged() { self.coordinators.leadersChanged() }
@@ -39,7 +39,7 @@ final class TransactionCoordinators<Env: Environment>: Sendable {
       // Too few replicas are in sync, perhaps. If others decide now, this coordinator's machine is gone, and the question with it.
       self.markers.coordinator(of: outcome)?.markAgain(outcome)
     }
-    let trade = TransactionCoordinator<Env>.Trade(
+    let trade = TransactionCoordinator.Trade(
       make: { seed, now in
         #if APUS_MUTANTS
           var machine = TransactionMachine<TransactionReply>(settings: settings, seed: seed, now: now)

@@ -5,18 +5,18 @@ import Peers
 import Wire
 
 /// WriteTxnMarkers: a transaction's coordinator, or who ends a transaction that none knows of, has partitions told how it ended.
-final class TransactionMarkerWriter<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let groups: GroupCoordinators<Env>
+final class TransactionMarkerWriter: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let groups: GroupCoordinators
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, groups: GroupCoordinators<Env>) {
+  init(node: NodeContext, cache: MetadataCache, groups: GroupCoordinators) {
     self.node = node
     self.cache = cache
     self.groups = groups
   }
 
-  func handleWriteTxnMarkers(_ context: RequestContext<Env>, _ request: WriteTxnMarkersRequest) {
+  func handleWriteTxnMarkers(_ context: RequestContext, _ request: WriteTxnMarkersRequest) {
     var ends: [(TransactionMarker, TopicPartition)] = []
     for marker in request.markers {
       let end = TransactionMarker(

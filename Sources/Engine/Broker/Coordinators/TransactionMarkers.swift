@@ -11,7 +11,7 @@ import Wire
 /// Tells partitions how transactions ended, for as long as it takes: each gets a marker from its leader (WriteTxnMarkers).
 ///
 /// For each leader there are a few requests on the way; what comes meanwhile goes together with the next.
-final class TransactionMarkers<Env: Environment>: Sendable {
+final class TransactionMarkers: Sendable {
   /// One partition that is to be told.
   struct Order: Sendable {
     var marker: TransactionMarker
@@ -30,22 +30,22 @@ final class TransactionMarkers<Env: Environment>: Sendable {
   /// With their pauses 1.3 seconds.
   private static var attemptsToFind: Int { 7 }
 
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let coordinators: Coordinators<Env, TransactionMachine<TransactionReply>>
-  private let writer: TransactionMarkerWriter<Env>
-  private let peers: BrokerPeers<Env>
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let coordinators: Coordinators<TransactionMachine<TransactionReply>>
+  private let writer: TransactionMarkerWriter
+  private let peers: BrokerPeers
   private let lines = Mutex<[NodeID: Line]>([:])
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, coordinators: Coordinators<Env, TransactionMachine<TransactionReply>>,
-    writer: TransactionMarkerWriter<Env>, peers: BrokerPeers<Env>
+    node: NodeContext, cache: MetadataCache, coordinators: Coordinators<TransactionMachine<TransactionReply>>,
+    writer: TransactionMarkerWriter, peers: BrokerPeers
   ) {
     (self.node, self.cache, self.coordinators, self.writer, self.peers) = (node, cache, coordinators, writer, peers)
   }
 
   /// Nil: it is another broker.
-  func coordinator(of outcome: TransactionOutcome) -> TransactionCoordinator<Env>? {
+  func coordinator(of outcome: TransactionOutcome) -> TransactionCoordinator? {
     self.cache.transactionsPartition(of: outcome.transactionalID).flatMap { self.coordinators[$0] }
   }
 

@@ -8,13 +8,13 @@ import Transactions
 import Wire
 
 /// Checks with a transaction's coordinator that partitions belong to the transaction, or adds them (KIP-890).
-final class TransactionVerifier<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let transactions: TransactionCoordinators<Env>
-  private let verificationPeers: BrokerPeers<Env>
+final class TransactionVerifier: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let transactions: TransactionCoordinators
+  private let verificationPeers: BrokerPeers
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, transactions: TransactionCoordinators<Env>, verificationPeers: BrokerPeers<Env>) {
+  init(node: NodeContext, cache: MetadataCache, transactions: TransactionCoordinators, verificationPeers: BrokerPeers) {
     self.node = node
     self.cache = cache
     self.transactions = transactions
@@ -35,7 +35,7 @@ final class TransactionVerifier<Env: Environment>: Sendable {
   func verify(
     _ claim: ProducerClaim, _ partitions: [TopicPartition], adds: Bool, _ answer: @escaping @Sendable (ErrorCode, [TopicPartition]) -> Void
   ) {
-    guard TransactionCoordinators<Env>.isUsable(claim.transactionalID) else { return answer(.invalidRequest, []) }
+    guard TransactionCoordinators.isUsable(claim.transactionalID) else { return answer(.invalidRequest, []) }
     self.verify(claim, partitions, adds: adds, until: self.node.environment.now() + Self.completionPatience, answer)
   }
 

@@ -6,19 +6,19 @@ import Model
 import Wire
 
 /// Fetch (KIP-74, KIP-227, KIP-320, KIP-516): reads partitions up to the high watermark, at once or when there is enough.
-final class FetchApi<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let finder: FetchTargets<Env>
+final class FetchApi: Sendable {
+  private let node: NodeContext
+  private let finder: FetchTargets
   private let connectionWaits: ConnectionWaits
-  private let fetchSessions: FetchSessions<Env>
-  private let responder: FetchResponder<Env>
-  private let followerFetch: FollowerFetchApi<Env>
-  private let metadataLog: MetadataLogApis<Env>
-  private let prompts: ClientPrompts<Env>?
+  private let fetchSessions: FetchSessions
+  private let responder: FetchResponder
+  private let followerFetch: FollowerFetchApi
+  private let metadataLog: MetadataLogApis
+  private let prompts: ClientPrompts?
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, connectionWaits: ConnectionWaits, fetchSessions: FetchSessions<Env>,
-    responder: FetchResponder<Env>, followerFetch: FollowerFetchApi<Env>, metadataLog: MetadataLogApis<Env>, prompts: ClientPrompts<Env>?
+    node: NodeContext, cache: MetadataCache, connectionWaits: ConnectionWaits, fetchSessions: FetchSessions,
+    responder: FetchResponder, followerFetch: FollowerFetchApi, metadataLog: MetadataLogApis, prompts: ClientPrompts?
   ) {
     self.node = node
     self.finder = FetchTargets(node: node, cache: cache)
@@ -30,7 +30,7 @@ final class FetchApi<Env: Environment>: Sendable {
     self.prompts = prompts
   }
 
-  func handleFetch(_ context: RequestContext<Env>, _ request: FetchRequest) {
+  func handleFetch(_ context: RequestContext, _ request: FetchRequest) {
     if let replica = Self.replica(request, context.version) {
       return self.followerFetch.handleFollowerFetch(context, request, from: replica)
     }
@@ -41,7 +41,7 @@ final class FetchApi<Env: Environment>: Sendable {
     let (consumer, forgotten) = (self.consumer(request, context), Self.forgotten(of: request, usesTopicIDs: usesTopicIDs))
     let (plan, sessionWatch) = self.fetchSessions.plan(
       sessionID: request.sessionId, epoch: request.sessionEpoch, interests: Self.interests(of: request, usesTopicIDs: usesTopicIDs),
-      forgotten: forgotten, usesTopicIDs: usesTopicIDs, consumer: consumer, access: FetchTargets<Env>.access(of: context),
+      forgotten: forgotten, usesTopicIDs: usesTopicIDs, consumer: consumer, access: FetchTargets.access(of: context),
       now: self.node.environment.now())
     if let sessionWatch, !forgotten.isEmpty { self.stopWatching(forgotten, sessionWatch) }
     if case .refuse(let code) = plan {
@@ -57,8 +57,8 @@ final class FetchApi<Env: Environment>: Sendable {
       consumer: consumer, memoryByteCountMax: context.recordMemoryAllowance)
     let targets = self.targets(of: plan, context, request, isIncremental: sessionWatch != nil)
     let mayWait = limits.maxWait > .zero && limits.minBytes > 0 && (sessionWatch != nil || !targets.isEmpty)
-    let watch = sessionWatch ?? (mayWait ? FetchWatch<Env>(isSession: false) : nil)
-    var reads = FetchReads<Env>()
+    let watch = sessionWatch ?? (mayWait ? FetchWatch(isSession: false) : nil)
+    var reads = FetchReads()
     reads.read(targets, limits: limits, watch: watch)
     guard let watch, mayWait, !reads.isEnough(limits) else {
       if sessionWatch == nil { watch?.end() }
@@ -74,8 +74,8 @@ final class FetchApi<Env: Environment>: Sendable {
     ).start()
   }
 
-  private func targets(of plan: FetchPlan, _ context: RequestContext<Env>, _ request: FetchRequest, isIncremental: Bool)
-    -> [FetchTarget<Env>]
+  private func targets(of plan: FetchPlan, _ context: RequestContext, _ request: FetchRequest, isIncremental: Bool)
+    -> [FetchTarget]
   {
     var interests = plan.interests
     guard isIncremental || !interests.isEmpty, self.prompts?.rejectsFetch(context, request) == true else {
@@ -92,7 +92,7 @@ final class FetchApi<Env: Environment>: Sendable {
     return targets
   }
 
-  private func stopWatching(_ keys: [FetchPartitionKey], _ watch: FetchWatch<Env>) {
+  private func stopWatching(_ keys: [FetchPartitionKey], _ watch: FetchWatch) {
     let catalog = self.finder.cache.catalog
     for key in keys {
       if case .success(let partition) = catalog.partition(key.topic, key.partition) { PartitionWatching(partition).remove(watch) }
@@ -106,7 +106,7 @@ final class FetchApi<Env: Environment>: Sendable {
     return state.replicaId < 0 ? nil : FetchingReplica(node: NodeID(state.replicaId), brokerEpoch: BrokerEpoch(state.replicaEpoch))
   }
 
-  private func consumer(_ request: FetchRequest, _ context: RequestContext<Env>) -> FetchingConsumer {
+  private func consumer(_ request: FetchRequest, _ context: RequestContext) -> FetchingConsumer {
     var consumer = FetchingConsumer(isReadCommitted: request.isolationLevel == 1)
     guard context.version >= 11 else { return consumer }
     consumer.mayReadFollower = true

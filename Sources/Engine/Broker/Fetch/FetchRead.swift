@@ -6,7 +6,7 @@ import Storage
 import Wire
 
 /// What one partition gives to one fetch.
-struct FetchRead<File: DiskFile>: Sendable {
+struct FetchRead: Sendable {
   var error = ErrorCode.none
   var highWatermark = Offset.unknown
   var lastStableOffset = Offset.unknown
@@ -24,7 +24,7 @@ struct FetchRead<File: DiskFile>: Sendable {
   /// For a consumer: there is nothing to read, and this result holds until the partition notifies the fetch's watch.
   var isIdle = false
   /// Whole batches, as they lie in one segment.
-  var slice: RecordSlice<File>?
+  var slice: RecordSlice?
   /// Replaces a small `slice`: see `FetchResponder.copySmall`.
   var copy: ByteBuffer?
   /// There are records that would have to be waited for: see `Environment.warm`.
@@ -56,7 +56,7 @@ struct FetchRead<File: DiskFile>: Sendable {
   }
 
   /// Takes over what was read of the log.
-  mutating func take(_ slice: LogSlice<File>) {
+  mutating func take(_ slice: LogSlice) {
     self.cold = slice.cold
     self.slice = RecordSlice(slice)
   }
@@ -92,10 +92,10 @@ struct FetchingConsumer: Equatable, Sendable {
 }
 
 /// A partition of a fetch: what is asked of it, and the partition itself if it is there.
-struct FetchTarget<Env: Environment>: Sendable {
+struct FetchTarget: Sendable {
   var interest: FetchInterest
   /// The partition, or why it cannot be read.
-  var partition: Result<Partition<Env>, ErrorCode.Refusal>
+  var partition: Result<Partition, ErrorCode.Refusal>
   /// The error only prompts the client. With a leader hint, it would not refresh its metadata.
   var isPrompt = false
 }
@@ -106,13 +106,13 @@ extension ErrorCode {
 }
 
 /// The reads of one fetch, in the order of its targets.
-struct FetchReads<Env: Environment>: Sendable {
+struct FetchReads: Sendable {
   /// Up to so many bytes of records are read into the answer; more go out by `sendfile`. A `sendfile` answer is two or three writes where a
   /// copy is one, which is worth it from some tens of kilobytes on (PERFORMANCE.md: 22 us against 17 us at 64 KiB with NIO, equal CPU
   /// there and less from there on); at 16 KiB the copy is two microseconds.
   static var copiedByteCountMax: Int { 16 << 10 }
 
-  var reads: [FetchRead<Env.Disk.File>] = []
+  var reads: [FetchRead] = []
   private(set) var byteCount = 0
   private(set) var isUrgent = false
   private(set) var hasCold = false
@@ -125,13 +125,13 @@ struct FetchReads<Env: Environment>: Sendable {
   /// - Parameters:
   ///   - watch: is notified when one of the partitions changes.
   ///   - isPatient: waits for what lies in sealed segments; not on an event loop.
-  mutating func read(_ targets: [FetchTarget<Env>], limits: FetchLimits, watch: FetchWatch<Env>? = nil, isPatient: Bool = false) {
+  mutating func read(_ targets: [FetchTarget], limits: FetchLimits, watch: FetchWatch? = nil, isPatient: Bool = false) {
     self.reads.reserveCapacity(targets.count)
     (self.byteCount, self.isUrgent, self.hasCold) = (0, false, false)
     var (left, memoryLeft, watch) = (limits.maxBytes, limits.memoryByteCountMax, watch)
     for index in targets.indices where index == self.reads.count || !self.reads[index].isIdle {
       let target = targets[index]
-      let read: FetchRead<Env.Disk.File>
+      let read: FetchRead
       switch target.partition {
       case .failure(let refusal): read = FetchRead(refusal.code)
       case .success(let partition):
@@ -158,7 +158,6 @@ struct FetchReads<Env: Environment>: Sendable {
 
   /// What has to be loaded before all of it can be read.
   ///
-  /// Closures, here and in `Peer`: a key path of a generic type is made anew each time.
   var cold: [ColdRead] { self.reads.compactMap { $0.cold } }
 
   func isEnough(_ limits: FetchLimits) -> Bool {

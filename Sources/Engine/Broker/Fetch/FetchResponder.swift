@@ -7,15 +7,15 @@ import Storage
 import Wire
 
 /// Turns the partition reads of a consumer or a follower into a Fetch response.
-final class FetchResponder<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
+final class FetchResponder: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
   private let traffic: Traffic
   private let connectionWaits: ConnectionWaits
-  private let fetchSessions: FetchSessions<Env>
+  private let fetchSessions: FetchSessions
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, traffic: Traffic, connectionWaits: ConnectionWaits, fetchSessions: FetchSessions<Env>
+    node: NodeContext, cache: MetadataCache, traffic: Traffic, connectionWaits: ConnectionWaits, fetchSessions: FetchSessions
   ) {
     self.node = node
     self.cache = cache
@@ -26,7 +26,7 @@ final class FetchResponder<Env: Environment>: Sendable {
 
   /// Answers a fetch with what was read. Called once per fetch, from any thread.
   func answerFetch(
-    _ context: RequestContext<Env>, plan: FetchPlan, targets: [FetchTarget<Env>], reads: inout FetchReads<Env>, limits: FetchLimits
+    _ context: RequestContext, plan: FetchPlan, targets: [FetchTarget], reads: inout FetchReads, limits: FetchLimits
   ) {
     let connectionID = context.client.connectionID
     // Over the quota, the response has only the records that need no disk read.
@@ -75,12 +75,12 @@ final class FetchResponder<Env: Environment>: Sendable {
 
   /// Sends what was read.
   func respond(
-    _ context: RequestContext<Env>, _ base: FetchResponse, _ targets: [FetchTarget<Env>], _ reads: [FetchRead<Env.Disk.File>],
+    _ context: RequestContext, _ base: FetchResponse, _ targets: [FetchTarget], _ reads: [FetchRead],
     isReadCommitted: Bool, toReplica: Bool, where isIncluded: (Int) -> Bool
   ) {
     var response = base
     var bufferByteCount = 0
-    var slices: [RecordSlice<Env.Disk.File>] = []
+    var slices: [RecordSlice] = []
     for index in reads.indices where isIncluded(index) {
       let target = targets[index]
       var data = self.partitionData(target, reads[index], context, &response)
@@ -119,10 +119,10 @@ final class FetchResponder<Env: Environment>: Sendable {
 
   /// Reads what is small into memory. That is done before anything else is decided, since it may fail.
   /// Beyond `byteCountMax` in all, records stay in their files.
-  func copySmall(_ reads: inout [FetchRead<Env.Disk.File>], _ targets: [FetchTarget<Env>], byteCountMax: Int = .max) {
+  func copySmall(_ reads: inout [FetchRead], _ targets: [FetchTarget], byteCountMax: Int = .max) {
     var left = byteCountMax
     for index in reads.indices {
-      guard case .file(let slice)? = reads[index].slice, slice.byteCount <= FetchReads<Env>.copiedByteCountMax else { continue }
+      guard case .file(let slice)? = reads[index].slice, slice.byteCount <= FetchReads.copiedByteCountMax else { continue }
       left -= slice.byteCount
       if left < 0 { break }
       do {
@@ -139,7 +139,7 @@ final class FetchResponder<Env: Environment>: Sendable {
   }
 
   private func partitionData(
-    _ target: FetchTarget<Env>, _ read: FetchRead<Env.Disk.File>, _ context: RequestContext<Env>, _ response: inout FetchResponse
+    _ target: FetchTarget, _ read: FetchRead, _ context: RequestContext, _ response: inout FetchResponse
   ) -> FetchResponse.PartitionData {
     var data = FetchResponse.PartitionData()
     data.partitionIndex = target.interest.partition.rawValue

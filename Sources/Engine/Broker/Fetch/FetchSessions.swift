@@ -6,11 +6,11 @@ import Synchronization
 /// The fetch sessions of all clients, in a few caches of their own locks, so that loops rarely meet.
 ///
 /// Each session has a `FetchWatch`. Its changes move into the session whenever a request asks which partitions to read.
-final class FetchSessions<Env: Environment>: Sendable {
+final class FetchSessions: Sendable {
   private static var shardCount: Int32 { 8 }
 
   private struct Watched: Sendable {
-    let watch: FetchWatch<Env> = FetchWatch(isSession: true)
+    let watch: FetchWatch = FetchWatch(isSession: true)
     /// Of the latest request. If either changes, the idle partitions are read again.
     var consumer: FetchingConsumer?
     var access: RequestAccess?
@@ -21,7 +21,7 @@ final class FetchSessions<Env: Environment>: Sendable {
     var watched: [Int32: Watched] = [:]
 
     /// Ends the watches of sessions that the cache has dropped. Returns their waiting fetches, to be finished after unlocking.
-    mutating func endWatches() -> [PendingFetch<Env>] {
+    mutating func endWatches() -> [PendingFetch] {
       self.cache.takeEnded().compactMap { self.watched.removeValue(forKey: $0)?.watch.end() }
     }
   }
@@ -48,11 +48,11 @@ final class FetchSessions<Env: Environment>: Sendable {
   func plan(
     sessionID: Int32, epoch: Int32, interests: [FetchInterest], forgotten: [FetchPartitionKey], usesTopicIDs: Bool,
     consumer: FetchingConsumer, access: RequestAccess?, now: @autoclosure () -> Instant
-  ) -> (FetchPlan, FetchWatch<Env>?) {
+  ) -> (FetchPlan, FetchWatch?) {
     // librdkafka and aiokafka never use a session.
     if sessionID == 0, epoch == -1 { return (.sessionless(interests), nil) }
     let now: Instant = now()
-    let (plan, watch, ended) = self.shard(of: sessionID).state.withLock { state -> (FetchPlan, FetchWatch<Env>?, [PendingFetch<Env>]) in
+    let (plan, watch, ended) = self.shard(of: sessionID).state.withLock { state -> (FetchPlan, FetchWatch?, [PendingFetch]) in
       let watched: Watched? = state.watched[sessionID]
       let isSame: Bool = watched?.consumer == consumer && RequestAccess.decideAlike(watched?.access, access)
       let plan: FetchPlan = state.cache.plan(
@@ -77,7 +77,7 @@ final class FetchSessions<Env: Environment>: Sendable {
   /// - Parameter includesIdle: all partitions of the session.
   func interests(sessionID: Int32, epoch: Int32, includesIdle: Bool = false) -> [FetchInterest]? {
     self.shard(of: sessionID).state.withLock { state in
-      let watch: FetchWatch<Env>? = state.watched[sessionID]?.watch
+      let watch: FetchWatch? = state.watched[sessionID]?.watch
       return state.cache.withSession(sessionID, epoch: epoch) { session in
         watch?.takeChanges { session.activate($0) }
         if includesIdle { session.activateAll() }
@@ -93,9 +93,9 @@ final class FetchSessions<Env: Environment>: Sendable {
 
   func create(_ answered: [(FetchInterest, FetchOutcome)], usesTopicIDs: Bool, now: Instant) -> Int32 {
     let turn = self.nextShard.wrappingAdd(1, ordering: .relaxed).oldValue
-    let (id, evicted) = self.shards[Int(turn % UInt32(self.shards.count))].state.withLock { state -> (Int32, [PendingFetch<Env>]) in
+    let (id, evicted) = self.shards[Int(turn % UInt32(self.shards.count))].state.withLock { state -> (Int32, [PendingFetch]) in
       let id: Int32 = state.cache.create(answered, usesTopicIDs: usesTopicIDs, now: now)
-      let evicted: [PendingFetch<Env>] = state.endWatches()
+      let evicted: [PendingFetch] = state.endWatches()
       if id != 0 { state.watched[id] = Watched() }
       return (id, evicted)
     }

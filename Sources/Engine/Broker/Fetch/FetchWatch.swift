@@ -6,7 +6,7 @@ import Synchronization
 ///
 /// A partition reports here under its own lock, so a fetch that arrives after a produce was acknowledged finds the change. The watch takes
 /// no other lock while it holds its own.
-final class FetchWatch<Env: Environment>: Sendable {
+final class FetchWatch: Sendable {
   /// A set of slots. The first needs no allocation.
   private struct Slots: Sendable {
     private var first: Int?
@@ -26,7 +26,7 @@ final class FetchWatch<Env: Environment>: Sendable {
 
   private struct State: Sendable {
     var changed: Slots = Slots()
-    var fetch: PendingFetch<Env>?
+    var fetch: PendingFetch?
   }
 
   /// Whether it lasts from one request to the next.
@@ -41,7 +41,7 @@ final class FetchWatch<Env: Environment>: Sendable {
   var isOver: Bool { self.hasEnded.load(ordering: .relaxed) }
 
   /// Records a change. Returns the waiting fetch, which the caller wakes once it has unlocked the partition.
-  func note(_ slot: Int, hasRecords: Bool, onlyIfWaiting: Bool = false) -> PendingFetch<Env>? {
+  func note(_ slot: Int, hasRecords: Bool, onlyIfWaiting: Bool = false) -> PendingFetch? {
     if self.isOver { return nil }
     return self.state.withLock { state in
       if onlyIfWaiting, state.fetch == nil { return nil }
@@ -56,7 +56,7 @@ final class FetchWatch<Env: Environment>: Sendable {
 
   /// Makes `fetch` the one to wake. Returns the slots that have changed already, and a fetch that has to end: the one that waited before,
   /// or `fetch` itself if the watch is over.
-  func attach(_ fetch: PendingFetch<Env>) -> (changed: [Int], displaced: PendingFetch<Env>?) {
+  func attach(_ fetch: PendingFetch) -> (changed: [Int], displaced: PendingFetch?) {
     self.state.withLock { state in
       if self.isOver { return ([], fetch) }
       var changed: [Int] = []
@@ -65,11 +65,11 @@ final class FetchWatch<Env: Environment>: Sendable {
     }
   }
 
-  func detach(_ fetch: PendingFetch<Env>) { self.state.withLock { if $0.fetch === fetch { $0.fetch = nil } } }
+  func detach(_ fetch: PendingFetch) { self.state.withLock { if $0.fetch === fetch { $0.fetch = nil } } }
 
   /// Ends the watch without visiting its partitions: see `FetchWatchers`. Returns the waiting fetch.
   @discardableResult
-  func end(takingChanges body: (Int) -> Void = { _ in }) -> PendingFetch<Env>? {
+  func end(takingChanges body: (Int) -> Void = { _ in }) -> PendingFetch? {
     self.hasEnded.store(true, ordering: .relaxed)
     let last: State = self.state.withLock { exchange(&$0, with: State()) }
     last.changed.visit(body)

@@ -7,16 +7,16 @@ import NIOCore
 import Wire
 
 /// Fetch as a follower (KIP-101, KIP-227, KIP-279, KIP-903): up to the log's end, and the leader counts what is asked for as held.
-final class FollowerFetchApi<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let responder: FetchResponder<Env>
-  private let followerSessions: FollowerSessions<Env>
-  private let leaderThrottle: ReplicationThrottle<Env>
+final class FollowerFetchApi: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let responder: FetchResponder
+  private let followerSessions: FollowerSessions
+  private let leaderThrottle: ReplicationThrottle
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, responder: FetchResponder<Env>, followerSessions: FollowerSessions<Env>,
-    leaderThrottle: ReplicationThrottle<Env>
+    node: NodeContext, cache: MetadataCache, responder: FetchResponder, followerSessions: FollowerSessions,
+    leaderThrottle: ReplicationThrottle
   ) {
     self.node = node
     self.cache = cache
@@ -25,7 +25,7 @@ final class FollowerFetchApi<Env: Environment>: Sendable {
     self.leaderThrottle = leaderThrottle
   }
 
-  func handleFollowerFetch(_ context: RequestContext<Env>, _ request: FetchRequest, from replica: FetchingReplica) {
+  func handleFollowerFetch(_ context: RequestContext, _ request: FetchRequest, from replica: FetchingReplica) {
     if context.access?.allowsCluster(.clusterAction) == false { return self.deny(context, request) }
     let usesTopicIDs = context.version >= 13
     let connectionID = context.client.connectionID
@@ -35,7 +35,7 @@ final class FollowerFetchApi<Env: Environment>: Sendable {
     let limits = FetchLimits(
       minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes,
       maxWait: self.node.isShuttingDown ? .zero : .milliseconds(Int64(request.maxWaitMs)))
-    var interests = FetchApi<Env>.interests(of: request, usesTopicIDs: usesTopicIDs)
+    var interests = FetchApi.interests(of: request, usesTopicIDs: usesTopicIDs)
     var index = 0
     for topic in request.topics {
       for partition in topic.partitions {
@@ -43,7 +43,7 @@ final class FollowerFetchApi<Env: Environment>: Sendable {
         index += 1
       }
     }
-    let forgotten = FetchApi<Env>.forgotten(of: request, usesTopicIDs: usesTopicIDs)
+    let forgotten = FetchApi.forgotten(of: request, usesTopicIDs: usesTopicIDs)
     let isFull = request.sessionEpoch == 0
     if request.sessionEpoch > 0 {
       guard let session = self.followerSessions.session(connectionID: connectionID), session.id == request.sessionId, session.id != 0 else {
@@ -65,7 +65,7 @@ final class FollowerFetchApi<Env: Environment>: Sendable {
     session.serve(context, interests, forgotten: [], limits, isFull: isFull)
   }
 
-  private func deny(_ context: RequestContext<Env>, _ request: FetchRequest) {
+  private func deny(_ context: RequestContext, _ request: FetchRequest) {
     self.followerSessions.replace(nil, connectionID: context.client.connectionID)?.end(answers: true)
     // The follower starts over with a full request, which names every partition.
     if request.sessionEpoch > 0 { return context.respond(FetchResponse(errorCode: .fetchSessionIdNotFound)) }

@@ -16,10 +16,10 @@ import Wire
 /// as consumers' sessions, can push it out.
 ///
 /// A slot is *dirty* while it has to be looked at, *told* from the answer that had it to the next request, and *watched* otherwise.
-final class FollowerSession<Env: Environment>: Expirable {
+final class FollowerSession: Expirable {
   private struct Slot: Sendable {
     var interest: FetchInterest
-    var partition: Result<Partition<Env>, ErrorCode.Refusal>
+    var partition: Result<Partition, ErrorCode.Refusal>
     /// It is in `dirty`.
     var isDirty = false
     /// The leader has not counted its position yet.
@@ -35,7 +35,7 @@ final class FollowerSession<Env: Environment>: Expirable {
   }
   private struct Request: Sendable {
     var number: UInt64
-    var context: RequestContext<Env>
+    var context: RequestContext
     var limits: FetchLimits
     /// All partitions are answered, whether they have news or not.
     var isFull: Bool
@@ -62,7 +62,7 @@ final class FollowerSession<Env: Environment>: Expirable {
     /// Nil unless the follower reads ahead.
     var window: ReadAheadWindow?
     /// One timer serves all requests. It is left alone when a request is answered, and set again when it fires too early.
-    var timer: (handle: DeadlineQueue<Env>.Handle, deadline: Instant)?
+    var timer: (handle: DeadlineQueue.Handle, deadline: Instant)?
     var request: Request?
     var lastNumber: UInt64 = 0
     /// `lastNumber` when somebody asked whether the follower is heard.
@@ -73,16 +73,16 @@ final class FollowerSession<Env: Environment>: Expirable {
   }
 
   let id: Int32
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let responder: FetchResponder<Env>
-  private let leaderThrottle: ReplicationThrottle<Env>
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let responder: FetchResponder
+  private let leaderThrottle: ReplicationThrottle
   private let replica: FetchingReplica
   private let state: Mutex<State>
 
   /// - Parameter id: 0 for a fetch without a session.
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, responder: FetchResponder<Env>, leaderThrottle: ReplicationThrottle<Env>, id: Int32,
+    node: NodeContext, cache: MetadataCache, responder: FetchResponder, leaderThrottle: ReplicationThrottle, id: Int32,
     replica: FetchingReplica, readAheadBytes: Int
   ) {
     (self.node, self.cache, self.responder, self.leaderThrottle) = (node, cache, responder, leaderThrottle)
@@ -110,12 +110,12 @@ final class FollowerSession<Env: Environment>: Expirable {
 
   /// Serves a request: at once if there is something to tell, else when there is.
   func serve(
-    _ context: RequestContext<Env>, _ interests: [FetchInterest], forgotten: [FetchPartitionKey], _ limits: FetchLimits, isFull: Bool
+    _ context: RequestContext, _ interests: [FetchInterest], forgotten: [FetchPartitionKey], _ limits: FetchLimits, isFull: Bool
   ) {
     let catalog = self.cache.catalog
     let found = interests.map { catalog.partition($0.topic, $0.partition) }
     let (deadline, isDue) = (self.node.environment.now() + limits.maxWait, isFull || limits.maxWait <= .zero)
-    var dropped: [(Partition<Env>, Int)] = []
+    var dropped: [(Partition, Int)] = []
     let overtaken: Request? = self.state.withLock { state in
       state.lastNumber += 1
       defer {
@@ -146,9 +146,9 @@ final class FollowerSession<Env: Environment>: Expirable {
 
   /// Adds the partition or takes note of its new position. Returns another one that was in its place.
   private func follow(
-    _ interest: FetchInterest, _ partition: Result<Partition<Env>, ErrorCode.Refusal>, _ state: inout State
-  ) -> (Partition<Env>, Int)? {
-    var replaced: (Partition<Env>, Int)?
+    _ interest: FetchInterest, _ partition: Result<Partition, ErrorCode.Refusal>, _ state: inout State
+  ) -> (Partition, Int)? {
+    var replaced: (Partition, Int)?
     let slot: Int
     if let known = state.slotByKey[interest.key] {
       slot = known
@@ -227,7 +227,7 @@ final class FollowerSession<Env: Environment>: Expirable {
 
   private struct Look: Sendable {
     var slot: Int
-    var target: FetchTarget<Env>
+    var target: FetchTarget
     var isPosition: Bool
     var isWoken: Bool
     var isWarm: Bool
@@ -240,10 +240,10 @@ final class FollowerSession<Env: Environment>: Expirable {
   /// Looks at the dirty partitions, on one thread at a time, until there is an answer or nothing left to look at.
   private func look() {
     guard self.beginLooking() else { return }
-    var (looks, reads): ([Look], [FetchRead<Env.Disk.File>]) = ([], [])
+    var (looks, reads): ([Look], [FetchRead]) = ([], [])
     var (byteCount, isCutShort) = (0, false)
     // Woken last, a consumer gets all the partitions that this request commits in one response.
-    var consumers: [(fetch: PendingFetch<Env>, index: Int)] = []
+    var consumers: [(fetch: PendingFetch, index: Int)] = []
     defer { for (fetch, index) in consumers { fetch.wake(index) } }
     while true {
       guard let (taken, request) = self.takeDirty() else { return }
@@ -300,7 +300,7 @@ final class FollowerSession<Env: Environment>: Expirable {
   }
 
   /// A response names a partition once, so a second read replaces the first. Returns the bytes that were dropped.
-  private static func dropReads(repeatedIn batch: inout [Look], _ looks: inout [Look], _ reads: inout [FetchRead<Env.Disk.File>]) -> Int {
+  private static func dropReads(repeatedIn batch: inout [Look], _ looks: inout [Look], _ reads: inout [FetchRead]) -> Int {
     var places: [Int: Int] = [:]
     for index in batch.indices { places[batch[index].slot] = index }
     var (byteCount, keptCount) = (0, 0)
@@ -372,8 +372,8 @@ final class FollowerSession<Env: Environment>: Expirable {
   }
 
   private func read(
-    _ look: Look, _ request: Request, left: Int, isFirst: Bool, _ consumers: inout [(fetch: PendingFetch<Env>, index: Int)]
-  ) -> FetchRead<Env.Disk.File> {
+    _ look: Look, _ request: Request, left: Int, isFirst: Bool, _ consumers: inout [(fetch: PendingFetch, index: Int)]
+  ) -> FetchRead {
     let isBlocked = look.cursor?.isBlocked == true
     return switch look.target.partition {
     case .failure(let refusal): FetchRead(refusal.code)
@@ -404,7 +404,7 @@ final class FollowerSession<Env: Environment>: Expirable {
     guard case .success(let partition) = look.target.partition else { return }
     // Only a request can open the window.
     if look.cursor?.isBlocked == true { return self.leave(look) }
-    let waiter: Waiter<Env> = .follower(self, look.slot)
+    let waiter: Waiter = .follower(self, look.slot)
     guard partition.awaitFollowerFetch(waiter, self.replica.node, from: offset, yields: yields) else { return self.leave(look) }
     // Forgotten, or over, while it was being watched.
     let isWanted = self.state.withLock { state in
@@ -476,7 +476,7 @@ final class FollowerSession<Env: Environment>: Expirable {
   private enum Window { case absent, open, full }
 
   /// - Parameter number: of the request for which the partitions were read.
-  private func decide(_ looks: inout [Look], _ reads: inout [FetchRead<Env.Disk.File>], for number: UInt64, isEnough: Bool) -> Decision {
+  private func decide(_ looks: inout [Look], _ reads: inout [FetchRead], for number: UInt64, isEnough: Bool) -> Decision {
     self.state.withLock { state in
       guard let request = state.request else {
         // Ended meanwhile, and its slots with it: a session that is over is looked at no more.
@@ -526,7 +526,7 @@ final class FollowerSession<Env: Environment>: Expirable {
     }
   }
 
-  private func answer(_ request: Request, with base: FetchResponse, _ looks: [Look], _ reads: inout [FetchRead<Env.Disk.File>]) {
+  private func answer(_ request: Request, with base: FetchResponse, _ looks: [Look], _ reads: inout [FetchRead]) {
     var response = base
     response.sessionId = self.id
     let throttled = reads.reduce(0) { $0 + $1.throttledByteCount }

@@ -4,8 +4,8 @@ import Replication
 import Synchronization
 
 /// The fetch sessions of followers, one for each of their connections.
-final class FollowerSessions<Env: Environment>: Sendable {
-  private let sessions: PerLoop<[UInt64: FollowerSession<Env>]>
+final class FollowerSessions: Sendable {
+  private let sessions: PerLoop<[UInt64: FollowerSession]>
   private let lastID: Mutex<Int32> = Mutex(0)
   private let watch = Mutex(FollowerWatch())
 
@@ -22,7 +22,7 @@ final class FollowerSessions<Env: Environment>: Sendable {
 
   var count: Int { self.sessions.parts.reduce(0) { sum, part in sum + part.state.withLock { $0.count } } }
 
-  func session(connectionID: UInt64) -> FollowerSession<Env>? {
+  func session(connectionID: UInt64) -> FollowerSession? {
     self.sessions.part(of: connectionID).state.withLock { $0[connectionID] }
   }
 
@@ -35,7 +35,7 @@ final class FollowerSessions<Env: Environment>: Sendable {
   }
 
   /// Puts `session` in the place of the connection's; returns the one that was there.
-  func replace(_ session: FollowerSession<Env>?, connectionID: UInt64) -> FollowerSession<Env>? {
+  func replace(_ session: FollowerSession?, connectionID: UInt64) -> FollowerSession? {
     self.sessions.part(of: connectionID).state.withLock { sessions in
       defer { sessions[connectionID] = session }
       return sessions[connectionID]

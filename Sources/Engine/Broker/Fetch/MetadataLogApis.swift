@@ -33,18 +33,18 @@ struct MetadataFetch: Sendable {
 }
 
 /// Fetch, FetchSnapshot and ListOffsets for clients that read the metadata log.
-final class MetadataLogApis<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let quorum: RaftDriver<Env>
+final class MetadataLogApis: Sendable {
+  private let node: NodeContext
+  private let quorum: RaftDriver
   private let connectionWaits: ConnectionWaits
 
-  init(node: NodeContext<Env>, quorum: RaftDriver<Env>, connectionWaits: ConnectionWaits) {
+  init(node: NodeContext, quorum: RaftDriver, connectionWaits: ConnectionWaits) {
     self.node = node
     self.quorum = quorum
     self.connectionWaits = connectionWaits
   }
 
-  func handleMetadataFetch(_ context: RequestContext<Env>, _ request: FetchRequest, _ fetch: MetadataFetch) {
+  func handleMetadataFetch(_ context: RequestContext, _ request: FetchRequest, _ fetch: MetadataFetch) {
     if context.access?.allowsMetadataView == false { return context.reject(request, ApiError(.clusterAuthorizationFailed)) }
     let read = self.read(fetch)
     guard !self.node.isShuttingDown, fetch.maxWait > .zero, let known = Self.awaited(read, fetch) else {
@@ -53,7 +53,7 @@ final class MetadataLogApis<Env: Environment>: Sendable {
     PendingMetadataFetch(apis: self, context: context, fetch: fetch).start(after: known)
   }
 
-  private typealias MetadataRead = Result<CommittedRead<Env.Disk.File>, MetadataLogError>
+  private typealias MetadataRead = Result<CommittedRead, MetadataLogError>
 
   private func read(_ fetch: MetadataFetch) -> MetadataRead {
     do throws(MetadataLogError) {
@@ -68,10 +68,10 @@ final class MetadataLogApis<Env: Environment>: Sendable {
   }
 
   /// - Parameter isLast: the time is over. A reader that is ahead of this node may be right until then.
-  private func answer(_ context: RequestContext<Env>, _ fetch: MetadataFetch, _ read: MetadataRead, isLast: Bool) {
+  private func answer(_ context: RequestContext, _ fetch: MetadataFetch, _ read: MetadataRead, isLast: Bool) {
     var data = FetchResponse.PartitionData(partitionIndex: 0, highWatermark: -1)
     data.records = .bytes(ByteBuffer())
-    var slice: RecordSlice<Env.Disk.File>?
+    var slice: RecordSlice?
     switch read {
     case .failure(let error):
       data.errorCode = error.code
@@ -92,7 +92,7 @@ final class MetadataLogApis<Env: Environment>: Sendable {
     self.node.environment.warm([], near: context.client.connectionID) { [data] in
       var data = data
       do throws(MetadataLogError) {
-        if context.recordMemoryAllowance > 0 { data.records = .bytes(try MetadataLogView<Env>.records(in: slice)) }
+        if context.recordMemoryAllowance > 0 { data.records = .bytes(try MetadataLogView.records(in: slice)) }
       } catch {
         data.errorCode = error.code
       }
@@ -100,7 +100,7 @@ final class MetadataLogApis<Env: Environment>: Sendable {
     }
   }
 
-  private static func respond(_ context: RequestContext<Env>, _ data: FetchResponse.PartitionData) {
+  private static func respond(_ context: RequestContext, _ data: FetchResponse.PartitionData) {
     let topic = FetchResponse.FetchableTopicResponse(topic: TopicName.clusterMetadata, topicId: .metadataTopic, partitions: [data])
     context.respond(FetchResponse(responses: [topic]))
   }
@@ -108,7 +108,7 @@ final class MetadataLogApis<Env: Environment>: Sendable {
   private static var snapshotBytesMax: Int { 1 << 20 }
 
   /// FetchSnapshot (KIP-630) of a client. Replicas ask on the controller's listener.
-  func handleSnapshotFetch(_ context: RequestContext<Env>, _ request: FetchSnapshotRequest) {
+  func handleSnapshotFetch(_ context: RequestContext, _ request: FetchSnapshotRequest) {
     if context.access?.allowsMetadataView == false { return context.reject(request, ApiError(.clusterAuthorizationFailed)) }
     guard request.replicaId < 0, request.topics.count == 1, request.topics[0].name == TopicName.clusterMetadata,
       request.topics[0].partitions.count == 1, request.topics[0].partitions[0].partition == 0
@@ -167,12 +167,12 @@ final class MetadataLogApis<Env: Environment>: Sendable {
     }
 
     private let apis: MetadataLogApis
-    private let context: RequestContext<Env>
+    private let context: RequestContext
     private let fetch: MetadataFetch
-    private let operation = DelayedOperation<Env, Outcome>(timeoutResult: .timedOut)
+    private let operation = DelayedOperation<Outcome>(timeoutResult: .timedOut)
     private let wait = Mutex<UInt64?>(nil)
 
-    init(apis: MetadataLogApis, context: RequestContext<Env>, fetch: MetadataFetch) {
+    init(apis: MetadataLogApis, context: RequestContext, fetch: MetadataFetch) {
       (self.apis, self.context, self.fetch) = (apis, context, fetch)
     }
 

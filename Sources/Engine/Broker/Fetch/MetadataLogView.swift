@@ -6,8 +6,8 @@ import Records
 
 /// The metadata log as clients see it: the same offsets and sizes, without credentials, ACLs, quotas and sensitive configs.
 /// All reads block.
-enum MetadataLogView<Env: Environment> {
-  static func records(in slice: RecordSlice<Env.Disk.File>) throws(MetadataLogError) -> ByteBuffer {
+enum MetadataLogView {
+  static func records(in slice: RecordSlice) throws(MetadataLogError) -> ByteBuffer {
     let stored: ByteBuffer
     switch slice {
     case .memory(let pieces): stored = pieces.reduce(into: ByteBuffer()) { $0.writeImmutableBuffer($1) }
@@ -19,7 +19,7 @@ enum MetadataLogView<Env: Environment> {
 
   /// A part of a snapshot, and the snapshot's size. The client chooses `position`, so batch boundaries are found from the file's start.
   static func snapshot(
-    of quorum: RaftDriver<Env>, endOffset: Offset, epoch: LeaderEpoch, from position: Int64, byteCountMax: Int
+    of quorum: RaftDriver, endOffset: Offset, epoch: LeaderEpoch, from position: Int64, byteCountMax: Int
   ) throws(MetadataLogError) -> (bytes: ByteBuffer, byteCount: Int64) {
     func read(_ position: Int64, _ count: Int) throws(MetadataLogError) -> (bytes: ByteBuffer, byteCount: Int64) {
       try quorum.readSnapshot(endOffset: endOffset, epoch: epoch, from: position, byteCountMax: count)

@@ -5,34 +5,34 @@ import Synchronization
 
 /// A fetch that waits for more bytes than there are. It holds no thread: partitions that change wake it through its `FetchWatch`, and its
 /// deadline ends it. It does not read its idle partitions again.
-final class PendingFetch<Env: Environment>: WaitingFetch {
+final class PendingFetch: WaitingFetch {
   private struct State: Sendable {
     /// Readable bytes by slot, for the partitions that have any.
     var available: [Int: Int] = [:]
     var total = 0
     /// Without a session, the response repeats the reads of the partitions that stay idle.
-    var reads: FetchReads<Env> = FetchReads()
+    var reads: FetchReads = FetchReads()
   }
 
-  private let finder: FetchTargets<Env>
+  private let finder: FetchTargets
   private let connectionWaits: ConnectionWaits
-  private let sessions: FetchSessions<Env>
-  private let responder: FetchResponder<Env>
+  private let sessions: FetchSessions
+  private let responder: FetchResponder
   /// Completes with whether the client is still connected.
-  private let operation = DelayedOperation<Env, Bool>(timeoutResult: true)
-  private let context: RequestContext<Env>
+  private let operation = DelayedOperation<Bool>(timeoutResult: true)
+  private let context: RequestContext
   private let plan: FetchPlan
-  private let targets: [FetchTarget<Env>]
+  private let targets: [FetchTarget]
   private let limits: FetchLimits
-  private let watch: FetchWatch<Env>
+  private let watch: FetchWatch
   private let hasNewRecords: Atomic<Bool> = Atomic(false)
   private let state: Mutex<State>
 
   /// - Parameter reads: made with `watch`. They are moved out, so that they can be updated without a copy.
   init(
-    finder: FetchTargets<Env>, connectionWaits: ConnectionWaits, sessions: FetchSessions<Env>, responder: FetchResponder<Env>,
-    context: RequestContext<Env>, plan: FetchPlan, targets: [FetchTarget<Env>], limits: FetchLimits, watch: FetchWatch<Env>,
-    reads: inout FetchReads<Env>
+    finder: FetchTargets, connectionWaits: ConnectionWaits, sessions: FetchSessions, responder: FetchResponder,
+    context: RequestContext, plan: FetchPlan, targets: [FetchTarget], limits: FetchLimits, watch: FetchWatch,
+    reads: inout FetchReads
   ) {
     (self.finder, self.connectionWaits, self.sessions, self.responder) = (finder, connectionWaits, sessions, responder)
     self.context = context
@@ -71,7 +71,7 @@ final class PendingFetch<Env: Environment>: WaitingFetch {
   func wake(_ slot: Int) {
     if self.limits.minBytes <= 1, self.hasNewRecords.load(ordering: .relaxed) { return self.finish() }
     if self.operation.isCompleted { return }
-    let target: FetchTarget<Env>
+    let target: FetchTarget
     if case .incremental(let sessionID, let epoch, _) = self.plan {
       guard let found = self.sessions.interest(sessionID: sessionID, epoch: epoch, slot: slot) else { return self.finish() }
       guard let interest = found else { return }
@@ -103,7 +103,7 @@ final class PendingFetch<Env: Environment>: WaitingFetch {
 
   private func end(isConnected: Bool) {
     self.connectionWaits.remove(self, connectionID: self.context.client.connectionID)
-    var (targets, reads) = (self.targets, FetchReads<Env>())
+    var (targets, reads) = (self.targets, FetchReads())
     if case .incremental(let sessionID, let epoch, _) = self.plan {
       self.watch.detach(self)
       guard isConnected else { return self.context.skip() }

@@ -8,7 +8,7 @@ import Synchronization
 import Wire
 
 /// Measures the round trip to a few other brokers on the inter-broker listener, with ApiVersions requests.
-final class LinkProber<Env: Environment>: Sendable {
+final class LinkProber: Sendable {
   private struct Link: Sendable {
     var epoch: BrokerEpoch
     var window: LatencyWindow = LatencyWindow()
@@ -23,11 +23,11 @@ final class LinkProber<Env: Environment>: Sendable {
   private static var burstLength: Int { 5 }
   /// A slower response ends a burst, so that every window has a sample.
   private static var burstRoundTripMax: Duration { .milliseconds(50) }
-  private let node: NodeContext<Env>
-  private let peers: BrokerPeers<Env>
+  private let node: NodeContext
+  private let peers: BrokerPeers
   private let links: Mutex<[NodeID: Link]> = Mutex([:])
 
-  init(node: NodeContext<Env>) {
+  init(node: NodeContext) {
     self.node = node
     self.peers = BrokerPeers("probe", config: node.config, environment: node.environment)
   }
@@ -54,7 +54,7 @@ final class LinkProber<Env: Environment>: Sendable {
   }
 
   /// Sends up to `count` requests, one after the other. The slowest one is the sample.
-  private func send(to id: NodeID, _ peer: Peer<Env>, start: Instant, count: Int, slowest: Duration) {
+  private func send(to id: NodeID, _ peer: Peer, start: Instant, count: Int, slowest: Duration) {
     peer.call(ApiVersionsRequest(clientSoftwareName: "apus", clientSoftwareVersion: "0"), timeout: .seconds(3)) { result in
       let now = self.node.environment.now()
       let slowest = max(slowest, now - start)

@@ -5,7 +5,7 @@ import Model
 import Synchronization
 
 /// Builds this broker's `LoadReport` once a second. It samples ten times a second under traffic, and once a second otherwise.
-final class LoadReporter<Env: Environment>: Sendable {
+final class LoadReporter: Sendable {
   private struct State: Sendable {
     var reportedAt: Instant = .origin
     var period: Duration = LoadReport.interval
@@ -17,15 +17,15 @@ final class LoadReporter<Env: Environment>: Sendable {
     var isReporting: Bool = false
   }
 
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let directories: ServedDirectories<Env>
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let directories: ServedDirectories
   private let traffic: Traffic
   private let slot: LoadReportSlot
-  private let links: LinkProber<Env>
+  private let links: LinkProber
   private let state: Mutex<State> = Mutex(State())
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, directories: ServedDirectories<Env>, traffic: Traffic, slot: LoadReportSlot) {
+  init(node: NodeContext, cache: MetadataCache, directories: ServedDirectories, traffic: Traffic, slot: LoadReportSlot) {
     (self.node, self.cache, self.directories, self.traffic, self.slot) = (node, cache, directories, traffic, slot)
     self.links = LinkProber(node: node)
   }

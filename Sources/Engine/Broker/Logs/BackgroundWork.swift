@@ -2,15 +2,15 @@ import Environment
 import Synchronization
 
 /// Work that comes back at intervals, on the background lane.
-final class BackgroundWork<Env: Environment>: Sendable {
+final class BackgroundWork: Sendable {
   private struct State: Sendable {
     var isStopped = false
-    var timers: [Env.Timer?] = []
+    var timers: [(any TimerHandle)?] = []
   }
-  private let environment: Env
+  private let environment: any Environment
   private let state = Mutex(State())
 
-  init(environment: Env) { self.environment = environment }
+  init(environment: any Environment) { self.environment = environment }
 
   /// Runs `body` every `interval`, counted from the end of one run to the beginning of the next, the first time after one interval.
   func every(_ interval: Duration, on lane: WorkLane = .background, _ body: @escaping @Sendable () -> Void) {

@@ -55,12 +55,12 @@ extension Partition {
 
 extension ServedDirectories {
   /// The hosted partitions that have changed since the last call for this job, in the order of their IDs.
-  func takeChanged(for job: PeriodicJob, in cache: MetadataCache<Env>) -> [Partition<Env>] {
+  func takeChanged(for job: PeriodicJob, in cache: MetadataCache) -> [Partition] {
     var keys: Set<TopicIDPartition> = []
     for directory in self.forPartitions { keys.formUnion(directory.changed.take(for: job)) }
     // Read afterwards, so that it has every partition that was listed.
     let catalog = cache.catalog
-    return Array(keys).ordered().compactMap { key -> Partition<Env>? in
+    return Array(keys).ordered().compactMap { key -> Partition? in
       guard case .success(let partition) = catalog.partition(.id(key.topicID), key.partition) else { return nil }
       partition.state.withLock { $0.listedJobs.subtract(PeriodicJobs(only: job)) }
       return partition

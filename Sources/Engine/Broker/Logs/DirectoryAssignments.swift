@@ -8,7 +8,7 @@ import Wire
 
 /// Tells the controller in which log directory a replica lies, where it does not know it or knows another (AssignReplicasToDirs, KIP-858):
 /// by that it finds out whose leaders have to go when a directory fails.
-final class DirectoryAssignments<Env: Environment>: Sendable {
+final class DirectoryAssignments: Sendable {
   private struct State: Sendable {
     /// What is to be told.
     var wanted: [TopicIDPartition: KafkaUUID] = [:]
@@ -25,13 +25,13 @@ final class DirectoryAssignments<Env: Environment>: Sendable {
   private static var retryInterval: Duration { .seconds(1) }
 
   private let node: NodeID
-  private let environment: Env
+  private let environment: any Environment
   private let channel: any ControllerChannel
   private let epoch: @Sendable () -> BrokerEpoch
   private let state = Mutex(State())
 
   /// - Parameter epoch: of the broker's present registration.
-  init(node: NodeID, environment: Env, channel: any ControllerChannel, epoch: @escaping @Sendable () -> BrokerEpoch) {
+  init(node: NodeID, environment: any Environment, channel: any ControllerChannel, epoch: @escaping @Sendable () -> BrokerEpoch) {
     (self.node, self.environment, self.channel, self.epoch) = (node, environment, channel, epoch)
   }
 

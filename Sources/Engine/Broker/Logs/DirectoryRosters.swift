@@ -10,14 +10,14 @@ import Storage
 import Synchronization
 
 /// Writes the roster of every log directory, each time with a higher generation.
-final class DirectoryRosters<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let directories: ServedDirectories<Env>
-  private let quorum: RaftDriver<Env>
+final class DirectoryRosters: Sendable {
+  private let node: NodeContext
+  private let directories: ServedDirectories
+  private let quorum: RaftDriver
   /// Held during a write. A failed write may still have reached the disk, so its generation is not used again.
   private let generation: Mutex<Int64>
 
-  init(node: NodeContext<Env>, directories: ServedDirectories<Env>, quorum: RaftDriver<Env>) {
+  init(node: NodeContext, directories: ServedDirectories, quorum: RaftDriver) {
     (self.node, self.directories, self.quorum) = (node, directories, quorum)
     self.generation = Mutex(directories.all.map { $0.generation.generation }.max() ?? 0)
   }
@@ -53,7 +53,7 @@ final class DirectoryRosters<Env: Environment>: Sendable {
     }
   }
 
-  private func write(_ roster: DirectoryRoster, in directory: ServedDirectory<Env>) -> Bool {
+  private func write(_ roster: DirectoryRoster, in directory: ServedDirectory) -> Bool {
     if directory.health.hasFailed { return false }
     do throws(DiskError) {
       try roster.write(in: directory.path, on: self.node.environment.disk)

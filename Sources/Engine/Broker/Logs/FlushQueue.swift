@@ -1,9 +1,9 @@
 import Environment
 
 /// The partitions that wait for a flush, in the order in which they asked, each once.
-struct FlushQueue<Env: Environment>: Sendable {
+struct FlushQueue: Sendable {
   /// `sealedOnly`: nobody waits for the active segment.
-  typealias Request = (partition: Partition<Env>, sealedOnly: Bool)
+  typealias Request = (partition: Partition, sealedOnly: Bool)
 
   private var requests: [Request] = []
   private var places: [ObjectIdentifier: Int] = [:]

@@ -6,8 +6,8 @@ import Model
 import Storage
 
 /// Checks, opens and locks a node's log directories at startup.
-struct LogDirectoryOpener<Env: Environment> {
-  private let environment: Env
+struct LogDirectoryOpener {
+  private let environment: any Environment
   private let config: BrokerConfig
   private let isFirst: Bool
   private let openFilesMax: OpenFileLimit
@@ -16,7 +16,7 @@ struct LogDirectoryOpener<Env: Environment> {
   private(set) var plan: DirectoryLayout.Plan = DirectoryLayout.Plan()
 
   /// Changes no file. Blocks.
-  init(_ environment: Env, _ config: BrokerConfig, isFirst: Bool, _ openFilesMax: OpenFileLimit) throws(BrokerStartError) {
+  init(_ environment: any Environment, _ config: BrokerConfig, isFirst: Bool, _ openFilesMax: OpenFileLimit) throws(BrokerStartError) {
     (self.environment, self.config, self.isFirst, self.openFilesMax) = (environment, config, isFirst, openFilesMax)
     let metadata: DirectoryLayout.Directory
     do throws(StorageError) { metadata = try DirectoryLayout.Directory(config.metadataLogDirectory, on: environment.disk) } catch {
@@ -40,11 +40,11 @@ struct LogDirectoryOpener<Env: Environment> {
 
   /// A directory other than the metadata log's that cannot be opened leaves the broker without its partitions. Blocks.
   func open(clusterID: String?, _ events: any BrokerEvents, _ generator: inout SeededGenerator) throws(BrokerStartError)
-    -> ServedDirectories<Env>
+    -> ServedDirectories
   {
     let newID = try self.newClusterID(given: clusterID, &generator)
     let frames = FrameCache(byteCountMax: self.config.rewriting.cacheBytes)
-    var all: [ServedDirectory<Env>] = []
+    var all: [ServedDirectory] = []
     do throws(StorageError) {
       all.append(try self.open(self.config.metadataLogDirectory, index: 0, clusterID, newID, frames, &generator))
     } catch {
@@ -76,7 +76,7 @@ struct LogDirectoryOpener<Env: Environment> {
 
   private func open(
     _ path: String, index: Int, _ clusterID: String?, _ newClusterID: String, _ frames: FrameCache, _ generator: inout SeededGenerator
-  ) throws(StorageError) -> ServedDirectory<Env> {
+  ) throws(StorageError) -> ServedDirectory {
     if let error = self.unreadable[path] { throw error }
     if let reason = self.plan.offline[path] { throw .unusableDirectory(path: path, reason: reason) }
     let (disk, roster) = (self.environment.disk, self.found[path]?.roster)

@@ -9,14 +9,14 @@ import Synchronization
 /// One sync of a partition covers everything appended to it before the sync began, whoever appended it. Where many want it, one sync of the
 /// whole file system stands for all of theirs. Small flushes share one sync of the write-ahead log, and the smallest do not wait for
 /// the others' syncs. A partition never has two flushes under way.
-final class LogDirectorySyncer<Env: Environment>: Sendable {
-  private typealias Request = FlushQueue<Env>.Request
+final class LogDirectorySyncer: Sendable {
+  private typealias Request = FlushQueue.Request
 
   private struct State: Sendable {
     /// A partition asks again after its flush has begun, when its `flush.ms` is over, when a segment is full, and when a flush that was
     /// put off is due.
-    var small: FlushQueue<Env> = FlushQueue()
-    var others: FlushQueue<Env> = FlushQueue()
+    var small: FlushQueue = FlushQueue()
+    var others: FlushQueue = FlushQueue()
     /// The partitions whose segments the current pass syncs.
     var syncing: Set<ObjectIdentifier> = []
     var machine = GroupCommitMachine()
@@ -27,16 +27,16 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
     var latency: LatencyWindow = LatencyWindow()
     var probeLatency: LatencyWindow = LatencyWindow()
   }
-  private let environment: Env
+  private let environment: any Environment
   private let lane: WorkLane
   private let overtakingLane: WorkLane
   private let state: Mutex<State>
 
-  private let store: LogDirectory<Env.Disk>
-  private let checkpointer: WriteAheadCheckpointer<Env>
+  private let store: LogDirectory
+  private let checkpointer: WriteAheadCheckpointer
 
   /// - Parameter index: of the directory in `log.dirs`.
-  init(environment: Env, _ store: LogDirectory<Env.Disk>, directory index: Int, health: LogDirectoryHealth) {
+  init(environment: any Environment, _ store: LogDirectory, directory index: Int, health: LogDirectoryHealth) {
     self.checkpointer = WriteAheadCheckpointer(environment: environment, store, directory: index, health: health)
     (self.environment, self.store) = (environment, store)
     self.lane = .sync(logDirectory: index)
@@ -79,7 +79,7 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
 
   /// - Parameter sealedOnly: of closed segments, as nobody waits for the rest. Only then may the caller hold the partition's lock.
   @inline(never)  // So that profiles and the lock trace attribute the lock to the group commit.
-  func request(_ partition: Partition<Env>, sealedOnly: Bool = false) {
+  func request(_ partition: Partition, sealedOnly: Bool = false) {
     let isSmall = !sealedOnly && self.isSmall(partition)
     let effect = self.state.withLock { state -> GroupCommitMachine.Effect? in
       if isSmall, !state.syncing.contains(ObjectIdentifier(partition)) {
@@ -94,7 +94,7 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
 
   private var usesWriteAhead: Bool { self.store.writeAhead.config.isEnabled && self.store.format.allowsWriteAhead }
 
-  private func isSmall(_ partition: Partition<Env>) -> Bool {
+  private func isSmall(_ partition: Partition) -> Bool {
     guard self.usesWriteAhead, let byteCount = PartitionFlusher(partition).writeAheadByteCount else { return false }
     return byteCount <= self.store.writeAhead.config.overtakingByteCountMax
   }
@@ -170,7 +170,7 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
     guard self.usesWriteAhead else { return (batch, []) }
     let byteCounts = batch.map { $0.sealedOnly ? nil : PartitionFlusher($0.partition).writeAheadByteCount }
     var isDone = [Bool](repeating: false, count: batch.count)
-    var begun: [(index: Int, ticket: FlushTicket<Env.Disk>)] = []
+    var begun: [(index: Int, ticket: FlushTicket)] = []
     for index in self.store.writeAhead.config.select(byteCounts, canSyncFileSystem: self.store.trustsFileSystemSync) {
       let ticket = PartitionFlusher(batch[index].partition).beginFlush(sealedOnly: false)
       isDone[index] = ticket == nil
@@ -189,7 +189,7 @@ final class LogDirectorySyncer<Env: Environment>: Sendable {
     return (batch.indices.compactMap { isDone[$0] ? nil : batch[$0] }, leaders)
   }
 
-  private func commit(_ candidates: [WriteAheadCandidate<Env.Disk>]) throws(DiskError) -> [Bool] {
+  private func commit(_ candidates: [WriteAheadCandidate]) throws(DiskError) -> [Bool] {
     if candidates.isEmpty { return [] }
     let before = self.environment.now()
     let commit = try self.store.writeAhead.commit(candidates)

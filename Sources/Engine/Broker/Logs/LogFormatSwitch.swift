@@ -4,13 +4,13 @@ import Storage
 import Synchronization
 
 /// Keeps the log directories readable by Kafka while the cluster is adopted, and ends that when it is finalized.
-final class LogFormatSwitch<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let directories: ServedDirectories<Env>
+final class LogFormatSwitch: Sendable {
+  private let node: NodeContext
+  private let directories: ServedDirectories
   /// The state that the directories have on disk; nil until the first image, and after a failure. Held while they are changed.
   private let isAdopted: Mutex<Bool?> = Mutex(nil)
 
-  init(node: NodeContext<Env>, directories: ServedDirectories<Env>) { (self.node, self.directories) = (node, directories) }
+  init(node: NodeContext, directories: ServedDirectories) { (self.node, self.directories) = (node, directories) }
 
   /// Blocks if the state has changed. The next image retries after a failure.
   func apply(_ image: MetadataImage) {

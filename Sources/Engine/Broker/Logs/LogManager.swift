@@ -8,20 +8,20 @@ import Storage
 import Synchronization
 
 /// Owns a node's log directories and their upkeep: retention, checkpoints, free space, compaction, scrubbing and the clean close.
-final class LogManager<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let quorum: RaftDriver<Env>
-  let directories: ServedDirectories<Env>
-  let background: BackgroundWork<Env>
-  let rewriter: LogRewriter<Env>
-  let scrubber: LogScrubber<Env>
-  let remover: LogRemover<Env>
-  let strays: StrayLogs<Env>
-  let format: LogFormatSwitch<Env>
-  let rosters: DirectoryRosters<Env>
+final class LogManager: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let quorum: RaftDriver
+  let directories: ServedDirectories
+  let background: BackgroundWork
+  let rewriter: LogRewriter
+  let scrubber: LogScrubber
+  let remover: LogRemover
+  let strays: StrayLogs
+  let format: LogFormatSwitch
+  let rosters: DirectoryRosters
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, quorum: RaftDriver<Env>, directories: ServedDirectories<Env>) {
+  init(node: NodeContext, cache: MetadataCache, quorum: RaftDriver, directories: ServedDirectories) {
     self.node = node
     self.cache = cache
     self.quorum = quorum
@@ -78,7 +78,7 @@ final class LogManager<Env: Environment>: Sendable {
   }
 
   /// The partitions in which compaction or sealing can become due. They stay listed for the next call; the others return when they change.
-  func rewriteCandidates() -> [Partition<Env>] {
+  func rewriteCandidates() -> [Partition] {
     self.directories.takeChanged(for: .rewriting, in: self.cache).filter { partition in
       partition.withAttachedLog { state -> Bool in
         guard state.log.mayNeedRewrite else { return false }
@@ -159,7 +159,7 @@ final class LogManager<Env: Environment>: Sendable {
   }
 
   /// Tried until it is done: without the note a crash, however much later, costs this broker its claim to lead.
-  private func noteSynced(since epoch: BrokerEpoch, in directory: ServedDirectory<Env>, waited: Duration?) {
+  private func noteSynced(since epoch: BrokerEpoch, in directory: ServedDirectory, waited: Duration?) {
     if directory.health.hasFailed { return }
     do throws(StorageError) { try directory.store.noteSynced(since: epoch) } catch {
       if waited == nil { self.node.events.record(.checkpointFailed(logDirectory: directory.path, cause: error)) }
@@ -184,7 +184,7 @@ final class LogManager<Env: Environment>: Sendable {
     self.node.environment.submit(to: .background) { self.afterFlushes(of: self.directories.all[...], body) }
   }
 
-  private func afterFlushes(of directories: ArraySlice<ServedDirectory<Env>>, _ body: @escaping @Sendable () -> Void) {
+  private func afterFlushes(of directories: ArraySlice<ServedDirectory>, _ body: @escaping @Sendable () -> Void) {
     guard let next = directories.first else { return body() }
     self.node.environment.submit(to: .sync(logDirectory: next.index)) { self.afterFlushes(of: directories.dropFirst(), body) }
   }
@@ -214,7 +214,7 @@ final class LogManager<Env: Environment>: Sendable {
 
   func closeDirectories(isClean: Bool) { for directory in self.directories.all { self.close(directory.store, isClean: isClean) } }
 
-  private func close(_ directory: LogDirectory<Env.Disk>, isClean: Bool) {
+  private func close(_ directory: LogDirectory, isClean: Bool) {
     // Without the mark the next start checks what may be torn.
     guard isClean else { return directory.closeUncleanly() }
     do throws(StorageError) { try directory.closeCleanly(brokerEpoch: self.node.brokerEpoch) } catch {

@@ -6,21 +6,21 @@ import Storage
 import Synchronization
 
 /// Deletes logs: renames them at once, and removes the files when no reader can need them.
-final class LogRemover<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let directories: ServedDirectories<Env>
-  private let background: BackgroundWork<Env>
+final class LogRemover: Sendable {
+  private let node: NodeContext
+  private let directories: ServedDirectories
+  private let background: BackgroundWork
   /// Logs that were renamed since the last `completeDeletions`.
-  private let renamed: Mutex<[(name: TopicPartition, home: ServedDirectory<Env>, removal: DirectoryRemoval<Env.Disk>)]> = Mutex([])
+  private let renamed: Mutex<[(name: TopicPartition, home: ServedDirectory, removal: DirectoryRemoval)]> = Mutex([])
 
-  init(node: NodeContext<Env>, directories: ServedDirectories<Env>, background: BackgroundWork<Env>) {
+  init(node: NodeContext, directories: ServedDirectories, background: BackgroundWork) {
     self.node = node
     self.directories = directories
     self.background = background
   }
 
   /// Renames the partition's directory. `completeDeletions` has to follow, as after `deleteUnopened`.
-  func delete(_ partition: Partition<Env>, telling code: ErrorCode = .unknownTopicOrPartition) {
+  func delete(_ partition: Partition, telling code: ErrorCode = .unknownTopicOrPartition) {
     self.delete(partition.topicPartition, partition.topicID) { () throws(StorageError) in
       try partition.delete(id: self.node.randomID(), telling: code)
     }
@@ -43,7 +43,7 @@ final class LogRemover<Env: Environment>: Sendable {
   }
 
   private func delete(
-    _ name: TopicPartition, _ topicID: KafkaUUID, _ mark: () throws(StorageError) -> DirectoryRemoval<Env.Disk>?
+    _ name: TopicPartition, _ topicID: KafkaUUID, _ mark: () throws(StorageError) -> DirectoryRemoval?
   ) {
     let home = self.directories.home(of: name)
     do throws(StorageError) {
@@ -88,7 +88,7 @@ final class LogRemover<Env: Environment>: Sendable {
   }
 
   /// Deletes the renamed files of removed segments when no reader can need them any more.
-  func remove(_ removal: SegmentRemoval<Env.Disk>) {
+  func remove(_ removal: SegmentRemoval) {
     self.background.after(removal.delay) {
       do throws(DiskError) { try removal.remove() } catch {
         self.node.events.record(.backgroundWorkFailed(what: "removing old segments", cause: .disk(error)))
@@ -97,7 +97,7 @@ final class LogRemover<Env: Environment>: Sendable {
   }
 
   /// Removes directories of deleted partitions after their delay.
-  func remove(_ removal: DirectoryRemoval<Env.Disk>) {
+  func remove(_ removal: DirectoryRemoval) {
     self.background.after(removal.delay) {
       self.removeCheckpoints(of: removal.path) { () throws(StorageError) in try removal.writeCheckpoints() }
       self.reportLink(removal.path)
@@ -115,7 +115,7 @@ final class LogRemover<Env: Environment>: Sendable {
 
   /// Drops the checkpoints of logs that an earlier process deleted. Without the renamed directories, which `removeLeftovers` removes next,
   /// they would look like those of lost logs.
-  func forgetDeleted(_ listing: LogDirectory<Env.Disk>.Listing, in directory: ServedDirectory<Env>) {
+  func forgetDeleted(_ listing: LogDirectory.Listing, in directory: ServedDirectory) {
     if listing.deleted.isEmpty { return }
     let present = Set(listing.partitions)
     let names = listing.deleted.compactMap { LogFileName.partition(ofDeletedDirectory: $0) }.filter { !present.contains($0) }

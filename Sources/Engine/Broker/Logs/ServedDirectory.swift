@@ -6,15 +6,15 @@ import Storage
 import Synchronization
 
 /// One of the broker's log directories (`log.dirs`) at work: what the partitions in it share.
-final class ServedDirectory<Env: Environment>: Sendable {
+final class ServedDirectory: Sendable {
   /// Among the broker's.
   let index: Int
   /// Not so: it is a `metadata.log.dir` apart from `log.dirs`, with nothing but the metadata log.
   let holdsPartitions: Bool
-  let store: LogDirectory<Env.Disk>
+  let store: LogDirectory
   /// At startup, `apus-directories` was missing or damaged.
   let lackedRoster: Bool
-  let syncer: LogDirectorySyncer<Env>
+  let syncer: LogDirectorySyncer
   let health = LogDirectoryHealth()
   let reserve = DiskReserve()
   let changed: ChangedPartitions = ChangedPartitions()
@@ -25,7 +25,7 @@ final class ServedDirectory<Env: Environment>: Sendable {
   private let hasUnsyncedRename = Mutex(false)
   private let registered: Mutex<DirectoryGeneration>
 
-  init(_ store: LogDirectory<Env.Disk>, index: Int, holdsPartitions: Bool, roster: DirectoryRoster?, environment: Env) {
+  init(_ store: LogDirectory, index: Int, holdsPartitions: Bool, roster: DirectoryRoster?, environment: any Environment) {
     self.registered = Mutex(DirectoryGeneration(roster?.registeredID ?? store.metaProperties.directoryID, roster?.generation ?? 0))
     self.lackedRoster = roster?.isDamaged ?? true
     (self.store, self.index, self.holdsPartitions) = (store, index, holdsPartitions)
@@ -54,7 +54,7 @@ final class ServedDirectory<Env: Environment>: Sendable {
 }
 
 /// The broker's log directories, and which partition lies in which of them.
-final class ServedDirectories<Env: Environment>: Sendable {
+final class ServedDirectories: Sendable {
   /// The index of each partition's directory, and how many partitions each directory has.
   private struct Homes: Sendable {
     private var places: [TopicPartition: Int] = [:]
@@ -73,21 +73,21 @@ final class ServedDirectories<Env: Environment>: Sendable {
   }
 
   /// Those that could be opened. The first has the metadata log.
-  let all: [ServedDirectory<Env>]
+  let all: [ServedDirectory]
   /// Those of `log.dirs`; never empty.
-  let forPartitions: [ServedDirectory<Env>]
+  let forPartitions: [ServedDirectory]
   /// The paths of the others. What lies in them is out of service.
   let missing: [String]
   private let homes: Mutex<Homes>
   private let formerDirectories: Mutex<[DirectoryRoster.Entry]>
 
-  init(_ all: [ServedDirectory<Env>], missing: [String], former: [DirectoryRoster.Entry]) {
+  init(_ all: [ServedDirectory], missing: [String], former: [DirectoryRoster.Entry]) {
     self.formerDirectories = Mutex(former)
     self.homes = Mutex(Homes(directoryCount: all.count))
     (self.all, self.forPartitions, self.missing) = (all, all.filter { $0.holdsPartitions }, missing)
   }
 
-  var metadata: ServedDirectory<Env> { self.all[0] }
+  var metadata: ServedDirectory { self.all[0] }
   var ids: [KafkaUUID] { self.forPartitions.map { $0.id } }
   var generations: [DirectoryGeneration] { self.forPartitions.map { $0.generation } }
 
@@ -96,7 +96,7 @@ final class ServedDirectories<Env: Environment>: Sendable {
   /// Those of `former` that did not merely fail to open.
   var replaced: [DirectoryRoster.Entry] { self.former.filter { !self.missing.contains($0.path) } }
 
-  func noteOldCopy(_ directory: ServedDirectory<Env>, newID: KafkaUUID) {
+  func noteOldCopy(_ directory: ServedDirectory, newID: KafkaUUID) {
     var entry = DirectoryRoster.Entry(id: directory.id, path: directory.path)
     entry.lackedRoster = directory.lackedRoster
     self.formerDirectories.withLock { $0.append(entry) }
@@ -113,18 +113,18 @@ final class ServedDirectories<Env: Environment>: Sendable {
   /// The broker epoch since which all of them have whatever counted, however the broker stopped; `unknown` if that is not sure.
   var syncedEpoch: BrokerEpoch { self.common(\.syncedBrokerEpoch, of: self.all) }
 
-  private func common(_ epoch: KeyPath<LogDirectory<Env.Disk>, BrokerEpoch?>, of directories: [ServedDirectory<Env>]) -> BrokerEpoch {
+  private func common(_ epoch: KeyPath<LogDirectory, BrokerEpoch?>, of directories: [ServedDirectory]) -> BrokerEpoch {
     let epochs = Set(directories.map { $0.store[keyPath: epoch] })
     return self.missing.isEmpty && epochs.count == 1 ? epochs.first.flatMap { $0 } ?? .unknown : .unknown
   }
 
-  subscript(id: KafkaUUID) -> ServedDirectory<Env>? { self.forPartitions.first { $0.id == id } }
+  subscript(id: KafkaUUID) -> ServedDirectory? { self.forPartitions.first { $0.id == id } }
 
   /// Where the partition lies. One that lies nowhere yet gets its place: that which the controller has noted for it, or the directory with
   /// the fewest partitions of those that work.
   ///
   /// An only copy avoids the path of a directory that replicas still wait for: mounting that volume would hide it.
-  func home(of partition: TopicPartition, assigned: KafkaUUID = .zero, isOnlyCopy: Bool = false) -> ServedDirectory<Env> {
+  func home(of partition: TopicPartition, assigned: KafkaUUID = .zero, isOnlyCopy: Bool = false) -> ServedDirectory {
     if self.forPartitions.count == 1 { return self.forPartitions[0] }
     return self.homes.withLock { homes in
       if let place = homes[partition] { return self.all[place] }
@@ -143,12 +143,12 @@ final class ServedDirectories<Env: Environment>: Sendable {
     return candidates.map { $0.index }.min { counts[$0] < counts[$1] } ?? candidates[0].index
   }
 
-  func settle(_ partition: TopicPartition, in directory: ServedDirectory<Env>) {
+  func settle(_ partition: TopicPartition, in directory: ServedDirectory) {
     self.homes.withLock { $0[partition] = directory.index }
   }
 
   /// A start has come upon the partition. Of several places that which the controller has noted counts, else one that could be read.
-  func found(_ partition: TopicPartition, in directory: ServedDirectory<Env>, isReadable: Bool, assigned: KafkaUUID) {
+  func found(_ partition: TopicPartition, in directory: ServedDirectory, isReadable: Bool, assigned: KafkaUUID) {
     self.homes.withLock { homes in
       if let place = homes[partition], self.all[place].id == assigned || !isReadable && directory.id != assigned { return }
       homes[partition] = directory.index

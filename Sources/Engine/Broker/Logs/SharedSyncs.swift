@@ -4,12 +4,12 @@ import Model
 import Storage
 
 /// Checkpoints or flushes many partitions of one log directory, with syncs of the file system instead of their own. All methods block.
-struct SharedSyncs<Env: Environment> {
-  private let store: LogDirectory<Env.Disk>
-  private let partitions: [Partition<Env>]
+struct SharedSyncs {
+  private let store: LogDirectory
+  private let partitions: [Partition]
 
   /// Takes those of `partitions` that are in `directory`.
-  init(_ partitions: [Partition<Env>], in directory: ServedDirectory<Env>) {
+  init(_ partitions: [Partition], in directory: ServedDirectory) {
     self.store = directory.store
     self.partitions = partitions.filter { $0.surroundings.directory === directory }
   }
@@ -19,7 +19,7 @@ struct SharedSyncs<Env: Environment> {
     var rest = self.partitions[...]
     while !rest.isEmpty, !isStopped() {
       var batch = CheckpointBatch(in: self.store)
-      var begun: [(partition: Partition<Env>, ticket: CheckpointTicket<Env.Disk>)] = []
+      var begun: [(partition: Partition, ticket: CheckpointTicket)] = []
       while begun.isEmpty || !batch.isFull, !isStopped(), let partition = rest.popFirst() {
         do throws(StorageError) {
           guard let ticket = try PartitionFlusher(partition).beginCheckpoint() else { continue }
@@ -37,7 +37,7 @@ struct SharedSyncs<Env: Environment> {
     }
   }
 
-  private static func report(_ error: StorageError, of partition: Partition<Env>) {
+  private static func report(_ error: StorageError, of partition: Partition) {
     if partition.hasFailed { return }
     partition.events.record(.backgroundWorkFailed(what: "checkpointing \(partition.topicPartition)", cause: error))
   }
@@ -46,7 +46,7 @@ struct SharedSyncs<Env: Environment> {
   func flush() {
     var rest = self.partitions[...]
     while !rest.isEmpty {
-      var begun: [(partition: Partition<Env>, ticket: FlushTicket<Env.Disk>)] = []
+      var begun: [(partition: Partition, ticket: FlushTicket)] = []
       // Most tickets hold one segment, and that of a new log also `partition.metadata`.
       while begun.isEmpty || self.store.mayAwaitFileSystemSync(fileCount: begun.count * 2), let partition = rest.popFirst() {
         let flusher = PartitionFlusher(partition)

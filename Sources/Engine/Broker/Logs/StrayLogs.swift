@@ -7,11 +7,11 @@ import Storage
 
 /// Directories with a partition's name that are not its log: another topic's, a replica's that has gone, or a
 /// twin in another log directory.
-final class StrayLogs<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let directories: ServedDirectories<Env>
+final class StrayLogs: Sendable {
+  private let node: NodeContext
+  private let directories: ServedDirectories
 
-  init(node: NodeContext<Env>, directories: ServedDirectories<Env>) {
+  init(node: NodeContext, directories: ServedDirectories) {
     self.node = node
     self.directories = directories
   }
@@ -21,7 +21,7 @@ final class StrayLogs<Env: Environment>: Sendable {
   ///
   /// `unreadable` are those of which it cannot be told: they stay as they are and out of service.
   func setStraysAside(
-    _ found: [TopicPartition], in directory: ServedDirectory<Env>, _ others: Set<TopicPartition>, _ image: MetadataImage
+    _ found: [TopicPartition], in directory: ServedDirectory, _ others: Set<TopicPartition>, _ image: MetadataImage
   ) -> (present: Set<TopicPartition>, unreadable: [TopicPartition: StorageError]) {
     var present: Set<TopicPartition> = []
     var unreadable: [TopicPartition: StorageError] = [:]
@@ -62,7 +62,7 @@ final class StrayLogs<Env: Environment>: Sendable {
 
   /// Whether the controller knows the partition to be in another log directory, and it is there.
   private func isCopy(
-    _ partition: TopicPartition, in directory: ServedDirectory<Env>, assigned: KafkaUUID, _ topicID: KafkaUUID
+    _ partition: TopicPartition, in directory: ServedDirectory, assigned: KafkaUUID, _ topicID: KafkaUUID
   ) throws(StorageError) -> Bool {
     guard let other = self.directories[assigned], other !== directory else { return false }
     return try other.store.owner(of: partition) == .topic(topicID)
@@ -70,7 +70,7 @@ final class StrayLogs<Env: Environment>: Sendable {
 
   /// Why what lies in a partition's directory is not the log of this topic's partition; nil if it is, or may become it.
   static func objection(
-    to partition: TopicPartition, in directory: ServedDirectory<Env>, of topicID: KafkaUUID
+    to partition: TopicPartition, in directory: ServedDirectory, of topicID: KafkaUUID
   ) throws(StorageError) -> String? {
     switch try directory.store.owner(of: partition) {
     case .topic(let stored): stored == topicID ? nil : "it belongs to another topic of this name, with ID \(stored)"
@@ -84,7 +84,7 @@ final class StrayLogs<Env: Environment>: Sendable {
 
   /// Throws if a replica that can be elected without catching up would start empty while a log directory is offline. Its log may have
   /// moved there before the controller learned of it, and an empty leader would make the other replicas truncate.
-  func requireNoLogInFailedDirectory(_ name: TopicPartition, _ image: PartitionImage, home: ServedDirectory<Env>) throws(StorageError) {
+  func requireNoLogInFailedDirectory(_ name: TopicPartition, _ image: PartitionImage, home: ServedDirectory) throws(StorageError) {
     let electable = image.inSyncReplicas + image.eligibleLeaderReplicas + image.lastKnownEligibleLeaderReplicas
     guard image.leaderEpoch.rawValue > 0, electable.contains(self.node.config.nodeID),
       let failed = self.directories.missing.first ?? self.directories.forPartitions.first(where: { $0.health.hasFailed })?.path
@@ -97,7 +97,7 @@ final class StrayLogs<Env: Environment>: Sendable {
 
   /// Before a log is opened or made. A twin that cannot go does no harm if the controller knows of `home`, or if it is another topic's.
   func setTwinsAside(
-    of partition: TopicPartition, _ topicID: KafkaUUID, in home: ServedDirectory<Env>, assigned: KafkaUUID
+    of partition: TopicPartition, _ topicID: KafkaUUID, in home: ServedDirectory, assigned: KafkaUUID
   ) throws(StorageError) {
     try self.setTwinsAside(of: partition, in: home) { other in
       home.id == assigned || (try? other.store.topicID(of: partition)).map { $0 != topicID } == true
@@ -107,7 +107,7 @@ final class StrayLogs<Env: Environment>: Sendable {
   /// Sets aside what has the partition's name in other log directories than `home`: a deletion, a move or a start that failed may have left
   /// it. Of two logs a start takes the one that the controller knows of, or the first, and that may be the old one by then. Blocks.
   func setTwinsAside(
-    of partition: TopicPartition, in home: ServedDirectory<Env>, mayStay: (ServedDirectory<Env>) -> Bool
+    of partition: TopicPartition, in home: ServedDirectory, mayStay: (ServedDirectory) -> Bool
   ) throws(StorageError) {
     for other in self.directories.forPartitions where other !== home && !other.health.hasFailed {
       let path = other.store.directory(of: partition)
@@ -127,7 +127,7 @@ final class StrayLogs<Env: Environment>: Sendable {
   }
 
   /// Renames a partition's directory so that nothing is written into it any more. Blocks.
-  func setAside(_ partition: TopicPartition, in directory: ServedDirectory<Env>, reason: String) throws(DiskError) {
+  func setAside(_ partition: TopicPartition, in directory: ServedDirectory, reason: String) throws(DiskError) {
     let path = directory.store.directory(of: partition)
     let aside = directory.store.path + "/" + LogFileName.strayDirectory(partition, id: self.node.environment.entropy())
     try self.node.environment.disk.rename(path, to: aside)

@@ -4,7 +4,7 @@ import Storage
 import Synchronization
 
 /// Runs the checkpoints of one write-ahead log, one at a time: when a file fills up, and soon after any commit.
-final class WriteAheadCheckpointer<Env: Environment>: Sendable {
+final class WriteAheadCheckpointer: Sendable {
   private struct State: Sendable {
     var isRunning = false
     var isTimerSet = false
@@ -16,13 +16,13 @@ final class WriteAheadCheckpointer<Env: Environment>: Sendable {
   /// Limits how long the write-ahead log keeps deleted segments open.
   private static var interval: Duration { .seconds(10) }
 
-  private let environment: Env
-  private let store: LogDirectory<Env.Disk>
+  private let environment: any Environment
+  private let store: LogDirectory
   private let lane: WorkLane
   private let health: LogDirectoryHealth
   private let state = Mutex(State())
 
-  init(environment: Env, _ store: LogDirectory<Env.Disk>, directory index: Int, health: LogDirectoryHealth) {
+  init(environment: any Environment, _ store: LogDirectory, directory index: Int, health: LogDirectoryHealth) {
     (self.environment, self.store, self.lane, self.health) = (environment, store, .writeAhead(logDirectory: index), health)
   }
 
@@ -42,7 +42,7 @@ final class WriteAheadCheckpointer<Env: Environment>: Sendable {
   }
 
   /// Does nothing while the lane is busy: the next checkpoint writes whatever is left.
-  func start(_ writeback: Writeback<Env.Disk.File>) {
+  func start(_ writeback: Writeback) {
     guard self.state.withLock({ !$0.isRunning && !exchange(&$0.isWritingBack, with: true) }) else { return }
     self.environment.submit(to: self.lane) {
       writeback.start()

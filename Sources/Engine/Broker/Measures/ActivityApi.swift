@@ -9,7 +9,7 @@ import Telemetry
 import Wire
 
 /// Answers an `ActivityQuery`, on the monitoring lane.
-final class ActivityApi<Env: Environment>: Sendable {
+final class ActivityApi: Sendable {
   private typealias Row = DescribeClusterResponse.ActivitySample
 
   private static var queuedCountMax: Int { 64 }
@@ -17,16 +17,16 @@ final class ActivityApi<Env: Environment>: Sendable {
   /// The server takes the samples.
   let history: Mutex<ActivityHistory?> = Mutex(nil)
   private let queuedCount: Atomic<Int> = Atomic(0)
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let telemetry: ClientTelemetry<Env>
-  private let coordinators: CoordinatorManager<Env>
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let telemetry: ClientTelemetry
+  private let coordinators: CoordinatorManager
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, telemetry: ClientTelemetry<Env>, coordinators: CoordinatorManager<Env>) {
+  init(node: NodeContext, cache: MetadataCache, telemetry: ClientTelemetry, coordinators: CoordinatorManager) {
     (self.node, self.cache, self.telemetry, self.coordinators) = (node, cache, telemetry, coordinators)
   }
 
-  func handle(_ query: ActivityQuery, _ context: RequestContext<Env>, _ request: DescribeClusterRequest) {
+  func handle(_ query: ActivityQuery, _ context: RequestContext, _ request: DescribeClusterRequest) {
     let resource: (type: AclResourceType, name: String)? =
       switch query {
       case .brokerHistory, .applications: (.cluster, AclResourceType.clusterName)

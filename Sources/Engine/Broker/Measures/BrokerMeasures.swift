@@ -48,7 +48,7 @@ public struct BrokerMeasures: Sendable {
 }
 
 extension BrokerMeasures.Partition {
-  init<Env: Environment>(_ partition: Partition<Env>) {
+  init(_ partition: Partition) {
     self = partition.state.withLock { state in
       let leads = state.replica.isActiveLeader
       return BrokerMeasures.Partition(

@@ -18,7 +18,7 @@ public struct TelemetryMeasures: Sendable {
 }
 
 /// GetTelemetrySubscriptions and PushTelemetry (KIP-714). Pushes are decompressed and decoded on the monitoring lane.
-final class ClientTelemetry<Env: Environment>: Sendable {
+final class ClientTelemetry: Sendable {
   private struct State: Sendable {
     var machine: TelemetryMachine
     /// From ApiVersions, by connection.
@@ -28,15 +28,15 @@ final class ClientTelemetry<Env: Environment>: Sendable {
     var subscriptions: (offset: Offset, configs: [ConfigValues], parsed: [ClientSubscription]) = (.unknown, [], [])
   }
 
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
+  private let node: NodeContext
+  private let cache: MetadataCache
   private let state: Mutex<State>
   /// Event loops never take this lock.
   private let table: Mutex<ApplicationTable>
 
   private var config: MonitoringConfig { self.node.config.monitoring }
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>) {
+  init(node: NodeContext, cache: MetadataCache) {
     (self.node, self.cache) = (node, cache)
     #if APUS_MUTANTS
       let mutant: TelemetryMutant? = node.environment.mutant.flatMap { TelemetryMutant(rawValue: $0) }
@@ -63,7 +63,7 @@ final class ClientTelemetry<Env: Environment>: Sendable {
 
   func disconnected(_ connectionID: UInt64) { if self.config.offersTelemetry { self.state.withLock { $0.software[connectionID] = nil } } }
 
-  func handleGetSubscriptions(_ context: RequestContext<Env>, _ request: GetTelemetrySubscriptionsRequest) {
+  func handleGetSubscriptions(_ context: RequestContext, _ request: GetTelemetrySubscriptionsRequest) {
     var generator: SeededGenerator = SeededGenerator(seed: self.node.environment.entropy())
     let id: KafkaUUID = request.clientInstanceId == .zero ? .random(using: &generator) : request.clientInstanceId
     let order: TelemetryOrder = self.subscribe(id, context).order
@@ -75,7 +75,7 @@ final class ClientTelemetry<Env: Environment>: Sendable {
         deltaTemporality: true, requestedMetrics: order.metrics))
   }
 
-  func handlePush(_ context: RequestContext<Env>, _ request: PushTelemetryRequest) {
+  func handlePush(_ context: RequestContext, _ request: PushTelemetryRequest) {
     let (client, order): (TelemetryClient, TelemetryOrder) = self.subscribe(request.clientInstanceId, context)
     let codec: CompressionCodec? = CompressionCodec(rawValue: Int16(request.compressionType))
     let error: ErrorCode = self.state.withLock { state in
@@ -115,7 +115,7 @@ final class ClientTelemetry<Env: Environment>: Sendable {
     }
   }
 
-  private func subscribe(_ id: KafkaUUID, _ context: RequestContext<Env>) -> (client: TelemetryClient, order: TelemetryOrder) {
+  private func subscribe(_ id: KafkaUUID, _ context: RequestContext) -> (client: TelemetryClient, order: TelemetryOrder) {
     var client: TelemetryClient = .init(id, clientID: context.clientID ?? "", host: context.client.host, port: context.client.port)
     let image: MetadataImage = self.cache.catalog.image
     let subscriptions: [ClientSubscription] = self.state.withLock { state in

@@ -13,7 +13,7 @@ import Wire
 ///
 /// Inputs come from any thread. The lease changes with the machine's state locked, so that no older one takes a newer one's place; all
 /// else happens after unlocking.
-final class BrokerLifecycleManager<Env: Environment>: Sendable {
+final class BrokerLifecycleManager: Sendable {
   /// What the membership asks of its broker.
   struct Hooks: Sendable {
     var registered: @Sendable (BrokerEpoch) -> Void
@@ -54,12 +54,12 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
     /// In the order in which the machine created them.
     var unsentHeartbeats: [BrokerLifecycleHeartbeat] = []
     var isSending = false
-    var timer: Env.Timer?
+    var timer: (any TimerHandle)?
     var armedFor: Instant?
   }
 
   let loadReports: LoadReportSlot = LoadReportSlot()
-  private let environment: Env
+  private let environment: any Environment
   private let channel: any ControllerChannel
   private let identity: Identity
   private let lease: ServingLease
@@ -69,7 +69,8 @@ final class BrokerLifecycleManager<Env: Environment>: Sendable {
   private static var registrationTimeout: Duration { .seconds(10) }
 
   init(
-    _ settings: BrokerLifecycleSettings, identity: Identity, environment: Env, channel: any ControllerChannel, lease: ServingLease
+    _ settings: BrokerLifecycleSettings, identity: Identity, environment: any Environment, channel: any ControllerChannel,
+    lease: ServingLease
   ) {
     (self.environment, self.channel, self.identity, self.lease) = (environment, channel, identity, lease)
     self.state = Mutex(State(machine: BrokerLifecycleMachine(settings)))

@@ -6,11 +6,11 @@ import Replication
 import Synchronization
 
 /// Takes a broker out of the cluster: moves its leaderships away, and relays produce requests meanwhile.
-final class ControlledShutdown<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let controller: ControllerDriver<Env>
-  private let membership: BrokerLifecycleManager<Env>
-  private let relay: ProduceRelay<Env>
+final class ControlledShutdown: Sendable {
+  private let node: NodeContext
+  private let controller: ControllerDriver
+  private let membership: BrokerLifecycleManager
+  private let relay: ProduceRelay
   private let departure = Mutex(Departure())
 
   private struct Departure: Sendable {
@@ -18,7 +18,7 @@ final class ControlledShutdown<Env: Environment>: Sendable {
     var next: (@Sendable () -> Void)?
   }
 
-  init(node: NodeContext<Env>, controller: ControllerDriver<Env>, membership: BrokerLifecycleManager<Env>, relay: ProduceRelay<Env>) {
+  init(node: NodeContext, controller: ControllerDriver, membership: BrokerLifecycleManager, relay: ProduceRelay) {
     self.node = node
     self.controller = controller
     self.membership = membership

@@ -3,13 +3,13 @@ import Model
 import Wire
 
 /// Sends this broker's requests to the active controller, and retries them across controller changes.
-final class ControllerClient<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let channel: QuorumChannel<Env>
+final class ControllerClient: Sendable {
+  private let node: NodeContext
+  private let channel: QuorumChannel
   private let metadata: MetadataSubscription
-  private let logWork: LogWorkQueue<Env>
+  private let logWork: LogWorkQueue
 
-  init(node: NodeContext<Env>, channel: QuorumChannel<Env>, metadata: MetadataSubscription, logWork: LogWorkQueue<Env>) {
+  init(node: NodeContext, channel: QuorumChannel, metadata: MetadataSubscription, logWork: LogWorkQueue) {
     self.node = node
     self.channel = channel
     self.metadata = metadata

@@ -12,14 +12,14 @@ import Wire
 /// Runs a controller's `ControllerRegistrationMachine`: takes what it says to the active controller, which may be this very process.
 ///
 /// Inputs come from any thread; what follows from them happens after unlocking.
-final class ControllerRegistrar<Env: Environment>: Sendable {
+final class ControllerRegistrar: Sendable {
   private struct State: Sendable {
     var machine = ControllerRegistrationMachine()
-    var timer: Env.Timer?
+    var timer: (any TimerHandle)?
     var armedFor: Instant?
   }
 
-  private let environment: Env
+  private let environment: any Environment
   private let channel: any ControllerChannel
   private let registration: ControllerRegistration
   private let event: @Sendable (ControllerRegistrationEvent) -> Void
@@ -28,7 +28,7 @@ final class ControllerRegistrar<Env: Environment>: Sendable {
   private static var timeout: Duration { .seconds(10) }
 
   init(
-    _ registration: ControllerRegistration, environment: Env, channel: any ControllerChannel,
+    _ registration: ControllerRegistration, environment: any Environment, channel: any ControllerChannel,
     event: @escaping @Sendable (ControllerRegistrationEvent) -> Void
   ) {
     (self.registration, self.environment, self.channel, self.event) = (registration, environment, channel, event)

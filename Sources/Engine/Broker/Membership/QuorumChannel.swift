@@ -9,37 +9,37 @@ import Wire
 
 /// Requests of this broker to whoever leads the quorum: to this very process without a socket, to another over a connection for each kind
 /// of request, so that heartbeats wait for nothing.
-final class QuorumChannel<Env: Environment>: ControllerChannel {
+final class QuorumChannel: ControllerChannel {
   /// Answers leave in the order of requests: what may take long must not stand before what must not.
   private enum Line: Hashable, CaseIterable { case heartbeats, changes, forwards }
   private struct State: Sendable {
     /// The last that was known, and its epoch.
     var leader = QuorumLeader(node: nil, epoch: .unknown)
-    var peers: [Line: Peer<Env>] = [:]
+    var peers: [Line: Peer] = [:]
     var isClosed = false
     /// In an order that is the same in every process, as they are closed in it.
-    var orderedPeers: [Peer<Env>] { Line.allCases.compactMap { self.peers[$0] } }
+    var orderedPeers: [Peer] { Line.allCases.compactMap { self.peers[$0] } }
   }
 
   private let node: NodeID
-  private let environment: Env
+  private let environment: any Environment
   /// Where the controller of that id is reached, as the quorum knows it.
   private let address: @Sendable (NodeID) -> NodeAddress?
   /// Serves a request of this process to itself.
-  private let serve: @Sendable (ByteBuffer, Reply<Env.Disk.File>) -> Void
+  private let serve: @Sendable (ByteBuffer, Reply) -> Void
   private let state = Mutex(State())
   private let requestCount = Atomic<UInt64>(0)
 
   init(
-    node: NodeID, environment: Env, address: @escaping @Sendable (NodeID) -> NodeAddress?,
-    serve: @escaping @Sendable (ByteBuffer, Reply<Env.Disk.File>) -> Void
+    node: NodeID, environment: any Environment, address: @escaping @Sendable (NodeID) -> NodeAddress?,
+    serve: @escaping @Sendable (ByteBuffer, Reply) -> Void
   ) {
     (self.node, self.environment, self.address, self.serve) = (node, environment, address, serve)
   }
 
   /// - Returns: another node that led until now and leads no more, as far as this one knows.
   func leaderChanged(_ leader: QuorumLeader) -> NodeID? {
-    let (old, former) = self.state.withLock { state -> ([Peer<Env>], NodeID?) in
+    let (old, former) = self.state.withLock { state -> ([Peer], NodeID?) in
       let known = state.leader.node == self.node ? nil : state.leader.node
       // Nobody known is no reason to give up a connection that works.
       guard let node = leader.node else { return ([], known) }
@@ -70,7 +70,7 @@ final class QuorumChannel<Env: Environment>: ControllerChannel {
 
   private enum Way: Sendable {
     case here
-    case there(Peer<Env>)
+    case there(Peer)
     case none(PeerError)
   }
 
@@ -81,7 +81,7 @@ final class QuorumChannel<Env: Environment>: ControllerChannel {
     guard let address = self.address(leader) else {
       return .none(.disconnected(.unreachable(reason: "no known endpoint for controller \(leader)")))
     }
-    let (way, old) = self.state.withLock { state -> (Way, Peer<Env>?) in
+    let (way, old) = self.state.withLock { state -> (Way, Peer?) in
       if state.isClosed || state.leader.node != leader { return (.none(.disconnected(.closedHere)), nil) }
       // A voter may say that it is reached elsewhere now (UpdateRaftVoter).
       let known = state.peers[line]
@@ -109,9 +109,9 @@ final class QuorumChannel<Env: Environment>: ControllerChannel {
     case .none(let error): complete(.failure(error))
     case .there(let peer) where line == .forwards:
       // A peer's timeout ends its connection, and what other clients wait for there would be sent, and done, again.
-      let once = DelayedOperation<Env, Result<Request.Response, PeerError>>(timeoutResult: .failure(.timedOut), complete)
+      let once = DelayedOperation<Result<Request.Response, PeerError>>(timeoutResult: .failure(.timedOut), complete)
       once.expire(after: timeout, timerOf: self.environment)
-      peer.call(request, timeout: max(timeout, ForwardingManager<Env>.forwardTimeout)) { once.complete($0) }
+      peer.call(request, timeout: max(timeout, ForwardingManager.forwardTimeout)) { once.complete($0) }
     // Connecting takes two more round trips. Without time for them, no heartbeat would ever get through a slow link.
     case .there(let peer) where line == .heartbeats && !peer.isConnected: peer.call(request, timeout: timeout * 2, complete)
     case .there(let peer): peer.call(request, timeout: timeout, complete)
@@ -125,9 +125,9 @@ final class QuorumChannel<Env: Environment>: ControllerChannel {
     let version = Request.supportedVersions.upperBound
     var frame = Frame.request(request, version: version, correlationId: 0, clientId: "broker-\(self.node)").buffer
     frame.moveReaderIndex(forwardBy: Frame.prefixByteCount)
-    let once = DelayedOperation<Env, Result<Request.Response, PeerError>>(timeoutResult: .failure(.timedOut), complete)
+    let once = DelayedOperation<Result<Request.Response, PeerError>>(timeoutResult: .failure(.timedOut), complete)
     once.expire(after: timeout, timerOf: self.environment)
-    let sink = CapturedReply<Env.Disk.File> { outcome in
+    let sink = CapturedReply { outcome in
       switch outcome {
       case .frame(let bytes):
         do throws(WireError) {

@@ -6,9 +6,9 @@ import Wire
 
 /// A request to the active controller that is sent again until one decides it, or its time is over. An attempt whose response is lost
 /// may have taken effect, so the request must be idempotent or carry an ID (`Deduplicated`).
-final class RepeatedCall<Env: Environment, Request: ApiRequest>: Sendable {
+final class RepeatedCall<Request: ApiRequest>: Sendable {
   private let channel: any ControllerChannel
-  private let environment: Env
+  private let environment: any Environment
   private let request: Request
   private let deadline: Instant
   private let isUndecided: @Sendable (Request.Response) -> Bool
@@ -18,7 +18,7 @@ final class RepeatedCall<Env: Environment, Request: ApiRequest>: Sendable {
   ///   - isUndecided: the answer says that its author is not the controller.
   ///   - answer: called once, with REQUEST_TIMED_OUT where nobody decided.
   init(
-    _ request: Request, timeout: Duration, channel: any ControllerChannel, environment: Env,
+    _ request: Request, timeout: Duration, channel: any ControllerChannel, environment: any Environment,
     isUndecided: @escaping @Sendable (Request.Response) -> Bool,
     answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
   ) {

@@ -3,21 +3,21 @@ import Metadata
 import Model
 
 /// Passes each committed metadata change to a broker's subsystems, in a fixed order.
-final class BrokerMetadataPublisher<Env: Environment>: Sendable {
+final class BrokerMetadataPublisher: Sendable {
   private typealias Publisher = @Sendable (MetadataUpdate) -> Void
 
   private let nodeID: NodeID
-  private let cache: MetadataCache<Env>
-  private let replicas: ReplicaManager<Env>
+  private let cache: MetadataCache
+  private let replicas: ReplicaManager
   /// These run first, under the change lock of `replicas`.
   private let lockedPublishers: [Publisher]
   /// These may complete requests, so they run without the lock.
   private let unlockedPublishers: [Publisher]
 
   init(
-    nodeID: NodeID, cache: MetadataCache<Env>, logs: LogManager<Env>, replicas: ReplicaManager<Env>, replicator: Replicator<Env>,
-    coordinators: CoordinatorManager<Env>, doubts: LeaderDoubts<Env>, relay: ProduceRelay<Env>, prompts: ClientPrompts<Env>?,
-    shares: SharePartitions<Env>, tiering: TieredStorage<Env>, mirrors: MirrorManager<Env>
+    nodeID: NodeID, cache: MetadataCache, logs: LogManager, replicas: ReplicaManager, replicator: Replicator,
+    coordinators: CoordinatorManager, doubts: LeaderDoubts, relay: ProduceRelay, prompts: ClientPrompts?,
+    shares: SharePartitions, tiering: TieredStorage, mirrors: MirrorManager
   ) {
     (self.nodeID, self.cache, self.replicas) = (nodeID, cache, replicas)
     self.lockedPublishers = [

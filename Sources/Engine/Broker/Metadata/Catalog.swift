@@ -7,12 +7,12 @@ import Model
 
 /// One state of the metadata as this broker serves it: the image, and the partitions that are here. Immutable and published by reference;
 /// the next one shares all that did not change.
-final class Catalog<Env: Environment>: Sendable {
+final class Catalog: Sendable {
   let image: MetadataImage
-  private let topicsByName: TreeDictionary<String, HostedTopic<Env>>
-  private let topicsByID: TreeDictionary<KafkaUUID, HostedTopic<Env>>
+  private let topicsByName: TreeDictionary<String, HostedTopic>
+  private let topicsByID: TreeDictionary<KafkaUUID, HostedTopic>
   /// Those with a partition that could not be opened, by name: none, mostly.
-  private let offlineTopics: TreeDictionary<String, HostedTopic<Env>>
+  private let offlineTopics: TreeDictionary<String, HostedTopic>
   let lingering: LingeringBrokers
 
   init(image: MetadataImage) {
@@ -24,8 +24,8 @@ final class Catalog<Env: Environment>: Sendable {
   }
 
   private init(
-    image: MetadataImage, topicsByName: TreeDictionary<String, HostedTopic<Env>>, topicsByID: TreeDictionary<KafkaUUID, HostedTopic<Env>>,
-    offlineTopics: TreeDictionary<String, HostedTopic<Env>>, lingering: LingeringBrokers
+    image: MetadataImage, topicsByName: TreeDictionary<String, HostedTopic>, topicsByID: TreeDictionary<KafkaUUID, HostedTopic>,
+    offlineTopics: TreeDictionary<String, HostedTopic>, lingering: LingeringBrokers
   ) {
     (self.image, self.topicsByName, self.topicsByID, self.offlineTopics) = (image, topicsByName, topicsByID, offlineTopics)
     self.lingering = lingering
@@ -33,8 +33,8 @@ final class Catalog<Env: Environment>: Sendable {
 
   /// The next state. `lingering`: nil if no broker changed.
   func updated(
-    image: MetadataImage, removing removed: [TopicImage], adding topics: [HostedTopic<Env>], lingering: LingeringBrokers? = nil
-  ) -> Catalog<Env> {
+    image: MetadataImage, removing removed: [TopicImage], adding topics: [HostedTopic], lingering: LingeringBrokers? = nil
+  ) -> Catalog {
     var (byName, byID, offline) = (self.topicsByName, self.topicsByID, self.offlineTopics)
     for topic in removed {
       if byName[topic.name]?.id == topic.id { (byName[topic.name], offline[topic.name]) = (nil, nil) }
@@ -51,7 +51,7 @@ final class Catalog<Env: Environment>: Sendable {
 
   // MARK: Lookups
 
-  func topic(_ reference: TopicReference) -> HostedTopic<Env>? {
+  func topic(_ reference: TopicReference) -> HostedTopic? {
     switch reference {
     case .name(let name): self.topicsByName[name]
     case .id(let id): self.topicsByID[id]
@@ -59,7 +59,7 @@ final class Catalog<Env: Environment>: Sendable {
   }
 
   /// The partition, or the code with which a request about it is refused.
-  func partition(_ reference: TopicReference, _ id: PartitionID) -> Result<Partition<Env>, ErrorCode.Refusal> {
+  func partition(_ reference: TopicReference, _ id: PartitionID) -> Result<Partition, ErrorCode.Refusal> {
     guard let topic = self.topic(reference) else { return .failure(.init(code: Self.unknownTopicCode(reference))) }
     return topic.partition(id)
   }
@@ -72,7 +72,7 @@ final class Catalog<Env: Environment>: Sendable {
   }
 
   /// Every partition here, in the order of topic names and partition ids.
-  var hostedPartitions: [Partition<Env>] {
+  var hostedPartitions: [Partition] {
     self.topicsByName.ordered { $0.key < $1.key }.flatMap { $0.value.hostedPartitions }
   }
 
@@ -83,7 +83,7 @@ final class Catalog<Env: Environment>: Sendable {
   }
 
   /// The topics with a partition that is offline here, in the order of their names.
-  var topicsWithOfflinePartitions: [HostedTopic<Env>] { self.offlineTopics.ordered { $0.key < $1.key }.map { $0.value } }
+  var topicsWithOfflinePartitions: [HostedTopic] { self.offlineTopics.ordered { $0.key < $1.key }.map { $0.value } }
 
   /// A partition that belongs here could not be opened, so that nobody knows what its files hold.
   var hasOfflinePartitions: Bool { !self.offlineTopics.isEmpty }

@@ -9,9 +9,9 @@ import Replication
 
 /// A topic as this broker serves it: its partitions in a dense array, and its configuration ready for use. Immutable; a change makes a
 /// new one that shares the partitions.
-final class HostedTopic<Env: Environment>: Sendable {
+final class HostedTopic: Sendable {
   enum Slot: Sendable {
-    case hosted(Partition<Env>)
+    case hosted(Partition)
     /// Its replicas are on other brokers.
     case elsewhere
     /// It belongs here, and its log waits in the `LogWorkQueue`.
@@ -49,7 +49,7 @@ final class HostedTopic<Env: Environment>: Sendable {
     self.compression = config.storedCompression
   }
 
-  func partition(_ id: PartitionID) -> Result<Partition<Env>, ErrorCode.Refusal> {
+  func partition(_ id: PartitionID) -> Result<Partition, ErrorCode.Refusal> {
     guard id.rawValue >= 0, Int(id.rawValue) < self.slots.count else { return .failure(.init(code: .unknownTopicOrPartition)) }
     switch self.slots[Int(id.rawValue)] {
     case .hosted(let partition): return .success(partition)
@@ -61,7 +61,7 @@ final class HostedTopic<Env: Environment>: Sendable {
   var hasOffline: Bool { self.offlineCount > 0 }
 
   /// The topic with another partition in this place.
-  func replacing(_ id: PartitionID, with slot: Slot) -> HostedTopic<Env> {
+  func replacing(_ id: PartitionID, with slot: Slot) -> HostedTopic {
     var slots = self.slots
     slots[Int(id.rawValue)] = slot
     return HostedTopic(name: self.name, id: self.id, slots: slots, config: self.config)
@@ -76,7 +76,7 @@ final class HostedTopic<Env: Environment>: Sendable {
     self.slots.indices.compactMap { if case .held(let replica) = self.slots[$0] { (PartitionID(Int32($0)), replica) } else { nil } }
   }
 
-  var hostedPartitions: [Partition<Env>] {
+  var hostedPartitions: [Partition] {
     self.slots.compactMap { if case .hosted(let partition) = $0 { partition } else { nil } }
   }
 }

@@ -6,7 +6,7 @@ import Replication
 import Synchronization
 
 /// Answers to Metadata that wait because they would name a leader that may just have died (`BrokerDoubts`).
-final class LeaderDoubts<Env: Environment>: Sendable {
+final class LeaderDoubts: Sendable {
   /// For so long after its connection ended an answer that would name a broker waits. No longer, since other answers of the same
   /// connection wait behind it: from then on its partitions have no leader as far as clients are told, so that they ask again.
   private static var waitMax: Duration { .milliseconds(400) }
@@ -25,16 +25,16 @@ final class LeaderDoubts<Env: Environment>: Sendable {
     let leaders: [NodeID]
     /// The topics that it describes; nil for all.
     let topics: [KafkaUUID]?
-    let operation: DelayedOperation<Env, Void>
+    let operation: DelayedOperation<Void>
   }
 
-  private let environment: Env
-  private let deadlines: DeadlineQueue<Env>
+  private let environment: any Environment
+  private let deadlines: DeadlineQueue
   private let state: Mutex<State>
   private let isEmpty = Atomic(true)
 
   /// - Parameter session: how long the controller bears a silent broker.
-  init(environment: Env, deadlines: DeadlineQueue<Env>, session: Duration) {
+  init(environment: any Environment, deadlines: DeadlineQueue, session: Duration) {
     self.environment = environment
     self.deadlines = deadlines
     self.state = Mutex(State(doubts: BrokerDoubts(doubtMax: min(session * 2, Self.doubtMax))))

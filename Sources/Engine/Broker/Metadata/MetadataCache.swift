@@ -4,17 +4,17 @@ import Model
 import Replication
 
 /// The committed metadata as this node serves it, with the partitions that it hosts.
-final class MetadataCache<Env: Environment>: Sendable {
-  private let published: Published<Catalog<Env>>
+final class MetadataCache: Sendable {
+  private let published: Published<Catalog>
 
   init(image: MetadataImage, loops: EventLoops) {
     self.published = Published(Catalog(image: image), loops: loops)
   }
 
   /// The metadata as it is now. Take it once per request, so that a request sees one state.
-  var catalog: Catalog<Env> { self.published.value }
+  var catalog: Catalog { self.published.value }
 
-  func publish(_ catalog: Catalog<Env>) { self.published.publish(catalog) }
+  func publish(_ catalog: Catalog) { self.published.publish(catalog) }
 
   /// What the partition itself has heard or what the catalog says, whichever is newer: the catalog of a change is published when all
   /// partitions have heard of it. Nil if nobody is known to lead.

@@ -8,15 +8,15 @@ import Peers
 import Wire
 
 /// AlterMirror on the controller.
-final class AlterMirrorApi<Env: Environment>: Sendable {
+final class AlterMirrorApi: Sendable {
   private typealias Reply = @Sendable (Result<[ApiError?], ApiError>) -> Void
 
-  private let node: NodeContext<Env>
-  private let decisions: ControllerDecisions<Env>
+  private let node: NodeContext
+  private let decisions: ControllerDecisions
 
-  init(node: NodeContext<Env>, decisions: ControllerDecisions<Env>) { (self.node, self.decisions) = (node, decisions) }
+  init(node: NodeContext, decisions: ControllerDecisions) { (self.node, self.decisions) = (node, decisions) }
 
-  func handle(_ context: RequestContext<Env>, _ request: AlterMirrorRequest) {
+  func handle(_ context: RequestContext, _ request: AlterMirrorRequest) {
     let reply: Reply = { result in
       do throws(ApiError) {
         context.respond(AlterMirrorResponse(topicErrors: try result.get().map { $0.map { $0.message ?? "\($0.code)" } ?? "" }))
@@ -25,7 +25,7 @@ final class AlterMirrorApi<Env: Environment>: Sendable {
     do { try self.decide(context, request, reply) } catch { reply(.failure(error)) }
   }
 
-  private func decide(_ context: RequestContext<Env>, _ request: AlterMirrorRequest, _ reply: @escaping Reply) throws(ApiError) {
+  private func decide(_ context: RequestContext, _ request: AlterMirrorRequest, _ reply: @escaping Reply) throws(ApiError) {
     let operation: MirrorOperation? = MirrorOperation(rawValue: request.operation)
     let needed: AclOperation = operation?.isFromBroker == true ? .clusterAction : .alter
     guard context.allows(needed, .cluster, AclResourceType.clusterName) else { throw .denied(needed, .cluster) }
@@ -62,7 +62,7 @@ final class AlterMirrorApi<Env: Environment>: Sendable {
   }
 
   /// Each topic is a decision of its own, so that no number of them is too large for one batch.
-  private func follow(_ context: RequestContext<Env>, _ request: AlterMirrorRequest, _ reply: @escaping Reply) {
+  private func follow(_ context: RequestContext, _ request: AlterMirrorRequest, _ reply: @escaping Reply) {
     let errors: ResponseCollector<ApiError?> = ResponseCollector(count: request.topics.count) { errors in
       reply(errors.contains { $0?.code == .notController } ? .failure(ApiError(.notController)) : .success(errors))
     }

@@ -13,7 +13,7 @@ import Wire
 ///
 /// It reads the source's offsets, then the source's metadata, and then the ends of the copies. In this order, an offset for a
 /// recreated topic or beyond a copy is noticed.
-struct GroupFollower<Env: Environment>: Sendable {
+struct GroupFollower: Sendable {
   struct Outcome: Sendable {
     /// As the source had them.
     var groups: [OffsetPlan.Group] = []
@@ -29,8 +29,8 @@ struct GroupFollower<Env: Environment>: Sendable {
 
   let link: MirrorLink
   let settings: MirrorSettings
-  let source: MirrorSource<Env>
-  let context: MirrorContext<Env>
+  let source: MirrorSource
+  let context: MirrorContext
   let previous: [OffsetPlan.Group]
   /// This broker's DescribeMirrors response.
   let describe: @Sendable () -> DescribeMirrorsResponse
@@ -87,7 +87,7 @@ struct GroupFollower<Env: Environment>: Sendable {
   }
 
   /// If a transaction has pending offsets, it asks again for the last committed ones.
-  private func fetch(_ group: Listed, pending: Set<String>, _ reply: @escaping MirrorSource<Env>.Reply<OffsetPlan.Group>) {
+  private func fetch(_ group: Listed, pending: Set<String>, _ reply: @escaping MirrorSource.Reply<OffsetPlan.Group>) {
     let request: OffsetFetchRequest = OffsetFetchRequest(groupId: group.name, topics: nil, requireStable: pending.isEmpty)
     self.source.call(request, to: group.coordinator, notAbove: 7) { result in
       let response: OffsetFetchResponse
@@ -113,7 +113,7 @@ struct GroupFollower<Env: Environment>: Sendable {
   private func findEnds(_ outcome: Outcome, _ done: @escaping Done) {
     self.source.describe { result in
       let (image, cluster): (MetadataImage, SourceCluster?) = (self.context.image, try? result.get().cluster)
-      let peers: [Peer<Env>] = image.brokers.filter { !$0.isFenced && $0.nodeID != self.context.node.config.nodeID }
+      let peers: [Peer] = image.brokers.filter { !$0.isFenced && $0.nodeID != self.context.node.config.nodeID }
         .compactMap { self.context.peers.peer(to: $0.nodeID, image) }
       let others: ResponseCollector<DescribeMirrorsResponse?> = ResponseCollector(count: peers.count) { responses in
         let status: MirrorStatus? = MirrorStatus.all([self.describe()] + responses.compactMap { $0 }).first {

@@ -10,21 +10,21 @@ import Synchronization
 import Wire
 
 /// DescribeMirrors, VerifyMirror, and a broker's part of AlterMirror.
-final class MirrorApis<Env: Environment>: Sendable {
+final class MirrorApis: Sendable {
   private static var verifiedByteCount: Int { 4 << 20 }
 
-  let manager: MirrorManager<Env>
-  private let forwarding: ForwardingManager<Env>
+  let manager: MirrorManager
+  private let forwarding: ForwardingManager
   private let openCount: Atomic<Int> = Atomic(0)
 
-  init(manager: MirrorManager<Env>, forwarding: ForwardingManager<Env>) { (self.manager, self.forwarding) = (manager, forwarding) }
+  init(manager: MirrorManager, forwarding: ForwardingManager) { (self.manager, self.forwarding) = (manager, forwarding) }
 
-  private var mirrors: MirrorContext<Env> { self.manager.context }
+  private var mirrors: MirrorContext { self.manager.context }
 
   /// Runs `body` on a lane. It replies once, or throws.
   @_semantics("optimize.sil.specialize.generic.never") @inline(never)
   private func serve<Request: ApiRequest>(
-    _ context: RequestContext<Env>, _ request: Request, limit: Int,
+    _ context: RequestContext, _ request: Request, limit: Int,
     _ body: @escaping @Sendable (@escaping @Sendable (Result<Request.Response, ApiError>) -> Void) throws(ApiError) -> Void
   ) {
     @Sendable func reply(_ result: Result<Request.Response, ApiError>) {
@@ -39,7 +39,7 @@ final class MirrorApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleDescribe(_ context: RequestContext<Env>, _ request: DescribeMirrorsRequest) {
+  func handleDescribe(_ context: RequestContext, _ request: DescribeMirrorsRequest) {
     self.serve(context, request, limit: 256) { reply in
       if let link = try? self.mirrors.image.mirrors.link(named: request.refresh) { self.manager.task(link.id)?.hurry() }
       reply(.success(self.manager.describe()))
@@ -49,14 +49,14 @@ final class MirrorApis<Env: Environment>: Sendable {
   // MARK: - Connecting
 
   /// Tries a new address or new credentials before the controller stores them. Returns false, without responding, for other requests.
-  func intercept(_ context: RequestContext<Env>, _ request: AlterMirrorRequest) -> Bool {
+  func intercept(_ context: RequestContext, _ request: AlterMirrorRequest) -> Bool {
     let operation: MirrorOperation? = MirrorOperation(rawValue: request.operation)
     let connects: Bool = request.credentials != nil || request.configs.contains { $0.name == MirrorSettings.Key.source.rawValue }
     guard operation == .create || operation == .alter, connects, context.hasClusterPermission(.alter) else { return false }
     self.serve(context, request, limit: 16) { reply throws(ApiError) in
       let link: MirrorLink = try request.linkChange(operation == .create ? .create : .alter).result(in: self.mirrors.image)
       let settings: MirrorSettings = try MirrorSettings(link.configs)
-      let source: MirrorSource<Env> = MirrorSource(link, settings, node: self.mirrors.node)
+      let source: MirrorSource = MirrorSource(link, settings, node: self.mirrors.node)
       source.describe(attempts: min(settings.source.count, 4)) { result in
         source.close()
         var checked: AlterMirrorRequest = request
@@ -85,7 +85,7 @@ final class MirrorApis<Env: Environment>: Sendable {
 
   // MARK: - Verifying
 
-  func handleVerify(_ context: RequestContext<Env>, _ request: VerifyMirrorRequest) {
+  func handleVerify(_ context: RequestContext, _ request: VerifyMirrorRequest) {
     self.serve(context, request, limit: 16) { reply throws(ApiError) in
       let key: TopicIDPartition = TopicIDPartition(request.topicId, PartitionID(request.partitionIndex))
       guard let topic = self.mirrors.image.mirrors[key.topicID], request.startOffset < request.endOffset else {
@@ -116,12 +116,12 @@ final class MirrorApis<Env: Environment>: Sendable {
 
   /// Makes no progress while one side waits for its object store.
   private func compare(
-    _ partition: Partition<Env>, _ response: FetchResponse, _ request: VerifyMirrorRequest, _ mask: ProducerIDMask
+    _ partition: Partition, _ response: FetchResponse, _ request: VerifyMirrorRequest, _ mask: ProducerIDMask
   ) throws(MirrorFault) -> VerifyMirrorResponse {
     let data: FetchResponse.PartitionData? = response.responses.first?.partitions.first
     if let code = data?.errorCode, code != .none { throw MirrorFault(code) }
     let (topic, start): (TopicReference, Offset) = (.id(request.topicId), Offset(request.startOffset))
-    let read: FetchRead<Env.Disk.File> = PartitionReader(partition).read(
+    let read: FetchRead = PartitionReader(partition).read(
       FetchInterest(topic: topic, partition: partition.key.partition, fetchOffset: start, maxByteCount: Self.verifiedByteCount),
       for: FetchingConsumer(), maxBytes: Self.verifiedByteCount, takesOversizedBatch: true, isPatient: true)
     if read.error != .none { throw MirrorFault(.localUnavailable, "cannot read the copy: \(read.error)") }

@@ -4,17 +4,17 @@ import Model
 import Wire
 
 /// What the mirrors of a broker use of it.
-struct MirrorContext<Env: Environment>: Sendable {
-  let node: NodeContext<Env>
-  let cache: MetadataCache<Env>
-  let controller: ControllerClient<Env>
-  let groups: GroupCoordinators<Env>
-  let topicCreator: TopicCreator<Env>
-  let peers: BrokerPeers<Env>
+struct MirrorContext: Sendable {
+  let node: NodeContext
+  let cache: MetadataCache
+  let controller: ControllerClient
+  let groups: GroupCoordinators
+  let topicCreator: TopicCreator
+  let peers: BrokerPeers
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, controller: ControllerClient<Env>, groups: GroupCoordinators<Env>,
-    topicCreator: TopicCreator<Env>
+    node: NodeContext, cache: MetadataCache, controller: ControllerClient, groups: GroupCoordinators,
+    topicCreator: TopicCreator
   ) {
     (self.node, self.cache, self.controller, self.groups, self.topicCreator) = (node, cache, controller, groups, topicCreator)
     self.peers = BrokerPeers("mirrors", config: node.config, environment: node.environment)
@@ -22,7 +22,7 @@ struct MirrorContext<Env: Environment>: Sendable {
 
   var image: MetadataImage { self.cache.catalog.image }
 
-  func partition(_ key: TopicIDPartition) -> Partition<Env>? { try? self.cache.catalog.partition(.id(key.topicID), key.partition).get() }
+  func partition(_ key: TopicIDPartition) -> Partition? { try? self.cache.catalog.partition(.id(key.topicID), key.partition).get() }
 
   /// `done` gets the errors, on any thread.
   func askController(_ request: AlterMirrorRequest, _ done: @escaping @Sendable ([String]) -> Void) {

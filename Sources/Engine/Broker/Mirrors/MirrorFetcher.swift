@@ -10,7 +10,7 @@ import Synchronization
 import Wire
 
 /// Runs one `MirrorMachine`, on its source's lane.
-final class MirrorFetcher<Env: Environment>: Sendable {
+final class MirrorFetcher: Sendable {
   private struct State: Sendable {
     var machine: MirrorMachine
     var timerDeadline: Instant = .distantFuture
@@ -21,12 +21,12 @@ final class MirrorFetcher<Env: Environment>: Sendable {
   }
 
   private let name: String
-  private let source: MirrorSource<Env>
-  private let context: MirrorContext<Env>
+  private let source: MirrorSource
+  private let context: MirrorContext
   private let state: Mutex<State>
   private let chunk: Mutex<ByteBuffer> = Mutex(ByteBuffer())
 
-  init(name: String, source: MirrorSource<Env>, context: MirrorContext<Env>) {
+  init(name: String, source: MirrorSource, context: MirrorContext) {
     (self.name, self.source, self.context) = (name, source, context)
     self.state = Mutex(State(machine: MirrorMachine(mutant: source.mutant)))
     source.onDisconnect { self.handle(.disconnected($0, $1)) }
@@ -34,7 +34,7 @@ final class MirrorFetcher<Env: Environment>: Sendable {
 
   /// From any thread.
   var machine: MirrorMachine { self.state.withLock { $0.machine } }
-  private var environment: Env { self.context.node.environment }
+  private var environment: any Environment { self.context.node.environment }
 
   func handle(_ input: MirrorMachine.Input, fetched: [TopicIDPartition: FetchResponse.PartitionData] = [:]) {
     if self.source.isClosed { return }
@@ -78,20 +78,20 @@ final class MirrorFetcher<Env: Environment>: Sendable {
 
   // MARK: - This cluster
 
-  private func log(_ assignment: CopyAssignment) throws(MirrorFault) -> MirrorLogWriter<Env> {
+  private func log(_ assignment: CopyAssignment) throws(MirrorFault) -> MirrorLogWriter {
     guard let partition = self.context.partition(assignment.key) else { throw MirrorFault(.localUnavailable, "the log here is not open") }
     return MirrorLogWriter(partition, epoch: assignment.leaderEpoch)
   }
 
   private func append(
     _ data: FetchResponse.PartitionData?, to assignment: CopyAssignment, _ offsets: Range<Offset>,
-    _ done: @escaping MirrorSource<Env>.Reply<Offset>
+    _ done: @escaping MirrorSource.Reply<Offset>
   ) {
     do throws(MirrorFault) {
-      let log: MirrorLogWriter<Env> = try self.log(assignment)
+      let log: MirrorLogWriter = try self.log(assignment)
       var batches: BatchTranslator = .init(
         SourceMessages.records(data), offsets: offsets, epoch: assignment.leaderEpoch, mask: self.source.mask)
-      var end: Partition<Env>.WrittenEnd?
+      var end: Partition.WrittenEnd?
       try self.chunk.withLock { chunk throws(MirrorFault) in
         while let start = try batches.next(into: &chunk) {
           end = try log.append(chunk, at: start, sourceEnd: Offset(data?.highWatermark ?? 0))

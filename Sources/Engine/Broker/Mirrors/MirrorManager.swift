@@ -10,15 +10,15 @@ import Synchronization
 import Wire
 
 /// Keeps a `MirrorTask` for each mirror in the metadata, and reports their progress.
-final class MirrorManager<Env: Environment>: Sendable {
-  let context: MirrorContext<Env>
+final class MirrorManager: Sendable {
+  let context: MirrorContext
   /// Nil unless the broker serves.
-  private let tasks: Mutex<[MirrorTask<Env>]?> = Mutex(nil)
+  private let tasks: Mutex<[MirrorTask]?> = Mutex(nil)
   private let isUpdating: Atomic<Bool> = Atomic(false)
 
-  init(_ context: MirrorContext<Env>) { self.context = context }
+  init(_ context: MirrorContext) { self.context = context }
 
-  func task(_ id: KafkaUUID) -> MirrorTask<Env>? { self.tasks.withLock { $0?.first { $0.id == id } } }
+  func task(_ id: KafkaUUID) -> MirrorTask? { self.tasks.withLock { $0?.first { $0.id == id } } }
 
   func start() {
     self.tasks.withLock { $0 = [] }
@@ -41,13 +41,13 @@ final class MirrorManager<Env: Environment>: Sendable {
     self.context.node.environment.submit(to: .mirroring(worker: 0)) {
       self.isUpdating.store(false, ordering: .sequentiallyConsistent)
       guard let old = self.tasks.withLock({ $0 }) else { return }
-      let new: [MirrorTask<Env>] = self.context.image.mirrors.links.compactMap { link in
+      let new: [MirrorTask] = self.context.image.mirrors.links.compactMap { link in
         old.first { $0.source.serves(link) }
           ?? (try? MirrorSettings(link.configs)).map {
             MirrorTask(link, $0, context: self.context) { [weak self] in self?.describe() ?? .init() }
           }
       }
-      let current: [MirrorTask<Env>] = self.tasks.withLock { tasks in
+      let current: [MirrorTask] = self.tasks.withLock { tasks in
         tasks = tasks.map { _ in new }
         return tasks ?? []
       }
@@ -106,7 +106,9 @@ final class MirrorManager<Env: Environment>: Sendable {
 
   /// After a promotion, the lag is what the source has received since.
   private func row(_ copier: PartitionCopier) -> MirrorStatus.Partition? {
-    let (assignment, lag, environment): (CopyAssignment, CopyLag, Env) = (copier.assignment, copier.lag, self.context.node.environment)
+    let (assignment, lag, environment): (CopyAssignment, CopyLag, any Environment) = (
+      copier.assignment, copier.lag, self.context.node.environment
+    )
     guard let partition = self.context.partition(assignment.key), partition.refusalToSpeak() == nil else { return nil }
     let (start, stable, end): (Offset, Offset?, Offset) = partition.withAttachedLog {
       ($0.log.logStartOffset, try? $0.lastStableOffset(), $0.highWatermark)

@@ -11,12 +11,12 @@ import Synchronization
 import Wire
 
 /// One mirror's connections to its source. Every callback runs on `lane`.
-final class MirrorSource<Env: Environment>: Sendable {
+final class MirrorSource: Sendable {
   typealias Reply<Value> = @Sendable (Result<Value, MirrorFault>) -> Void
 
   private struct State: Sendable {
     var addresses: [NodeID: NodeAddress] = [:]
-    var peers: [(id: FetcherID, peer: Peer<Env>)] = []
+    var peers: [(id: FetcherID, peer: Peer)] = []
     var cluster: SourceCluster?
     /// The brokers that have not failed to describe the cluster since it was last described.
     var candidates: [NodeID] = []
@@ -28,7 +28,7 @@ final class MirrorSource<Env: Environment>: Sendable {
   let lane: WorkLane
   let mask: ProducerIDMask
   let mutant: MirrorMutant?
-  private let environment: Env
+  private let environment: any Environment
   private let link: MirrorLink
   private let login: Result<RemoteLogin, ApiError>
   /// They have negative IDs.
@@ -36,7 +36,7 @@ final class MirrorSource<Env: Environment>: Sendable {
   private let state: Mutex<State>
 
   /// Blocks.
-  init(_ link: MirrorLink, _ settings: MirrorSettings, node: NodeContext<Env>) {
+  init(_ link: MirrorLink, _ settings: MirrorSettings, node: NodeContext) {
     (self.link, self.environment, self.lane) = (link, node.environment, .mirroring(worker: 2 + Int(link.id.low % 4)))
     self.mutant = node.environment.mutantName.flatMap { MirrorMutant(rawValue: $0) }
     self.mask = ProducerIDMask(node.clusterID, link.sourceClusterID, mutant: self.mutant)
@@ -66,7 +66,7 @@ final class MirrorSource<Env: Environment>: Sendable {
   }
 
   func close() {
-    let peers: [Peer<Env>] = self.state.withLock { state in
+    let peers: [Peer] = self.state.withLock { state in
       defer { state = State(isClosed: true) }
       return state.peers.map { $0.peer }
     }
@@ -80,20 +80,20 @@ final class MirrorSource<Env: Environment>: Sendable {
     _ reply: @escaping Reply<Request.Response>
   ) {
     do throws(MirrorFault) {
-      let peer: Peer<Env> = try self.peer(FetcherID(node: node, index: connection))
+      let peer: Peer = try self.peer(FetcherID(node: node, index: connection))
       peer.call(request, notAbove: limit, timeout: timeout) { result in
         self.environment.submit(to: self.lane) { reply(result.mapError { SourceMessages.fault($0, at: peer.address) }) }
       }
     } catch { self.environment.submit(to: self.lane) { reply(.failure(error)) } }
   }
 
-  private func peer(_ id: FetcherID) throws(MirrorFault) -> Peer<Env> {
+  private func peer(_ id: FetcherID) throws(MirrorFault) -> Peer {
     let login: RemoteLogin = try self.login.mapError { MirrorFault(.loginRejected, $0.message ?? "\($0)") }.get()
     return try self.state.withLock { state throws(MirrorFault) in
       if let open = state.peers.first(where: { $0.id == id }) { return open.peer }
       guard let known = state.addresses[id.node] else { throw MirrorFault(.sourceUnavailable, "source broker \(id.node) is offline") }
       let address: NodeAddress = NodeAddress(host: known.host, port: known.port, listener: .remote(login))
-      let peer: Peer<Env> = Peer(address, for: .data, clientID: "apus-mirror-\(self.link.name)", environment: self.environment) {
+      let peer: Peer = Peer(address, for: .data, clientID: "apus-mirror-\(self.link.name)", environment: self.environment) {
         [weak self] in self?.disconnected(id, SourceMessages.fault(.disconnected($0), at: address))
       }
       state.peers.append((id, peer))
@@ -126,7 +126,7 @@ final class MirrorSource<Env: Environment>: Sendable {
     guard self.link.sourceClusterID.isEmpty || cluster.id == self.link.sourceClusterID else {
       throw MirrorFault(.wrongCluster, "the address leads to cluster \(cluster.id), but the source is \(self.link.sourceClusterID)")
     }
-    let outdated: [(id: FetcherID, peer: Peer<Env>)] = self.state.withLock { state in
+    let outdated: [(id: FetcherID, peer: Peer)] = self.state.withLock { state in
       if state.isClosed { return [] }
       var addresses: [NodeID: NodeAddress] = state.addresses.filter { $0.key < .none }
       for broker in response.brokers {

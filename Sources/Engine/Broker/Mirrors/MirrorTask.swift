@@ -8,7 +8,7 @@ import Synchronization
 import Wire
 
 /// One mirror on one broker: assigns partitions to the fetcher, and runs the rounds that copy everything but records.
-final class MirrorTask<Env: Environment>: Sendable {
+final class MirrorTask: Sendable {
   private struct State: Sendable {
     /// Nil while a round runs.
     var nextRoundAt: Instant? = .distantFuture
@@ -16,8 +16,8 @@ final class MirrorTask<Env: Environment>: Sendable {
     var isAssigning: Bool = false
     var configs: ConfigValues = [:]
     var sourceProblem: String?
-    var topics: TopicFollower<Env>.Outcome = .init()
-    var groups: GroupFollower<Env>.Outcome = .init()
+    var topics: TopicFollower.Outcome = .init()
+    var groups: GroupFollower.Outcome = .init()
     /// When the round began that gave `groups`, if it had no problem.
     var roundAt: Instant?
 
@@ -27,15 +27,15 @@ final class MirrorTask<Env: Environment>: Sendable {
   }
 
   let id: KafkaUUID
-  let source: MirrorSource<Env>
-  let fetcher: MirrorFetcher<Env>
-  private let context: MirrorContext<Env>
+  let source: MirrorSource
+  let fetcher: MirrorFetcher
+  private let context: MirrorContext
   private let describeAll: @Sendable () -> DescribeMirrorsResponse
   private let state: Mutex<State> = Mutex(State())
 
   /// Blocks.
   init(
-    _ link: MirrorLink, _ settings: MirrorSettings, context: MirrorContext<Env>, describe: @escaping @Sendable () -> DescribeMirrorsResponse
+    _ link: MirrorLink, _ settings: MirrorSettings, context: MirrorContext, describe: @escaping @Sendable () -> DescribeMirrorsResponse
   ) {
     (self.id, self.context, self.describeAll) = (link.id, context, describe)
     self.source = MirrorSource(link, settings, node: context.node)
@@ -91,7 +91,7 @@ final class MirrorTask<Env: Environment>: Sendable {
       }
       TopicFollower(link: link, settings: settings, source: self.source, context: self.context, cluster: cluster, node: node).run {
         topics in
-        @Sendable func end(_ groups: GroupFollower<Env>.Outcome) {
+        @Sendable func end(_ groups: GroupFollower.Outcome) {
           self.endRound(link, settings) {
             ($0.sourceProblem, $0.topics, $0.groups, $0.roundAt) = (nil, topics, groups, groups.problem == nil ? began : nil)
           }

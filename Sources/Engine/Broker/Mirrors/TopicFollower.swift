@@ -8,7 +8,7 @@ import Model
 import Wire
 
 /// One round of copying topics, partition counts, configs and ACLs. Every broker plans, and the one with the lowest ID acts.
-struct TopicFollower<Env: Environment>: Sendable {
+struct TopicFollower: Sendable {
   struct Outcome: Sendable {
     var problems: [String] = []
     var unsettled: [String] = []
@@ -21,8 +21,8 @@ struct TopicFollower<Env: Environment>: Sendable {
 
   let link: MirrorLink
   let settings: MirrorSettings
-  let source: MirrorSource<Env>
-  let context: MirrorContext<Env>
+  let source: MirrorSource
+  let context: MirrorContext
   let cluster: SourceCluster
   /// The source broker that described `cluster`.
   let node: NodeID

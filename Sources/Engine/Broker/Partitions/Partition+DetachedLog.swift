@@ -31,11 +31,11 @@ extension Partition {
   ///   - work: runs without the lock.
   ///   - finish: runs under the lock, in the step that puts the log back. Receives the error that `work` threw.
   func withDetachedLog<Plan: Sendable>(
-    plan: (inout State) -> Plan?, work: (Plan, inout PartitionLog<Env.Disk>) throws(StorageError) -> Void,
+    plan: (inout State) -> Plan?, work: (Plan, inout PartitionLog) throws(StorageError) -> Void,
     finish: (Plan, StorageError?, inout State, inout Effects) -> Void
   ) {
     let outcome = self.detaching.withLock { _ -> (LogAttachment.Postponed, Effects)? in
-      let begun = self.state.withLock { state -> (plan: Plan, log: PartitionLog<Env.Disk>)? in
+      let begun = self.state.withLock { state -> (plan: Plan, log: PartitionLog)? in
         guard let planned = plan(&state) else { return nil }
         state.attachment.detach()
         return (planned, state.log)

@@ -59,7 +59,7 @@ extension Partition {
       for standing in standings() { self.handle(Machine.Input.standingChanged(standing), &state, &effects) }
     }
     if isNew {
-      state.transactions = PartitionTransactions<Env>.State()
+      state.transactions = PartitionTransactions.State()
       // Else it is read when somebody asks: there may be thousands of partitions.
       if state.log.knowsProducers { self.noteTransactions(&state, &effects) }
     }
@@ -88,7 +88,7 @@ extension Partition {
   }
 
   /// The epoch of the last record; `.unknown` if there is none.
-  static func lastEpoch(_ log: PartitionLog<Env.Disk>) -> LeaderEpoch {
+  static func lastEpoch(_ log: PartitionLog) -> LeaderEpoch {
     guard log.logEndOffset > log.logStartOffset else { return .unknown }
     return log.leaderEpochs.epoch(at: Offset(log.logEndOffset.rawValue - 1)) ?? .unknown
   }

@@ -38,15 +38,15 @@ struct PartitionSettings: Sendable {
 ///
 /// Whoever holds a request steps the state inline; effects run after unlocking, on the same thread. Calls do not block but for the page
 /// cache, except those that say so.
-final class Partition<Env: Environment>: Sendable {
-  typealias Machine = LeaderMachine<Waiter<Env>>
+final class Partition: Sendable {
+  typealias Machine = LeaderMachine<Waiter>
   typealias Follower = FollowerMachine
 
   struct State: Sendable {
-    var log: PartitionLog<Env.Disk>
+    var log: PartitionLog
     /// While it is detached, `log` is a stale copy.
     var attachment: LogAttachment = LogAttachment()
-    var replica: ReplicaState<Waiter<Env>>
+    var replica: ReplicaState<Waiter>
     var leaderTimer: LeaderTimer = LeaderTimer()
     var outbox: EffectOutbox<Follower.Effect> = EffectOutbox()
     var sampler: CommitSampler
@@ -58,16 +58,16 @@ final class Partition<Env: Environment>: Sendable {
     private(set) var settings: PartitionSettings
     private(set) var quotas: ReplicaQuotas
 
-    var reader: PartitionReader<Env>.State = .init()
-    var watchers: FetchWatchers<Env> = FetchWatchers()
-    var leaderWriter: LeaderLogWriter<Env>.State = .init()
-    var followerWriter: FollowerLogWriter<Env>.State = .init()
-    var transactions: PartitionTransactions<Env>.State = .init()
-    var flusher: PartitionFlusher<Env>.State = .init()
-    var tiering: PartitionTiering<Env>.State = .init()
-    var mirror: MirrorTruncation<Env>.State = .init()
+    var reader: PartitionReader.State = .init()
+    var watchers: FetchWatchers = FetchWatchers()
+    var leaderWriter: LeaderLogWriter.State = .init()
+    var followerWriter: FollowerLogWriter.State = .init()
+    var transactions: PartitionTransactions.State = .init()
+    var flusher: PartitionFlusher.State = .init()
+    var tiering: PartitionTiering.State = .init()
+    var mirror: MirrorTruncation.State = .init()
 
-    init(log: PartitionLog<Env.Disk>, replica: ReplicaState<Waiter<Env>>, settings: PartitionSettings, sampler: CommitSampler) {
+    init(log: PartitionLog, replica: ReplicaState<Waiter>, settings: PartitionSettings, sampler: CommitSampler) {
       self.log = log
       self.replica = replica
       self.sampler = sampler
@@ -123,8 +123,8 @@ final class Partition<Env: Environment>: Sendable {
   let topicPartition: TopicPartition
   let topicID: KafkaUUID
   let node: NodeID
-  let environment: Env
-  let surroundings: PartitionSurroundings<Env>
+  let environment: any Environment
+  let surroundings: PartitionSurroundings
   let events: any BrokerEvents
   let state: Mutex<State>
   /// Held while the log is detached. Only work lanes take it, and before `state`.
@@ -134,8 +134,8 @@ final class Partition<Env: Environment>: Sendable {
 
   /// A replica that has no role yet: `apply` gives it one.
   init(
-    topicID: KafkaUUID, log: PartitionLog<Env.Disk>, image: PartitionImage, settings: PartitionSettings,
-    checkpointedHighWatermark: Offset?, surroundings: PartitionSurroundings<Env>
+    topicID: KafkaUUID, log: PartitionLog, image: PartitionImage, settings: PartitionSettings,
+    checkpointedHighWatermark: Offset?, surroundings: PartitionSurroundings
   ) {
     self.topicPartition = log.topicPartition
     self.topicID = topicID
@@ -162,13 +162,13 @@ final class Partition<Env: Environment>: Sendable {
     self.state = Mutex(State(log: log, replica: replica, settings: settings, sampler: sampler))
   }
 
-  static func injectMutant(into leader: inout Machine, _ environment: Env) {
+  static func injectMutant(into leader: inout Machine, _ environment: any Environment) {
     #if APUS_MUTANTS
       leader.mutant = environment.mutant.flatMap { Mutant(rawValue: $0) }
     #endif
   }
 
-  static func injectMutant(into follower: inout Follower, _ environment: Env) {
+  static func injectMutant(into follower: inout Follower, _ environment: any Environment) {
     #if APUS_MUTANTS
       follower.mutant = environment.mutant.flatMap { Mutant(rawValue: $0) }
     #endif
@@ -344,7 +344,7 @@ final class Partition<Env: Environment>: Sendable {
   /// Ends the partition's service and removes its log. The directory is renamed when this returns. Blocks, without the partition's lock.
   ///
   /// - Parameter code: what those are told who wait for it.
-  func delete(id: KafkaUUID, telling code: ErrorCode) throws(StorageError) -> DirectoryRemoval<Env.Disk> {
+  func delete(id: KafkaUUID, telling code: ErrorCode) throws(StorageError) -> DirectoryRemoval {
     self.resign(code)
     let removal = try self.withAttachedLog { state throws(StorageError) in try state.log.delete(id: id) }
     try removal.mark(writesCheckpoints: false)
@@ -374,7 +374,7 @@ final class Partition<Env: Environment>: Sendable {
   var isAwaitingCommit: Bool { self.state.withLock { $0.role == .leader && $0.replica.leader.isAwaitingCommit } }
 
   /// Tells `waiter` when all up to `end` is committed, or that it may not be.
-  func awaitCommit(_ waiter: Waiter<Env>, _ end: WrittenEnd) {
+  func awaitCommit(_ waiter: Waiter, _ end: WrittenEnd) {
     self.step { state, effects in
       // Another has led meanwhile, and what is there now may be that one's.
       guard state.replica.followings == end.followings else { return effects.leader.append(.fail(waiter, .notLeaderOrFollower)) }
@@ -382,7 +382,7 @@ final class Partition<Env: Environment>: Sendable {
     }
   }
 
-  func cancelCommit(_ waiter: Waiter<Env>) {
+  func cancelCommit(_ waiter: Waiter) {
     self.step { state, effects in self.handle(.cancelCommit(waiter), &state, &effects) }
   }
 
@@ -394,7 +394,7 @@ final class Partition<Env: Environment>: Sendable {
   /// Wakes `waiter` when there is something for the follower at or after `offset`, or other offsets that it should know.
   ///
   /// - Parameter yields: does nothing, and returns false, if another fetch of this follower is waiting. Otherwise that one is woken.
-  func awaitFollowerFetch(_ waiter: Waiter<Env>, _ node: NodeID, from offset: Offset, yields: Bool) -> Bool {
+  func awaitFollowerFetch(_ waiter: Waiter, _ node: NodeID, from offset: Offset, yields: Bool) -> Bool {
     self.step { state, effects -> Bool in
       // It may wait here already, and would wake itself.
       self.handle(Machine.Input.cancelFetch(waiter), &state, &effects)
@@ -404,7 +404,7 @@ final class Partition<Env: Environment>: Sendable {
     }
   }
 
-  func cancelFetch(_ waiter: Waiter<Env>) {
+  func cancelFetch(_ waiter: Waiter) {
     self.step { state, effects in self.handle(Machine.Input.cancelFetch(waiter), &state, &effects) }
   }
 
@@ -413,11 +413,11 @@ final class Partition<Env: Environment>: Sendable {
   /// Where the log starts on every live replica.
   var lowWatermark: Offset { self.state.withLock { $0.replica.leader.lowWatermark } }
 
-  func awaitLowWatermark(_ waiter: Waiter<Env>, _ offset: Offset) {
+  func awaitLowWatermark(_ waiter: Waiter, _ offset: Offset) {
     self.step { state, effects in self.handle(Machine.Input.awaitLowWatermark(waiter, offset: offset), &state, &effects) }
   }
 
-  func cancelLowWatermark(_ waiter: Waiter<Env>) {
+  func cancelLowWatermark(_ waiter: Waiter) {
     self.step { state, effects in self.handle(Machine.Input.cancelLowWatermark(waiter), &state, &effects) }
   }
 }

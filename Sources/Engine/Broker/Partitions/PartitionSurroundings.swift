@@ -2,17 +2,17 @@ import Environment
 import Model
 
 /// What the partitions of one broker share, those of one log directory in so far as that matters.
-struct PartitionSurroundings<Env: Environment>: Sendable {
+struct PartitionSurroundings: Sendable {
   var node: NodeID
-  var environment: Env
-  var directory: ServedDirectory<Env>
-  var deadlines: DeadlineQueue<Env>
+  var environment: any Environment
+  var directory: ServedDirectory
+  var deadlines: DeadlineQueue
   var lease: ServingLease
-  var leaseWaits: LeaseWaits<Env>
-  var proposals: InSyncProposals<Env>
-  var fetchers: ReplicaFetchers<Env>
-  var leaderThrottle: ReplicationThrottle<Env>
-  var scrubber: LogScrubber<Env>
+  var leaseWaits: LeaseWaits
+  var proposals: InSyncProposals
+  var fetchers: ReplicaFetchers
+  var leaderThrottle: ReplicationThrottle
+  var scrubber: LogScrubber
   var events: any BrokerEvents
-  var tiering: TieredStorage<Env>
+  var tiering: TieredStorage
 }

@@ -3,11 +3,11 @@ import Model
 import Peers
 
 /// A request that waits for something to happen in a partition, and its place there.
-enum Waiter<Env: Environment>: Equatable, Sendable {
-  case produce(PendingProduce<Env>, Int)
-  case fetch(PendingFetch<Env>, Int)
+enum Waiter: Equatable, Sendable {
+  case produce(PendingProduce, Int)
+  case fetch(PendingFetch, Int)
   /// A follower's fetch session, which goes on waiting from one request to the next.
-  case follower(FollowerSession<Env>, Int)
+  case follower(FollowerSession, Int)
   /// A coordinator on this broker, a DeleteRecords request, or a share partition that watches the log.
   case commit(CommitWait)
 

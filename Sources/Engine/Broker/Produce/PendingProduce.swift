@@ -6,11 +6,11 @@ import Wire
 
 /// A produce request with `acks=all` that waits for the high watermarks of its partitions. It holds the response, but not the records:
 /// they are in the log. It responds exactly once, when every partition has reported or at its deadline.
-final class PendingProduce<Env: Environment>: Expirable {
+final class PendingProduce: Expirable {
   /// A partition that is waited for, and its place in the response.
   struct Place: Sendable {
-    var partition: Partition<Env>
-    var end: Partition<Env>.WrittenEnd
+    var partition: Partition
+    var end: Partition.WrittenEnd
     var topicIndex: Int
     var partitionIndex: Int
   }
@@ -19,18 +19,18 @@ final class PendingProduce<Env: Environment>: Expirable {
     /// For each place, nil until it has reported. Empty once the response is on its way.
     var codes: [ErrorCode?]
     var openCount: Int
-    var deadline: DeadlineQueue<Env>.Handle?
+    var deadline: DeadlineQueue.Handle?
   }
 
-  private let appender: ProduceAppender<Env>
-  private let deadlines: DeadlineQueue<Env>
-  private let context: RequestContext<Env>
+  private let appender: ProduceAppender
+  private let deadlines: DeadlineQueue
+  private let context: RequestContext
   private let response: ProduceResponse
   private let places: [Place]
   private let state: Mutex<State>
 
   /// `places` must not be empty.
-  init(_ context: RequestContext<Env>, _ response: ProduceResponse, places: [Place], appender: ProduceAppender<Env>, node: NodeContext<Env>)
+  init(_ context: RequestContext, _ response: ProduceResponse, places: [Place], appender: ProduceAppender, node: NodeContext)
   {
     (self.context, self.response, self.places) = (context, response, places)
     (self.appender, self.deadlines) = (appender, node.deadlines)

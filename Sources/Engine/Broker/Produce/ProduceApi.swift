@@ -6,15 +6,15 @@ import Records
 import Wire
 
 /// Produce: chooses between a plain append, a transactional one and the relay of a controlled shutdown.
-final class ProduceApi<Env: Environment>: Sendable {
-  private let appender: ProduceAppender<Env>
-  private let transactionalAppender: TransactionalAppender<Env>
-  private let relay: ProduceRelay<Env>
-  private let prompts: ClientPrompts<Env>?
+final class ProduceApi: Sendable {
+  private let appender: ProduceAppender
+  private let transactionalAppender: TransactionalAppender
+  private let relay: ProduceRelay
+  private let prompts: ClientPrompts?
 
   init(
-    appender: ProduceAppender<Env>, transactionalAppender: TransactionalAppender<Env>, relay: ProduceRelay<Env>,
-    prompts: ClientPrompts<Env>?
+    appender: ProduceAppender, transactionalAppender: TransactionalAppender, relay: ProduceRelay,
+    prompts: ClientPrompts?
   ) {
     self.appender = appender
     self.transactionalAppender = transactionalAppender
@@ -22,7 +22,7 @@ final class ProduceApi<Env: Environment>: Sendable {
     self.prompts = prompts
   }
 
-  func handleProduce(_ context: RequestContext<Env>, _ request: ProduceRequest) {
+  func handleProduce(_ context: RequestContext, _ request: ProduceRequest) {
     if self.prompts?.interceptProduce(context, request) == true { return }
     guard let access = context.access else { return self.serve(context, request) }
     if context.isFromBroker(for: "handover") || context.isFromBroker(for: "dead-letters") {
@@ -57,7 +57,7 @@ final class ProduceApi<Env: Environment>: Sendable {
     return false
   }
 
-  private func serve(_ context: RequestContext<Env>, _ request: ProduceRequest) {
+  private func serve(_ context: RequestContext, _ request: ProduceRequest) {
     if self.relay.isActive { return self.relay.handOver(context, request) }
     if request.transactionalId != nil { return self.transactionalAppender.handleTransactionalProduce(context, request) }
     self.appender.serveProduce(context, request)

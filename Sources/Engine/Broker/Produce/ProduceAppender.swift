@@ -10,14 +10,14 @@ import Replication
 import Wire
 
 /// Produce: validates batches where they lie, appends them, and answers at once (acks 0 and 1) or when they are committed (acks all).
-final class ProduceAppender<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
+final class ProduceAppender: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
   private let traffic: Traffic
-  private let rejector: RequestRejector<Env>
+  private let rejector: RequestRejector
   private let workspaces: WorkspacePool
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, traffic: Traffic, rejector: RequestRejector<Env>) {
+  init(node: NodeContext, cache: MetadataCache, traffic: Traffic, rejector: RequestRejector) {
     self.node = node
     self.cache = cache
     self.traffic = traffic
@@ -25,10 +25,10 @@ final class ProduceAppender<Env: Environment>: Sendable {
     self.workspaces = WorkspacePool(loops: node.environment.loops)
   }
 
-  typealias Place = PendingProduce<Env>.Place
+  typealias Place = PendingProduce.Place
 
   /// Appends where this broker leads, and refuses the rest.
-  func serveProduce(_ context: RequestContext<Env>, _ request: ProduceRequest, _ admission: TransactionAdmission = .none) {
+  func serveProduce(_ context: RequestContext, _ request: ProduceRequest, _ admission: TransactionAdmission = .none) {
     let catalog = self.cache.catalog
     let usesTopicIDs = context.version >= 13
     var response = ProduceResponse()
@@ -49,7 +49,7 @@ final class ProduceAppender<Env: Environment>: Sendable {
             partitionData, request, topic, context, admission, &partition, &waits, topicIndex: response.responses.count,
             answered.partitionResponses.count)
         } else {
-          partition.fail(Catalog<Env>.unknownTopicCode(reference))
+          partition.fail(Catalog.unknownTopicCode(reference))
         }
         if partition.errorCode != .none { self.traffic.noteRefusal(partition.errorCode, topic: topic?.id) }
         if partition.errorCode == .notLeaderOrFollower || partition.errorCode == .fencedLeaderEpoch {
@@ -67,12 +67,12 @@ final class ProduceAppender<Env: Environment>: Sendable {
   }
 
   private func produce(
-    _ data: ProduceRequest.PartitionProduceData, _ request: ProduceRequest, _ topic: HostedTopic<Env>,
-    _ context: RequestContext<Env>, _ admission: TransactionAdmission,
+    _ data: ProduceRequest.PartitionProduceData, _ request: ProduceRequest, _ topic: HostedTopic,
+    _ context: RequestContext, _ admission: TransactionAdmission,
     _ answer: inout ProduceResponse.PartitionProduceResponse, _ waits: inout [Place], topicIndex: Int,
     _ partitionIndex: Int
   ) {
-    let partition: Partition<Env>
+    let partition: Partition
     switch topic.partition(PartitionID(data.index)) {
     case .success(let found): partition = found
     case .failure(let refusal): return answer.fail(refusal.code)
@@ -136,7 +136,7 @@ final class ProduceAppender<Env: Environment>: Sendable {
   }
 
   /// Kafka reports the log start offset with the errors that its log finds in a whole batch. The relay never retries these.
-  private static func noteLogStart(of partition: Partition<Env>, in answer: inout ProduceResponse.PartitionProduceResponse) {
+  private static func noteLogStart(of partition: Partition, in answer: inout ProduceResponse.PartitionProduceResponse) {
     switch answer.errorCode {
     case .invalidRecord, .invalidTimestamp, .outOfOrderSequenceNumber, .invalidProducerEpoch, .invalidTxnState:
       answer.logStartOffset = LeaderLogWriter(partition).logRange.start.rawValue
@@ -145,7 +145,7 @@ final class ProduceAppender<Env: Environment>: Sendable {
   }
 
   /// Ends a `PendingProduce`. A place without a code has timed out.
-  func respond(_ context: RequestContext<Env>, _ response: ProduceResponse, _ places: [Place], codes: [ErrorCode?], isTimedOut: Bool) {
+  func respond(_ context: RequestContext, _ response: ProduceResponse, _ places: [Place], codes: [ErrorCode?], isTimedOut: Bool) {
     var response = response
     var hasErrors = false
     for (place, reported) in zip(places, codes) {
@@ -161,7 +161,7 @@ final class ProduceAppender<Env: Environment>: Sendable {
   }
 
   /// Tells where to go on with partitions that stopped being led here while they were waited for (KIP-951).
-  private func nameLeaders(_ places: [Place], _ context: RequestContext<Env>, _ response: inout ProduceResponse) {
+  private func nameLeaders(_ places: [Place], _ context: RequestContext, _ response: inout ProduceResponse) {
     for place in places {
       var answer = response.responses[place.topicIndex].partitionResponses[place.partitionIndex]
       guard answer.errorCode == .notLeaderOrFollower || answer.errorCode == .fencedLeaderEpoch else { continue }
@@ -172,7 +172,7 @@ final class ProduceAppender<Env: Environment>: Sendable {
   }
 
   /// With acks=0 the client hears nothing; that something failed it learns from its connection, so that it asks for new metadata.
-  func endUnacknowledged(_ context: RequestContext<Env>, _ response: ProduceResponse) {
+  func endUnacknowledged(_ context: RequestContext, _ response: ProduceResponse) {
     for topic in response.responses {
       for partition in topic.partitionResponses where partition.errorCode != .none {
         let name = topic.name.isEmpty ? topic.topicId.description : topic.name
@@ -184,7 +184,7 @@ final class ProduceAppender<Env: Environment>: Sendable {
 
   /// Tells the client whom to ask instead (KIP-951, v10).
   func nameLeader(
-    of topic: TopicReference, _ partition: PartitionID, _ context: RequestContext<Env>,
+    of topic: TopicReference, _ partition: PartitionID, _ context: RequestContext,
     _ answer: inout ProduceResponse.PartitionProduceResponse, _ response: inout ProduceResponse
   ) {
     guard context.version >= 10, let hint = self.cache.leaderHint(topic, partition) else { return }
@@ -197,7 +197,7 @@ final class ProduceAppender<Env: Environment>: Sendable {
   }
 
   /// Why a client's records are refused for want of room; nil: they are not.
-  private func refusalForRoom(_ partition: Partition<Env>) -> (ErrorCode, String)? {
+  private func refusalForRoom(_ partition: Partition) -> (ErrorCode, String)? {
     guard partition.surroundings.directory.reserve.isShort else { return nil }
     let path = partition.surroundings.directory.path
     return (

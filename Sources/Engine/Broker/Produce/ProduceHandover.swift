@@ -10,17 +10,17 @@ import Wire
 /// What one connection writes to a partition goes one after the other, as the sequence numbers of an idempotent producer ask for. Requests
 /// for different partitions do not wait for each other: librdkafka writes to one with each. What is decided and sent is in
 /// `ProduceRelay`; this keeps the lines.
-final class ProduceHandover<Env: Environment>: Sendable {
+final class ProduceHandover: Sendable {
   /// A request of a client.
   struct Item: Sendable {
-    var context: RequestContext<Env>
+    var context: RequestContext
     var request: ProduceRequest
     /// After that it is served here, whatever comes of it.
     var deadline: Instant
     var isTimed = false
     let places: Set<Place>
 
-    init(_ context: RequestContext<Env>, _ request: ProduceRequest, deadline: Instant) {
+    init(_ context: RequestContext, _ request: ProduceRequest, deadline: Instant) {
       (self.context, self.request, self.deadline) = (context, request, deadline)
       self.places = Set(
         request.topicData.flatMap { topic in

@@ -9,15 +9,15 @@ import Wire
 
 /// Produce while this broker hands its leaderships over: sent on to the new leaders. The answer names them even though nothing failed,
 /// which is enough for librdkafka to go there with what comes next (KIP-951's fields; other clients look at them with errors only).
-final class ProduceRelay<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let appender: ProduceAppender<Env>
-  private let transactionalAppender: TransactionalAppender<Env>
-  private let handover = ProduceHandover<Env>()
-  private let handoverPeers: BrokerPeers<Env>
+final class ProduceRelay: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let appender: ProduceAppender
+  private let transactionalAppender: TransactionalAppender
+  private let handover = ProduceHandover()
+  private let handoverPeers: BrokerPeers
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, appender: ProduceAppender<Env>, transactionalAppender: TransactionalAppender<Env>)
+  init(node: NodeContext, cache: MetadataCache, appender: ProduceAppender, transactionalAppender: TransactionalAppender)
   {
     self.node = node
     self.cache = cache
@@ -34,7 +34,7 @@ final class ProduceRelay<Env: Environment>: Sendable {
   /// A new leader may know of it a moment later than this broker.
   private static var newLeaderPatience: Duration { .milliseconds(200) }
 
-  func handOver(_ context: RequestContext<Env>, _ request: ProduceRequest) {
+  func handOver(_ context: RequestContext, _ request: ProduceRequest) {
     let patience = min(Self.handoverPatience, .milliseconds(Int64(max(0, request.timeoutMs))))
     self.handover.append(.init(context, request, deadline: self.node.environment.now() + patience))
     self.pumpHandover(context.client.connectionID)
@@ -90,7 +90,7 @@ final class ProduceRelay<Env: Environment>: Sendable {
     case unknown
   }
 
-  private func destination(of request: ProduceRequest, _ context: RequestContext<Env>) -> ProduceDestination {
+  private func destination(of request: ProduceRequest, _ context: RequestContext) -> ProduceDestination {
     guard (-1...1).contains(request.acks) else { return .unknown }
     let catalog = self.cache.catalog
     var leaders: [NodeID] = []

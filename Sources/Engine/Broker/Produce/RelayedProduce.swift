@@ -11,7 +11,7 @@ import Synchronization
 import Wire
 
 /// One produce request on its way to the leaders of its partitions, and back.
-final class RelayedProduce<Env: Environment>: Sendable {
+final class RelayedProduce: Sendable {
   struct Place: Sendable {
     var topic: TopicReference
     var partition: PartitionID
@@ -24,11 +24,11 @@ final class RelayedProduce<Env: Environment>: Sendable {
     var again: [Place] = []
   }
 
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let appender: ProduceAppender<Env>
-  private let peers: BrokerPeers<Env>
-  private let context: RequestContext<Env>
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let appender: ProduceAppender
+  private let peers: BrokerPeers
+  private let context: RequestContext
   private let request: ProduceRequest
   private let places: [Place]
   private let deadline: Instant
@@ -36,8 +36,8 @@ final class RelayedProduce<Env: Environment>: Sendable {
   private let state: Mutex<State>
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, appender: ProduceAppender<Env>, peers: BrokerPeers<Env>,
-    context: RequestContext<Env>, request: ProduceRequest, until deadline: Instant,
+    node: NodeContext, cache: MetadataCache, appender: ProduceAppender, peers: BrokerPeers,
+    context: RequestContext, request: ProduceRequest, until deadline: Instant,
     _ finished: @escaping @Sendable () -> Void
   ) {
     (self.node, self.cache, self.appender, self.peers) = (node, cache, appender, peers)

@@ -11,14 +11,14 @@ import Wire
 
 /// Produce in transactions: the first batch in a partition is let in only if the transaction's coordinator knows that the partition takes
 /// part. Otherwise nobody would ever write its end, and readers of committed records would wait for it forever (KIP-890).
-final class TransactionalAppender<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let appender: ProduceAppender<Env>
-  private let verifier: TransactionVerifier<Env>
-  private let transactionalProduces: TransactionalProduces<Env>
+final class TransactionalAppender: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let appender: ProduceAppender
+  private let verifier: TransactionVerifier
+  private let transactionalProduces: TransactionalProduces
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, appender: ProduceAppender<Env>, verifier: TransactionVerifier<Env>) {
+  init(node: NodeContext, cache: MetadataCache, appender: ProduceAppender, verifier: TransactionVerifier) {
     self.node = node
     self.cache = cache
     self.appender = appender
@@ -26,13 +26,13 @@ final class TransactionalAppender<Env: Environment>: Sendable {
     self.transactionalProduces = TransactionalProduces(loops: node.environment.loops)
   }
 
-  func handleTransactionalProduce(_ context: RequestContext<Env>, _ request: ProduceRequest) {
-    let item = TransactionalProduces<Env>.Item(context: context, request: request)
+  func handleTransactionalProduce(_ context: RequestContext, _ request: ProduceRequest) {
+    let item = TransactionalProduces.Item(context: context, request: request)
     if self.transactionalProduces.enter(item) { self.serve(item) }
   }
 
-  private func serve(_ first: TransactionalProduces<Env>.Item) {
-    var next: TransactionalProduces<Env>.Item? = first
+  private func serve(_ first: TransactionalProduces.Item) {
+    var next: TransactionalProduces.Item? = first
     while let item = next {
       let connectionID = item.context.client.connectionID
       let beginnings = self.beginnings(in: item.request, item.context)
@@ -67,7 +67,7 @@ final class TransactionalAppender<Env: Environment>: Sendable {
     var epoch: ProducerEpoch
   }
 
-  private func beginnings(in request: ProduceRequest, _ context: RequestContext<Env>) -> [TransactionBeginning] {
+  private func beginnings(in request: ProduceRequest, _ context: RequestContext) -> [TransactionBeginning] {
     if self.node.environment.makes(.trustsTransactions) { return [] }
     let catalog = self.cache.catalog
     var beginnings: [TransactionBeginning] = []

@@ -5,9 +5,9 @@ import Wire
 
 /// The produce requests of transactions that wait, by connection. Where the first of a transaction has to wait for the transaction's
 /// coordinator, those behind it wait as well: their records have to keep their order.
-final class TransactionalProduces<Env: Environment>: Sendable {
+final class TransactionalProduces: Sendable {
   struct Item: Sendable {
-    var context: RequestContext<Env>
+    var context: RequestContext
     var request: ProduceRequest
   }
   /// What waits behind the request that is being served. A connection without one has no line.

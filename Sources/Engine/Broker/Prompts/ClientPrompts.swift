@@ -11,12 +11,12 @@ import Synchronization
 import Wire
 
 /// Makes clients refresh their metadata after a broker fell silent. It runs a `ConnectionPromptMachine` for each client connection.
-final class ClientPrompts<Env: Environment>: Sendable {
+final class ClientPrompts: Sendable {
   private typealias Machine = ConnectionPromptMachine<TopicReference>
 
   private struct Client: Sendable {
     var machine: Machine
-    let sink: any ResponseSink<Env.Disk.File>
+    let sink: any ResponseSink
   }
 
   private struct Sweep: Sendable {
@@ -30,15 +30,15 @@ final class ClientPrompts<Env: Environment>: Sendable {
   /// Bounds the work of one tick.
   private static var promptsPerTick: Int { 250 }
 
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
+  private let node: NodeContext
+  private let cache: MetadataCache
   private let connectionWaits: ConnectionWaits
   private let clients: PerLoop<[UInt64: Client]>
   private let budget: Mutex<ReconnectBudget>
   private let sweep: Mutex<Sweep>
 
   /// Nil if `client.prompt.enable` is off.
-  init?(node: NodeContext<Env>, cache: MetadataCache<Env>, connectionWaits: ConnectionWaits) {
+  init?(node: NodeContext, cache: MetadataCache, connectionWaits: ConnectionWaits) {
     guard node.config.cluster.promptsClients else { return nil }
     (self.node, self.cache, self.connectionWaits) = (node, cache, connectionWaits)
     self.clients = PerLoop(node.environment.loops) { [:] }
@@ -48,7 +48,7 @@ final class ClientPrompts<Env: Environment>: Sendable {
 
   // MARK: Requests
 
-  func identify(_ context: RequestContext<Env>, _ request: ApiVersionsRequest) {
+  func identify(_ context: RequestContext, _ request: ApiVersionsRequest) {
     let library = ClientLibrary(softwareName: request.clientSoftwareName, version: request.clientSoftwareVersion)
     // With SASL, Java names itself only in its second request.
     let id: UInt64 = context.client.connectionID
@@ -58,7 +58,7 @@ final class ClientPrompts<Env: Environment>: Sendable {
   }
 
   /// Returns whether the prompt has ended the request.
-  func interceptProduce(_ context: RequestContext<Env>, _ request: ProduceRequest) -> Bool {
+  func interceptProduce(_ context: RequestContext, _ request: ProduceRequest) -> Bool {
     let (now, batches) = (self.node.environment.now(), ProducedBatches(request))
     let prompt: Machine.Prompt? = self.withMachine(context) { machine in
       for topic in request.topicData { self.use(context.version >= 13 ? .id(topic.topicId) : .name(topic.name), &machine, context) }
@@ -74,7 +74,7 @@ final class ClientPrompts<Env: Environment>: Sendable {
   }
 
   /// Returns whether one partition of this fetch must be rejected.
-  func rejectsFetch(_ context: RequestContext<Env>, _ request: FetchRequest) -> Bool {
+  func rejectsFetch(_ context: RequestContext, _ request: FetchRequest) -> Bool {
     let now: Instant = self.node.environment.now()
     return self.withMachine(context) { machine in
       for topic in request.topics { self.use(context.version >= 13 ? .id(topic.topicId) : .name(topic.topic), &machine, context) }
@@ -83,7 +83,7 @@ final class ClientPrompts<Env: Environment>: Sendable {
   }
 
   /// Returns whether the response must be REBOOTSTRAP_REQUIRED.
-  func requiresRebootstrap(_ context: RequestContext<Env>, _ request: MetadataRequest) -> Bool {
+  func requiresRebootstrap(_ context: RequestContext, _ request: MetadataRequest) -> Bool {
     let now: Instant = self.node.environment.now()
     return self.withMachine(context) { machine in
       if request.topics == nil { machine.use(nil) }
@@ -98,7 +98,7 @@ final class ClientPrompts<Env: Environment>: Sendable {
 
   func disconnected(_ connectionID: UInt64) { _ = self.shard(connectionID).state.withLock { $0.removeValue(forKey: connectionID) } }
 
-  private func use(_ topic: TopicReference, _ machine: inout Machine, _ context: RequestContext<Env>) {
+  private func use(_ topic: TopicReference, _ machine: inout Machine, _ context: RequestContext) {
     machine.use(topic) { topic in
       switch topic {
       // No topic has a longer name, so none is kept.
@@ -110,12 +110,12 @@ final class ClientPrompts<Env: Environment>: Sendable {
 
   private func shard(_ connectionID: UInt64) -> PerLoop<[UInt64: Client]>.Part { self.clients.part(of: connectionID) }
 
-  private func withMachine<Result: Sendable>(_ context: RequestContext<Env>, _ body: (inout Machine) -> Result) -> Result {
+  private func withMachine<Result: Sendable>(_ context: RequestContext, _ body: (inout Machine) -> Result) -> Result {
     let id: UInt64 = context.client.connectionID
     return self.shard(id).state.withLock { body(&$0[id, default: Self.client(context, .other)].machine) }
   }
 
-  private static func client(_ context: RequestContext<Env>, _ library: ClientLibrary) -> Client {
+  private static func client(_ context: RequestContext, _ library: ClientLibrary) -> Client {
     Client(machine: Machine(library: library, isEncrypted: context.client.securityProtocol.usesTLS), sink: context.reply.sink)
   }
 
@@ -155,7 +155,7 @@ final class ClientPrompts<Env: Environment>: Sendable {
 
   private func tick() {
     let now: Instant = self.node.environment.now()
-    var prompts: [(id: UInt64, prompt: Machine.Prompt, sink: any ResponseSink<Env.Disk.File>)] = []
+    var prompts: [(id: UInt64, prompt: Machine.Prompt, sink: any ResponseSink)] = []
     let continues: Bool = self.sweep.withLock { sweep in
       for id in sweep.pending.ordered() where prompts.count < Self.promptsPerTick {
         let (prompt, client): (Machine.Prompt?, Client?) = self.shard(id).state.withLock { clients in

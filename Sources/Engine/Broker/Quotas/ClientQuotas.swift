@@ -90,7 +90,7 @@ final class ClientQuotas: Sendable {
   }
 
   /// The size limit of a consumer's fetch, or nil if the response must be empty.
-  func fetchByteCountMax<Env>(_ context: RequestContext<Env>, now: @autoclosure () -> Instant) -> Int? {
+  func fetchByteCountMax(_ context: RequestContext, now: @autoclosure () -> Instant) -> Int? {
     guard self.isEnabled, let quota = self.resolve(.consumerByteRate, context.client, clientID: context.clientID), !context.isRepairFetch
     else { return .max }
     return self.fetchByteCountMax(quota, connectionID: context.client.connectionID, now: now())
@@ -108,7 +108,7 @@ final class ClientQuotas: Sendable {
 
   /// The topics that `controller_mutation_rate` lets a client create automatically. The broker asks the controller for them in its own
   /// name, so it also keeps the account.
-  func admitAutomaticTopics<Env>(_ names: [String], _ context: RequestContext<Env>, node: NodeContext<Env>) -> [String] {
+  func admitAutomaticTopics(_ names: [String], _ context: RequestContext, node: NodeContext) -> [String] {
     guard self.isEnabled, let quota = self.resolve(.controllerMutationRate, context.client, clientID: context.clientID) else {
       return names
     }

@@ -11,11 +11,11 @@ import Wire
 /// `MutationCharge.settle` adds their errors to the response.
 ///
 /// A topic that needs no change costs nothing, so a broker's retry of a committed change is neither charged nor rejected.
-struct MutationQuotas<Env: Environment>: Sendable {
-  let node: NodeContext<Env>
-  let controller: ControllerDriver<Env>
+struct MutationQuotas: Sendable {
+  let node: NodeContext
+  let controller: ControllerDriver
 
-  func admit(_ request: CreateTopicsRequest, _ context: RequestContext<Env>) -> (CreateTopicsRequest, MutationCharge) {
+  func admit(_ request: CreateTopicsRequest, _ context: RequestContext) -> (CreateTopicsRequest, MutationCharge) {
     var (request, charge) = (request, self.charge(context, strictFrom: 6))
     guard charge.isActive, !request.validateOnly else { return (request, MutationCharge()) }
     let image = self.controller.image
@@ -26,7 +26,7 @@ struct MutationQuotas<Env: Environment>: Sendable {
     return (request, charge)
   }
 
-  func admit(_ request: CreatePartitionsRequest, _ context: RequestContext<Env>) -> (CreatePartitionsRequest, MutationCharge) {
+  func admit(_ request: CreatePartitionsRequest, _ context: RequestContext) -> (CreatePartitionsRequest, MutationCharge) {
     var (request, charge) = (request, self.charge(context, strictFrom: 3))
     guard charge.isActive, !request.validateOnly else { return (request, MutationCharge()) }
     let image = self.controller.image
@@ -35,7 +35,7 @@ struct MutationQuotas<Env: Environment>: Sendable {
     return (request, charge)
   }
 
-  func admit(_ request: DeleteTopicsRequest, _ context: RequestContext<Env>) -> (DeleteTopicsRequest, MutationCharge) {
+  func admit(_ request: DeleteTopicsRequest, _ context: RequestContext) -> (DeleteTopicsRequest, MutationCharge) {
     var (request, charge) = (request, self.charge(context, strictFrom: 5))
     guard charge.isActive else { return (request, charge) }
     let image = self.controller.image
@@ -45,7 +45,7 @@ struct MutationQuotas<Env: Environment>: Sendable {
     return (request, charge)
   }
 
-  private func charge(_ context: RequestContext<Env>, strictFrom version: Int16) -> MutationCharge {
+  private func charge(_ context: RequestContext, strictFrom version: Int16) -> MutationCharge {
     let quotas = self.node.quotas
     guard quotas.isEnabled, let quota = quotas.resolve(.controllerMutationRate, context.client, clientID: context.clientID),
       self.controller.isActive

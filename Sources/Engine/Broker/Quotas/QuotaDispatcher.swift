@@ -4,12 +4,12 @@ import Environment
 import Wire
 
 /// Runs a request on a broker listener and charges it to its client's quotas.
-enum QuotaDispatcher<Env: Environment> {
+enum QuotaDispatcher {
   /// The connection is muted before the handler runs: pipelined requests must not pass while the response waits for replication.
   /// The handler's time is known only afterwards, so it throttles the client's next request.
   static func dispatch(
-    _ route: Route<Env>, _ context: RequestContext<Env>, body: WireReader, node: NodeContext<Env>,
-    handle: (RequestContext<Env>) throws(WireError) -> Void
+    _ route: Route, _ context: RequestContext, body: WireReader, node: NodeContext,
+    handle: (RequestContext) throws(WireError) -> Void
   ) throws(WireError) {
     let (quotas, client) = (node.quotas, context.client)
     let usage = Self.usageKey(of: route.key).flatMap { quotas.resolve($0, client, clientID: context.clientID) }

@@ -14,7 +14,7 @@ extension RequestContext {
   var isRepairFetch: Bool { self.isFromBroker(for: "repair") && self.client.principal != .anonymous }
 
   /// Whether a request on a broker listener is exempt from all quotas.
-  func isExemptFromQuotas(_ key: ApiKey, body: WireReader, node: NodeContext<Env>) -> Bool {
+  func isExemptFromQuotas(_ key: ApiKey, body: WireReader, node: NodeContext) -> Bool {
     var reader = body
     switch key {
     // Every connection between nodes starts with it, before the login.

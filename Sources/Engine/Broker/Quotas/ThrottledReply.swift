@@ -6,24 +6,22 @@ import Wire
 
 /// Sets `throttle_time_ms` in one encoded response, so that handlers and forwarding need not know about quotas. It also mutes the
 /// connection for the throttle that only the response reveals: a fetch's size, or the controller's throttle time.
-final class ThrottledReply<Env: Environment>: ResponseSink {
-  typealias File = Env.Disk.File
-
-  private let sink: any ResponseSink<File>
+final class ThrottledReply: ResponseSink {
+  private let sink: any ResponseSink
   private let connectionID: UInt64
   private let field: ThrottleTimeField
   /// The connection is already muted for this time.
   private let throttle: Duration
   private let usage: ResolvedQuota?
-  private let node: NodeContext<Env>
+  private let node: NodeContext
 
-  init(_ context: RequestContext<Env>, key: ApiKey, throttle: Duration, usage: ResolvedQuota?, node: NodeContext<Env>) {
+  init(_ context: RequestContext, key: ApiKey, throttle: Duration, usage: ResolvedQuota?, node: NodeContext) {
     (self.sink, self.connectionID) = (context.reply.sink, context.client.connectionID)
     self.field = ThrottleTimeField(key: key, version: context.version)
     (self.throttle, self.usage, self.node) = (throttle, usage, node)
   }
 
-  func deliver(_ frame: OutgoingFrame<File>?, slot: UInt64) {
+  func deliver(_ frame: OutgoingFrame?, slot: UInt64) {
     guard var frame, case .bytes(var head)? = frame.pieces.first else { return self.sink.deliver(frame, slot: slot) }
     var pause = Duration.zero
     if let usage = self.usage, usage.key == .consumerByteRate {

@@ -25,12 +25,12 @@ final class PendingReplica: Sendable {
 /// topic of the same name needs it.
 ///
 /// Cancelled creations leave the queue. It therefore holds at most one creation for each assigned replica and one deletion for each log.
-final class LogWorkQueue<Env: Environment>: Sendable {
+final class LogWorkQueue: Sendable {
   /// The disk work for one replica.
   enum Job: Sendable {
     case create(PendingReplica)
     /// The partition has resigned with this error.
-    case delete(Partition<Env>, ErrorCode)
+    case delete(Partition, ErrorCode)
     case deleteUnopened(TopicPartition, topicID: KafkaUUID, TopicConfig)
 
     var replica: PendingReplica? { if case .create(let replica) = self { replica } else { nil } }

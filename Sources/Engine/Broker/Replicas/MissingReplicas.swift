@@ -15,12 +15,12 @@ struct HeldReplica: Sendable {
 }
 
 /// Applies `MissingReplicaRule` to the replicas of a starting broker.
-final class MissingReplicas<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let directories: ServedDirectories<Env>
-  private let assignments: DirectoryAssignments<Env>
+final class MissingReplicas: Sendable {
+  private let node: NodeContext
+  private let directories: ServedDirectories
+  private let assignments: DirectoryAssignments
 
-  init(node: NodeContext<Env>, directories: ServedDirectories<Env>, assignments: DirectoryAssignments<Env>) {
+  init(node: NodeContext, directories: ServedDirectories, assignments: DirectoryAssignments) {
     (self.node, self.directories, self.assignments) = (node, directories, assignments)
   }
 
@@ -41,7 +41,7 @@ final class MissingReplicas<Env: Environment>: Sendable {
         let assigned = partition.directory(of: nodeID)
         // It is offline with its directory anyway.
         if self.directories.loss(of: name, assigned: assigned) != nil { continue }
-        var (log, former): (MissingReplicaRule.Log, ServedDirectory<Env>?) = (.found, nil)
+        var (log, former): (MissingReplicaRule.Log, ServedDirectory?) = (.found, nil)
         if !found.contains(name) {
           former = removed.contains("\(name)") ? nil : self.formerHome(of: name, topic.id, &strays)
           // It may have moved to a directory that is missing now, before the controller learned of it.
@@ -78,7 +78,7 @@ final class MissingReplicas<Env: Environment>: Sendable {
   }
 
   private func reason(
-    _ name: TopicPartition, _ assigned: KafkaUUID, former: ServedDirectory<Env>?, absent: DirectoryRoster.Entry?
+    _ name: TopicPartition, _ assigned: KafkaUUID, former: ServedDirectory?, absent: DirectoryRoster.Entry?
   ) -> String {
     if assigned.isReservedDirectory || self.directories[assigned] != nil {
       if let former { return "its directory \(former.store.directory(of: name)) is missing" }
@@ -98,7 +98,7 @@ final class MissingReplicas<Env: Environment>: Sendable {
   }
 
   /// The directory whose checkpoints show records of the partition. They have no topic IDs, so a stray of another topic explains them.
-  private func formerHome(of name: TopicPartition, _ topicID: KafkaUUID, _ strays: inout [String: [String]]?) -> ServedDirectory<Env>? {
+  private func formerHome(of name: TopicPartition, _ topicID: KafkaUUID, _ strays: inout [String: [String]]?) -> ServedDirectory? {
     guard let home = self.directories.forPartitions.first(where: { $0.store.checkpointedHighWatermark(of: name) ?? .zero > .zero }) else {
       return nil
     }

@@ -6,18 +6,18 @@ import Replication
 import Storage
 
 /// Creates or opens a partition's log and puts it into service. Blocks.
-final class PartitionFactory<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let directories: ServedDirectories<Env>
-  private let directoryAssignments: DirectoryAssignments<Env>
-  private let strays: StrayLogs<Env>
-  private let topicSettings: TopicSettings<Env>
-  private let replicator: Replicator<Env>
-  private let tiering: TieredStorage<Env>
+final class PartitionFactory: Sendable {
+  private let node: NodeContext
+  private let directories: ServedDirectories
+  private let directoryAssignments: DirectoryAssignments
+  private let strays: StrayLogs
+  private let topicSettings: TopicSettings
+  private let replicator: Replicator
+  private let tiering: TieredStorage
 
   init(
-    node: NodeContext<Env>, directories: ServedDirectories<Env>, directoryAssignments: DirectoryAssignments<Env>, strays: StrayLogs<Env>,
-    topicSettings: TopicSettings<Env>, replicator: Replicator<Env>, tiering: TieredStorage<Env>
+    node: NodeContext, directories: ServedDirectories, directoryAssignments: DirectoryAssignments, strays: StrayLogs,
+    topicSettings: TopicSettings, replicator: Replicator, tiering: TieredStorage
   ) {
     self.node = node
     self.directories = directories
@@ -32,8 +32,8 @@ final class PartitionFactory<Env: Environment>: Sendable {
   ///
   /// - Parameter hold: returns a replica for the errors that make it wait for the operator.
   func slot(
-    of partition: TopicPartition, hold: (StorageError) -> HeldReplica? = { _ in nil }, _ open: () throws(StorageError) -> Partition<Env>
-  ) -> HostedTopic<Env>.Slot {
+    of partition: TopicPartition, hold: (StorageError) -> HeldReplica? = { _ in nil }, _ open: () throws(StorageError) -> Partition
+  ) -> HostedTopic.Slot {
     do throws(StorageError) { return .hosted(try open()) } catch {
       if let replica = hold(error) { return .held(replica) }
       self.node.events.record(.partitionOffline(partition, cause: error))
@@ -44,7 +44,7 @@ final class PartitionFactory<Env: Environment>: Sendable {
   /// Makes a partition's log; `assignRole` has to follow. What an earlier topic of this name left is set aside.
   func createLog(
     _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ config: TopicConfig
-  ) throws(StorageError) -> Partition<Env> {
+  ) throws(StorageError) -> Partition {
     let settings = self.topicSettings.settings(config)
     let assigned = image.directory(of: self.node.config.nodeID)
     if let loss = self.directories.loss(of: partition, assigned: assigned) { throw loss }
@@ -56,15 +56,15 @@ final class PartitionFactory<Env: Environment>: Sendable {
     try self.strays.setTwinsAside(of: partition, topicID, in: directory, assigned: assigned)
     // An only replica that is given up leads again without an unclean election.
     let isReplacement = config.isTiered && image.assignedReplicas.count == 1 && image.leaderEpoch > LeaderEpoch(0)
-    func create() throws(StorageError) -> PartitionLog<Env.Disk> {
+    func create() throws(StorageError) -> PartitionLog {
       try PartitionLog.create(
         in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log, awaitsRemoteLog: isReplacement,
         now: self.node.environment.wallClock())
     }
-    let log: PartitionLog<Env.Disk>
+    let log: PartitionLog
     do throws(StorageError) { log = try create() } catch {
       guard case .alreadyExists = error else { throw error }
-      guard let objection = try StrayLogs<Env>.objection(to: partition, in: directory, of: topicID) else {
+      guard let objection = try StrayLogs.objection(to: partition, in: directory, of: topicID) else {
         // Its own: the replica was here before, and its log goes on.
         return try self.loadLog(partition, topicID, image, config)
       }
@@ -78,11 +78,11 @@ final class PartitionFactory<Env: Environment>: Sendable {
   /// Opens a partition's log; `assignRole` has to follow.
   func loadLog(
     _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ config: TopicConfig, mustBeComplete: Bool = false
-  ) throws(StorageError) -> Partition<Env> {
+  ) throws(StorageError) -> Partition {
     let settings = self.topicSettings.settings(config)
     let directory = self.directories.home(of: partition)
     var report = RecoveryReport(topicPartition: partition, wasClean: true, recoveryPoint: .zero)
-    let log: PartitionLog<Env.Disk>
+    let log: PartitionLog
     do throws(StorageError) {
       log = try PartitionLog.open(
         in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log, now: self.node.environment.wallClock(),
@@ -98,9 +98,9 @@ final class PartitionFactory<Env: Environment>: Sendable {
   }
 
   private func partition(
-    of log: PartitionLog<Env.Disk>, in directory: ServedDirectory<Env>, _ topicID: KafkaUUID, _ image: PartitionImage,
+    of log: PartitionLog, in directory: ServedDirectory, _ topicID: KafkaUUID, _ image: PartitionImage,
     _ settings: PartitionSettings, highWatermark: Offset?
-  ) -> Partition<Env> {
+  ) -> Partition {
     // Loaded here, on a lane, so that no produce or fetch has to. If it fails, the first request that needs it tries again and reports why.
     var log = log
     _ = try? log.producerTable()
@@ -110,13 +110,13 @@ final class PartitionFactory<Env: Environment>: Sendable {
   }
 
   /// Makes a partition the leader or a follower. Uses no disk.
-  func assignRole(_ partition: Partition<Env>, _ image: PartitionImage, _ metadata: MetadataImage) {
+  func assignRole(_ partition: Partition, _ image: PartitionImage, _ metadata: MetadataImage) {
     partition.apply(image) { self.standings(of: image, metadata) }
     self.tellDirectory(of: partition, image)
   }
 
   /// Sees to it that the controller knows where the partition lies.
-  private func tellDirectory(of partition: Partition<Env>, _ image: PartitionImage) {
+  private func tellDirectory(of partition: Partition, _ image: PartitionImage) {
     let (known, own) = (image.directory(of: self.node.config.nodeID), partition.surroundings.directory.id)
     // Also with one directory: after a start on another disk, only the controller knows that the replica was not there.
     guard known != own else { return }

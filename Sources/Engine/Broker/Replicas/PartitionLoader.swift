@@ -14,20 +14,20 @@ enum LoadingState: Sendable {
 }
 
 /// Loads the hosted partitions once, at startup, and tracks how far that has come.
-final class PartitionLoader<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let directories: ServedDirectories<Env>
-  private let strays: StrayLogs<Env>
-  private let remover: LogRemover<Env>
-  private let topicSettings: TopicSettings<Env>
-  private let factory: PartitionFactory<Env>
-  private let missing: MissingReplicas<Env>
+final class PartitionLoader: Sendable {
+  private let node: NodeContext
+  private let directories: ServedDirectories
+  private let strays: StrayLogs
+  private let remover: LogRemover
+  private let topicSettings: TopicSettings
+  private let factory: PartitionFactory
+  private let missing: MissingReplicas
   private let loading = Mutex(LoadingState.notBegun)
   private let progress = LoadingProgress()
 
   init(
-    node: NodeContext<Env>, directories: ServedDirectories<Env>, strays: StrayLogs<Env>, remover: LogRemover<Env>,
-    topicSettings: TopicSettings<Env>, factory: PartitionFactory<Env>, missing: MissingReplicas<Env>
+    node: NodeContext, directories: ServedDirectories, strays: StrayLogs, remover: LogRemover,
+    topicSettings: TopicSettings, factory: PartitionFactory, missing: MissingReplicas
   ) {
     self.node = node
     self.directories = directories
@@ -60,7 +60,7 @@ final class PartitionLoader<Env: Environment>: Sendable {
   /// Loads the partitions that the metadata, as far as it is known now, has here.
   /// `prepare` runs before the first log is opened, and `attach` before a shutdown can close one. After a shutdown nothing runs.
   func load(
-    _ image: MetadataImage, prepare: () -> Void, attach: @escaping @Sendable ([HostedTopic<Env>]) -> Void,
+    _ image: MetadataImage, prepare: () -> Void, attach: @escaping @Sendable ([HostedTopic]) -> Void,
     done: @escaping @Sendable (BrokerStartError?) -> Void
   ) {
     let mayBegin = self.loading.withLock { loading in
@@ -72,7 +72,7 @@ final class PartitionLoader<Env: Environment>: Sendable {
     var (present, unreadable): (Set<TopicPartition>, [TopicPartition: StorageError]) = ([], [:])
     var deleted: [String] = []
     for directory in self.directories.forPartitions {
-      let found: LogDirectory<Env.Disk>.Listing
+      let found: LogDirectory.Listing
       do throws(StorageError) { found = try directory.store.list() } catch {
         self.finishLoading(.notBegun)
         return done(.storage(error))
@@ -115,7 +115,7 @@ final class PartitionLoader<Env: Environment>: Sendable {
   private func load(
     _ topic: TopicImage, _ index: Int, _ config: TopicConfig, _ image: MetadataImage, present: Set<TopicPartition>,
     unreadable: [TopicPartition: StorageError], held: [TopicPartition: HeldReplica]
-  ) -> HostedTopic<Env>.Slot {
+  ) -> HostedTopic.Slot {
     let partition = topic.partitions[index]
     guard partition.isReplica(self.node.config.nodeID) else { return .elsewhere }
     let name = TopicPartition(topic.name, PartitionID(Int32(index)))

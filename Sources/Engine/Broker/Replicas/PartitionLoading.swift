@@ -7,7 +7,7 @@ import Storage
 import Synchronization
 
 /// The loading of all partitions at start: workers take the next few in turn, each on a lane of its own.
-final class PartitionLoading<Env: Environment>: Sendable {
+final class PartitionLoading: Sendable {
   /// Partitions of one topic.
   private struct Share: Sendable {
     static var partitionCount: Int { 16 }
@@ -18,13 +18,13 @@ final class PartitionLoading<Env: Environment>: Sendable {
     var next = 0
     var workersLeft: Int
     /// By topic and partition.
-    var slots: [[HostedTopic<Env>.Slot]]
+    var slots: [[HostedTopic.Slot]]
   }
   /// Opens the partition of a topic with this index.
-  typealias Load = @Sendable (TopicImage, Int, TopicConfig) -> HostedTopic<Env>.Slot
+  typealias Load = @Sendable (TopicImage, Int, TopicConfig) -> HostedTopic.Slot
 
-  private let node: NodeContext<Env>
-  private let topicSettings: TopicSettings<Env>
+  private let node: NodeContext
+  private let topicSettings: TopicSettings
   private let progress: LoadingProgress
   private let image: MetadataImage
   private let defaults: TopicConfig
@@ -33,7 +33,7 @@ final class PartitionLoading<Env: Environment>: Sendable {
   private let load: Load
   private let state: Mutex<State>
 
-  init(node: NodeContext<Env>, topicSettings: TopicSettings<Env>, progress: LoadingProgress, image: MetadataImage, load: @escaping Load) {
+  init(node: NodeContext, topicSettings: TopicSettings, progress: LoadingProgress, image: MetadataImage, load: @escaping Load) {
     (self.node, self.topicSettings, self.progress) = (node, topicSettings, progress)
     self.image = image
     self.defaults = topicSettings.topicDefaults(image)
@@ -46,16 +46,16 @@ final class PartitionLoading<Env: Environment>: Sendable {
       }
     }
     self.load = load
-    let slots = topics.map { [HostedTopic<Env>.Slot](repeating: .elsewhere, count: $0.partitions.count) }
+    let slots = topics.map { [HostedTopic.Slot](repeating: .elsewhere, count: $0.partitions.count) }
     progress.begin(topics.reduce(0) { $0 + $1.partitions.count { $0.isReplica(node.config.nodeID) } })
     self.state = Mutex(State(workersLeft: node.dynamicConfig.settings.recoveryThreads, slots: slots))
   }
 
-  func start(_ done: @escaping @Sendable ([HostedTopic<Env>]) -> Void) {
+  func start(_ done: @escaping @Sendable ([HostedTopic]) -> Void) {
     for worker in 0..<self.state.withLock({ $0.workersLeft }) {
       self.node.environment.submit(to: .loading(worker: worker)) {
         self.work()
-        let loaded: [[HostedTopic<Env>.Slot]]? = self.state.withLock { state in
+        let loaded: [[HostedTopic.Slot]]? = self.state.withLock { state in
           state.workersLeft -= 1
           return state.workersLeft == 0 ? state.slots : nil
         }

@@ -12,20 +12,20 @@ import Synchronization
 /// Leader changes need the change lock, so no disk is used under it.
 ///
 /// `partitionReplaced` receives the topic of a partition that was created, reopened or moved, under the change lock.
-final class ReplicaManager<Env: Environment>: Sendable {
-  let logWork: LogWorkQueue<Env> = LogWorkQueue()
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let directories: ServedDirectories<Env>
-  private let background: BackgroundWork<Env>
-  private let fetchers: ReplicaFetchers<Env>
-  private let strays: StrayLogs<Env>
-  private let remover: LogRemover<Env>
-  private let topicSettings: TopicSettings<Env>
-  private let factory: PartitionFactory<Env>
-  private let missing: MissingReplicas<Env>
-  private let followerSessions: FollowerSessions<Env>
-  private let doubts: LeaderDoubts<Env>
+final class ReplicaManager: Sendable {
+  let logWork: LogWorkQueue = LogWorkQueue()
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let directories: ServedDirectories
+  private let background: BackgroundWork
+  private let fetchers: ReplicaFetchers
+  private let strays: StrayLogs
+  private let remover: LogRemover
+  private let topicSettings: TopicSettings
+  private let factory: PartitionFactory
+  private let missing: MissingReplicas
+  private let followerSessions: FollowerSessions
+  private let doubts: LeaderDoubts
   private let partitionReplaced: @Sendable (String) -> Void
   /// Held while the catalog is made anew: partitions come and go one change at a time.
   private let changing = Mutex<Void>(())
@@ -35,9 +35,9 @@ final class ReplicaManager<Env: Environment>: Sendable {
   private let reopening = Mutex<TopicPartition?>(nil)
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, directories: ServedDirectories<Env>, background: BackgroundWork<Env>,
-    fetchers: ReplicaFetchers<Env>, strays: StrayLogs<Env>, remover: LogRemover<Env>, topicSettings: TopicSettings<Env>,
-    factory: PartitionFactory<Env>, missing: MissingReplicas<Env>, followerSessions: FollowerSessions<Env>, doubts: LeaderDoubts<Env>,
+    node: NodeContext, cache: MetadataCache, directories: ServedDirectories, background: BackgroundWork,
+    fetchers: ReplicaFetchers, strays: StrayLogs, remover: LogRemover, topicSettings: TopicSettings,
+    factory: PartitionFactory, missing: MissingReplicas, followerSessions: FollowerSessions, doubts: LeaderDoubts,
     partitionReplaced: @escaping @Sendable (String) -> Void
   ) {
     self.node = node
@@ -61,7 +61,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
   func withChangeLock(_ body: () -> Void) { self.changing.withLock { _ in body() } }
 
   /// Publishes the partitions that were loaded at startup.
-  func attach(_ topics: [HostedTopic<Env>], _ image: MetadataImage) {
+  func attach(_ topics: [HostedTopic], _ image: MetadataImage) {
     self.publish(self.cache.catalog.updated(image: image, removing: [], adding: topics), opened: topics.flatMap { $0.hostedPartitions })
     // They follow as soon as they are loaded, and what was said of their logs by now was said of partitions that nobody knew.
     for partition in self.cache.catalog.hostedPartitions where partition.hasFailed { self.openAnew(partition.key) }
@@ -72,7 +72,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
     let (catalog, image, delta) = (self.cache.catalog, update.image, update.delta)
     let (topics, changes, reconfigured) = (update.changedTopics, update.leaderChanges, update.reconfigured)
     lazy var defaults = self.topicSettings.topicDefaults(image)
-    var hosted: [HostedTopic<Env>] = []
+    var hosted: [HostedTopic] = []
     // What followers ask for because of this goes out together.
     self.fetchers.inOneTurn {
       // What goes makes room first: a new topic may have the name of an old one.
@@ -108,13 +108,13 @@ final class ReplicaManager<Env: Environment>: Sendable {
 
   /// Carries out the changes of the topic's partitions. Returns the topic as it is now if another object has to stand for it.
   private func host(
-    _ topic: TopicImage, _ image: MetadataImage, _ config: TopicConfig, _ existing: HostedTopic<Env>?, _ changed: [PartitionID]
-  ) -> HostedTopic<Env>? {
+    _ topic: TopicImage, _ image: MetadataImage, _ config: TopicConfig, _ existing: HostedTopic?, _ changed: [PartitionID]
+  ) -> HostedTopic? {
     let isReconfigured = existing.map { $0.config != config } ?? true
     if let existing, isReconfigured {
       for partition in existing.hostedPartitions { partition.configure(self.topicSettings.settings(config)) }
     }
-    var slots: [HostedTopic<Env>.Slot] = existing?.slots ?? []
+    var slots: [HostedTopic.Slot] = existing?.slots ?? []
     var hasOtherSlots = existing == nil
     for id in changed.ordered() {
       guard let partition = topic[id] else { continue }
@@ -131,9 +131,9 @@ final class ReplicaManager<Env: Environment>: Sendable {
 
   /// Makes the partition what its image says. Returns what stands in its place from now on; nil: the same as before.
   private func change(
-    _ name: TopicPartition, _ topicID: KafkaUUID, _ slot: HostedTopic<Env>.Slot?, to partition: PartitionImage, _ image: MetadataImage,
+    _ name: TopicPartition, _ topicID: KafkaUUID, _ slot: HostedTopic.Slot?, to partition: PartitionImage, _ image: MetadataImage,
     _ config: TopicConfig
-  ) -> HostedTopic<Env>.Slot? {
+  ) -> HostedTopic.Slot? {
     let isHere = partition.isReplica(self.node.config.nodeID)
     switch slot {
     case .hosted(let hosted):
@@ -159,7 +159,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
     }
   }
 
-  private func tellStandings(of brokers: some Sequence<NodeID>, _ image: MetadataImage, _ partitions: [Partition<Env>]) {
+  private func tellStandings(of brokers: some Sequence<NodeID>, _ image: MetadataImage, _ partitions: [Partition]) {
     for node in brokers where node != self.node.config.nodeID {
       // One that is not registered any more is as good as fenced.
       let standing =
@@ -170,7 +170,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
 
   private func create(
     _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ config: TopicConfig
-  ) -> HostedTopic<Env>.Slot {
+  ) -> HostedTopic.Slot {
     // An earlier topic's partition of this name is being opened, and goes when that has ended: this one is made with the next try.
     if self.reopening.withLock({ $0 == partition }) { return .offline(canPass: true) }
     let replica = PendingReplica(name: partition, topicID: topicID, assignment: image, config: config)
@@ -178,7 +178,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
     return .pending(replica)
   }
 
-  private func delete(_ topic: TopicImage, _ catalog: Catalog<Env>) {
+  private func delete(_ topic: TopicImage, _ catalog: Catalog) {
     guard let hosted = catalog.topic(.id(topic.id)) else { return }
     for (index, slot) in hosted.slots.enumerated() {
       let name = TopicPartition(topic.name, PartitionID(Int32(index)))
@@ -189,7 +189,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
 
   /// Takes a replica out of service at once, and queues the deletion of its log.
   private func remove(
-    _ slot: HostedTopic<Env>.Slot, _ name: TopicPartition, _ topicID: KafkaUUID, _ config: TopicConfig, telling code: ErrorCode
+    _ slot: HostedTopic.Slot, _ name: TopicPartition, _ topicID: KafkaUUID, _ config: TopicConfig, telling code: ErrorCode
   ) {
     switch slot {
     case .elsewhere: break
@@ -204,7 +204,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
   }
 
   /// - Parameter opened: the partitions that are new in `catalog`.
-  private func publish(_ catalog: Catalog<Env>, opened: [Partition<Env>] = []) {
+  private func publish(_ catalog: Catalog, opened: [Partition] = []) {
     self.cache.publish(catalog)
     for partition in opened {
       let directory = partition.surroundings.directory
@@ -226,7 +226,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
 
   /// Runs one batch of `logWork`, and returns whether there is more. Blocks.
   func runLogWork() -> Bool {
-    var created: [(replica: PendingReplica, slot: HostedTopic<Env>.Slot)] = []
+    var created: [(replica: PendingReplica, slot: HostedTopic.Slot)] = []
     for job in self.logWork.beginBatch() {
       switch job {
       case .create(let replica):
@@ -256,11 +256,11 @@ final class ReplicaManager<Env: Environment>: Sendable {
 
   /// Gives new partitions the role and the configuration that they have by now. Returns those that were cancelled meanwhile.
   private func publishCreated(
-    _ created: [(replica: PendingReplica, slot: HostedTopic<Env>.Slot)]
-  ) -> [(replica: PendingReplica, slot: HostedTopic<Env>.Slot)] {
+    _ created: [(replica: PendingReplica, slot: HostedTopic.Slot)]
+  ) -> [(replica: PendingReplica, slot: HostedTopic.Slot)] {
     let catalog = self.cache.catalog
-    var changed: [(topic: HostedTopic<Env>, slots: [HostedTopic<Env>.Slot])] = []
-    var opened: [Partition<Env>] = []
+    var changed: [(topic: HostedTopic, slots: [HostedTopic.Slot])] = []
+    var opened: [Partition] = []
     self.fetchers.inOneTurn {
       for (replica, slot) in created where !replica.isCancelled {
         let id = replica.name.partition
@@ -316,7 +316,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
 
   /// Tries once. What fails as before is not said again. A recovery may take long, so that changes of the metadata go on meanwhile.
   private func reopen(_ topicID: KafkaUUID, _ id: PartitionID) {
-    let begun = self.changing.withLock { _ -> (hosted: HostedTopic<Env>, image: PartitionImage)? in
+    let begun = self.changing.withLock { _ -> (hosted: HostedTopic, image: PartitionImage)? in
       let catalog = self.cache.catalog
       guard let hosted = catalog.topic(.id(topicID)), let image = catalog.image.topic(topicID)?[id],
         hosted.retriablePartitions.contains(id), self.isOver(TopicIDPartition(topicID, id), image)
@@ -336,8 +336,8 @@ final class ReplicaManager<Env: Environment>: Sendable {
 
   /// Clears `reopening`. If the replica still belongs here, `publish` runs under the change lock. Otherwise its log is deleted. Blocks.
   private func endReopening(
-    _ name: TopicPartition, _ topicID: KafkaUUID, _ config: TopicConfig, opened: Partition<Env>? = nil,
-    publish: (HostedTopic<Env>, PartitionImage) -> Void = { _, _ in }
+    _ name: TopicPartition, _ topicID: KafkaUUID, _ config: TopicConfig, opened: Partition? = nil,
+    publish: (HostedTopic, PartitionImage) -> Void = { _, _ in }
   ) {
     let isWanted = self.changing.withLock { _ in
       let catalog = self.cache.catalog
@@ -370,12 +370,12 @@ final class ReplicaManager<Env: Environment>: Sendable {
 
   /// Puts a partition that was opened in its place.
   private func publishReopened(
-    _ name: TopicPartition, in hosted: HostedTopic<Env>, _ image: PartitionImage, _ result: Result<Partition<Env>, StorageError>,
+    _ name: TopicPartition, in hosted: HostedTopic, _ image: PartitionImage, _ result: Result<Partition, StorageError>,
     _ config: TopicConfig
   ) {
     let (catalog, id) = (self.cache.catalog, name.partition)
-    let slot: HostedTopic<Env>.Slot
-    var opened: [Partition<Env>] = []
+    let slot: HostedTopic.Slot
+    var opened: [Partition] = []
     switch result {
     case .success(let partition):
       // As the metadata is now.
@@ -408,7 +408,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
   private func release(where isChosen: (TopicPartition, HeldReplica, PartitionImage, MetadataImage) -> Bool) -> [TopicPartition] {
     let released = self.changing.withLock { _ -> [(topicID: KafkaUUID, name: TopicPartition)] in
       let catalog = self.cache.catalog
-      var (released, topics, isAnyLeft): ([(topicID: KafkaUUID, name: TopicPartition)], [HostedTopic<Env>], Bool) = ([], [], false)
+      var (released, topics, isAnyLeft): ([(topicID: KafkaUUID, name: TopicPartition)], [HostedTopic], Bool) = ([], [], false)
       for topic in catalog.topicsWithOfflinePartitions {
         var slots = topic.slots
         let countBefore = released.count
@@ -441,7 +441,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
   /// at all, the broker is of no use: as Kafka's, the process ends, once the controller knows.
   ///
   /// - Returns: whether the broker must stop.
-  func directoryFailed(_ directory: ServedDirectory<Env>, _ cause: StorageError) -> Bool {
+  func directoryFailed(_ directory: ServedDirectory, _ cause: StorageError) -> Bool {
     self.node.events.record(.logDirectoryFailed(path: directory.path, cause: cause))
     let isTheEnd = directory === self.directories.metadata || self.directories.forPartitions.allSatisfy { $0.health.hasFailed }
     // Nothing is acknowledged on top of what may be lost, in any log of it.
@@ -453,7 +453,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
 
   /// Closes a partition, completes its copy, and opens it there; where it was, if that fails. Blocks: on the background lane.
   func relocate(
-    _ partition: Partition<Env>, to target: ServedDirectory<Env>, _ copy: PartitionCopy<Env.Disk>, wasCut: () -> Bool
+    _ partition: Partition, to target: ServedDirectory, _ copy: PartitionCopy, wasCut: () -> Bool
   ) -> Result<Void, StorageError> {
     let name = partition.topicPartition
     let config = self.changing.withLock { _ -> TopicConfig? in
@@ -511,7 +511,7 @@ final class ReplicaManager<Env: Environment>: Sendable {
   }
 
   /// Where another thread is still carrying out what the closed partition asked for, it would have that fetched in the new one's place.
-  private func reopen(after partition: Partition<Env>) {
+  private func reopen(after partition: Partition) {
     if self.node.isShuttingDown { return }
     if partition.isDelivering {
       return self.background.after(.milliseconds(10)) { self.reopen(after: partition) }

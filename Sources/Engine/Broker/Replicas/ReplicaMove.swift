@@ -6,20 +6,20 @@ import Synchronization
 
 /// One move on its way: copies the closed segments at the lowest priority, has the active one closed and copies that, and then, with the
 /// partition out of service for a moment, the few records that came meanwhile.
-struct ReplicaMove<Env: Environment>: Sendable {
+struct ReplicaMove: Sendable {
   struct Services: Sendable {
-    let node: NodeContext<Env>
-    let moves: ReplicaMoves<Env>
-    let replicas: ReplicaManager<Env>
-    let rewriter: LogRewriter<Env>
-    let background: BackgroundWork<Env>
+    let node: NodeContext
+    let moves: ReplicaMoves
+    let replicas: ReplicaManager
+    let rewriter: LogRewriter
+    let background: BackgroundWork
   }
 
   private let services: Services
-  let partition: Partition<Env>
-  let target: ServedDirectory<Env>
+  let partition: Partition
+  let target: ServedDirectory
   let number: UInt64
-  private let copy: PartitionCopy<Env.Disk>
+  private let copy: PartitionCopy
   private let cutCount: UInt64
   private var hasRolled = false
   /// How often much had come while the segments before were copied.
@@ -32,7 +32,7 @@ struct ReplicaMove<Env: Environment>: Sendable {
   private static var lastByteCountMax: Int64 { 4 << 20 }
   private static var roundsMax: Int { 5 }
 
-  init(_ services: Services, _ partition: Partition<Env>, to target: ServedDirectory<Env>, number: UInt64) {
+  init(_ services: Services, _ partition: Partition, to target: ServedDirectory, number: UInt64) {
     (self.services, self.partition, self.target, self.number) = (services, partition, target, number)
     self.copy = PartitionCopy(
       of: partition.topicPartition, from: partition.surroundings.directory.store, to: target.store, id: services.node.randomID())

@@ -3,10 +3,10 @@ import Model
 import Synchronization
 
 /// Replicas that are being moved from one log directory to another, while they serve (KIP-113).
-final class ReplicaMoves<Env: Environment>: Sendable {
+final class ReplicaMoves: Sendable {
   struct Move: Sendable {
     var number: UInt64
-    var target: ServedDirectory<Env>
+    var target: ServedDirectory
     /// Of the last segment that was copied.
     var copiedOffset = Offset.zero
     var copiedByteCount: Int64 = 0
@@ -20,7 +20,7 @@ final class ReplicaMoves<Env: Environment>: Sendable {
   subscript(partition: TopicIDPartition) -> Move? { self.state.withLock { $0.moves[partition] } }
 
   /// Returns the move's number; nil if it is under way already. Another target takes the place of the one before.
-  func begin(_ partition: TopicIDPartition, to target: ServedDirectory<Env>) -> UInt64? {
+  func begin(_ partition: TopicIDPartition, to target: ServedDirectory) -> UInt64? {
     self.state.withLock { state in
       if state.moves[partition]?.target === target { return nil }
       state.lastNumber += 1

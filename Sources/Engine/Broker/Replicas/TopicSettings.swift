@@ -7,10 +7,10 @@ import Metadata
 import Replication
 
 /// Resolves a topic's configuration, and from it the settings of its partitions.
-final class TopicSettings<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
+final class TopicSettings: Sendable {
+  private let node: NodeContext
 
-  init(node: NodeContext<Env>) {
+  init(node: NodeContext) {
     self.node = node
   }
 

@@ -7,27 +7,27 @@ import Peers
 import Synchronization
 
 /// The ways to other brokers for one purpose: a connection each, made when it is needed.
-final class BrokerPeers<Env: Environment>: Sendable {
-  private let environment: Env
+final class BrokerPeers: Sendable {
+  private let environment: any Environment
   private let node: NodeID
   private let listener: String
   private let fallback: String?
   private let clientID: String
-  private let peers = Mutex<[NodeID: Peer<Env>]>([:])
+  private let peers = Mutex<[NodeID: Peer]>([:])
 
   /// - Parameter purpose: what others see of it in the id of the client.
-  init(_ purpose: String, config: BrokerConfig, environment: Env) {
+  init(_ purpose: String, config: BrokerConfig, environment: any Environment) {
     (self.environment, self.listener) = (environment, config.interBrokerListenerName)
     (self.node, self.fallback) = (config.nodeID, config.interBrokerFallbackName)
     self.clientID = "broker-\(config.nodeID)-\(purpose)"
   }
 
   /// Nil where it is not known how the broker is reached.
-  func peer(to broker: NodeID, _ image: MetadataImage) -> Peer<Env>? {
+  func peer(to broker: NodeID, _ image: MetadataImage) -> Peer? {
     guard let registration = image.broker(broker),
       let route = BrokerRoute(to: registration, from: image.broker(self.node), listener: self.listener, fallback: self.fallback)
     else { return nil }
-    let (peer, old) = self.peers.withLock { peers -> (Peer<Env>, Peer<Env>?) in
+    let (peer, old) = self.peers.withLock { peers -> (Peer, Peer?) in
       let present = peers[broker]
       if let present, present.address == route.address, present.fallback == route.fallback { return (present, nil) }
       let peer = Peer(route.address, fallback: route.fallback, for: .data, clientID: self.clientID, environment: self.environment)

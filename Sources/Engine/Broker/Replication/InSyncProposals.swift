@@ -7,11 +7,11 @@ import Synchronization
 import Wire
 
 /// Takes the proposals of this broker's leaders to the controller (AlterPartition), and the answers back: drives `AlterPartitionMachine`.
-final class InSyncProposals<Env: Environment>: Expirable {
+final class InSyncProposals: Expirable {
   private typealias Machine = AlterPartitionMachine<TopicIDPartition>
   private struct State: Sendable {
     var machine: Machine
-    var partitions: [TopicIDPartition: (partition: Partition<Env>, proposal: InSyncProposal)] = [:]
+    var partitions: [TopicIDPartition: (partition: Partition, proposal: InSyncProposal)] = [:]
     var brokerEpoch = BrokerEpoch.unknown
     var controller: (any ControllerChannel)?
     var armedFor: Instant?
@@ -21,11 +21,11 @@ final class InSyncProposals<Env: Environment>: Expirable {
   private static var timeout: Duration { .seconds(2) }
 
   private let node: NodeID
-  private let environment: Env
-  private let deadlines: DeadlineQueue<Env>
+  private let environment: any Environment
+  private let deadlines: DeadlineQueue
   private let state: Mutex<State>
 
-  init(node: NodeID, environment: Env, deadlines: DeadlineQueue<Env>) {
+  init(node: NodeID, environment: any Environment, deadlines: DeadlineQueue) {
     self.node = node
     self.environment = environment
     self.deadlines = deadlines
@@ -48,7 +48,7 @@ final class InSyncProposals<Env: Environment>: Expirable {
     }
   }
 
-  func propose(_ proposal: InSyncProposal, for partition: Partition<Env>) {
+  func propose(_ proposal: InSyncProposal, for partition: Partition) {
     self.step { state, effects in
       // Two threads may have stepped the partition one after the other and come here the other way round.
       if let known = state.partitions[partition.key]?.proposal,
@@ -88,7 +88,7 @@ final class InSyncProposals<Env: Environment>: Expirable {
         state.armedFor = deadline
         _ = self.deadlines.add(self, deadline: deadline)
       }
-      var partitions: [Partition<Env>?] = []
+      var partitions: [Partition?] = []
       for effect in effects {
         if case .deliver(let key, _) = effect {
           partitions.append(state.partitions.removeValue(forKey: key)?.partition)

@@ -9,11 +9,11 @@ import Synchronization
 import Wire
 
 /// Runs `BrokerReachability`. A probe opens a connection as a replica fetcher would, and asks which incarnation responds.
-final class ReachabilityProber<Env: Environment>: Sendable {
+final class ReachabilityProber: Sendable {
   private struct State: Sendable {
     var machine: BrokerReachability = BrokerReachability()
     var brokers: [BrokerRegistration] = []
-    var timer: Env.Timer?
+    var timer: (any TimerHandle)?
     var isClosed: Bool = false
   }
 
@@ -22,11 +22,11 @@ final class ReachabilityProber<Env: Environment>: Sendable {
   /// How often the replica fetchers are checked for lasting failures.
   private static var fetcherInterval: Duration { .seconds(1) }
 
-  private let node: NodeContext<Env>
-  private let fetchers: ReplicaFetchers<Env>
+  private let node: NodeContext
+  private let fetchers: ReplicaFetchers
   private let state: Mutex<State> = Mutex(State())
 
-  init(node: NodeContext<Env>, fetchers: ReplicaFetchers<Env>) { (self.node, self.fetchers) = (node, fetchers) }
+  init(node: NodeContext, fetchers: ReplicaFetchers) { (self.node, self.fetchers) = (node, fetchers) }
 
   var unverified: [NodeID] { self.state.withLock { $0.machine.unverified } }
 

@@ -12,20 +12,20 @@ import Wire
 /// Fetches from one broker: drives `ReplicaFetcherMachine` over a connection of its own.
 ///
 /// Every call may come from any thread. Answers are taken to the partitions on the network's thread, and their records appended there.
-final class ReplicaFetcher<Env: Environment>: Expirable {
+final class ReplicaFetcher: Expirable {
   private typealias Machine = ReplicaFetcherMachine<TopicIDPartition>
   private struct State: Sendable {
     var machine: Machine
-    var partitions: [TopicIDPartition: Partition<Env>] = [:]
+    var partitions: [TopicIDPartition: Partition] = [:]
     /// Empty between steps, and kept for its storage.
     var effects: [Machine.Effect] = []
     /// Responses that are being appended. What their partitions ask for goes out together afterwards.
     var appendingCount: Int = 0
     /// Nil while the leader's address is not known.
-    var peer: Peer<Env>?
+    var peer: Peer?
     var place: LeaderPlace?
     /// For as long as partitions ask there where the leader's logs begin and end.
-    var offsetPeers: [LeaderPlace: (peer: Peer<Env>, userCount: Int)] = [:]
+    var offsetPeers: [LeaderPlace: (peer: Peer, userCount: Int)] = [:]
     var brokerEpoch: BrokerEpoch
     var outbox: [Replication.FetchPlan<TopicIDPartition>] = []
     var isSending = false
@@ -38,13 +38,13 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
 
   let leader: NodeID
   let index: Int
-  private let owner: ReplicaFetchers<Env>
-  private let environment: Env
+  private let owner: ReplicaFetchers
+  private let environment: any Environment
   private let settings: ReplicaFetcherSettings
   private let node: NodeID
   private let state: Mutex<State>
 
-  init(leader: NodeID, index: Int, place: LeaderPlace?, brokerEpoch: BrokerEpoch, owner: ReplicaFetchers<Env>) {
+  init(leader: NodeID, index: Int, place: LeaderPlace?, brokerEpoch: BrokerEpoch, owner: ReplicaFetchers) {
     self.leader = leader
     self.index = index
     self.owner = owner
@@ -82,7 +82,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
 
   /// - Returns: false if the fetcher is closed and takes nothing any more.
   func ready(
-    _ partition: Partition<Env>, _ position: FetchPosition, notBefore: Instant?, isThrottled: Bool, isInTurn: Bool
+    _ partition: Partition, _ position: FetchPosition, notBefore: Instant?, isThrottled: Bool, isInTurn: Bool
   ) -> Bool {
     self.step { state in
       state.partitions[partition.key] = partition
@@ -93,7 +93,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
   }
 
   /// - Parameter partition: only if it is this one's.
-  func remove(_ key: TopicIDPartition, of partition: Partition<Env>? = nil) {
+  func remove(_ key: TopicIDPartition, of partition: Partition? = nil) {
     self.step { state in
       if let partition, state.partitions[key] !== partition { return }
       state.partitions[key] = nil
@@ -135,7 +135,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
   /// The leader is reached elsewhere, or is another process than before. A connection to the one before may seem to stand for as long as
   /// nothing is sent on it: a fetch that waits there would be waited for until it times out.
   func move(to place: LeaderPlace?) {
-    let old: Peer<Env>? = self.state.withLock { state in
+    let old: Peer? = self.state.withLock { state in
       guard place != state.place else { return nil }
       state.place = place
       state.machine.leaderIsKafka = place?.isKafka ?? false
@@ -151,7 +151,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
   /// This broker was cut off, and is not any more. A request that waits for longer than it should is made anew, on another connection: TCP
   /// would try to send it again after as long as the way was cut.
   func wayIsBack() {
-    let old: Peer<Env>? = self.state.withLock { state in
+    let old: Peer? = self.state.withLock { state in
       guard self.environment.now() - state.sentAt > self.settings.maxWait * 2 else { return nil }
       defer { state.peer = nil }
       return state.peer
@@ -214,7 +214,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
   /// Sends in the order in which the machine decided, whichever threads it did so on.
   private func sendAll() {
     while true {
-      let next = self.state.withLock { state -> (Peer<Env>?, Replication.FetchPlan<TopicIDPartition>, BrokerEpoch)? in
+      let next = self.state.withLock { state -> (Peer?, Replication.FetchPlan<TopicIDPartition>, BrokerEpoch)? in
         guard !state.outbox.isEmpty, !state.isClosed else {
           state.outbox.removeAll(keepingCapacity: true)
           state.isSending = false
@@ -229,11 +229,11 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
         continue
       }
       let request = self.request(plan, epoch)
-      peer.call(request, timeout: self.settings.timeout) { self.owner.conclude(self, plan.number, $0) }
+      peer.call(request, timeout: self.settings.timeout) { self.conclude(plan.number, $0) }
     }
   }
 
-  private func peer(_ state: inout State) -> Peer<Env>? {
+  private func peer(_ state: inout State) -> Peer? {
     if let peer = state.peer { return peer }
     guard let route = state.place?.route else { return nil }
     state.outage = state.outage ?? LeaderOutage(start: self.environment.now())
@@ -286,13 +286,13 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
   // MARK: - Answers
 
   private struct Told: Sendable {
-    var partition: Partition<Env>
+    var partition: Partition
     var position: FetchPosition
     var data: FetchResponse.PartitionData
     var recordByteCount: Int { if case .bytes(let records)? = self.data.records { records.readableBytes } else { 0 } }
   }
 
-  func conclude(_ number: UInt64, _ result: Result<FetchResponse, PeerError>) {
+  private func conclude(_ number: UInt64, _ result: Result<FetchResponse, PeerError>) {
     guard case .success(let response) = result else {
       self.step { state in
         if case .failure(let error) = result { self.noteFailure(error, &state) }
@@ -333,8 +333,8 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
     }
   }
 
-  private static func syncers(for told: [Told]) -> (all: [LogDirectorySyncer<Env>], isLarge: Bool) {
-    var (syncers, byteCount): ([LogDirectorySyncer<Env>], Int) = ([], 0)
+  private static func syncers(for told: [Told]) -> (all: [LogDirectorySyncer], isLarge: Bool) {
+    var (syncers, byteCount): ([LogDirectorySyncer], Int) = ([], 0)
     for item in told {
       if item.recordByteCount == 0 { continue }
       byteCount += item.recordByteCount
@@ -372,12 +372,12 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
 
   /// Over a connection of its own, for on the other a fetch may wait for long. All who ask at a time share it: on a new disk that is
   /// every partition of which retention has taken something.
-  func askOffsets(for partition: Partition<Env>, _ epoch: LeaderEpoch) {
+  func askOffsets(for partition: Partition, _ epoch: LeaderEpoch) {
     guard let place = self.state.withLock({ $0.isClosed ? nil : $0.place }) else {
       return partition.leaderOffsetsLearned(Self.offsets(epoch, .networkException))
     }
     let address = self.state.withLock { $0.peer }?.currentAddress ?? place.route.address
-    let peer = self.state.withLock { state -> Peer<Env> in
+    let peer = self.state.withLock { state -> Peer in
       let known = state.offsetPeers[place]
       let peer = known?.peer ?? Peer(address, for: .data, clientID: "broker-\(self.node)-offsets", environment: self.environment)
       state.offsetPeers[place] = (peer, (known?.userCount ?? 0) + 1)
@@ -399,7 +399,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
   }
 
   private func releaseOffsetPeer(at place: LeaderPlace) {
-    let unused = self.state.withLock { state -> Peer<Env>? in
+    let unused = self.state.withLock { state -> Peer? in
       state.offsetPeers[place]?.userCount -= 1
       return state.offsetPeers[place]?.userCount == 0 ? state.offsetPeers.removeValue(forKey: place)?.peer : nil
     }
@@ -411,7 +411,7 @@ final class ReplicaFetcher<Env: Environment>: Expirable {
   }
 
   private func ask(
-    _ timestamp: Int64, _ partition: Partition<Env>, _ epoch: LeaderEpoch, _ peer: Peer<Env>,
+    _ timestamp: Int64, _ partition: Partition, _ epoch: LeaderEpoch, _ peer: Peer,
     _ complete: @escaping @Sendable (Result<ListedOffset, ErrorCode.Refusal>) -> Void
   ) {
     let name = partition.topicPartition

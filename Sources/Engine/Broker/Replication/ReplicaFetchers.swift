@@ -30,10 +30,10 @@ struct LeaderPlace: Sendable, Hashable {
 }
 
 /// Everything this broker fetches as a follower: one `ReplicaFetcher` for each broker that leads something for it, or several.
-final class ReplicaFetchers<Env: Environment>: Sendable {
+final class ReplicaFetchers: Sendable {
   private struct Place: Hashable { var leader: NodeID, index: Int }
   private struct State {
-    var fetchers: [Place: ReplicaFetcher<Env>] = [:]
+    var fetchers: [Place: ReplicaFetcher] = [:]
     /// Which fetcher has each partition, and which object that is: one may take the place of another.
     /// `count` is the number of fetchers per leader at that time.
     var places: [TopicIDPartition: (place: Place, owner: ObjectIdentifier, count: Int)] = [:]
@@ -51,23 +51,20 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
   }
 
   let node: NodeID
-  let environment: Env
-  let deadlines: DeadlineQueue<Env>
+  let environment: any Environment
+  let deadlines: DeadlineQueue
   let settings: ReplicaFetcherSettings
   /// What is copied here of replicas that are being moved.
-  let throttle: ReplicationThrottle<Env>
+  let throttle: ReplicationThrottle
   let events: any BrokerEvents
   /// Learns which leaders' connections end, and who is heard of.
-  let doubts: LeaderDoubts<Env>
-  /// `ReplicaFetcher.conclude`, taken at the broker's start, where it is specialised for `Env`. What a deadline calls is not, and each
-  /// answer sends the next request: called directly, one deadline would leave a follower in generic code for good.
-  let conclude: @Sendable (ReplicaFetcher<Env>, _ number: UInt64, Result<FetchResponse, PeerError>) -> Void
+  let doubts: LeaderDoubts
   private let state = Mutex(State())
   private let fetchersPerLeader: Atomic<Int>
 
   init(
-    node: NodeID, environment: Env, deadlines: DeadlineQueue<Env>, settings: ReplicaFetcherSettings,
-    throttle: ReplicationThrottle<Env>, events: any BrokerEvents, doubts: LeaderDoubts<Env>
+    node: NodeID, environment: any Environment, deadlines: DeadlineQueue, settings: ReplicaFetcherSettings,
+    throttle: ReplicationThrottle, events: any BrokerEvents, doubts: LeaderDoubts
   ) {
     self.node = node
     self.environment = environment
@@ -78,16 +75,15 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
     self.throttle = throttle
     self.events = events
     self.doubts = doubts
-    self.conclude = { $0.conclude($1, $2) }
   }
 
   // MARK: - What partitions say
 
   /// The partition asks `leader` for what comes after `position`.
   /// - Parameter isThrottled: it is behind, and the quota holds for it.
-  func ready(_ partition: Partition<Env>, leader: NodeID, _ position: FetchPosition, notBefore: Instant?, isThrottled: Bool) {
+  func ready(_ partition: Partition, leader: NodeID, _ position: FetchPosition, notBefore: Instant?, isThrottled: Bool) {
     while true {
-      let (fetcher, old, isInTurn) = self.state.withLock { state -> (ReplicaFetcher<Env>?, ReplicaFetcher<Env>?, Bool) in
+      let (fetcher, old, isInTurn) = self.state.withLock { state -> (ReplicaFetcher?, ReplicaFetcher?, Bool) in
         if state.isClosed { return (nil, nil, false) }
         let (known, count) = (state.places[partition.key], self.fetchersPerLeader.load(ordering: .relaxed))
         let place = known.flatMap { $0.place.leader == leader && $0.count == count ? $0.place : nil } ?? Self.assign(leader, count, &state)
@@ -108,8 +104,8 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
   }
 
   /// The partition asks nobody any more.
-  func remove(_ partition: Partition<Env>) {
-    let fetcher = self.state.withLock { state -> ReplicaFetcher<Env>? in
+  func remove(_ partition: Partition) {
+    let fetcher = self.state.withLock { state -> ReplicaFetcher? in
       guard let known = state.places[partition.key], known.owner == ObjectIdentifier(partition) else { return nil }
       state.places[partition.key] = nil
       return state.fetchers[known.place]
@@ -120,7 +116,7 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
   }
 
   /// Asks the leader where the partition's log begins and ends there.
-  func askOffsets(for partition: Partition<Env>, leader: NodeID, _ epoch: LeaderEpoch, notBefore: Instant?) {
+  func askOffsets(for partition: Partition, leader: NodeID, _ epoch: LeaderEpoch, notBefore: Instant?) {
     let delay = notBefore.map { $0 - self.environment.now() } ?? .zero
     if delay > .zero {
       _ = self.environment.schedule(after: delay) { [weak self] in
@@ -133,7 +129,7 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
     fetcher?.askOffsets(for: partition, epoch)
   }
 
-  private func fetcher(at place: Place, _ state: inout State) -> ReplicaFetcher<Env> {
+  private func fetcher(at place: Place, _ state: inout State) -> ReplicaFetcher {
     if let fetcher = state.fetchers[place] { return fetcher }
     let fetcher = ReplicaFetcher(
       leader: place.leader, index: place.index, place: state.leaders[place.leader], brokerEpoch: state.brokerEpoch, owner: self)
@@ -155,7 +151,7 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
   }
 
   /// A fetcher without partitions closes its connection, and its session with it.
-  private func closeIfIdle(_ fetcher: ReplicaFetcher<Env>) {
+  private func closeIfIdle(_ fetcher: ReplicaFetcher) {
     let place = Place(leader: fetcher.leader, index: fetcher.index)
     let isIdle = self.state.withLock { state in
       // It refuses partitions from the look on: one that is given to it just now would be asked for by nobody.
@@ -167,7 +163,7 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
   }
 
   /// The quota holds for the partition from now on, or no longer.
-  func throttle(_ partition: Partition<Env>, _ isThrottled: Bool) {
+  func throttle(_ partition: Partition, _ isThrottled: Bool) {
     self.state.withLock { state in state.places[partition.key].flatMap { state.fetchers[$0.place] } }?.throttle(partition.key, isThrottled)
   }
 
@@ -209,7 +205,7 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
   /// Called now and then within a long turn: other threads' partitions do not wait for its end.
   func turnGoesOn() {
     let now = self.environment.now()
-    let fetchers = self.state.withLock { state -> [ReplicaFetcher<Env>] in
+    let fetchers = self.state.withLock { state -> [ReplicaFetcher] in
       guard now - state.sentAt >= Self.turnMax else { return [] }
       state.sentAt = now
       return Self.sorted(state)
@@ -275,7 +271,7 @@ final class ReplicaFetchers<Env: Environment>: Sendable {
 
   var fetcherCount: Int { self.state.withLock { $0.fetchers.count } }
 
-  private static func sorted(_ state: State) -> [ReplicaFetcher<Env>] {
+  private static func sorted(_ state: State) -> [ReplicaFetcher] {
     state.fetchers.ordered { ($0.key.leader, $0.key.index) < ($1.key.leader, $1.key.index) }.map { $0.value }
   }
 }

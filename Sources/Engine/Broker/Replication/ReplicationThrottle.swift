@@ -8,17 +8,17 @@ import Synchronization
 ///
 /// Unlike Kafka, only what the quota holds back counts against it: not what goes to replicas that are in sync. So a move gets on at its
 /// rate however much is produced meanwhile, where in Kafka a partition that is written to faster than the quota would never arrive.
-final class ReplicationThrottle<Env: Environment>: Expirable {
+final class ReplicationThrottle: Expirable {
   private struct State: Sendable {
     var quota: ReplicationQuota
     var isExceeded = false
     var waiting: [@Sendable () -> Void] = []
   }
-  private let environment: Env
-  private let deadlines: DeadlineQueue<Env>
+  private let environment: any Environment
+  private let deadlines: DeadlineQueue
   private let state: Mutex<State>
 
-  init(environment: Env, deadlines: DeadlineQueue<Env>, settings: ReplicationQuota.Settings) {
+  init(environment: any Environment, deadlines: DeadlineQueue, settings: ReplicationQuota.Settings) {
     (self.environment, self.deadlines) = (environment, deadlines)
     self.state = Mutex(State(quota: ReplicationQuota(settings)))
   }

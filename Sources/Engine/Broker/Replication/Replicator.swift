@@ -5,23 +5,23 @@ import Model
 import Replication
 
 /// The replication machinery that a broker's partitions share: fetchers, follower sessions, ISR proposals and throttles.
-final class Replicator<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
+final class Replicator: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
   private let metadata: MetadataSubscription
-  private let scrubber: LogScrubber<Env>
+  private let scrubber: LogScrubber
   private let lease: ServingLease
-  private let proposals: InSyncProposals<Env>
-  private let leaseWaits = LeaseWaits<Env>()
-  let fetchers: ReplicaFetchers<Env>
-  let reachability: ReachabilityProber<Env>
-  let followerSessions: FollowerSessions<Env>
+  private let proposals: InSyncProposals
+  private let leaseWaits = LeaseWaits()
+  let fetchers: ReplicaFetchers
+  let reachability: ReachabilityProber
+  let followerSessions: FollowerSessions
   /// What this broker's leaders give to replicas that are being moved.
-  let leaderThrottle: ReplicationThrottle<Env>
+  let leaderThrottle: ReplicationThrottle
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, metadata: MetadataSubscription, scrubber: LogScrubber<Env>, lease: ServingLease,
-    doubts: LeaderDoubts<Env>
+    node: NodeContext, cache: MetadataCache, metadata: MetadataSubscription, scrubber: LogScrubber, lease: ServingLease,
+    doubts: LeaderDoubts
   ) {
     self.node = node
     self.cache = cache
@@ -95,7 +95,7 @@ final class Replicator<Env: Environment>: Sendable {
     }
   }
 
-  func surroundings(_ directory: ServedDirectory<Env>, tiering: TieredStorage<Env>) -> PartitionSurroundings<Env> {
+  func surroundings(_ directory: ServedDirectory, tiering: TieredStorage) -> PartitionSurroundings {
     PartitionSurroundings(
       node: self.node.config.nodeID, environment: self.node.environment, directory: directory, deadlines: self.node.deadlines,
       lease: self.lease,

@@ -4,7 +4,7 @@ import NIOCore
 import Synchronization
 
 /// Takes the answer to a request that no connection brought: one that this process asked itself, or that came in an envelope.
-final class CapturedReply<File: DiskFile>: ResponseSink {
+final class CapturedReply: ResponseSink {
   enum Outcome: Sendable {
     /// The answer as it would go over the wire, without its length.
     case frame(ByteBuffer)
@@ -30,7 +30,7 @@ final class CapturedReply<File: DiskFile>: ResponseSink {
   /// What the answer would say in many places is said of it as a whole (as Kafka's controller answers an envelope).
   func noteNotController() { self.state.withLock { $0.isNotController = true } }
 
-  func deliver(_ frame: OutgoingFrame<File>?, slot: UInt64) {
+  func deliver(_ frame: OutgoingFrame?, slot: UInt64) {
     let (complete, isNotController) = self.take()
     if isNotController { return complete?(.notController) ?? () }
     guard let frame else { return complete?(.refused(reason: "the request produced no response")) ?? () }

@@ -9,7 +9,7 @@ protocol Expirable: AnyObject, Sendable {
 }
 
 /// All deadlines of waiting requests. Each event loop keeps those that it added, on one timer that runs on that loop.
-final class DeadlineQueue<Env: Environment>: Sendable {
+final class DeadlineQueue: Sendable {
   struct Handle: Sendable {
     fileprivate let part: Int
     fileprivate let entry: TimerWheel<any Expirable>.Handle
@@ -19,13 +19,13 @@ final class DeadlineQueue<Env: Environment>: Sendable {
     var wheel: TimerWheel<any Expirable>
     /// No deadline is before it. Nil only while there is none.
     var armedFor: Instant?
-    var timer: Env.Timer?
+    var timer: (any TimerHandle)?
   }
-  private let environment: Env
+  private let environment: any Environment
   private let loops: EventLoops
   private let wheels: PerLoop<State>
 
-  init(environment: Env) {
+  init(environment: any Environment) {
     (self.environment, self.loops) = (environment, environment.loops)
     self.wheels = PerLoop(environment.loops) { State(wheel: TimerWheel(now: environment.now())) }
   }

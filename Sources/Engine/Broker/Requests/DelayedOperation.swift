@@ -3,12 +3,12 @@ import Environment
 import Synchronization
 
 /// An operation that completes exactly once: with the first result, or with `timeoutResult` at its deadline.
-final class DelayedOperation<Env: Environment, Value: Sendable>: Expirable {
+final class DelayedOperation<Value: Sendable>: Expirable {
   typealias Completion = @Sendable (Value) -> Void
 
   private enum Timeout: Sendable {
-    case deadline(DeadlineQueue<Env>, DeadlineQueue<Env>.Handle)
-    case timer(Env.Timer)
+    case deadline(DeadlineQueue, DeadlineQueue.Handle)
+    case timer(any TimerHandle)
 
     func cancel() {
       switch self {
@@ -40,12 +40,12 @@ final class DelayedOperation<Env: Environment, Value: Sendable>: Expirable {
   func onCompletion(_ completion: @escaping Completion) { self.state.withLock { $0.completion = completion } }
 
   /// Expires through the node's timer wheel, which is cheap enough for every client request.
-  func expire(after timeout: Duration, on node: NodeContext<Env>) {
+  func expire(after timeout: Duration, on node: NodeContext) {
     self.arm(.deadline(node.deadlines, node.deadlines.add(self, deadline: node.environment.now() + timeout)))
   }
 
   /// Expires through a timer of its own.
-  func expire(after timeout: Duration, timerOf environment: Env) {
+  func expire(after timeout: Duration, timerOf environment: any Environment) {
     self.arm(.timer(environment.schedule(after: timeout) { self.expire() }))
   }
 

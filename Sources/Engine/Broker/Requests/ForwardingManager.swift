@@ -6,12 +6,12 @@ import Wire
 
 /// Requests of clients that only the active controller decides: they go there in an envelope (KIP-590), whole, and
 /// come back as its answer.
-final class ForwardingManager<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let channel: QuorumChannel<Env>
-  private let controllerClient: ControllerClient<Env>
+final class ForwardingManager: Sendable {
+  private let node: NodeContext
+  private let channel: QuorumChannel
+  private let controllerClient: ControllerClient
 
-  init(node: NodeContext<Env>, channel: QuorumChannel<Env>, controllerClient: ControllerClient<Env>) {
+  init(node: NodeContext, channel: QuorumChannel, controllerClient: ControllerClient) {
     self.node = node
     self.channel = channel
     self.controllerClient = controllerClient
@@ -27,7 +27,7 @@ final class ForwardingManager<Env: Environment>: Sendable {
   ///   - frame: the request with its header.
   ///   - timeoutMs: nil where the request names none.
   @_semantics("optimize.sil.specialize.generic.never") @inline(never)
-  func forward<Request: ApiRequest>(_ request: Request, _ context: RequestContext<Env>, frame: ByteBuffer, timeoutMs: Int32?) {
+  func forward<Request: ApiRequest>(_ request: Request, _ context: RequestContext, frame: ByteBuffer, timeoutMs: Int32?) {
     let timeout = timeoutMs.map { .milliseconds(Int64(max(0, $0))) + Self.forwardGrace } ?? Self.forwardTimeout
     // The frame is a part of a read buffer that others need.
     let envelope = self.envelope(ByteBuffer(bytes: frame.readableBytesView), context)
@@ -48,7 +48,7 @@ final class ForwardingManager<Env: Environment>: Sendable {
 
   /// Forwards the part of a client's request that this broker does not handle itself.
   func forward<Request: ApiRequest>(
-    part request: Request, of context: RequestContext<Env>, timeout: Duration = ForwardingManager.forwardTimeout,
+    part request: Request, of context: RequestContext, timeout: Duration = ForwardingManager.forwardTimeout,
     answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
   ) {
     let envelope = self.envelope(context.frame(for: request), context)
@@ -65,7 +65,7 @@ final class ForwardingManager<Env: Environment>: Sendable {
       })
   }
 
-  private func envelope(_ frame: ByteBuffer, _ context: RequestContext<Env>) -> EnvelopeRequest {
+  private func envelope(_ frame: ByteBuffer, _ context: RequestContext) -> EnvelopeRequest {
     EnvelopeRequest(
       requestData: frame, requestPrincipal: context.client.principal.envelopeData,
       clientHostAddress: ByteBuffer(bytes: addressBytes(context.client.host)),

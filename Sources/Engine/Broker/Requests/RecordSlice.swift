@@ -3,8 +3,8 @@ import NIOCore
 import Storage
 
 /// A part of a file that goes into an answer as it is.
-struct FileSlice<File: DiskFile>: Sendable {
-  var file: File
+struct FileSlice: Sendable {
+  var file: any DiskFile
   var position: Int64
   var byteCount: Int
   var tail: SegmentTail?
@@ -18,12 +18,12 @@ struct FileSlice<File: DiskFile>: Sendable {
 }
 
 /// Records on their way to a client: to be sent from their file, or in memory.
-enum RecordSlice<File: DiskFile>: Sendable {
-  case file(FileSlice<File>)
+enum RecordSlice: Sendable {
+  case file(FileSlice)
   case memory([ByteBuffer])
 
   /// Nil if there are none.
-  init?(_ slice: LogSlice<File>) {
+  init?(_ slice: LogSlice) {
     if let file = slice.file {
       self = .file(FileSlice(file: file, position: slice.position, byteCount: slice.byteCount, tail: slice.tail))
     } else if let memory = slice.memory, !memory.isEmpty {

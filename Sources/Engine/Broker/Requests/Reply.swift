@@ -3,11 +3,11 @@ import NIOCore
 
 /// One answer as it leaves a connection: its bytes in order, parts of them still in files so that they go out by `sendfile`.
 /// The 4-byte length prefix is part of the first piece.
-public struct OutgoingFrame<File: DiskFile>: Sendable {
+public struct OutgoingFrame: Sendable {
   public enum Piece: Sendable {
     case bytes(ByteBuffer)
     /// `byteCount` bytes of `file` from `position`. The file stays open as long as the piece lives.
-    case file(File, position: Int64, byteCount: Int)
+    case file(any DiskFile, position: Int64, byteCount: Int)
   }
   public var pieces: [Piece]
   public init(_ pieces: [Piece]) { self.pieces = pieces }
@@ -18,10 +18,9 @@ public struct OutgoingFrame<File: DiskFile>: Sendable {
 ///
 /// Answers are written in the order of their slots, which is the order in which the requests arrived; a slot that is answered
 /// early waits for those before it.
-public protocol ResponseSink<File>: AnyObject, Sendable {
-  associatedtype File: DiskFile
+public protocol ResponseSink: AnyObject, Sendable {
   /// Completes `slot`, from any thread, exactly once. Nil: no answer is due (produce with acks=0).
-  func deliver(_ frame: OutgoingFrame<File>?, slot: UInt64)
+  func deliver(_ frame: OutgoingFrame?, slot: UInt64)
   /// The same for a response that is one buffer. A sink can implement it to save the frame's allocation.
   func deliver(bytes: ByteBuffer, slot: UInt64)
   /// Closes the connection once everything before has been written: the peer broke the protocol.
@@ -43,11 +42,11 @@ extension ResponseSink {
 }
 
 /// The right to answer one request.
-public struct Reply<File: DiskFile>: Sendable {
-  public let sink: any ResponseSink<File>
+public struct Reply: Sendable {
+  public let sink: any ResponseSink
   public let slot: UInt64
-  public init(sink: any ResponseSink<File>, slot: UInt64) { (self.sink, self.slot) = (sink, slot) }
-  public func send(_ frame: OutgoingFrame<File>) { self.sink.deliver(frame, slot: self.slot) }
+  public init(sink: any ResponseSink, slot: UInt64) { (self.sink, self.slot) = (sink, slot) }
+  public func send(_ frame: OutgoingFrame) { self.sink.deliver(frame, slot: self.slot) }
   public func send(bytes: ByteBuffer) { self.sink.deliver(bytes: bytes, slot: self.slot) }
   public func skip() { self.sink.deliver(nil, slot: self.slot) }
 }

@@ -6,12 +6,10 @@ import Storage
 import Wire
 
 /// One request on its way to an answer.
-struct RequestContext<Env: Environment>: Sendable {
-  typealias File = Env.Disk.File
-
+struct RequestContext: Sendable {
   var header: RequestHeader
   var client: ClientContext
-  var reply: Reply<File>
+  var reply: Reply
   /// The request in bytes, without its length prefix.
   var byteCount: Int
   /// Nil without an authorizer, and for this node's own requests.
@@ -32,13 +30,13 @@ struct RequestContext<Env: Environment>: Sendable {
 
   /// Answers with `response`, whose external records are `slices`, in the order in which the response mentions them.
   /// - Parameter recordByteCount: the size of the records that are in memory, to reserve room for them at once.
-  func respond<Response: WireMessage>(_ response: Response, slices: [RecordSlice<File>], recordByteCount: Int) {
+  func respond<Response: WireMessage>(_ response: Response, slices: [RecordSlice], recordByteCount: Int) {
     var writer = self.beginFrame(Response.self, version: self.version, capacity: 256 + recordByteCount)
     response.encode(into: &writer, version: self.version)
     guard self.finish(&writer) else { return }
     if slices.isEmpty { return self.reply.send(bytes: writer.buffer) }
     invariant(writer.splices.count == slices.count, "\(slices.count) slices for \(writer.splices.count) places in the answer")
-    var pieces: [OutgoingFrame<File>.Piece] = []
+    var pieces: [OutgoingFrame.Piece] = []
     pieces.reserveCapacity(slices.count * 2 + 1)
     var written = 0
     for (splice, slice) in zip(writer.splices, slices) {
@@ -74,7 +72,7 @@ struct RequestContext<Env: Environment>: Sendable {
   }
 
   /// The ID that the forwarding broker gave the request, or `.zero`.
-  var requestID: KafkaUUID { (self.reply.sink as? CapturedReply<File>)?.requestID ?? .zero }
+  var requestID: KafkaUUID { (self.reply.sink as? CapturedReply)?.requestID ?? .zero }
 
   /// `request` behind the client's own header.
   func frame(for request: some ApiRequest) -> ByteBuffer {
@@ -94,7 +92,7 @@ struct RequestContext<Env: Environment>: Sendable {
 
   /// Whoever passed the request on is told as much, and tries another node.
   func noteNotController(_ error: ApiError) {
-    if error.code == .notController { (self.reply.sink as? CapturedReply<File>)?.noteNotController() }
+    if error.code == .notController { (self.reply.sink as? CapturedReply)?.noteNotController() }
   }
 
   /// No answer is due.

@@ -43,16 +43,14 @@ public struct ClientContext: Hashable, Sendable {
 ///
 /// Calls for one connection come from one thread, in order: `connected`, any number of `handle`, `disconnected`. Calls for
 /// different connections come from several threads at once.
-public protocol RequestHandler<File>: AnyObject, Sendable {
-  associatedtype File: DiskFile
-
+public protocol RequestHandler: AnyObject, Sendable {
   /// A connection was accepted.
   func connected(_ client: ClientContext)
   /// One request: the bytes after the length prefix. `frame` is a slice of the read buffer; who keeps it past the answer, or keeps it
   /// while the answer waits for long, keeps the whole read buffer alive and should copy what it needs.
   ///
   /// `reply` must be used exactly once, now or later, from any thread; also after `disconnected`, where it does nothing.
-  func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply<File>)
+  func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply)
   /// The connection is gone: what waits on its behalf may be dropped.
   func disconnected(_ client: ClientContext)
 }

@@ -4,16 +4,16 @@ import Model
 import Wire
 
 /// Rejects requests and logs why, without letting a client that keeps retrying flood the log.
-final class RequestRejector<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
+final class RequestRejector: Sendable {
+  private let node: NodeContext
   private let controlRefusals = ControlRefusals()
 
-  init(node: NodeContext<Env>) {
+  init(node: NodeContext) {
     self.node = node
   }
 
   /// Closes the connection for a reason that is recorded, unless the like was of this host and API not long ago.
-  func refuse(_ context: RequestContext<Env>, _ reason: String) {
+  func refuse(_ context: RequestContext, _ reason: String) {
     if self.controlRefusals.isNews(endFor: context.client.host, key: context.header.apiKey, now: self.node.environment.now()) {
       self.node.events.record(.connectionRefused(client: context.client, clientID: context.clientID, reason: reason))
     }
@@ -25,7 +25,7 @@ final class RequestRejector<Env: Environment>: Sendable {
 
   /// Leaves each of them once: what is told of one may be long. False if there are too many, and the request is refused.
   func mayName<Item>(
-    _ items: inout [Item], _ context: RequestContext<Env>, _ things: String = "groups", by name: (Item) -> String
+    _ items: inout [Item], _ context: RequestContext, _ things: String = "groups", by name: (Item) -> String
   ) -> Bool {
     if items.count > Self.namesMax {
       self.refuse(context, "the request lists \(items.count) \(things); the limit is \(Self.namesMax)")
@@ -37,7 +37,7 @@ final class RequestRejector<Env: Environment>: Sendable {
   }
 
   /// A refusal that says that the other side is not what it takes itself for is told to people, once.
-  func note(_ error: ErrorCode, _ node: Int32, _ context: RequestContext<Env>) {
+  func note(_ error: ErrorCode, _ node: Int32, _ context: RequestContext) {
     guard self.controlRefusals.isNews(error, node: node, key: context.header.apiKey, now: self.node.environment.now()) else { return }
     guard let key = ApiKey(rawValue: context.header.apiKey) else { return }
     self.node.events.record(
@@ -47,12 +47,12 @@ final class RequestRejector<Env: Environment>: Sendable {
   }
 
   /// The same of an answer about the metadata log, which may refuse as a whole or for that one partition.
-  func note(_ error: ErrorCode, _ partitionError: ErrorCode?, _ node: Int32, _ context: RequestContext<Env>) {
+  func note(_ error: ErrorCode, _ partitionError: ErrorCode?, _ node: Int32, _ context: RequestContext) {
     self.note(error == .none ? partitionError ?? .none : error, node, context)
   }
 
   /// Closes a connection whose request has no valid header.
-  func refuseHeader(from client: ClientContext, _ error: WireError, reply: Reply<Env.Disk.File>) {
+  func refuseHeader(from client: ClientContext, _ error: WireError, reply: Reply) {
     let reason = "request header: \(error)"
     if self.controlRefusals.isNews(endFor: client.host, key: nil, now: self.node.environment.now()) {
       self.node.events.record(.connectionRefused(client: client, clientID: nil, reason: reason))

@@ -6,13 +6,13 @@ import NIOCore
 import Wire
 
 /// Finds the route of a request, and responds to requests that have none.
-final class RequestRouter<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let routes: RouteTable<Env>
-  private let rejector: RequestRejector<Env>
-  private let apiVersions: ApiVersionsApi<Env>
+final class RequestRouter: Sendable {
+  private let node: NodeContext
+  private let routes: RouteTable
+  private let rejector: RequestRejector
+  private let apiVersions: ApiVersionsApi
 
-  init(node: NodeContext<Env>, routes: RouteTable<Env>, rejector: RequestRejector<Env>, apiVersions: ApiVersionsApi<Env>) {
+  init(node: NodeContext, routes: RouteTable, rejector: RequestRejector, apiVersions: ApiVersionsApi) {
     self.node = node
     self.routes = routes
     self.rejector = rejector
@@ -21,15 +21,15 @@ final class RequestRouter<Env: Environment>: Sendable {
 
   /// Decodes the header and calls `dispatch` with the request's route and body. A malformed request closes the connection.
   func route(
-    _ frame: ByteBuffer, from client: ClientContext, reply: Reply<Env.Disk.File>,
-    dispatch: (Route<Env>, RequestContext<Env>, WireReader) throws(WireError) -> Void
+    _ frame: ByteBuffer, from client: ClientContext, reply: Reply,
+    dispatch: (Route, RequestContext, WireReader) throws(WireError) -> Void
   ) {
     var reader = WireReader(frame)
     reader.stringByteCountMax = WireReader.requestStringByteCountMax
     reader.decodedByteCountMax = self.node.config.decodedRequestBytesMax
     let header: RequestHeader
     do { header = try RequestHeader(from: &reader) } catch { return self.rejector.refuseHeader(from: client, error, reply: reply) }
-    var context = RequestContext<Env>(header: header, client: client, reply: reply, byteCount: frame.readableBytes)
+    var context = RequestContext(header: header, client: client, reply: reply, byteCount: frame.readableBytes)
     guard let route = self.routes[header.apiKey], route.isServed(on: client.role), route.versions.contains(header.apiVersion) else {
       return self.handleUnserved(context, reader)
     }
@@ -45,7 +45,7 @@ final class RequestRouter<Env: Environment>: Sendable {
 
   /// An API or a version of it that is not served. What has a schema here is refused in its own form, and the connection goes on. Of
   /// anything else it cannot be told how an answer would be read, so that the connection is closed, as Kafka's brokers do.
-  private func handleUnserved(_ context: RequestContext<Env>, _ body: WireReader) {
+  private func handleUnserved(_ context: RequestContext, _ body: WireReader) {
     let version = context.version
     guard let key = ApiKey(rawValue: context.header.apiKey) else {
       return self.rejector.refuse(context, "unknown API key \(context.header.apiKey)")
@@ -67,7 +67,7 @@ final class RequestRouter<Env: Environment>: Sendable {
   }
 
   /// Closes the connection if the body is too large to be refused in its own form.
-  private func canRefuseInForm(_ context: RequestContext<Env>, _ key: ApiKey, _ body: WireReader) -> Bool {
+  private func canRefuseInForm(_ context: RequestContext, _ key: ApiKey, _ body: WireReader) -> Bool {
     if body.remaining <= Self.refusedByteCountMax { return true }
     self.rejector.refuse(
       context, "\(key.name) v\(context.version) is not supported and too large (\(body.remaining) bytes) for an error response")
@@ -76,7 +76,7 @@ final class RequestRouter<Env: Environment>: Sendable {
 
   /// Answers a request of an API that is not served with UNSUPPORTED_VERSION.
   private func refuse<Request: ApiRequest>(
-    _: Request.Type, _ context: RequestContext<Env>, _ body: WireReader
+    _: Request.Type, _ context: RequestContext, _ body: WireReader
   ) throws(WireError) {
     var reader = body
     let request = try Request(from: &reader, version: context.version)
@@ -85,7 +85,7 @@ final class RequestRouter<Env: Environment>: Sendable {
   }
 
   /// Answers each partition with UNSUPPORTED_VERSION, in the form of its version.
-  private func refuseLegacyProduce(_ context: RequestContext<Env>, _ reader: WireReader) {
+  private func refuseLegacyProduce(_ context: RequestContext, _ reader: WireReader) {
     do {
       let request = try LegacyProduceRequest(decoding: reader)
       if request.acks == 0 { return self.rejector.refuse(context, "Produce v\(context.version) with acks=0 is not supported") }

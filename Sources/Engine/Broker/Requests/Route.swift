@@ -5,10 +5,10 @@ import Wire
 /// One API: its versions, the listeners that serve it, whether brokers forward it, and its handlers.
 ///
 /// A handler ends its request exactly once, with `respond`, `skip` or `close` on the context.
-final class Route<Env: Environment>: Sendable {
-  typealias Handler<Apis, Request> = @Sendable (Apis, RequestContext<Env>, Request) -> Void
+final class Route: Sendable {
+  typealias Handler<Apis, Request> = @Sendable (Apis, RequestContext, Request) -> Void
   /// Decodes `body` and calls the handler. `frame` is the whole request, header included.
-  typealias Dispatch<Apis> = @Sendable (Apis, RequestContext<Env>, _ body: WireReader, _ frame: ByteBuffer) throws(WireError) -> Void
+  typealias Dispatch<Apis> = @Sendable (Apis, RequestContext, _ body: WireReader, _ frame: ByteBuffer) throws(WireError) -> Void
 
   let key: ApiKey
   /// All versions of the API's schema.
@@ -21,13 +21,13 @@ final class Route<Env: Environment>: Sendable {
   var isPrivate: Bool { ApiKey.apusOnly.contains(self.key) }
   /// The required permission in words.
   let permission: String
-  private let broker: Dispatch<BrokerApis<Env>>?
-  private let controller: Dispatch<ControllerApis<Env>>?
+  private let broker: Dispatch<BrokerApis>?
+  private let controller: Dispatch<ControllerApis>?
 
   /// An API that is served on the kinds of listener for which it has a handler.
   init<Request: ApiRequest>(
     _: Request.Type, requires permission: RoutePermission<Request>, advertisedMin: Int16? = nil,
-    broker: Handler<BrokerApis<Env>, Request>? = nil, controller: Handler<ControllerApis<Env>, Request>? = nil
+    broker: Handler<BrokerApis, Request>? = nil, controller: Handler<ControllerApis, Request>? = nil
   ) {
     (self.key, self.versions, self.permission) = (Request.apiKey, Request.supportedVersions, permission.summary())
     (self.advertisedMin, self.isForwarded) = (advertisedMin ?? Request.supportedVersions.lowerBound, false)
@@ -40,8 +40,8 @@ final class Route<Env: Environment>: Sendable {
   @_semantics("optimize.sil.specialize.generic.never") @inline(never)
   init<Request: ApiRequest>(
     forwarding _: Request.Type, requires permission: RoutePermission<Request>, timeoutMs: (@Sendable (Request) -> Int32)? = nil,
-    intercept: (@Sendable (BrokerApis<Env>, RequestContext<Env>, Request) -> Bool)? = nil,
-    controller: @escaping Handler<ControllerApis<Env>, Request>
+    intercept: (@Sendable (BrokerApis, RequestContext, Request) -> Bool)? = nil,
+    controller: @escaping Handler<ControllerApis, Request>
   ) {
     (self.key, self.versions, self.permission) = (Request.apiKey, Request.supportedVersions, permission.summary())
     (self.advertisedMin, self.isForwarded) = (Request.supportedVersions.lowerBound, true)
@@ -69,12 +69,12 @@ final class Route<Env: Environment>: Sendable {
     }
   }
 
-  func dispatch(to apis: BrokerApis<Env>, _ context: RequestContext<Env>, body: WireReader, frame: ByteBuffer) throws(WireError) {
+  func dispatch(to apis: BrokerApis, _ context: RequestContext, body: WireReader, frame: ByteBuffer) throws(WireError) {
     guard let broker = self.broker else { return context.close(reason: "brokers do not serve \(self.key.name)") }
     try broker(apis, context, body, frame)
   }
 
-  func dispatch(to apis: ControllerApis<Env>, _ context: RequestContext<Env>, body: WireReader, frame: ByteBuffer) throws(WireError) {
+  func dispatch(to apis: ControllerApis, _ context: RequestContext, body: WireReader, frame: ByteBuffer) throws(WireError) {
     guard let controller = self.controller else { return context.close(reason: "controllers do not serve \(self.key.name)") }
     try controller(apis, context, body, frame)
   }

@@ -5,8 +5,8 @@ import Wire
 
 /// What each kind of listener serves, and so what ApiVersions lists there: an API is here when every listed version works, and not
 /// before. Clients use whatever is listed.
-final class RouteTable<Env: Environment>: Sendable {
-  private typealias Entry = Route<Env>
+final class RouteTable: Sendable {
+  private typealias Entry = Route
 
   private let entries: [Entry]
   private let byKey: [Entry?]
@@ -21,9 +21,9 @@ final class RouteTable<Env: Environment>: Sendable {
     self.byKey = byKey
   }
 
-  subscript(key: Int16) -> Route<Env>? { self.byKey.indices.contains(Int(key)) ? self.byKey[Int(key)] : nil }
+  subscript(key: Int16) -> Route? { self.byKey.indices.contains(Int(key)) ? self.byKey[Int(key)] : nil }
 
-  func served(on role: ListenerRole) -> [Route<Env>] { self.entries.filter { $0.isServed(on: role) } }
+  func served(on role: ListenerRole) -> [Route] { self.entries.filter { $0.isServed(on: role) } }
 
   /// In the order of the ApiVersions response. A handler's arguments are the role's APIs, the request context and the request.
   private static func makeEntries() -> [Entry] {
@@ -114,13 +114,13 @@ final class RouteTable<Env: Environment>: Sendable {
         controller: { $0.topics.handleCreatePartitions($1, $2) }),
       Entry(
         forwarding: CreateDelegationTokenRequest.self, requires: .inHandler("For another owner: CREATE_TOKENS on that user"),
-        intercept: { DelegationTokenPermissions<Env>.rejects($1, $2, checksTypes: true) }, controller: { $0.tokens.handleCreate($1, $2) }),
+        intercept: { DelegationTokenPermissions.rejects($1, $2, checksTypes: true) }, controller: { $0.tokens.handleCreate($1, $2) }),
       Entry(
         forwarding: RenewDelegationTokenRequest.self, requires: .inHandler("None, but only the owner and the renewers may"),
-        intercept: { DelegationTokenPermissions<Env>.rejects($1, $2) }, controller: { $0.tokens.handleRenew($1, $2) }),
+        intercept: { DelegationTokenPermissions.rejects($1, $2) }, controller: { $0.tokens.handleRenew($1, $2) }),
       Entry(
         forwarding: ExpireDelegationTokenRequest.self, requires: .inHandler("None, but only the owner and the renewers may"),
-        intercept: { DelegationTokenPermissions<Env>.rejects($1, $2) }, controller: { $0.tokens.handleExpire($1, $2) }),
+        intercept: { DelegationTokenPermissions.rejects($1, $2) }, controller: { $0.tokens.handleExpire($1, $2) }),
       Entry(
         DescribeDelegationTokenRequest.self,
         requires: .inHandler("For the tokens of others: DESCRIBE on each delegation token, or DESCRIBE_TOKENS on its owner"),

@@ -6,18 +6,18 @@ import NIOCore
 import Wire
 
 /// Changes ACLs, client quotas and SCRAM users on the controller. The route has checked the client's permission.
-final class SecurityAlterApis<Env: Environment>: Sendable {
-  private let decisions: ControllerDecisions<Env>
+final class SecurityAlterApis: Sendable {
+  private let decisions: ControllerDecisions
   private let hasAuthorizer: Bool
   private let keyDeriver: (any ScramKeyDeriver)?
 
-  init(decisions: ControllerDecisions<Env>, hasAuthorizer: Bool, keyDeriver: (any ScramKeyDeriver)?) {
+  init(decisions: ControllerDecisions, hasAuthorizer: Bool, keyDeriver: (any ScramKeyDeriver)?) {
     (self.decisions, self.hasAuthorizer, self.keyDeriver) = (decisions, hasAuthorizer, keyDeriver)
   }
 
   private static var disabled: String { "ACLs are disabled: authorizer.class.name is not set on the active controller." }
 
-  func handleCreateAcls(_ context: RequestContext<Env>, _ request: CreateAclsRequest) {
+  func handleCreateAcls(_ context: RequestContext, _ request: CreateAclsRequest) {
     guard self.hasAuthorizer else {
       return context.respond(request.refusal(.securityDisabled, message: Self.disabled, version: context.version))
     }
@@ -33,7 +33,7 @@ final class SecurityAlterApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleDeleteAcls(_ context: RequestContext<Env>, _ request: DeleteAclsRequest) {
+  func handleDeleteAcls(_ context: RequestContext, _ request: DeleteAclsRequest) {
     guard self.hasAuthorizer else {
       return context.respond(request.refusal(.securityDisabled, message: Self.disabled, version: context.version))
     }
@@ -47,7 +47,7 @@ final class SecurityAlterApis<Env: Environment>: Sendable {
     self.decide(DeleteAcls(filters), context, request) { results in DeleteAclsResponse(filterResults: results.map { .init($0) }) }
   }
 
-  func handleAlterClientQuotas(_ context: RequestContext<Env>, _ request: AlterClientQuotasRequest) {
+  func handleAlterClientQuotas(_ context: RequestContext, _ request: AlterClientQuotasRequest) {
     let entries = request.entries.map { entry in
       AlterClientQuotas.Entry(
         entity: entry.entity.map { ($0.entityType, $0.entityName) }, operations: entry.ops.map { ($0.key, $0.remove ? nil : $0.value) })
@@ -62,7 +62,7 @@ final class SecurityAlterApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleAlterUserScramCredentials(_ context: RequestContext<Env>, _ request: AlterUserScramCredentialsRequest) {
+  func handleAlterUserScramCredentials(_ context: RequestContext, _ request: AlterUserScramCredentialsRequest) {
     var alterations = request.deletions.map { AlterScramCredentials.Alteration(user: $0.name, mechanism: $0.mechanism, .delete) }
     for entry in request.upsertions {
       let (password, salt) = (Secret(bytes: Array(buffer: entry.saltedPassword)), Secret(bytes: Array(buffer: entry.salt)))
@@ -76,7 +76,7 @@ final class SecurityAlterApis<Env: Environment>: Sendable {
   }
 
   private func decide<Change: RetriableRequest, Request: ApiRequest>(
-    _ change: Change, _ context: RequestContext<Env>, _ request: Request,
+    _ change: Change, _ context: RequestContext, _ request: Request,
     response: @escaping @Sendable (Change.Response) -> Request.Response
   ) {
     self.decisions.decideOnCurrentState(change, for: context) { result in

@@ -4,13 +4,13 @@ import Model
 import Wire
 
 /// Describes ACLs, client quotas and SCRAM users from this node's metadata. The route has checked the client's permission.
-final class SecurityDescribeApis<Env: Environment>: Sendable {
-  private let cache: MetadataCache<Env>
+final class SecurityDescribeApis: Sendable {
+  private let cache: MetadataCache
   private let hasAuthorizer: Bool
 
-  init(cache: MetadataCache<Env>, hasAuthorizer: Bool) { (self.cache, self.hasAuthorizer) = (cache, hasAuthorizer) }
+  init(cache: MetadataCache, hasAuthorizer: Bool) { (self.cache, self.hasAuthorizer) = (cache, hasAuthorizer) }
 
-  func handleDescribeAcls(_ context: RequestContext<Env>, _ request: DescribeAclsRequest) {
+  func handleDescribeAcls(_ context: RequestContext, _ request: DescribeAclsRequest) {
     do throws(ApiError) {
       guard self.hasAuthorizer else {
         throw ApiError(.securityDisabled, "ACLs are disabled: authorizer.class.name is not set on this node.")
@@ -19,13 +19,13 @@ final class SecurityDescribeApis<Env: Environment>: Sendable {
     } catch { context.reject(request, error) }
   }
 
-  func handleDescribeClientQuotas(_ context: RequestContext<Env>, _ request: DescribeClientQuotasRequest) {
+  func handleDescribeClientQuotas(_ context: RequestContext, _ request: DescribeClientQuotasRequest) {
     do throws(ApiError) {
       context.respond(try request.response(from: self.cache.catalog.image.clientQuotas))
     } catch { context.reject(request, error) }
   }
 
-  func handleDescribeUserScramCredentials(_ context: RequestContext<Env>, _ request: DescribeUserScramCredentialsRequest) {
+  func handleDescribeUserScramCredentials(_ context: RequestContext, _ request: DescribeUserScramCredentialsRequest) {
     context.respond(request.response(from: self.cache.catalog.image.scramCredentials))
   }
 }

@@ -9,24 +9,24 @@ import Storage
 import Synchronization
 
 /// The broker role: assembles its parts, joins the cluster and leaves it.
-final class BrokerServer<Env: Environment>: Sendable {
-  let apis: BrokerApis<Env>
-  let publisher: BrokerMetadataPublisher<Env>
-  let replicas: ReplicaManager<Env>
-  let replicator: Replicator<Env>
-  let coordinators: CoordinatorManager<Env>
-  let tiering: TieredStorage<Env>
-  private let node: NodeContext<Env>
-  private let controller: ControllerDriver<Env>
-  private let logs: LogManager<Env>
+final class BrokerServer: Sendable {
+  let apis: BrokerApis
+  let publisher: BrokerMetadataPublisher
+  let replicas: ReplicaManager
+  let replicator: Replicator
+  let coordinators: CoordinatorManager
+  let tiering: TieredStorage
+  private let node: NodeContext
+  private let controller: ControllerDriver
+  private let logs: LogManager
   private let lease: ServingLease
-  private let membership: BrokerLifecycleManager<Env>
-  private let directoryAssignments: DirectoryAssignments<Env>
-  private let loader: PartitionLoader<Env>
-  private let loadReporter: LoadReporter<Env>
-  private let controlledShutdown: ControlledShutdown<Env>
+  private let membership: BrokerLifecycleManager
+  private let directoryAssignments: DirectoryAssignments
+  private let loader: PartitionLoader
+  private let loadReporter: LoadReporter
+  private let controlledShutdown: ControlledShutdown
 
-  init(shared: SharedServer<Env>, channel: QuorumChannel<Env>, lease: ServingLease, endpoints: [Listener], seed: UInt64) {
+  init(shared: SharedServer, channel: QuorumChannel, lease: ServingLease, endpoints: [Listener], seed: UInt64) {
     let (node, cache, logs) = (shared.node, shared.cache, shared.logs)
     let membership = Self.membership(node, logs.directories, channel, lease, endpoints)
     let directoryAssignments = DirectoryAssignments(node: node.config.nodeID, environment: node.environment, channel: channel) {
@@ -73,9 +73,9 @@ final class BrokerServer<Env: Environment>: Sendable {
   }
 
   private static func membership(
-    _ node: NodeContext<Env>, _ directories: ServedDirectories<Env>, _ channel: QuorumChannel<Env>, _ lease: ServingLease,
+    _ node: NodeContext, _ directories: ServedDirectories, _ channel: QuorumChannel, _ lease: ServingLease,
     _ endpoints: [Listener]
-  ) -> BrokerLifecycleManager<Env> {
+  ) -> BrokerLifecycleManager {
     let (config, cluster) = (node.config, node.config.cluster)
     var lifecycle = BrokerLifecycleSettings(
       session: cluster.session, heartbeatInterval: cluster.heartbeatInterval, registrationTimeout: cluster.registrationTimeout)
@@ -219,7 +219,7 @@ final class BrokerServer<Env: Environment>: Sendable {
   /// Others may be made leaders, and this broker would not hear of it: nothing may be said in a leader's name any more.
   func metadataLogFailed() { self.membership.tell(.directoriesFailed([self.logs.directories.metadata.id], isTheEnd: true)) }
 
-  private func directoryFailed(_ directory: ServedDirectory<Env>, _ cause: StorageError) {
+  private func directoryFailed(_ directory: ServedDirectory, _ cause: StorageError) {
     self.membership.tell(.directoriesFailed([directory.id], isTheEnd: self.replicas.directoryFailed(directory, cause)))
   }
 
@@ -230,7 +230,7 @@ final class BrokerServer<Env: Environment>: Sendable {
     guard self.node.hasServed, self.controller.quorumLeader.node != nil else { return self.controlledShutdown.run(done) }
     let remaining = Atomic(2)
     let finish: @Sendable () -> Void = { if remaining.subtract(1, ordering: .acquiringAndReleasing).newValue == 0 { done() } }
-    let report = DelayedOperation<Env, Void>(timeoutResult: (), finish)
+    let report = DelayedOperation<Void>(timeoutResult: (), finish)
     report.expire(after: .milliseconds(500), timerOf: self.node.environment)
     self.node.environment.submit(to: .loading(worker: 0)) { self.advanceGenerations { report.complete(()) } }
     self.controlledShutdown.run(finish)

@@ -6,12 +6,12 @@ import NIOCore
 import Replication
 
 /// The controller role: serves the controller listeners and registers this controller with the active one.
-final class ControllerServer<Env: Environment>: Sendable {
-  private let apis: ControllerApis<Env>
+final class ControllerServer: Sendable {
+  private let apis: ControllerApis
   /// A broker that is its own controller has no listener for others, and does not register.
-  private let registrar: ControllerRegistrar<Env>?
+  private let registrar: ControllerRegistrar?
 
-  init(node: NodeContext<Env>, apis: ControllerApis<Env>, channel: QuorumChannel<Env>, endpoints: [Listener]) {
+  init(node: NodeContext, apis: ControllerApis, channel: QuorumChannel, endpoints: [Listener]) {
     self.apis = apis
     let registration = ControllerRegistration(
       nodeID: node.config.nodeID, incarnationID: node.incarnationID, endpoints: endpoints,
@@ -22,7 +22,7 @@ final class ControllerServer<Env: Environment>: Sendable {
     self.registrar = endpoints.isEmpty ? nil : registrar
   }
 
-  func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply<Env.Disk.File>) {
+  func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply) {
     self.apis.handle(frame, from: client, reply: reply)
   }
   func disconnected(_ client: ClientContext) { self.apis.heartbeats.disconnected(client) }

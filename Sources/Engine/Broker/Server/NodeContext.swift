@@ -6,10 +6,10 @@ import Model
 import Synchronization
 
 /// What every part of a node may use: its environment, configuration, identity, event log and phase. It refers to no other part.
-final class NodeContext<Env: Environment>: Sendable {
+final class NodeContext: Sendable {
   private enum Phase: Int, Sendable, AtomicRepresentable { case opened, loading, serving, shuttingDown }
 
-  let environment: Env
+  let environment: any Environment
   /// As the process was started; what topics inherit may be changed while it runs.
   let config: BrokerConfig
   let staticConfig: StaticConfig
@@ -19,7 +19,7 @@ final class NodeContext<Env: Environment>: Sendable {
   let events: any BrokerEvents
   let authorization: NodeAuthorization
   let quotas: ClientQuotas
-  let deadlines: DeadlineQueue<Env>
+  let deadlines: DeadlineQueue
   private let phase = Atomic(Phase.opened)
   /// It was admitted to the cluster once, and could serve.
   private let hasStarted = Atomic(false)
@@ -27,7 +27,7 @@ final class NodeContext<Env: Environment>: Sendable {
   private let epoch = Atomic(BrokerEpoch.unknown.rawValue)
 
   init(
-    environment: Env, config: BrokerConfig, staticConfig: StaticConfig, clusterID: String, incarnationID: KafkaUUID,
+    environment: any Environment, config: BrokerConfig, staticConfig: StaticConfig, clusterID: String, incarnationID: KafkaUUID,
     events: any BrokerEvents, authorization: NodeAuthorization
   ) {
     (self.environment, self.config, self.staticConfig) = (environment, config, staticConfig)

@@ -3,18 +3,18 @@ import Controller
 import Environment
 
 /// The parts that a node has in either role. Only the assemblies see all of them; each part is given the ones that it uses.
-struct SharedServer<Env: Environment>: Sendable {
-  let node: NodeContext<Env>
+struct SharedServer: Sendable {
+  let node: NodeContext
   /// This node's replica of the metadata log: a voter on a controller, an observer on a broker.
-  let controller: ControllerDriver<Env>
+  let controller: ControllerDriver
   let metadata: MetadataSubscription
-  let cache: MetadataCache<Env>
-  let logs: LogManager<Env>
-  let apis: CommonApis<Env>
+  let cache: MetadataCache
+  let logs: LogManager
+  let apis: CommonApis
   let tokenKeyCheck: TokenKeyCheck
 
   init(
-    node: NodeContext<Env>, controller: ControllerDriver<Env>, metadata: MetadataSubscription, directories: ServedDirectories<Env>,
+    node: NodeContext, controller: ControllerDriver, metadata: MetadataSubscription, directories: ServedDirectories,
     logLevels: (any LogLevels)?, tokenSigner: (any DelegationTokenSigner)?
   ) {
     (self.node, self.controller, self.metadata) = (node, controller, metadata)

@@ -9,10 +9,10 @@ import RemoteLog
 import Wire
 
 /// Describes this broker's metadata and groups in the form in which the object store keeps them.
-struct ClusterBackup<Env: Environment>: BackupSource {
-  let node: NodeContext<Env>
-  let cache: MetadataCache<Env>
-  let groups: GroupCoordinators<Env>
+struct ClusterBackup: BackupSource {
+  let node: NodeContext
+  let cache: MetadataCache
+  let groups: GroupCoordinators
 
   var purgesDeletedTopics: Bool { self.cache.catalog.image.brokers.first { !$0.isFenced }?.nodeID == self.node.config.nodeID }
 
@@ -20,7 +20,7 @@ struct ClusterBackup<Env: Environment>: BackupSource {
 
   func catalog() -> RemoteCatalogObject? {
     guard self.node.hasServed else { return nil }
-    let catalog: Catalog<Env> = self.cache.catalog
+    let catalog: Catalog = self.cache.catalog
     let image: MetadataImage = catalog.image
     var object: RemoteCatalogObject = RemoteCatalogObject(
       clusterId: self.node.clusterID, recoveryCount: image.nextProducerID.rawValue / RecoveredMetadata.producerIDGap,
@@ -49,7 +49,7 @@ struct ClusterBackup<Env: Environment>: BackupSource {
     guard let coordinator = self.groups[partition], let epoch = coordinator.partition.ledEpoch,
       coordinator.partition.refusalToSpeak() == nil, let groups = coordinator.ask({ $0.commits })
     else { return nil }
-    let catalog: Catalog<Env> = self.cache.catalog
+    let catalog: Catalog = self.cache.catalog
     var object: RemoteOffsetsObject = RemoteOffsetsObject(topicId: coordinator.partition.topicID, leaderEpoch: epoch.rawValue)
     for group in groups.ordered(by: { $0.group < $1.group }) {
       let commits: [RemoteOffsetsObject.Commit] = group.commits.filter { catalog.topic(.id($0.topicID))?.config.isTiered == true }

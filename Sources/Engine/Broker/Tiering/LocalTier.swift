@@ -10,11 +10,11 @@ import Synchronization
 import Tiering
 
 /// A partition as its `RemotePartition` sees it.
-struct LocalTier<Env: Environment>: TieredReplica {
+struct LocalTier: TieredReplica {
   /// It owns the `RemotePartition`, until `localLog` finds that its service has ended.
-  private let partition: Partition<Env>
+  private let partition: Partition
 
-  init(_ partition: Partition<Env>) { self.partition = partition }
+  init(_ partition: Partition) { self.partition = partition }
 
   func localLog() -> LocalLog? { PartitionTiering(self.partition).localLog() }
 
@@ -34,7 +34,7 @@ struct LocalTier<Env: Environment>: TieredReplica {
 
   func batches(_ offsets: Range<Offset>, byteCount: Int, epoch: LeaderEpoch) throws(TieringFault) -> LocalBatches {
     let overtaken: TieringFault = TieringFault(.conflict, "the leader or the log start offset changed during an upload")
-    let partition: Partition<Env> = self.partition
+    let partition: Partition = self.partition
     do throws(StorageError) {
       // The bytes are read without the lock, and only a replica that has stopped leading truncates them.
       if let batches = try Self.read(offsets, byteCount: byteCount, of: partition), partition.ledEpoch == epoch { return batches }
@@ -48,12 +48,12 @@ struct LocalTier<Env: Environment>: TieredReplica {
 
   /// Nil if the records were deleted.
   private static func read(
-    _ offsets: Range<Offset>, byteCount: Int, of partition: Partition<Env>, mayBlock: Bool = false
+    _ offsets: Range<Offset>, byteCount: Int, of partition: Partition, mayBlock: Bool = false
   ) throws(StorageError) -> LocalBatches? {
     let start: Offset = offsets.lowerBound
-    let found: (LogSlice<Env.Disk.File>, [AbortedTransaction], String)? = try partition.withAttachedLog { state throws(StorageError) in
+    let found: (LogSlice, [AbortedTransaction], String)? = try partition.withAttachedLog { state throws(StorageError) in
       guard start >= state.log.localLogStartOffset else { return nil }
-      let slice: LogSlice<Env.Disk.File> = try state.log.read(
+      let slice: LogSlice = try state.log.read(
         from: start, maxBytes: byteCount, upTo: offsets.upperBound, minOneBatch: true, isPatient: mayBlock)
       let aborted: [AbortedTransaction] = slice.isEmpty ? [] : try state.log.abortedTransactions(from: start, upTo: slice.nextOffset)
       return (slice, aborted, state.log.pathOfSegment(holding: start))

@@ -8,19 +8,19 @@ import Synchronization
 /// Connects a broker to `RemoteLogs`, which exist only if tiered storage is enabled or a partition needs them.
 ///
 /// A broker that has a tiered partition but no store keeps that partition's segments, applies total retention, and reports why.
-final class TieredStorage<Env: Environment>: Sendable {
+final class TieredStorage: Sendable {
   private struct State: Sendable {
     var logs: RemoteLogs?
     var isStarted: Bool = false
   }
 
-  private let node: NodeContext<Env>
-  private let cluster: ClusterBackup<Env>
-  private let background: BackgroundWork<Env>
-  private let remover: LogRemover<Env>
+  private let node: NodeContext
+  private let cluster: ClusterBackup
+  private let background: BackgroundWork
+  private let remover: LogRemover
   private let state: Mutex<State> = Mutex(State())
 
-  init(node: NodeContext<Env>, cluster: ClusterBackup<Env>, background: BackgroundWork<Env>, remover: LogRemover<Env>) {
+  init(node: NodeContext, cluster: ClusterBackup, background: BackgroundWork, remover: LogRemover) {
     (self.node, self.cluster, self.background, self.remover) = (node, cluster, background, remover)
   }
 
@@ -43,12 +43,12 @@ final class TieredStorage<Env: Environment>: Sendable {
   func configure() { if let logs = self.state.withLock({ $0.logs }) { self.limit(logs) } }
 
   /// Nil if the log has no use for it. Runs under the partition lock.
-  func attach(_ partition: Partition<Env>, _ log: borrowing PartitionLog<Env.Disk>) -> RemotePartition? {
+  func attach(_ partition: Partition, _ log: borrowing PartitionLog) -> RemotePartition? {
     guard log.isTiered || self.node.config.tiering != nil else { return nil }
     return self.state.withLock { self.logs(&$0) }.attach(LocalTier(partition), name: partition.topicPartition, key: partition.key)
   }
 
-  func applyRetention(to partition: Partition<Env>, _ done: @escaping @Sendable () -> Void) {
+  func applyRetention(to partition: Partition, _ done: @escaping @Sendable () -> Void) {
     self.background.soon {
       LogRetention(partition).run(self.remover)
       done()

@@ -9,10 +9,10 @@ import Synchronization
 import Wire
 
 /// Creates, renews and expires delegation tokens on the controller. HMACs are computed on the security lane, before or after the decision.
-final class DelegationTokenApis<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let controller: ControllerDriver<Env>
-  private let decisions: ControllerDecisions<Env>
+final class DelegationTokenApis: Sendable {
+  private let node: NodeContext
+  private let controller: ControllerDriver
+  private let decisions: ControllerDecisions
   /// Nil if tokens are disabled.
   private let signer: (any DelegationTokenSigner)?
   /// Used only on the security lane.
@@ -20,13 +20,13 @@ final class DelegationTokenApis<Env: Environment>: Sendable {
   private let lastReport: Mutex<Instant?> = Mutex(nil)
 
   init(
-    node: NodeContext<Env>, controller: ControllerDriver<Env>, decisions: ControllerDecisions<Env>, signer: (any DelegationTokenSigner)?
+    node: NodeContext, controller: ControllerDriver, decisions: ControllerDecisions, signer: (any DelegationTokenSigner)?
   ) {
     (self.node, self.controller, self.decisions, self.signer) = (node, controller, decisions, signer)
   }
 
-  func handleCreate(_ context: RequestContext<Env>, _ request: CreateDelegationTokenRequest) {
-    if DelegationTokenPermissions<Env>.rejects(context, request, checksTypes: false) { return }
+  func handleCreate(_ context: RequestContext, _ request: CreateDelegationTokenRequest) {
+    if DelegationTokenPermissions.rejects(context, request, checksTypes: false) { return }
     let (requester, owner) = (context.client.principal, request.owner(for: context.client.principal))
     guard let signer = self.signer else {
       return context.respond(CreateDelegationTokenResponse(.delegationTokenAuthDisabled, owner: owner, requester: requester))
@@ -51,15 +51,15 @@ final class DelegationTokenApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleRenew(_ context: RequestContext<Env>, _ request: RenewDelegationTokenRequest) {
-    if DelegationTokenPermissions<Env>.rejects(context, request) { return }
+  func handleRenew(_ context: RequestContext, _ request: RenewDelegationTokenRequest) {
+    if DelegationTokenPermissions.rejects(context, request) { return }
     self.change(request.hmac, .renew(periodMs: request.renewPeriodMs), context) { code, expiry in
       context.respond(RenewDelegationTokenResponse(errorCode: code, expiryTimestampMs: expiry))
     }
   }
 
-  func handleExpire(_ context: RequestContext<Env>, _ request: ExpireDelegationTokenRequest) {
-    if DelegationTokenPermissions<Env>.rejects(context, request) { return }
+  func handleExpire(_ context: RequestContext, _ request: ExpireDelegationTokenRequest) {
+    if DelegationTokenPermissions.rejects(context, request) { return }
     self.change(request.hmac, .expire(periodMs: request.expiryTimePeriodMs), context) { code, expiry in
       context.respond(ExpireDelegationTokenResponse(errorCode: code, expiryTimestampMs: expiry))
     }
@@ -67,7 +67,7 @@ final class DelegationTokenApis<Env: Environment>: Sendable {
 
   /// The read confirms that this node is the active controller. A replaced one could otherwise report that there is no token to revoke.
   private func change(
-    _ bytes: ByteBuffer, _ action: ChangeDelegationToken.Action, _ context: RequestContext<Env>,
+    _ bytes: ByteBuffer, _ action: ChangeDelegationToken.Action, _ context: RequestContext,
     respond: @escaping @Sendable (ErrorCode, _ expiry: Int64) -> Void
   ) {
     guard let signer = self.signer else { return respond(.delegationTokenAuthDisabled, 0) }

@@ -5,11 +5,11 @@ import Model
 import Wire
 
 /// The checks of delegation token requests that both a broker and the controller make. Each responds if it rejects the request.
-enum DelegationTokenPermissions<Env: Environment> {
+enum DelegationTokenPermissions {
   /// A token must not beget tokens or keep itself alive, and a client without a login has no identity to delegate.
   static func isAllowed(_ client: ClientContext) -> Bool { client.principal != .anonymous && !client.principal.isTokenAuthenticated }
 
-  static func rejects(_ context: RequestContext<Env>, _ request: CreateDelegationTokenRequest, checksTypes: Bool) -> Bool {
+  static func rejects(_ context: RequestContext, _ request: CreateDelegationTokenRequest, checksTypes: Bool) -> Bool {
     let (requester, owner) = (context.client.principal, request.owner(for: context.client.principal))
     do throws(ApiError) {
       guard Self.isAllowed(context.client) else { throw ApiError(.delegationTokenRequestNotAllowed) }
@@ -26,13 +26,13 @@ enum DelegationTokenPermissions<Env: Environment> {
     }
   }
 
-  static func rejects(_ context: RequestContext<Env>, _ request: RenewDelegationTokenRequest) -> Bool {
+  static func rejects(_ context: RequestContext, _ request: RenewDelegationTokenRequest) -> Bool {
     if Self.isAllowed(context.client) { return false }
     context.respond(RenewDelegationTokenResponse(errorCode: .delegationTokenRequestNotAllowed, expiryTimestampMs: -1))
     return true
   }
 
-  static func rejects(_ context: RequestContext<Env>, _ request: ExpireDelegationTokenRequest) -> Bool {
+  static func rejects(_ context: RequestContext, _ request: ExpireDelegationTokenRequest) -> Bool {
     if Self.isAllowed(context.client) { return false }
     context.respond(ExpireDelegationTokenResponse(errorCode: .delegationTokenRequestNotAllowed, expiryTimestampMs: -1))
     return true

@@ -6,19 +6,19 @@ import NIOCore
 import Wire
 
 /// DescribeDelegationToken: the tokens that the client may see, with their HMACs, from this node's metadata.
-final class DescribeTokensApi<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
+final class DescribeTokensApi: Sendable {
+  private let node: NodeContext
   private let metadata: MetadataSubscription
   /// Nil if tokens are disabled.
   private let signer: (any DelegationTokenSigner)?
 
-  init(node: NodeContext<Env>, metadata: MetadataSubscription, signer: (any DelegationTokenSigner)?) {
+  init(node: NodeContext, metadata: MetadataSubscription, signer: (any DelegationTokenSigner)?) {
     (self.node, self.metadata, self.signer) = (node, metadata, signer)
   }
 
-  func handleDescribe(_ context: RequestContext<Env>, _ request: DescribeDelegationTokenRequest) {
+  func handleDescribe(_ context: RequestContext, _ request: DescribeDelegationTokenRequest) {
     func reject(_ code: ErrorCode) { context.respond(DescribeDelegationTokenResponse(errorCode: code)) }
-    guard DelegationTokenPermissions<Env>.isAllowed(context.client) else { return reject(.delegationTokenRequestNotAllowed) }
+    guard DelegationTokenPermissions.isAllowed(context.client) else { return reject(.delegationTokenRequestNotAllowed) }
     guard let signer = self.signer else { return reject(.delegationTokenAuthDisabled) }
     // Only a controller listener serves requests this early.
     guard let tokens = self.metadata.image?.delegationTokens else { return reject(.notController) }

@@ -17,7 +17,7 @@ public enum MetadataExport {
   /// The log must be recovered and closed, and the directory locked. Blocks.
   ///
   /// - Returns: the changes to the current metadata, one per line.
-  public static func run(logDirectory: String, on disk: some DiskPort) throws(MetadataLogError) -> [String] {
+  public static func run(logDirectory: String, on disk: any DiskPort) throws(MetadataLogError) -> [String] {
     let files = MetadataFiles(logDirectory, on: disk)
     do {
       guard try disk.kind(of: files.directory) != nil else { return [] }
@@ -47,7 +47,7 @@ public enum MetadataExport {
     return notes
   }
 
-  private static func rewriteSegment(_ base: Offset, _ files: MetadataFiles<some DiskPort>, _ level: Int16) throws {
+  private static func rewriteSegment(_ base: Offset, _ files: MetadataFiles, _ level: Int16) throws {
     let (path, disk, workspace) = (files.path(base), files.disk, RecordWorkspace())
     var needsRewrite = false
     let damage = try files.forEachBatch(in: path) { if !needsRewrite { needsRewrite = try Self.rewritten($0, workspace, level) != nil } }
@@ -91,7 +91,7 @@ public enum MetadataExport {
     return isChanged ? try builder.finish(using: workspace.compressor) : nil
   }
 
-  private static func rewriteSnapshot(_ id: LogEnd, _ files: MetadataFiles<some DiskPort>, _ level: Int16, _ shares: Bool) throws {
+  private static func rewriteSnapshot(_ id: LogEnd, _ files: MetadataFiles, _ level: Int16, _ shares: Bool) throws {
     let summary = try files.snapshots.summary(of: id)
     let image = try MetadataReplay(snapshot: [try files.snapshots.contents(of: id)], endOffset: Offset(id.index.rawValue)).image
     if Self.notes(for: image, level, shares).isEmpty { return }
@@ -102,7 +102,7 @@ public enum MetadataExport {
   }
 
   /// Only a snapshot has room for added records. This one ends with the cluster's bootstrap batch, which is the same on every node.
-  private static func writeFirstSnapshot(_ files: MetadataFiles<some DiskPort>, _ level: Int16, _ shares: Bool) throws {
+  private static func writeFirstSnapshot(_ files: MetadataFiles, _ level: Int16, _ shares: Bool) throws {
     var replay = MetadataReplay()
     var (voters, version) = (VoterSet.empty, KRaftVersion.staticVoters)
     var last: BatchHeader?

@@ -9,7 +9,7 @@ import Records
 import Storage
 
 /// Reads the metadata files of a log directory without recovering or changing them.
-struct MetadataFiles<Disk: DiskPort> {
+struct MetadataFiles {
   /// The place of an invalid batch.
   struct Damage: CustomStringConvertible {
     var path: String
@@ -18,11 +18,11 @@ struct MetadataFiles<Disk: DiskPort> {
   }
 
   let logDirectory: String
-  let snapshots: SnapshotFiles<Disk>
-  var disk: Disk { self.snapshots.disk }
+  let snapshots: SnapshotFiles
+  var disk: any DiskPort { self.snapshots.disk }
   var directory: String { self.snapshots.directory }
 
-  init(_ logDirectory: String, on disk: Disk) {
+  init(_ logDirectory: String, on disk: any DiskPort) {
     self.logDirectory = logDirectory
     self.snapshots = SnapshotFiles(disk: disk, directory: "\(logDirectory)/\(TopicName.clusterMetadata)-0")
   }

@@ -20,7 +20,7 @@ public struct MetadataInspection: Sendable {
   /// Only reads. Blocks.
   ///
   /// - Parameter hasAuthorizer: nil if the node's configuration is unknown.
-  public init(logDirectory: String, on disk: some DiskPort, hasAuthorizer: Bool? = nil) {
+  public init(logDirectory: String, on disk: any DiskPort, hasAuthorizer: Bool? = nil) {
     let files = MetadataFiles(logDirectory, on: disk)
     do {
       let (replay, damage) = try files.replay()
@@ -46,7 +46,7 @@ public struct MetadataInspection: Sendable {
   }
 
   /// Kafka formats every log directory with `bootstrap.checkpoint`. The file is obsolete in one that only holds partitions.
-  private static func mayBootstrap(_ files: MetadataFiles<some DiskPort>) throws -> Bool {
+  private static func mayBootstrap(_ files: MetadataFiles) throws -> Bool {
     try files.disk.kind(of: files.directory) != nil || files.disk.kind(of: files.logDirectory + "/recovery-point-offset-checkpoint") == nil
   }
 

@@ -8,9 +8,9 @@ import Storage
 /// Kafka's `quorum-state`: the hard state of Raft as one JSON object in the metadata log's directory.
 ///
 /// Version 0 goes with `kraft.version` 0 and knows voters by their node alone; version 1 adds the directory that was voted for (KIP-853).
-struct QuorumStateFile<Disk: DiskPort>: Sendable {
+struct QuorumStateFile: Sendable {
   static var name: String { LogFileName.quorumState }
-  let disk: Disk
+  let disk: any DiskPort
   /// The metadata log's directory.
   let directory: String
   /// False: a deliberate bug.

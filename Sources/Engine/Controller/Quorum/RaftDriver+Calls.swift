@@ -9,7 +9,7 @@ import Wire
 
 // Requests of this replica to others, and what they answer.
 extension RaftDriver {
-  func call(_ peer: Peer<Env>, _ id: CallID, _ request: RaftRequest, timeout: Duration) {
+  func call(_ peer: Peer, _ id: CallID, _ request: RaftRequest, timeout: Duration) {
     switch request {
     case .vote(let vote):
       peer.call(Wire.VoteRequest(vote), timeout: timeout) {
@@ -60,7 +60,7 @@ extension RaftDriver {
   public static var versionFeature: String { KRaftVersion.feature }
 
   private func receive<Response: Sendable>(
-    _ result: Result<Response, PeerError>, _ id: CallID, _ peer: Peer<Env>,
+    _ result: Result<Response, PeerError>, _ id: CallID, _ peer: Peer,
     _ decode: @escaping @Sendable (Response, (Payload) -> PayloadID) throws(QuorumMessageError) -> IncomingAnswer
   ) {
     let isFromKafka: Bool = peer.isKafka

@@ -8,12 +8,12 @@ import Storage
 import Synchronization
 
 /// What a node gives of the metadata log to whoever only looks at it.
-public struct CommittedRead<File: DiskFile>: Sendable {
+public struct CommittedRead: Sendable {
   /// Everything below is committed, as far as this node knows.
   public var highWatermark: Offset
   public var logStartOffset: Offset
   /// Whole batches below the high watermark.
-  public var slice: LogSlice<File>?
+  public var slice: LogSlice?
   /// What was asked for is no longer in the log: this is in its place, and the log goes on behind it.
   public var snapshot: (endOffset: Offset, epoch: LeaderEpoch)?
   /// The offset lies beyond the log's end on a node that knows everything that was committed when it joined the quorum.
@@ -35,11 +35,11 @@ extension RaftDriver {
   /// - Parameter epoch: the quorum's, as the reader knows it; `unknown` is not held against this node's (KIP-320).
   public func readCommitted(
     from offset: Offset, epoch: LeaderEpoch, maxBytes: Int
-  ) throws(MetadataLogError) -> CommittedRead<Env.Disk.File> {
-    let (result, isBefore) = self.state.withLock { state -> (Result<CommittedRead<Env.Disk.File>, MetadataLogError>, Bool) in
+  ) throws(MetadataLogError) -> CommittedRead {
+    let (result, isBefore) = self.state.withLock { state -> (Result<CommittedRead, MetadataLogError>, Bool) in
       if let refusal = Self.refusal(epoch, state) { return (.failure(refusal), false) }
       let highWatermark = Self.committedEnd(state)
-      var read = CommittedRead<Env.Disk.File>(highWatermark: highWatermark, logStartOffset: state.log.logStartOffset)
+      var read = CommittedRead(highWatermark: highWatermark, logStartOffset: state.log.logStartOffset)
       if offset < .zero { return (.failure(MetadataLogError("offset \(offset) is below 0", code: .offsetOutOfRange)), false) }
       if offset < read.logStartOffset { return (.success(read), true) }
       if offset > state.log.logEndOffset {

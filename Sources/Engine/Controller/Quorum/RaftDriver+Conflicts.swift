@@ -24,7 +24,7 @@ extension RaftDriver {
   }
 
   private func saveCommit() {
-    let (file, end) = self.state.withLock { state -> (CommittedOffsetFile<Env.Disk>?, LogEnd?) in
+    let (file, end) = self.state.withLock { state -> (CommittedOffsetFile?, LogEnd?) in
       (state.isCommitSaveQueued, state.savedCommit) = (false, state.machine.durableCommit)
       return (state.isClosed ? nil : state.commitFile, state.savedCommit)
     }

@@ -238,7 +238,7 @@ extension RaftDriver {
   private func checkpointIfDue() {
     // A checkpoint that fails, or cannot begin, costs time at the next start and nothing else: the log itself is synced. But where a sync
     // failed the disk is not to be trusted any more.
-    let ticket = self.state.withLock { state -> CheckpointTicket<Env.Disk>? in
+    let ticket = self.state.withLock { state -> CheckpointTicket? in
       state.isCheckpointQueued = false
       guard state.bytesSinceCheckpoint > 0, !state.hasFailed, !state.isClosing, !state.isTruncating else { return nil }
       state.bytesSinceCheckpoint = 0
@@ -345,7 +345,7 @@ extension RaftDriver {
       guard let ticket else { return }
       let isCheckpointed = try ticket.run()
       var hole: MetadataLogError?
-      let removal = try self.state.withLock { state throws(StorageError) -> SegmentRemoval<Env.Disk>? in
+      let removal = try self.state.withLock { state throws(StorageError) -> SegmentRemoval? in
         if state.isTruncating { return nil }
         let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed)
         // Under the lock: nobody may make the same paths anew before.

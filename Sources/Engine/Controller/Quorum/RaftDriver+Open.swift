@@ -18,7 +18,7 @@ extension RaftDriver {
   ///   - version: the same for `kraft.version`.
   ///   - seed: of the machine's random choices.
   public static func open(
-    _ config: RaftConfig, voters: VoterSet, version: KRaftVersion, environment: Env, store: LogDirectory<Env.Disk>,
+    _ config: RaftConfig, voters: VoterSet, version: KRaftVersion, environment: any Environment, store: LogDirectory,
     broker: BrokerConfig, history: MetadataHistory? = nil, seed: UInt64, listener: any QuorumListener
   ) throws(MetadataLogError) -> (driver: RaftDriver, report: RecoveryReport?) {
     // Reserving blocks can wait for the disk, and the control thread appends.
@@ -29,7 +29,7 @@ extension RaftDriver {
     let directory = store.directory(of: Self.topicPartition)
     let snapshots = SnapshotFiles(disk: environment.disk, directory: directory)
     do {
-      var log: PartitionLog<Env.Disk>
+      var log: PartitionLog
       var report: RecoveryReport?
       if try environment.disk.kind(of: directory) != nil {
         (log, report) = try PartitionLog.open(in: store, topicPartition: Self.topicPartition, config: logConfig, now: now)
@@ -84,7 +84,7 @@ extension RaftDriver {
   }
 
   /// Kafka removes the epochs below a snapshot from its checkpoint file while their segment remains. The batch still has its epoch.
-  private static func epoch(at offset: Offset, in log: inout PartitionLog<Env.Disk>) throws -> LeaderEpoch? {
+  private static func epoch(at offset: Offset, in log: inout PartitionLog) throws -> LeaderEpoch? {
     if let epoch = log.leaderEpochs.epoch(at: offset) { return epoch }
     guard offset < log.logEndOffset else { return nil }
     let slice = try log.read(from: offset, maxBytes: 1, upTo: log.logEndOffset, minOneBatch: true)
@@ -94,7 +94,7 @@ extension RaftDriver {
   /// What this replica has promised. It is made to stand by that even if the process before it could not sync what it wrote: a vote that
   /// was read from the page cache only would be gone with the power, and could be given twice.
   private static func hardState(
-    in directory: String, of store: LogDirectory<Env.Disk>, _ version: KRaftVersion
+    in directory: String, of store: LogDirectory, _ version: KRaftVersion
   ) throws(MetadataLogError) -> HardState? {
     let file = QuorumStateFile(disk: store.disk, directory: directory)
     guard let state = try file.read() else { return nil }
@@ -107,7 +107,7 @@ extension RaftDriver {
   /// The log from the snapshot before the latest on, or from its beginning: replicas that are a little behind a snapshot need not load it.
   /// Nil if it is not there, not readable, or not what the latest snapshot was made from: a crash came before a snapshot took its place.
   private static func summary(
-    _ log: inout PartitionLog<Env.Disk>, upTo latest: SnapshotSummary, of found: [LogEnd], _ snapshots: SnapshotFiles<Env.Disk>,
+    _ log: inout PartitionLog, upTo latest: SnapshotSummary, of found: [LogEnd], _ snapshots: SnapshotFiles,
     _ voters: VoterSet, _ version: KRaftVersion
   ) -> LogSummary? {
     var summary = LogSummary(voters: voters, version: version)
@@ -124,7 +124,7 @@ extension RaftDriver {
   }
 
   /// Reads the log for what Raft needs to know of it. All of it is on disk: opening saw to that.
-  private static func scan(_ log: inout PartitionLog<Env.Disk>, from start: Offset, into summary: inout LogSummary) throws {
+  private static func scan(_ log: inout PartitionLog, from start: Offset, into summary: inout LogSummary) throws {
     var next = start
     while next < log.logEndOffset {
       let slice = try log.read(from: next, maxBytes: 1 << 20, upTo: log.logEndOffset, minOneBatch: true)
@@ -182,7 +182,7 @@ extension RaftDriver {
 
   private func closeLog(_ completion: @escaping @Sendable (MetadataLogError?) -> Void) {
     self.environment.submit(to: .metadata) {
-      let (result, peers, readers) = self.state.withLock { state -> (MetadataLogError?, [Peer<Env>], Aftermath) in
+      let (result, peers, readers) = self.state.withLock { state -> (MetadataLogError?, [Peer], Aftermath) in
         state.isClosed = true
         state.timer?.cancel()
         var readers: Aftermath = []

@@ -43,7 +43,7 @@ extension RaftDriver {
   }
 
   private func truncateLog(
-    _ truncate: (inout PartitionLog<Env.Disk>) throws(StorageError) -> Void,
+    _ truncate: (inout PartitionLog) throws(StorageError) -> Void,
     completion: @escaping @Sendable (inout State, inout Aftermath) -> Void
   ) {
     guard var log = self.state.withLock({ $0.hasFailed || $0.isClosed ? nil : $0.log }) else { return }

@@ -16,7 +16,7 @@ import Synchronization
 ///
 /// Every step runs on the node's control line (`SerialWork`). Appends go to the page cache in the step; syncs of the log and of the hard
 /// state run on a lane each, and each covers everything before it. A disk that fails stops the replica for good.
-public final class RaftDriver<Env: Environment>: Sendable {
+public final class RaftDriver: Sendable {
   public static var topicPartition: TopicPartition { TopicPartition(TopicName.clusterMetadata, PartitionID(0)) }
 
   /// Something that must not leave before a state is on disk.
@@ -31,7 +31,7 @@ public final class RaftDriver<Env: Environment>: Sendable {
   }
   struct State: Sendable {
     var machine: RaftMachine
-    var log: PartitionLog<Env.Disk>
+    var log: PartitionLog
     /// Kept between steps so that it is allocated once.
     var effects: [RaftEffect] = []
     /// What the machine knows by a name only.
@@ -65,14 +65,14 @@ public final class RaftDriver<Env: Environment>: Sendable {
     var isCheckpointQueued = false
     var hasCaughtUp = false
     /// Nil until `protectCommittedLog` is called.
-    var commitFile: CommittedOffsetFile<Env.Disk>?
+    var commitFile: CommittedOffsetFile?
     var savedCommit: LogEnd?
     var isCommitSaveQueued: Bool = false
     /// The leader's snapshot that was last found unusable.
     var refusedSnapshot: LogEnd?
 
-    var peers: [PeerKey: Peer<Env>] = [:]
-    var timer: Env.Timer?
+    var peers: [PeerKey: Peer] = [:]
+    var timer: (any TimerHandle)?
     var armedFor: Instant?
     var hasFailed = false
     /// No further checkpoint or write of the hard state begins.
@@ -95,9 +95,9 @@ public final class RaftDriver<Env: Environment>: Sendable {
   /// What a step leaves to do once the state is unlocked, in order.
   typealias Aftermath = [@Sendable () -> Void]
 
-  let environment: Env
-  let stateFile: QuorumStateFile<Env.Disk>
-  let snapshots: SnapshotFiles<Env.Disk>
+  let environment: any Environment
+  let stateFile: QuorumStateFile
+  let snapshots: SnapshotFiles
   let config: RaftConfig
   /// Nil: what snapshots replace goes at once.
   let history: MetadataHistory?
@@ -107,7 +107,7 @@ public final class RaftDriver<Env: Environment>: Sendable {
   let state: Mutex<State>
 
   init(
-    machine: RaftMachine, log: PartitionLog<Env.Disk>, snapshots: SnapshotFiles<Env.Disk>, environment: Env,
+    machine: RaftMachine, log: PartitionLog, snapshots: SnapshotFiles, environment: any Environment,
     history: MetadataHistory?, listener: any QuorumListener
   ) {
     self.environment = environment
@@ -279,7 +279,7 @@ public final class RaftDriver<Env: Environment>: Sendable {
   }
 
   /// The link to a node.
-  func peer(at address: Address, for request: RaftRequest, _ state: inout State) -> Peer<Env> {
+  func peer(at address: Address, for request: RaftRequest, _ state: inout State) -> Peer {
     let key = PeerKey(address: address, isForFetches: request.kind == .fetch)
     if let peer = state.peers[key] { return peer }
     let peer = Peer(

@@ -23,10 +23,10 @@ enum SnapshotFileError: Error, Hashable, CustomStringConvertible {
 
 /// The snapshots of the metadata log: `<end offset>-<epoch>.checkpoint` in the log's directory, record batches as the log has them between
 /// a header and a footer (KIP-630). A download grows as `<name>.part`, and is a snapshot once it is whole, checked and synced.
-struct SnapshotFiles<Disk: DiskPort>: Sendable {
+struct SnapshotFiles: Sendable {
   static var suffix: String { LogFileName.metadataSnapshotSuffix }
   static var partSuffix: String { LogFileName.metadataDownloadSuffix }
-  let disk: Disk
+  let disk: any DiskPort
   /// The metadata log's directory.
   let directory: String
 

@@ -28,7 +28,7 @@ public struct MetadataCopy: Sendable {
   private var stamps: [TermStamp] = []
 
   /// Nil if the directory has no metadata. Only reads. Blocks.
-  public init?(logDirectory path: String, on disk: some DiskPort) throws {
+  public init?(logDirectory path: String, on disk: any DiskPort) throws {
     let files = MetadataFiles(path, on: disk)
     let (replay, damage) = try files.replay()
     guard replay.image.metadataVersion > 0 else { return nil }

@@ -37,7 +37,7 @@ public struct QuorumRecovery: Sendable {
   /// The controller's metadata log directory must exist and be locked. Blocks.
   ///
   /// - Returns: the directory that keeps the controller's previous log, if it had one.
-  public func write(on disk: some DiskPort, newDirectoryID: KafkaUUID, now: Timestamp) throws -> String? {
+  public func write(on disk: any DiskPort, newDirectoryID: KafkaUUID, now: Timestamp) throws -> String? {
     let files = MetadataFiles(self.config.metadataLogDirectory, on: disk)
     let identity: MetaProperties = try self.format(files, newDirectoryID: newDirectoryID)
     let backup: String? = try files.segments().isEmpty && files.snapshots.list().isEmpty ? nil : self.backUp(files, identity)
@@ -60,7 +60,7 @@ public struct QuorumRecovery: Sendable {
   }
 
   /// Creates what an empty disk lacks.
-  private func format(_ files: MetadataFiles<some DiskPort>, newDirectoryID: KafkaUUID) throws -> MetaProperties {
+  private func format(_ files: MetadataFiles, newDirectoryID: KafkaUUID) throws -> MetaProperties {
     let (disk, stored) = (files.disk, try MetaProperties.read(in: files.logDirectory, on: files.disk))
     var identity = stored ?? MetaProperties(clusterID: self.source.identity.clusterID, nodeID: self.config.nodeID, directoryID: .zero)
     if identity.directoryID == .zero {
@@ -81,7 +81,7 @@ public struct QuorumRecovery: Sendable {
 
   /// The backup is laid out as a log directory, so that it can be the source of another recovery. It lies inside the metadata log's
   /// directory, because Kafka does not start beside a directory that is not a partition.
-  private func backUp(_ files: MetadataFiles<some DiskPort>, _ identity: MetaProperties) throws -> String {
+  private func backUp(_ files: MetadataFiles, _ identity: MetaProperties) throws -> String {
     let (disk, path) = (files.disk, "\(files.directory)/before-recovery-\(RecoveryGap.generation(of: self.start.index))")
     if try disk.kind(of: path) != nil { return path }
     let partial = MetadataFiles(path + "-partial", on: disk)
@@ -97,7 +97,7 @@ public struct QuorumRecovery: Sendable {
     return path
   }
 
-  private static func copy(_ path: String, to target: String, on disk: some DiskPort) throws(DiskError) {
+  private static func copy(_ path: String, to target: String, on disk: any DiskPort) throws(DiskError) {
     let (input, output) = (try disk.open(path, .read), try disk.open(target, .create))
     var position: Int64 = 0
     while case let bytes = try SmallFile.bytes(of: input, at: position, count: 1 << 20), !bytes.isEmpty {

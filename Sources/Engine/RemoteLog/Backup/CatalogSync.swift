@@ -36,7 +36,7 @@ final class CatalogSync: Sendable {
   /// A store that hangs is reported long before its requests have timed out.
   var fault: TieringFault? {
     let state: State = self.state.withLock { $0 }
-    guard state.fault == nil, state.isRunning, self.services.runtime.now() - state.runStart > .seconds(10) else {
+    guard state.fault == nil, state.isRunning, self.services.runtime.environment.now() - state.runStart > .seconds(10) else {
       return state.fault ?? self.purge.fault
     }
     return TieringFault(.unavailable, "\(self.services.bucket.url) has not responded for over 10 s")
@@ -74,7 +74,7 @@ final class CatalogSync: Sendable {
 
   func tick() {
     let begins: Bool = self.state.withLock { state in
-      if !state.isRunning { state.runStart = self.services.runtime.now() }
+      if !state.isRunning { state.runStart = self.services.runtime.environment.now() }
       return !exchange(&state.isRunning, with: true)
     }
     if begins { self.read(attempt: 1) }
@@ -88,7 +88,7 @@ final class CatalogSync: Sendable {
           let stored: (message: RemoteCatalogObject, version: ObjectVersion)? = try result.get()
           var next: RemoteCatalogObject = try self.successor(of: stored?.message, own)
           if next == stored?.message { return self.probe(next) }
-          next.writeTime = self.services.runtime.wallClock().rawValue
+          next.writeTime = self.services.runtime.environment.wallClock().rawValue
           if stored == nil, !self.isOwner { return self.claim(next, attempt: attempt) }
           self.write(next, replacing: stored?.version, attempt: attempt)
         } catch { self.fail(error) }
@@ -123,7 +123,7 @@ final class CatalogSync: Sendable {
   private func successor(of stored: RemoteCatalogObject?, _ current: RemoteCatalogObject) throws(TieringFault) -> RemoteCatalogObject {
     var own: RemoteCatalogObject = current
     guard var stored else { return own }
-    let time: Int64 = self.services.runtime.wallClock().rawValue
+    let time: Int64 = self.services.runtime.environment.wallClock().rawValue
     switch CatalogRule.decide(stored: ClusterOutline(stored), own: ClusterOutline(own), mutant: self.services.runtime.mutant) {
     case .foreign:
       let (url, id): (String, String) = (self.services.bucket.url, stored.clusterId)

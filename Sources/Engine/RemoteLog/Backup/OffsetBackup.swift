@@ -53,7 +53,7 @@ final class OffsetBackup: Sendable {
       if let stored, stored.topicId == offsets.topicId, stored.leaderEpoch > offsets.leaderEpoch { return done(nil) }
       if object == nil, offsets.groups.isEmpty { return done(nil) }
       var stamped: RemoteOffsetsObject = offsets
-      stamped.writeTime = self.services.runtime.wallClock().rawValue
+      stamped.writeTime = self.services.runtime.environment.wallClock().rawValue
       self.services.bucket.put(key, RemoteFormat.encode(stamped), if: WriteCondition(replacing: object?.version)) { result in
         if case .failure(let fault) = result { done(fault) } else { done(nil) }
       }

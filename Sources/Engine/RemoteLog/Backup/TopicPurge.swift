@@ -50,7 +50,7 @@ final class TopicPurge: Sendable {
         if count > 0 { self.services.report(.topicPurged(topic, objectCount: count)) }
         self.state.withLock { state in
           state.topics[topic]?.schedule.noteSwept()
-          state.topics[topic]?.sweepTime = self.services.runtime.wallClock()
+          state.topics[topic]?.sweepTime = self.services.runtime.environment.wallClock()
         }
         self.sweep(topics.dropFirst())
       }

@@ -26,7 +26,7 @@ struct ObjectScan: Sendable {
     guard let upload = rebuild.next() else { return self.done(.success(rebuild.result)) }
     self.objects.bucket.get(self.objects.directory + upload.name(ofPart: upload.partCount - 1), range: nil) { [before = rebuild] result in
       if case .failure(let fault) = result, fault.kind != .missing, fault.kind != .corrupt { return self.done(.failure(fault)) }
-      self.runtime.submit(self.runtime.downloadLane(upload.id.nonce)) {
+      self.runtime.environment.submit(to: self.runtime.downloadLane(upload.id.nonce)) {
         var rebuild: ManifestRebuild = before
         if let part = try? result.get().bytes.slice(), let (segment, epoch) = self.segment(upload, lastPart: part) {
           rebuild.add(segment, lastEpoch: epoch)
@@ -53,7 +53,7 @@ struct ObjectScan: Sendable {
       (position, epoch) = (position + header.totalByteCount, header.partitionLeaderEpoch)
     }
     (segment.endOffset, segment.indexBytes, segment.uploadTime) = (
-      Offset(last.endOffset), Int32(start)..<Int32(end), self.runtime.wallClock()
+      Offset(last.endOffset), Int32(start)..<Int32(end), self.runtime.environment.wallClock()
     )
     for block in index.blocks {
       segment.byteCount += Int64(block.size)

@@ -47,13 +47,13 @@ final class Downloads: Sendable {
   var byteCount: Int { self.indexes.withLock { $0.byteCount } + self.blocks.withLock { $0.byteCount } }
 
   func removeIdle() {
-    let now: Instant = self.runtime.now()
+    let now: Instant = self.runtime.environment.now()
     self.indexes.withLock { $0.removeIdle(now: now) }
     self.blocks.withLock { $0.removeIdle(now: now) }
   }
 
   func index(of target: Target, isReadAhead: Bool = false) throws(RemoteWait) -> RemoteIndexObject {
-    let (key, segment, now): (Key, RemoteSegment, Instant) = (target.key(block: 0), target.segment, self.runtime.now())
+    let (key, segment, now): (Key, RemoteSegment, Instant) = (target.key(block: 0), target.segment, self.runtime.environment.now())
     let bytes: Range<Int> = Int(segment.indexBytes.lowerBound)..<Int(segment.indexBytes.upperBound)
     let lookup: DownloadCache<Key, RemoteIndexObject>.Lookup = self.indexes.withLock {
       $0.lookUp(key, byteCount: bytes.count, isReadAhead: isReadAhead, now: now)
@@ -62,7 +62,7 @@ final class Downloads: Sendable {
       self.download(bytes, ofPart: segment.partCount - 1, target, upTo: segment.endOffset) { bytes, name throws(TieringFault) in
         try SegmentDecoder.index(bytes, of: segment, name: name)
       } store: { result in
-        self.indexes.withLock { $0.complete(key, result, now: self.runtime.now()) }
+        self.indexes.withLock { $0.complete(key, result, now: self.runtime.environment.now()) }
       }
     }
     return try Self.value(of: lookup, target, isReadAhead: isReadAhead)
@@ -70,7 +70,9 @@ final class Downloads: Sendable {
 
   /// - Parameter window: for a block that is read ahead, that of the block which is being read.
   func block(_ number: Int, in index: RemoteIndexObject, of target: Target, aheadOf window: Int? = nil) throws(RemoteWait) -> Block {
-    let (key, block, now): (Key, RemoteIndexObject.Block, Instant) = (target.key(block: number), index.blocks[number], self.runtime.now())
+    let (key, block, now): (Key, RemoteIndexObject.Block, Instant) = (
+      target.key(block: number), index.blocks[number], self.runtime.environment.now()
+    )
     // A buffer's capacity is a power of two.
     let capacity: Int = 1 << (Int32.bitWidth - (block.size - 1).leadingZeroBitCount)
     let lookup: DownloadCache<Key, Block>.Lookup = self.blocks.withLock {
@@ -82,7 +84,7 @@ final class Downloads: Sendable {
         let batches: ByteBuffer = try SegmentDecoder.batches(frame, of: block, isRestored: target.segment.isRestored, name: name)
         return Block(batches: batches, window: min(2 * (window ?? 1), Self.windowMax))
       } store: { result in
-        self.blocks.withLock { $0.complete(key, result, now: self.runtime.now()) }
+        self.blocks.withLock { $0.complete(key, result, now: self.runtime.environment.now()) }
       }
     }
     return try Self.value(of: lookup, target, isReadAhead: window != nil)
@@ -114,7 +116,7 @@ final class Downloads: Sendable {
     _ bytes: Range<Int>, ofPart part: Int32, _ target: Target, upTo endOffset: Offset,
     decode: @escaping @Sendable (ByteBuffer, _ name: String) throws(TieringFault) -> Value, store: @escaping Bucket.Completion<Value>
   ) {
-    let (partition, lane): (RemotePartition, WorkLane) = (target.partition, self.runtime.downloadLane(self.runtime.entropy()))
+    let (partition, lane): (RemotePartition, WorkLane) = (target.partition, self.runtime.downloadLane(self.runtime.environment.entropy()))
     @Sendable func end(_ result: Result<Value, TieringFault>) {
       store(result)
       self.limit.release()
@@ -130,12 +132,14 @@ final class Downloads: Sendable {
       if let source = target.source { found = try partition.services.objects(source: source, partition.key.partition) }
       let (bucket, key): (Bucket, String) = (found.bucket, found.directory + target.segment.name(ofPart: part))
       bucket.get(key, range: bytes) { result in
-        self.runtime.submit(lane) { end(Result { () throws(TieringFault) in try decode(result.get().bytes, bucket.url(of: key)) }) }
+        self.runtime.environment.submit(to: lane) {
+          end(Result { () throws(TieringFault) in try decode(result.get().bytes, bucket.url(of: key)) })
+        }
       }
     }
     // The caller holds a partition lock.
     self.limit.acquire(byteCount: bytes.count) {
-      self.runtime.submit(lane) { do throws(TieringFault) { try request() } catch { end(.failure(error)) } }
+      self.runtime.environment.submit(to: lane) { do throws(TieringFault) { try request() } catch { end(.failure(error)) } }
     }
   }
 }

@@ -1,4 +1,5 @@
 import Base
+import Environment
 import Model
 import Synchronization
 import Tiering
@@ -35,7 +36,7 @@ final class WaitingReaders: Sendable {
 
   /// Limits how often readers have the manifest read again.
   func mayRequestManifest() -> Bool {
-    let now: Instant = self.services.runtime.now()
+    let now: Instant = self.services.runtime.environment.now()
     return self.state.withLock { state in
       if let last = state.lastManifestRequest, now - last < .seconds(1) { return false }
       state.lastManifestRequest = now
@@ -45,7 +46,7 @@ final class WaitingReaders: Sendable {
 
   /// - Parameter endOffset: of the records that the download was for.
   func downloadEnded(upTo endOffset: Offset, _ fault: TieringFault?) {
-    let now: Instant = self.services.runtime.now()
+    let now: Instant = self.services.runtime.environment.now()
     self.state.withLock { state in
       if let fault {
         state.failure = (fault, endOffset, now)
@@ -59,7 +60,7 @@ final class WaitingReaders: Sendable {
   /// Damage counts until its records are read or deleted.
   func fault(logStart: Offset) -> TieringFault? {
     guard let last = self.state.withLock({ $0.failure }), last.endOffset > logStart else { return nil }
-    return Self.isLasting(last.fault) || self.services.runtime.now() - last.time < .seconds(10) ? last.fault : nil
+    return Self.isLasting(last.fault) || self.services.runtime.environment.now() - last.time < .seconds(10) ? last.fault : nil
   }
 
   private static func isLasting(_ fault: TieringFault) -> Bool { fault.kind == .corrupt || fault.kind == .missing }

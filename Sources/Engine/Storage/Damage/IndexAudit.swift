@@ -3,13 +3,13 @@ import LogCore
 import Records
 
 /// Holds the indexes of a closed segment against its batches as they go by, and makes them anew meanwhile.
-struct IndexAudit<Disk: DiskPort> {
+struct IndexAudit {
   private struct Entries<Entry: IndexEntry> {
     private var window: ArraySlice<Entry> = []
     private var count = 0
 
     /// The entry that was not passed yet.
-    mutating func next(of index: inout IndexFile<Entry, Disk>) throws(StorageError) -> Entry? {
+    mutating func next(of index: inout IndexFile<Entry>) throws(StorageError) -> Entry? {
       if self.window.isEmpty {
         self.window = try index.window(from: self.count)[...]
         self.count += self.window.count
@@ -21,15 +21,15 @@ struct IndexAudit<Disk: DiskPort> {
   }
 
   private let interval: Int
-  private var stored: Segment<Disk>
+  private var stored: Segment
   /// With the indexes as they should be.
-  private(set) var rebuilt: Segment<Disk>
+  private(set) var rebuilt: Segment
   private var offsets = Entries<OffsetIndexEntry>()
   private var times = Entries<TimeIndexEntry>()
   /// What is wrong, if something is.
   private(set) var fault: (path: String, reason: String)?
 
-  init(_ segment: Segment<Disk>, interval: Int) {
+  init(_ segment: Segment, interval: Int) {
     (self.interval, self.stored, self.rebuilt) = (interval, segment, segment)
     self.rebuilt.offsetIndex.reset()
     self.rebuilt.timeIndex.reset()

@@ -4,7 +4,7 @@ import Model
 
 extension PartitionLog {
   /// Begins to read the segment that holds `offset`, or comes next; nil behind the last one.
-  public func beginScrub(from offset: Offset, now: Timestamp) throws(StorageError) -> SegmentScrub<Disk>? {
+  public func beginScrub(from offset: Offset, now: Timestamp) throws(StorageError) -> SegmentScrub? {
     try self.requireOnline()
     let offset = max(offset, self.segments.baseOffset)
     guard offset < self.logEndOffset else { return nil }
@@ -12,7 +12,7 @@ extension PartitionLog {
   }
 
   /// Puts indexes right that were found to be wrong. Blocks for a moment.
-  public mutating func endScrub(_ scrub: SegmentScrub<Disk>) throws(StorageError) {
+  public mutating func endScrub(_ scrub: SegmentScrub) throws(StorageError) {
     guard self.state == .online, scrub.isCurrent, let (rebuilt, path, reason) = scrub.takeRebuilt() else { return }
     let index = self.segments.index(for: rebuilt.baseOffset)
     guard index < self.segments.activeIndex, self.segments[index].log.path == rebuilt.log.path else { return }
@@ -31,7 +31,7 @@ extension PartitionLog {
 
   /// Begins to repair the segment that holds `offset`, which is closed if it is the active one. Nil while not all of it is committed and
   /// durable, and while another segment is being replaced.
-  public mutating func beginRepair(of offset: Offset, highWatermark: Offset, now: Timestamp) throws(StorageError) -> SegmentRepair<Disk>? {
+  public mutating func beginRepair(of offset: Offset, highWatermark: Offset, now: Timestamp) throws(StorageError) -> SegmentRepair? {
     try self.requireOnline()
     var index = self.segments.index(for: offset)
     if index == self.segments.activeIndex { try self.rollActive(now: now) }

@@ -45,7 +45,7 @@ extension Segment {
   /// that is so of several.
   mutating func cursor(
     atLast predicate: (OffsetIndexEntry) -> Bool, upTo end: Int64? = nil
-  ) throws(StorageError) -> BatchCursor<Disk> {
+  ) throws(StorageError) -> BatchCursor {
     var entry = try self.offsetIndex.last(where: predicate)
     for _ in 0..<3 {
       guard let candidate = entry else { return try self.cursor(from: 0, to: end) }
@@ -67,7 +67,7 @@ extension Segment {
   ///   - start: at a batch in front of it whose offsets are known to be right, or at the beginning.
   ///   - wholeFrom: from here on each batch goes on where the one in front of it ends.
   mutating func position(
-    of offset: Offset, from start: BatchCursor<Disk>, wholeFrom: @autoclosure () -> Offset
+    of offset: Offset, from start: BatchCursor, wholeFrom: @autoclosure () -> Offset
   ) throws(StorageError) -> Int64 {
     var cursor = start
     var expected = start.position == 0 ? self.baseOffset : nil
@@ -109,20 +109,20 @@ extension Segment {
 }
 
 /// The headers of a segment's batches, but for those that are damaged.
-struct SurvivingBatches<Disk: DiskPort> {
-  private var cursor: BatchCursor<Disk>
+struct SurvivingBatches {
+  private var cursor: BatchCursor
   private let passesDamage: Bool
   private(set) var hasPassedDamage = false
   private static var chunkByteCount: Int { 65_536 }
 
   /// - Parameter passesDamage: else the first damaged one is thrown.
-  init(of segment: Segment<Disk>, from position: Int64 = 0, passesDamage: Bool = true) throws(StorageError) {
+  init(of segment: Segment, from position: Int64 = 0, passesDamage: Bool = true) throws(StorageError) {
     self.passesDamage = passesDamage
     self.cursor = try segment.cursor(from: position, chunkByteCount: Self.chunkByteCount)
   }
 
   /// Nil at the end. `segment` is the one that it was made of.
-  mutating func next(of segment: inout Segment<Disk>) throws(StorageError) -> (header: BatchHeader, position: Int64)? {
+  mutating func next(of segment: inout Segment) throws(StorageError) -> (header: BatchHeader, position: Int64)? {
     while true {
       let position = self.cursor.position
       do throws(StorageError) {

@@ -12,20 +12,20 @@ import Synchronization
 /// lane: step() -> .lacks(offsets)    lane: supply(records of another replica) until it returns nil    lane: step() ...
 /// lane: step() -> .replace(new)      owner: puts it in its place
 /// ```
-public final class SegmentRepair<Disk: DiskPort>: Sendable {
+public final class SegmentRepair: Sendable {
   public enum Outcome: Sendable {
     /// So many bytes were read; more is to be done.
     case working
     /// These offsets are to be supplied before the next step.
     case lacks(Range<Offset>)
     /// The segment is whole. To be put in its place, after which there is nothing left to do.
-    case replace(SegmentReplacement<Disk>)
+    case replace(SegmentReplacement)
     /// The log was truncated or shortened: nothing will come of this.
     case abandoned
   }
   private struct State {
-    var scan: SegmentScan<Disk>
-    var writer: SegmentWriter<Disk>
+    var scan: SegmentScan
+    var writer: SegmentWriter
     /// What is waited for.
     var missing: DamagedRange?
     /// From where on.
@@ -35,17 +35,17 @@ public final class SegmentRepair<Disk: DiskPort>: Sendable {
     /// Why the writer is of no more use: it counts batches that it has not written.
     var failure: StorageError?
   }
-  private let plan: RewritePlan<Disk>
+  private let plan: RewritePlan
   private let index: Int
   private let transactions: [AbortedTransaction]
   private let state: Mutex<State>
 
   /// - Parameter index: of the segment in the plan; not the active one.
-  init(_ plan: RewritePlan<Disk>, _ index: Int) throws(StorageError) {
+  init(_ plan: RewritePlan, _ index: Int) throws(StorageError) {
     (self.plan, self.index) = (plan, index)
     self.transactions = try plan.transactions(of: index)
     let segment = plan.segments[index]
-    let writer = SegmentWriter<Disk>(
+    let writer = SegmentWriter(
       baseOffset: segment.baseOffset, directory: plan.directory, files: plan.store.files, interval: plan.indexInterval,
       sealing: segment.sealed == nil ? nil : plan.sealing, lastTouched: segment.lastTouched)
     self.state = Mutex(State(scan: SegmentScan(segment, plan.expectedHeaders(of: index)), writer: writer))

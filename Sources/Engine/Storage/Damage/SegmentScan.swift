@@ -5,23 +5,23 @@ import Model
 import Records
 
 /// Goes through a segment batch by batch, and past what of it is damaged.
-struct SegmentScan<Disk: DiskPort> {
+struct SegmentScan {
   enum Element {
     case batch(RecordBatchView, position: Int64)
     case damage(DamagedRange)
   }
-  private var segment: Segment<Disk>
+  private var segment: Segment
   private let expected: ExpectedHeaders
-  private var reader: BatchReader<Disk>
+  private var reader: BatchReader
   private var hasBegun = false
 
-  init(_ segment: Segment<Disk>, _ expected: ExpectedHeaders) {
+  init(_ segment: Segment, _ expected: ExpectedHeaders) {
     (self.segment, self.expected) = (segment, expected)
     self.reader = BatchReader(segment, expected)
   }
 
   /// From a batch on of which only its position is known.
-  init(_ segment: Segment<Disk>, _ expected: ExpectedHeaders, from position: Int64) {
+  init(_ segment: Segment, _ expected: ExpectedHeaders, from position: Int64) {
     (self.segment, self.expected, self.hasBegun) = (segment, expected, true)
     self.reader = BatchReader(segment, expected, from: position, startOffset: segment.baseOffset)
   }

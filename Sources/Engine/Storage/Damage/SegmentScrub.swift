@@ -17,7 +17,7 @@ public struct ScrubReport: Hashable, Sendable {
 /// Reads one segment, a step at a time, and says what of it is damaged.
 ///
 /// Works without the lock of the log's owner, who makes sure that nobody rewrites the segment meanwhile.
-public final class SegmentScrub<Disk: DiskPort>: Sendable {
+public final class SegmentScrub: Sendable {
   public enum Outcome: Sendable {
     /// So many bytes were read; more is to be done.
     case working
@@ -26,21 +26,21 @@ public final class SegmentScrub<Disk: DiskPort>: Sendable {
     case abandoned
   }
   private struct State {
-    var scan: SegmentScan<Disk>
+    var scan: SegmentScan
     /// Nil for the active segment, whose indexes grow.
-    var audit: IndexAudit<Disk>?
+    var audit: IndexAudit?
     var report: ScrubReport
     /// What the list of aborted transactions should say, if that is damaged.
     var transactions: [AbortedTransaction]?
   }
   /// Where the next segment begins; nil if this is the last.
   public let nextOffset: Offset?
-  private let plan: RewritePlan<Disk>
+  private let plan: RewritePlan
   private let index: Int
   private let state: Mutex<State>
 
   /// - Parameter index: of the segment in the plan.
-  init(_ plan: RewritePlan<Disk>, _ index: Int) {
+  init(_ plan: RewritePlan, _ index: Int) {
     self.index = index
     let (segment, expected) = (plan.segments[index], plan.expectedHeaders(of: index))
     self.nextOffset = index + 1 < plan.segments.count ? expected.endOffset : nil
@@ -82,7 +82,7 @@ public final class SegmentScrub<Disk: DiskPort>: Sendable {
   }
 
   /// The segment with its indexes as they should be, and what is wrong with those that it has; nil if nothing is.
-  func takeRebuilt() -> (segment: Segment<Disk>, path: String, reason: String)? {
+  func takeRebuilt() -> (segment: Segment, path: String, reason: String)? {
     self.state.withLock { state in
       guard let audit = state.audit, let fault = audit.fault else { return nil }
       return (audit.rebuilt, fault.path, fault.reason)
@@ -96,7 +96,7 @@ public final class SegmentScrub<Disk: DiskPort>: Sendable {
   }
 
   /// Finds out what the list should say. Blocks, and reads the segment once more: without the lock of the log's owner, from a copy.
-  public func readTransactions(of log: PartitionLog<Disk>) throws(StorageError) {
+  public func readTransactions(of log: PartitionLog) throws(StorageError) {
     var (segments, producers) = (log.segments, log.producers)
     // Retention may have removed others in front of it since.
     let base = self.plan.segments[self.index].baseOffset

@@ -8,7 +8,7 @@ import NIOCore
 /// Makes the log directories of one stopped node readable by Kafka. All methods block.
 ///
 /// Kafka cannot start from the first change until the last. After a crash at any point, Apus can start and the export can be repeated.
-public struct DirectoryExport<Disk: DiskPort> {
+public struct DirectoryExport {
   /// What exporting one log directory takes.
   public struct Estimate: Sendable {
     public var segmentCount: Int = 0
@@ -20,18 +20,18 @@ public struct DirectoryExport<Disk: DiskPort> {
     public var temporaryByteCount: Int64 = 0
   }
 
-  private let directories: [KafkaDirectory<Disk>]
-  private let markers: MigrationMarkers<Disk>
-  private let disk: Disk
-  private let files: OpenFileCache<Disk>
+  private let directories: [KafkaDirectory]
+  private let markers: MigrationMarkers
+  private let disk: any DiskPort
+  private let files: OpenFileCache
 
-  public init(_ directories: [KafkaDirectory<Disk>], markers: MigrationMarkers<Disk>, on disk: Disk) {
+  public init(_ directories: [KafkaDirectory], markers: MigrationMarkers, on disk: any DiskPort) {
     (self.directories, self.markers, self.disk) = (directories, markers, disk)
     self.files = OpenFileCache(disk: disk, limit: OpenFileLimit(), frames: FrameCache(byteCountMax: 16 << 20))
   }
 
   /// Only reads.
-  public func estimate(_ directory: KafkaDirectory<Disk>) throws(StorageError) -> Estimate {
+  public func estimate(_ directory: KafkaDirectory) throws(StorageError) -> Estimate {
     var estimate = Estimate()
     for path in self.logs(in: directory) {
       for entry in try onDisk({ () throws(DiskError) in try self.disk.list(path) }) {
@@ -70,7 +70,7 @@ public struct DirectoryExport<Disk: DiskPort> {
     _ identity: MetaProperties, now: Timestamp, generator: inout some RandomNumberGenerator, closed: ([StorageNotice]) -> Void,
     exportMetadata: () throws -> Void
   ) throws {
-    var stores: [LogDirectory<Disk>] = []
+    var stores: [LogDirectory] = []
     defer { for store in stores { store.unlock() } }
     for directory in self.directories {
       if try self.markers.needsAdoption(directory.path) {
@@ -84,7 +84,7 @@ public struct DirectoryExport<Disk: DiskPort> {
     }
     for store in stores { try self.closeLogs(of: store, now: now, closed) }
     try exportMetadata()
-    var locks: [Disk.Lock] = []
+    var locks: [any Sendable] = []
     defer { withExtendedLifetime(locks) {} }
     for store in stores {
       try store.closeCleanly(brokerEpoch: store.cleanShutdownBrokerEpoch ?? .unknown)
@@ -95,7 +95,7 @@ public struct DirectoryExport<Disk: DiskPort> {
     try self.markers.unblockKafka()
   }
 
-  private func closeLogs(of store: LogDirectory<Disk>, now: Timestamp, _ closed: ([StorageNotice]) -> Void) throws {
+  private func closeLogs(of store: LogDirectory, now: Timestamp, _ closed: ([StorageNotice]) -> Void) throws {
     store.keepKafkaFormat(true)
     let listing = try store.list()
     for path in listing.deleted { try self.disk.removeTree(path) }
@@ -118,7 +118,7 @@ public struct DirectoryExport<Disk: DiskPort> {
   }
 
   /// Kafka sets a log without a topic ID aside and starts an empty one.
-  private func requireEmpty(_ partition: TopicPartition, in store: LogDirectory<Disk>) throws {
+  private func requireEmpty(_ partition: TopicPartition, in store: LogDirectory) throws {
     let directory = store.directory(of: partition)
     let path = directory + "/" + LogFileName.partitionMetadata
     for entry in try self.disk.list(directory) where LogFileName.parse(entry.name)?.kind == .log {
@@ -129,12 +129,12 @@ public struct DirectoryExport<Disk: DiskPort> {
   }
 
   /// The directories that Kafka loads and keeps.
-  private func logs(in directory: KafkaDirectory<Disk>) -> [String] {
+  private func logs(in directory: KafkaDirectory) -> [String] {
     directory.subdirectories.filter { LogFileName.partition(ofDirectory: $0) != nil || LogFileName.isStrayDirectory($0) }
       .map { directory.path + "/" + $0 }
   }
 
-  private func sealedFile(_ base: Offset, in directory: String, suffix: String = "") -> SealedFile<Disk> {
+  private func sealedFile(_ base: Offset, in directory: String, suffix: String = "") -> SealedFile {
     let slot = FileSlot(directory: directory, baseOffset: base, kind: .sealedLog, suffix: suffix, cache: self.files)
     return SealedFile(slot: slot, cache: self.files.frames)
   }

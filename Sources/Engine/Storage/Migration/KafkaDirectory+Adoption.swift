@@ -7,7 +7,7 @@ extension KafkaDirectory {
   /// Prepares the directory for `LogDirectory.open`. The caller holds its lock.
   ///
   /// Kafka can read the directory after every step, and the next start repeats an interrupted adoption.
-  public func adopt(_ markers: MigrationMarkers<Disk>, newToken: KafkaUUID) throws(DiskError) {
+  public func adopt(_ markers: MigrationMarkers, newToken: KafkaUUID) throws(DiskError) {
     try markers.markForeign(self.path)
     // These describe the logs as they were before Kafka changed them.
     for name in LogDirectoryFile.writeAheadLogs + [LogDirectoryFile.pendingWriteAhead, LogDirectoryFile.synced] {
@@ -30,7 +30,7 @@ extension KafkaDirectory {
       try self.write(name, logs) { stored[$0] }
     }
     // Kafka does not record where a follower copied compaction gaps. Opening a log lowers this to its end offset.
-    try self.write(Name.gapsEnds, logs) { _ in CheckpointStore<Disk>.unknownGapsEnd }
+    try self.write(Name.gapsEnds, logs) { _ in CheckpointStore.unknownGapsEnd }
   }
 
   private func write(_ name: String, _ logs: [TopicPartition], offset: (TopicPartition) -> Offset?) throws(DiskError) {

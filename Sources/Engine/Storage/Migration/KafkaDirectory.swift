@@ -5,7 +5,7 @@ import Model
 import Synchronization
 
 /// A read-only view of a log directory that Kafka may have written. All methods block.
-public struct KafkaDirectory<Disk: DiskPort>: Sendable {
+public struct KafkaDirectory: Sendable {
   /// A start reads every header of a segment up to this size.
   private static var smallSegmentByteCount: Int64 { 4 << 20 }
 
@@ -15,10 +15,10 @@ public struct KafkaDirectory<Disk: DiskPort>: Sendable {
   /// Includes the metadata log.
   public let partitions: [TopicPartition]
   public let wasClosedCleanly: Bool
-  let disk: Disk
+  let disk: any DiskPort
   private let recoveryPoints: [TopicPartition: Offset]
 
-  public init(_ path: String, on disk: Disk) throws(DiskError) {
+  public init(_ path: String, on disk: any DiskPort) throws(DiskError) {
     let entries = try disk.list(path)
     (self.path, self.disk) = (path, disk)
     self.subdirectories = entries.filter { $0.kind == .directory }.map { $0.name }.ordered()
@@ -70,7 +70,7 @@ public struct KafkaDirectory<Disk: DiskPort>: Sendable {
     for (base, path, isSealed) in try self.segments(of: partition).reversed() {
       defer { end = base }
       if isSealed { continue }
-      let file: Disk.File
+      let file: any DiskFile
       do throws(DiskError) { file = try self.disk.open(path, .read) } catch {
         // A running broker has deleted it.
         if error.kind == .notFound { continue }

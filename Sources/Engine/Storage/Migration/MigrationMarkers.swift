@@ -3,12 +3,12 @@ import LogCore
 import Model
 
 /// Reads and writes a node's `MigrationFile`s. All methods block, and each change is durable on return.
-public struct MigrationMarkers<Disk: DiskPort>: Sendable {
-  private let disk: Disk
+public struct MigrationMarkers: Sendable {
+  private let disk: any DiskPort
   /// The directory of the metadata log itself.
   public let metadataLog: String
 
-  public init(metadataLogDirectory: String, on disk: Disk) {
+  public init(metadataLogDirectory: String, on disk: any DiskPort) {
     (self.disk, self.metadataLog) = (disk, "\(metadataLogDirectory)/\(TopicName.clusterMetadata)-0")
   }
 

@@ -5,11 +5,11 @@ import Model
 /// Replaces segments with Kafka's `*.swap` files, so that either broker can finish the replacement after a crash. All methods block.
 ///
 /// Each step is synced before the next, because a power loss may keep any subset of the unsynced renames.
-struct SwapFiles<Disk: DiskPort> {
+struct SwapFiles {
   private static var indexKinds: [LogFileName.Kind] { [.offsetIndex, .timeIndex, .transactionIndex] }
 
   let directory: String
-  let disk: Disk
+  let disk: any DiskPort
   /// Of an open log, which has to learn of a failed sync.
   var gate: SnapshotGate? = nil
 

@@ -8,7 +8,7 @@ import Records
 ///
 /// The table describes the log up to its end. It is derived from the newest snapshot and the batches after it, and so is each segment's
 /// index of aborted transactions. The methods that read or repair those take the log's segments.
-struct LogProducers<Disk: DiskPort>: Sendable {
+struct LogProducers: Sendable {
   private enum Table: Sendable {
     /// The snapshot at this offset has it, and no later batch has a producer. It is read on first use.
     case stored(at: Offset)
@@ -22,15 +22,15 @@ struct LogProducers<Disk: DiskPort>: Sendable {
     let firstOpenTransactionOffset: Offset?
   }
 
-  var snapshots: ProducerSnapshots<Disk>
+  var snapshots: ProducerSnapshots
   private var table: Table
   /// The table lacks damaged batches of the segment with this base offset. It is rebuilt once that segment is repaired.
   private var incompleteFrom: Offset?
   /// Transactions whose markers are not known to be committed, in the order of the markers.
   private var recentEnds: [EndedTransaction] = []
-  private let store: LogDirectory<Disk>
+  private let store: LogDirectory
 
-  init(_ table: ProducerTable, snapshots: ProducerSnapshots<Disk>, store: LogDirectory<Disk>) {
+  init(_ table: ProducerTable, snapshots: ProducerSnapshots, store: LogDirectory) {
     self.table = .loaded(table)
     self.snapshots = snapshots
     self.store = store
@@ -41,13 +41,13 @@ struct LogProducers<Disk: DiskPort>: Sendable {
   var isLoaded: Bool { if case .loaded = self.table { true } else { false } }
 
   /// After a clean stop, a snapshot at the log's end is left unread. Otherwise this rebuilds the table, and blocks.
-  mutating func open(_ segments: inout LocalSegments<Disk>, wasClean: Bool) throws(StorageError) {
+  mutating func open(_ segments: inout LocalSegments, wasClean: Bool) throws(StorageError) {
     guard wasClean, self.snapshots.newestStored == segments.endOffset else { return try self.rebuild(from: &segments) }
     self.table = .stored(at: segments.endOffset)
   }
 
   /// Reads a snapshot the first time, if the log was closed cleanly.
-  mutating func table(of segments: inout LocalSegments<Disk>) throws(StorageError) -> ProducerTable {
+  mutating func table(of segments: inout LocalSegments) throws(StorageError) -> ProducerTable {
     switch self.table {
     case .loaded(let table): return table
     case .stored(let offset):
@@ -59,7 +59,7 @@ struct LogProducers<Disk: DiskPort>: Sendable {
   }
 
   /// Takes in a batch that was appended to the active segment.
-  mutating func record(_ header: BatchHeader, _ batch: ByteBuffer, in segments: inout LocalSegments<Disk>, now: Timestamp) {
+  mutating func record(_ header: BatchHeader, _ batch: ByteBuffer, in segments: inout LocalSegments, now: Timestamp) {
     switch self.table {
     case .stored:
       if header.producerID.rawValue < 0 { return }
@@ -94,14 +94,14 @@ struct LogProducers<Disk: DiskPort>: Sendable {
   }
 
   /// The start of the first transaction that is open, or whose marker is not below `highWatermark`.
-  mutating func firstUnstableOffset(of segments: inout LocalSegments<Disk>, highWatermark: Offset) throws(StorageError) -> Offset? {
+  mutating func firstUnstableOffset(of segments: inout LocalSegments, highWatermark: Offset) throws(StorageError) -> Offset? {
     self.forgetEnds(below: highWatermark)
     var first = try self.table(of: &segments).firstOpenTransactionOffset
     for end in self.recentEnds { first = min(first ?? end.firstOffset, end.firstOffset) }
     return first
   }
 
-  private mutating func note(_ end: ReplayedEnd, _ segments: inout LocalSegments<Disk>) {
+  private mutating func note(_ end: ReplayedEnd, _ segments: inout LocalSegments) {
     self.recentEnds.append(end.transaction)
     if end.transaction.isCommitted { return }
     segments.noteAborted(AbortedTransaction(end.transaction, firstOpenTransactionOffset: end.firstOpenTransactionOffset), in: end.segment)
@@ -117,13 +117,13 @@ struct LogProducers<Disk: DiskPort>: Sendable {
 
   /// A snapshot of the log's end, for `snapshots.add`. Nil if there is one already, or if the table is incomplete: that must not outlive
   /// the process.
-  mutating func snapshotAtEnd(of segments: inout LocalSegments<Disk>) throws(StorageError) -> ProducerSnapshots<Disk>.Pending? {
+  mutating func snapshotAtEnd(of segments: inout LocalSegments) throws(StorageError) -> ProducerSnapshots.Pending? {
     guard self.snapshots.newest != segments.endOffset, self.incompleteFrom == nil else { return nil }
     return .init(offset: segments.endOffset, bytes: ProducerSnapshot.encode(try self.table(of: &segments)))
   }
 
   /// The encoded table of the batches before the first segment. Blocks.
-  mutating func snapshotAtStart(of segments: inout LocalSegments<Disk>) throws(StorageError) -> [UInt8] {
+  mutating func snapshotAtStart(of segments: inout LocalSegments) throws(StorageError) -> [UInt8] {
     if let pending = self.snapshots.pending.first(where: { $0.offset == segments.baseOffset }) { return pending.bytes }
     return ProducerSnapshot.encode(try self.storedTable(upTo: segments.baseOffset, of: &segments))
   }
@@ -131,25 +131,25 @@ struct LogProducers<Disk: DiskPort>: Sendable {
   // MARK: Rebuilding
 
   /// Rebuilds the table, and the indexes of the transactions that were aborted since the snapshot that it starts from. Blocks.
-  mutating func rebuild(from segments: inout LocalSegments<Disk>) throws(StorageError) {
+  mutating func rebuild(from segments: inout LocalSegments) throws(StorageError) {
     self.table = .loaded(try self.rebuiltTable(from: &segments))
   }
 
   /// The segments from `start` to below `end` were replaced. Rebuilds the table if it lacked their damaged batches, and blocks then.
-  mutating func noteReplacement(from start: Offset, upTo end: Offset, in segments: inout LocalSegments<Disk>) throws(StorageError) {
+  mutating func noteReplacement(from start: Offset, upTo end: Offset, in segments: inout LocalSegments) throws(StorageError) {
     if let incomplete = self.incompleteFrom, start <= incomplete, incomplete < end { try self.rebuild(from: &segments) }
   }
 
   /// The aborted transactions whose markers a segment has, by the markers themselves. Blocks: it reads the segment, and those before it if
   /// there is no snapshot of their end.
-  mutating func markedTransactions(of index: Int, in segments: inout LocalSegments<Disk>) throws(StorageError) -> [AbortedTransaction] {
+  mutating func markedTransactions(of index: Int, in segments: inout LocalSegments) throws(StorageError) -> [AbortedTransaction] {
     var table = try self.storedTable(upTo: segments[index].baseOffset, of: &segments)
     return try self.replay(segments.index(for: table.endOffset)..<index + 1, of: &segments, into: &table)
       .filter { $0.segment == index && !$0.transaction.isCommitted }
       .map { AbortedTransaction($0.transaction, firstOpenTransactionOffset: $0.firstOpenTransactionOffset) }
   }
 
-  private mutating func rebuiltTable(from segments: inout LocalSegments<Disk>) throws(StorageError) -> ProducerTable {
+  private mutating func rebuiltTable(from segments: inout LocalSegments) throws(StorageError) -> ProducerTable {
     if self.store.makes(.forgetsProducers) { return ProducerTable(endOffset: segments.endOffset) }
     var table = try self.storedTable(upTo: segments.endOffset, of: &segments)
     let replayed = segments.index(for: table.endOffset)..<segments.count
@@ -163,7 +163,7 @@ struct LogProducers<Disk: DiskPort>: Sendable {
   }
 
   /// The table of the newest usable snapshot up to `offset`; without one, an empty table as of the first segment.
-  private mutating func storedTable(upTo offset: Offset, of segments: inout LocalSegments<Disk>) throws(StorageError) -> ProducerTable {
+  private mutating func storedTable(upTo offset: Offset, of segments: inout LocalSegments) throws(StorageError) -> ProducerTable {
     // A snapshot from before the first segment is worse than none: the batches that would bring it up to date are gone.
     let start = segments.baseOffset
     return try self.snapshots.loadNewest(from: start, through: offset) { segments.report($0) } ?? ProducerTable(endOffset: start)
@@ -173,7 +173,7 @@ struct LogProducers<Disk: DiskPort>: Sendable {
   ///
   /// - Parameter passesDamage: skips what cannot be read, and remembers that in `incompleteFrom`.
   private mutating func replay(
-    _ indices: Range<Int>, of segments: inout LocalSegments<Disk>, into table: inout ProducerTable, passesDamage: Bool = false
+    _ indices: Range<Int>, of segments: inout LocalSegments, into table: inout ProducerTable, passesDamage: Bool = false
   ) throws(StorageError) -> [ReplayedEnd] {
     var ends: [ReplayedEnd] = []
     let start = table.endOffset
@@ -200,7 +200,7 @@ struct LogProducers<Disk: DiskPort>: Sendable {
   }
 
   /// Removes the transactions that ended at or after `offset` from a segment's index. Replaces the index first if it is damaged.
-  private mutating func cutTransactionIndex(of index: Int, to offset: Offset, in segments: inout LocalSegments<Disk>) throws(StorageError) {
+  private mutating func cutTransactionIndex(of index: Int, to offset: Offset, in segments: inout LocalSegments) throws(StorageError) {
     if offset <= segments[index].baseOffset { return try segments.clearTransactionIndex(of: index) }
     do { try segments.cutTransactionIndex(of: index, before: offset) } catch {
       guard let reason = error.damage?.reason else { throw error }

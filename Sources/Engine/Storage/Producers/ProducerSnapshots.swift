@@ -4,7 +4,7 @@ import LogCore
 import Model
 
 /// The producer snapshots of one log: the files in its directory, and those that wait for the next checkpoint.
-struct ProducerSnapshots<Disk: DiskPort>: Sendable {
+struct ProducerSnapshots: Sendable {
   /// The encoded producer table of the log below `offset`.
   struct Pending: Sendable {
     let offset: Offset
@@ -16,9 +16,9 @@ struct ProducerSnapshots<Disk: DiskPort>: Sendable {
   /// The offsets of the files, ascending.
   private var stored: [Offset]
   private let directory: String
-  private let store: LogDirectory<Disk>
+  private let store: LogDirectory
 
-  init(stored: [Offset], in directory: String, of store: LogDirectory<Disk>) {
+  init(stored: [Offset], in directory: String, of store: LogDirectory) {
     self.stored = stored
     self.directory = directory
     self.store = store
@@ -29,7 +29,7 @@ struct ProducerSnapshots<Disk: DiskPort>: Sendable {
   var newest: Offset { max(self.stored.last ?? .unknown, self.pending.last?.offset ?? .unknown) }
   func hasStored(above offset: Offset) -> Bool { self.stored.contains { $0 > offset } }
 
-  private var disk: Disk { self.store.disk }
+  private var disk: any DiskPort { self.store.disk }
   private func path(_ offset: Offset) -> String { self.directory + "/" + LogFileName.name(offset, .producerSnapshot) }
 
   // MARK: Writing

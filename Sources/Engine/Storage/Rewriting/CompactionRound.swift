@@ -22,8 +22,8 @@ public struct CompactionReport: Hashable, Sendable {
 /// segments anew without the records that have a successor (Kafka's `Cleaner`).
 ///
 /// Memory: the map of the keys, and a few megabytes. Of what the map has no room for another round takes care.
-struct CompactionRound<Disk: DiskPort>: ~Copyable {
-  private let plan: RewritePlan<Disk>
+struct CompactionRound: ~Copyable {
+  private let plan: RewritePlan
   private let candidate: CompactionCandidate
   private let segmentBytes: Int
   private let deleteRetention: Duration
@@ -35,13 +35,13 @@ struct CompactionRound<Disk: DiskPort>: ~Copyable {
   /// Up to where the keys are known, and the log will be compacted.
   private var endOffset: Offset
   /// All of the log's segments: transactions may end behind what is compacted.
-  private var segments: [Segment<Disk>]
+  private var segments: [Segment]
   /// The segment that is read.
   private var index: Int
-  private var reader: BatchReader<Disk>?
+  private var reader: BatchReader?
   /// Which segments become one each, the next last.
   private var groups: [Range<Int>] = []
-  private var writer: SegmentWriter<Disk>?
+  private var writer: SegmentWriter?
   private var transactions = CompactedTransactions()
   /// Of the batch before the one that is written. Where epoch 0 begins nobody asks: no replica has records of an earlier one.
   private var lastEpoch = LeaderEpoch(0)
@@ -55,7 +55,7 @@ struct CompactionRound<Disk: DiskPort>: ~Copyable {
   ///   - loadFactor: the share of them that is used.
   ///   - deletionGrace: see `PartitionLog.beginCompaction`.
   init(
-    _ plan: RewritePlan<Disk>, _ candidate: CompactionCandidate, _ config: LogConfig, producers: ProducerTable, memory: Int,
+    _ plan: RewritePlan, _ candidate: CompactionCandidate, _ config: LogConfig, producers: ProducerTable, memory: Int,
     loadFactor: Double, deletionGrace: Duration
   ) {
     self.deletionGrace = deletionGrace
@@ -74,7 +74,7 @@ struct CompactionRound<Disk: DiskPort>: ~Copyable {
     return self.candidate.dirtyByteCount + last.reduce(0) { $0 + $1.byteCount }
   }
 
-  mutating func step(_ byteCount: Int64) throws(StorageError) -> LogRewrite<Disk>.Outcome {
+  mutating func step(_ byteCount: Int64) throws(StorageError) -> LogRewrite.Outcome {
     let target = self.report.readByteCount + max(byteCount, 1)
     while self.report.readByteCount < target {
       if self.isMapping {
@@ -241,7 +241,7 @@ struct CompactionRound<Disk: DiskPort>: ~Copyable {
     return header.attributes.isControl && producer.epoch == header.producerEpoch
   }
 
-  private mutating func finishSegment() throws(StorageError) -> SegmentReplacement<Disk>? {
+  private mutating func finishSegment() throws(StorageError) -> SegmentReplacement? {
     guard let group = self.groups.popLast() else { return nil }
     let segment = try self.writer!.finish(self.transactions.takeKept())
     self.writer = nil

@@ -6,26 +6,26 @@ import Synchronization
 /// Writes closed segments of one log anew, a step at a time: to compact them, or to seal one.
 ///
 /// Works without the lock of the log's owner, who puts each new segment in its place.
-public final class LogRewrite<Disk: DiskPort>: Sendable {
+public final class LogRewrite: Sendable {
   public enum Outcome: Sendable {
     /// So many bytes were read; more is to be done.
     case working
     /// To be put in its place before the next step.
-    case replace(SegmentReplacement<Disk>)
+    case replace(SegmentReplacement)
     case compacted(CompactionReport)
     case sealed(SealingReport)
     /// The log was truncated or shortened: nothing more will come of this.
     case abandoned
   }
   enum Round: ~Copyable {
-    case compaction(CompactionRound<Disk>)
-    case sealing(SealingRound<Disk>)
+    case compaction(CompactionRound)
+    case sealing(SealingRound)
   }
 
-  private let plan: RewritePlan<Disk>
+  private let plan: RewritePlan
   private let round: Mutex<Round>
 
-  init(_ plan: RewritePlan<Disk>, _ round: consuming sending Round) {
+  init(_ plan: RewritePlan, _ round: consuming sending Round) {
     self.plan = plan
     self.round = Mutex(round)
   }
@@ -55,7 +55,7 @@ public final class LogRewrite<Disk: DiskPort>: Sendable {
 }
 
 extension LogRewrite.Round {
-  fileprivate mutating func step(_ byteCount: Int64) throws(StorageError) -> LogRewrite<Disk>.Outcome {
+  fileprivate mutating func step(_ byteCount: Int64) throws(StorageError) -> LogRewrite.Outcome {
     switch consume self {
     case .compaction(var compaction):
       let result = Result { () throws(StorageError) in try compaction.step(byteCount) }

@@ -9,8 +9,8 @@ extension PartitionLog {
   ///   - stepByteCount: how much is read between two calls of `progress`.
   ///   - progress: hears after each step how many bytes of how many were read.
   public mutating func complete(
-    _ rewrite: LogRewrite<Disk>, stepByteCount: Int64 = 4 << 20, progress: (_ done: Int64, _ total: Int64) -> Void = { _, _ in }
-  ) throws(StorageError) -> LogRewrite<Disk>.Outcome {
+    _ rewrite: LogRewrite, stepByteCount: Int64 = 4 << 20, progress: (_ done: Int64, _ total: Int64) -> Void = { _, _ in }
+  ) throws(StorageError) -> LogRewrite.Outcome {
     while true {
       let outcome = try rewrite.step(byteCount: stepByteCount)
       switch outcome {

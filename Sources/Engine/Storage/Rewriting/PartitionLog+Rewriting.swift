@@ -71,7 +71,7 @@ extension PartitionLog {
   ///     yet, and would bring back what they deleted.
   public mutating func beginCompaction(
     _ candidate: CompactionCandidate, memory: Int, loadFactor: Double, deletionGrace: Duration = .zero, now: Timestamp
-  ) throws(StorageError) -> LogRewrite<Disk>? {
+  ) throws(StorageError) -> LogRewrite? {
     try self.requireOnline()
     if candidate.endOffset > self.activeSegmentBaseOffset { return nil }
     let plan = self.rewritePlan(now)
@@ -113,7 +113,7 @@ extension PartitionLog {
   }
 
   /// Begins to seal the segment that `sealingCandidate` has found. One rewrite at a time.
-  public mutating func beginSealing(_ baseOffset: Offset, now: Timestamp) throws(StorageError) -> LogRewrite<Disk>? {
+  public mutating func beginSealing(_ baseOffset: Offset, now: Timestamp) throws(StorageError) -> LogRewrite? {
     try self.requireOnline()
     guard let config = self.sealingConfig, let index = self.segments.index(ofBaseOffset: baseOffset), index < self.segments.activeIndex
     else { return nil }
@@ -126,7 +126,7 @@ extension PartitionLog {
     if report.storedByteCount == nil { self.segments.noteIncompressible(baseOffset: report.baseOffset) }
   }
 
-  func rewritePlan(_ now: Timestamp) -> RewritePlan<Disk> {
+  func rewritePlan(_ now: Timestamp) -> RewritePlan {
     RewritePlan(
       segments: self.segments.all, expectedAtEnd: self.segments.expectedHeaders(of: self.segments.activeIndex, epochs: self.leaderEpochs),
       indexInterval: self.config.indexIntervalBytes, sealing: self.sealingConfig, now: now, generation: self.gate.generation,

@@ -19,7 +19,7 @@ struct PendingReplacement: Sendable {
 
   /// Removes the marker before a truncation, so that the replacement cannot bring back what is cut off. The caller has closed `gate`, so
   /// no commit follows. Blocks.
-  mutating func revoke<Disk>(in directory: String, of store: LogDirectory<Disk>, gate: SnapshotGate) throws(StorageError) {
+  mutating func revoke(in directory: String, of store: LogDirectory, gate: SnapshotGate) throws(StorageError) {
     guard let marker = self.markerPath else { return }
     try onDisk { () throws(DiskError) in
       // First make durable whatever of it is in place.

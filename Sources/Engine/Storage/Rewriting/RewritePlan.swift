@@ -3,9 +3,9 @@ import LogCore
 import Model
 
 /// What is needed to write segments of a log anew: the log as it was when that began.
-struct RewritePlan<Disk: DiskPort>: Sendable {
+struct RewritePlan: Sendable {
   /// All of the log's.
-  var segments: [Segment<Disk>]
+  var segments: [Segment]
   /// Of what is behind the last of them.
   var expectedAtEnd: ExpectedHeaders
   var indexInterval: Int
@@ -14,7 +14,7 @@ struct RewritePlan<Disk: DiskPort>: Sendable {
   var generation: UInt64
   var gate: SnapshotGate
   var directory: String
-  var store: LogDirectory<Disk>
+  var store: LogDirectory
   var topicPartition: TopicPartition
 
   func expectedHeaders(of index: Int) -> ExpectedHeaders {
@@ -23,7 +23,7 @@ struct RewritePlan<Disk: DiskPort>: Sendable {
     return expected
   }
 
-  func reader(of index: Int) -> BatchReader<Disk> { BatchReader(self.segments[index], self.expectedHeaders(of: index)) }
+  func reader(of index: Int) -> BatchReader { BatchReader(self.segments[index], self.expectedHeaders(of: index)) }
 
   /// The aborted transactions whose markers a segment has.
   func transactions(of index: Int) throws(StorageError) -> [AbortedTransaction] {
@@ -50,7 +50,7 @@ struct RewritePlan<Disk: DiskPort>: Sendable {
   }
 
   /// `segment` in the place of `count` segments from number `start` on.
-  func replacement(_ segment: Segment<Disk>, of start: Int, count: Int) -> SegmentReplacement<Disk> {
+  func replacement(_ segment: Segment, of start: Int, count: Int) -> SegmentReplacement {
     SegmentReplacement(
       segment: segment, replaced: self.segments[start..<start + count].map { $0.baseOffset },
       endOffset: self.segments[start + count].baseOffset, generation: self.generation, gate: self.gate, directory: self.directory,

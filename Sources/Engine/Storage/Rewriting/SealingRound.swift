@@ -14,12 +14,12 @@ public struct SealingReport: Hashable, Sendable {
 }
 
 /// Seals one closed segment, batch by batch.
-struct SealingRound<Disk: DiskPort> {
-  private let plan: RewritePlan<Disk>
+struct SealingRound {
+  private let plan: RewritePlan
   private let config: SealingConfig
-  private let segment: Segment<Disk>
-  private var reader: BatchReader<Disk>
-  private var writer: SegmentWriter<Disk>
+  private let segment: Segment
+  private var reader: BatchReader
+  private var writer: SegmentWriter
   private let transactions: [AbortedTransaction]
   private let workspace = RecordWorkspace()
   private(set) var readByteCount: Int64 = 0
@@ -28,7 +28,7 @@ struct SealingRound<Disk: DiskPort> {
   var byteCount: Int64 { self.segment.byteCount }
 
   /// - Parameter index: of the segment in the plan.
-  init(_ plan: RewritePlan<Disk>, _ index: Int, _ config: SealingConfig) throws(StorageError) {
+  init(_ plan: RewritePlan, _ index: Int, _ config: SealingConfig) throws(StorageError) {
     (self.plan, self.config, self.segment) = (plan, config, plan.segments[index])
     self.transactions = try plan.transactions(of: index)
     self.reader = plan.reader(of: index)
@@ -37,7 +37,7 @@ struct SealingRound<Disk: DiskPort> {
       sealing: config, lastTouched: self.segment.lastTouched)
   }
 
-  mutating func step(_ byteCount: Int64) throws(StorageError) -> LogRewrite<Disk>.Outcome {
+  mutating func step(_ byteCount: Int64) throws(StorageError) -> LogRewrite.Outcome {
     if let report { return .sealed(report) }
     let target = self.readByteCount + max(byteCount, 1)
     while self.readByteCount < target {
@@ -53,7 +53,7 @@ struct SealingRound<Disk: DiskPort> {
     return .working
   }
 
-  private mutating func finish() throws(StorageError) -> LogRewrite<Disk>.Outcome {
+  private mutating func finish() throws(StorageError) -> LogRewrite.Outcome {
     let segment = try self.writer.finish(self.transactions)
     // What was compressed better before than it is now has grown.
     guard self.writer.isSealed == true, self.writer.storedByteCount < self.segment.byteCount else { return try self.giveUp() }
@@ -62,7 +62,7 @@ struct SealingRound<Disk: DiskPort> {
     return .replace(self.plan.replacement(segment, of: self.plan.segments.firstIndex { $0.baseOffset == segment.baseOffset }!, count: 1))
   }
 
-  private mutating func giveUp() throws(StorageError) -> LogRewrite<Disk>.Outcome {
+  private mutating func giveUp() throws(StorageError) -> LogRewrite.Outcome {
     try onDisk { () throws(DiskError) in try self.writer.remove() }
     let report = SealingReport(baseOffset: self.segment.baseOffset, byteCount: self.segment.byteCount, storedByteCount: nil)
     self.report = report

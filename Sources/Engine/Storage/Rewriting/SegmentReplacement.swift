@@ -11,8 +11,8 @@ import Model
 /// `commit` leaves a marker file whose name says which offsets are replaced. While it is there an open of the log brings the replacement to
 /// its end, whatever part of it a crash has left; without it the new files are nothing. So that a reader at any time, and a start after any
 /// crash, finds the old segments or the new one, and never both.
-public struct SegmentReplacement<Disk: DiskPort>: Sendable {
-  let segment: Segment<Disk>
+public struct SegmentReplacement: Sendable {
+  let segment: Segment
   /// Base offsets of the segments that go, ascending.
   let replaced: [Offset]
   /// Where the next segment begins.
@@ -20,12 +20,12 @@ public struct SegmentReplacement<Disk: DiskPort>: Sendable {
   let generation: UInt64
   let gate: SnapshotGate
   let directory: String
-  let store: LogDirectory<Disk>
+  let store: LogDirectory
   let topicPartition: TopicPartition
   /// Kafka cannot start beside a marker. In its protocol, the new log under its swap name is the marker.
   let usesSwapFiles: Bool
 
-  var swapFiles: SwapFiles<Disk> { SwapFiles(directory: self.directory, disk: self.store.disk, gate: self.gate) }
+  var swapFiles: SwapFiles { SwapFiles(directory: self.directory, disk: self.store.disk, gate: self.gate) }
 
   var markerPath: String {
     if self.usesSwapFiles { return self.swapFiles.path(self.segment.baseOffset) }
@@ -77,7 +77,7 @@ public struct SegmentReplacement<Disk: DiskPort>: Sendable {
   public func discard() throws(DiskError) { for path in self.segment.paths { try Self.remove(path, self.store.disk) } }
 
   /// Removes a file that a truncation may remove at the same time.
-  static func remove(_ path: String, _ disk: Disk) throws(DiskError) {
+  static func remove(_ path: String, _ disk: any DiskPort) throws(DiskError) {
     do throws(DiskError) { try disk.removeFile(path) } catch { if error.kind != .notFound { throw error } }
   }
 
@@ -85,7 +85,7 @@ public struct SegmentReplacement<Disk: DiskPort>: Sendable {
   ///
   /// - Parameter names: of the files in the directory.
   /// - Returns: whether there was any, so that the names are others now.
-  static func finishAll(_ names: [String], in directory: String, on disk: Disk) throws(DiskError) -> Bool {
+  static func finishAll(_ names: [String], in directory: String, on disk: any DiskPort) throws(DiskError) -> Bool {
     let markers = names.compactMap { LogFileName.replacement(marker: $0) }
     let cleaned = names.filter { $0.hasSuffix(LogFileName.cleanedSuffix) && LogFileName.isBrokerFile($0) }
     if markers.isEmpty && cleaned.isEmpty { return false }
@@ -120,14 +120,14 @@ public struct SegmentReplacement<Disk: DiskPort>: Sendable {
 extension PartitionLog {
   /// Takes note that a replacement is about to be committed: a truncation has to take it back. False if the log is not what it was when the
   /// new segment was written; it is to be abandoned then.
-  public mutating func beginReplacement(_ replacement: SegmentReplacement<Disk>) -> Bool {
+  public mutating func beginReplacement(_ replacement: SegmentReplacement) -> Bool {
     guard case .online = self.state, self.place(of: replacement) != nil else { return false }
     return self.replacement.begin(markerPath: replacement.markerPath)
   }
 
   /// Puts a committed replacement in its place. Returns the removal of the files that are left over, marked already; nil if the log was
   /// truncated or shortened meanwhile, so that it is to be abandoned.
-  public mutating func completeReplacement(_ replacement: SegmentReplacement<Disk>) throws(StorageError) -> SegmentRemoval<Disk>? {
+  public mutating func completeReplacement(_ replacement: SegmentReplacement) throws(StorageError) -> SegmentRemoval? {
     guard case .online = self.state, let place = self.place(of: replacement) else { return nil }
     let new = replacement.segment
     let old = self.segments.all[place]
@@ -159,7 +159,7 @@ extension PartitionLog {
   }
 
   /// Whether this one is still under way: no truncation has taken it back.
-  public func isBeingReplaced(_ replacement: SegmentReplacement<Disk>) -> Bool {
+  public func isBeingReplaced(_ replacement: SegmentReplacement) -> Bool {
     guard case .online = self.state else { return false }
     return self.replacement.isUnderWay(markerPath: replacement.markerPath) && replacement.generation == self.gate.generation
   }
@@ -167,7 +167,7 @@ extension PartitionLog {
   /// The marker is gone, or is to be found by the next start.
   public mutating func endReplacement() { self.replacement.end() }
 
-  private func place(of replacement: SegmentReplacement<Disk>) -> Range<Int>? {
+  private func place(of replacement: SegmentReplacement) -> Range<Int>? {
     guard replacement.generation == self.gate.generation else { return nil }
     return self.segments.place(of: replacement.replaced, from: replacement.segment.baseOffset, upTo: replacement.endOffset)
   }

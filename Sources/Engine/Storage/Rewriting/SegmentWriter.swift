@@ -6,16 +6,16 @@ import NIOCore
 import Records
 
 /// Writes a closed segment and its indexes anew, under names that do not count yet: sealed, if that is wanted and worth it.
-struct SegmentWriter<Disk: DiskPort> {
+struct SegmentWriter {
   private static var pendingByteCountMax: Int { 1 << 20 }
   /// What the first frame has to be compressed to at most, as a share of what it was.
   private static var worthwhileRatio: Double { 0.9 }
 
   private let directory: String
-  private let files: OpenFileCache<Disk>
+  private let files: OpenFileCache
   private let interval: Int
   private let sealing: SealingConfig?
-  private var segment: Segment<Disk>
+  private var segment: Segment
   /// Nil until the first frame has shown whether sealing is worth it.
   private(set) var isSealed: Bool?
   /// Batches that were not written yet.
@@ -31,7 +31,7 @@ struct SegmentWriter<Disk: DiskPort> {
   ///   - sealing: nil: the segment is written as it is.
   ///   - lastTouched: of the segments that it replaces. It becomes the file time, by which records without a timestamp expire.
   init(
-    baseOffset: Offset, directory: String, files: OpenFileCache<Disk>, interval: Int, sealing: SealingConfig?, lastTouched: Timestamp
+    baseOffset: Offset, directory: String, files: OpenFileCache, interval: Int, sealing: SealingConfig?, lastTouched: Timestamp
   ) {
     (self.directory, self.files, self.interval, self.sealing) = (directory, files, interval, sealing)
     self.isSealed = sealing == nil ? false : nil
@@ -59,10 +59,10 @@ struct SegmentWriter<Disk: DiskPort> {
   }
 
   /// Completes the segment, with the aborted transactions whose markers it has, and makes it durable. Blocks.
-  mutating func finish(_ transactions: [AbortedTransaction]) throws(StorageError) -> Segment<Disk> {
+  mutating func finish(_ transactions: [AbortedTransaction]) throws(StorageError) -> Segment {
     try self.flush()
     if self.isSealed == true {
-      self.frames.writeBytes(SealedFile<Disk>.ending(self.table))
+      self.frames.writeBytes(SealedFile.ending(self.table))
     } else {
       // Nothing was written that would have made it.
       self.isSealed = false

@@ -7,14 +7,14 @@ import NIOCore
 /// A segment's log in zstd's seekable format (`<base offset>.log.zst`), read as if it were not compressed.
 ///
 /// Frames end where batches end. Between them and the seek table lies a `SealedLogInfo`.
-final class SealedFile<Disk: DiskPort>: Sendable {
+final class SealedFile: Sendable {
   /// No frame is as large as this: it has one batch more than `segment.zstd.frame.bytes`.
   private static var frameByteCountMax: Int { 1 << 30 }
-  let slot: FileSlot<Disk>
+  let slot: FileSlot
   private let cache: FrameCache
   private let id: UInt64
 
-  init(slot: FileSlot<Disk>, cache: FrameCache) {
+  init(slot: FileSlot, cache: FrameCache) {
     (self.slot, self.cache, self.id) = (slot, cache, cache.newID())
   }
 
@@ -53,7 +53,7 @@ final class SealedFile<Disk: DiskPort>: Sendable {
     return info
   }
 
-  private func layout() throws(StorageError) -> (Disk.File, end: Int64, tableByteCount: Int) {
+  private func layout() throws(StorageError) -> (any DiskFile, end: Int64, tableByteCount: Int) {
     let (file, end) = try self.file()
     let start = end - Int64(SeekTable.footerByteCount)
     let footer = start < 0 ? [] : try onDisk { () throws(DiskError) in
@@ -63,7 +63,7 @@ final class SealedFile<Disk: DiskPort>: Sendable {
     return (file, end, byteCount)
   }
 
-  private func file() throws(StorageError) -> (Disk.File, byteCount: Int64) {
+  private func file() throws(StorageError) -> (any DiskFile, byteCount: Int64) {
     try onDisk { () throws(DiskError) in
       let file = try self.slot.open(.readWrite)
       return (file, try file.byteCount())
@@ -123,7 +123,7 @@ final class SealedFile<Disk: DiskPort>: Sendable {
   private static var unreadableCountMax: Int { 16 }
 
   /// Zeros stand for what the device cannot read, page by page: what is around it is not lost.
-  private func readable(_ file: Disk.File, at position: Int64, count: Int) throws(StorageError) -> [UInt8] {
+  private func readable(_ file: any DiskFile, at position: Int64, count: Int) throws(StorageError) -> [UInt8] {
     do throws(DiskError) { return try SmallFile.bytes(of: file, at: position, count: count) } catch {
       guard error.isUnreadable else { throw .disk(error) }
     }

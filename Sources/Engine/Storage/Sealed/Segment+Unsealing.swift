@@ -8,7 +8,7 @@ extension Segment {
   /// Replaces this sealed segment's file by its first `byteCount` bytes as they were before it was sealed, so that it can be appended to.
   /// Blocks.
   func unsealed(
-    upTo byteCount: Int64, _ expected: ExpectedHeaders, in directory: String, of store: LogDirectory<Disk>
+    upTo byteCount: Int64, _ expected: ExpectedHeaders, in directory: String, of store: LogDirectory
   ) throws(StorageError) -> Segment {
     var new = Segment(baseOffset: self.baseOffset, directory: directory, files: store.files, isNew: false, now: self.createdAt)
     let temporary = new.log.path + LogFileName.temporarySuffix

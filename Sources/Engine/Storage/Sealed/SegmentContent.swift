@@ -2,9 +2,9 @@ import Environment
 import NIOCore
 
 /// A segment's batches, however they lie on the disk. Positions are those of the log as it was written.
-enum SegmentContent<Disk: DiskPort>: Sendable {
-  case plain(Disk.File)
-  case sealed(SealedFile<Disk>)
+enum SegmentContent: Sendable {
+  case plain(any DiskFile)
+  case sealed(SealedFile)
 
   /// `count` bytes from `position`; fewer at the end.
   func buffer(at position: Int64, count: Int) throws(StorageError) -> ByteBuffer {

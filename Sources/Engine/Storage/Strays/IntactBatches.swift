@@ -6,7 +6,7 @@ import NIOCore
 import Records
 
 /// Reads the batches of a partition directory without opening its log or changing a file. It skips corrupt batches. All methods block.
-struct IntactBatches<Disk: DiskPort> {
+struct IntactBatches {
   let entries: [DirectoryEntry]
   /// Ascending. Of a plain and a sealed file with one base offset, only the sealed one counts.
   let segments: [(baseOffset: Offset, isSealed: Bool)]
@@ -14,13 +14,13 @@ struct IntactBatches<Disk: DiskPort> {
   private(set) var segmentIndex: Int = -1
   private(set) var hasSkippedDamage: Bool = false
   private let directory: String
-  private let disk: Disk
-  private let files: OpenFileCache<Disk>
-  private var segment: Segment<Disk>?
-  private var headers: SurvivingBatches<Disk>?
+  private let disk: any DiskPort
+  private let files: OpenFileCache
+  private var segment: Segment?
+  private var headers: SurvivingBatches?
   private var nextOffset: Offset = .zero
 
-  init(in directory: String, on disk: Disk) throws(StorageError) {
+  init(in directory: String, on disk: any DiskPort) throws(StorageError) {
     if try onDisk({ () throws(DiskError) in try disk.kind(of: directory) }) == nil {
       try ExternalPartitions.rejectBrokenLink(directory, on: disk)
     }
@@ -73,7 +73,7 @@ struct IntactBatches<Disk: DiskPort> {
   }
 
   /// Nil if it is corrupt.
-  private static func read(_ header: BatchHeader, at position: Int64, of segment: Segment<Disk>) throws(StorageError) -> RecordBatchView? {
+  private static func read(_ header: BatchHeader, at position: Int64, of segment: Segment) throws(StorageError) -> RecordBatchView? {
     let bytes: ByteBuffer
     do throws(StorageError) { bytes = try segment.content().buffer(at: position, count: header.totalByteCount) } catch {
       if error.damage != nil { return nil }

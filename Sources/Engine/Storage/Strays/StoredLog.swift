@@ -19,7 +19,7 @@ public struct StoredLog: Sendable {
   public private(set) var hasUnrelatedFiles: Bool = false
 
   /// Blocks.
-  public init<Disk: DiskPort>(at path: String, on disk: Disk) throws(StorageError) {
+  public init(at path: String, on disk: any DiskPort) throws(StorageError) {
     self.path = path
     var batches = try IntactBatches(in: path, on: disk)
     for entry in batches.entries where entry.name != "lost+found" {
@@ -38,14 +38,14 @@ public struct StoredLog: Sendable {
   }
 
   /// The topic ID in a directory's `partition.metadata`; nil if that is missing or unreadable. Blocks.
-  public static func topicID(at path: String, on disk: some DiskPort) -> KafkaUUID? {
+  public static func topicID(at path: String, on disk: any DiskPort) -> KafkaUUID? {
     guard let text = try? SmallFile.readText(path + "/" + LogFileName.partitionMetadata, on: disk) else { return nil }
     return PartitionMetadataFile.topicID(of: text)
   }
 
   /// Whether each of the two logs has a batch that the other lacks, or ends later. Leader epochs do not count. Blocks.
-  public func compare<Disk: DiskPort>(
-    with other: StoredLog, on disk: Disk
+  public func compare(
+    with other: StoredLog, on disk: any DiskPort
   ) throws(StorageError) -> (hasMore: Bool, otherHasMore: Bool) {
     var hasMore = self.endOffset > other.endOffset || self.batchByteCount > other.batchByteCount
     var otherHasMore = other.endOffset > self.endOffset || other.batchByteCount > self.batchByteCount

@@ -5,14 +5,14 @@ import NIOCore
 import Records
 
 /// Copies the intact batches of a stray into plain segments of a new directory, at the same offsets.
-enum StrayCopy<Disk: DiskPort> {
+enum StrayCopy {
   private static var chunkByteCount: Int { 1 << 20 }
 
   /// The copy is durable on return, except for the name of `destination`. It has no indexes. Blocks.
   ///
   /// - Parameter leaderEpoch: replaces higher epochs, which clients would take for proof that the partition's metadata is stale.
   static func run(
-    from source: String, to destination: String, topicID: KafkaUUID, leaderEpoch: LeaderEpoch, on disk: Disk
+    from source: String, to destination: String, topicID: KafkaUUID, leaderEpoch: LeaderEpoch, on disk: any DiskPort
   ) throws(StorageError) {
     try onDisk { () throws(DiskError) in try disk.createDirectory(destination) }
     var batches = try IntactBatches(in: source, on: disk)

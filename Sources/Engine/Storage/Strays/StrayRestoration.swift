@@ -7,7 +7,7 @@ import Model
 ///
 /// It deletes no record: a replaced log becomes a stray. After a crash, the partition has its old log or the restored one, or stays offline
 /// until the restore is repeated.
-public struct StrayRestoration<Disk: DiskPort> {
+public struct StrayRestoration {
   /// The partition that gets a stray's records.
   public struct Target: Sendable {
     public let partition: TopicPartition
@@ -30,10 +30,10 @@ public struct StrayRestoration<Disk: DiskPort> {
   }
 
   private static var reserveByteCount: Int64 { 64 << 20 }
-  private let stores: [LogDirectory<Disk>]
-  private let disk: Disk
+  private let stores: [LogDirectory]
+  private let disk: any DiskPort
 
-  public init(_ stores: [LogDirectory<Disk>], on disk: Disk) throws(StorageError) {
+  public init(_ stores: [LogDirectory], on disk: any DiskPort) throws(StorageError) {
     self.stores = stores
     self.disk = disk
     // A crash after the last rename leaves the marker of a restore that is complete.
@@ -61,7 +61,7 @@ public struct StrayRestoration<Disk: DiskPort> {
   ///
   /// - Parameter store: the log directory that holds the stray; nil if it is outside the node's directories.
   public func restore(
-    _ stray: StoredLog, in store: LogDirectory<Disk>?, as target: Target, now: Timestamp, generator: inout some RandomNumberGenerator
+    _ stray: StoredLog, in store: LogDirectory?, as target: Target, now: Timestamp, generator: inout some RandomNumberGenerator
   ) throws(StorageError) -> Outcome {
     let isForeign = StoredLog.topicID(at: stray.path, on: self.disk) != target.topicID
     let homes = try self.homes(of: target.partition)
@@ -86,8 +86,8 @@ public struct StrayRestoration<Disk: DiskPort> {
     return outcome
   }
 
-  private func homes(of partition: TopicPartition) throws(StorageError) -> [LogDirectory<Disk>] {
-    var homes: [LogDirectory<Disk>] = []
+  private func homes(of partition: TopicPartition) throws(StorageError) -> [LogDirectory] {
+    var homes: [LogDirectory] = []
     for store in self.stores {
       if try onDisk({ () throws(DiskError) in try self.disk.kind(of: store.directory(of: partition)) }) != nil { homes.append(store) }
     }
@@ -95,14 +95,14 @@ public struct StrayRestoration<Disk: DiskPort> {
   }
 
   /// Returns the path of the copy. It has the name of a deleted partition, so a start removes an interrupted one.
-  private func copy(_ stray: StoredLog, to store: LogDirectory<Disk>, for target: Target) throws(StorageError) -> String {
+  private func copy(_ stray: StoredLog, to store: LogDirectory, for target: Target) throws(StorageError) -> String {
     let path = store.path + "/" + LogFileName.deletedDirectory(target.partition, id: target.topicID)
     try onDisk { () throws(DiskError) in if try self.disk.kind(of: path) != nil { try self.disk.removeTree(path) } }
     guard try store.space().usableByteCount - Self.reserveByteCount >= stray.batchByteCount else {
       throw .disk(DiskError(.noSpace, operation: "copy \(stray.batchByteCount) bytes to", path: store.path))
     }
     do throws(StorageError) {
-      try StrayCopy<Disk>.run(from: stray.path, to: path, topicID: target.topicID, leaderEpoch: target.leaderEpoch, on: self.disk)
+      try StrayCopy.run(from: stray.path, to: path, topicID: target.topicID, leaderEpoch: target.leaderEpoch, on: self.disk)
     } catch {
       try? self.disk.removeTree(path)
       throw error
@@ -112,7 +112,7 @@ public struct StrayRestoration<Disk: DiskPort> {
 
   /// Returns the log's new path, or nil if it never had a record. The next start then removes it.
   private func setAside(
-    _ partition: TopicPartition, in store: LogDirectory<Disk>, generator: inout some RandomNumberGenerator
+    _ partition: TopicPartition, in store: LogDirectory, generator: inout some RandomNumberGenerator
   ) throws(StorageError) -> String? {
     let log = try StoredLog(at: store.directory(of: partition), on: self.disk)
     let isUnused = log.endOffset == .zero && !log.isDamaged && !log.hasUnrelatedFiles
@@ -130,10 +130,10 @@ public struct StrayRestoration<Disk: DiskPort> {
   }
 
   /// The checkpoints come first: those of the replaced log would hide records, or vouch for indexes that nobody has checked.
-  private func install(_ source: String, as partition: TopicPartition, in store: LogDirectory<Disk>) throws(StorageError) {
+  private func install(_ source: String, as partition: TopicPartition, in store: LogDirectory) throws(StorageError) {
     try store.checkpoints.forget(partition, writes: false)
     store.checkpoints.setRecoveryPoint(.zero, of: partition)
-    store.checkpoints.expectGaps(below: CheckpointStore<Disk>.unknownGapsEnd, in: partition)
+    store.checkpoints.expectGaps(below: CheckpointStore.unknownGapsEnd, in: partition)
     try store.checkpoints.write()
     try onDisk { () throws(DiskError) in
       try self.disk.rename(source, to: store.directory(of: partition))
@@ -143,7 +143,7 @@ public struct StrayRestoration<Disk: DiskPort> {
 
   /// Rebuilds the indexes, the leader epochs and the producer state.
   private func recover(
-    _ target: Target, in store: LogDirectory<Disk>, forgetsProducers: Bool, now: Timestamp, _ outcome: inout Outcome
+    _ target: Target, in store: LogDirectory, forgetsProducers: Bool, now: Timestamp, _ outcome: inout Outcome
   ) throws(StorageError) {
     var report = RecoveryReport(topicPartition: target.partition, wasClean: false, recoveryPoint: .zero)
     var log = try PartitionLog.open(
@@ -169,7 +169,7 @@ public struct StrayRestoration<Disk: DiskPort> {
   // MARK: Interrupted restores
 
   /// Throws if a restore has set the partition's log aside and not replaced it. A new log would give out its offsets again.
-  static func requireFinished(_ partition: TopicPartition, in store: LogDirectory<Disk>) throws(StorageError) {
+  static func requireFinished(_ partition: TopicPartition, in store: LogDirectory) throws(StorageError) {
     guard try self.unfinished(in: store).contains(partition) else { return }
     throw .offline(
       path: store.directory(of: partition),
@@ -177,7 +177,7 @@ public struct StrayRestoration<Disk: DiskPort> {
         + "in each log directory to start an empty log")
   }
 
-  private static func unfinished(in store: LogDirectory<Disk>) throws(StorageError) -> [TopicPartition] {
+  private static func unfinished(in store: LogDirectory) throws(StorageError) -> [TopicPartition] {
     let path = store.path + "/" + LogDirectoryFile.restoring
     return try onDisk { () throws(DiskError) -> [TopicPartition] in
       guard try store.disk.kind(of: path) != nil, let text = try SmallFile.readText(path, on: store.disk) else { return [] }
@@ -185,7 +185,7 @@ public struct StrayRestoration<Disk: DiskPort> {
     }
   }
 
-  private static func mark(_ partition: TopicPartition, isUnfinished: Bool, in store: LogDirectory<Disk>) throws(StorageError) {
+  private static func mark(_ partition: TopicPartition, isUnfinished: Bool, in store: LogDirectory) throws(StorageError) {
     let old = try self.unfinished(in: store)
     guard isUnfinished || old.contains(partition) else { return }
     let new = old.filter { $0 != partition } + (isUnfinished ? [partition] : [])

@@ -5,11 +5,11 @@ import Model
 /// The segments that have entries in a write-ahead log.
 ///
 /// Their files stay open: Linux is certain to report a failed writeback only to a descriptor that was open at the time.
-public struct LoggedSegments<Disk: DiskPort>: Sendable {
+public struct LoggedSegments: Sendable {
   public struct Item: Sendable {
     let topicID: KafkaUUID
     /// Nil once it is synced.
-    var file: Disk.File?
+    var file: (any DiskFile)?
     let gate: SnapshotGate
     /// Of the last block with an entry for the segment.
     var sequence: UInt64
@@ -24,7 +24,7 @@ public struct LoggedSegments<Disk: DiskPort>: Sendable {
   var all: [Item] { Array(self.items.keys).ordered().flatMap { self[$0] } }
 
   /// Returns the segment's `writtenByteCount`; nil if it is new and would take more than half of the files that may be open.
-  mutating func add(_ candidate: WriteAheadCandidate<Disk>, sequence: UInt64, limit: OpenFileLimit) -> Int64? {
+  mutating func add(_ candidate: WriteAheadCandidate, sequence: UInt64, limit: OpenFileLimit) -> Int64? {
     if let place = self.items.index(forKey: candidate.partition),
       let index = self.items.values[place].lastIndex(where: { $0.file === candidate.file })
     {
@@ -39,7 +39,7 @@ public struct LoggedSegments<Disk: DiskPort>: Sendable {
     return candidate.position
   }
 
-  mutating func noteWriteback(of candidate: WriteAheadCandidate<Disk>, upTo position: Int64) {
+  mutating func noteWriteback(of candidate: WriteAheadCandidate, upTo position: Int64) {
     guard let index = self[candidate.partition].lastIndex(where: { $0.file === candidate.file }) else { return }
     self.items[candidate.partition]?[index].writtenByteCount = position
   }

@@ -4,14 +4,14 @@ import Model
 import Synchronization
 
 /// Writes `.apus_synced`. Its version tells the next start whether the last broker maintained the write-ahead log.
-final class SyncedMarker<Disk: DiskPort>: Sendable {
-  private let disk: Disk
-  private let names: DirectoryNames<Disk>
+final class SyncedMarker: Sendable {
+  private let disk: any DiskPort
+  private let names: DirectoryNames
   /// Whether this process has written the file durably. Held while it is written.
   private let isWritten = Mutex(false)
   private var path: String { self.names.path + "/" + LogDirectoryFile.synced }
 
-  init(disk: Disk, names: DirectoryNames<Disk>) { (self.disk, self.names) = (disk, names) }
+  init(disk: any DiskPort, names: DirectoryNames) { (self.disk, self.names) = (disk, names) }
 
   func write(_ epoch: BrokerEpoch) throws(DiskError) {
     try self.isWritten.withLock { isWritten throws(DiskError) in try self.write(epoch, &isWritten) }

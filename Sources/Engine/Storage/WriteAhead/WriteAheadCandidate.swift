@@ -3,14 +3,14 @@ import Model
 import NIOCore
 
 /// A flush that only has to make a range of one existing segment durable, which a copy in the write-ahead log can do.
-public struct WriteAheadCandidate<Disk: DiskPort>: Sendable {
+public struct WriteAheadCandidate: Sendable {
   let partition: TopicPartition
   let topicID: KafkaUUID
   let segmentBaseOffset: Offset
   let position: Int64
   public let byteCount: Int
   let endOffset: Offset
-  let file: Disk.File
+  let file: any DiskFile
   let tail: SegmentTail?
   let gate: SnapshotGate
   let generation: UInt64

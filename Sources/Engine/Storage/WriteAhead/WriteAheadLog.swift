@@ -8,16 +8,16 @@ import Synchronization
 ///
 /// The copies are read only by `WriteAheadReplay`, after a crash. They name byte positions, so whoever truncates or replaces a segment
 /// must call `revoke` first. All methods block. After a failed sync the files are left as they are, for the next start.
-public final class WriteAheadLog<Disk: DiskPort>: Sendable {
+public final class WriteAheadLog: Sendable {
   private struct Writer: Sendable {
     var machine: WriteAheadMachine
-    let files: [Disk.File]
+    let files: [any DiskFile]
     var writeback = WritebackPace()
     /// The last block's buffer, for the next.
     var spare: ByteBuffer?
   }
   private struct State: Sendable {
-    var segments = LoggedSegments<Disk>()
+    var segments = LoggedSegments()
     /// These go into the next block, so concurrent truncations share a sync.
     var revocations: [WriteAheadFormat.Revocation] = []
     var failure: DiskError?
@@ -32,13 +32,13 @@ public final class WriteAheadLog<Disk: DiskPort>: Sendable {
     /// The files do not exist yet, or the active one is almost full.
     public var needsCheckpoint = true
     /// To be started on another thread, so that the next checkpoint has little left to write.
-    public var writeback: Writeback<Disk.File>?
+    public var writeback: Writeback?
   }
 
   public let config: WriteAheadConfig
-  let marker: SyncedMarker<Disk>
-  private let disk: Disk
-  private let names: DirectoryNames<Disk>
+  let marker: SyncedMarker
+  private let disk: any DiskPort
+  private let names: DirectoryNames
   private let limit: OpenFileLimit
   private let mutant: EngineMutant?
   // In lock order. Only `state` is never held across a sync.
@@ -46,7 +46,7 @@ public final class WriteAheadLog<Disk: DiskPort>: Sendable {
   private let writer = Mutex<Writer?>(nil)
   private let state = Mutex(State())
 
-  init(_ config: WriteAheadConfig, disk: Disk, names: DirectoryNames<Disk>, limit: OpenFileLimit, mutant: EngineMutant?) {
+  init(_ config: WriteAheadConfig, disk: any DiskPort, names: DirectoryNames, limit: OpenFileLimit, mutant: EngineMutant?) {
     (self.config, self.disk, self.names, self.limit, self.mutant) = (config, disk, names, limit, mutant)
     self.marker = SyncedMarker(disk: disk, names: names)
   }
@@ -58,7 +58,7 @@ public final class WriteAheadLog<Disk: DiskPort>: Sendable {
   // MARK: Blocks
 
   /// Copies and syncs as many of the flushes as there is room for. Throws only `failure`.
-  public func commit(_ candidates: [WriteAheadCandidate<Disk>]) throws(DiskError) -> Commit {
+  public func commit(_ candidates: [WriteAheadCandidate]) throws(DiskError) -> Commit {
     try self.writer.withLock { writer throws(DiskError) in
       var commit = Commit(isDurable: [Bool](repeating: false, count: candidates.count))
       var block = Self.beginBlock(&writer)
@@ -96,7 +96,7 @@ public final class WriteAheadLog<Disk: DiskPort>: Sendable {
   }
 
   /// Comes after the read, and checks under the lock: either this sees a truncation, or the truncation's `revoke` sees this.
-  private func register(_ candidate: WriteAheadCandidate<Disk>, sequence: UInt64) -> Int64? {
+  private func register(_ candidate: WriteAheadCandidate, sequence: UInt64) -> Int64? {
     self.state.withLock { state -> Int64? in
       candidate.isCurrent ? state.segments.add(candidate, sequence: sequence, limit: self.limit) : nil
     }
@@ -158,7 +158,7 @@ public final class WriteAheadLog<Disk: DiskPort>: Sendable {
       if let checkpoint = self.writer.withLock({ $0?.machine.beginCheckpoint() }) { return checkpoint }
       try self.marker.upgrade()
       let machine = WriteAheadMachine(fileByteCount: self.config.fileByteCount, generation: seed())
-      var files: [Disk.File] = []
+      var files: [any DiskFile] = []
       for name in LogDirectoryFile.writeAheadLogs {
         let file = try self.disk.open(self.names.path + "/" + name, .create)
         try self.reset(file, generation: machine.generation &+ UInt64(files.count))
@@ -171,7 +171,7 @@ public final class WriteAheadLog<Disk: DiskPort>: Sendable {
   }
 
   /// Syncs the segments and frees the checkpoint's file, while commits go on in the other.
-  public func completeCheckpoint(_ checkpoint: WriteAheadMachine.Checkpoint, in store: LogDirectory<Disk>) throws(DiskError) {
+  public func completeCheckpoint(_ checkpoint: WriteAheadMachine.Checkpoint, in store: LogDirectory) throws(DiskError) {
     try self.checkpointing.withLock { _ throws(DiskError) in
       guard let file = self.writer.withLock({ $0?.files[checkpoint.file] }) else { return }
       let segments = self.state.withLock { $0.segments }
@@ -194,7 +194,7 @@ public final class WriteAheadLog<Disk: DiskPort>: Sendable {
   func abandon() { self.state.withLock { $0.isClosed = true } }
 
   /// Syncs the segments and removes the files.
-  func close(in store: LogDirectory<Disk>) throws(DiskError) {
+  func close(in store: LogDirectory) throws(DiskError) {
     self.abandon()
     try self.checkpointing.withLock { _ throws(DiskError) in
       self.writer.withLock { $0 = nil }
@@ -205,19 +205,19 @@ public final class WriteAheadLog<Disk: DiskPort>: Sendable {
     }
   }
 
-  private func reset(_ file: Disk.File, generation: UInt64) throws(DiskError) {
+  private func reset(_ file: any DiskFile, generation: UInt64) throws(DiskError) {
     if let failure = self.failure { throw failure }
     try file.write(WriteAheadFormat.header(generation: generation), at: 0)
     try self.syncing { () throws(DiskError) in try file.sync() }
   }
 
   /// Separate syncs delay the commits beside them less than one large sync does.
-  private func syncAll(_ segments: LoggedSegments<Disk>, in store: LogDirectory<Disk>, separatelyUpTo count: Int = 32) throws(DiskError) {
+  private func syncAll(_ segments: LoggedSegments, in store: LogDirectory, separatelyUpTo count: Int = 32) throws(DiskError) {
     if segments.count > count, store.trustsFileSystemSync, store.syncFileSystem() { return }
     try self.sync(segments.all)
   }
 
-  private func sync(_ segments: [LoggedSegments<Disk>.Item]) throws(DiskError) {
+  private func sync(_ segments: [LoggedSegments.Item]) throws(DiskError) {
     for segment in segments {
       try segment.gate.syncing { () throws(DiskError) in try self.syncing { () throws(DiskError) in try segment.file?.sync() } }
     }

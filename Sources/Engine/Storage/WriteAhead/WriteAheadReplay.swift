@@ -8,18 +8,18 @@ import Synchronization
 /// Writes the entries of a write-ahead log back into their segments, before recovery reads those. A crash during it only repeats it.
 ///
 /// Entries that cannot be written back wait in a file of their own. Only their partitions stay offline. All methods block.
-final class WriteAheadReplay<Disk: DiskPort>: Sendable {
+final class WriteAheadReplay: Sendable {
   private typealias Entries = [TopicPartition: [WriteAheadEntry]]
 
-  private let disk: Disk
-  private let names: DirectoryNames<Disk>
+  private let disk: any DiskPort
+  private let names: DirectoryNames
   /// Held while their file is written.
   private let pending: Mutex<Entries>
   /// Synced entries are missing, so the replicas may be incomplete.
   let isDamaged: Bool
 
   /// Reads the entries. With `isOutdated`, it removes them instead.
-  init(disk: Disk, names: DirectoryNames<Disk>, isOutdated: Bool, notices: inout [StorageNotice]) throws(StorageError) {
+  init(disk: any DiskPort, names: DirectoryNames, isOutdated: Bool, notices: inout [StorageNotice]) throws(StorageError) {
     (self.disk, self.names) = (disk, names)
     let all = LogDirectoryFile.writeAheadLogs + [LogDirectoryFile.pendingWriteAhead]
     if isOutdated, try onDisk({ () throws(DiskError) in try Self.removeFiles(names, named: all, on: disk) }) {
@@ -39,7 +39,7 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
     self.pending = Mutex(entries.merging(Dictionary(grouping: earlier?.entries ?? []) { $0.partition }) { own, _ in own })
   }
 
-  private static func read(_ names: [String], in path: String, on disk: Disk) throws(StorageError) -> WriteAheadFormat.Contents? {
+  private static func read(_ names: [String], in path: String, on disk: any DiskPort) throws(StorageError) -> WriteAheadFormat.Contents? {
     var files: [[UInt8]] = []
     for name in names {
       // One file of a pair is left by an interrupted creation or removal. The other may have revoked its entries.
@@ -55,7 +55,7 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
   /// Replays what it can, and removes the write-ahead log once `makeDurable` has synced the file system.
   ///
   /// If `makeDurable` returns false, everything is repeated with a sync of each file.
-  func run(in store: LogDirectory<Disk>, makeDurable: (_ syncsEachFile: Bool) throws(StorageError) -> Bool) throws(StorageError) {
+  func run(in store: LogDirectory, makeDurable: (_ syncsEachFile: Bool) throws(StorageError) -> Bool) throws(StorageError) {
     let syncsEachFile = !store.trustsFileSystemSync
     var pending = self.restoreAll(in: store, synced: syncsEachFile)
     if try !makeDurable(syncsEachFile) {
@@ -68,7 +68,7 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
   }
 
   /// Returns the entries that have to wait.
-  private func restoreAll(in store: LogDirectory<Disk>, synced: Bool) -> Entries {
+  private func restoreAll(in store: LogDirectory, synced: Bool) -> Entries {
     var pending = self.pending.withLock { $0 }
     for partition in Array(pending.keys).ordered() {
       do {
@@ -91,7 +91,7 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
   /// Replays the entries that still wait for a partition. Call it before the partition's files are used or replaced.
   ///
   /// `topicID` stands in for a missing `partition.metadata`.
-  func finish(_ partition: TopicPartition, topicID: KafkaUUID? = nil, in store: LogDirectory<Disk>) throws(StorageError) {
+  func finish(_ partition: TopicPartition, topicID: KafkaUUID? = nil, in store: LogDirectory) throws(StorageError) {
     try self.pending.withLock { pending throws(StorageError) in
       guard let entries = pending[partition] else { return }
       try Self.restore(entries, of: store.topicID(of: partition) ?? topicID, in: store, synced: true)
@@ -103,7 +103,7 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
   }
 
   /// Whether the partition has had records and has no segment now. A deletion removes its checkpoints too, so the files were moved away.
-  func hasLostSegments(_ partition: TopicPartition, in store: LogDirectory<Disk>) throws(StorageError) -> Bool {
+  func hasLostSegments(_ partition: TopicPartition, in store: LogDirectory) throws(StorageError) -> Bool {
     guard store.checkpoints.highWatermark(of: partition) ?? .zero > .zero else { return false }
     return try onDisk { () throws(DiskError) in
       guard try self.disk.kind(of: store.directory(of: partition)) != nil else { return true }
@@ -137,7 +137,7 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
 
   /// The entries are those of one partition.
   private static func restore(
-    _ entries: [WriteAheadEntry], of topicID: KafkaUUID?, in store: LogDirectory<Disk>, synced: Bool
+    _ entries: [WriteAheadEntry], of topicID: KafkaUUID?, in store: LogDirectory, synced: Bool
   ) throws(StorageError) {
     guard let partition = entries.first?.partition, !store.makes(.skipsWriteAheadReplay) else { return }
     let recoveryPoint = store.checkpoints.recoveryPoint(of: partition)
@@ -162,7 +162,7 @@ final class WriteAheadReplay<Disk: DiskPort>: Sendable {
   /// Returns whether there were any.
   @discardableResult
   static func removeFiles(
-    _ directory: DirectoryNames<Disk>, named names: [String] = LogDirectoryFile.writeAheadLogs, on disk: Disk
+    _ directory: DirectoryNames, named names: [String] = LogDirectoryFile.writeAheadLogs, on disk: any DiskPort
   ) throws(DiskError) -> Bool {
     var hasRemoved = false
     for path in names.map({ directory.path + "/" + $0 }) where try disk.kind(of: path) != nil {

@@ -12,7 +12,7 @@ import Wire
 final class SimClient: Sendable {
   private struct State: Sendable {
     var view = ClusterView()
-    var peers: [NodeAddress: Peer<WorldNode>] = [:]
+    var peers: [NodeAddress: Peer] = [:]
     var nextBootstrap: Int
     var isAsking = false
     var isPlanned = false
@@ -69,7 +69,7 @@ final class SimClient: Sendable {
 
   // MARK: - Connections
 
-  func peer(at address: NodeAddress) -> Peer<WorldNode> {
+  func peer(at address: NodeAddress) -> Peer {
     self.state.withLock { state in
       if let peer = state.peers[address] { return peer }
       let board = self.board
@@ -79,10 +79,10 @@ final class SimClient: Sendable {
     }
   }
 
-  func peer(of node: NodeID) -> Peer<WorldNode>? { self.view.addresses[node].map { self.peer(at: $0) } }
+  func peer(of node: NodeID) -> Peer? { self.view.addresses[node].map { self.peer(at: $0) } }
 
   /// Any node: each time the next.
-  func anyPeer() -> Peer<WorldNode> {
+  func anyPeer() -> Peer {
     let address = self.state.withLock { state in
       defer { state.nextBootstrap = (state.nextBootstrap + 1) % self.bootstrap.count }
       return self.bootstrap[state.nextBootstrap]

@@ -114,7 +114,7 @@ final class SimMember: Sendable {
   }
 
   /// Leaves, and comes back as somebody else.
-  private func change(_ peer: Peer<WorldNode>, _ state: State) {
+  private func change(_ peer: Peer, _ state: State) {
     self.beginAnew(keeping: false)
     self.state.withLock { $0.isClassic.toggle() }
     if state.isClassic {
@@ -128,7 +128,7 @@ final class SimMember: Sendable {
 
   // MARK: The coordinator assigns
 
-  private func heartbeat(_ peer: Peer<WorldNode>) {
+  private func heartbeat(_ peer: Peer) {
     let state = self.state.withLock { state in
       if state.id.isEmpty { state.id = "\(self.client.name)-\(self.client.random(0...1 << 40))" }
       return state
@@ -187,7 +187,7 @@ final class SimMember: Sendable {
 
   private var protocolType: String { self.kind == .classic ? "simulation" : "consumer" }
 
-  private func join(_ peer: Peer<WorldNode>) {
+  private func join(_ peer: Peer) {
     let id = self.state.withLock { $0.id }
     let metadata = self.kind == .classic ? ByteBuffer() : ConsumerProtocol.subscription(to: Set(self.book.partitions.map(\.topic)).sorted())
     let request = JoinGroupRequest(
@@ -204,7 +204,7 @@ final class SimMember: Sendable {
     }
   }
 
-  private func sync(_ peer: Peer<WorldNode>, _ joined: JoinGroupResponse) {
+  private func sync(_ peer: Peer, _ joined: JoinGroupResponse) {
     var request = SyncGroupRequest(
       groupId: self.group, generationId: joined.generationId, memberId: joined.memberId, protocolType: self.protocolType,
       protocolName: joined.protocolName)
@@ -222,7 +222,7 @@ final class SimMember: Sendable {
     }
   }
 
-  private func classicHeartbeat(_ peer: Peer<WorldNode>) {
+  private func classicHeartbeat(_ peer: Peer) {
     let state = self.state.withLock { $0 }
     if state.openCommits > 0 { return self.again(after: 10...50) }
     peer.call(HeartbeatRequest(groupId: self.group, generationId: state.epoch, memberId: state.id), timeout: .seconds(2)) { result in

@@ -41,7 +41,7 @@ final class SimPusher: Sendable {
   func start() {
     if self.state.withLock({ $0.isStopped }) { return }
     _ = self.client.environment.schedule(after: .milliseconds(self.client.random(50...500))) {
-      let peer: Peer<WorldNode> = self.connect()
+      let peer: Peer = self.connect()
       peer.call(GetTelemetrySubscriptionsRequest(), timeout: self.timeout) { result in
         peer.close()
         if let order = try? result.get(), !order.requestedMetrics.isEmpty { self.push(order) } else { self.subscribe() }
@@ -52,7 +52,7 @@ final class SimPusher: Sendable {
   func stop() { self.state.withLock { $0.isStopped = true } }
 
   /// A connection from before the subscription would not know the APIs.
-  private func connect() -> Peer<WorldNode> {
+  private func connect() -> Peer {
     Peer(self.client.anyPeer().address, for: .data, clientID: self.client.name, environment: self.client.environment)
   }
 
@@ -65,7 +65,7 @@ final class SimPusher: Sendable {
 
   /// All requests share a connection, so they reach one process in order.
   private func push(_ order: GetTelemetrySubscriptionsResponse) {
-    let peer: Peer<WorldNode> = self.connect()
+    let peer: Peer = self.connect()
     let outcomes: ResponseCollector<Outcome> = ResponseCollector(count: 5) {
       peer.close()
       self.check($0)

@@ -106,7 +106,7 @@ final class SimWriter: Sendable {
       case .group: 0
       case .leader: nil
       }
-    let peer: Peer<WorldNode>?
+    let peer: Peer?
     if case .leader(let partition) = place {
       peer = self.client.view[partition].flatMap { self.client.peer(of: $0.leader) }
     } else {

@@ -10,11 +10,9 @@ import VirtualWorld
 /// The counterpart of what `NIOServer` does on sockets. Parts of files are read when they are sent, which may be later than the answer was
 /// made, as with `sendfile` on a socket that is full.
 final class ServedConnection: ResponseSink, Sendable {
-  typealias File = FaultyFile
-
   private struct State: Sendable {
     /// Answers by slot, from `firstUnsent` on: nil has not come; an empty one is due to nobody.
-    var answers: [OutgoingFrame<FaultyFile>??] = []
+    var answers: [OutgoingFrame??] = []
     var firstUnsent: UInt64 = 0
     var slotBeingServed: UInt64?
     /// The connection is to be closed when everything before this slot has been sent.
@@ -24,7 +22,7 @@ final class ServedConnection: ResponseSink, Sendable {
   }
 
   let client: ClientContext
-  private let broker: Broker<WorldNode>
+  private let broker: Broker
   private let link: WorldLink
   private let environment: WorldNode
   /// Of ten thousand answers with parts of files, how many find the socket full.
@@ -32,7 +30,7 @@ final class ServedConnection: ResponseSink, Sendable {
   private let isSecured: Bool
   private let state = Mutex(State())
 
-  init(_ client: ClientContext, _ broker: Broker<WorldNode>, _ link: WorldLink, _ environment: WorldNode, plan: SimulationPlan) {
+  init(_ client: ClientContext, _ broker: Broker, _ link: WorldLink, _ environment: WorldNode, plan: SimulationPlan) {
     self.client = client
     self.broker = broker
     self.link = link
@@ -70,7 +68,7 @@ final class ServedConnection: ResponseSink, Sendable {
 
   // MARK: - ResponseSink
 
-  func deliver(_ frame: OutgoingFrame<FaultyFile>?, slot: UInt64) {
+  func deliver(_ frame: OutgoingFrame?, slot: UInt64) {
     let mustSend = self.state.withLock { state in
       if state.isClosed { return false }
       let place = Int(slot - state.firstUnsent)
@@ -99,7 +97,7 @@ final class ServedConnection: ResponseSink, Sendable {
   /// Sends what is due, until there is nothing more or the socket is full.
   private func send() {
     while true {
-      let next: OutgoingFrame<FaultyFile>?? = self.state.withLock { state in
+      let next: OutgoingFrame?? = self.state.withLock { state in
         guard !state.isClosed, let first = state.answers.first, let answer = first else {
           state.isSending = false
           return nil
@@ -126,12 +124,12 @@ final class ServedConnection: ResponseSink, Sendable {
     self.closeIfDone()
   }
 
-  private func mustStall(_ answer: OutgoingFrame<FaultyFile>) -> Bool {
+  private func mustStall(_ answer: OutgoingFrame) -> Bool {
     guard self.stallShare > 0, answer.pieces.contains(where: { if case .file = $0 { true } else { false } }) else { return false }
     return self.environment.entropy() % 10_000 < self.stallShare
   }
 
-  private func write(_ answer: OutgoingFrame<FaultyFile>) {
+  private func write(_ answer: OutgoingFrame) {
     if answer.pieces.count == 1, case .bytes(let bytes) = answer.pieces[0] { return self.link.send(bytes) }
     var frame = ByteBuffer()
     for piece in answer.pieces {

@@ -14,7 +14,7 @@ import VirtualWorld
 struct SimElectorHost: ElectionHost {
   let node: SimNode
   let environment: WorldNode
-  let broker: SimNode.NodeBroker
+  let broker: Broker
 
   mutating func run<Algorithm: ElectionAlgorithm>(_ make: @escaping ElectionMaker<Algorithm>) {
     let controllers = self.node.settings.controllers
@@ -49,10 +49,10 @@ private final class SimElector<Algorithm: ElectionAlgorithm>: Sendable {
   private static var port: UInt16 { 9094 }
   private let node: SimNode
   private let environment: WorldNode
-  private let broker: SimNode.NodeBroker
+  private let broker: Broker
   private let state: Mutex<State>
 
-  init(_ machine: Algorithm, node: SimNode, environment: WorldNode, broker: SimNode.NodeBroker) {
+  init(_ machine: Algorithm, node: SimNode, environment: WorldNode, broker: Broker) {
     (self.node, self.environment, self.broker) = (node, environment, broker)
     self.state = Mutex(State(machine: machine))
   }

@@ -15,15 +15,13 @@ import VirtualWorld
 ///
 /// A process is the production broker on a `WorldNode`, put together as `apus start` puts it together on sockets and files.
 final class SimNode: Sendable {
-  typealias NodeBroker = Broker<WorldNode>
-
   enum Phase: Sendable { case starting, serving, stopping }
   /// One process, from its start to its end.
   struct Life: Sendable {
     var number: Int
     var environment: WorldNode
     var phase = Phase.starting
-    var broker: NodeBroker?
+    var broker: Broker?
     /// Whether the disk of this life has been made to fail, so that failures of the process need no other cause.
     var hadDiskTrouble = false
   }
@@ -94,7 +92,7 @@ final class SimNode: Sendable {
   var host: String { self.settings.host }
   var life: Life? { self.state.withLock { $0.life } }
   /// The broker that serves now.
-  var servingBroker: NodeBroker? { self.state.withLock { $0.life?.phase == .serving ? $0.life?.broker : nil } }
+  var servingBroker: Broker? { self.state.withLock { $0.life?.phase == .serving ? $0.life?.broker : nil } }
   var subject: Trace.Subject { .node(Int(self.id.rawValue)) }
 
   func isCurrent(_ number: Int) -> Bool { self.state.withLock { $0.life?.number == number } }
@@ -156,10 +154,10 @@ final class SimNode: Sendable {
   }
 
   private func boot(_ number: Int, _ environment: WorldNode) {
-    let broker: NodeBroker
+    let broker: Broker
     let (staticConfig, changeCount) = (self.state.withLock { $0.staticConfig }, self.disk.changeCount)
     do throws(BrokerStartError) {
-      broker = try NodeBroker.open(
+      broker = try Broker.open(
         environment: environment, staticConfig: staticConfig, clusterID: self.settings.clusterID, isFirst: self.settings.isFirst,
         leadership: self.settings.elector.map { .appointment(commitsAlone: $0.decidesAlone) } ?? .votes,
         events: NodeEvents(node: self, life: number),
@@ -195,7 +193,7 @@ final class SimNode: Sendable {
     }
   }
 
-  private func listen(_ broker: NodeBroker, _ environment: WorldNode) {
+  private func listen(_ broker: Broker, _ environment: WorldNode) {
     let all =
       broker.config.listeners.map { ($0, ListenerRole.broker) } + broker.config.cluster.controllerListeners.map { ($0, .controller) }
     for (listener, role) in all {
@@ -207,7 +205,7 @@ final class SimNode: Sendable {
   }
 
   private func accept(
-    _ link: WorldLink, _ listener: String, _ role: ListenerRole, _ broker: NodeBroker, _ environment: WorldNode
+    _ link: WorldLink, _ listener: String, _ role: ListenerRole, _ broker: Broker, _ environment: WorldNode
   ) -> ServedConnection {
     let number = self.state.withLock { state in
       defer { state.nextConnection += 1 }

@@ -15,7 +15,7 @@ final class SimDefaultClient: Sendable {
   enum Role: Sendable { case producer, consumer }
 
   private struct Line: Sendable {
-    var peer: Peer<WorldNode>?
+    var peer: Peer?
     var leader: NodeID = .none
     /// The number of the next record, and its offset if nothing is duplicated or reordered.
     var next: Int64 = 0
@@ -56,7 +56,7 @@ final class SimDefaultClient: Sendable {
   }
 
   func stop() {
-    let peers: [Peer<WorldNode>] = self.state.withLock { state in
+    let peers: [Peer] = self.state.withLock { state in
       state.isStopped = true
       return state.lines.compactMap { $0.peer }
     }
@@ -76,7 +76,7 @@ final class SimDefaultClient: Sendable {
   }
 
   /// Abandons the requests to a former leader.
-  private func connection(_ index: Int) -> Peer<WorldNode>? {
+  private func connection(_ index: Int) -> Peer? {
     let view: ClusterView = self.client.view
     let line: Line = self.state.withLock { $0.lines[index] }
     guard let leader = view[TopicPartition(self.topic, PartitionID(Int32(index)))]?.leader, leader != line.leader,
@@ -89,7 +89,7 @@ final class SimDefaultClient: Sendable {
     return peer
   }
 
-  private func produce(_ index: Int, _ topicID: KafkaUUID, _ peer: Peer<WorldNode>) {
+  private func produce(_ index: Int, _ topicID: KafkaUUID, _ peer: Peer) {
     var builder = RecordBatchBuilder(RecordBatchBuilder.Attributes())
     let value = RecordID(producer: 0, number: 0).value(byteCountMax: 0)
     guard (try? builder.append(timestamp: self.client.environment.wallClock(), key: nil, value: value)) != nil,
@@ -114,7 +114,7 @@ final class SimDefaultClient: Sendable {
     }
   }
 
-  private func fetch(_ index: Int, _ topicID: KafkaUUID, _ peer: Peer<WorldNode>) {
+  private func fetch(_ index: Int, _ topicID: KafkaUUID, _ peer: Peer) {
     let offset: Int64? = self.state.withLock { state in
       defer { state.lines[index].isFetching = true }
       return state.lines[index].isFetching ? nil : state.lines[index].next

@@ -28,7 +28,7 @@ struct SecurityItem: Sendable, Hashable, CustomStringConvertible {
   }
 
   /// Creates or removes the item. `done` receives nil if there was no response.
-  func send(removing: Bool, to peer: Peer<WorldNode>, timeout: Duration, _ done: @escaping @Sendable (ErrorCode?) -> Void) {
+  func send(removing: Bool, to peer: Peer, timeout: Duration, _ done: @escaping @Sendable (ErrorCode?) -> Void) {
     let (topic, literal) = (AclResourceType.topic.rawValue, AclPatternType.literal.rawValue)
     let (read, allow) = (AclOperation.read.rawValue, AclPermission.allow.rawValue)
     switch self.kind {

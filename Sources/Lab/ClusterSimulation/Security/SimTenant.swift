@@ -13,7 +13,7 @@ struct SimTenant: Sendable {
   private let node: SimNode
   private let topicID: KafkaUUID
   private let client: SimClient
-  private let peer: Peer<WorldNode>
+  private let peer: Peer
   private var session: (id: Int32, epoch: Int32) = (0, 0)
   private var fetchesLeft: Int = 20
 

@@ -18,7 +18,7 @@ final class SimWorker: Sendable {
     var life: Int = 0
     var memberEpoch: Int32 = 0
     var assigned: [Int32] = []
-    var sessions: [NodeID: (peer: Peer<WorldNode>, epoch: Int32)] = [:]
+    var sessions: [NodeID: (peer: Peer, epoch: Int32)] = [:]
   }
 
   private let client: SimClient

@@ -100,7 +100,7 @@ final class SimReplayer: Sendable {
     return batches
   }
 
-  private func use(_ batch: SeenBatch, _ epoch: LeaderEpoch, _ peer: Peer<WorldNode>) {
+  private func use(_ batch: SeenBatch, _ epoch: LeaderEpoch, _ peer: Peer) {
     let (offset, time, choice): (Offset, Timestamp, Int64) = (
       batch.summary.baseOffset, batch.header.maxTimestamp, self.client.random(0...7)
     )

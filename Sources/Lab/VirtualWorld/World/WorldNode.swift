@@ -110,7 +110,7 @@ public final class WorldNode: Environment {
       + nanoseconds % 1_000_000 * self.clock.driftPartsPerMillion / 1_000_000
   }
 
-  public func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> WorldTimer {
+  public func schedule(after delay: Duration, _ body: @escaping @Sendable () -> Void) -> any TimerHandle {
     let span = max(0, delay.wholeNanoseconds)
     // As much true time as fills the clock's span, and two nanoseconds more, lest rounding make the timer early.
     let rate = 1_000_000 + self.clock.driftPartsPerMillion

@@ -93,7 +93,7 @@ struct OfflineOptions: ParsableArguments {
   var config: [PairArgument] = []
 
   /// Runs `body` on each log, and prints what it says.
-  func run(_ body: (inout PartitionLog<PosixDisk>, Timestamp) throws -> String) throws {
+  func run(_ body: (inout PartitionLog, Timestamp) throws -> String) throws {
     var hasFailed = false
     var bar = ProgressBar("logs")
     for (index, directory) in self.directories.enumerated() {
@@ -112,7 +112,7 @@ struct OfflineOptions: ParsableArguments {
     if hasFailed { throw ExitCode.failure }
   }
 
-  private func run(_ directory: String, _ body: (inout PartitionLog<PosixDisk>, Timestamp) throws -> String) throws -> String {
+  private func run(_ directory: String, _ body: (inout PartitionLog, Timestamp) throws -> String) throws -> String {
     let parts = directory.split(separator: "/", omittingEmptySubsequences: false).filter { !$0.isEmpty || directory.hasPrefix("/") }
     guard let name = parts.last(where: { !$0.isEmpty }), let partition = LogFileName.partition(ofDirectory: String(name)),
       Descriptor.isDirectory(directory)
@@ -146,7 +146,7 @@ struct OfflineOptions: ParsableArguments {
     return slash == path.startIndex ? "/" : String(path[..<slash])
   }
 
-  private static func open(_ path: String) throws -> Storage.LogDirectory<PosixDisk> {
+  private static func open(_ path: String) throws -> Storage.LogDirectory {
     let file = path + "/" + LogDirectoryFile.metaProperties
     let properties: MetaProperties
     do {

@@ -12,7 +12,7 @@ struct ExportedNode {
   let directories: [FormattedDirectory]
   let identity: MetaProperties
   let metadataLogDirectory: String
-  let markers: MigrationMarkers<PosixDisk>
+  let markers: MigrationMarkers
 
   init(_ paths: [String]) throws {
     self.directories = try paths.map { try FormattedDirectory($0) }

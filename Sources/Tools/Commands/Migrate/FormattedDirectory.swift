@@ -7,7 +7,7 @@ import Storage
 /// A log directory named on the command line.
 struct FormattedDirectory {
   let identity: MetaProperties
-  let contents: KafkaDirectory<PosixDisk>
+  let contents: KafkaDirectory
 
   var path: String { self.contents.path }
   var hasMetadataLog: Bool { self.contents.partitions.contains { $0.topic == TopicName.clusterMetadata } }

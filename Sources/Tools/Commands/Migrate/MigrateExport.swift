@@ -54,7 +54,7 @@ struct MigrateExport: AsyncParsableCommand {
     for line in lines + ["Node \(node.identity.nodeID) is exported."] { output.line(TerminalText.escaped(line)) }
   }
 
-  private func unseal(_ node: ExportedNode, _ export: DirectoryExport<PosixDisk>) throws -> String {
+  private func unseal(_ node: ExportedNode, _ export: DirectoryExport) throws -> String {
     let locks = try node.lock()
     defer { withExtendedLifetime(locks) {} }
     try node.checkCompleteness()
@@ -71,7 +71,7 @@ struct MigrateExport: AsyncParsableCommand {
   }
 
   /// Directories on one file system share its free space.
-  private func checkSpace(_ paths: [String], _ estimates: [DirectoryExport<PosixDisk>.Estimate]) throws {
+  private func checkSpace(_ paths: [String], _ estimates: [DirectoryExport.Estimate]) throws {
     let disk = PosixDisk()
     let devices = try paths.map { try disk.device(of: $0) }
     for (path, device) in zip(paths, devices) {

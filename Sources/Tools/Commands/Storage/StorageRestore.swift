@@ -48,7 +48,7 @@ struct StorageRestore: AsyncParsableCommand {
   /// Returns how many strays need a decision.
   private func restore() throws -> Int {
     let (directories, metadata) = try NodeStrays.directories(self.directories)
-    var stores: [Storage.LogDirectory<PosixDisk>] = []
+    var stores: [Storage.LogDirectory] = []
     let result = Result { () throws -> Int in
       for directory in directories { stores.append(try Self.open(directory, metadata: metadata)) }
       let node = try NodeStrays(directories, metadata: metadata)
@@ -62,7 +62,7 @@ struct StorageRestore: AsyncParsableCommand {
   }
 
   /// Takes the lock and replays the write-ahead log.
-  private static func open(_ directory: FormattedDirectory, metadata: FormattedDirectory) throws -> Storage.LogDirectory<PosixDisk> {
+  private static func open(_ directory: FormattedDirectory, metadata: FormattedDirectory) throws -> Storage.LogDirectory {
     if try MigrationMarkers(metadataLogDirectory: metadata.path, on: PosixDisk()).needsAdoption(directory.path) {
       throw CommandFailure("Kafka used \(directory.path) last: stop Kafka, and start and stop Apus on it first")
     }

@@ -5,7 +5,7 @@ import Storage
 
 /// A stray partition directory, and the partition that its records would go to.
 struct Stray {
-  typealias Target = StrayRestoration<PosixDisk>.Target
+  typealias Target = StrayRestoration.Target
 
   let logDirectory: String
   let name: String

@@ -8,11 +8,11 @@ import Storage
 /// Chooses one stray for each partition, restores it and prints the result.
 struct StrayRestorer {
   private let node: NodeStrays
-  private let stores: [Storage.LogDirectory<PosixDisk>]
-  private let restoration: StrayRestoration<PosixDisk>
+  private let stores: [Storage.LogDirectory]
+  private let restoration: StrayRestoration
   private let replaces: Bool
 
-  init(_ node: NodeStrays, stores: [Storage.LogDirectory<PosixDisk>], replaces: Bool) throws {
+  init(_ node: NodeStrays, stores: [Storage.LogDirectory], replaces: Bool) throws {
     self.node = node
     self.stores = stores
     self.restoration = try StrayRestoration(stores, on: PosixDisk())

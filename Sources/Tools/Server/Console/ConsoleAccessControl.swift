@@ -13,7 +13,7 @@ import SchemaRegistry
 
 /// Authenticates console users, and makes the authorization checks that the brokers cannot make for them.
 final class ConsoleAccessControl: Sendable {
-  private let broker: Node.NodeBroker
+  private let broker: Broker
   private let clients: ConsoleClients
   private let anonymous: any ConsoleBackend
   private let access: ConsoleAccess
@@ -24,7 +24,7 @@ final class ConsoleAccessControl: Sendable {
   private let schemas: @Sendable (AclSubject) -> RegistryClient?
 
   init(
-    _ broker: Node.NodeBroker, clients: ConsoleClients, anonymous: any ConsoleBackend, security: NodeSecurity, log: Logger,
+    _ broker: Broker, clients: ConsoleClients, anonymous: any ConsoleBackend, security: NodeSecurity, log: Logger,
     schemas: @escaping @Sendable (AclSubject) -> RegistryClient?
   ) {
     self.schemas = schemas

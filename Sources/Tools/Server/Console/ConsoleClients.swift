@@ -20,7 +20,7 @@ struct ConsoleClients: Sendable {
 
   /// - Parameter listeners: where clients reach this node.
   init(
-    _ config: BrokerConfig, _ broker: Node.NodeBroker, listeners: [Listener], backend: any ConsoleBackend.Type, security: NodeSecurity
+    _ config: BrokerConfig, _ broker: Broker, listeners: [Listener], backend: any ConsoleBackend.Type, security: NodeSecurity
   ) {
     let (listener, interBroker) = (config.console.access.listener, config.interBrokerListenerName)
     let ownNames = [interBroker, config.interBrokerFallbackName].compactMap { $0 }
@@ -54,7 +54,7 @@ struct ConsoleClients: Sendable {
   }
 
   /// This node itself, if it is a broker, and the brokers in the metadata.
-  private static func brokers(_ broker: Node.NodeBroker, _ listeners: [Listener], on names: [String]) -> [BrokerAddress] {
+  private static func brokers(_ broker: Broker, _ listeners: [Listener], on names: [String]) -> [BrokerAddress] {
     names.flatMap { name -> [BrokerAddress] in
       let own = listeners.filter { $0.name == name }.map { BrokerAddress(host: $0.host, port: Int($0.port)) }
       let others = broker.controller.image.brokers.filter { !$0.isFenced }.compactMap { $0.endpoint(name) }

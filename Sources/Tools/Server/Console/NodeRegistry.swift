@@ -15,10 +15,10 @@ import Synchronization
 /// The built-in schema registry of a broker, under the cluster's ACLs.
 struct NodeRegistry: Sendable {
   private let registry: BuiltInRegistry
-  private let broker: Node.NodeBroker
+  private let broker: Broker
   private let authorizer: Authorizer?
 
-  init(_ broker: Node.NodeBroker, clients: ConsoleClients, log: Logger) {
+  init(_ broker: Broker, clients: ConsoleClients, log: Logger) {
     self.broker = broker
     self.authorizer = broker.config.security.authorizer.map {
       Authorizer(superUsers: $0.superUsers, allowsEveryoneIfNoAclFound: $0.allowsEveryoneIfNoAclFound)

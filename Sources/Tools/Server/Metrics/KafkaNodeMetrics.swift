@@ -41,11 +41,11 @@ final class KafkaNodeMetrics: Sendable {
     ("server_replicamanager_isrexpands_total", "isr_changes_total", "expand"),
   ]
 
-  private let broker: Node.NodeBroker
+  private let broker: Broker
   private let server: KafkaServer
   private let readings: Mutex<(older: Reading, newer: Reading)>
 
-  init(_ broker: Node.NodeBroker, _ server: KafkaServer) {
+  init(_ broker: Broker, _ server: KafkaServer) {
     let first: Reading = Reading(metadataEnd: broker.controller.quorum.machine.log.endIndex.rawValue)
     (self.broker, self.server) = (broker, server)
     self.readings = Mutex((first, first))

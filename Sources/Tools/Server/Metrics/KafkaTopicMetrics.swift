@@ -14,7 +14,7 @@ struct KafkaTopicMetrics {
 
   private(set) var families: [MetricFamily] = []
 
-  init(_ broker: Node.NodeBroker, _ measures: BrokerMeasures) {
+  init(_ broker: Broker, _ measures: BrokerMeasures) {
     let image: MetadataImage = broker.controller.image
     if broker.config.cluster.isBroker { self.families = TopicTrafficMetrics(broker, measures).kafkaFamilies }
     let replicas: [(Labels, BrokerMeasures.Partition)] = measures.partitions.map { (Self.labels($0.name.topic, $0.name.partition), $0) }

@@ -6,7 +6,7 @@ import Observability
 
 /// What a node knows of consumer lag without a request: the offsets of its groups, and of the partitions that it leads.
 struct LocalLagSource: Sendable {
-  let broker: Node.NodeBroker
+  let broker: Broker
 
   func metrics(through backend: any ConsoleBackend) -> ConsoleBackend.LagMetrics {
     backend.groupLagMetrics(groups: { self.groups() }, localRange: { self.range(of: $0) })

@@ -16,7 +16,7 @@ struct MetricsPage: Sendable {
   }
 
   func text(by detail: ConsoleSource.Detail) async -> String {
-    let (broker, measures): (Node.NodeBroker, BrokerMeasures) = (self.node.broker, self.node.broker.measures)
+    let (broker, measures): (Broker, BrokerMeasures) = (self.node.broker, self.node.broker.measures)
     var families: [MetricFamily] = await self.node.families(by: detail, measures)
     if let kafkaNames {
       families += await kafkaNames.families(translating: families, measures)

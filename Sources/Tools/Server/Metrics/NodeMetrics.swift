@@ -15,13 +15,13 @@ import Wire
 
 /// Everything a node says to Prometheus. The names, units and meanings are the table of `Docs/metrics.md`, which a test holds against this.
 struct NodeMetrics: Sendable {
-  let broker: Node.NodeBroker
+  let broker: Broker
   let server: KafkaServer
   let events: EventMetrics
   let certificates: CertificateReloader
   private let startedAt = WallClock.milliseconds()
 
-  init(_ broker: Node.NodeBroker, _ server: KafkaServer, _ events: EventMetrics, _ certificates: CertificateReloader) {
+  init(_ broker: Broker, _ server: KafkaServer, _ events: EventMetrics, _ certificates: CertificateReloader) {
     (self.broker, self.server, self.events, self.certificates) = (broker, server, events, certificates)
   }
 

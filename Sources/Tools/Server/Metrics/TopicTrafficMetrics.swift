@@ -10,7 +10,7 @@ struct TopicTrafficMetrics {
   private let topics: [(name: String, traffic: TopicTraffic)]
   private let total: TopicTraffic
 
-  init(_ broker: Node.NodeBroker, _ measures: BrokerMeasures) {
+  init(_ broker: Broker, _ measures: BrokerMeasures) {
     // A series that began with its first records would hide them from `rate`.
     var byName: [String: TopicTraffic] = Dictionary(measures.partitions.lazy.map { ($0.name.topic, TopicTraffic()) }) { $1 }
     let image: MetadataImage = broker.controller.image

@@ -11,7 +11,7 @@ import enum KafkaClient.WallClock
 final class StoredUsers: Sendable {
   /// Nil if delegation tokens are disabled.
   let tokenKey: DelegationTokenKey?
-  private let broker: Mutex<Node.NodeBroker?> = Mutex(nil)
+  private let broker: Mutex<Broker?> = Mutex(nil)
 
   init(tokenKey: Secret? = nil) { self.tokenKey = tokenKey.map { DelegationTokenKey($0) } }
 
@@ -22,7 +22,7 @@ final class StoredUsers: Sendable {
     }
   }
 
-  func follow(_ broker: Node.NodeBroker) { self.broker.withLock { $0 = broker } }
+  func follow(_ broker: Broker) { self.broker.withLock { $0 = broker } }
 
   var isLoaded: Bool { self.broker.withLock { $0 }?.isMetadataLoaded ?? false }
 

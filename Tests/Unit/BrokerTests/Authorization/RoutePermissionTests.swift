@@ -11,7 +11,7 @@ import Wire
 @testable import Broker
 
 @Suite struct RoutePermissionTests {
-  private let routes: RouteTable<VirtualEnvironment> = RouteTable()
+  private let routes: RouteTable = RouteTable()
 
   @Test(arguments: [ListenerRole.broker, .controller]) func aUserWithoutRightsLearnsAndChangesNothing(role: ListenerRole) throws {
     let world = try AuthorizedNode()

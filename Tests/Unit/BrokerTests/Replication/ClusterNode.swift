@@ -17,7 +17,7 @@ import Wire
 final class ClusterNode: Sendable {
   let id: NodeID
   let environment: WorldNode
-  let broker: Broker<WorldNode>
+  let broker: Broker
   let events: EventList
   /// Of the registration of this life.
   let epoch: BrokerEpoch
@@ -107,11 +107,10 @@ final class ClusterNode: Sendable {
 
 /// Sends answers over a link in the order of their requests.
 private final class LinkSink: ResponseSink {
-  typealias File = FaultyFile
   private struct State: Sendable {
     var opened: UInt64 = 0
     var sent: UInt64 = 0
-    var waiting: [UInt64: OutgoingFrame<FaultyFile>?] = [:]
+    var waiting: [UInt64: OutgoingFrame?] = [:]
   }
   private let link: WorldLink
   private let state = Mutex(State())
@@ -125,10 +124,10 @@ private final class LinkSink: ResponseSink {
     }
   }
 
-  func deliver(_ frame: OutgoingFrame<FaultyFile>?, slot: UInt64) {
-    let ready = self.state.withLock { state -> [OutgoingFrame<FaultyFile>] in
+  func deliver(_ frame: OutgoingFrame?, slot: UInt64) {
+    let ready = self.state.withLock { state -> [OutgoingFrame] in
       state.waiting[slot] = .some(frame)
-      var ready: [OutgoingFrame<FaultyFile>] = []
+      var ready: [OutgoingFrame] = []
       while let next = state.waiting.removeValue(forKey: state.sent) {
         if let next { ready.append(next) }
         state.sent += 1
@@ -140,7 +139,7 @@ private final class LinkSink: ResponseSink {
 
   func close(reason: String) { self.link.close() }
 
-  private static func bytes(_ frame: OutgoingFrame<FaultyFile>) -> ByteBuffer {
+  private static func bytes(_ frame: OutgoingFrame) -> ByteBuffer {
     var bytes = ByteBuffer()
     for piece in frame.pieces {
       switch piece {

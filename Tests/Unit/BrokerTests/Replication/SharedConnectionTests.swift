@@ -48,13 +48,13 @@ struct SharedConnectionTests {
     let world = World(seed: 1)
     let near = WorldNode(world.addMachine(), host: "near", disk: FaultyDisk(seed: 1), in: world)
     let far = SlowNode(in: world)
-    let channel = QuorumChannel<WorldNode>(
+    let channel = QuorumChannel(
       node: NodeID(1), environment: near, address: { _ in NodeAddress(host: "far", port: 9092) }, serve: { _, _ in })
     _ = channel.leaderChanged(QuorumLeader(node: NodeID(2), epoch: LeaderEpoch(1)))
     let envelope = EnvelopeRequest(requestData: ByteBuffer(), requestPrincipal: ByteBuffer(), clientHostAddress: ByteBuffer())
     let outcomes = Mutex<[String]>([])
     for seconds in [30, 1] {
-      RepeatedCall<WorldNode, EnvelopeRequest>(
+      RepeatedCall<EnvelopeRequest>(
         envelope, timeout: .seconds(seconds), channel: channel, environment: near, isUndecided: { _ in false },
         answer: { result in
           let outcome = (try? result.get()) == nil ? "failed" : "answered"
@@ -75,7 +75,7 @@ struct SharedConnectionTests {
     let world = World(seed: 1)
     let near = WorldNode(world.addMachine(), host: "near", disk: FaultyDisk(seed: 1), in: world)
     _ = SlowNode(in: world)
-    let channel = QuorumChannel<WorldNode>(
+    let channel = QuorumChannel(
       node: NodeID(1), environment: near, address: { _ in NodeAddress(host: "far", port: 9092) }, serve: { _, _ in })
     _ = channel.leaderChanged(QuorumLeader(node: NodeID(2), epoch: LeaderEpoch(1)))
     let envelope = EnvelopeRequest(requestData: ByteBuffer(), requestPrincipal: ByteBuffer(), clientHostAddress: ByteBuffer())

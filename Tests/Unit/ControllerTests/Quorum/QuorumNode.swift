@@ -30,11 +30,11 @@ final class QuorumNode: QuorumListener {
   let environment: WorldNode
   /// In the world's time.
   let beganAt: Instant
-  let store: LogDirectory<FaultyDisk>
+  let store: LogDirectory
   let state = Mutex(State())
   private let observer: any QuorumObserver
-  private let startedDriver = Mutex<RaftDriver<WorldNode>?>(nil)
-  var driver: RaftDriver<WorldNode> { self.startedDriver.withLock { $0 }! }
+  private let startedDriver = Mutex<RaftDriver?>(nil)
+  var driver: RaftDriver { self.startedDriver.withLock { $0 }! }
 
   static func host(_ id: NodeID) -> String { "n\(id)" }
   static func address(_ id: NodeID) -> Address { Address(host: Self.host(id), port: Self.port) }
@@ -70,7 +70,7 @@ final class QuorumNode: QuorumListener {
     config.requestTimeout = .milliseconds(500)
     config.fetchWaitMax = .milliseconds(100)
     adjust(&config)
-    let (driver, _) = try RaftDriver<WorldNode>.open(
+    let (driver, _) = try RaftDriver.open(
       config, voters: voters, version: version, environment: environment, store: self.store,
       broker: try BrokerConfig(BrokerConfigLayers(staticConfig: StaticConfig())),
       seed: environment.entropy(), listener: self)
@@ -205,7 +205,7 @@ final class QuorumNode: QuorumListener {
 
   /// Whether the request is one of the quorum's.
   static func serve(
-    _ key: ApiKey, _ reader: inout WireReader, _ version: Int16, by driver: RaftDriver<WorldNode>,
+    _ key: ApiKey, _ reader: inout WireReader, _ version: Int16, by driver: RaftDriver,
     _ put: @escaping @Sendable (any WireMessage) -> Void
   ) throws -> Bool {
     switch key {

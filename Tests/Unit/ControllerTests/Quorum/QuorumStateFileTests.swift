@@ -12,7 +12,7 @@ import VirtualWorld
 /// Raft's hard state on disk, in Kafka's `quorum-state`.
 @Suite struct QuorumStateFileTests {
   private let disk = FaultyDisk(seed: 1)
-  private let file: QuorumStateFile<FaultyDisk>
+  private let file: QuorumStateFile
 
   init() throws {
     try self.disk.createDirectory("log")

@@ -5,14 +5,14 @@ import NIOCore
 import Wire
 
 /// The classic group protocol: JoinGroup, SyncGroup, Heartbeat, LeaveGroup.
-final class ClassicGroupApis<Env: Environment>: Sendable {
-  private let groups: GroupCoordinators<Env>
+final class ClassicGroupApis: Sendable {
+  private let groups: GroupCoordinators
 
-  init(groups: GroupCoordinators<Env>) {
+  init(groups: GroupCoordinators) {
     self.groups = groups
   }
 
-  func handleJoinGroup(_ context: RequestContext<Env>, _ request: JoinGroupRequest) {
+  func handleJoinGroup(_ context: RequestContext, _ request: JoinGroupRequest) {
     let version = context.version
     let session = Duration.milliseconds(Int64(request.sessionTimeoutMs))
     let join = JoinGroup(
@@ -36,7 +36,7 @@ final class ClassicGroupApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleSyncGroup(_ context: RequestContext<Env>, _ request: SyncGroupRequest) {
+  func handleSyncGroup(_ context: RequestContext, _ request: SyncGroupRequest) {
     let sync = SyncGroup(
       id: GroupMemberID(
         group: request.groupId, member: request.memberId, instance: request.groupInstanceId, generation: request.generationId),
@@ -51,7 +51,7 @@ final class ClassicGroupApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleHeartbeat(_ context: RequestContext<Env>, _ request: HeartbeatRequest) {
+  func handleHeartbeat(_ context: RequestContext, _ request: HeartbeatRequest) {
     let id = GroupMemberID(
       group: request.groupId, member: request.memberId, instance: request.groupInstanceId, generation: request.generationId)
     self.groups.askGroup(request.groupId, .heartbeat(id)) { answer in
@@ -60,7 +60,7 @@ final class ClassicGroupApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleLeaveGroup(_ context: RequestContext<Env>, _ request: LeaveGroupRequest) {
+  func handleLeaveGroup(_ context: RequestContext, _ request: LeaveGroupRequest) {
     let leaving =
       context.version < 3
       ? [LeavingMember(member: request.memberId)]

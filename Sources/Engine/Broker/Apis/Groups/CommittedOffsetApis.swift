@@ -7,18 +7,18 @@ import Peers
 import Wire
 
 /// OffsetCommit, OffsetFetch, OffsetDelete: how far groups have read.
-final class CommittedOffsetApis<Env: Environment>: Sendable {
-  private let cache: MetadataCache<Env>
-  private let groups: GroupCoordinators<Env>
-  private let rejector: RequestRejector<Env>
+final class CommittedOffsetApis: Sendable {
+  private let cache: MetadataCache
+  private let groups: GroupCoordinators
+  private let rejector: RequestRejector
 
-  init(cache: MetadataCache<Env>, groups: GroupCoordinators<Env>, rejector: RequestRejector<Env>) {
+  init(cache: MetadataCache, groups: GroupCoordinators, rejector: RequestRejector) {
     self.cache = cache
     self.groups = groups
     self.rejector = rejector
   }
 
-  func handleOffsetCommit(_ context: RequestContext<Env>, _ request: OffsetCommitRequest) {
+  func handleOffsetCommit(_ context: RequestContext, _ request: OffsetCommitRequest) {
     self.commit(request, context, byID: context.version >= 10, knowsMissingGroups: context.version >= 9) { $0(nil, .none) } answer: {
       context.respond($0)
     }
@@ -31,7 +31,7 @@ final class CommittedOffsetApis<Env: Environment>: Sendable {
   ///   - usesIDs: topics are named by their ids.
   ///   - admit: is called only if there is something to commit.
   func commit(
-    _ request: OffsetCommitRequest, _ context: RequestContext<Env>, byID usesIDs: Bool, knowsMissingGroups: Bool,
+    _ request: OffsetCommitRequest, _ context: RequestContext, byID usesIDs: Bool, knowsMissingGroups: Bool,
     admit: (@escaping Admitted) -> Void, answer: @escaping @Sendable (OffsetCommitResponse) -> Void
   ) {
     let image = self.cache.catalog.image
@@ -84,7 +84,7 @@ final class CommittedOffsetApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleOffsetFetch(_ context: RequestContext<Env>, _ request: OffsetFetchRequest) {
+  func handleOffsetFetch(_ context: RequestContext, _ request: OffsetFetchRequest) {
     var unique = request
     guard self.rejector.mayName(&unique.groups, context, by: { $0.groupId }) else { return }
     let request = unique
@@ -168,7 +168,7 @@ final class CommittedOffsetApis<Env: Environment>: Sendable {
       errorCode: group.errorCode)
   }
 
-  func handleOffsetDelete(_ context: RequestContext<Env>, _ request: OffsetDeleteRequest) {
+  func handleOffsetDelete(_ context: RequestContext, _ request: OffsetDeleteRequest) {
     var (topics, denied): ([TopicOffsets<PartitionID>], [OffsetDeleteResponse.OffsetDeleteResponseTopic]) = ([], [])
     for topic in request.topics where !topic.partitions.isEmpty {
       let indexes = topic.partitions.map { $0.partitionIndex }

@@ -9,20 +9,20 @@ import Peers
 import Wire
 
 /// Groups whose coordinator assigns (KIP-848): ConsumerGroupHeartbeat, ConsumerGroupDescribe.
-final class ConsumerGroupApis<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let groups: GroupCoordinators<Env>
-  private let rejector: RequestRejector<Env>
+final class ConsumerGroupApis: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let groups: GroupCoordinators
+  private let rejector: RequestRejector
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, groups: GroupCoordinators<Env>, rejector: RequestRejector<Env>) {
+  init(node: NodeContext, cache: MetadataCache, groups: GroupCoordinators, rejector: RequestRejector) {
     self.node = node
     self.cache = cache
     self.groups = groups
     self.rejector = rejector
   }
 
-  func handleConsumerGroupHeartbeat(_ context: RequestContext<Env>, _ request: ConsumerGroupHeartbeatRequest) {
+  func handleConsumerGroupHeartbeat(_ context: RequestContext, _ request: ConsumerGroupHeartbeatRequest) {
     guard (request.subscribedTopicNames ?? []).allSatisfy({ context.allows(.describe, .topic, $0) }) else {
       return context.reject(request, .denied(.describe, .topic))
     }
@@ -57,7 +57,7 @@ final class ConsumerGroupApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleConsumerGroupDescribe(_ context: RequestContext<Env>, _ request: ConsumerGroupDescribeRequest) {
+  func handleConsumerGroupDescribe(_ context: RequestContext, _ request: ConsumerGroupDescribeRequest) {
     var unique = request
     guard self.rejector.mayName(&unique.groupIds, context, by: { $0 }) else { return }
     let request = unique
@@ -98,7 +98,7 @@ final class ConsumerGroupApis<Env: Environment>: Sendable {
 
   /// One assigned topic that the client may not describe hides the whole group. Other hidden topics are left out of the subscriptions.
   private static func authorized(
-    _ group: DescribedConsumerGroup, _ context: RequestContext<Env>, _ image: MetadataImage
+    _ group: DescribedConsumerGroup, _ context: RequestContext, _ image: MetadataImage
   ) -> DescribedConsumerGroup {
     guard context.access != nil else { return group }
     let assigned = Set(group.members.flatMap { $0.assigned.union($0.target) }).byTopic.compactMap { id, _ in image.topic(id)?.name }

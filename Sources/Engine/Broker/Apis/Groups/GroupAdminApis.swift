@@ -7,17 +7,17 @@ import Peers
 import Wire
 
 /// ListGroups, DescribeGroups, DeleteGroups.
-final class GroupAdminApis<Env: Environment>: Sendable {
-  private let groups: GroupCoordinators<Env>
-  private let rejector: RequestRejector<Env>
+final class GroupAdminApis: Sendable {
+  private let groups: GroupCoordinators
+  private let rejector: RequestRejector
 
-  init(groups: GroupCoordinators<Env>, rejector: RequestRejector<Env>) {
+  init(groups: GroupCoordinators, rejector: RequestRejector) {
     self.groups = groups
     self.rejector = rejector
   }
 
   /// The groups of this broker's coordinators. While one is still reading its log, the list would lack some without a word.
-  func handleListGroups(_ context: RequestContext<Env>, _ request: ListGroupsRequest) {
+  func handleListGroups(_ context: RequestContext, _ request: ListGroupsRequest) {
     let states = Set(request.statesFilter.map { $0.lowercased().filter { !$0.isWhitespace } })
     let types = Set(request.typesFilter.map { $0.lowercased() })
     let seesAll = context.hasClusterPermission(.describe)
@@ -42,7 +42,7 @@ final class GroupAdminApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleDescribeGroups(_ context: RequestContext<Env>, _ request: DescribeGroupsRequest) {
+  func handleDescribeGroups(_ context: RequestContext, _ request: DescribeGroupsRequest) {
     var unique = request
     guard self.rejector.mayName(&unique.groups, context, by: { $0 }) else { return }
     let request = unique
@@ -73,7 +73,7 @@ final class GroupAdminApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleDeleteGroups(_ context: RequestContext<Env>, _ request: DeleteGroupsRequest) {
+  func handleDeleteGroups(_ context: RequestContext, _ request: DeleteGroupsRequest) {
     var unique = request
     guard self.rejector.mayName(&unique.groupsNames, context, by: { $0 }) else { return }
     let request = unique

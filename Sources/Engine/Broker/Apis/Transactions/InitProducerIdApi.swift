@@ -6,20 +6,20 @@ import Wire
 
 /// InitProducerId (KIP-98, KIP-360): ids for idempotent producers, from blocks that the controller gives out. Those with transactions have
 /// theirs from the coordinator of their transactional id.
-final class InitProducerIdApi<Env: Environment>: Sendable {
-  private let producerIDs: ProducerIDBlock<Env>
-  private let transactions: TransactionCoordinators<Env>
+final class InitProducerIdApi: Sendable {
+  private let producerIDs: ProducerIDBlock
+  private let transactions: TransactionCoordinators
 
-  init(producerIDs: ProducerIDBlock<Env>, transactions: TransactionCoordinators<Env>) {
+  init(producerIDs: ProducerIDBlock, transactions: TransactionCoordinators) {
     self.producerIDs = producerIDs
     self.transactions = transactions
   }
 
-  func handleInitProducerId(_ context: RequestContext<Env>, _ request: InitProducerIdRequest) {
+  func handleInitProducerId(_ context: RequestContext, _ request: InitProducerIdRequest) {
     if let access = context.access, let code = Self.denial(of: request, access) {
       return context.respond(InitProducerIdResponse(errorCode: code, producerEpoch: -1))
     }
-    if (request.producerId == -1) != (request.producerEpoch == -1) || !TransactionCoordinators<Env>.isUsable(request.transactionalId) {
+    if (request.producerId == -1) != (request.producerEpoch == -1) || !TransactionCoordinators.isUsable(request.transactionalId) {
       return context.respond(InitProducerIdResponse(errorCode: .invalidRequest, producerEpoch: -1))
     }
     self.producerIDs.take { result in
@@ -41,7 +41,7 @@ final class InitProducerIdApi<Env: Environment>: Sendable {
   }
 
   private func begin(
-    _ transactionalID: String, _ request: InitProducerIdRequest, _ freshID: ProducerID, _ context: RequestContext<Env>
+    _ transactionalID: String, _ request: InitProducerIdRequest, _ freshID: ProducerID, _ context: RequestContext
   ) {
     let expected = request.producerId < 0 ? nil : (ProducerID(request.producerId), ProducerEpoch(request.producerEpoch))
     let begin = BeginProducer(

@@ -10,20 +10,20 @@ import Wire
 
 /// DescribeTransactions, ListTransactions, DescribeProducers (KIP-664): what operators see of transactions, and by which they find those
 /// that hang: open in a partition, and unknown to their coordinator.
-final class TransactionAdminApis<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let rejector: RequestRejector<Env>
-  private let transactions: TransactionCoordinators<Env>
+final class TransactionAdminApis: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let rejector: RequestRejector
+  private let transactions: TransactionCoordinators
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, rejector: RequestRejector<Env>, transactions: TransactionCoordinators<Env>) {
+  init(node: NodeContext, cache: MetadataCache, rejector: RequestRejector, transactions: TransactionCoordinators) {
     self.node = node
     self.cache = cache
     self.rejector = rejector
     self.transactions = transactions
   }
 
-  func handleDescribeTransactions(_ context: RequestContext<Env>, _ request: DescribeTransactionsRequest) {
+  func handleDescribeTransactions(_ context: RequestContext, _ request: DescribeTransactionsRequest) {
     var unique = request
     guard self.rejector.mayName(&unique.transactionalIds, context, "transactions", by: { $0 }) else { return }
     let request = unique
@@ -36,7 +36,7 @@ final class TransactionAdminApis<Env: Environment>: Sendable {
         collector.note(.init(errorCode: .transactionalIdAuthorizationFailed, transactionalId: id), at: place)
         continue
       }
-      guard TransactionCoordinators<Env>.isUsable(id) else {
+      guard TransactionCoordinators.isUsable(id) else {
         collector.note(.init(errorCode: .invalidRequest, transactionalId: id), at: place)
         continue
       }
@@ -56,7 +56,7 @@ final class TransactionAdminApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleListTransactions(_ context: RequestContext<Env>, _ request: ListTransactionsRequest) {
+  func handleListTransactions(_ context: RequestContext, _ request: ListTransactionsRequest) {
     let names = Dictionary(uniqueKeysWithValues: TransactionState.allCases.map { ($0.name, $0) })
     var seen: Set<String> = []
     let unknown = request.stateFilters.filter { names[$0] == nil && seen.insert($0).inserted }
@@ -96,12 +96,12 @@ final class TransactionAdminApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleDescribeProducers(_ context: RequestContext<Env>, _ request: DescribeProducersRequest) {
+  func handleDescribeProducers(_ context: RequestContext, _ request: DescribeProducersRequest) {
     // A partition may have to read its producer snapshot.
     self.node.environment.warm([], near: context.client.connectionID) { self.describeProducers(context, request) }
   }
 
-  private func describeProducers(_ context: RequestContext<Env>, _ request: DescribeProducersRequest) {
+  private func describeProducers(_ context: RequestContext, _ request: DescribeProducersRequest) {
     let catalog = self.cache.catalog
     // One that is named again and again would be answered at length each time.
     var named: Set<TopicPartition> = []

@@ -8,15 +8,15 @@ import Wire
 
 /// AddPartitionsToTxn, AddOffsetsToTxn, EndTxn: what the coordinator of a transaction is asked by its producer, and by the leaders of the
 /// partitions that this writes to (KIP-98, KIP-890).
-final class TransactionApis<Env: Environment>: Sendable {
-  private let cache: MetadataCache<Env>
-  private let producerIDs: ProducerIDBlock<Env>
-  private let topicCreator: TopicCreator<Env>
-  private let transactions: TransactionCoordinators<Env>
+final class TransactionApis: Sendable {
+  private let cache: MetadataCache
+  private let producerIDs: ProducerIDBlock
+  private let topicCreator: TopicCreator
+  private let transactions: TransactionCoordinators
 
   init(
-    cache: MetadataCache<Env>, producerIDs: ProducerIDBlock<Env>, topicCreator: TopicCreator<Env>,
-    transactions: TransactionCoordinators<Env>
+    cache: MetadataCache, producerIDs: ProducerIDBlock, topicCreator: TopicCreator,
+    transactions: TransactionCoordinators
   ) {
     self.cache = cache
     self.producerIDs = producerIDs
@@ -24,7 +24,7 @@ final class TransactionApis<Env: Environment>: Sendable {
     self.transactions = transactions
   }
 
-  func handleAddPartitionsToTxn(_ context: RequestContext<Env>, _ request: AddPartitionsToTxnRequest) {
+  func handleAddPartitionsToTxn(_ context: RequestContext, _ request: AddPartitionsToTxnRequest) {
     if context.version >= 4 { return self.answerLeader(context, request) }
     let claim = ProducerClaim(
       transactionalID: request.v3AndBelowTransactionalId, producerID: ProducerID(request.v3AndBelowProducerId),
@@ -46,7 +46,7 @@ final class TransactionApis<Env: Environment>: Sendable {
         denied.contains($0.topic) ? .topicAuthorizationFailed : unknown.contains($0) ? .unknownTopicOrPartition : .operationNotAttempted
       }
     }
-    guard TransactionCoordinators<Env>.isUsable(claim.transactionalID) else { return respond { _ in .invalidRequest } }
+    guard TransactionCoordinators.isUsable(claim.transactionalID) else { return respond { _ in .invalidRequest } }
     self.transactions.askTransactions(claim.transactionalID, .addPartitions(claim, partitions, version: 0)) { answer in
       let (error, _) = answer.partitionsResult
       let code = error.forProducer(knowsFencing: context.version >= 2)
@@ -63,7 +63,7 @@ final class TransactionApis<Env: Environment>: Sendable {
 
   /// Other brokers ask for the producers that write to them. Their questions come over one connection, so that none may wait here: who has
   /// to asks again.
-  private func answerLeader(_ context: RequestContext<Env>, _ request: AddPartitionsToTxnRequest) {
+  private func answerLeader(_ context: RequestContext, _ request: AddPartitionsToTxnRequest) {
     if context.access?.allowsCluster(.clusterAction) == false { return context.reject(request, .denied(.clusterAction, .cluster)) }
     let collector = ResponseCollector<AddPartitionsToTxnResponse.AddPartitionsToTxnResult>(count: request.transactions.count) { results in
       context.respond(AddPartitionsToTxnResponse(resultsByTransaction: results))
@@ -81,7 +81,7 @@ final class TransactionApis<Env: Environment>: Sendable {
         refuse(.unknownTopicOrPartition)
         continue
       }
-      guard TransactionCoordinators<Env>.isUsable(claim.transactionalID) else {
+      guard TransactionCoordinators.isUsable(claim.transactionalID) else {
         refuse(.invalidRequest)
         continue
       }
@@ -115,8 +115,8 @@ final class TransactionApis<Env: Environment>: Sendable {
   }
 
   /// The offsets of a group take part like any partition: the one that has the group's.
-  func handleAddOffsetsToTxn(_ context: RequestContext<Env>, _ request: AddOffsetsToTxnRequest) {
-    guard TransactionCoordinators<Env>.isUsable(request.transactionalId) else {
+  func handleAddOffsetsToTxn(_ context: RequestContext, _ request: AddOffsetsToTxnRequest) {
+    guard TransactionCoordinators.isUsable(request.transactionalId) else {
       return context.respond(AddOffsetsToTxnResponse(errorCode: .invalidRequest))
     }
     let claim = ProducerClaim(
@@ -134,8 +134,8 @@ final class TransactionApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleEndTxn(_ context: RequestContext<Env>, _ request: EndTxnRequest) {
-    guard TransactionCoordinators<Env>.isUsable(request.transactionalId) else {
+  func handleEndTxn(_ context: RequestContext, _ request: EndTxnRequest) {
+    guard TransactionCoordinators.isUsable(request.transactionalId) else {
       return context.respond(EndTxnResponse(errorCode: .invalidRequest))
     }
     let end = EndTransaction(
@@ -150,7 +150,7 @@ final class TransactionApis<Env: Environment>: Sendable {
     }
   }
 
-  private func end(_ request: EndTransaction, _ context: RequestContext<Env>) {
+  private func end(_ request: EndTransaction, _ context: RequestContext) {
     self.transactions.askTransactions(request.claim.transactionalID, .end(request)) { answer in
       let producer = answer.producerResult
       context.respond(

@@ -6,16 +6,16 @@ import Transactions
 import Wire
 
 /// TxnOffsetCommit (KIP-98, KIP-447, KIP-1319): how far a group has read counts when the transaction is committed that came of it.
-final class TxnOffsetCommitApi<Env: Environment>: Sendable {
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let groups: GroupCoordinators<Env>
-  private let verifier: TransactionVerifier<Env>
-  private let committedOffsets: CommittedOffsetApis<Env>
+final class TxnOffsetCommitApi: Sendable {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let groups: GroupCoordinators
+  private let verifier: TransactionVerifier
+  private let committedOffsets: CommittedOffsetApis
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, groups: GroupCoordinators<Env>, verifier: TransactionVerifier<Env>,
-    committedOffsets: CommittedOffsetApis<Env>
+    node: NodeContext, cache: MetadataCache, groups: GroupCoordinators, verifier: TransactionVerifier,
+    committedOffsets: CommittedOffsetApis
   ) {
     self.node = node
     self.cache = cache
@@ -24,8 +24,8 @@ final class TxnOffsetCommitApi<Env: Environment>: Sendable {
     self.committedOffsets = committedOffsets
   }
 
-  func handleTxnOffsetCommit(_ context: RequestContext<Env>, _ request: TxnOffsetCommitRequest) {
-    guard !request.transactionalId.isEmpty, TransactionCoordinators<Env>.isUsable(request.transactionalId) else {
+  func handleTxnOffsetCommit(_ context: RequestContext, _ request: TxnOffsetCommitRequest) {
+    guard !request.transactionalId.isEmpty, TransactionCoordinators.isUsable(request.transactionalId) else {
       return context.respond(request.refusal(.invalidRequest, message: nil, version: context.version))
     }
     let offsets = OffsetCommitRequest(
@@ -59,7 +59,7 @@ final class TxnOffsetCommitApi<Env: Environment>: Sendable {
   }
 
   /// The group's partition takes part in the transaction, and is verified as any is.
-  private func admit(_ request: TxnOffsetCommitRequest, _ version: Int16, _ admitted: @escaping CommittedOffsetApis<Env>.Admitted) {
+  private func admit(_ request: TxnOffsetCommitRequest, _ version: Int16, _ admitted: @escaping CommittedOffsetApis.Admitted) {
     if request.groupId.isEmpty { return admitted(nil, .invalidGroupId) }
     let claim = ProducerClaim(
       transactionalID: request.transactionalId, producerID: ProducerID(request.producerId), epoch: ProducerEpoch(request.producerEpoch))

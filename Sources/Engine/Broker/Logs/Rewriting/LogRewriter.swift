@@ -11,9 +11,9 @@ import Synchronization
 ///
 /// Each worker has one log at a time. What reads and writes runs on a lane of its own in steps of a few megabytes, at the configured rate;
 /// what changes the log itself runs on the background lane, between retention and checkpoints.
-final class LogRewriter<Env: Environment>: Sendable {
+final class LogRewriter: Sendable {
   private struct State: Sendable {
-    var partitions: @Sendable () -> [Partition<Env>] = { [] }
+    var partitions: @Sendable () -> [Partition] = { [] }
     var isStopped = false
     var settings: RewritingSettings
     var schedule = RewriteSchedule()
@@ -26,8 +26,8 @@ final class LogRewriter<Env: Environment>: Sendable {
   }
   private struct Job: Sendable {
     var worker: Int
-    var partition: Partition<Env>
-    var rewrite: LogRewrite<Env.Disk>
+    var partition: Partition
+    var rewrite: LogRewrite
     var compacts: Bool
     var began: Instant
     var toldAt: Instant
@@ -46,12 +46,12 @@ final class LogRewriter<Env: Environment>: Sendable {
   /// How long a replica may be away, besides `delete.retention.ms`, and not bring deleted keys back.
   private static var deletionGrace: Duration { .seconds(7 * 24 * 3_600) }
 
-  private let environment: Env
-  private let background: BackgroundWork<Env>
+  private let environment: any Environment
+  private let background: BackgroundWork
   private let events: any BrokerEvents
   private let state: Mutex<State>
 
-  init(environment: Env, settings: RewritingSettings, background: BackgroundWork<Env>, events: any BrokerEvents) {
+  init(environment: any Environment, settings: RewritingSettings, background: BackgroundWork, events: any BrokerEvents) {
     self.environment = environment
     self.state = Mutex(State(settings: settings))
     self.background = background
@@ -59,7 +59,7 @@ final class LogRewriter<Env: Environment>: Sendable {
   }
 
   /// - Parameter partitions: asks for those that this broker has.
-  func start(_ partitions: @escaping @Sendable () -> [Partition<Env>]) {
+  func start(_ partitions: @escaping @Sendable () -> [Partition]) {
     self.state.withLock { $0.partitions = partitions }
     self.startWorkers()
     self.wake(within: RewriteSchedule.sealingDelayMin)
@@ -130,7 +130,7 @@ final class LogRewriter<Env: Environment>: Sendable {
   }
 
   /// Only segments below the recovery point are rewritten, and the periodic checkpoint may be a long way off.
-  private func checkpoint(_ partitions: [Partition<Env>], compacting: Bool, now: Timestamp) {
+  private func checkpoint(_ partitions: [Partition], compacting: Bool, now: Timestamp) {
     for partition in partitions where !self.isStopped {
       do throws(StorageError) { try Self.checkpointIfNeeded(partition, compacting: compacting, now: now) } catch {
         self.fail(partition, error)
@@ -138,11 +138,11 @@ final class LogRewriter<Env: Environment>: Sendable {
     }
   }
 
-  private func compaction(of partitions: [Partition<Env>], _ worker: Int) -> Job? {
+  private func compaction(of partitions: [Partition], _ worker: Int) -> Job? {
     let settings = self.settings
     guard settings.compacts else { return nil }
     let now = self.environment.wallClock()
-    var best: (partition: Partition<Env>, candidate: CompactionCandidate)?
+    var best: (partition: Partition, candidate: CompactionCandidate)?
     for partition in partitions {
       do throws(StorageError) {
         guard let candidate = try Self.compactionCandidate(of: partition, now: now) else { continue }
@@ -157,7 +157,7 @@ final class LogRewriter<Env: Environment>: Sendable {
     }
   }
 
-  private func sealing(of partitions: [Partition<Env>], _ worker: Int) -> Job? {
+  private func sealing(of partitions: [Partition], _ worker: Int) -> Job? {
     let now = self.environment.wallClock()
     for partition in partitions {
       let job = self.job(worker, partition, compacts: false) { () throws(StorageError) in try Self.beginSealing(partition, now: now) }
@@ -168,7 +168,7 @@ final class LogRewriter<Env: Environment>: Sendable {
 
   /// Nil if another worker has the partition, or there is nothing to do after all.
   private func job(
-    _ worker: Int, _ partition: Partition<Env>, compacts: Bool, _ begin: () throws(StorageError) -> LogRewrite<Env.Disk>?
+    _ worker: Int, _ partition: Partition, compacts: Bool, _ begin: () throws(StorageError) -> LogRewrite?
   ) -> Job? {
     guard self.state.withLock({ $0.busy.insert(partition.key).inserted }) else { return nil }
     do throws(StorageError) {
@@ -213,7 +213,7 @@ final class LogRewriter<Env: Environment>: Sendable {
 
   /// Puts a segment that was written anew in its place, and sees to the removal of what that leaves over. False: the log was cut meanwhile,
   /// and nothing came of it.
-  func put(_ replacement: SegmentReplacement<Env.Disk>, in partition: Partition<Env>) throws(StorageError) -> Bool {
+  func put(_ replacement: SegmentReplacement, in partition: Partition) throws(StorageError) -> Bool {
     guard let removal = try SegmentSwap(replacement, in: partition).run() else { return false }
     self.background.after(removal.delay) {
       do throws(DiskError) { try removal.remove() } catch {
@@ -223,7 +223,7 @@ final class LogRewriter<Env: Environment>: Sendable {
     return true
   }
 
-  private func replace(_ replacement: SegmentReplacement<Env.Disk>, _ job: Job) {
+  private func replace(_ replacement: SegmentReplacement, _ job: Job) {
     do throws(StorageError) {
       if try self.put(replacement, in: job.partition) { self.work(job) } else { self.end(job, looksAgain: false) }
     } catch {
@@ -238,7 +238,7 @@ final class LogRewriter<Env: Environment>: Sendable {
     if looksAgain { self.background.soon { self.look(job.worker) } } else { self.rest(job.worker) }
   }
 
-  private func fail(_ partition: Partition<Env>, _ error: StorageError) {
+  private func fail(_ partition: Partition, _ error: StorageError) {
     // A log that is out of service has said why.
     if partition.hasFailed { return }
     self.state.withLock { _ = $0.failed.insert(partition.key) }
@@ -254,7 +254,7 @@ final class LogRewriter<Env: Environment>: Sendable {
   // MARK: What is due in one log
 
   /// Advances the recovery point if a rewrite waits only for that. Blocks.
-  private static func checkpointIfNeeded(_ partition: Partition<Env>, compacting: Bool, now: Timestamp) throws(StorageError) {
+  private static func checkpointIfNeeded(_ partition: Partition, compacting: Bool, now: Timestamp) throws(StorageError) {
     let isNeeded = try partition.withAttachedLog { state throws(StorageError) in
       guard state.isInService else { return false }
       return try state.log.rewriteNeedsCheckpoint(compacting: compacting, highWatermark: state.highWatermark, now: now)
@@ -266,12 +266,12 @@ final class LogRewriter<Env: Environment>: Sendable {
     try PartitionFlusher(partition).checkpoint()
   }
 
-  private static func timeUntilSealing(_ partition: Partition<Env>, now: Timestamp) -> Duration? {
+  private static func timeUntilSealing(_ partition: Partition, now: Timestamp) -> Duration? {
     partition.withAttachedLog { $0.isInService ? $0.log.timeUntilSealing(now: now) : nil }
   }
 
   /// What there is to compact; nil if nothing is due.
-  private static func compactionCandidate(of partition: Partition<Env>, now: Timestamp) throws(StorageError) -> CompactionCandidate? {
+  private static func compactionCandidate(of partition: Partition, now: Timestamp) throws(StorageError) -> CompactionCandidate? {
     try partition.withAttachedLog { state throws(StorageError) in
       guard let config = state.log.config.compaction, state.isInService else { return nil }
       let candidate = try state.log.compactionCandidate(highWatermark: state.highWatermark, now: now)
@@ -280,8 +280,8 @@ final class LogRewriter<Env: Environment>: Sendable {
   }
 
   private static func beginCompaction(
-    _ candidate: CompactionCandidate, of partition: Partition<Env>, memory: Int, loadFactor: Double, now: Timestamp
-  ) throws(StorageError) -> LogRewrite<Env.Disk>? {
+    _ candidate: CompactionCandidate, of partition: Partition, memory: Int, loadFactor: Double, now: Timestamp
+  ) throws(StorageError) -> LogRewrite? {
     try partition.withAttachedLog { state throws(StorageError) in
       try state.log.beginCompaction(
         candidate, memory: memory, loadFactor: loadFactor, deletionGrace: state.replica.areAllInSync ? .zero : Self.deletionGrace, now: now)
@@ -289,7 +289,7 @@ final class LogRewriter<Env: Environment>: Sendable {
   }
 
   /// Begins to seal the next segment that is to be; nil if there is none.
-  private static func beginSealing(_ partition: Partition<Env>, now: Timestamp) throws(StorageError) -> LogRewrite<Env.Disk>? {
+  private static func beginSealing(_ partition: Partition, now: Timestamp) throws(StorageError) -> LogRewrite? {
     try partition.withAttachedLog { state throws(StorageError) in
       guard state.isInService, let base = state.log.sealingCandidate(highWatermark: state.highWatermark, now: now) else { return nil }
       return try state.log.beginSealing(base, now: now)

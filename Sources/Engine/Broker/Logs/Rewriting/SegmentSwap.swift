@@ -4,17 +4,17 @@ import Storage
 
 /// Puts one compacted, sealed or repaired segment in the place of those that it was made from. It runs on the background lane, so only a
 /// truncation can come between its steps.
-struct SegmentSwap<Env: Environment>: Sendable {
-  private let replacement: SegmentReplacement<Env.Disk>
-  private let partition: Partition<Env>
+struct SegmentSwap: Sendable {
+  private let replacement: SegmentReplacement
+  private let partition: Partition
 
-  init(_ replacement: SegmentReplacement<Env.Disk>, in partition: Partition<Env>) {
+  init(_ replacement: SegmentReplacement, in partition: Partition) {
     (self.replacement, self.partition) = (replacement, partition)
   }
 
   /// Blocks, and holds the partition lock only for the swap itself. Returns the removal of the old segments; nil if the log was truncated
   /// meanwhile and the new segment was dropped.
-  func run() throws(StorageError) -> SegmentRemoval<Env.Disk>? {
+  func run() throws(StorageError) -> SegmentRemoval? {
     // One before it may not be settled yet: its marker must not be touched.
     guard self.partition.withAttachedLog({ $0.log.beginReplacement(self.replacement) }) else {
       do throws(DiskError) { try self.replacement.discard() } catch { throw .disk(error) }
@@ -25,9 +25,9 @@ struct SegmentSwap<Env: Environment>: Sendable {
       if self.partition.withAttachedLog({ $0.log.hasFailedSync }) { self.partition.fail(error) } else { self.conclude(isInPlace: false) }
       throw error
     }
-    var removal: SegmentRemoval<Env.Disk>?
+    var removal: SegmentRemoval?
     if isCommitted {
-      let outcome: Result<SegmentRemoval<Env.Disk>?, StorageError> = self.partition.stepWithAttachedLog { state, effects in
+      let outcome: Result<SegmentRemoval?, StorageError> = self.partition.stepWithAttachedLog { state, effects in
         do throws(StorageError) { return .success(try state.log.completeReplacement(self.replacement)) } catch {
           effects.failure = error
           return .failure(error)

@@ -8,7 +8,7 @@ import Wire
 
 /// One damaged segment on its way to be whole again: what is missing of it is fetched from the partition's other in-sync replicas, as a
 /// consumer would.
-struct DamageRepair<Env: Environment>: Sendable {
+struct DamageRepair: Sendable {
   enum Outcome: Sendable {
     /// The replica that had what was missing; nil if nothing was.
     case repaired(from: NodeID?)
@@ -20,9 +20,9 @@ struct DamageRepair<Env: Environment>: Sendable {
   private static var fetchByteCount: Int32 { 4 << 20 }
   private static var timeout: Duration { .seconds(10) }
 
-  let partition: Partition<Env>
-  let repair: SegmentRepair<Env.Disk>
-  let scrubber: LogScrubber<Env>
+  let partition: Partition
+  let repair: SegmentRepair
+  let scrubber: LogScrubber
   /// Replicas that were not asked in vain, the next first.
   var sources: [NodeID]
   /// What the last one said.

@@ -12,10 +12,10 @@ import Synchronization
 /// What a reader has found damaged comes first.
 ///
 /// One segment at a time, on a lane of its own.
-final class LogScrubber<Env: Environment>: Sendable {
+final class LogScrubber: Sendable {
   /// Where to go on.
   private struct Place: Sendable {
-    var partition: Partition<Env>
+    var partition: Partition
     var offset: Offset
     /// Of one segment only, and as fast as can be.
     var isSuspect = false
@@ -28,7 +28,7 @@ final class LogScrubber<Env: Environment>: Sendable {
   }
   /// A segment that is to be repaired.
   private struct Damaged: Sendable {
-    var partition: Partition<Env>
+    var partition: Partition
     var report: ScrubReport
     /// How often that was tried in vain.
     var failureCount = 0
@@ -54,7 +54,7 @@ final class LogScrubber<Env: Environment>: Sendable {
     var damageCount = 0
   }
   private struct State: Sendable {
-    var partitions: @Sendable () -> [Partition<Env>] = { [] }
+    var partitions: @Sendable () -> [Partition] = { [] }
     var image: @Sendable () -> MetadataImage? = { nil }
     var isStopped = false
     /// A segment is being read or repaired.
@@ -79,17 +79,17 @@ final class LogScrubber<Env: Environment>: Sendable {
   /// Until readers are believed again whose suspicion came to nothing.
   private static var doubtInterval: Duration { .seconds(60) }
 
-  private let environment: Env
+  private let environment: any Environment
   private let node: NodeID
   private let settings: ScrubSettings
-  private let background: BackgroundWork<Env>
-  let rewriter: LogRewriter<Env>
-  private let peers: BrokerPeers<Env>
+  private let background: BackgroundWork
+  let rewriter: LogRewriter
+  private let peers: BrokerPeers
   private let events: any BrokerEvents
   private let state = Mutex(State())
 
   init(
-    environment: Env, config: BrokerConfig, background: BackgroundWork<Env>, rewriter: LogRewriter<Env>, events: any BrokerEvents
+    environment: any Environment, config: BrokerConfig, background: BackgroundWork, rewriter: LogRewriter, events: any BrokerEvents
   ) {
     self.environment = environment
     (self.node, self.settings) = (config.nodeID, config.scrubbing)
@@ -100,7 +100,7 @@ final class LogScrubber<Env: Environment>: Sendable {
   /// - Parameters:
   ///   - partitions: asks for those that this broker has.
   ///   - image: asks for the metadata as it is.
-  func start(_ partitions: @escaping @Sendable () -> [Partition<Env>], image: @escaping @Sendable () -> MetadataImage?) {
+  func start(_ partitions: @escaping @Sendable () -> [Partition], image: @escaping @Sendable () -> MetadataImage?) {
     self.state.withLock { state in (state.partitions, state.image) = (partitions, image) }
     self.background.after(min(self.settings.interval, Self.firstDelay)) { self.beginRound() }
   }
@@ -118,7 +118,7 @@ final class LogScrubber<Env: Environment>: Sendable {
   // MARK: - What readers find
 
   /// Somebody could not read something because it is damaged.
-  func suspect(_ partition: Partition<Env>, _ error: StorageError) {
+  func suspect(_ partition: Partition, _ error: StorageError) {
     guard let key = Self.segment(of: partition, error) else { return }
     let isNews = self.state.withLock { state in
       if state.known[key] != nil { return false }
@@ -132,11 +132,11 @@ final class LogScrubber<Env: Environment>: Sendable {
   }
 
   /// Whether what is damaged there may be read in a moment.
-  func mayMend(_ partition: Partition<Env>, _ error: StorageError) -> Bool {
+  func mayMend(_ partition: Partition, _ error: StorageError) -> Bool {
     Self.segment(of: partition, error).map { key in self.state.withLock { $0.known[key] != .lost } } ?? false
   }
 
-  private static func segment(of partition: Partition<Env>, _ error: StorageError) -> SegmentKey? {
+  private static func segment(of partition: Partition, _ error: StorageError) -> SegmentKey? {
     guard let name = error.damagedFile?.split(separator: "/").last else { return nil }
     return LogFileName.parse(String(name)).map { SegmentKey(partition: partition.key, baseOffset: $0.offset) }
   }
@@ -251,7 +251,7 @@ final class LogScrubber<Env: Environment>: Sendable {
     self.background.after(max(self.settings.interval - took, .zero)) { self.beginRound() }
   }
 
-  private func step(_ scrub: SegmentScrub<Env.Disk>, _ place: Place) {
+  private func step(_ scrub: SegmentScrub, _ place: Place) {
     if self.state.withLock({ $0.isStopped }) { return }
     let before = self.environment.now()
     do throws(StorageError) {
@@ -299,7 +299,7 @@ final class LogScrubber<Env: Environment>: Sendable {
   }
 
   /// Of a suspicion that came to nothing.
-  private func forget(_ segment: SegmentKey, _ partition: Partition<Env>) {
+  private func forget(_ segment: SegmentKey, _ partition: Partition) {
     self.background.after(Self.doubtInterval) {
       self.state.withLock { state in if state.known[segment] == .suspected { state.known[segment] = nil } }
       self.rewriter.forgive(partition.key)
@@ -327,7 +327,7 @@ final class LogScrubber<Env: Environment>: Sendable {
   }
 
   /// A disk was full, and no longer is: what could not be repaired for want of room need not wait for its next turn.
-  func thereIsRoom(in directory: ServedDirectory<Env>) { self.resume { $0.partition.surroundings.directory === directory } }
+  func thereIsRoom(in directory: ServedDirectory) { self.resume { $0.partition.surroundings.directory === directory } }
 
   /// It is the turn of those that were put off.
   private func resume(_ isMeant: (Damaged) -> Bool) {
@@ -351,7 +351,7 @@ final class LogScrubber<Env: Environment>: Sendable {
   }
 
   private func repair(
-    _ report: ScrubReport, of partition: Partition<Env>, _ done: @escaping @Sendable (DamageRepair<Env>.Outcome) -> Void
+    _ report: ScrubReport, of partition: Partition, _ done: @escaping @Sendable (DamageRepair.Outcome) -> Void
   ) {
     let sources = self.state.withLock { $0.image }()?.partition(partition.key).map { self.sources($0) } ?? []
     if sources.isEmpty, report.damages.contains(where: { !$0.offsets.isEmpty }) {
@@ -383,7 +383,7 @@ final class LogScrubber<Env: Environment>: Sendable {
     return (leader + inSync.filter { $0 != partition.leader } + others).filter { $0 != self.node }
   }
 
-  private func settle(_ outcome: DamageRepair<Env>.Outcome, _ damaged: Damaged) {
+  private func settle(_ outcome: DamageRepair.Outcome, _ damaged: Damaged) {
     let (partition, damages) = (damaged.partition, damaged.report.damages)
     switch outcome {
     case .repaired(let source):
@@ -403,13 +403,13 @@ final class LogScrubber<Env: Environment>: Sendable {
   }
 
   /// Nil where it is not known how the broker is reached.
-  func peer(to broker: NodeID) -> Peer<Env>? {
+  func peer(to broker: NodeID) -> Peer? {
     self.state.withLock { $0.image }().flatMap { self.peers.peer(to: broker, $0) }
   }
 
   /// Puts a repaired segment in its place.
   func put(
-    _ replacement: SegmentReplacement<Env.Disk>, in partition: Partition<Env>,
+    _ replacement: SegmentReplacement, in partition: Partition,
     _ done: @escaping @Sendable (Result<Bool, StorageError>) -> Void
   ) {
     self.background.soon {

@@ -21,20 +21,20 @@ enum LogCut: Hashable, Sendable {
 
 /// Makes a follower's log match the leader's: appends the records of fetch responses, and truncates where the logs diverge. The follower
 /// machine decides when. Whatever needs a sync runs on a lane.
-struct FollowerLogWriter<Env: Environment>: Sendable {
-  typealias Effects = Partition<Env>.Effects
-  typealias Follower = Partition<Env>.Follower
+struct FollowerLogWriter: Sendable {
+  typealias Effects = Partition.Effects
+  typealias Follower = Partition.Follower
 
   /// Stored in `Partition.State`, under the partition lock.
   struct State: Sendable {
     fileprivate var deferredAppend: DeferredAppendSlot = DeferredAppendSlot()
   }
 
-  private let partition: Partition<Env>
+  private let partition: Partition
 
-  init(_ partition: Partition<Env>) { self.partition = partition }
+  init(_ partition: Partition) { self.partition = partition }
 
-  private var environment: Env { self.partition.environment }
+  private var environment: any Environment { self.partition.environment }
 
   /// The lane for the blocking work that this replica needs to go on fetching.
   private var followerLane: WorkLane {
@@ -92,7 +92,7 @@ struct FollowerLogWriter<Env: Environment>: Sendable {
   }
 
   /// Carries out the follower's `append` effect, under the lock. Returns the outcome as its next input; nil if the append was deferred.
-  func append(_ records: ByteBuffer, of answer: FetchAnswer, _ state: inout Partition<Env>.State, _ effects: inout Effects) -> Follower
+  func append(_ records: ByteBuffer, of answer: FetchAnswer, _ state: inout Partition.State, _ effects: inout Effects) -> Follower
     .Input?
   {
     // Nobody waits for it, and what room there is others need.
@@ -108,14 +108,14 @@ struct FollowerLogWriter<Env: Environment>: Sendable {
       if appended == nil { return .appendFailed(.corruptMessage) }
       state.appendFailures.succeed()
       PartitionFlusher(self.partition).noteAppend(didRoll: appended?.didRoll == true, &state)
-      return .appended(endOffset: state.log.logEndOffset, lastEpoch: Partition<Env>.lastEpoch(state.log))
+      return .appended(endOffset: state.log.logEndOffset, lastEpoch: Partition.lastEpoch(state.log))
     } catch {
       return self.appendFailed(error, &state, &effects)
     }
   }
 
   /// Reports a failed append. Returns the input for the follower.
-  private func appendFailed(_ error: StorageError, _ state: inout Partition<Env>.State, _ effects: inout Effects) -> Follower.Input {
+  private func appendFailed(_ error: StorageError, _ state: inout Partition.State, _ effects: inout Effects) -> Follower.Input {
     if state.log.state != .online || error.isDeviceFailureOnOpen {
       effects.failure = error
       return .appendFailed(error.errorCode)
@@ -123,7 +123,7 @@ struct FollowerLogWriter<Env: Environment>: Sendable {
     if state.appendFailures.fail() { self.partition.events.record(.appendRefused(self.partition.topicPartition, cause: error)) }
     // Between two segments a part may be there already.
     if let follower = state.replica.follower, state.log.logEndOffset > follower.log.logEndOffset {
-      return .appended(endOffset: state.log.logEndOffset, lastEpoch: Partition<Env>.lastEpoch(state.log))
+      return .appended(endOffset: state.log.logEndOffset, lastEpoch: Partition.lastEpoch(state.log))
     }
     return .appendFailed(error.errorCode)
   }
@@ -135,7 +135,7 @@ struct FollowerLogWriter<Env: Environment>: Sendable {
 
   /// Hands `records` to a lane if appending them would block. Returns whether it did.
   private func deferIfBlocking(
-    _ records: ByteBuffer, of response: FetchAnswer, _ state: inout Partition<Env>.State, _ effects: inout Effects
+    _ records: ByteBuffer, of response: FetchAnswer, _ state: inout Partition.State, _ effects: inout Effects
   ) throws(StorageError) -> Bool {
     var restartOffset: Offset?
     let start = state.log.logStartOffset
@@ -175,13 +175,13 @@ struct FollowerLogWriter<Env: Environment>: Sendable {
     }
   }
 
-  private static func isCurrent(_ append: DeferredAppend, _ state: Partition<Env>.State) -> Bool {
+  private static func isCurrent(_ append: DeferredAppend, _ state: Partition.State) -> Bool {
     guard let follower = state.replica.follower, follower.phase == .fetching else { return false }
     let position = append.response.position
     return follower.epoch == position.currentLeaderEpoch && follower.log.logEndOffset == position.fetchOffset
   }
 
-  private func replay(_ append: DeferredAppend, after failure: StorageError?, _ state: inout Partition<Env>.State, _ effects: inout Effects)
+  private func replay(_ append: DeferredAppend, after failure: StorageError?, _ state: inout Partition.State, _ effects: inout Effects)
   {
     guard Self.isCurrent(append, state) else { return }
     let input = failure.map { self.appendFailed($0, &state, &effects) } ?? .answered(append.response)
@@ -194,8 +194,8 @@ struct FollowerLogWriter<Env: Environment>: Sendable {
   func startCut() { self.environment.submit(to: self.followerLane) { self.cut() } }
 
   /// What the follower is told of a log that has restarted after its remote records.
-  static func skipped(_ log: PartitionLog<Env.Disk>) -> Follower.Input {
-    .skippedRemoteLog(log.logStartOffset..<log.logEndOffset, lastEpoch: Partition<Env>.lastEpoch(log))
+  static func skipped(_ log: PartitionLog) -> Follower.Input {
+    .skippedRemoteLog(log.logStartOffset..<log.logEndOffset, lastEpoch: Partition.lastEpoch(log))
   }
 
   /// Cuts what the leader does not have. Blocks, without the partition's lock: on `followerLane`.
@@ -225,7 +225,7 @@ struct FollowerLogWriter<Env: Environment>: Sendable {
       } else if case .restart(let offset) = cut {
         self.partition.handle(Follower.Input.restarted(at: offset), &state, &effects)
       } else {
-        let (end, epoch) = (state.log.logEndOffset, Partition<Env>.lastEpoch(state.log))
+        let (end, epoch) = (state.log.logEndOffset, Partition.lastEpoch(state.log))
         self.partition.handle(Follower.Input.truncated(endOffset: end, lastEpoch: epoch), &state, &effects)
       }
     }

@@ -12,20 +12,20 @@ import Synchronization
 
 /// Appends to a partition that this broker leads: the batches of producers and coordinators, and transaction markers. The leader machine
 /// learns the new log end offset in the same step.
-struct LeaderLogWriter<Env: Environment>: Sendable {
-  typealias Effects = Partition<Env>.Effects
-  typealias WrittenEnd = Partition<Env>.WrittenEnd
+struct LeaderLogWriter: Sendable {
+  typealias Effects = Partition.Effects
+  typealias WrittenEnd = Partition.WrittenEnd
 
   /// Stored in `Partition.State`, under the partition lock.
   struct State: Sendable {
     fileprivate var sequenceGaps: SequenceGaps = SequenceGaps()
   }
 
-  private let partition: Partition<Env>
+  private let partition: Partition
 
-  init(_ partition: Partition<Env>) { self.partition = partition }
+  init(_ partition: Partition) { self.partition = partition }
 
-  private var environment: Env { self.partition.environment }
+  private var environment: any Environment { self.partition.environment }
 
   // MARK: - Producers
 
@@ -102,7 +102,7 @@ struct LeaderLogWriter<Env: Environment>: Sendable {
 
   /// A producer that the log does not know begins with its first batch, unless that does not come.
   private func write(
-    _ header: BatchHeader, _ bytes: ByteBuffer, _ state: inout Partition<Env>.State, admitsStrangers: Bool, now: Instant
+    _ header: BatchHeader, _ bytes: ByteBuffer, _ state: inout Partition.State, admitsStrangers: Bool, now: Instant
   ) throws(StorageError) -> AppendResult {
     let (epoch, time) = (state.replica.leader.epoch, self.environment.wallClock())
     do {
@@ -115,7 +115,7 @@ struct LeaderLogWriter<Env: Environment>: Sendable {
     }
   }
 
-  private static func tooFewReplicas(_ leader: Partition<Env>.Machine) -> String {
+  private static func tooFewReplicas(_ leader: Partition.Machine) -> String {
     "ISR size \(leader.inSyncReplicas.count) is below min.insync.replicas=\(leader.minInSyncReplicas)."
   }
 
@@ -140,7 +140,7 @@ struct LeaderLogWriter<Env: Environment>: Sendable {
   ///
   /// - Parameter objection: is asked under the partition's lock before anything is written.
   func write(
-    _ batches: [ByteBuffer], unless objection: (inout Partition<Env>.State) throws(StorageError) -> ErrorCode? = { _ in nil }
+    _ batches: [ByteBuffer], unless objection: (inout Partition.State) throws(StorageError) -> ErrorCode? = { _ in nil }
   ) -> (Result<WrittenEnd, ErrorCode.Refusal>, Effects) {
     self.partition.decide { state, effects in
       let (now, lease) = (self.environment.now(), self.partition.surroundings.lease.current)
@@ -175,7 +175,7 @@ struct LeaderLogWriter<Env: Environment>: Sendable {
   /// Appends a transaction's marker. The result is as for `write`.
   func end(_ marker: TransactionMarker) -> (Result<WrittenEnd, ErrorCode.Refusal>, Effects) {
     self.write([marker.batch(timestamp: self.environment.wallClock())]) { state throws(StorageError) in
-      state.settings.isReadOnly ? .policyViolation : try PartitionTransactions<Env>.admit(marker, &state)
+      state.settings.isReadOnly ? .policyViolation : try PartitionTransactions.admit(marker, &state)
     }
   }
 }

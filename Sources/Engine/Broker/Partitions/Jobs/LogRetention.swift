@@ -7,10 +7,10 @@ import Storage
 import Synchronization
 
 /// Deletes the oldest records of one partition, by the topic's retention or for DeleteRecords, and reports the new log start offset.
-struct LogRetention<Env: Environment>: Sendable {
-  private let partition: Partition<Env>
+struct LogRetention: Sendable {
+  private let partition: Partition
 
-  init(_ partition: Partition<Env>) { self.partition = partition }
+  init(_ partition: Partition) { self.partition = partition }
 
   /// Moves the log start to `offset`, -1 for the high watermark; returns where it is now. The other replicas follow: see
   /// `Partition.awaitLowWatermark`.
@@ -50,7 +50,7 @@ struct LogRetention<Env: Environment>: Sendable {
   }
 
   /// Applies retention now, and has the files removed. Blocks: on the background lane.
-  func run(_ remover: LogRemover<Env>) {
+  func run(_ remover: LogRemover) {
     do throws(StorageError) {
       if let removal = try self.applyRetention(now: self.partition.environment.wallClock()) { remover.remove(removal) }
     } catch {
@@ -59,7 +59,7 @@ struct LogRetention<Env: Environment>: Sendable {
   }
 
   /// Takes segments that retention no longer keeps out of the log. Blocks, without the partition's lock: on the background lane.
-  func applyRetention(now: Timestamp) throws(StorageError) -> SegmentRemoval<Env.Disk>? {
+  func applyRetention(now: Timestamp) throws(StorageError) -> SegmentRemoval? {
     let now = self.partition.environment.makes(.expiresRecordsEarly) ? Timestamp(now.rawValue + 1_000) : now
     let ticket = try self.partition.withAttachedLog { state throws(StorageError) in
       let uploadedEnd: Offset = state.tiering.remote?.uploadedEnd(of: state.log.lineage) ?? .zero
@@ -73,7 +73,7 @@ struct LogRetention<Env: Environment>: Sendable {
       throw .disk(error)
     }
     var start: Offset?
-    let outcome: Result<SegmentRemoval<Env.Disk>?, StorageError> = self.partition.stepWithAttachedLog { state, effects in
+    let outcome: Result<SegmentRemoval?, StorageError> = self.partition.stepWithAttachedLog { state, effects in
       do throws(StorageError) {
         let before: Offset = state.log.logStartOffset
         let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed)
@@ -96,11 +96,11 @@ struct LogRetention<Env: Environment>: Sendable {
     return try outcome.get()
   }
 
-  private func noteLogStart(_ state: inout Partition<Env>.State, _ effects: inout Partition<Env>.Effects) {
+  private func noteLogStart(_ state: inout Partition.State, _ effects: inout Partition.Effects) {
     let offset = state.log.logStartOffset
     switch state.role {
-    case .leader: self.partition.handle(Partition<Env>.Machine.Input.logStartAdvanced(to: offset), &state, &effects)
-    case .follower: self.partition.handle(Partition<Env>.Follower.Input.logStartAdvanced(to: offset), &state, &effects)
+    case .leader: self.partition.handle(Partition.Machine.Input.logStartAdvanced(to: offset), &state, &effects)
+    case .follower: self.partition.handle(Partition.Follower.Input.logStartAdvanced(to: offset), &state, &effects)
     }
   }
 }

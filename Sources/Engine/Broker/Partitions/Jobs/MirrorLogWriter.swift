@@ -11,15 +11,15 @@ import Storage
 import Synchronization
 
 /// A mirror's use of a partition that this broker leads. Everything blocks.
-struct MirrorLogWriter<Env: Environment>: Sendable {
-  private let partition: Partition<Env>
+struct MirrorLogWriter: Sendable {
+  private let partition: Partition
   private let epoch: LeaderEpoch
 
-  init(_ partition: Partition<Env>, epoch: LeaderEpoch) { (self.partition, self.epoch) = (partition, epoch) }
+  init(_ partition: Partition, epoch: LeaderEpoch) { (self.partition, self.epoch) = (partition, epoch) }
 
   private static func fault(_ cause: String) -> MirrorFault { MirrorFault(.localUnavailable, cause) }
 
-  private func checkLeads(_ state: inout Partition<Env>.State) throws(MirrorFault) {
+  private func checkLeads(_ state: inout Partition.State) throws(MirrorFault) {
     guard state.replica.isActiveLeader, state.replica.epoch == self.epoch else { throw Self.fault("the partition has no leader here") }
   }
 
@@ -40,7 +40,7 @@ struct MirrorLogWriter<Env: Environment>: Sendable {
     return copy
   }
 
-  private static func openTransactions(_ state: inout Partition<Env>.State) throws(MirrorFault) -> [ProducerEntry] {
+  private static func openTransactions(_ state: inout Partition.State) throws(MirrorFault) -> [ProducerEntry] {
     do { return try state.log.producerTable().sortedEntries.filter { $0.transactionFirstOffset != nil } } catch {
       throw Self.fault("\(error)")
     }
@@ -56,8 +56,8 @@ struct MirrorLogWriter<Env: Environment>: Sendable {
   }
 
   /// Appends batches that have their offsets, if the log ends at `start`.
-  func append(_ batches: ByteBuffer, at start: Offset, sourceEnd: Offset) throws(MirrorFault) -> Partition<Env>.WrittenEnd {
-    let directory: ServedDirectory<Env> = self.partition.surroundings.directory
+  func append(_ batches: ByteBuffer, at start: Offset, sourceEnd: Offset) throws(MirrorFault) -> Partition.WrittenEnd {
+    let directory: ServedDirectory = self.partition.surroundings.directory
     if directory.reserve.isShort { throw Self.fault("free space in \(directory.path) is below disk.reserve.bytes") }
     do throws(StorageError) {
       let hasNewGaps: Bool = try self.partition.withAttachedLog { state throws(StorageError) in
@@ -71,11 +71,11 @@ struct MirrorLogWriter<Env: Environment>: Sendable {
   }
 
   private func write(
-    _ batches: ByteBuffer, at start: Offset, _ state: inout Partition<Env>.State, _ effects: inout Partition<Env>.Effects
-  ) throws(MirrorFault) -> Partition<Env>.WrittenEnd {
+    _ batches: ByteBuffer, at start: Offset, _ state: inout Partition.State, _ effects: inout Partition.Effects
+  ) throws(MirrorFault) -> Partition.WrittenEnd {
     try self.checkLeads(&state)
     guard state.settings.mirroring?.isCopying == true, state.log.logEndOffset == start else { throw Self.fault("the log has changed") }
-    let (environment, lease): (Env, BrokerLease) = (self.partition.environment, self.partition.surroundings.lease.current)
+    let (environment, lease): (any Environment, BrokerLease) = (self.partition.environment, self.partition.surroundings.lease.current)
     if let code = state.replica.leader.refusalOfProduce(needsAll: true, now: environment.now(), lease: lease) {
       throw Self.fault("cannot append here: \(code)")
     }
@@ -92,11 +92,11 @@ struct MirrorLogWriter<Env: Environment>: Sendable {
     }
     state.appendFailures.succeed()
     state.traffic.noteProduce(byteCount: batches.readableBytes)
-    return Partition<Env>.WrittenEnd(state.log.logEndOffset, state)
+    return Partition.WrittenEnd(state.log.logEndOffset, state)
   }
 
   /// `done` runs on any thread.
-  func awaitCommit(_ end: Partition<Env>.WrittenEnd, _ done: @escaping @Sendable (Result<Offset, MirrorFault>) -> Void) {
+  func awaitCommit(_ end: Partition.WrittenEnd, _ done: @escaping @Sendable (Result<Offset, MirrorFault>) -> Void) {
     let wait: CommitWait = CommitWait { done($0 == .none ? .success(end.offset) : .failure(Self.fault("cannot commit here: \($0)"))) }
     self.partition.awaitCommit(.commit(wait), end)
   }
@@ -115,7 +115,7 @@ struct MirrorLogWriter<Env: Environment>: Sendable {
         transactionVersion: 0
       ).batch(timestamp: self.partition.environment.wallClock())
     }
-    let (_, effects): (_, Partition<Env>.Effects) = LeaderLogWriter(self.partition).write(markers) { state in
+    let (_, effects): (_, Partition.Effects) = LeaderLogWriter(self.partition).write(markers) { state in
       state.replica.epoch == self.epoch && state.settings.isReadOnly ? nil : .notLeaderOrFollower
     }
     self.partition.carryOut(effects)

@@ -6,22 +6,22 @@ import Storage
 
 /// Carries out `apus mirror resync`. A leader cannot truncate, so an elected replica stays a follower of nobody until it has. The other
 /// replicas then find that their logs diverge, as after an unclean election.
-struct MirrorTruncation<Env: Environment>: Sendable {
+struct MirrorTruncation: Sendable {
   /// Stored in `Partition.State`, under the partition lock.
   struct State: Sendable {
     fileprivate var election: DeferredElection?
   }
 
-  private let partition: Partition<Env>
+  private let partition: Partition
 
-  init(_ partition: Partition<Env>) { self.partition = partition }
+  init(_ partition: Partition) { self.partition = partition }
 
-  private func offset(_ state: inout Partition<Env>.State) -> Offset? {
+  private func offset(_ state: inout Partition.State) -> Offset? {
     state.settings.mirroring?.truncationOffsets[self.partition.key.partition].flatMap { $0 < state.log.logEndOffset ? $0 : nil }
   }
 
   /// Runs under the lock, for every registration. Returns whether it names this replica, which has to truncate before it leads.
-  func defers(_ registration: inout PartitionRegistration, _ standings: () -> [BrokerStanding], _ state: inout Partition<Env>.State) -> Bool
+  func defers(_ registration: inout PartitionRegistration, _ standings: () -> [BrokerStanding], _ state: inout Partition.State) -> Bool
   {
     guard let epoch = state.settings.mirroring?.truncationEpochs[self.partition.key.partition] else { return false }
     registration.uncleanLeaderEpoch = max(registration.uncleanLeaderEpoch, epoch)
@@ -32,7 +32,7 @@ struct MirrorTruncation<Env: Environment>: Sendable {
     return true
   }
 
-  func standingChanged(_ standing: BrokerStanding, _ state: inout Partition<Env>.State) {
+  func standingChanged(_ standing: BrokerStanding, _ state: inout Partition.State) {
     state.mirror.election = state.mirror.election?.updated(standing)
   }
 
@@ -50,12 +50,12 @@ struct MirrorTruncation<Env: Environment>: Sendable {
           effects.failure = failure
           return
         }
-        let environment: Env = self.partition.environment
+        let environment: any Environment = self.partition.environment
         _ = environment.schedule(after: .seconds(1)) { environment.submit(to: .follower(worker: 0)) { self.truncate() } }
         return
       }
       state.mirror.election = nil
-      self.partition.handle(.truncated(endOffset: state.log.logEndOffset, lastEpoch: Partition<Env>.lastEpoch(state.log)), &state, &effects)
+      self.partition.handle(.truncated(endOffset: state.log.logEndOffset, lastEpoch: Partition.lastEpoch(state.log)), &state, &effects)
       event = self.partition.lead(election.registration, { election.standings }, &state, &effects)
     }
     if let event { self.partition.events.record(event) }

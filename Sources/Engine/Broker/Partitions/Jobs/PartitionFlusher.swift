@@ -8,9 +8,9 @@ import Synchronization
 
 /// Makes one partition durable: flushes its records when the directory's syncer says so, reports that to its machine, and checkpoints its
 /// recovery point and high watermark. Its timers do not keep the partition alive.
-struct PartitionFlusher<Env: Environment>: Sendable {
-  private typealias Machine = Partition<Env>.Machine
-  private typealias Follower = Partition<Env>.Follower
+struct PartitionFlusher: Sendable {
+  private typealias Machine = Partition.Machine
+  private typealias Follower = Partition.Follower
 
   /// Stored in `Partition.State`, under the partition lock.
   struct State: Sendable {
@@ -19,14 +19,14 @@ struct PartitionFlusher<Env: Environment>: Sendable {
     fileprivate var failures: FailureStreak = FailureStreak()
   }
 
-  private let partition: Partition<Env>
+  private let partition: Partition
 
-  init(_ partition: Partition<Env>) { self.partition = partition }
+  init(_ partition: Partition) { self.partition = partition }
 
   // MARK: - Asking for a flush
 
   /// Runs under the lock, after each append. Starts the timer of `flush.ms`.
-  func noteAppend(didRoll: Bool, _ state: inout Partition<Env>.State) {
+  func noteAppend(didRoll: Bool, _ state: inout Partition.State) {
     if let interval = state.settings.flushInterval, state.flusher.schedule.request(.timedFlush) {
       self.startFlushTimer(.timedFlush, after: interval)
     }
@@ -46,7 +46,7 @@ struct PartitionFlusher<Env: Environment>: Sendable {
 
   /// A segment is full. Where nobody asks for flushes it is synced in the background, as in Kafka, and the recovery point moves behind it:
   /// a start after a crash reads what was appended since, not all that the process ever wrote.
-  func segmentClosed(_ state: borrowing Partition<Env>.State) {
+  func segmentClosed(_ state: borrowing Partition.State) {
     self.partition.surroundings.scrubber.rewriter.segmentClosed(state.log.config)
     if state.settings.leader.flushPolicy.durability == .written {
       self.partition.surroundings.directory.syncer.request(self.partition, sealedOnly: true)
@@ -69,12 +69,12 @@ struct PartitionFlusher<Env: Environment>: Sendable {
   }
 
   /// The part of a flush that blocks, to be done with others'. Nil: there is nothing to be done.
-  func beginFlush(sealedOnly: Bool) -> FlushTicket<Env.Disk>? {
+  func beginFlush(sealedOnly: Bool) -> FlushTicket? {
     do throws(StorageError) {
-      let ticket = try self.partition.state.withLock { state throws(StorageError) -> FlushTicket<Env.Disk>? in
+      let ticket = try self.partition.state.withLock { state throws(StorageError) -> FlushTicket? in
         if state.attachment.postponesFlush() { return nil }
         if !sealedOnly {
-          var none = Partition<Env>.Effects()
+          var none = Partition.Effects()
           self.partition.handle(Machine.Input.flushBegan, &state, &none)
           self.partition.handle(Follower.Input.flushBegan, &state, &none)
         }
@@ -90,7 +90,7 @@ struct PartitionFlusher<Env: Environment>: Sendable {
   }
 
   /// - Parameter synced: what came of the files' sync, if they were synced with others'.
-  func endFlush(_ ticket: FlushTicket<Env.Disk>, sealedOnly: Bool, synced: Result<Void, StorageError>?) {
+  func endFlush(_ ticket: FlushTicket, sealedOnly: Bool, synced: Result<Void, StorageError>?) {
     do throws(StorageError) {
       try synced?.get()
       do throws(DiskError) { try ticket.run(isSynced: synced != nil) } catch { throw StorageError.disk(error) }
@@ -104,7 +104,7 @@ struct PartitionFlusher<Env: Environment>: Sendable {
     }
   }
 
-  private func noteFlushed(_ ticket: FlushTicket<Env.Disk>?) {
+  private func noteFlushed(_ ticket: FlushTicket?) {
     self.partition.step { state, effects in
       if state.attachment.postponesFlush() { return }
       state.flusher.failures.succeed()
@@ -153,8 +153,8 @@ struct PartitionFlusher<Env: Environment>: Sendable {
   }
 
   /// Nil if there is nothing to do. The periodic checkpoint repeats one that fails, here or later.
-  func beginCheckpoint() throws(StorageError) -> CheckpointTicket<Env.Disk>? {
-    try self.partition.withAttachedLog { state throws(StorageError) -> CheckpointTicket<Env.Disk>? in
+  func beginCheckpoint() throws(StorageError) -> CheckpointTicket? {
+    try self.partition.withAttachedLog { state throws(StorageError) -> CheckpointTicket? in
       guard state.log.state == .online else { return nil }
       do throws(StorageError) { return try state.log.beginCheckpoint() } catch {
         self.partition.noteChange(&state)
@@ -163,7 +163,7 @@ struct PartitionFlusher<Env: Environment>: Sendable {
     }
   }
 
-  func endCheckpoint(_ ticket: CheckpointTicket<Env.Disk>, failure: DiskError?) throws(StorageError) {
+  func endCheckpoint(_ ticket: CheckpointTicket, failure: DiskError?) throws(StorageError) {
     self.partition.withAttachedLog { state in
       state.log.completeCheckpoint(ticket, failed: failure != nil)
       if failure != nil { self.partition.noteChange(&state) }

@@ -14,18 +14,18 @@ struct FetchingReplica: Hashable, Sendable {
 }
 
 /// Reads one partition for consumers, followers and coordinators: decides what each may see, and finds those records or offsets in the log.
-struct PartitionReader<Env: Environment>: Sendable {
+struct PartitionReader: Sendable {
   /// Stored in `Partition.State`, under the partition lock.
   struct State: Sendable {
     /// Reads that found no file descriptor.
     fileprivate var failures: FailureStreak = FailureStreak()
   }
 
-  private let partition: Partition<Env>
+  private let partition: Partition
 
-  init(_ partition: Partition<Env>) { self.partition = partition }
+  init(_ partition: Partition) { self.partition = partition }
 
-  private var environment: Env { self.partition.environment }
+  private var environment: any Environment { self.partition.environment }
 
   // MARK: - Records
 
@@ -37,15 +37,15 @@ struct PartitionReader<Env: Environment>: Sendable {
   ///   - watch: is notified of the partition's next change, unless this read alone ends a wait for `minBytes`.
   func read(
     _ interest: FetchInterest, for consumer: FetchingConsumer, maxBytes: Int, takesOversizedBatch: Bool, isPatient: Bool = false,
-    memoryByteCountMax: Int = .max, watch: FetchWatch<Env>? = nil, minBytes: Int = 1
-  ) -> FetchRead<Env.Disk.File> {
+    memoryByteCountMax: Int = .max, watch: FetchWatch? = nil, minBytes: Int = 1
+  ) -> FetchRead {
     var failure: StorageError?
     var foundTransaction = false
-    let read = self.partition.state.withLock { state -> FetchRead<Env.Disk.File> in
+    let read = self.partition.state.withLock { state -> FetchRead in
       if let refusal = self.refusal(of: interest, for: consumer, &state) { return FetchRead(refusal) }
       if state.attachment.isDetached { return FetchRead(.offsetNotAvailable) }
       let highWatermark = self.environment.makes(.showsUncommitted) ? state.log.logEndOffset : state.highWatermark
-      var read = FetchRead<Env.Disk.File>()
+      var read = FetchRead()
       read.highWatermark = highWatermark
       read.readableEnd = highWatermark
       read.lastStableOffset = state.role == .leader ? state.replica.leader.lastStableOffset : highWatermark
@@ -76,7 +76,7 @@ struct PartitionReader<Env: Environment>: Sendable {
           foundTransaction = state.role == .leader && read.lastStableOffset != state.replica.leader.lastStableOffset
           if !self.environment.makes(.showsOpenTransactions) { read.readableEnd = read.lastStableOffset }
         }
-        var (start, remote): (Offset, LogSlice<Env.Disk.File>?) = (interest.fetchOffset, nil)
+        var (start, remote): (Offset, LogSlice?) = (interest.fetchOffset, nil)
         if start < state.log.localLogStartOffset, start >= state.log.logStartOffset {
           remote = PartitionTiering(self.partition).read(
             from: start, maxBytes: min(maxBytes, memoryByteCountMax), minOneBatch: takesOversizedBatch && memoryByteCountMax > 0,
@@ -120,7 +120,7 @@ struct PartitionReader<Env: Environment>: Sendable {
   }
 
   /// Why a consumer's fetch is not served here: a follower serves those that may go to one (KIP-392). `inout` avoids a copy of the state.
-  private func refusal(of interest: FetchInterest, for consumer: FetchingConsumer, _ state: inout Partition<Env>.State) -> ErrorCode? {
+  private func refusal(of interest: FetchInterest, for consumer: FetchingConsumer, _ state: inout Partition.State) -> ErrorCode? {
     if let follower = state.replica.follower, consumer.mayReadFollower, !self.environment.makes(.servesWhenDeposed) {
       return follower.refusal(ofConsumerAt: interest.fetchOffset, currentLeaderEpoch: interest.currentLeaderEpoch)
     }
@@ -142,10 +142,10 @@ struct PartitionReader<Env: Environment>: Sendable {
   ///   - consumers: gets the fetches that a new high watermark wakes. The caller wakes them after its last partition.
   func read(
     _ interest: FetchInterest, for replica: FetchingReplica, readOffset: Offset?, isPosition: Bool, mustTell: Bool, maxBytes: Int,
-    takesOversizedBatch: Bool, isPatient: Bool, consumers: inout [(fetch: PendingFetch<Env>, index: Int)]
-  ) -> FetchRead<Env.Disk.File> {
+    takesOversizedBatch: Bool, isPatient: Bool, consumers: inout [(fetch: PendingFetch, index: Int)]
+  ) -> FetchRead {
     var failure: StorageError?
-    let (read, effects) = self.partition.decide { state, effects -> FetchRead<Env.Disk.File> in
+    let (read, effects) = self.partition.decide { state, effects -> FetchRead in
       var fetch = FollowerFetch(
         node: replica.node, brokerEpoch: replica.brokerEpoch, fetchOffset: interest.fetchOffset, logStartOffset: interest.logStartOffset,
         currentLeaderEpoch: interest.currentLeaderEpoch)
@@ -153,7 +153,7 @@ struct PartitionReader<Env: Environment>: Sendable {
       fetch.readOffset = start
       if let refusal = state.replica.leader.refusal(of: fetch) { return FetchRead(refusal) }
       if interest.fetchOffset < state.log.logStartOffset { return FetchRead(.offsetOutOfRange) }
-      var read = FetchRead<Env.Disk.File>()
+      var read = FetchRead()
       read.highWatermark = state.replica.leader.highWatermark
       read.logStartOffset = state.log.logStartOffset
       if interest.lastFetchedEpoch != .unknown, !self.environment.makes(.ignoresDivergence) {
@@ -166,7 +166,7 @@ struct PartitionReader<Env: Environment>: Sendable {
       // Beyond our end, and no epoch that tells where the logs part.
       if interest.fetchOffset > state.log.logEndOffset { return FetchRead(.offsetOutOfRange) }
       if interest.fetchOffset < state.log.localLogStartOffset { return FetchRead(.offsetMovedToTieredStorage) }
-      if isPosition { self.partition.handle(Partition<Env>.Machine.Input.followerFetched(fetch), &state, &effects) }
+      if isPosition { self.partition.handle(Partition.Machine.Input.followerFetched(fetch), &state, &effects) }
       let isThrottled = state.quotas.throttlesLeader && !state.replica.leader.waits(for: replica.node)
       read.isHeldBack = isThrottled && start < state.log.logEndOffset && self.partition.surroundings.leaderThrottle.isExceeded
       let end = read.isHeldBack ? start : state.log.logEndOffset
@@ -192,7 +192,7 @@ struct PartitionReader<Env: Environment>: Sendable {
       read.lastStableOffset = state.replica.leader.lastStableOffset
       // An answer with records may be one too many: where the follower has them already it passes over all that the answer says.
       if read.slice == nil, read.owesOffsets || mustTell {
-        self.partition.handle(Partition<Env>.Machine.Input.followerAnswered(replica.node), &state, &effects)
+        self.partition.handle(Partition.Machine.Input.followerAnswered(replica.node), &state, &effects)
       }
       return read
     }
@@ -209,7 +209,7 @@ struct PartitionReader<Env: Environment>: Sendable {
 
   /// The batches from `offset` on, up to `byteCount` of them; none at the end.
   func batches(from offset: Offset, upTo end: Offset, byteCount: Int) throws(StorageError) -> (bytes: ByteBuffer, nextOffset: Offset) {
-    let result: Result<LogSlice<Env.Disk.File>, StorageError> = self.partition.withAttachedLog { state in
+    let result: Result<LogSlice, StorageError> = self.partition.withAttachedLog { state in
       do throws(StorageError) {
         return .success(try state.log.read(from: offset, maxBytes: byteCount, upTo: end, minOneBatch: true))
       } catch {
@@ -231,12 +231,12 @@ struct PartitionReader<Env: Environment>: Sendable {
     allowsFollower: Bool = false
   ) -> Result<ListedOffset, ErrorCode.Refusal> {
     var failure: StorageError?
-    var search: TimestampSearch<Env.Disk>?
+    var search: TimestampSearch?
     // As of the start of the search, which saw the high watermark of that time.
     var refusalIfNotFound: ErrorCode?
     var remote: RemoteOffsetQuery?
     // Nil: `search` has to run first.
-    func attempt(_ state: inout Partition<Env>.State) -> Result<ListedOffset, ErrorCode.Refusal>? {
+    func attempt(_ state: inout Partition.State) -> Result<ListedOffset, ErrorCode.Refusal>? {
       if !allowsFollower || state.role == .leader, let refusal = self.refusal(ofQueryIn: currentLeaderEpoch, &state) {
         return .failure(refusal)
       }
@@ -301,7 +301,7 @@ struct PartitionReader<Env: Environment>: Sendable {
   // MARK: - Errors
 
   /// Holds the epoch a client names against ours (KIP-320), and tells whether the partition is gone.
-  private func refusal(ofEpoch epoch: LeaderEpoch, _ state: inout Partition<Env>.State) -> ErrorCode.Refusal? {
+  private func refusal(ofEpoch epoch: LeaderEpoch, _ state: inout Partition.State) -> ErrorCode.Refusal? {
     // After a failure of the disk, what was durable before stays readable; other resignations end the reading.
     if let resignation = state.replica.leader.resignation, resignation != .kafkaStorageError, !self.environment.makes(.servesWhenDeposed) {
       return .init(code: resignation)
@@ -311,7 +311,7 @@ struct PartitionReader<Env: Environment>: Sendable {
   }
 
   /// A follower, too, first tells a client that its epoch is another one.
-  private func refusal(ofQueryIn epoch: LeaderEpoch, _ state: inout Partition<Env>.State) -> ErrorCode.Refusal? {
+  private func refusal(ofQueryIn epoch: LeaderEpoch, _ state: inout Partition.State) -> ErrorCode.Refusal? {
     guard let refusal = self.refusal(ofEpoch: epoch, &state) else { return nil }
     guard refusal.code == .notLeaderOrFollower, epoch != .unknown, let own = state.replica.follower?.epoch, epoch != own else {
       return refusal
@@ -327,7 +327,7 @@ struct PartitionReader<Env: Environment>: Sendable {
   }
 
   /// Whether to report a failed read. A lack of file descriptors is reported once, until a read succeeds.
-  private static func isNews(_ error: StorageError, _ state: inout Partition<Env>.State) -> Bool {
+  private static func isNews(_ error: StorageError, _ state: inout Partition.State) -> Bool {
     error.isTransient ? state.reader.failures.fail() : true
   }
 

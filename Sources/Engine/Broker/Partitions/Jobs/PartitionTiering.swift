@@ -11,19 +11,19 @@ import Tiering
 ///
 /// A replica that is elected with an empty log, in a restored topic or after all copies were lost, would reuse the offsets of the remote
 /// records. It *resumes* first: it stays a follower of nobody until its log continues the remote one.
-struct PartitionTiering<Env: Environment>: Sendable {
+struct PartitionTiering: Sendable {
   /// Stored in `Partition.State`, under the partition lock.
   struct State: Sendable {
     fileprivate(set) var remote: RemotePartition?
     fileprivate var election: DeferredElection?
   }
 
-  private let partition: Partition<Env>
+  private let partition: Partition
 
-  init(_ partition: Partition<Env>) { self.partition = partition }
+  init(_ partition: Partition) { self.partition = partition }
 
   /// Runs under the lock, whenever the role or the configuration changes.
-  func attachIfNeeded(_ state: inout Partition<Env>.State) {
+  func attachIfNeeded(_ state: inout Partition.State) {
     guard state.tiering.remote == nil, state.log.isTiered || state.log.config.deletesRemoteLog else { return }
     state.tiering.remote = self.partition.surroundings.tiering.attach(self.partition, state.log)
     if state.log.isTiered, !state.attachment.isDetached { state.log.checkpointLogStart() }
@@ -31,7 +31,7 @@ struct PartitionTiering<Env: Environment>: Sendable {
 
   /// See `TieredReplica.localLog`. Blocks.
   func localLog() -> LocalLog? {
-    let environment: Env = self.partition.environment
+    let environment: any Environment = self.partition.environment
     return self.partition.withAttachedLog { state in
       guard state.log.state == .online, state.replica.ending == nil else {
         state.tiering = State()
@@ -57,8 +57,8 @@ struct PartitionTiering<Env: Environment>: Sendable {
   /// Reads below the local segments, under the lock. Returns nil if no record is there, so that the read begins at the local start.
   @inline(never)
   func read(
-    from offset: Offset, maxBytes: Int, minOneBatch: Bool, into read: inout FetchRead<Env.Disk.File>, _ state: inout Partition<Env>.State
-  ) -> LogSlice<Env.Disk.File>? {
+    from offset: Offset, maxBytes: Int, minOneBatch: Bool, into read: inout FetchRead, _ state: inout Partition.State
+  ) -> LogSlice? {
     do throws(RemoteWait) {
       guard let remote = state.tiering.remote else { throw .failed }
       if offset < read.readableEnd, maxBytes > 0 || minOneBatch {
@@ -90,7 +90,7 @@ struct PartitionTiering<Env: Environment>: Sendable {
   // MARK: - Resuming
 
   /// Runs under the lock, for every registration. Returns whether it names this replica, which has to resume before it leads.
-  func defers(_ registration: PartitionRegistration, _ standings: () -> [BrokerStanding], _ state: inout Partition<Env>.State) -> Bool {
+  func defers(_ registration: PartitionRegistration, _ standings: () -> [BrokerStanding], _ state: inout Partition.State) -> Bool {
     guard let remote = state.tiering.remote else { return false }
     let (end, unclean): (Offset, LeaderEpoch) = (state.log.logEndOffset, registration.uncleanLeaderEpoch)
     let wasResuming: Bool = state.tiering.election.take() != nil
@@ -104,7 +104,7 @@ struct PartitionTiering<Env: Environment>: Sendable {
     return true
   }
 
-  func standingChanged(_ standing: BrokerStanding, _ state: inout Partition<Env>.State) {
+  func standingChanged(_ standing: BrokerStanding, _ state: inout Partition.State) {
     state.tiering.election = state.tiering.election?.updated(standing)
   }
 
@@ -122,7 +122,7 @@ struct PartitionTiering<Env: Environment>: Sendable {
       guard failure == nil, state.replica.ending == nil, !state.replica.isClosing, let election = state.tiering.election.take() else {
         return
       }
-      if isBehind { self.partition.handle(FollowerLogWriter<Env>.skipped(state.log), &state, &effects) }
+      if isBehind { self.partition.handle(FollowerLogWriter.skipped(state.log), &state, &effects) }
       event = self.partition.lead(election.registration, { election.standings }, &state, &effects)
     }
     if let event { self.partition.events.record(event) }

@@ -33,15 +33,15 @@ struct TransactionalWriter: Sendable {
 }
 
 /// The transactions in one partition: which are open, which batch may open one, and which marker may end one (KIP-890).
-struct PartitionTransactions<Env: Environment>: Sendable {
+struct PartitionTransactions: Sendable {
   /// Stored in `Partition.State`, under the partition lock. Each leader epoch starts with a new one.
   struct State: Sendable {
     fileprivate var verifications: TransactionVerifications = TransactionVerifications()
   }
 
-  private let partition: Partition<Env>
+  private let partition: Partition
 
-  init(_ partition: Partition<Env>) { self.partition = partition }
+  init(_ partition: Partition) { self.partition = partition }
 
   // MARK: - Beginning
 
@@ -58,13 +58,13 @@ struct PartitionTransactions<Env: Environment>: Sendable {
   }
 
   /// Why a batch of a transaction is not let in.
-  func refusal(of header: BatchHeader, _ proof: TransactionProof, _ state: inout Partition<Env>.State) throws(StorageError) -> ApiError? {
+  func refusal(of header: BatchHeader, _ proof: TransactionProof, _ state: inout Partition.State) throws(StorageError) -> ApiError? {
     guard let code = try self.refusal(ofTransactionOf: header.producerID, header.producerEpoch, proof, &state) else { return nil }
     return ApiError(code, code == .invalidTxnState ? "The batch belongs to a transaction that does not include this partition." : nil)
   }
 
   private func refusal(
-    ofTransactionOf producer: ProducerID, _ epoch: ProducerEpoch, _ proof: TransactionProof, _ state: inout Partition<Env>.State
+    ofTransactionOf producer: ProducerID, _ epoch: ProducerEpoch, _ proof: TransactionProof, _ state: inout Partition.State
   ) throws(StorageError) -> ErrorCode? {
     if try state.log.producerTable()[producer]?.hasOpenTransaction(in: epoch) == true { return nil }
     switch proof {
@@ -101,7 +101,7 @@ struct PartitionTransactions<Env: Environment>: Sendable {
   // MARK: - Ending
 
   /// Runs under the lock, just before the marker is appended. Returns an error if it must not be.
-  static func admit(_ marker: TransactionMarker, _ state: inout Partition<Env>.State) throws(StorageError) -> ErrorCode? {
+  static func admit(_ marker: TransactionMarker, _ state: inout Partition.State) throws(StorageError) -> ErrorCode? {
     // From version 2 on, the marker's higher epoch keeps late batches out, and a pending verification is for the next transaction.
     if marker.transactionVersion < 2 { state.transactions.verifications.end(marker.producerID) }
     guard marker.transactionVersion >= 2, let producer = try state.log.producerTable()[marker.producerID],

@@ -4,17 +4,17 @@ import Replication
 import Storage
 
 /// Notifies consumers' fetches and fetch sessions of a partition's changes.
-struct PartitionWatching<Env: Environment>: Sendable {
-  private let partition: Partition<Env>
+struct PartitionWatching: Sendable {
+  private let partition: Partition
 
-  init(_ partition: Partition<Env>) { self.partition = partition }
+  init(_ partition: Partition) { self.partition = partition }
 
   /// Runs under the lock of a read that found no error. Returns whether the partition is idle: that read holds until `watch` is notified.
   func add(
-    _ watch: FetchWatch<Env>, _ interest: FetchInterest, for consumer: FetchingConsumer, readableEnd: Offset,
-    _ state: inout Partition<Env>.State
+    _ watch: FetchWatch, _ interest: FetchInterest, for consumer: FetchingConsumer, readableEnd: Offset,
+    _ state: inout Partition.State
   ) -> Bool {
-    let entry: FetchWatchers<Env>.Entry = .init(
+    let entry: FetchWatchers.Entry = .init(
       watch: watch, slot: interest.slot, offset: max(interest.fetchOffset, readableEnd), isReadCommitted: consumer.isReadCommitted)
     let view: ConsumerView? = state.watchers.entries.isEmpty ? self.view(&state) : nil
     state.watchers.add(entry, seeing: view)
@@ -27,12 +27,12 @@ struct PartitionWatching<Env: Environment>: Sendable {
   }
 
   /// For a partition that a session forgets.
-  func remove(_ watch: FetchWatch<Env>) {
+  func remove(_ watch: FetchWatch) {
     self.partition.step { state, effects in state.watchers.remove(watch, into: &effects.leader) }
   }
 
   /// Runs under the lock, at the end of every step of a partition that is watched.
-  func notifyIfChanged(_ state: inout Partition<Env>.State, _ effects: inout Partition<Env>.Effects) {
+  func notifyIfChanged(_ state: inout Partition.State, _ effects: inout Partition.Effects) {
     let view: ConsumerView = self.view(&state)
     if view == state.watchers.view { return }
     // Only the log knows a follower's last stable offset.
@@ -51,7 +51,7 @@ struct PartitionWatching<Env: Environment>: Sendable {
   }
 
   /// `inout` avoids a copy of the state.
-  private func view(_ state: inout Partition<Env>.State) -> ConsumerView {
+  private func view(_ state: inout Partition.State) -> ConsumerView {
     let phase: FollowerPhase = state.replica.follower?.phase ?? .idle
     return ConsumerView(
       highWatermark: state.highWatermark, lastStableOffset: state.replica.leader.lastStableOffset,

@@ -20,9 +20,9 @@ struct ConsumerView: Equatable, Sendable {
 ///
 /// A watch that ends does not lock its partitions again. Its entries refer to an empty object, and are dropped at the next change or when
 /// their space is needed. The array therefore grows only with the watches that are in use at the same time.
-struct FetchWatchers<Env: Environment>: Sendable {
+struct FetchWatchers: Sendable {
   struct Entry: Sendable {
-    var watch: FetchWatch<Env>
+    var watch: FetchWatch
     var slot: Int
     /// The first offset that the consumer could not read yet.
     var offset: Offset
@@ -50,7 +50,7 @@ struct FetchWatchers<Env: Environment>: Sendable {
   }
 
   /// Removes the entries of a session, and notifies it: another of its requests may have added the partition again.
-  mutating func remove(_ watch: FetchWatch<Env>, into effects: inout [Partition<Env>.Machine.Effect]) {
+  mutating func remove(_ watch: FetchWatch, into effects: inout [Partition.Machine.Effect]) {
     for entry in self.entries where entry.watch === watch {
       if let fetch = watch.note(entry.slot, hasRecords: false) { effects.append(.wake(.fetch(fetch, entry.slot))) }
     }

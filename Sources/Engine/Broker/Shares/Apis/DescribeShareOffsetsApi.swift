@@ -9,25 +9,25 @@ import Shares
 import Wire
 
 /// DescribeShareGroupOffsets: combines the stored state of a group's partitions with what their leaders know.
-final class DescribeShareOffsetsApi<Env: Environment>: Sendable {
+final class DescribeShareOffsetsApi: Sendable {
   private typealias Group = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseGroup
   private typealias Topic = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseTopic
   private typealias Asked = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup
 
-  private let cache: MetadataCache<Env>
-  private let groups: GroupCoordinators<Env>
-  private let states: ShareStateClient<Env>
-  private let leaders: ShareLeaderQueries<Env>
-  private let rejector: RequestRejector<Env>
+  private let cache: MetadataCache
+  private let groups: GroupCoordinators
+  private let states: ShareStateClient
+  private let leaders: ShareLeaderQueries
+  private let rejector: RequestRejector
 
   init(
-    cache: MetadataCache<Env>, groups: GroupCoordinators<Env>, states: ShareStateClient<Env>, leaders: ShareLeaderQueries<Env>,
-    rejector: RequestRejector<Env>
+    cache: MetadataCache, groups: GroupCoordinators, states: ShareStateClient, leaders: ShareLeaderQueries,
+    rejector: RequestRejector
   ) {
     (self.cache, self.groups, self.states, self.leaders, self.rejector) = (cache, groups, states, leaders, rejector)
   }
 
-  func handle(_ context: RequestContext<Env>, _ request: DescribeShareGroupOffsetsRequest) {
+  func handle(_ context: RequestContext, _ request: DescribeShareGroupOffsetsRequest) {
     var groups: [Asked] = request.groups
     guard self.rejector.mayName(&groups, context, by: { $0.groupId }) else { return }
     // An entry of the response is many times as large as one of the request.
@@ -48,7 +48,7 @@ final class DescribeShareOffsetsApi<Env: Environment>: Sendable {
   }
 
   /// The entries of the response, without offsets. A topic that is missing or hidden has no ID.
-  private func topics(_ asked: Asked, _ context: RequestContext<Env>, _ done: @escaping @Sendable (Result<[Topic], ApiError>) -> Void) {
+  private func topics(_ asked: Asked, _ context: RequestContext, _ done: @escaping @Sendable (Result<[Topic], ApiError>) -> Void) {
     let image: MetadataImage = self.cache.catalog.image
     do { try image.requireShareGroups() } catch { return done(.failure(error)) }
     guard context.allows(.describe, .group, asked.groupId) else { return done(.failure(.denied(.describe, .group))) }

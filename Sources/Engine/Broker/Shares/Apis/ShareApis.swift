@@ -4,20 +4,20 @@ import Model
 import Wire
 
 /// Assembles the parts that serve share groups (KIP-932).
-final class ShareApis<Env: Environment>: Sendable {
-  let partitions: SharePartitions<Env>
-  let fetch: ShareFetchApi<Env>
-  let groups: ShareGroupApis<Env>
-  let describeOffsets: DescribeShareOffsetsApi<Env>
-  private let coordinators: ShareCoordinators<Env>
-  private let leaders: ShareLeaderQueries<Env>
+final class ShareApis: Sendable {
+  let partitions: SharePartitions
+  let fetch: ShareFetchApi
+  let groups: ShareGroupApis
+  let describeOffsets: DescribeShareOffsetsApi
+  private let coordinators: ShareCoordinators
+  private let leaders: ShareLeaderQueries
 
   init(
-    node: NodeContext<Env>, cache: MetadataCache<Env>, common: CommonApis<Env>, coordinators: CoordinatorManager<Env>,
-    topicCreator: TopicCreator<Env>, appender: ProduceAppender<Env>, traffic: Traffic
+    node: NodeContext, cache: MetadataCache, common: CommonApis, coordinators: CoordinatorManager,
+    topicCreator: TopicCreator, appender: ProduceAppender, traffic: Traffic
   ) {
-    let states: ShareStateClient<Env> = ShareStateClient(node: node, cache: cache, local: coordinators.shares, topicCreator: topicCreator)
-    let deadLetters: DeadLetterWriter<Env> = DeadLetterWriter(node: node, cache: cache, appender: appender, topicCreator: topicCreator)
+    let states: ShareStateClient = ShareStateClient(node: node, cache: cache, local: coordinators.shares, topicCreator: topicCreator)
+    let deadLetters: DeadLetterWriter = DeadLetterWriter(node: node, cache: cache, appender: appender, topicCreator: topicCreator)
     coordinators.groups.connect(to: states)
     self.coordinators = coordinators.shares
     self.partitions = SharePartitions(services: ShareServices(node: node, states: states, deadLetters: deadLetters), cache: cache)
@@ -28,11 +28,11 @@ final class ShareApis<Env: Environment>: Sendable {
       cache: cache, groups: coordinators.groups, states: states, leaders: self.leaders, rejector: common.rejector)
   }
 
-  func handleState<Message: ShareStateMessage>(_ context: RequestContext<Env>, _ request: Message) {
+  func handleState<Message: ShareStateMessage>(_ context: RequestContext, _ request: Message) {
     self.coordinators.handle(group: request.groupId, request.items) { context.respond(Message.response($0)) }
   }
 
-  func handleSummary(_ context: RequestContext<Env>, _ request: ReadShareGroupStateSummaryRequest) {
+  func handleSummary(_ context: RequestContext, _ request: ReadShareGroupStateSummaryRequest) {
     if request.fromLeader { context.respond(self.leaders.response(to: request)) } else { self.handleState(context, request) }
   }
 }

@@ -12,22 +12,22 @@ import Wire
 
 /// ShareFetch and ShareAcknowledge. A fetch acquires records only after its acknowledgements are stored, so that their locks do not run
 /// while it waits for the disk.
-final class ShareFetchApi<Env: Environment>: Sendable {
+final class ShareFetchApi: Sendable {
   private typealias Batches = [(first: Int64, last: Int64, types: [Int8])]
   /// For each partition that the request names.
   private typealias Confirmations = [(TopicIDPartition, ApiError?)]
 
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let partitions: SharePartitions<Env>
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let partitions: SharePartitions
   private let waits: ConnectionWaits
   private let traffic: Traffic
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, partitions: SharePartitions<Env>, waits: ConnectionWaits, traffic: Traffic) {
+  init(node: NodeContext, cache: MetadataCache, partitions: SharePartitions, waits: ConnectionWaits, traffic: Traffic) {
     (self.node, self.cache, self.partitions, self.waits, self.traffic) = (node, cache, partitions, waits, traffic)
   }
 
-  func handleShareFetch(_ context: RequestContext<Env>, _ request: ShareFetchRequest) {
+  func handleShareFetch(_ context: RequestContext, _ request: ShareFetchRequest) {
     let named: [(TopicIDPartition, Batches)] = request.topics.flatMap { topic in
       topic.partitions.map { each -> (TopicIDPartition, Batches) in
         (
@@ -59,7 +59,7 @@ final class ShareFetchApi<Env: Environment>: Sendable {
     }
   }
 
-  func handleShareAcknowledge(_ context: RequestContext<Env>, _ request: ShareAcknowledgeRequest) {
+  func handleShareAcknowledge(_ context: RequestContext, _ request: ShareAcknowledgeRequest) {
     let named: [(TopicIDPartition, Batches)] = request.topics.flatMap { topic in
       topic.partitions.map { each -> (TopicIDPartition, Batches) in
         (
@@ -87,10 +87,10 @@ final class ShareFetchApi<Env: Environment>: Sendable {
     return ShareSessionKey(group: group, member: try validShareMemberID(member))
   }
 
-  private func open(_ id: TopicIDPartition, _ key: ShareSessionKey, _ context: RequestContext<Env>, joins: Bool)
-    -> PendingShareFetch<Env>.Target
+  private func open(_ id: TopicIDPartition, _ key: ShareSessionKey, _ context: RequestContext, joins: Bool)
+    -> PendingShareFetch.Target
   {
-    let catalog: Catalog<Env> = self.cache.catalog
+    let catalog: Catalog = self.cache.catalog
     guard catalog.topic(.id(id.topicID)) != nil else { return .failure(ApiError(.unknownTopicId)) }
     guard context.allows(.read, .id(id.topicID), in: catalog) else { return .failure(.denied(.read, .topic)) }
     do { return .success(try self.partitions.open(SharePartitionKey(group: key.group.text, id), joins: joins)) } catch {
@@ -99,7 +99,7 @@ final class ShareFetchApi<Env: Environment>: Sendable {
   }
 
   private func acknowledge(
-    _ named: [(TopicIDPartition, Batches)], _ key: ShareSessionKey, _ context: RequestContext<Env>, mayRenew: Bool, closes: Bool,
+    _ named: [(TopicIDPartition, Batches)], _ key: ShareSessionKey, _ context: RequestContext, mayRenew: Bool, closes: Bool,
     _ done: @escaping @Sendable (Confirmations) -> Void
   ) {
     // The last place is this method's own: a client must find its session closed when it has the response.
@@ -124,10 +124,10 @@ final class ShareFetchApi<Env: Environment>: Sendable {
   }
 
   private func fetch(
-    _ context: RequestContext<Env>, _ request: ShareFetchRequest, _ key: ShareSessionKey, _ session: ShareSessionCache.Fetch,
+    _ context: RequestContext, _ request: ShareFetchRequest, _ key: ShareSessionKey, _ session: ShareSessionCache.Fetch,
     _ confirmations: Confirmations, until deadline: Instant
   ) {
-    let targets: [PendingShareFetch<Env>.Target] = session.partitions.map { self.open($0, key, context, joins: session.added.contains($0)) }
+    let targets: [PendingShareFetch.Target] = session.partitions.map { self.open($0, key, context, joins: session.added.contains($0)) }
     guard !request.isRenewAck, self.isOpen(key), let quota = self.node.quotas.fetchByteCountMax(context, now: self.node.environment.now())
     else { return context.respond(self.response(confirmations, key, context).fetchResponse) }
     let acquire: AcquireRequest = AcquireRequest(
@@ -135,7 +135,7 @@ final class ShareFetchApi<Env: Environment>: Sendable {
       batchSize: Int64(request.batchSize))
     let maxBytes: Int = max(1, min(Int(request.maxBytes), self.node.config.fetchBytesMax, quota))
     let limits: ShareFetchLimits = ShareFetchLimits(acquire: acquire, minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes)
-    let pending: PendingShareFetch<Env> = PendingShareFetch(context, targets: targets, limits: limits, waits: self.waits) { outcomes in
+    let pending: PendingShareFetch = PendingShareFetch(context, targets: targets, limits: limits, waits: self.waits) { outcomes in
       // The session closed while this fetch was acquiring, so nobody would release its records.
       guard self.isOpen(key) else {
         self.partitions.closeSession(key)
@@ -151,7 +151,7 @@ final class ShareFetchApi<Env: Environment>: Sendable {
 
   // MARK: - Responses
 
-  private func response(_ confirmations: Confirmations, _ key: ShareSessionKey, _ context: RequestContext<Env>) -> ShareResponse {
+  private func response(_ confirmations: Confirmations, _ key: ShareSessionKey, _ context: RequestContext) -> ShareResponse {
     var response: ShareResponse = ShareResponse(lockDuration: self.partitions.config(of: key.group.text).lockDuration)
     for (id, error) in confirmations {
       response.update(id) { if let error { ($0.acknowledgeErrorCode, $0.acknowledgeErrorMessage) = (error.code, error.message) } }
@@ -161,9 +161,9 @@ final class ShareFetchApi<Env: Environment>: Sendable {
   }
 
   private func respond(
-    _ context: RequestContext<Env>, _ base: ShareResponse, _ outcomes: [(TopicIDPartition, PendingShareFetch<Env>.Outcome)]
+    _ context: RequestContext, _ base: ShareResponse, _ outcomes: [(TopicIDPartition, PendingShareFetch.Outcome)]
   ) {
-    var (response, slices): (ShareResponse, [TopicIDPartition: RecordSlice<Env.Disk.File>]) = (base, [:])
+    var (response, slices): (ShareResponse, [TopicIDPartition: RecordSlice]) = (base, [:])
     var copied: Int = 0
     for (id, outcome) in outcomes {
       switch outcome {
@@ -171,7 +171,7 @@ final class ShareFetchApi<Env: Environment>: Sendable {
         response.update(id) { ($0.errorCode, $0.errorMessage) = (error.code, error.message) }
         self.nameLeader(of: id, after: error, context, &response)
       case .success((let records, let acquired)):
-        let copy: ByteBuffer? = copied + records.byteCount <= FetchReads<Env>.copiedByteCountMax ? try? records.bytes() : nil
+        let copy: ByteBuffer? = copied + records.byteCount <= FetchReads.copiedByteCountMax ? try? records.bytes() : nil
         if copy == nil { slices[id] = records } else { copied += records.byteCount }
         self.traffic.noteFetched(bytes: records.byteCount, topic: id.topicID, toReplica: false, by: context.client.connectionID)
         response.deliver(copy.map { .bytes($0) } ?? .external(byteCount: records.byteCount), acquired, of: id)
@@ -180,7 +180,7 @@ final class ShareFetchApi<Env: Environment>: Sendable {
     context.respond(response.fetchResponse, slices: response.partitions.compactMap { slices[$0] }, recordByteCount: copied)
   }
 
-  private func nameLeader(of id: TopicIDPartition, after error: ApiError, _ context: RequestContext<Env>, _ response: inout ShareResponse) {
+  private func nameLeader(of id: TopicIDPartition, after error: ApiError, _ context: RequestContext, _ response: inout ShareResponse) {
     guard error.code == .notLeaderOrFollower || error.code == .fencedLeaderEpoch else { return }
     let hint: LeaderHint? = self.cache.leaderHint(.id(id.topicID), id.partition)
     response.update(id) { $0.currentLeader = .init(leaderId: hint?.node.rawValue ?? -1, leaderEpoch: hint?.epoch.rawValue ?? -1) }

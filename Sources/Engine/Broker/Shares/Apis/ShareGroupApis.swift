@@ -10,17 +10,17 @@ import Wire
 
 /// The share group APIs that the group coordinator decides: ShareGroupHeartbeat, ShareGroupDescribe, AlterShareGroupOffsets and
 /// DeleteShareGroupOffsets.
-final class ShareGroupApis<Env: Environment>: Sendable {
-  private let cache: MetadataCache<Env>
-  private let groups: GroupCoordinators<Env>
-  private let partitions: SharePartitions<Env>
-  private let rejector: RequestRejector<Env>
+final class ShareGroupApis: Sendable {
+  private let cache: MetadataCache
+  private let groups: GroupCoordinators
+  private let partitions: SharePartitions
+  private let rejector: RequestRejector
 
-  init(cache: MetadataCache<Env>, groups: GroupCoordinators<Env>, partitions: SharePartitions<Env>, rejector: RequestRejector<Env>) {
+  init(cache: MetadataCache, groups: GroupCoordinators, partitions: SharePartitions, rejector: RequestRejector) {
     (self.cache, self.groups, self.partitions, self.rejector) = (cache, groups, partitions, rejector)
   }
 
-  func handleHeartbeat(_ context: RequestContext<Env>, _ request: ShareGroupHeartbeatRequest) {
+  func handleHeartbeat(_ context: RequestContext, _ request: ShareGroupHeartbeatRequest) {
     do { _ = try validShareMemberID(request.memberId) } catch { return context.reject(request, error) }
     guard (request.subscribedTopicNames ?? []).allSatisfy({ context.allows(.describe, .topic, $0) }) else {
       return context.reject(request, .denied(.describe, .topic))
@@ -39,7 +39,7 @@ final class ShareGroupApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleDescribe(_ context: RequestContext<Env>, _ request: ShareGroupDescribeRequest) {
+  func handleDescribe(_ context: RequestContext, _ request: ShareGroupDescribeRequest) {
     typealias Described = ShareGroupDescribeResponse.DescribedGroup
     var ids: [String] = request.groupIds
     guard self.rejector.mayName(&ids, context, by: { $0 }) else { return }
@@ -62,7 +62,7 @@ final class ShareGroupApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleAlterOffsets(_ context: RequestContext<Env>, _ request: AlterShareGroupOffsetsRequest) {
+  func handleAlterOffsets(_ context: RequestContext, _ request: AlterShareGroupOffsetsRequest) {
     let topics: [Result<TopicImage, ApiError>] = request.topics.map { self.topic($0.topicName, context) }
     var (offsets, names): ([TopicIDPartition: Offset], [KafkaUUID: String]) = ([:], [:])
     for case (let asked, .success(let topic)) in zip(request.topics, topics) {
@@ -87,7 +87,7 @@ final class ShareGroupApis<Env: Environment>: Sendable {
     }
   }
 
-  func handleDeleteOffsets(_ context: RequestContext<Env>, _ request: DeleteShareGroupOffsetsRequest) {
+  func handleDeleteOffsets(_ context: RequestContext, _ request: DeleteShareGroupOffsetsRequest) {
     let topics: [Result<KafkaUUID, ApiError>] = request.topics.map { self.topic($0.topicName, context).map { $0.id } }
     self.groups.askShareGroup(request.groupId, .deleteOffsets(topics: Set(topics.compactMap { try? $0.get() }).ordered())) { result in
       guard case .success(.changed(let results)) = result else { return context.reject(request, result.rejection) }
@@ -106,7 +106,7 @@ final class ShareGroupApis<Env: Environment>: Sendable {
     }
   }
 
-  private func topic(_ name: String, _ context: RequestContext<Env>) -> Result<TopicImage, ApiError> {
+  private func topic(_ name: String, _ context: RequestContext) -> Result<TopicImage, ApiError> {
     guard context.allows(.read, .topic, name) else { return .failure(.denied(.read, .topic)) }
     return self.cache.catalog.image.topic(name).map { .success($0) }
       ?? .failure(ApiError(.unknownTopicOrPartition, "The topic does not exist."))

@@ -19,15 +19,15 @@ extension ShareLeaderStatus {
 }
 
 /// Asks partition leaders for their `ShareLeaderStatus`, and responds to such requests. A Kafka broker only tells the end of its log.
-final class ShareLeaderQueries<Env: Environment>: Sendable {
+final class ShareLeaderQueries: Sendable {
   typealias Statuses = [TopicIDPartition: ShareLeaderStatus]
 
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let partitions: SharePartitions<Env>
-  private let peers: BrokerPeers<Env>
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let partitions: SharePartitions
+  private let peers: BrokerPeers
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, partitions: SharePartitions<Env>, peers: BrokerPeers<Env>) {
+  init(node: NodeContext, cache: MetadataCache, partitions: SharePartitions, peers: BrokerPeers) {
     (self.node, self.cache, self.partitions, self.peers) = (node, cache, partitions, peers)
   }
 
@@ -90,7 +90,7 @@ final class ShareLeaderQueries<Env: Environment>: Sendable {
   private func status(_ key: SharePartitionKey) -> ShareLeaderStatus {
     var status: ShareLeaderStatus = ShareLeaderStatus(partition: key.partition.partition.rawValue)
     do throws(ErrorCode.Refusal) {
-      let log: Partition<Env> = try self.cache.catalog.partition(.id(key.partition.topicID), key.partition.partition).get()
+      let log: Partition = try self.cache.catalog.partition(.id(key.partition.topicID), key.partition.partition).get()
       status.endOffset = try PartitionReader(log).offset(of: .latest, currentLeaderEpoch: .unknown, seesUncommitted: false).get().offset
         .rawValue
     } catch { status.errorCode = error.code }

@@ -12,21 +12,21 @@ import Wire
 ///
 /// The broker writes in its own name. The topic's prefix and `errors.deadletterqueue.group.enable` are what keep someone who may configure
 /// a group from writing to any topic.
-final class DeadLetterWriter<Env: Environment>: Sendable {
-  let peers: BrokerPeers<Env>
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let appender: ProduceAppender<Env>
-  private let topicCreator: TopicCreator<Env>
+final class DeadLetterWriter: Sendable {
+  let peers: BrokerPeers
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let appender: ProduceAppender
+  private let topicCreator: TopicCreator
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, appender: ProduceAppender<Env>, topicCreator: TopicCreator<Env>) {
+  init(node: NodeContext, cache: MetadataCache, appender: ProduceAppender, topicCreator: TopicCreator) {
     (self.node, self.cache, self.appender, self.topicCreator) = (node, cache, appender, topicCreator)
     self.peers = BrokerPeers("dead-letters", config: node.config, environment: node.environment)
   }
 
   /// Writes as many letters as fit into one batch, and reports which. Blocks.
   func write(
-    _ letters: [DeadLetters], of log: Partition<Env>, group: String, _ config: ShareGroupConfig,
+    _ letters: [DeadLetters], of log: Partition, group: String, _ config: ShareGroupConfig,
     _ done: @escaping @Sendable (Result<[Range<Offset>], ApiError>) -> Void
   ) {
     guard let name = config.deadLetterTopic else { return done(.success([])) }
@@ -61,8 +61,8 @@ final class DeadLetterWriter<Env: Environment>: Sendable {
   }
 
   /// Nil if the topic has to be created.
-  private func destination(_ name: String, for source: String) throws -> HostedTopic<Env>? {
-    let catalog: Catalog<Env> = self.cache.catalog
+  private func destination(_ name: String, for source: String) throws -> HostedTopic? {
+    let catalog: Catalog = self.cache.catalog
     let reader: BrokerConfigReader = BrokerConfigReader(layers: self.node.configLayers(catalog.image))
     let prefix: String = reader.text(Keys.shares.deadLetterTopicPrefix) ?? ""
     guard name.hasPrefix(prefix) else {
@@ -82,14 +82,14 @@ final class DeadLetterWriter<Env: Environment>: Sendable {
   }
 
   /// Nil if retention has deleted the record.
-  private func batch(at offset: Offset, of log: Partition<Env>) throws -> ByteBuffer? {
+  private func batch(at offset: Offset, of log: Partition) throws -> ByteBuffer? {
     let interest: FetchInterest = FetchInterest(
       topic: .id(log.topicID), partition: log.topicPartition.partition, fetchOffset: offset, currentLeaderEpoch: .unknown,
       lastFetchedEpoch: .unknown, maxByteCount: 1, logStartOffset: .unknown)
-    func read(mayBlock: Bool) -> FetchRead<Env.Disk.File> {
+    func read(mayBlock: Bool) -> FetchRead {
       PartitionReader(log).read(interest, for: FetchingConsumer(), maxBytes: 1, takesOversizedBatch: true, isPatient: mayBlock)
     }
-    var result: FetchRead<Env.Disk.File> = read(mayBlock: false)
+    var result: FetchRead = read(mayBlock: false)
     if let cold = result.cold {
       try cold.load()
       result = read(mayBlock: true)
@@ -103,7 +103,7 @@ final class DeadLetterWriter<Env: Environment>: Sendable {
   }
 
   private func produce(
-    _ batch: ByteBuffer, to topic: HostedTopic<Env>, _ partition: PartitionID, _ done: @escaping @Sendable (ApiError?) -> Void
+    _ batch: ByteBuffer, to topic: HostedTopic, _ partition: PartitionID, _ done: @escaping @Sendable (ApiError?) -> Void
   ) {
     let request: ProduceRequest = ProduceRequest(
       transactionalId: nil, acks: -1, timeoutMs: 5000,
@@ -118,13 +118,13 @@ final class DeadLetterWriter<Env: Environment>: Sendable {
       return peer.call(request, timeout: .seconds(10)) { conclude(try? $0.get()) }
     }
     let version: Int16 = ProduceRequest.supportedVersions.upperBound
-    let sink: CapturedReply<Env.Disk.File> = CapturedReply { outcome in
+    let sink: CapturedReply = CapturedReply { outcome in
       guard case .frame(let frame) = outcome else { return conclude(nil) }
       var reader: WireReader = WireReader(frame)
       _ = try? ResponseHeader(from: &reader, apiKey: .produce, version: version)
       conclude(try? ProduceResponse(from: &reader, version: version))
     }
-    let context: RequestContext<Env> = RequestContext(
+    let context: RequestContext = RequestContext(
       header: RequestHeader(.produce, version: version, correlationId: 0, clientId: nil),
       client: .thisProcess(listener: self.node.config.interBrokerListenerName), reply: Reply(sink: sink, slot: 0), byteCount: 0)
     self.appender.serveProduce(context, request)

@@ -6,14 +6,14 @@ import Records
 import Shares
 
 /// The first batches of a log slice, found from their headers alone, so that the records can still go out by `sendfile`.
-struct BatchScan<File: DiskFile> {
-  private let slice: RecordSlice<File>
+struct BatchScan {
+  private let slice: RecordSlice
   private(set) var batches: [LogBatch] = []
   /// Where each batch begins in the slice, and where the last ends.
   private var positions: [Int] = [0]
 
   /// Reads until it has passed `recordCount` deliverable offsets from `offset` on.
-  init(_ slice: RecordSlice<File>, from offset: Offset, recordCount: Int64, aborted: [AbortedTransaction]) throws(DiskError) {
+  init(_ slice: RecordSlice, from offset: Offset, recordCount: Int64, aborted: [AbortedTransaction]) throws(DiskError) {
     self.slice = slice
     let total: Int = slice.byteCount
     var (position, wanted, window, windowSize): (Int, Int64, ByteBuffer, Int) = (0, recordCount, ByteBuffer(), BatchHeader.byteCount)
@@ -40,7 +40,7 @@ struct BatchScan<File: DiskFile> {
   }
 
   /// The batches from the first acquired record to the last.
-  func records(_ acquired: [StateBatch]) -> RecordSlice<File>? {
+  func records(_ acquired: [StateBatch]) -> RecordSlice? {
     guard let start = acquired.first?.range.lowerBound, let end = acquired.last?.range.upperBound,
       let first = self.batches.firstIndex(where: { $0.range.upperBound > start }),
       let last = self.batches.lastIndex(where: { $0.range.lowerBound < end })

@@ -7,9 +7,9 @@ import Synchronization
 /// The fetching part of one ShareFetch: acquires records, and waits if there are none. It ends with the first records that it gets.
 ///
 /// Acquiring changes state, so only one thread at a time may do it for a request. Others leave a note for that one.
-final class PendingShareFetch<Env: Environment>: WaitingFetch {
-  typealias Target = Result<SharePartition<Env>, ApiError>
-  typealias Outcome = Result<ShareReader<Env>.Delivery, ApiError>
+final class PendingShareFetch: WaitingFetch {
+  typealias Target = Result<SharePartition, ApiError>
+  typealias Outcome = Result<ShareReader.Delivery, ApiError>
 
   private enum Ending: Sendable { case respond, abandon }
 
@@ -20,17 +20,17 @@ final class PendingShareFetch<Env: Environment>: WaitingFetch {
     var ending: Ending?
   }
 
-  private let context: RequestContext<Env>
+  private let context: RequestContext
   private let targets: [Target]
   private let limits: ShareFetchLimits
   private let waits: ConnectionWaits
-  private let timeout: DelayedOperation<Env, Void> = DelayedOperation(timeoutResult: ())
+  private let timeout: DelayedOperation<Void> = DelayedOperation(timeoutResult: ())
   private let respond: @Sendable ([Int: Outcome]) -> Void
   private let state: Mutex<State> = Mutex(State())
 
   /// `respond` gets the records and errors by the index of their target, unless the connection closes first.
   init(
-    _ context: RequestContext<Env>, targets: [Target], limits: ShareFetchLimits, waits: ConnectionWaits,
+    _ context: RequestContext, targets: [Target], limits: ShareFetchLimits, waits: ConnectionWaits,
     respond: @escaping @Sendable ([Int: Outcome]) -> Void
   ) {
     (self.context, self.targets, self.limits, self.waits, self.respond) = (context, targets, limits, waits, respond)
@@ -38,7 +38,7 @@ final class PendingShareFetch<Env: Environment>: WaitingFetch {
 
   var partitionCount: Int { self.targets.count }
 
-  func start(until deadline: Instant, on node: NodeContext<Env>) {
+  func start(until deadline: Instant, on node: NodeContext) {
     let wait: Duration = deadline - node.environment.now()
     let mayWait: Bool =
       wait > .zero && self.targets.contains { $0.error == nil } && !self.targets.contains { $0.code == .notLeaderOrFollower }

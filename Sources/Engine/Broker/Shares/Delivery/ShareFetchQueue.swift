@@ -6,9 +6,9 @@ import Synchronization
 
 /// The fetches that wait for one share partition. They are woken in order, and only while there may be records, so one new record does not
 /// wake a hundred workers. It takes no other lock while it holds its own.
-final class ShareFetchQueue<Env: Environment>: Sendable {
+final class ShareFetchQueue: Sendable {
   private struct Entry: Sendable {
-    let fetch: PendingShareFetch<Env>
+    let fetch: PendingShareFetch
     let slot: Int
   }
 
@@ -18,20 +18,20 @@ final class ShareFetchQueue<Env: Environment>: Sendable {
     /// A read from here found nothing, and the log has not changed since.
     var emptyAt: Offset?
     var logChanges: UInt64 = 0
-    var watch: FetchWatch<Env>?
+    var watch: FetchWatch?
     var isWakeScheduled: Bool = false
     var isLoading: Bool = false
     var isClosed: Bool = false
     var mayHaveRecords: Bool { self.fetchOffset != nil && self.fetchOffset != self.emptyAt && !self.isLoading }
   }
 
-  private let environment: Env
+  private let environment: any Environment
   private let state: Mutex<State> = Mutex(State())
 
-  init(environment: Env) { self.environment = environment }
+  init(environment: any Environment) { self.environment = environment }
 
   /// Returns false if the share partition is retired.
-  func add(_ fetch: PendingShareFetch<Env>, slot: Int) -> Bool {
+  func add(_ fetch: PendingShareFetch, slot: Int) -> Bool {
     var isOpen: Bool = false
     self.change { state in
       isOpen = !state.isClosed
@@ -40,7 +40,7 @@ final class ShareFetchQueue<Env: Environment>: Sendable {
     return isOpen
   }
 
-  func remove(_ fetch: PendingShareFetch<Env>) {
+  func remove(_ fetch: PendingShareFetch) {
     self.state.withLock { state in
       if let index = state.entries.firstIndex(where: { $0.fetch === fetch }) { state.entries.remove(at: index) }
     }
@@ -65,10 +65,10 @@ final class ShareFetchQueue<Env: Environment>: Sendable {
   // MARK: - Reads
 
   /// Nil if a read would find nothing. Otherwise the read has to register the watch.
-  func beginRead() -> (watch: FetchWatch<Env>, logChanges: UInt64)? {
+  func beginRead() -> (watch: FetchWatch, logChanges: UInt64)? {
     self.state.withLock { state in
       guard state.mayHaveRecords else { return nil }
-      let watch: FetchWatch<Env> = state.watch ?? FetchWatch(isSession: true, listener: CommitWait { [weak self] _ in self?.logChanged() })
+      let watch: FetchWatch = state.watch ?? FetchWatch(isSession: true, listener: CommitWait { [weak self] _ in self?.logChanged() })
       state.watch = watch
       return (watch, state.logChanges)
     }

@@ -8,15 +8,15 @@ import Storage
 import Synchronization
 
 /// What all share partitions of a broker use.
-struct ShareServices<Env: Environment>: Sendable {
-  let node: NodeContext<Env>
-  let states: ShareStateClient<Env>
-  let deadLetters: DeadLetterWriter<Env>
+struct ShareServices: Sendable {
+  let node: NodeContext
+  let states: ShareStateClient
+  let deadLetters: DeadLetterWriter
 }
 
 /// Drives the `SharePartitionMachine` of one group and partition for one leader epoch: carries out its effects and keeps its timer.
 /// It never takes the partition's lock while it holds its own.
-final class SharePartition<Env: Environment>: Expirable {
+final class SharePartition: Expirable {
   typealias Confirmation = @Sendable (ApiError?) -> Void
 
   private struct Waiting: Sendable {
@@ -29,7 +29,7 @@ final class SharePartition<Env: Environment>: Expirable {
     var confirmations: [SharePartitionMachine.Token: Waiting] = [:]
     var nextToken: SharePartitionMachine.Token = 0
     var counts: DeliveryCounts = DeliveryCounts()
-    var timer: (deadline: Instant, handle: DeadlineQueue<Env>.Handle)?
+    var timer: (deadline: Instant, handle: DeadlineQueue.Handle)?
     var lastUsed: Instant
     var lastWarning: Instant?
     var isRetired: Bool = false
@@ -40,16 +40,16 @@ final class SharePartition<Env: Environment>: Expirable {
   private static var idleTimeout: Duration { .seconds(60) }
 
   let key: SharePartitionKey
-  let log: Partition<Env>
+  let log: Partition
   let leaderEpoch: LeaderEpoch
-  let fetches: ShareFetchQueue<Env>
-  private let services: ShareServices<Env>
+  let fetches: ShareFetchQueue
+  private let services: ShareServices
   private let onRetired: @Sendable (SharePartition) -> Void
   private let state: Mutex<State>
 
   /// It loads its state with the first input.
   init(
-    _ key: SharePartitionKey, log: Partition<Env>, leaderEpoch: LeaderEpoch, config: ShareGroupConfig, services: ShareServices<Env>,
+    _ key: SharePartitionKey, log: Partition, leaderEpoch: LeaderEpoch, config: ShareGroupConfig, services: ShareServices,
     onRetired: @escaping @Sendable (SharePartition) -> Void
   ) {
     (self.key, self.log, self.leaderEpoch, self.services, self.onRetired) = (key, log, leaderEpoch, services, onRetired)
@@ -59,7 +59,7 @@ final class SharePartition<Env: Environment>: Expirable {
     self.state = Mutex(State(machine: machine, config: config, lastUsed: log.environment.now()))
   }
 
-  private var environment: Env { self.services.node.environment }
+  private var environment: any Environment { self.services.node.environment }
 
   var status: (head: QueueHead?, problem: ApiError?, counts: DeliveryCounts) {
     self.state.withLock { ($0.machine.head(now: self.environment.now()), $0.problem, $0.counts) }
@@ -180,7 +180,7 @@ final class SharePartition<Env: Environment>: Expirable {
   /// Applies `share.auto.offset.reset`. Blocks.
   private func startOffset() -> Result<Offset, ApiError> {
     func find(_ query: OffsetQuery) -> Result<Offset, ApiError> {
-      let reader: PartitionReader<Env> = PartitionReader(self.log)
+      let reader: PartitionReader = PartitionReader(self.log)
       return reader.offset(of: query, currentLeaderEpoch: self.leaderEpoch, seesUncommitted: false).map { $0.offset }.mapError {
         ApiError($0.code)
       }

@@ -23,9 +23,9 @@ public struct ShareMeasures: Sendable {
 }
 
 /// The share sessions of this broker, and the share partitions that are in memory because it leads them and somebody reads them.
-final class SharePartitions<Env: Environment>: Sendable {
+final class SharePartitions: Sendable {
   private struct Group: Sendable {
-    var partitions: [TopicIDPartition: SharePartition<Env>] = [:]
+    var partitions: [TopicIDPartition: SharePartition] = [:]
     var retiredCounts: DeliveryCounts = DeliveryCounts()
   }
 
@@ -39,11 +39,11 @@ final class SharePartitions<Env: Environment>: Sendable {
   private static var countMax: Int { 100_000 }
 
   let sessions: Mutex<ShareSessionCache>
-  private let services: ShareServices<Env>
-  private let cache: MetadataCache<Env>
+  private let services: ShareServices
+  private let cache: MetadataCache
   private let state: Mutex<State> = Mutex(State())
 
-  init(services: ShareServices<Env>, cache: MetadataCache<Env>) {
+  init(services: ShareServices, cache: MetadataCache) {
     (self.services, self.cache) = (services, cache)
     self.sessions = Mutex(ShareSessionCache(sessionsMax: services.node.config.shares.sessionsMax))
   }
@@ -56,7 +56,7 @@ final class SharePartitions<Env: Environment>: Sendable {
     return config
   }
 
-  func loaded(_ key: SharePartitionKey) -> SharePartition<Env>? {
+  func loaded(_ key: SharePartitionKey) -> SharePartition? {
     self.state.withLock { $0.groups[ExactName(key.group)]?.partitions[key.partition] }
   }
 
@@ -68,8 +68,8 @@ final class SharePartitions<Env: Environment>: Sendable {
 
   /// Loads the share partition if needed.
   /// - Parameter joins: a session has just added it.
-  func open(_ key: SharePartitionKey, joins: Bool = false) throws(ApiError) -> SharePartition<Env> {
-    let log: Partition<Env> = try self.cache.catalog.partition(.id(key.partition.topicID), key.partition.partition).mapError {
+  func open(_ key: SharePartitionKey, joins: Bool = false) throws(ApiError) -> SharePartition {
+    let log: Partition = try self.cache.catalog.partition(.id(key.partition.topicID), key.partition.partition).mapError {
       ApiError($0.code)
     }.get()
     guard let epoch = log.ledEpoch else { throw ApiError(.notLeaderOrFollower) }
@@ -80,11 +80,11 @@ final class SharePartitions<Env: Environment>: Sendable {
       }
       present.retire()
     }
-    let share: SharePartition<Env>? = self.state.withLock { state in
+    let share: SharePartition? = self.state.withLock { state in
       if let present = state.groups[ExactName(key.group)]?.partitions[key.partition] { return present }
       guard state.count < Self.countMax, !state.isClosed else { return nil }
       // Under the lock, so that `apply` finds every share partition that has an older config.
-      let share: SharePartition<Env> = SharePartition(
+      let share: SharePartition = SharePartition(
         key, log: log, leaderEpoch: epoch, config: self.config(of: key.group), services: self.services,
         onRetired: { [weak self] in self?.remove($0) })
       state.groups[ExactName(key.group), default: Group()].partitions[key.partition] = share
@@ -97,7 +97,7 @@ final class SharePartitions<Env: Environment>: Sendable {
     return share
   }
 
-  private func remove(_ share: SharePartition<Env>) {
+  private func remove(_ share: SharePartition) {
     let (name, counts): (ExactName, DeliveryCounts) = (ExactName(share.key.group), share.status.counts)
     self.state.withLock { state in
       state.count -= 1
@@ -108,7 +108,7 @@ final class SharePartitions<Env: Environment>: Sendable {
   }
 
   /// In the order of their keys.
-  private func all(where isIncluded: (SharePartition<Env>) -> Bool) -> [SharePartition<Env>] {
+  private func all(where isIncluded: (SharePartition) -> Bool) -> [SharePartition] {
     self.state.withLock { $0.groups }.values.flatMap { $0.partitions.values.filter(isIncluded) }.ordered { $0.key < $1.key }
   }
 
@@ -117,7 +117,7 @@ final class SharePartitions<Env: Environment>: Sendable {
   /// Releases the records that the member holds.
   func closeSession(_ key: ShareSessionKey) {
     self.sessions.withLock { $0.close(key) }
-    let shares: [SharePartition<Env>] = self.state.withLock { $0.groups[key.group].map { Array($0.partitions.values) } ?? [] }
+    let shares: [SharePartition] = self.state.withLock { $0.groups[key.group].map { Array($0.partitions.values) } ?? [] }
     for share in shares.ordered(by: { $0.key < $1.key }) { share.handle(.sessionClosed(member: key.member.text)) }
   }
 
@@ -138,7 +138,7 @@ final class SharePartitions<Env: Environment>: Sendable {
     let groups: Set<String> = Set(update.delta.changedConfigs.compactMap { $0.kind == .group ? $0.name : nil })
     let changesAll: Bool = update.image.allowsDeadLetters != update.previous.allowsDeadLetters
     guard changesAll || !groups.isEmpty else { return }
-    let changed: [SharePartition<Env>] = self.all { changesAll || groups.contains($0.key.group) }
+    let changed: [SharePartition] = self.all { changesAll || groups.contains($0.key.group) }
     // A new config can lead to a write, which must not run on the metadata's lane.
     self.services.node.environment.submit(to: .prompt) { for share in changed { share.configure(self.config(of: share.key.group)) } }
   }

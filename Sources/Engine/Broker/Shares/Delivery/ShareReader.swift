@@ -16,12 +16,12 @@ struct ShareFetchLimits: Sendable {
 
 /// Reads the log for a share partition, and acquires what it finds. The read holds no lock of the share partition: if another member takes
 /// the records meanwhile, it reads again.
-struct ShareReader<Env: Environment> {
-  typealias Delivery = (records: RecordSlice<Env.Disk.File>, acquired: [StateBatch])
+struct ShareReader {
+  typealias Delivery = (records: RecordSlice, acquired: [StateBatch])
 
-  private let share: SharePartition<Env>
+  private let share: SharePartition
 
-  init(_ share: SharePartition<Env>) { self.share = share }
+  init(_ share: SharePartition) { self.share = share }
 
   /// Bounds the work for a fetch that asks for few records and many bytes, as clients do by default.
   private static var byteCountMax: Int { 1 << 20 }
@@ -38,7 +38,7 @@ struct ShareReader<Env: Environment> {
         self.share.fetches.retrySoon()
         throw ApiError(refusal)
       }
-      let read: FetchRead<Env.Disk.File> = self.read(from: offset, limits, isReadCommitted: position.isReadCommitted, watch)
+      let read: FetchRead = self.read(from: offset, limits, isReadCommitted: position.isReadCommitted, watch)
       if read.error == .offsetOutOfRange {
         let start: Offset = LeaderLogWriter(self.share.log).logRange.start
         if start <= offset { return nil }
@@ -57,16 +57,14 @@ struct ShareReader<Env: Environment> {
         return nil
       }
       if slice.byteCount < limits.minBytes, !read.hasMore { return nil }
-      let scan: BatchScan<Env.Disk.File> = try self.scan(slice, read, from: offset, limits)
+      let scan: BatchScan = try self.scan(slice, read, from: offset, limits)
       let acquired: [StateBatch] = self.share.acquire(limits.acquire, from: offset, scan.batches)
       if let records = scan.records(acquired) { return (records, acquired) }
     }
     return nil
   }
 
-  private func read(from offset: Offset, _ limits: ShareFetchLimits, isReadCommitted: Bool, _ watch: FetchWatch<Env>) -> FetchRead<
-    Env.Disk.File
-  > {
+  private func read(from offset: Offset, _ limits: ShareFetchLimits, isReadCommitted: Bool, _ watch: FetchWatch) -> FetchRead {
     let (id, byteCount): (TopicIDPartition, Int) = (self.share.key.partition, min(limits.maxBytes, Self.byteCountMax))
     let interest: FetchInterest = FetchInterest(
       topic: .id(id.topicID), partition: id.partition, fetchOffset: offset, currentLeaderEpoch: self.share.leaderEpoch,
@@ -77,10 +75,10 @@ struct ShareReader<Env: Environment> {
   }
 
   private func scan(
-    _ slice: RecordSlice<Env.Disk.File>, _ read: FetchRead<Env.Disk.File>, from offset: Offset, _ limits: ShareFetchLimits
-  ) throws(ApiError) -> BatchScan<Env.Disk.File> {
+    _ slice: RecordSlice, _ read: FetchRead, from offset: Offset, _ limits: ShareFetchLimits
+  ) throws(ApiError) -> BatchScan {
     do throws(DiskError) {
-      let scan: BatchScan<Env.Disk.File> = try BatchScan(
+      let scan: BatchScan = try BatchScan(
         slice, from: offset, recordCount: limits.acquire.maxRecords, aborted: read.abortedTransactions)
       // A damaged offset must not make the group skip records.
       if scan.batches.last?.range.upperBound ?? offset <= self.share.log.logEndOffset { return scan }

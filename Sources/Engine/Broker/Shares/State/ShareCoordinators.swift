@@ -23,14 +23,14 @@ extension ShareStateMachine: CoordinatorMachine {
 }
 
 /// The share coordinators on this broker: one for each hosted partition of `__share_group_state`.
-final class ShareCoordinators<Env: Environment>: Sendable {
+final class ShareCoordinators: Sendable {
   private typealias Machine = ShareStateMachine<ShareStateReply>
 
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let coordinators: Coordinators<Env, Machine>
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let coordinators: Coordinators<Machine>
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>) {
+  init(node: NodeContext, cache: MetadataCache) {
     (self.node, self.cache, self.coordinators) = (node, cache, Coordinators(loadingThreads: node.coordinatorLoadingThreads))
   }
 
@@ -40,7 +40,7 @@ final class ShareCoordinators<Env: Environment>: Sendable {
   /// The partitions of `__share_group_state` on this broker have changed, or their leaders.
   func followState() {
     let (config, mutant): (ShareConfig, String?) = (self.node.config.shares, self.node.environment.mutantName)
-    let trade: Coordinator<Env, Machine>.Trade = .init(
+    let trade: Coordinator<Machine>.Trade = .init(
       make: { _, _ in Machine(pruneInterval: config.pruneInterval, mutant: mutant.flatMap { ShareMutant(rawValue: $0) }) },
       interpret: { effect in
         switch effect {
@@ -51,7 +51,7 @@ final class ShareCoordinators<Env: Environment>: Sendable {
         case .prune: return .prune
         }
       }, loadByteCount: config.loadBufferBytes)
-    let led: [Coordinator<Env, Machine>] = self.coordinators.all.filter { $0.isLeading }
+    let led: [Coordinator<Machine>] = self.coordinators.all.filter { $0.isLeading }
     self.coordinators.follow(self.cache.catalog.topic(.name(InternalTopic.shareState.rawValue)), trade)
     for coordinator in self.coordinators.all where !led.contains(where: { $0 === coordinator }) { self.removeDeletedTopics(coordinator) }
   }
@@ -59,7 +59,7 @@ final class ShareCoordinators<Env: Environment>: Sendable {
   func topicsDeleted() { for coordinator in self.coordinators.all { self.removeDeletedTopics(coordinator) } }
 
   /// An earlier coordinator knew every topic that it stored state for, and this broker's metadata is newer.
-  private func removeDeletedTopics(_ coordinator: Coordinator<Env, Machine>) {
+  private func removeDeletedTopics(_ coordinator: Coordinator<Machine>) {
     coordinator.postponeOnLane { [cache = self.cache] machine, now, _, effects in
       let image: MetadataImage = cache.catalog.image
       machine.removeTopics(now: now, into: &effects) { image.topic($0) == nil }

@@ -9,16 +9,16 @@ import Shares
 import Wire
 
 /// Sends requests to share coordinators, on this broker or others, and follows them when they move.
-final class ShareStateClient<Env: Environment>: Sendable {
+final class ShareStateClient: Sendable {
   private typealias Results = [TopicIDPartition: ShareStateResult]
 
-  let peers: BrokerPeers<Env>
-  private let node: NodeContext<Env>
-  private let cache: MetadataCache<Env>
-  private let local: ShareCoordinators<Env>
-  private let topicCreator: TopicCreator<Env>
+  let peers: BrokerPeers
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let local: ShareCoordinators
+  private let topicCreator: TopicCreator
 
-  init(node: NodeContext<Env>, cache: MetadataCache<Env>, local: ShareCoordinators<Env>, topicCreator: TopicCreator<Env>) {
+  init(node: NodeContext, cache: MetadataCache, local: ShareCoordinators, topicCreator: TopicCreator) {
     (self.node, self.cache, self.local, self.topicCreator) = (node, cache, local, topicCreator)
     self.peers = BrokerPeers("share-state", config: node.config, environment: node.environment)
   }
@@ -82,7 +82,7 @@ final class ShareStateClient<Env: Environment>: Sendable {
   private func call(_ broker: NodeID, _ group: String, _ items: [ShareStateItem], _ done: @escaping @Sendable ([ShareStateOutcome]) -> Void)
   {
     if broker == self.node.config.nodeID {
-      let operation: DelayedOperation<Env, [ShareStateOutcome]> = DelayedOperation(timeoutResult: [], done)
+      let operation: DelayedOperation<[ShareStateOutcome]> = DelayedOperation(timeoutResult: [], done)
       operation.expire(after: self.node.config.shares.writeTimeout, on: self.node)
       return self.local.handle(group: group, items) { operation.complete($0) }
     }
@@ -95,7 +95,7 @@ final class ShareStateClient<Env: Environment>: Sendable {
   }
 
   private func call<Message: ShareStateMessage>(
-    _: Message.Type, _ peer: Peer<Env>, _ group: String, _ items: [ShareStateItem],
+    _: Message.Type, _ peer: Peer, _ group: String, _ items: [ShareStateItem],
     _ done: @escaping @Sendable ([ShareStateOutcome]) -> Void
   ) {
     peer.call(Message(group: group, items), timeout: self.node.config.shares.writeTimeout) { result in

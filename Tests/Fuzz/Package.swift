@@ -71,10 +71,11 @@ let package = Package(
       path: "Sources/Edges/SASL", swiftSettings: common),
     .executableTarget(name: "wiregen", path: "Sources/Tools/wiregen"),
     .plugin(name: "WirePlugin", capability: .buildTool(), dependencies: ["wiregen"], path: "Sources/Tools/WirePlugin"),
-    .executableTarget(name: "fuzz",
+    .target(name: "FuzzTargets",
       dependencies: ["Base", "Model", "Compression", "Records", "Wire", "AccessControl", "ConfigCore", "TLS", "SASL",
         "JSON", "Telemetry", "Schemas", "Subjects", nioCore],
-      path: "Targets", swiftSettings: common,
+      path: "Targets", swiftSettings: common),
+    .executableTarget(name: "fuzz", dependencies: ["FuzzTargets"], path: "Driver", swiftSettings: common,
       linkerSettings: [.unsafeFlags(["-sanitize=fuzzer,address", "-use-ld=lld"])]),
   ],
   swiftLanguageModes: [.v6]

@@ -7,9 +7,9 @@ cd "$(dirname "$0")"
 CC=$(realpath ../../.ci/cc) swift build -c release --product fuzz -debug-info-format none
 # Swift leaks by design at exit (lazy globals), and symbolizing a trap can take minutes.
 export ASAN_OPTIONS=detect_leaks=0:symbolize=0
-for target in ${FUZZ_TARGETS:-stream message produce fetched metadata login sasl jaas oauth keystore config telemetry field avro proto jsonschema rest}; do
+for target in ${FUZZ_TARGETS:-$(ls Seeds)}; do
   mkdir -p ".build/corpus/$target"
-  if [ -d "Seeds/$target" ]; then cp "Seeds/$target"/* ".build/corpus/$target"; fi
+  cp "Seeds/$target"/* ".build/corpus/$target"
   if [ "$target" = keystore ]; then cp -R ../Security/stores/. .build/corpus/keystore; fi
   echo "== $target"
   APUS_FUZZ=$target .build/release/fuzz -max_total_time="${FUZZ_SECONDS:-60}" -rss_limit_mb=4096 -print_final_stats=1 \

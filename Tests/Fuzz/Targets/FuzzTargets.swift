@@ -11,7 +11,7 @@ import Wire
 
 /// What the fuzzer attacks. Each takes any bytes and must neither trap nor hang; where something decodes, encoding it and
 /// decoding that again must give the same value.
-enum FuzzTarget: String, CaseIterable {
+public enum FuzzTarget: String, CaseIterable, Sendable {
   /// A connection's stream: frames, request headers, requests, in chunks as a socket gives them.
   case stream
   /// One message: the first two bytes choose which and in which version.
@@ -42,8 +42,10 @@ enum FuzzTarget: String, CaseIterable {
   case avro, proto, jsonschema
   /// Requests to the schema registry and records of its topic, one in each line.
   case rest
+  /// A regular expression and a text, separated by `~`, in both dialects.
+  case pattern
 
-  func run(_ bytes: UnsafeRawBufferPointer) {
+  public func run(_ bytes: UnsafeRawBufferPointer) {
     switch self {
     case .stream: Self.stream(bytes)
     case .message: Self.message(bytes)
@@ -62,6 +64,7 @@ enum FuzzTarget: String, CaseIterable {
     case .proto: SchemaTargets.schema(.protobuf, Array(bytes))
     case .jsonschema: SchemaTargets.schema(.json, Array(bytes))
     case .rest: SchemaTargets.registry(Array(bytes))
+    case .pattern: Self.pattern(bytes)
     }
   }
 
@@ -130,6 +133,16 @@ enum FuzzTarget: String, CaseIterable {
 
   private static func metadata(_ bytes: UnsafeRawBufferPointer) {
     _ = try? MetadataRecord(decoding: ByteBuffer(bytes: bytes))
+  }
+
+  private static func pattern(_ bytes: UnsafeRawBufferPointer) {
+    let end: Int = bytes.firstIndex(of: UInt8(ascii: "~")) ?? bytes.count
+    let pattern: String = String(decoding: bytes[..<end], as: UTF8.self)
+    let text: String = String(decoding: bytes.dropFirst(end + 1), as: UTF8.self)
+    _ = try? PatternMatcher(re2: pattern).matches(whole: text)
+    var budget: Int = 1 << 20
+    guard let matcher = try? PatternMatcher(ecmaScript: pattern, budget: &budget) else { return }
+    if (try? matcher.occurs(in: text, budget: &budget)) == false { precondition(!matcher.matches(whole: text), "a search missed a match") }
   }
 
   /// The same bytes as one batch whose length and CRC are right, so that the fuzzer gets behind them.

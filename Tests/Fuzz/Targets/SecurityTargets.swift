@@ -9,7 +9,7 @@ import SASL
 import TLS
 import Wire
 
-/// The parsers of logins and security settings. No input can make them open a file or a connection. Run them in Tests/Fuzz.
+/// The parsers of logins and security settings. No input can make them open a file or a connection.
 enum SecurityTargets {
   /// Every path has the same content.
   private struct Files: ConfigFiles {
@@ -17,16 +17,17 @@ enum SecurityTargets {
     func text(at path: String) -> String { self.content }
   }
 
-  private static let keysPath: String = "Seeds/oauth/keys"
-  private static let keys: JWKS = try! JWKS(parsing: String(contentsOfFile: keysPath, encoding: .utf8))
-  private static let token: JWT = try! JWT(String(contentsOfFile: "Seeds/oauth/token", encoding: .utf8))
+  private static let keysFile: URL = FuzzTarget.oauth.seedDirectory.appending(path: "keys")
+  private static let keys: JWKS = try! JWKS(parsing: String(contentsOf: keysFile, encoding: .utf8))
+  private static let token: JWT = try! JWT(String(contentsOf: FuzzTarget.oauth.seedDirectory.appending(path: "token"), encoding: .utf8))
   private static let client: SASLClient = SASLClient(
     settings: SASLClientSettings(mechanism: .scramSHA256, credentials: .password(user: "alice", password: Secret("secret"))))
 
   /// No input can log in: the stored keys are random, and the seed token has another issuer.
   private static let server: SASLServer = {
     let values = [
-      "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": "file:" + keysPath,
+      "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
+      "sasl.oauthbearer.jwks.endpoint.url": keysFile.absoluteString,
       "sasl.oauthbearer.expected.issuer": "issuer", "sasl.oauthbearer.expected.audience": "kafka",
     ]
     let stored = ScramCredential(salt: Secret("salt"), storedKey: Scram.randomSecret(), serverKey: Scram.randomSecret(), iterations: 1)

@@ -1,0 +1,21 @@
+import FoundationEssentials
+
+extension FuzzTarget {
+  private static let tests: URL = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
+    .deletingLastPathComponent()
+
+  var seedDirectory: URL { Self.tests.appending(path: "Fuzz/Seeds/\(self.rawValue)") }
+
+  /// The inputs that run.sh starts this fuzzer with, in a fixed order.
+  public func seeds() throws -> [[UInt8]] {
+    var directories: [URL] = [self.seedDirectory]
+    if self == .keystore { directories.append(Self.tests.appending(path: "Security/stores")) }
+    var seeds: [[UInt8]] = []
+    for directory in directories {
+      for name in try FileManager.default.contentsOfDirectory(atPath: directory.path).sorted() {
+        seeds.append(Array(try Data(contentsOf: directory.appending(path: name))))
+      }
+    }
+    return seeds
+  }
+}

@@ -108,7 +108,8 @@ extension FollowerMachine {
   mutating func backOff(_ error: ErrorCode, waitMax: Duration? = nil, _ now: Instant, into effects: inout [Effect]) {
     guard self.phase == .fetching || self.phase == .askingOffsets else { return }
     // Twice the last wait, not by the count of errors: many that were held to a short wait must not make a long one of the next.
-    let wait = min(self.lastWait.map { $0 * 2 } ?? self.settings.backoff, waitMax ?? self.settings.backoffMax)
+    let limit: Duration = waitMax ?? self.settings.backoffMax
+    let wait: Duration = self.lastWait.map { Backoff.doubled($0, upTo: limit) } ?? min(self.settings.backoff, limit)
     self.lastWait = wait
     self.leaderReadOffset = nil
     effects.append(.trace(.fetchFailed(error, retryAfter: wait)))

@@ -1,3 +1,4 @@
+import Base
 import Model
 
 /// Compares a listing of a partition's objects with its manifest, page by page.
@@ -38,7 +39,7 @@ public struct SweepSchedule: Hashable, Sendable {
   public mutating func tick() { self.remaining = max(0, self.remaining - 1) }
 
   public mutating func noteSwept() {
-    self.pause = min(self.pause * 2, Self.pauseMax)
+    self.pause = Backoff.doubled(self.pause, upTo: Self.pauseMax)
     self.remaining = self.pause
   }
 }

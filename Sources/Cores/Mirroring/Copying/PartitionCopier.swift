@@ -103,7 +103,8 @@ public struct PartitionCopier: Sendable {
   private mutating func fail(_ fault: MirrorFault, _ step: inout Step) {
     self.note(fault, &step)
     self.failureCount += 1
-    self.close(for: fault.kind.isTransient ? .milliseconds(8 << min(self.failureCount, 7)) : step.interval, &step)
+    let backoff: Backoff = Backoff(from: .milliseconds(8), doublingsMax: 7)
+    self.close(for: fault.kind.isTransient ? backoff.delay(step: self.failureCount) : step.interval, &step)
   }
 
   private mutating func note(_ fault: MirrorFault?, _ step: inout Step) {

@@ -235,7 +235,7 @@ public struct BrokerLifecycleMachine: Sendable {
   }
 
   private func backoff(_ failures: Int) -> Duration {
-    min(self.settings.retryBackoff * (1 << min(failures, 10)), self.settings.retryBackoffMax)
+    Backoff(from: self.settings.retryBackoff, upTo: self.settings.retryBackoffMax, doublingsMax: 10).delay(step: failures)
   }
 
   private mutating func fail(_ failure: BrokerLifecycleFailure, into effects: inout [BrokerLifecycleEffect]) {

@@ -92,7 +92,8 @@ public struct ControllerRegistrationMachine: Sendable, Equatable {
   }
 
   private mutating func backOff(_ now: Instant) {
-    self.dueAt = now + min(self.settings.retryBackoffMax, self.settings.retryBackoff * (1 << min(self.failures, 16)))
+    let backoff: Backoff = Backoff(from: self.settings.retryBackoff, upTo: self.settings.retryBackoffMax, doublingsMax: 16)
+    self.dueAt = now + backoff.delay(step: self.failures)
     self.failures += 1
   }
 }

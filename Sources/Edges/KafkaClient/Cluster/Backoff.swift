@@ -12,8 +12,7 @@ public struct Backoff: Sendable {
 
   /// The wait after one more failure.
   public mutating func next(using generator: inout SeededGenerator) -> Duration {
-    // 2^30 times any base is beyond every maximum; the cap keeps the shift in range.
-    let nominal = min(self.base * (1 << min(self.failures, 30)), self.maximum)
+    let nominal = Base.Backoff(from: self.base, upTo: self.maximum, doublingsMax: 30).delay(step: self.failures)
     self.failures += 1
     let factor = Double.random(in: 0.8...1.2, using: &generator)
     return .nanoseconds(Int64(Double(nominal.wholeNanoseconds) * factor))

@@ -1,3 +1,4 @@
+import Base
 import Synchronization
 
 /// Keeps a listener's JWKS current until it is released. A failed refresh keeps the previous keys.
@@ -34,7 +35,8 @@ final class JWKSCache: Sendable {
 
   private func refreshPeriodically(backoffMs: Int) {
     let backoffMs = min(backoffMs, self.settings.retryBackoffMsMax)
-    let (delay, next) = self.refresh() ? (self.settings.refreshMs, self.settings.retryBackoffMs) : (backoffMs, backoffMs * 2)
+    let doubled: Int = Backoff.doubled(backoffMs, upTo: self.settings.retryBackoffMsMax)
+    let (delay, next) = self.refresh() ? (self.settings.refreshMs, self.settings.retryBackoffMs) : (backoffMs, doubled)
     self.queue.schedule(afterMilliseconds: delay) { [weak self] in self?.refreshPeriodically(backoffMs: next) }
   }
 

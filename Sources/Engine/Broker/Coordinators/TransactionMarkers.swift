@@ -158,7 +158,7 @@ final class TransactionMarkers: Sendable {
   /// A new leader is there in a moment, as a rule.
   private func retry(_ orders: [Order]) {
     guard let attempt = orders.map({ $0.attempt }).max() else { return }
-    let pause = Duration.milliseconds(min(10 << min(attempt, 10), 1_000))
+    let pause = Backoff(from: .milliseconds(10), upTo: .seconds(1)).delay(step: attempt)
     let next = orders.map { order in
       var order = order
       order.attempt += 1

@@ -47,7 +47,7 @@ final class TransactionVerifier: Sendable {
     self.ask(claim, partitions, adds: adds) { error, missing in
       guard error == .concurrentTransactions, self.node.environment.now() + pause < deadline else { return answer(error, missing) }
       _ = self.node.environment.schedule(after: pause) {
-        self.verify(claim, partitions, adds: adds, until: deadline, pause: min(pause * 2, .milliseconds(50)), answer)
+        self.verify(claim, partitions, adds: adds, until: deadline, pause: Backoff.doubled(pause, upTo: .milliseconds(50)), answer)
       }
     }
   }

@@ -1,3 +1,4 @@
+import Base
 import Environment
 import NIOCore
 import Synchronization
@@ -90,7 +91,8 @@ public struct Bucket: Sendable {
       if case .failure(let error) = result, error.kind != .notFound, error.kind != .conflict {
         self.traffic.counts.withLock { $0.errorCount += 1 }
         if error.kind == .throttled || error.kind == .unavailable, number < Self.attemptCountMax {
-          return self.after(.milliseconds(25 << number)) { self.attempt(key, done, number: number + 1, call) }
+          let delay: Duration = Backoff(from: .milliseconds(25)).delay(step: number)
+          return self.after(delay) { self.attempt(key, done, number: number + 1, call) }
         }
       }
       done(result.mapError { self.fault($0, key) })

@@ -71,7 +71,7 @@ final class ShareStateClient: Sendable {
       let rest: [ShareStateItem] = items.filter { self.isRetriable(results[$0.partition], $0.partition) }
       guard !rest.isEmpty, self.node.environment.now() + pause < deadline else { return done(results) }
       _ = self.node.environment.schedule(after: pause) { [results] in
-        self.attempt(group, rest, results, until: deadline, pause: min(pause * 2, .milliseconds(50)), done)
+        self.attempt(group, rest, results, until: deadline, pause: Backoff.doubled(pause, upTo: .milliseconds(50)), done)
       }
     }
     for (index, broker) in byBroker.keys.ordered().enumerated() {

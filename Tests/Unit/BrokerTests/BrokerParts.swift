@@ -15,8 +15,8 @@ extension Broker {
   var catalog: Catalog { self.shared.cache.catalog }
   var directories: ServedDirectories { self.shared.logs.directories }
   var fetchers: ReplicaFetchers { self.server.replicator.fetchers }
-  var markerPeers: BrokerPeers { self.server.coordinators.markerPeers }
-  var verificationPeers: BrokerPeers { self.server.coordinators.verificationPeers }
+  var markerPeers: BrokerClient { self.server.coordinators.markerPeers }
+  var verificationPeers: BrokerClient { self.server.coordinators.verificationPeers }
 
   func noteRegistration(_ epoch: BrokerEpoch) { self.server.noteRegistration(epoch) }
   func connect(to controller: any ControllerChannel) { self.server.replicator.connect(to: controller) }

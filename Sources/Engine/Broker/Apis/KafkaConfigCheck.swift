@@ -21,7 +21,7 @@ struct KafkaConfigCheck: Sendable {
     let affected = self.image.brokers.filter { broker in
       changes.contains { $0.resource == .defaultBroker || $0.resource == .broker(broker.nodeID) }
     }
-    let peers = BrokerPeers("configs", config: self.node.config, environment: self.node.environment)
+    let peers = BrokerClient("configs", node: self.node)
     let collector = ResponseCollector<KafkaNodeRules>(count: affected.count) { brokers in
       peers.close()
       done(self.errors(of: changes, on: brokers))
@@ -30,14 +30,14 @@ struct KafkaConfigCheck: Sendable {
   }
 
   /// A broker that is down or does not answer must not block a change. Its file is assumed to be like this broker's.
-  private func askForFile(_ broker: BrokerRegistration, _ peers: BrokerPeers, _ done: @escaping @Sendable (KafkaNodeRules) -> Void) {
+  private func askForFile(_ broker: BrokerRegistration, _ peers: BrokerClient, _ done: @escaping @Sendable (KafkaNodeRules) -> Void) {
     let id = broker.nodeID
     let assumed = KafkaNodeRules(nodeID: id, staticConfig: self.node.staticConfig)
-    guard id != self.node.config.nodeID, !broker.isFenced, let peer = peers.peer(to: id, self.image) else { return done(assumed) }
+    guard id != self.node.config.nodeID, !broker.isFenced else { return done(assumed) }
     let resource = ConfigResource.broker(id)
     let request = DescribeConfigsRequest(
       resources: [.init(resourceType: resource.kind.rawValue, resourceName: resource.name, configurationKeys: nil)], includeSynonyms: true)
-    peer.call(request, timeout: Self.timeout) { result in
+    peers.call(request, to: id, self.image, timeout: Self.timeout) { result in
       guard let described = try? result.get().results.first, described.errorCode == .none else { return done(assumed) }
       var file = ConfigValues()
       for config in described.configs {

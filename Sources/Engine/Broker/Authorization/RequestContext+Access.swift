@@ -23,7 +23,7 @@ extension RequestContext {
   /// Whether the client has a cluster permission that replaces the checks of single resources. Its absence is not logged.
   func hasClusterPermission(_ operation: AclOperation) -> Bool { self.access?.allowsCluster(operation, logsDenial: false) ?? true }
 
-  /// Whether another broker sent this through its `BrokerPeers` for `purpose`. The permission is the proof. The client ID only keeps
+  /// Whether another broker sent this through its `BrokerClient` for `purpose`. The permission is the proof. The client ID only keeps
   /// the ordinary clients of a user with that permission under their topic ACLs.
   func isFromBroker(for purpose: String) -> Bool {
     guard let access = self.access, let id = self.clientID, id.hasPrefix("broker-"), id.hasSuffix(purpose) else { return false }

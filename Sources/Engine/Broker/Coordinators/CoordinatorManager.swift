@@ -9,12 +9,12 @@ final class CoordinatorManager: Sendable {
   let markerWriter: TransactionMarkerWriter
   let verifier: TransactionVerifier
   /// Separate connections: responses come in request order, and a marker takes as long as a commit.
-  let markerPeers: BrokerPeers
-  let verificationPeers: BrokerPeers
+  let markerPeers: BrokerClient
+  let verificationPeers: BrokerClient
 
   init(node: NodeContext, cache: MetadataCache) {
-    self.markerPeers = BrokerPeers("markers", config: node.config, environment: node.environment)
-    self.verificationPeers = BrokerPeers("transactions", config: node.config, environment: node.environment)
+    self.markerPeers = BrokerClient("markers", node: node)
+    self.verificationPeers = BrokerClient("transactions", node: node)
     self.groups = GroupCoordinators(node: node, cache: cache)
     self.shares = ShareCoordinators(node: node, cache: cache)
     self.markerWriter = TransactionMarkerWriter(node: node, cache: cache, groups: self.groups)
@@ -40,9 +40,8 @@ final class CoordinatorManager: Sendable {
 
   /// Closes the connections to brokers that were fenced or restarted.
   func applyBrokerChanges(_ update: MetadataUpdate) {
-    for peers in [self.markerPeers, self.verificationPeers] {
-      peers.follow(update.delta.changedBrokers, from: update.previous, to: update.image)
-    }
+    self.markerPeers.apply(update)
+    self.verificationPeers.apply(update)
   }
 
   func closeConnections() {

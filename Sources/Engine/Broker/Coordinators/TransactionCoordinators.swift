@@ -11,7 +11,7 @@ final class TransactionCoordinators: Sendable {
   private let coordinators: Coordinators<TransactionMachine<TransactionReply>>
   private let markers: TransactionMarkers
 
-  init(node: NodeContext, cache: MetadataCache, markerWriter: TransactionMarkerWriter, markerPeers: BrokerPeers) {
+  init(node: NodeContext, cache: MetadataCache, markerWriter: TransactionMarkerWriter, markerPeers: BrokerClient) {
     self.node = node
     self.cache = cache
     self.coordinators = Coordinators(loadingThreads: node.coordinatorLoadingThreads)

@@ -34,12 +34,12 @@ final class TransactionMarkers: Sendable {
   private let cache: MetadataCache
   private let coordinators: Coordinators<TransactionMachine<TransactionReply>>
   private let writer: TransactionMarkerWriter
-  private let peers: BrokerPeers
+  private let peers: BrokerClient
   private let lines = Mutex<[NodeID: Line]>([:])
 
   init(
     node: NodeContext, cache: MetadataCache, coordinators: Coordinators<TransactionMachine<TransactionReply>>,
-    writer: TransactionMarkerWriter, peers: BrokerPeers
+    writer: TransactionMarkerWriter, peers: BrokerClient
   ) {
     (self.node, self.cache, self.coordinators, self.writer, self.peers) = (node, cache, coordinators, writer, peers)
   }

@@ -12,9 +12,9 @@ final class TransactionVerifier: Sendable {
   private let node: NodeContext
   private let cache: MetadataCache
   private let transactions: TransactionCoordinators
-  private let verificationPeers: BrokerPeers
+  private let verificationPeers: BrokerClient
 
-  init(node: NodeContext, cache: MetadataCache, transactions: TransactionCoordinators, verificationPeers: BrokerPeers) {
+  init(node: NodeContext, cache: MetadataCache, transactions: TransactionCoordinators, verificationPeers: BrokerClient) {
     self.node = node
     self.cache = cache
     self.transactions = transactions
@@ -45,10 +45,10 @@ final class TransactionVerifier: Sendable {
     _ answer: @escaping @Sendable (ErrorCode, [TopicPartition]) -> Void
   ) {
     self.ask(claim, partitions, adds: adds) { error, missing in
-      guard error == .concurrentTransactions, self.node.environment.now() + pause < deadline else { return answer(error, missing) }
-      _ = self.node.environment.schedule(after: pause) {
-        self.verify(claim, partitions, adds: adds, until: deadline, pause: Backoff.doubled(pause, upTo: .milliseconds(50)), answer)
-      }
+      guard error == .concurrentTransactions else { return answer(error, missing) }
+      self.verificationPeers.retry(
+        after: pause, until: deadline, timedOut: { answer(error, missing) },
+        attempt: { self.verify(claim, partitions, adds: adds, until: deadline, pause: $0, answer) })
     }
   }
 

@@ -24,12 +24,12 @@ final class LinkProber: Sendable {
   /// A slower response ends a burst, so that every window has a sample.
   private static var burstRoundTripMax: Duration { .milliseconds(50) }
   private let node: NodeContext
-  private let peers: BrokerPeers
+  private let peers: BrokerClient
   private let links: Mutex<[NodeID: Link]> = Mutex([:])
 
   init(node: NodeContext) {
     self.node = node
-    self.peers = BrokerPeers("probe", config: node.config, environment: node.environment)
+    self.peers = BrokerClient("probe", node: node)
   }
 
   /// The next active brokers by ID that are not demoted.

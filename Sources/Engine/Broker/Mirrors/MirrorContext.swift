@@ -10,14 +10,14 @@ struct MirrorContext: Sendable {
   let controller: ControllerClient
   let groups: GroupCoordinators
   let topicCreator: TopicCreator
-  let peers: BrokerPeers
+  let peers: BrokerClient
 
   init(
     node: NodeContext, cache: MetadataCache, controller: ControllerClient, groups: GroupCoordinators,
     topicCreator: TopicCreator
   ) {
     (self.node, self.cache, self.controller, self.groups, self.topicCreator) = (node, cache, controller, groups, topicCreator)
-    self.peers = BrokerPeers("mirrors", config: node.config, environment: node.environment)
+    self.peers = BrokerClient("mirrors", node: node)
   }
 
   var image: MetadataImage { self.cache.catalog.image }

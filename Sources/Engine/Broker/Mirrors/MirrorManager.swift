@@ -27,7 +27,7 @@ final class MirrorManager: Sendable {
 
   func apply(_ update: MetadataUpdate) {
     guard update.delta.mirrorsChanged || !update.image.mirrors.links.isEmpty else { return }
-    self.context.peers.follow(update.delta.changedBrokers, from: update.previous, to: update.image)
+    self.context.peers.apply(update)
     if update.delta.mirrorsChanged || !update.changedTopics.isEmpty || !update.delta.removedTopics.isEmpty { self.update() }
   }
 

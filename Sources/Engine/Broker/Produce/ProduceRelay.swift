@@ -15,7 +15,7 @@ final class ProduceRelay: Sendable {
   private let appender: ProduceAppender
   private let transactionalAppender: TransactionalAppender
   private let handover = ProduceHandover()
-  private let handoverPeers: BrokerPeers
+  private let handoverPeers: BrokerClient
 
   init(node: NodeContext, cache: MetadataCache, appender: ProduceAppender, transactionalAppender: TransactionalAppender)
   {
@@ -23,7 +23,7 @@ final class ProduceRelay: Sendable {
     self.cache = cache
     self.appender = appender
     self.transactionalAppender = transactionalAppender
-    self.handoverPeers = BrokerPeers("handover", config: node.config, environment: node.environment)
+    self.handoverPeers = BrokerClient("handover", node: node)
   }
 
   var isActive: Bool { self.handover.isActive }

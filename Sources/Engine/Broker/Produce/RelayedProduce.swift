@@ -27,7 +27,7 @@ final class RelayedProduce: Sendable {
   private let node: NodeContext
   private let cache: MetadataCache
   private let appender: ProduceAppender
-  private let peers: BrokerPeers
+  private let peers: BrokerClient
   private let context: RequestContext
   private let request: ProduceRequest
   private let places: [Place]
@@ -36,7 +36,7 @@ final class RelayedProduce: Sendable {
   private let state: Mutex<State>
 
   init(
-    node: NodeContext, cache: MetadataCache, appender: ProduceAppender, peers: BrokerPeers,
+    node: NodeContext, cache: MetadataCache, appender: ProduceAppender, peers: BrokerClient,
     context: RequestContext, request: ProduceRequest, until deadline: Instant,
     _ finished: @escaping @Sendable () -> Void
   ) {
@@ -62,9 +62,9 @@ final class RelayedProduce: Sendable {
   func send(to leaders: [NodeID]) { self.send(Array(zip(self.places, leaders))) }
 
   private func send(_ places: [(Place, NodeID)]) {
-    let groups = Dictionary(grouping: places, by: \.1).ordered { $0.key < $1.key }
-    let collector = ResponseCollector<Void>(count: groups.count) { _ in self.goOn() }
-    for (index, (leader, group)) in groups.enumerated() { self.send(group.map(\.0), to: leader) { collector.note((), at: index) } }
+    BrokerClient.fanOut(
+      Dictionary(grouping: places, by: \.1), send: { leader, group, reply in self.send(group.map(\.0), to: leader) { reply(()) } },
+      done: { (_: [Void]) in self.goOn() })
   }
 
   private func send(_ places: [Place], to leader: NodeID, _ done: @escaping @Sendable () -> Void) {

@@ -36,7 +36,7 @@ extension RequestContext {
     }
   }
 
-  /// The broker in a client ID of `BrokerPeers`.
+  /// The broker in a client ID of `BrokerClient`.
   private func claimedBroker(_ purpose: Substring) -> NodeID? {
     guard let id = self.clientID, id.hasPrefix("broker-") else { return nil }
     let parts = id.split(separator: "-", maxSplits: 2)

@@ -84,7 +84,7 @@ final class LogScrubber: Sendable {
   private let settings: ScrubSettings
   private let background: BackgroundWork
   let rewriter: LogRewriter
-  private let peers: BrokerPeers
+  private let peers: BrokerClient
   private let events: any BrokerEvents
   private let state = Mutex(State())
 
@@ -94,7 +94,7 @@ final class LogScrubber: Sendable {
     self.environment = environment
     (self.node, self.settings) = (config.nodeID, config.scrubbing)
     (self.background, self.rewriter, self.events) = (background, rewriter, events)
-    self.peers = BrokerPeers("repair", config: config, environment: environment)
+    self.peers = BrokerClient("repair", config: config, environment: environment)
   }
 
   /// - Parameters:

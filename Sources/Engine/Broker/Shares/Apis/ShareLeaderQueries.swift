@@ -3,7 +3,6 @@ import ConfigCore
 import Environment
 import Metadata
 import Model
-import Peers
 import Shares
 import Wire
 
@@ -25,9 +24,9 @@ final class ShareLeaderQueries: Sendable {
   private let node: NodeContext
   private let cache: MetadataCache
   private let partitions: SharePartitions
-  private let peers: BrokerPeers
+  private let peers: BrokerClient
 
-  init(node: NodeContext, cache: MetadataCache, partitions: SharePartitions, peers: BrokerPeers) {
+  init(node: NodeContext, cache: MetadataCache, partitions: SharePartitions, peers: BrokerClient) {
     (self.node, self.cache, self.partitions, self.peers) = (node, cache, partitions, peers)
   }
 
@@ -37,17 +36,16 @@ final class ShareLeaderQueries: Sendable {
     let byLeader: [NodeID: [ShareStateItem]] = Dictionary(grouping: ids.map { ($0, .summary) }) {
       image.partition($0.partition)?.leader ?? .none
     }
-    let collector: ResponseCollector<ReadShareGroupStateSummaryResponse> = ResponseCollector(count: byLeader.count) { responses in
+    BrokerClient.fanOut(byLeader) { leader, items, reply in
+      var request: ReadShareGroupStateSummaryRequest = ReadShareGroupStateSummaryRequest(group: group, items)
+      request.fromLeader = true
+      self.send(request, to: leader, image) { reply($0 ?? .init()) }
+    } done: { (responses: [ReadShareGroupStateSummaryResponse]) in
       var statuses: Statuses = [:]
       for topic in responses.flatMap({ $0.results }) {
         for each in topic.partitions { statuses[.init(topic.topicId, index: each.partition)] = each }
       }
       done(statuses)
-    }
-    for (index, leader) in byLeader.keys.ordered().enumerated() {
-      var request: ReadShareGroupStateSummaryRequest = ReadShareGroupStateSummaryRequest(group: group, byLeader[leader] ?? [])
-      request.fromLeader = true
-      self.send(request, to: leader, image) { collector.note($0 ?? .init(), at: index) }
     }
   }
 
@@ -56,9 +54,10 @@ final class ShareLeaderQueries: Sendable {
     _ done: @escaping @Sendable (ReadShareGroupStateSummaryResponse?) -> Void
   ) {
     if leader == self.node.config.nodeID { return done(self.response(to: request)) }
-    guard let peer = self.peers.peer(to: leader, image) else { return done(nil) }
     let timeout: Duration = self.node.config.shares.writeTimeout
-    guard image.broker(leader)?.isKafka == true else { return peer.call(request, timeout: timeout) { done(try? $0.get()) } }
+    if image.broker(leader)?.isKafka != true {
+      return self.peers.call(request, to: leader, image, timeout: timeout) { done(try? $0.get()) }
+    }
     var list: ListOffsetsRequest = ListOffsetsRequest(replicaId: -1)
     for topic in request.topics {
       list.topics.append(
@@ -66,7 +65,7 @@ final class ShareLeaderQueries: Sendable {
           name: image.topic(topic.topicId)?.name ?? "",
           partitions: topic.partitions.map { .init(partitionIndex: $0.partition, timestamp: -1) }))
     }
-    peer.call(list, timeout: timeout) { result in
+    self.peers.call(list, to: leader, image, timeout: timeout) { result in
       var response: ReadShareGroupStateSummaryResponse = ReadShareGroupStateSummaryResponse()
       for topic in (try? result.get())?.topics ?? [] {
         let statuses: [ShareLeaderStatus] = topic.partitions.map {

@@ -13,7 +13,7 @@ import Wire
 /// The broker writes in its own name. The topic's prefix and `errors.deadletterqueue.group.enable` are what keep someone who may configure
 /// a group from writing to any topic.
 final class DeadLetterWriter: Sendable {
-  let peers: BrokerPeers
+  let peers: BrokerClient
   private let node: NodeContext
   private let cache: MetadataCache
   private let appender: ProduceAppender
@@ -21,7 +21,7 @@ final class DeadLetterWriter: Sendable {
 
   init(node: NodeContext, cache: MetadataCache, appender: ProduceAppender, topicCreator: TopicCreator) {
     (self.node, self.cache, self.appender, self.topicCreator) = (node, cache, appender, topicCreator)
-    self.peers = BrokerPeers("dead-letters", config: node.config, environment: node.environment)
+    self.peers = BrokerClient("dead-letters", node: node)
   }
 
   /// Writes as many letters as fit into one batch, and reports which. Blocks.

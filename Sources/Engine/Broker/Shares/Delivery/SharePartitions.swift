@@ -128,9 +128,8 @@ final class SharePartitions: Sendable {
   // MARK: - The broker
 
   func apply(_ update: MetadataUpdate) {
-    for peers in [self.services.states.peers, self.services.deadLetters.peers] {
-      peers.follow(update.delta.changedBrokers, from: update.previous, to: update.image)
-    }
+    self.services.states.peers.apply(update)
+    self.services.deadLetters.peers.apply(update)
     if self.state.withLock({ $0.count == 0 }) { return }
     if !update.leaderChanges.isEmpty || !update.delta.removedTopics.isEmpty {
       for share in self.all(where: { update.image.partition($0.key.partition)?.leaderEpoch != $0.leaderEpoch }) { share.retire() }

@@ -4,7 +4,6 @@ import Environment
 import Groups
 import Metadata
 import Model
-import Peers
 import Shares
 import Wire
 
@@ -12,7 +11,7 @@ import Wire
 final class ShareStateClient: Sendable {
   private typealias Results = [TopicIDPartition: ShareStateResult]
 
-  let peers: BrokerPeers
+  let peers: BrokerClient
   private let node: NodeContext
   private let cache: MetadataCache
   private let local: ShareCoordinators
@@ -20,7 +19,7 @@ final class ShareStateClient: Sendable {
 
   init(node: NodeContext, cache: MetadataCache, local: ShareCoordinators, topicCreator: TopicCreator) {
     (self.node, self.cache, self.local, self.topicCreator) = (node, cache, local, topicCreator)
-    self.peers = BrokerPeers("share-state", config: node.config, environment: node.environment)
+    self.peers = BrokerClient("share-state", node: node)
   }
 
   /// Carries out a group coordinator's change.
@@ -65,17 +64,16 @@ final class ShareStateClient: Sendable {
     let byBroker: [NodeID: [ShareStateItem]] = Dictionary(grouping: items) {
       self.cache.coordinator(of: SharePartitionKey(group: group, $0.partition).coordinatorKey, .shareState) ?? .none
     }
-    let collector: ResponseCollector<[ShareStateOutcome]> = ResponseCollector(count: byBroker.count) { responses in
+    BrokerClient.fanOut(byBroker) { broker, part, reply in
+      self.call(broker, group, part, reply)
+    } done: { (responses: [[ShareStateOutcome]]) in
       var results: Results = earlier
       for outcomes in responses { for (partition, result) in outcomes { results[partition] = result } }
       let rest: [ShareStateItem] = items.filter { self.isRetriable(results[$0.partition], $0.partition) }
-      guard !rest.isEmpty, self.node.environment.now() + pause < deadline else { return done(results) }
-      _ = self.node.environment.schedule(after: pause) { [results] in
-        self.attempt(group, rest, results, until: deadline, pause: Backoff.doubled(pause, upTo: .milliseconds(50)), done)
-      }
-    }
-    for (index, broker) in byBroker.keys.ordered().enumerated() {
-      self.call(broker, group, byBroker[broker] ?? []) { collector.note($0, at: index) }
+      if rest.isEmpty { return done(results) }
+      self.peers.retry(
+        after: pause, until: deadline, timedOut: { done(results) },
+        attempt: { [results] in self.attempt(group, rest, results, until: deadline, pause: $0, done) })
     }
   }
 
@@ -86,22 +84,21 @@ final class ShareStateClient: Sendable {
       operation.expire(after: self.node.config.shares.writeTimeout, on: self.node)
       return self.local.handle(group: group, items) { operation.complete($0) }
     }
-    guard let peer = self.peers.peer(to: broker, self.cache.catalog.image) else {
-      return done(items.map { ($0.partition, .failure(ApiError(.coordinatorNotAvailable, "its partition has no leader"))) })
-    }
     // Only writes are frequent enough to be worth specialized code.
-    if case .write = items[0].request { return self.call(WriteShareGroupStateRequest.self, peer, group, items, done) }
-    self.call(items[0].request.messageType, peer, group, items, done)
+    if case .write = items[0].request { return self.call(WriteShareGroupStateRequest.self, broker, group, items, done) }
+    self.call(items[0].request.messageType, broker, group, items, done)
   }
 
   private func call<Message: ShareStateMessage>(
-    _: Message.Type, _ peer: Peer, _ group: String, _ items: [ShareStateItem],
+    _: Message.Type, _ broker: NodeID, _ group: String, _ items: [ShareStateItem],
     _ done: @escaping @Sendable ([ShareStateOutcome]) -> Void
   ) {
-    peer.call(Message(group: group, items), timeout: self.node.config.shares.writeTimeout) { result in
+    let noRoute: ApiError = ApiError(.coordinatorNotAvailable, "its partition has no leader")
+    let timeout: Duration = self.node.config.shares.writeTimeout
+    self.peers.call(Message(group: group, items), to: broker, self.cache.catalog.image, timeout: timeout, noRoute: noRoute) { result in
       switch result {
       case .success(let response): done(Message.outcomes(response))
-      case .failure(let error): done(items.map { ($0.partition, .failure(ApiError(.networkException, "\(error)"))) })
+      case .failure(let error): done(items.map { ($0.partition, .failure(error)) })
       }
     }
   }

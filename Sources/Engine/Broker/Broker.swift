@@ -254,7 +254,7 @@ public final class Broker: RequestHandler {
     case .controller: self.controllerServer?.disconnected(client)
     }
     self.node.quotas.disconnected(client.connectionID)
-    for fetch in self.shared.apis.connectionWaits.take(connectionID: client.connectionID) { fetch.abandon() }
+    for fetch in self.shared.connectionWaits.take(connectionID: client.connectionID) { fetch.abandon() }
   }
 
   // MARK: - Authentication
@@ -300,24 +300,24 @@ public final class Broker: RequestHandler {
     self.brokerServer.map { $0.coordinators.groups.commits + $0.coordinators.shares.commits } ?? []
   }
 
-  public var telemetryMeasures: TelemetryMeasures { self.brokerServer?.apis.telemetry.measures ?? TelemetryMeasures() }
+  public var telemetryMeasures: TelemetryMeasures { self.brokerServer?.services.telemetry.measures ?? TelemetryMeasures() }
 
   /// May include deleted topics.
-  public var topicTraffic: [KafkaUUID: TopicTraffic] { self.brokerServer?.apis.traffic.topics ?? [:] }
+  public var topicTraffic: [KafkaUUID: TopicTraffic] { self.brokerServer?.services.traffic.topics ?? [:] }
 
   /// Makes the history available to clients.
-  public func publish(_ history: ActivityHistory) { self.brokerServer?.apis.activity.history.withLock { $0 = history } }
+  public func publish(_ history: ActivityHistory) { self.brokerServer?.services.activity.history.withLock { $0 = history } }
 
   /// Nil if tiered storage is off and no partition needs it.
   public var tieringMeasures: TieringMeasures? { self.brokerServer?.tiering.measures }
 
   /// This broker's share of the mirrors. Nil without any. Blocks.
   public var mirrorMeasures: (status: DescribeMirrorsResponse, copiedBytes: [(name: String, count: UInt64)])? {
-    guard let manager = self.brokerServer?.apis.mirrors.manager, !manager.context.image.mirrors.links.isEmpty else { return nil }
+    guard let manager = self.brokerServer?.services.mirrors, !manager.context.image.mirrors.links.isEmpty else { return nil }
     return (manager.describe(), manager.copiedByteCounts)
   }
 
-  public var shareMeasures: ShareMeasures { self.brokerServer?.apis.shares.partitions.measures ?? ShareMeasures() }
+  public var shareMeasures: ShareMeasures { self.brokerServer?.services.sharePartitions.measures ?? ShareMeasures() }
 
   /// The earliest and the latest offset, as ListOffsets returns them to a consumer. Nil unless this broker leads the partition.
   public func offsetRange(of name: TopicPartition) -> (start: Offset, end: Offset)? {
@@ -334,8 +334,8 @@ public final class Broker: RequestHandler {
       partitions: self.partitionMeasures, offlineCount: self.shared.cache.catalog.offlinePartitionCount,
       pendingLogCount: self.brokerServer?.replicas.logWork.count ?? 0,
       directories: self.shared.logs.directories.forPartitions.map { $0.measures },
-      traffic: self.brokerServer?.apis.traffic.measures ?? TrafficMeasures(),
-      waitingFetchCount: self.shared.apis.connectionWaits.count)
+      traffic: self.brokerServer?.services.traffic.measures ?? TrafficMeasures(),
+      waitingFetchCount: self.shared.connectionWaits.count)
   }
 
   // MARK: - Shutdown

@@ -11,7 +11,7 @@ extension Broker {
   var brokerEpoch: BrokerEpoch { self.shared.node.brokerEpoch }
   var incarnationID: KafkaUUID { self.shared.node.incarnationID }
   var deadlineCount: Int { self.shared.node.deadlines.count }
-  var waitingFetchCount: Int { self.shared.apis.connectionWaits.count }
+  var waitingFetchCount: Int { self.shared.connectionWaits.count }
   var catalog: Catalog { self.shared.cache.catalog }
   var directories: ServedDirectories { self.shared.logs.directories }
   var fetchers: ReplicaFetchers { self.server.replicator.fetchers }
@@ -25,8 +25,8 @@ extension Broker {
   func leaseRenewed() { self.server.replicator.leaseRenewed() }
   func startBackgroundWork() { self.server.startBackgroundWork() }
   func writeCheckpoints() { self.shared.logs.writeCheckpoints() }
-  func beginHandover(_ ready: @escaping @Sendable () -> Void) { self.server.apis.relay.beginHandover(ready) }
-  func finishHandover(_ done: @escaping @Sendable () -> Void) { self.server.apis.relay.finishHandover(done) }
+  func beginHandover(_ ready: @escaping @Sendable () -> Void) { self.server.services.relay.beginHandover(ready) }
+  func finishHandover(_ done: @escaping @Sendable () -> Void) { self.server.services.relay.finishHandover(done) }
 
   func askTransactions(_ id: String, _ request: TransactionRequest, _ reply: @escaping TransactionReply) {
     self.server.coordinators.transactions.askTransactions(id, request, reply)

@@ -8,14 +8,10 @@ import Wire
 /// The handlers of the broker listeners, Kafka's `KafkaApis`. `RouteTable` says which one serves which API.
 final class BrokerApis: Sendable {
   let common: CommonApis
-  let traffic: Traffic
   let telemetry: ClientTelemetry
   let activity: ActivityApi
   let forwarding: ForwardingManager
   let topicCreator: TopicCreator
-  let relay: ProduceRelay
-  let prompts: ClientPrompts?
-  let followerFetch: FollowerFetchApi
   let produce: ProduceApi
   let fetch: FetchApi
   let offsets: OffsetApis
@@ -39,39 +35,30 @@ final class BrokerApis: Sendable {
   let txnOffsetCommit: TxnOffsetCommitApi
   let markerWriter: TransactionMarkerWriter
   private let node: NodeContext
+  private let prompts: ClientPrompts?
 
   init(
-    shared: SharedServer, channel: QuorumChannel, replicas: ReplicaManager, replicator: Replicator,
-    coordinators: CoordinatorManager, doubts: LeaderDoubts, tiering: TieredStorage, seed: UInt64
+    shared: SharedServer, services: BrokerServices, replicas: ReplicaManager, replicator: Replicator,
+    coordinators: CoordinatorManager, doubts: LeaderDoubts, tiering: TieredStorage
   ) {
     let (node, cache, logs, common) = (shared.node, shared.cache, shared.logs, shared.apis)
     let (rejector, groups, transactions) = (common.rejector, coordinators.groups, coordinators.transactions)
     (self.node, self.common, self.markerWriter) = (node, common, coordinators.markerWriter)
-    self.traffic = Traffic(loops: node.environment.loops)
-    self.telemetry = ClientTelemetry(node: node, cache: cache)
-    self.activity = ActivityApi(node: node, cache: cache, telemetry: self.telemetry, coordinators: coordinators)
+    (self.telemetry, self.prompts) = (services.telemetry, services.prompts)
+    (self.forwarding, self.topicCreator) = (services.forwarding, services.topicCreator)
+    let (producerIDs, fetchSessions): (ProducerIDBlock, FetchSessions) = (services.producerIDs, services.fetchSessions)
+    self.activity = ActivityApi(node: node, cache: cache, telemetry: self.telemetry, coordinators: coordinators, latest: services.activity)
+    self.produce = ProduceApi(
+      appender: services.appender, transactionalAppender: services.transactionalAppender, relay: services.relay, prompts: self.prompts)
 
-    let controllerClient = ControllerClient(node: node, channel: channel, metadata: shared.metadata, logWork: replicas.logWork)
-    let producerIDs = ProducerIDBlock(node: node, controllerClient: controllerClient)
-    self.forwarding = ForwardingManager(node: node, channel: channel, controllerClient: controllerClient)
-    self.topicCreator = TopicCreator(node: node, cache: cache, controllerClient: controllerClient, forwarding: self.forwarding)
-
-    self.prompts = ClientPrompts(node: node, cache: cache, connectionWaits: common.connectionWaits)
-
-    let appender = ProduceAppender(node: node, cache: cache, traffic: self.traffic, rejector: rejector)
-    let transactionalAppender = TransactionalAppender(node: node, cache: cache, appender: appender, verifier: coordinators.verifier)
-    self.relay = ProduceRelay(node: node, cache: cache, appender: appender, transactionalAppender: transactionalAppender)
-    self.produce = ProduceApi(appender: appender, transactionalAppender: transactionalAppender, relay: self.relay, prompts: self.prompts)
-
-    let fetchSessions = FetchSessions(sessionsMax: node.config.fetchSessionsMax, seed: seed)
     let responder = FetchResponder(
-      node: node, cache: cache, traffic: self.traffic, connectionWaits: common.connectionWaits, fetchSessions: fetchSessions)
-    self.followerFetch = FollowerFetchApi(
+      node: node, cache: cache, traffic: services.traffic, connectionWaits: shared.connectionWaits, fetchSessions: fetchSessions)
+    let followerFetch: FollowerFetchApi = FollowerFetchApi(
       node: node, cache: cache, responder: responder, followerSessions: replicator.followerSessions,
       leaderThrottle: replicator.leaderThrottle)
     self.fetch = FetchApi(
-      node: node, cache: cache, connectionWaits: common.connectionWaits, fetchSessions: fetchSessions, responder: responder,
-      followerFetch: self.followerFetch, metadataLog: common.metadataLog, prompts: self.prompts)
+      node: node, cache: cache, connectionWaits: shared.connectionWaits, fetchSessions: fetchSessions, responder: responder,
+      followerFetch: followerFetch, metadataLog: common.metadataLog, prompts: self.prompts)
 
     self.offsets = OffsetApis(node: node, cache: cache, metadataLog: common.metadataLog)
     self.topicMetadata = MetadataApis(node: node, cache: cache, doubts: doubts, topicCreator: self.topicCreator, prompts: self.prompts)
@@ -87,12 +74,8 @@ final class BrokerApis: Sendable {
     self.findCoordinator = FindCoordinatorApi(node: node, cache: cache, doubts: doubts, rejector: rejector, topicCreator: self.topicCreator)
     self.classicGroups = ClassicGroupApis(groups: groups)
     self.consumerGroups = ConsumerGroupApis(node: node, cache: cache, groups: groups, rejector: rejector)
-    self.shares = ShareApis(
-      node: node, cache: cache, common: common, coordinators: coordinators, topicCreator: self.topicCreator, appender: appender,
-      traffic: self.traffic)
-    let mirrors: MirrorContext = MirrorContext(
-      node: node, cache: cache, controller: controllerClient, groups: groups, topicCreator: self.topicCreator)
-    self.mirrors = MirrorApis(manager: MirrorManager(mirrors), forwarding: self.forwarding)
+    self.shares = ShareApis(shared: shared, services: services, coordinators: coordinators)
+    self.mirrors = MirrorApis(manager: services.mirrors, forwarding: self.forwarding)
     self.groupAdmin = GroupAdminApis(groups: groups, rejector: rejector)
     self.committedOffsets = CommittedOffsetApis(cache: cache, groups: groups, rejector: rejector)
     self.initProducerID = InitProducerIdApi(producerIDs: producerIDs, transactions: transactions)

@@ -5,7 +5,6 @@ import Environment
 /// The router and the handlers that broker and controller listeners share.
 final class CommonApis: Sendable {
   let routes = RouteTable()
-  let connectionWaits: ConnectionWaits
   let rejector: RequestRejector
   let router: RequestRouter
   let apiVersions: ApiVersionsApi
@@ -16,10 +15,9 @@ final class CommonApis: Sendable {
   let metadataLog: MetadataLogApis
 
   init(
-    node: NodeContext, cache: MetadataCache, quorum: RaftDriver, metadata: MetadataSubscription,
+    node: NodeContext, cache: MetadataCache, quorum: RaftDriver, metadata: MetadataSubscription, connectionWaits: ConnectionWaits,
     logLevels: (any LogLevels)?, tokenSigner: (any DelegationTokenSigner)?
   ) {
-    self.connectionWaits = ConnectionWaits(loops: node.environment.loops)
     self.rejector = RequestRejector(node: node)
     self.apiVersions = ApiVersionsApi(node: node, cache: cache, quorum: quorum, routes: self.routes)
     self.router = RequestRouter(node: node, routes: self.routes, rejector: self.rejector, apiVersions: self.apiVersions)
@@ -27,6 +25,6 @@ final class CommonApis: Sendable {
     self.configs = DescribeConfigsApi(node: node, cache: cache, loggers: self.loggers)
     self.securityDescribe = SecurityDescribeApis(cache: cache, hasAuthorizer: node.authorization.authorizer != nil)
     self.describeTokens = DescribeTokensApi(node: node, metadata: metadata, signer: tokenSigner)
-    self.metadataLog = MetadataLogApis(node: node, quorum: quorum, connectionWaits: self.connectionWaits)
+    self.metadataLog = MetadataLogApis(node: node, quorum: quorum, connectionWaits: connectionWaits)
   }
 }

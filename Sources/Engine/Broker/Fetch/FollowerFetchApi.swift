@@ -78,8 +78,4 @@ final class FollowerFetchApi: Sendable {
     }
     context.respond(FetchResponse(responses: topics))
   }
-
-  func endFollowerSession(connectionID: UInt64) {
-    self.followerSessions.replace(nil, connectionID: connectionID)?.end(answers: false)
-  }
 }

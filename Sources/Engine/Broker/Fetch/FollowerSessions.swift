@@ -34,6 +34,8 @@ final class FollowerSessions: Sendable {
     }
   }
 
+  func disconnected(_ connectionID: UInt64) { self.replace(nil, connectionID: connectionID)?.end(answers: false) }
+
   /// Puts `session` in the place of the connection's; returns the one that was there.
   func replace(_ session: FollowerSession?, connectionID: UInt64) -> FollowerSession? {
     self.sessions.part(of: connectionID).state.withLock { sessions in

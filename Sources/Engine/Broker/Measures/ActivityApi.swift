@@ -14,16 +14,15 @@ final class ActivityApi: Sendable {
 
   private static var queuedCountMax: Int { 64 }
 
-  /// The server takes the samples.
-  let history: Mutex<ActivityHistory?> = Mutex(nil)
+  private let latest: LatestActivity
   private let queuedCount: Atomic<Int> = Atomic(0)
   private let node: NodeContext
   private let cache: MetadataCache
   private let telemetry: ClientTelemetry
   private let coordinators: CoordinatorManager
 
-  init(node: NodeContext, cache: MetadataCache, telemetry: ClientTelemetry, coordinators: CoordinatorManager) {
-    (self.node, self.cache, self.telemetry, self.coordinators) = (node, cache, telemetry, coordinators)
+  init(node: NodeContext, cache: MetadataCache, telemetry: ClientTelemetry, coordinators: CoordinatorManager, latest: LatestActivity) {
+    (self.node, self.cache, self.telemetry, self.coordinators, self.latest) = (node, cache, telemetry, coordinators, latest)
   }
 
   func handle(_ query: ActivityQuery, _ context: RequestContext, _ request: DescribeClusterRequest) {
@@ -46,7 +45,7 @@ final class ActivityApi: Sendable {
   }
 
   private func response(_ query: ActivityQuery, _ name: String, _ access: RequestAccess?) -> DescribeClusterResponse {
-    let (history, image): (ActivityHistory?, MetadataImage) = (self.history.withLock { $0 }, self.cache.catalog.image)
+    let (history, image): (ActivityHistory?, MetadataImage) = (self.latest.history.withLock { $0 }, self.cache.catalog.image)
     let samples: [ActivityHistory.Sample] = history?.samples ?? []
     var response: DescribeClusterResponse = .init(sampleIntervalMs: Int32(history?.interval.wholeMilliseconds ?? 0))
     switch query {
@@ -97,4 +96,10 @@ final class ActivityApi: Sendable {
         .init(name: $0.series.name, isCounter: $0.series.isCounter, value: $0.value)
       })
   }
+}
+
+/// The history that was last published to this broker.
+final class LatestActivity: Sendable {
+  /// The server takes the samples.
+  let history: Mutex<ActivityHistory?> = Mutex(nil)
 }

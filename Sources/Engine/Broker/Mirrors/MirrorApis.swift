@@ -13,7 +13,7 @@ import Wire
 final class MirrorApis: Sendable {
   private static var verifiedByteCount: Int { 4 << 20 }
 
-  let manager: MirrorManager
+  private let manager: MirrorManager
   private let forwarding: ForwardingManager
   private let openCount: Atomic<Int> = Atomic(0)
 

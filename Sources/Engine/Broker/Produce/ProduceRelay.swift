@@ -17,8 +17,7 @@ final class ProduceRelay: Sendable {
   private let handover = ProduceHandover()
   private let handoverPeers: BrokerClient
 
-  init(node: NodeContext, cache: MetadataCache, appender: ProduceAppender, transactionalAppender: TransactionalAppender)
-  {
+  init(node: NodeContext, cache: MetadataCache, appender: ProduceAppender, transactionalAppender: TransactionalAppender) {
     self.node = node
     self.cache = cache
     self.appender = appender

@@ -11,6 +11,7 @@ import Synchronization
 /// The broker role: assembles its parts, joins the cluster and leaves it.
 final class BrokerServer: Sendable {
   let apis: BrokerApis
+  let services: BrokerServices
   let publisher: BrokerMetadataPublisher
   let replicas: ReplicaManager
   let replicator: Replicator
@@ -54,16 +55,19 @@ final class BrokerServer: Sendable {
     self.loader = PartitionLoader(
       node: node, directories: logs.directories, strays: logs.strays, remover: logs.remover, topicSettings: topicSettings, factory: factory,
       missing: missing)
+    let services: BrokerServices = BrokerServices(
+      shared: shared, channel: channel, logWork: replicas.logWork, coordinators: coordinators, seed: seed)
+    self.services = services
     self.apis = BrokerApis(
-      shared: shared, channel: channel, replicas: replicas, replicator: replicator, coordinators: coordinators, doubts: doubts,
-      tiering: self.tiering, seed: seed)
+      shared: shared, services: services, replicas: replicas, replicator: replicator, coordinators: coordinators, doubts: doubts,
+      tiering: self.tiering)
     self.publisher = BrokerMetadataPublisher(
       nodeID: node.config.nodeID, cache: cache, logs: logs, replicas: replicas, replicator: replicator, coordinators: coordinators,
-      doubts: doubts, relay: self.apis.relay, prompts: self.apis.prompts, shares: self.apis.shares.partitions, tiering: self.tiering,
-      mirrors: self.apis.mirrors.manager)
+      doubts: doubts, relay: services.relay, prompts: services.prompts, shares: services.sharePartitions, tiering: self.tiering,
+      mirrors: services.mirrors)
     self.loadReporter = LoadReporter(
-      node: node, cache: cache, directories: logs.directories, traffic: self.apis.traffic, slot: membership.loadReports)
-    self.controlledShutdown = ControlledShutdown(node: node, controller: shared.controller, membership: membership, relay: self.apis.relay)
+      node: node, cache: cache, directories: logs.directories, traffic: services.traffic, slot: membership.loadReports)
+    self.controlledShutdown = ControlledShutdown(node: node, controller: shared.controller, membership: membership, relay: services.relay)
 
     replicator.connect(to: channel)
     for directory in logs.directories.all {
@@ -181,16 +185,16 @@ final class BrokerServer: Sendable {
     self.loadReporter.start()
     self.logs.startCheckpoints()
     self.tiering.start()
-    self.apis.mirrors.manager.start()
+    self.services.mirrors.start()
   }
 
   // MARK: - Events
 
   func disconnected(_ client: ClientContext) {
-    self.apis.followerFetch.endFollowerSession(connectionID: client.connectionID)
-    self.apis.prompts?.disconnected(client.connectionID)
-    self.apis.telemetry.disconnected(client.connectionID)
-    self.apis.shares.partitions.disconnected(client.connectionID)
+    self.replicator.followerSessions.disconnected(client.connectionID)
+    self.services.prompts?.disconnected(client.connectionID)
+    self.services.telemetry.disconnected(client.connectionID)
+    self.services.sharePartitions.disconnected(client.connectionID)
   }
 
   private func membershipChanged(_ event: BrokerLifecycleEvent) {
@@ -212,7 +216,7 @@ final class BrokerServer: Sendable {
     let voters = self.controller.quorum.machine.log.voters
     let isOnlyController = voters.voters.map { $0.key.node } == [self.node.config.nodeID]
     self.replicator.reachability.apply(image)
-    self.apis.traffic.forgetDeletedTopics(image)
+    self.services.traffic.forgetDeletedTopics(image)
     self.membership.applied(image, isOnlyController: isOnlyController)
   }
 
@@ -243,10 +247,10 @@ final class BrokerServer: Sendable {
     self.directoryAssignments.close()
     self.loadReporter.close()
     self.tiering.stop()
-    self.apis.mirrors.manager.stop()
+    self.services.mirrors.stop()
     self.replicator.reachability.close()
     self.replicator.fetchers.close()
     self.coordinators.closeConnections()
-    self.apis.shares.partitions.close()
+    self.services.sharePartitions.close()
   }
 }

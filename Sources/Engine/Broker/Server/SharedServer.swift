@@ -10,6 +10,7 @@ struct SharedServer: Sendable {
   let metadata: MetadataSubscription
   let cache: MetadataCache
   let logs: LogManager
+  let connectionWaits: ConnectionWaits
   let apis: CommonApis
   let tokenKeyCheck: TokenKeyCheck
 
@@ -20,8 +21,10 @@ struct SharedServer: Sendable {
     (self.node, self.controller, self.metadata) = (node, controller, metadata)
     self.cache = MetadataCache(image: controller.image, loops: node.environment.loops)
     self.logs = LogManager(node: node, cache: self.cache, quorum: controller.quorum, directories: directories)
+    self.connectionWaits = ConnectionWaits(loops: node.environment.loops)
     self.apis = CommonApis(
-      node: node, cache: self.cache, quorum: controller.quorum, metadata: metadata, logLevels: logLevels, tokenSigner: tokenSigner)
+      node: node, cache: self.cache, quorum: controller.quorum, metadata: metadata, connectionWaits: self.connectionWaits,
+      logLevels: logLevels, tokenSigner: tokenSigner)
     self.tokenKeyCheck = TokenKeyCheck(fingerprint: tokenSigner?.keyFingerprint, events: node.events)
   }
 }

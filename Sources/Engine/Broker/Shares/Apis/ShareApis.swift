@@ -3,27 +3,21 @@ import Metadata
 import Model
 import Wire
 
-/// Assembles the parts that serve share groups (KIP-932).
+/// Assembles the handlers that serve share groups (KIP-932).
 final class ShareApis: Sendable {
-  let partitions: SharePartitions
   let fetch: ShareFetchApi
   let groups: ShareGroupApis
   let describeOffsets: DescribeShareOffsetsApi
   private let coordinators: ShareCoordinators
   private let leaders: ShareLeaderQueries
 
-  init(
-    node: NodeContext, cache: MetadataCache, common: CommonApis, coordinators: CoordinatorManager,
-    topicCreator: TopicCreator, appender: ProduceAppender, traffic: Traffic
-  ) {
-    let states: ShareStateClient = ShareStateClient(node: node, cache: cache, local: coordinators.shares, topicCreator: topicCreator)
-    let deadLetters: DeadLetterWriter = DeadLetterWriter(node: node, cache: cache, appender: appender, topicCreator: topicCreator)
-    coordinators.groups.connect(to: states)
+  init(shared: SharedServer, services: BrokerServices, coordinators: CoordinatorManager) {
+    let (node, cache, common): (NodeContext, MetadataCache, CommonApis) = (shared.node, shared.cache, shared.apis)
+    let (states, partitions): (ShareStateClient, SharePartitions) = (services.shareStates, services.sharePartitions)
     self.coordinators = coordinators.shares
-    self.partitions = SharePartitions(services: ShareServices(node: node, states: states, deadLetters: deadLetters), cache: cache)
-    self.leaders = ShareLeaderQueries(node: node, cache: cache, partitions: self.partitions, peers: states.peers)
-    self.fetch = ShareFetchApi(node: node, cache: cache, partitions: self.partitions, waits: common.connectionWaits, traffic: traffic)
-    self.groups = ShareGroupApis(cache: cache, groups: coordinators.groups, partitions: self.partitions, rejector: common.rejector)
+    self.leaders = ShareLeaderQueries(node: node, cache: cache, partitions: partitions, peers: states.peers)
+    self.fetch = ShareFetchApi(node: node, cache: cache, partitions: partitions, waits: shared.connectionWaits, traffic: services.traffic)
+    self.groups = ShareGroupApis(cache: cache, groups: coordinators.groups, partitions: partitions, rejector: common.rejector)
     self.describeOffsets = DescribeShareOffsetsApi(
       cache: cache, groups: coordinators.groups, states: states, leaders: self.leaders, rejector: common.rejector)
   }

@@ -9,7 +9,7 @@ enum ImportTable {
     "Election", "Raft", "ElectionVariants", "AccessControl", "ConfigCore", "Metadata", "Replication", "Groups", "Transactions",
     "Shares", "LogCore", "Tiering", "Telemetry", "Mirroring", "Schemas", "Subjects",
   ]
-  private static let engine = ["Environment", "Storage", "Peers", "RemoteLog", "Mirrors", "Controller", "Broker"]
+  private static let engine = ["Environment", "Storage", "Peers", "RemoteLog", "Mirrors", "MetadataRecords", "Controller", "Broker"]
   private static let edges = [
     "TLS", "HTTPRequests", "SASL", "NIOServer", "NIONetwork", "PosixDisk", "Observability", "KafkaClient", "Console", "ObjectStores",
     "SchemaRegistry",
@@ -23,7 +23,7 @@ enum ImportTable {
     "Compression": ["Base", "CZstd", "CLZ4", "CSnappy", "CZlib"],
     "Records": ["Base", "Model", "Compression", "NIOCore"],
     "JSON": [],
-    "Protobuf": [],
+    "Protobuf": ["Base"],
     "Wire": ["Base", "Model", "NIOCore"],
     "AccessControl": ["Base", "Model", "Collections", "HashTreeCollections"],
     "ConfigCore": ["Base", "Model", "AccessControl"],
@@ -45,12 +45,13 @@ enum ImportTable {
     "Storage": ["Base", "Model", "Records", "Compression", "LogCore", "Environment", "NIOCore", "Collections"],
     "Peers": ["Base", "Model", "Wire", "Environment", "NIOCore"],
     "RemoteLog": Set(
-      Self.ground + ["Compression", "Records", "Wire", "LogCore", "Replication", "Tiering", "Environment", "Peers", "NIOCore"]),
+      Self.ground + ["Compression", "Records", "Wire", "LogCore", "Tiering", "Environment", "Peers", "NIOCore"]),
     "Mirrors": Set(
       Self.ground + ["Records", "Wire", "AccessControl", "ConfigCore", "Metadata", "Mirroring", "Environment", "Peers", "NIOCore"]),
+    "MetadataRecords": ["Model", "Wire", "AccessControl", "ConfigCore", "Metadata", "NIOCore"],
     "Controller": [
       "Base", "Model", "Compression", "JSON", "Wire", "Records", "Election", "Raft", "ConfigCore", "Metadata", "LogCore", "Storage",
-      "Environment", "Peers", "NIOCore", "AccessControl",
+      "Environment", "Peers", "NIOCore", "AccessControl", "MetadataRecords",
     ],
     "Broker": Set(
       Self.ground + Self.formats + Self.cores + Self.engine.dropLast() + ["NIOCore", "Collections"]),
@@ -86,27 +87,31 @@ enum ImportTable {
     "BuildInfo": [],
     "CommandSupport": ["ConfigCore", "KafkaClient", "Observability", "ArgumentParser", "AccessControl"],
     "Server": Set(Self.production + ["BuildInfo", "CommandSupport", "Logging", "CoreMetrics", "NIOCore", "NIOPosix"]),
-    // These three import neither Broker nor NIOServer, so that they compile in parallel with them.
+    // These four import neither Broker nor NIOServer, so that they compile in parallel with them.
+    // Only DiskCommands depends on Storage, Controller and Raft, so that an edit there recompiles no other command.
     "ClusterAdmin": [
-      "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Controller", "NIONetwork",
-      "Observability", "KafkaClient", "Console", "CommandSupport", "NIOCore", "AccessControl", "TLS", "SASL", "HTTPRequests",
-      "Tiering", "Telemetry", "RemoteLog", "Environment", "ObjectStores", "CPosix", "Mirroring", "Mirrors", "Schemas", "SchemaRegistry",
-      "Groups",
+      "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "NIONetwork", "Observability",
+      "KafkaClient", "Console", "CommandSupport", "NIOCore", "AccessControl", "TLS", "SASL", "HTTPRequests", "Tiering", "Telemetry",
+      "RemoteLog", "Environment", "ObjectStores", "CPosix", "Mirroring", "Mirrors", "Schemas", "SchemaRegistry", "MetadataRecords",
     ],
     "LoadGenerator": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "KafkaClient", "CommandSupport", "Histogram", "NIOCore", "NIOPosix",
       "AccessControl",
     ],
     "Commands": [
-      "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Environment", "Storage",
-      "Controller", "NIONetwork", "PosixDisk", "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport",
-      "ClusterAdmin", "LoadGenerator", "ArgumentParser", "Logging", "NIOCore", "AccessControl", "TLS", "SASL", "Mirrors", "Schemas",
-      "SchemaRegistry",
+      "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "Environment", "NIONetwork", "PosixDisk",
+      "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport", "ClusterAdmin", "LoadGenerator", "ArgumentParser",
+      "Logging", "NIOCore", "AccessControl", "TLS", "SASL", "Mirrors", "Schemas", "SchemaRegistry",
     ],
-    "apus": ["BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "Server", "ArgumentParser"],
+    "DiskCommands": [
+      "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Environment", "Storage",
+      "Controller", "PosixDisk", "KafkaClient", "CommandSupport", "ClusterAdmin", "Commands", "ArgumentParser", "NIOCore",
+    ],
+    "RootCommand": ["BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "DiskCommands", "Server", "ArgumentParser"],
+    "apus": ["RootCommand"],
     "apus-lab": [
       "Base", "Model", "JSON", "Election", "ConfigCore", "Metadata", "ClusterSimulation", "ElectionLab", "BuildInfo", "CommandSupport",
-      "ArgumentParser", "NIOCore", "NIOPosix", "Controller",
+      "ArgumentParser", "NIOCore", "NIOPosix", "Controller", "MetadataRecords",
     ],
   ]
 

@@ -26,7 +26,7 @@ extension GroupMachine {
           offset: each.offset, leaderEpoch: each.leaderEpoch, metadata: each.metadata ?? "", commitTime: self.desk.time,
           expireTime: expireTime, topicID: topicID)
         offset.copyEpoch = self.desk.topics.copyEpoch(of: topicID)
-        if offset.copyEpoch != 0, each.metadata == CommittedOffset.resyncMetadata {
+        if offset.copyEpoch != 0, each.metadata == CommitMetadata.resync {
           offset.copyEpoch = self.offsets[group]?[topic.topic, each.partition]?.copyEpoch ?? 0
         }
         let record = GroupRecord.offset(group: group, TopicPartition(topic.topic, each.partition), offset)

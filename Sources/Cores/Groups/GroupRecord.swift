@@ -12,8 +12,6 @@ public struct CommittedOffset: Hashable, Sendable {
   public var topicID: KafkaUUID
   /// The topic's copy epoch if a client committed this on a mirror's copy, or 0. The mirror leaves it alone in that epoch.
   public var copyEpoch: Int32 = 0
-  /// The metadata of a commit by `apus mirror resync`, which keeps the copy epoch.
-  public static let resyncMetadata: String = "rewound by apus mirror resync"
 
   public init(
     offset: Offset, leaderEpoch: LeaderEpoch = .unknown, metadata: String = "", commitTime: Timestamp, expireTime: Timestamp = .none,

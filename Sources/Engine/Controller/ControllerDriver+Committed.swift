@@ -1,6 +1,7 @@
 import Base
 import Environment
 import Metadata
+import MetadataRecords
 import Model
 import NIOCore
 

@@ -2,6 +2,7 @@ import Base
 import ConfigCore
 import Environment
 import Metadata
+import MetadataRecords
 import Model
 import NIOCore
 

@@ -1,4 +1,5 @@
 import Metadata
+import MetadataRecords
 import Model
 
 /// Why the controller cannot go on with this log.

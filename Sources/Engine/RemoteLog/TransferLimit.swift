@@ -1,6 +1,6 @@
 import Base
 import Environment
-import Replication
+import Model
 import Synchronization
 
 /// Starts work in order, a limited number at a time, and only while a byte rate is kept.

@@ -3,15 +3,16 @@ import CPosix
 
 /// The subcommands that this target adds to `apus`.
 package enum CommandList {
-  /// In the order of `apus --help`.
-  package static var all: [any ParsableCommand.Type] {
-    [
+  /// In the order of `apus --help`, with `diskCommands` at their place in it.
+  package static func all(including diskCommands: [any ParsableCommand.Type]) -> [any ParsableCommand.Type] {
+    let before: [any ParsableCommand.Type] = [
       ClusterCommand.self, BrokerCommand.self, TopicCommand.self, GroupCommand.self, TransactionCommand.self, ProduceCommand.self,
       ConsumeCommand.self, UserCommand.self, TokenCommand.self, AclCommand.self, QuotaCommand.self, SecurityCommand.self,
       ContextCommand.self, VerifyCommand.self, ExplainCommand.self, DoctorCommand.self, DebugCommand.self, ConsoleCommand.self,
-      TelemetryCommand.self, BenchCommand.self, LogCommand.self, StorageCommand.self, MigrateCommand.self, MirrorCommand.self,
-      SchemaCommand.self, ConfigReferenceCommand.self,
+      TelemetryCommand.self, BenchCommand.self,
     ]
+    let after: [any ParsableCommand.Type] = [MirrorCommand.self, SchemaCommand.self, ConfigReferenceCommand.self]
+    return before + diskCommands + after
   }
 
   /// Sets up the process for the command in `arguments`. Must run before any thread starts.

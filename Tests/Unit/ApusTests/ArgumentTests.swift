@@ -4,7 +4,7 @@ import Testing
 
 @testable import CommandSupport
 @testable import Commands
-@testable import apus
+@testable import RootCommand
 
 @Suite struct ArgumentTests {
   @Test func durations() {

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ClusterAdmin
 @testable import Commands
-@testable import apus
+@testable import RootCommand
 
 /// `--json`: which commands take it, and what they print.
 @Suite struct CommandJSONTests {

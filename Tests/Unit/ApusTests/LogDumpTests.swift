@@ -10,7 +10,7 @@ import Testing
 import Wire
 
 @testable import ClusterAdmin
-@testable import Commands
+@testable import DiskCommands
 
 /// Runs the dump on files made here and reads what it would print.
 @Suite struct LogDumpTests {

@@ -1,3 +1,4 @@
+import MetadataRecords
 import Model
 import NIOCore
 import Records

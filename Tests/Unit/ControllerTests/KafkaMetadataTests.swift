@@ -9,6 +9,7 @@ import Testing
 import Wire
 
 @testable import Controller
+@testable import MetadataRecords
 
 @Suite struct KafkaMetadataTests {
   private static let directory: String = "/data/__cluster_metadata-0"

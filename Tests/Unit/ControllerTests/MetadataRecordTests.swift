@@ -1,5 +1,6 @@
 import ConfigCore
 import Metadata
+import MetadataRecords
 import Model
 import NIOCore
 import Testing

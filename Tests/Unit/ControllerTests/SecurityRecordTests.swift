@@ -1,6 +1,7 @@
 import AccessControl
 import ConfigCore
 import Metadata
+import MetadataRecords
 import Model
 import NIOCore
 import TestSupport

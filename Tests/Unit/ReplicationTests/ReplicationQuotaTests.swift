@@ -1,5 +1,5 @@
 import Base
-import Replication
+import Model
 import Testing
 
 @Suite("What a replication quota lets through")

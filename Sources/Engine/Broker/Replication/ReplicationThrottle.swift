@@ -1,6 +1,7 @@
 import Base
 import Environment
 import Metadata
+import Model
 import Replication
 import Synchronization
 

@@ -2,6 +2,7 @@ import Base
 import Environment
 import LogCore
 import Metadata
+import MetadataRecords
 import Model
 import NIOCore
 import Raft

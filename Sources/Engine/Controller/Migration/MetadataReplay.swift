@@ -1,4 +1,5 @@
 import Metadata
+import MetadataRecords
 import Model
 import NIOCore
 import Records

@@ -2,6 +2,7 @@ import ConfigCore
 import Environment
 import LogCore
 import Metadata
+import MetadataRecords
 import Model
 import NIOCore
 import Raft

@@ -4,6 +4,7 @@ import Controller
 import Environment
 import LogCore
 import Metadata
+import MetadataRecords
 import Model
 import NIOCore
 import Records

@@ -1,6 +1,6 @@
 import Compression
-import Controller
 import Metadata
+import MetadataRecords
 import Model
 import NIOCore
 import Records

@@ -1,9 +1,10 @@
 import CommandSupport
-import Groups
 import KafkaClient
 import Mirroring
 import Mirrors
 import Wire
+
+import enum Model.CommitMetadata
 
 /// The groups that have read records which a resync deletes. They would skip the records that take those offsets.
 package struct GroupRewind {
@@ -16,7 +17,7 @@ package struct GroupRewind {
     for topic in status.topics {
       for row in topic.partitions where row.fault == MirrorFault.Kind.diverged.rawValue {
         cuts[TopicPartition(topic: topic.name, partition: row.partitionIndex)] = .init(
-          offset: max(row.resyncOffset, row.sourceStart), metadata: CommittedOffset.resyncMetadata)
+          offset: max(row.resyncOffset, row.sourceStart), metadata: CommitMetadata.resync)
       }
     }
     if cuts.isEmpty { return }

@@ -5,14 +5,16 @@ import KafkaClient
 import Wire
 
 /// `apus broker`
-struct BrokerCommand: AsyncParsableCommand {
-  static let configuration: CommandConfiguration = CommandConfiguration(
+package struct BrokerCommand: AsyncParsableCommand {
+  package static let configuration: CommandConfiguration = CommandConfiguration(
     commandName: "broker", abstract: "Show and change the configs and log directories of running brokers.",
     discussion: "Exit codes: 0 success; 1 request rejected or cluster unreachable, with the reason on stderr; 64 usage error.",
     subcommands: [BrokerConfigCommand.self, BrokerLogDirs.self, BrokerMoveReplicas.self, BrokerApiVersions.self])
 
+  package init() {}
+
   /// `selected`, or all live brokers if it is empty. Throws if a selected broker is not live.
-  static func brokers(_ selected: [Int32], _ admin: KafkaAdmin) async throws -> [Int32] {
+  package static func brokers(_ selected: [Int32], _ admin: KafkaAdmin) async throws -> [Int32] {
     let live = try await admin.liveBrokers()
     for id in selected where !live.contains(id) {
       throw CommandFailure("broker \(id) is unknown or down; the live brokers are \(live.map { String($0) }.joined(separator: ", "))")

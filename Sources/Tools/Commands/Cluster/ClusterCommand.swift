@@ -5,8 +5,8 @@ import JSON
 import KafkaClient
 
 /// `apus cluster`: looks at a cluster and changes who leads and who holds what.
-struct ClusterCommand: AsyncParsableCommand {
-  static let configuration = CommandConfiguration(
+package struct ClusterCommand: AsyncParsableCommand {
+  package static let configuration = CommandConfiguration(
     commandName: "cluster",
     abstract: "Inspect a cluster, explain its elections, and manage leaders, replicas and voters.",
     discussion: """
@@ -21,9 +21,15 @@ struct ClusterCommand: AsyncParsableCommand {
       ClusterFeatures.self, ClusterDecommission.self, ClusterUnregister.self, ClusterDurability.self, ClusterRestore.self,
     ])
 
+  package init() {}
+
   /// A client's configuration for looking at a cluster that may be ill: whoever does not answer must not keep the others waiting.
-  static func configuration(_ options: ClientOptions) throws -> ClientConfiguration { self.impatient(try options.configuration()) }
-  static func configuration(_ options: QuorumOptions) throws -> ClientConfiguration { self.impatient(try options.configuration()) }
+  package static func configuration(_ options: ClientOptions) throws -> ClientConfiguration {
+    self.impatient(try options.configuration())
+  }
+  package static func configuration(_ options: QuorumOptions) throws -> ClientConfiguration {
+    self.impatient(try options.configuration())
+  }
 
   private static func impatient(_ configuration: ClientConfiguration) -> ClientConfiguration {
     var configuration = configuration
@@ -32,7 +38,7 @@ struct ClusterCommand: AsyncParsableCommand {
     return configuration
   }
 
-  static func withAdmin<Value>(
+  package static func withAdmin<Value>(
     _ configuration: ClientConfiguration, _ body: (KafkaAdmin) async throws -> Value
   ) async throws -> Value {
     let admin = KafkaAdmin(configuration)
@@ -79,8 +85,8 @@ struct ClusterUnregister: AsyncParsableCommand {
 }
 
 extension ClusterText {
-  static func print(_ value: JSONValue) { self.print(value.text) }
-  static func print(_ line: String) {
+  package static func print(_ value: JSONValue) { self.print(value.text) }
+  package static func print(_ line: String) {
     var output = StandardOutput()
     output.line(line)
     output.flush()

@@ -5,7 +5,7 @@ import JSON
 import KafkaClient
 
 /// Where the cluster is, for what its controllers do themselves.
-struct QuorumOptions: ParsableArguments {
+package struct QuorumOptions: ParsableArguments {
   @OptionGroup var client: ClientOptions
   @Option(
     name: .long,
@@ -13,7 +13,9 @@ struct QuorumOptions: ParsableArguments {
       "Comma-separated controllers to connect to instead of brokers. Works with all brokers down.", valueName: "host:port"))
   var bootstrapController: String?
 
-  func validate() throws {
+  package init() {}
+
+  package func validate() throws {
     if self.bootstrapController != nil, self.client.bootstrap != nil {
       throw ValidationError("Specify --bootstrap or --bootstrap-controller, not both.")
     }

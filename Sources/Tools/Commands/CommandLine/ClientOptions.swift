@@ -5,7 +5,7 @@ import KafkaClient
 import Synchronization
 
 /// Where the cluster is: shared by every client command.
-struct ClientOptions: ParsableArguments {
+package struct ClientOptions: ParsableArguments {
   @Option(
     name: BootstrapFlag.names,
     help: ArgumentHelp(
@@ -14,21 +14,23 @@ struct ClientOptions: ParsableArguments {
       context, or 127.0.0.1:9092.
       """,
       valueName: "host:port"))
-  var bootstrap: String?
+  package var bootstrap: String?
 
   @Option(
     name: .long, help: ArgumentHelp("The context to use; see `apus context`. Default: $APUS_CONTEXT.", valueName: "name"))
   var context: String?
 
   @Option(name: .long, help: ArgumentHelp("Timeout for cluster operations, such as 10s or 2m.", valueName: "duration"))
-  var timeout: DurationArgument = DurationArgument(.seconds(30))
+  package var timeout: DurationArgument = DurationArgument(.seconds(30))
 
   @OptionGroup(title: "Security") var security: SecurityOptions
 
   /// A command asks for its configuration several times, but must prompt and read its files only once.
   private static let loaded: Mutex<(key: [String?], configuration: ClientConfiguration)?> = Mutex(nil)
 
-  func validate() throws {
+  package init() {}
+
+  package func validate() throws {
     if self.bootstrap != nil, self.context != nil { throw ValidationError("Specify --bootstrap or --context, not both.") }
     // A bad address is a mistake on the command line, so it is told as one.
     let address = self.context == nil ? self.bootstrap ?? ProcessInfo.processInfo.environment["APUS_BOOTSTRAP"] : nil
@@ -52,7 +54,7 @@ struct ClientOptions: ParsableArguments {
   }
 
   /// - Parameter address: replaces --bootstrap.
-  func configuration(address: String? = nil) throws -> ClientConfiguration {
+  package func configuration(address: String? = nil) throws -> ClientConfiguration {
     let key = self.key(address)
     var configuration = try Self.loaded.withLock { loaded in
       if let loaded, loaded.key == key { return loaded.configuration }

@@ -4,23 +4,23 @@ import JSON
 import KafkaClient
 
 /// Rows that print as a table or as a JSON array of objects, and the errors of the items that have no row.
-struct ResultTable {
+package struct ResultTable {
   private let keys: [String]
   private let columnCount: Int
   private var rows: [[JSONValue]] = []
-  var errors: [KafkaError] = []
+  package var errors: [KafkaError] = []
 
   /// The key `usableBytes` has the title USABLE and prints with a unit. `startOffset` has the title START-OFFSET.
-  init(_ keys: [String], jsonOnly: [String] = []) { (self.keys, self.columnCount) = (keys + jsonOnly, keys.count) }
+  package init(_ keys: [String], jsonOnly: [String] = []) { (self.keys, self.columnCount) = (keys + jsonOnly, keys.count) }
 
-  mutating func add(_ row: [JSONValue]) { self.rows.append(row) }
+  package mutating func add(_ row: [JSONValue]) { self.rows.append(row) }
 
-  mutating func add(_ partition: TopicPartition, _ rest: [JSONValue]) {
+  package mutating func add(_ partition: TopicPartition, _ rest: [JSONValue]) {
     self.add([.string(partition.topic), .integer(Int64(partition.partition))] + rest)
   }
 
   /// Empty without rows.
-  var lines: [String] {
+  package var lines: [String] {
     let keys = self.keys.prefix(self.columnCount)
     let titles = keys.map { key in key.dropLast(key.hasSuffix("Bytes") ? 5 : 0).map { $0.isUppercase ? "-\($0)" : $0.uppercased() }.joined()
     }
@@ -29,14 +29,14 @@ struct ResultTable {
     return self.rows.isEmpty ? [] : table.lines
   }
 
-  func print(json: Bool) {
+  package func print(json: Bool) {
     if json { return Listing.print(.array(self.rows.map { .object(Array(zip(self.keys, $0))) })) }
     var output = StandardOutput()
     for line in self.lines { output.line(line) }
   }
 
   /// Prints the rows and the errors, and fails the command if there is an error.
-  func finish(json: Bool) throws {
+  package func finish(json: Bool) throws {
     self.print(json: json)
     for error in self.errors { StandardError.line("Error: \(TerminalText.escaped("\(error)"))") }
     if !self.errors.isEmpty { throw ExitCode.failure }
@@ -54,5 +54,5 @@ struct ResultTable {
 
 extension JSONValue {
   /// Null for the protocol's -1.
-  static func nonNegative(_ value: Int64?) -> JSONValue { value.flatMap { $0 < 0 ? nil : .integer($0) } ?? .null }
+  package static func nonNegative(_ value: Int64?) -> JSONValue { value.flatMap { $0 < 0 ? nil : .integer($0) } ?? .null }
 }

@@ -3,14 +3,14 @@ import CommandSupport
 import KafkaClient
 
 /// `orders` for all partitions of a topic, or `orders:0,2` for some, as in Kafka's scripts.
-struct PartitionSelection: ExpressibleByArgument, Hashable {
-  static var help: ArgumentHelp { ArgumentHelp("A topic, or some of its partitions, such as orders:0,2.", valueName: "topic") }
+package struct PartitionSelection: ExpressibleByArgument, Hashable {
+  package static var help: ArgumentHelp { ArgumentHelp("A topic, or some of its partitions, such as orders:0,2.", valueName: "topic") }
 
-  var topic: String
+  package var topic: String
   /// Empty means all.
-  var partitions: [Int32] = []
+  package var partitions: [Int32] = []
 
-  init?(argument: String) {
+  package init?(argument: String) {
     let parts = argument.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
     self.topic = String(parts[0])
     for field in parts.dropFirst().flatMap({ $0.split(separator: ",", omittingEmptySubsequences: false) }) {

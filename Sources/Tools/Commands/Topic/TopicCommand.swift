@@ -6,8 +6,8 @@ import JSON
 import KafkaClient
 
 /// `apus topic`: creates, lists, describes, alters and deletes topics.
-struct TopicCommand: AsyncParsableCommand {
-  static let configuration = CommandConfiguration(
+package struct TopicCommand: AsyncParsableCommand {
+  package static let configuration = CommandConfiguration(
     commandName: "topic",
     abstract: "Create, list, describe, alter and delete topics.",
     discussion: "Exit codes: 0 success; 1 request rejected or cluster unreachable, with the reason on stderr; 64 usage error.",
@@ -16,8 +16,10 @@ struct TopicCommand: AsyncParsableCommand {
       TopicDeleteRecords.self, TopicDelete.self,
     ])
 
+  package init() {}
+
   /// Runs `body` with an administration client and closes it afterwards.
-  static func withAdmin(_ options: ClientOptions, _ body: (KafkaAdmin) async throws -> Void) async throws {
+  package static func withAdmin(_ options: ClientOptions, _ body: (KafkaAdmin) async throws -> Void) async throws {
     try await ClusterCommand.withAdmin(try options.configuration(), body)
   }
 }

@@ -2,6 +2,7 @@ import Base
 import Controller
 import JSON
 import Metadata
+import MetadataRecords
 import Model
 
 /// The real time that one operation of the controller took.

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ClusterAdmin
 @testable import Commands
-@testable import apus
+@testable import RootCommand
 
 @Suite struct ClusterStatusTests {
   private static let now: Int64 = 1_000_000

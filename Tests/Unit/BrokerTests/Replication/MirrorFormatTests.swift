@@ -8,7 +8,7 @@ import NIOCore
 import Records
 import Testing
 
-@testable import Controller
+@testable import MetadataRecords
 
 @Suite struct MirrorFormatTests {
   private let mask = ProducerIDMask("a", "b")

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterAdmin
 import CommandSupport
+import Commands
 import ConfigCore
 import Controller
 import JSON

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CommandSupport
+import Commands
 import JSON
 import KafkaClient
 import Model

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterAdmin
 import CommandSupport
+import Commands
 import JSON
 import KafkaClient
 import Metadata

@@ -2,11 +2,11 @@ import ArgumentParser
 import BuildInfo
 import CommandSupport
 import Commands
+import DiskCommands
 
 /// The main executable: broker, client and benchmark.
-@main
-struct Apus: AsyncParsableCommand {
-  static let configuration = CommandConfiguration(
+package struct Apus: AsyncParsableCommand {
+  package static let configuration = CommandConfiguration(
     commandName: "apus",
     abstract: "A Kafka-compatible broker with a command-line client and benchmarks.",
     discussion: """
@@ -18,11 +18,14 @@ struct Apus: AsyncParsableCommand {
       codes in their help.
       """,
     version: BuildInfo.versionAndCommit,
-    subcommands: [StartCommand.self, ConfigCommand.self, QuorumCommand.self] + CommandList.all + [SimEntry.self, ElectionsEntry.self]
-      + [HealthCommand.self]
+    subcommands: [StartCommand.self, ConfigCommand.self, QuorumCommand.self] + CommandList.all(including: DiskCommandList.all)
+      + [SimEntry.self, ElectionsEntry.self, HealthCommand.self]
   )
 
-  static func main() async {
+  package init() {}
+
+  /// The entry point. Its name differs from ArgumentParser's `main()`, so that a call cannot resolve to that one.
+  @MainActor package static func runProcess() async {
     let arguments = Array(CommandLine.arguments.dropFirst())
     if LabLauncher.handles(arguments) { self.exit(withError: LabLauncher.exec(arguments)) }
     if arguments.first == KafkaScripts.commandName { self.exit(withError: ExitCode(await KafkaScripts.run(Array(arguments[1...])))) }

@@ -129,7 +129,7 @@ public struct AlterPartitionMachine<Key: Hashable & Sendable>: Sendable {
   private mutating func tryAgain(_ now: Instant) {
     self.inFlight = nil
     for place in self.waiting.values.indices { self.waiting.values[place].isInFlight = false }
-    self.backoffEnd = now + Backoff(from: self.backoff, upTo: self.backoffMax, doublingsMax: 16).delay(step: self.failures)
+    self.backoffEnd = now + ExponentialBackoff(from: self.backoff, upTo: self.backoffMax, doublingsMax: 16).delay(step: self.failures)
     self.failures += 1
   }
 

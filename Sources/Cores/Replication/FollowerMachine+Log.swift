@@ -109,7 +109,7 @@ extension FollowerMachine {
     guard self.phase == .fetching || self.phase == .askingOffsets else { return }
     // Twice the last wait, not by the count of errors: many that were held to a short wait must not make a long one of the next.
     let limit: Duration = waitMax ?? self.settings.backoffMax
-    let wait: Duration = self.lastWait.map { Backoff.doubled($0, upTo: limit) } ?? min(self.settings.backoff, limit)
+    let wait: Duration = self.lastWait.map { ExponentialBackoff.doubled($0, upTo: limit) } ?? min(self.settings.backoff, limit)
     self.lastWait = wait
     self.leaderReadOffset = nil
     effects.append(.trace(.fetchFailed(error, retryAfter: wait)))

@@ -201,7 +201,7 @@ extension LeaderMachine {
       let isShrink = !self.followers.contains { $0.isProposed && !$0.isInSync }
       for index in self.followers.indices where self.followers[index].isProposed && !self.followers[index].isInSync {
         // The more often the seldomer, but nobody tells that a full disk has room again: it must not take long to be noticed.
-        let backoff: Backoff = Backoff(from: self.settings.proposalLifetime, doublingsMax: 2)
+        let backoff: ExponentialBackoff = .init(from: self.settings.proposalLifetime, doublingsMax: 2)
         self.followers[index].refusedUntil = now + backoff.delay(step: self.followers[index].refusals)
         self.followers[index].refusals += 1
         self.holdBackIfDemoted(index, now)

@@ -375,7 +375,7 @@ public struct ReplicaFetcherMachine<Key: Hashable & Sendable>: Sendable {
     if error != .networkException { self.sessionID = 0 }
     let isSessionError = [.fetchSessionIdNotFound, .invalidFetchSessionEpoch, .fetchSessionTopicIdError].contains(error)
     if !isSessionError || self.failures > 0 {
-      let backoff: Backoff = Backoff(from: self.settings.backoff, upTo: self.settings.backoffMax, doublingsMax: 16)
+      let backoff: ExponentialBackoff = .init(from: self.settings.backoff, upTo: self.settings.backoffMax, doublingsMax: 16)
       self.backoffEnd = now + backoff.delay(step: self.failures)
     }
     self.failures += 1

@@ -39,7 +39,7 @@ public struct SweepSchedule: Hashable, Sendable {
   public mutating func tick() { self.remaining = max(0, self.remaining - 1) }
 
   public mutating func noteSwept() {
-    self.pause = Backoff.doubled(self.pause, upTo: Self.pauseMax)
+    self.pause = ExponentialBackoff.doubled(self.pause, upTo: Self.pauseMax)
     self.remaining = self.pause
   }
 }

@@ -310,7 +310,7 @@ public struct TieringMachine: Sendable {
   }
 
   private mutating func backOff(_ fault: TieringFault, _ effects: inout [Effect]) {
-    self.backoff = max(Backoff.doubled(self.backoff, upTo: .seconds(10)), .milliseconds(100))
+    self.backoff = max(ExponentialBackoff.doubled(self.backoff, upTo: .seconds(10)), .milliseconds(100))
     // One conflict is part of a leader change.
     if fault.kind != .conflict || self.backoff > .seconds(1) { self.fault = fault }
     self.isBackingOff = true

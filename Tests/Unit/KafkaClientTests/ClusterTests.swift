@@ -22,7 +22,7 @@ import Wire
 
   @Test func waitsDoubleWithJitter() {
     var generator = SeededGenerator(seed: 3)
-    var backoff = KafkaClient.Backoff(base: .milliseconds(50), maximum: .seconds(1))
+    var backoff = Backoff(base: .milliseconds(50), maximum: .seconds(1))
     let nominal: [Int64] = [50, 100, 200, 400, 800, 1000, 1000]
     for milliseconds in nominal {
       let wait = backoff.next(using: &generator)

@@ -243,7 +243,7 @@ import Wire
 
   @Test func failoverWaitsAreAQuarterOfTheOutageAndLeaveOtherWaitsAlone() {
     var generator = SeededGenerator(seed: 1)
-    var backoff = KafkaClient.Backoff(base: .milliseconds(100), maximum: .seconds(1))
+    var backoff = Backoff(base: .milliseconds(100), maximum: .seconds(1))
     for (elapsed, nominal) in [(0, 10), (30, 10), (400, 100), (9000, 1000)] {
       let wait = backoff.next(after: KafkaError(.notCoordinator), now: .origin + .milliseconds(elapsed), using: &generator)
       #expect(wait >= .milliseconds(nominal) * 0.8 && wait <= .milliseconds(nominal) * 1.2)

@@ -324,7 +324,7 @@ public struct FastLeaderElection: ElectionAlgorithm {
     case .looking(var looking):
       if let finalAt = looking.finalAt, now >= finalAt { return self.settle(now, &effects) }
       guard now >= looking.resendAt else { return }
-      looking.resendInterval = Backoff.doubled(looking.resendInterval, upTo: self.settings.silenceTimeout)
+      looking.resendInterval = ExponentialBackoff.doubled(looking.resendInterval, upTo: self.settings.silenceTimeout)
       looking.resendAt = now + looking.resendInterval
       self.role = .looking(looking)
       self.notify(&effects)

@@ -188,7 +188,7 @@ public struct Paxos: ElectionAlgorithm {
 
   /// Twice as long with every attempt that came to nothing, up to the time in which a leader would have been missed.
   private mutating func pause(_ now: Instant) {
-    let longest = Backoff(from: self.settings.answerTimeout, upTo: self.settings.silenceTimeout, doublingsMax: 10)
+    let longest = ExponentialBackoff(from: self.settings.answerTimeout, upTo: self.settings.silenceTimeout, doublingsMax: 10)
       .delay(step: self.failures)
     self.failures += 1
     self.role = .pausing(until: now + .drawn(below: longest, using: &self.generator))

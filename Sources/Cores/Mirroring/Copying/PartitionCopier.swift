@@ -103,7 +103,7 @@ public struct PartitionCopier: Sendable {
   private mutating func fail(_ fault: MirrorFault, _ step: inout Step) {
     self.note(fault, &step)
     self.failureCount += 1
-    let backoff: Backoff = Backoff(from: .milliseconds(8), doublingsMax: 7)
+    let backoff: ExponentialBackoff = .init(from: .milliseconds(8), doublingsMax: 7)
     self.close(for: fault.kind.isTransient ? backoff.delay(step: self.failureCount) : step.interval, &step)
   }
 

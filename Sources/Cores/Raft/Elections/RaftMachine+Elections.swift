@@ -89,7 +89,7 @@ extension RaftMachine {
 
   /// A tenth of the election timeout, doubled with each step, up to `electionBackoffMax`.
   func pauseMax(step: Int) -> Duration {
-    Backoff(from: self.config.electionTimeout / 10, upTo: self.config.electionBackoffMax, doublingsMax: 10).delay(step: step)
+    ExponentialBackoff(from: self.config.electionTimeout / 10, upTo: self.config.electionBackoffMax, doublingsMax: 10).delay(step: step)
   }
 
   mutating func handleVoteAnswer(_ answer: IncomingAnswer, _ voter: ReplicaKey, _ call: PendingCall) {

@@ -67,7 +67,7 @@ extension RaftMachine {
     let ready: [ReplicaKey] = self.readySuccessors.filter { $0.node != voter }
     guard !ready.isEmpty, ready.count + 1 >= self.log.voters.majority else { return }
     self.handOverAllowedAt = self.now + self.handOverBackoff
-    self.handOverBackoff = Backoff.doubled(self.handOverBackoff, upTo: .seconds(3_600))
+    self.handOverBackoff = ExponentialBackoff.doubled(self.handOverBackoff, upTo: .seconds(3_600))
     self.becomeResigned(.unreachable(from: voter), successors: self.successors.filter { ready.contains($0) })
   }
 }

@@ -235,7 +235,7 @@ public struct BrokerLifecycleMachine: Sendable {
   }
 
   private func backoff(_ failures: Int) -> Duration {
-    Backoff(from: self.settings.retryBackoff, upTo: self.settings.retryBackoffMax, doublingsMax: 10).delay(step: failures)
+    ExponentialBackoff(from: self.settings.retryBackoff, upTo: self.settings.retryBackoffMax, doublingsMax: 10).delay(step: failures)
   }
 
   private mutating func fail(_ failure: BrokerLifecycleFailure, into effects: inout [BrokerLifecycleEffect]) {

@@ -92,7 +92,7 @@ public struct ControllerRegistrationMachine: Sendable, Equatable {
   }
 
   private mutating func backOff(_ now: Instant) {
-    let backoff: Backoff = Backoff(from: self.settings.retryBackoff, upTo: self.settings.retryBackoffMax, doublingsMax: 16)
+    let backoff: ExponentialBackoff = .init(from: self.settings.retryBackoff, upTo: self.settings.retryBackoffMax, doublingsMax: 16)
     self.dueAt = now + backoff.delay(step: self.failures)
     self.failures += 1
   }

@@ -12,7 +12,7 @@ public struct Backoff: Sendable {
 
   /// The wait after one more failure.
   public mutating func next(using generator: inout SeededGenerator) -> Duration {
-    let nominal = Base.Backoff(from: self.base, upTo: self.maximum, doublingsMax: 30).delay(step: self.failures)
+    let nominal = ExponentialBackoff(from: self.base, upTo: self.maximum, doublingsMax: 30).delay(step: self.failures)
     self.failures += 1
     let factor = Double.random(in: 0.8...1.2, using: &generator)
     return .nanoseconds(Int64(Double(nominal.wholeNanoseconds) * factor))

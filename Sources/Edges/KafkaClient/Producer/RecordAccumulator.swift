@@ -286,7 +286,7 @@ public struct RecordAccumulator<Waiter: Sendable>: Sendable {
         let wait =
           isQuick
           ? Backoff.duringFailover(elapsed: now - since, base: base, maximum: maximum)
-          : Base.Backoff(from: base, upTo: maximum, doublingsMax: 20).delay(step: batch.attempts - batch.failoverAttempts - 1)
+          : ExponentialBackoff(from: base, upTo: maximum, doublingsMax: 20).delay(step: batch.attempts - batch.failoverAttempts - 1)
         self.slots[index].retryNotBefore = now + .nanoseconds(Int64(Double(wait.wholeNanoseconds) * jitter))
       }
       return nil

@@ -74,7 +74,7 @@ final class KerberosTickets: Sendable {
       guard state.current?.cache.isFromKeytab == true else { return false }
       let last = state.earlyRenewal
       if let last, .now < last.time + last.delay { return false }
-      let delay = last.flatMap { .now < $0.time + limit * 2 ? Backoff.doubled($0.delay, upTo: limit) : nil }
+      let delay = last.flatMap { .now < $0.time + limit * 2 ? ExponentialBackoff.doubled($0.delay, upTo: limit) : nil }
       state.earlyRenewal = (.now, delay ?? Self.retryDelayMin)
       return true
     }
@@ -151,7 +151,7 @@ final class KerberosTickets: Sendable {
   private func noteFailure(_ error: SASLError) -> Duration {
     let limit = error.isRetriable ? Self.outageRetryDelayMax : self.settings.reloginInterval
     return self.state.withLock { state in
-      state.retryDelay = max(Backoff.doubled(state.retryDelay, upTo: limit), Self.retryDelayMin)
+      state.retryDelay = max(ExponentialBackoff.doubled(state.retryDelay, upTo: limit), Self.retryDelayMin)
       state.loginFailure = (error, .now + state.retryDelay)
       return state.retryDelay
     }

@@ -35,7 +35,7 @@ final class JWKSCache: Sendable {
 
   private func refreshPeriodically(backoffMs: Int) {
     let backoffMs = min(backoffMs, self.settings.retryBackoffMsMax)
-    let doubled: Int = Backoff.doubled(backoffMs, upTo: self.settings.retryBackoffMsMax)
+    let doubled: Int = ExponentialBackoff.doubled(backoffMs, upTo: self.settings.retryBackoffMsMax)
     let (delay, next) = self.refresh() ? (self.settings.refreshMs, self.settings.retryBackoffMs) : (backoffMs, doubled)
     self.queue.schedule(afterMilliseconds: delay) { [weak self] in self?.refreshPeriodically(backoffMs: next) }
   }

@@ -158,7 +158,7 @@ final class TransactionMarkers: Sendable {
   /// A new leader is there in a moment, as a rule.
   private func retry(_ orders: [Order]) {
     guard let attempt = orders.map({ $0.attempt }).max() else { return }
-    let pause = Backoff(from: .milliseconds(10), upTo: .seconds(1)).delay(step: attempt)
+    let pause = ExponentialBackoff(from: .milliseconds(10), upTo: .seconds(1)).delay(step: attempt)
     let next = orders.map { order in
       var order = order
       order.attempt += 1

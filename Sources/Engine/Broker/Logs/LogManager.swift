@@ -164,7 +164,7 @@ final class LogManager: Sendable {
     if directory.health.hasFailed { return }
     do throws(StorageError) { try directory.store.noteSynced(since: epoch) } catch {
       if waited == nil { self.node.events.record(.checkpointFailed(logDirectory: directory.path, cause: error)) }
-      let wait = waited.map { Backoff.doubled($0, upTo: .seconds(5)) } ?? .milliseconds(20)
+      let wait = waited.map { ExponentialBackoff.doubled($0, upTo: .seconds(5)) } ?? .milliseconds(20)
       self.background.after(wait) {
         if self.node.brokerEpoch == epoch { self.noteSynced(since: epoch, in: directory, waited: wait) }
       }

@@ -47,7 +47,7 @@ final class RepeatedCall<Request: ApiRequest>: Sendable {
 
   /// An election takes a few hundred milliseconds.
   private func pause(number: Int) {
-    let pause = Backoff(from: .milliseconds(10), upTo: .milliseconds(80)).delay(step: number)
+    let pause = ExponentialBackoff(from: .milliseconds(10), upTo: .milliseconds(80)).delay(step: number)
     let left = max(.zero, self.deadline - self.environment.now())
     _ = self.environment.schedule(after: min(pause, left)) { self.attempt(number: number + 1) }
   }

@@ -119,7 +119,7 @@ final class MirrorFetcher: Sendable {
   private func refresh(now: Instant) {
     let delay: Duration? = self.state.withLock { state in
       if state.isRefreshing { return nil }
-      let longer: Duration = Backoff.doubled(state.refreshDelay + .milliseconds(10), upTo: .seconds(1))
+      let longer: Duration = ExponentialBackoff.doubled(state.refreshDelay + .milliseconds(10), upTo: .seconds(1))
       state.refreshDelay = now - state.refreshedAt > .seconds(2) ? .zero : longer
       state.isRefreshing = true
       return state.refreshDelay

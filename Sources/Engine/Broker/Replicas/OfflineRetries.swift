@@ -29,7 +29,7 @@ final class OfflineRetries: Sendable {
     self.state.withLock { state in
       if state.isScheduled { return nil }
       state.isScheduled = true
-      defer { state.delay = Backoff.doubled(state.delay, upTo: Self.delayMax) }
+      defer { state.delay = ExponentialBackoff.doubled(state.delay, upTo: Self.delayMax) }
       return state.delay
     }
   }

@@ -65,7 +65,7 @@ final class BrokerClient: Sendable {
   /// Calls `attempt` after `pause`, with the next pause. Calls `timedOut` at once instead if the pause would reach `deadline`.
   func retry(after pause: Duration, until deadline: Instant, timedOut: () -> Void, attempt: @escaping @Sendable (Duration) -> Void) {
     guard self.environment.now() + pause < deadline else { return timedOut() }
-    _ = self.environment.schedule(after: pause) { attempt(Backoff.doubled(pause, upTo: .milliseconds(50))) }
+    _ = self.environment.schedule(after: pause) { attempt(ExponentialBackoff.doubled(pause, upTo: .milliseconds(50))) }
   }
 
   /// Closes the connections to brokers that were fenced or restarted, because a host that loses power closes nothing. Their requests

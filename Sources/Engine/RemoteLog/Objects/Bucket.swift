@@ -91,7 +91,7 @@ public struct Bucket: Sendable {
       if case .failure(let error) = result, error.kind != .notFound, error.kind != .conflict {
         self.traffic.counts.withLock { $0.errorCount += 1 }
         if error.kind == .throttled || error.kind == .unavailable, number < Self.attemptCountMax {
-          let delay: Duration = Backoff(from: .milliseconds(25)).delay(step: number)
+          let delay: Duration = ExponentialBackoff(from: .milliseconds(25)).delay(step: number)
           return self.after(delay) { self.attempt(key, done, number: number + 1, call) }
         }
       }

@@ -1,3 +1,4 @@
+import Base
 import ClusterAdmin
 import CommandSupport
 import KafkaClient
@@ -41,7 +42,7 @@ struct ShareWatch: Sendable {
         if let cause { StandardError.notice(cause) }
         reported = cause
       }
-      interval = cause != nil && previous == nil ? .seconds(1) : min(interval * 2, Self.checkIntervalMax)
+      interval = cause != nil && previous == nil ? .seconds(1) : ExponentialBackoff.doubled(interval, upTo: Self.checkIntervalMax)
       previous = cause
     }
     await admin.close()

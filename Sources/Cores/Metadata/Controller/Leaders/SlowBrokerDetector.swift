@@ -132,7 +132,7 @@ struct SlowBrokerDetector: Sendable {
         self.latest(of: node, now: now) != nil && self.observations[node]?.epoch == broker.epoch ? self.observations[node] : nil
       let healthyFor = observed?.healthyFor ?? .zero
       let doublings = settings.mutates(.demotionNeverBacksOff) ? 0 : min(max(old.demotionCount, 1) - 1, Self.doublingsMax)
-      let recoveryTime: Duration = Backoff(from: settings.detectionTime * 2).delay(step: Int(doublings))
+      let recoveryTime: Duration = ExponentialBackoff(from: settings.detectionTime * 2).delay(step: Int(doublings))
       let hasRecovered = healthyFor >= recoveryTime && !settings.mutates(.demotionNeverEnds)
       let cannotReport =
         self.observations[node]?.epoch != broker.epoch && broker.isActive

@@ -57,6 +57,6 @@ public struct SlowControllerDetector: Sendable {
 
   public mutating func handedOver(now: Instant) {
     (self.last, self.allowedAt) = (nil, now + self.backoff)
-    self.backoff = Backoff.doubled(self.backoff, upTo: .seconds(3_600))
+    self.backoff = ExponentialBackoff.doubled(self.backoff, upTo: .seconds(3_600))
   }
 }

@@ -26,7 +26,7 @@ final class ShareMembership: Sendable {
         report(.success(assignment))
         let interval: Duration = .milliseconds(max(10, response.heartbeatIntervalMs))
         // A new group has partitions to assign a moment after its first heartbeat.
-        pause = assignment.isEmpty ? Base.Backoff.doubled(pause, upTo: interval) : interval
+        pause = assignment.isEmpty ? ExponentialBackoff.doubled(pause, upTo: interval) : interval
       } catch {
         pause = self.cluster.configuration.retryBackoff
         if epoch != 0, error.code == .unknownMemberId || error.code == .fencedMemberEpoch || error.code == .groupIdNotFound {

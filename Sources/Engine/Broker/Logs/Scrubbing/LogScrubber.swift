@@ -399,7 +399,7 @@ final class LogScrubber: Sendable {
     var next = damaged
     next.failureCount += 1
     // Ever less often: a second, two, four, up to ten minutes.
-    self.put(off: next, for: Backoff(from: .seconds(1), upTo: .seconds(600)).delay(step: damaged.failureCount))
+    self.put(off: next, for: ExponentialBackoff(from: .seconds(1), upTo: .seconds(600)).delay(step: damaged.failureCount))
   }
 
   /// Nil where it is not known how the broker is reached.

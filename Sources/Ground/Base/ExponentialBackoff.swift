@@ -1,7 +1,7 @@
 /// Exponential backoff: a delay that doubles up to a maximum. The caller counts the failures and adds any jitter.
 ///
 /// Delays must not be negative. No number of doublings overflows.
-public struct Backoff: Sendable {
+public struct ExponentialBackoff: Sendable {
   private let initial: Duration
   private let maximum: Duration
   private let doublingsMax: Int

@@ -195,8 +195,8 @@ def compare(options):
         done = subprocess.run([options.apus, "sim", "run", "--json", "--seeds", "1", *options_of(seed)], capture_output=True, text=True)
         return json.loads(done.stdout.splitlines()[0])["digest"] if done.stdout else None, done.returncode == 0
 
-    # Every kind of cluster, and several seeds in one process.
-    outcomes = [each for chunk in range(10) for each in run_seeds(options.worker, FIRST_WITH_ALL_FAULTS + chunk * CHUNK, 4)]
+    # Every kind of cluster, every condition, and several seeds in one process.
+    outcomes = [each for chunk in range(20) for each in run_seeds(options.worker, FIRST_WITH_MIRROR + chunk * CHUNK, 2)]
     different = [each.seed for each in outcomes if (each.digest, not each.violation) != released(each.seed)]
     print(f"the builds differ in seeds {different}" if different else f"the builds agree in all of {len(outcomes)} seeds")
     return not different
@@ -213,7 +213,7 @@ def main():
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--tally", type=Path, default=HERE / "tally.tsv")
     parser.add_argument("--worker", type=Path, default=ROOT / ".build/sweep/worker")
-    parser.add_argument("--apus", type=Path, default=ROOT / ".build/release/apus")
+    parser.add_argument("--apus", type=Path, default=ROOT / ".build/test/apus")
     options = parser.parse_args()
     if options.jobs < 1:
         parser.error("--jobs is at least 1")
@@ -224,7 +224,7 @@ def main():
     if options.command != "status" and not options.worker.with_name("commit").exists():
         parser.error(f"{options.worker} is not built to its end: `make sweep` builds it")
     if options.command == "compare" and not options.apus.exists():
-        parser.error(f"there is no {options.apus}: `make build` builds it")
+        parser.error(f"there is no {options.apus}: `make build-tests` builds it")
     try:
         sys.exit(0 if commands[options.command](options) else 1)
     except KeyboardInterrupt:

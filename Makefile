@@ -5,24 +5,18 @@ SHELL := bash
 .PHONY: help build build-apus demo test test-long lint docs sim sweep mutants elections run cluster cluster-down failover bench \
   bench-slow-disk bench-even-load bench-controller \
   bench-replicated bench-security bench-reference micro image up down tidy fuzz clean test-swift test-compute build-tests \
-  test-live test-python test-serial dependencies test-release test-debug build-release
+  test-live test-python test-serial test-file test-when-idle
 
-# Docs/internals/build.md explains these flags. DEBUG_INFO=dwarf adds line numbers to backtraces and profiles.
-DEBUG_INFO ?= none
-SWIFT_FLAGS := -debug-info-format $(DEBUG_INFO) --disable-index-store
-SWIFT_BUILD := $(if $(wildcard .ci/cc),CC='$(CURDIR)/.ci/cc') \
-  GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=67108864 swift build $(SWIFT_FLAGS)
-SMALL_BINARY := -Xswiftc -Xfrontend -Xswiftc -function-sections -Xswiftc -Xfrontend -Xswiftc -internalize-at-link \
-  -Xswiftc -Xllvm -Xswiftc -force-attribute=optsize \
-  -Xcc -ffunction-sections -Xcc -fdata-sections -Xlinker --no-export-dynamic -Xlinker --icf=all
-PACK_RELOCATIONS := $(shell getconf GNU_LIBC_VERSION 2>/dev/null | awk -F '[ .]' '{ print ($$2 * 100 + $$3 >= 236) }')
-RELEASE := APUS_PACK_RELOCATIONS=$(PACK_RELOCATIONS) $(SWIFT_BUILD) -c release --static-swift-stdlib -Xswiftc -cross-module-optimization $(if $(filter Linux,$(shell uname)),$(SMALL_BINARY))
-DEBUG_BUILD := $(SWIFT_BUILD) --scratch-path .build/tests
-SWIFT_TEST := swift test $(SWIFT_FLAGS) --scratch-path .build/tests --skip-build --disable-xctest --enable-swift-testing
-# `swift test` also succeeds when it runs nothing.
+# .ci/build has the compiler's flags, and Docs/internals/build.md explains them.
+TEST_BUNDLE := .build/test/apusPackageTests.xctest
+SWIFT_TEST := $(TEST_BUNDLE) --testing-library swift-testing
+# A run of no tests must fail.
 REQUIRE_TESTS := 2>&1 | awk '{ print; fflush() } /Test run with [1-9]/ { ran = 1 } END { if (!ran) { print "no Swift test ran"; exit 1 } }'
 APUS := .build/release/apus
+TEST_LAB := .build/test/apus-lab
 PYTEST := .build/venv/bin/python -m pytest -c Tests/pytest.ini
+# Tests that run make must not inherit the job server.
+PYTEST_ALL := last=$$(.ci/released 6e3d95bb); THIRD_RELEASE_BINARY=$$last MAKEFLAGS= $(PYTEST) Tests
 
 # Where the image's binary comes from: `build` compiles it in the image, `prebuilt` takes the release build of this machine.
 BINARY_FROM ?= build
@@ -45,89 +39,80 @@ help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-18s %s\n", $$1, $$2 }'
 
 build: build-apus ## build .build/release/apus and apus-lab, the simulator and election harness
-	$(RELEASE) --product apus-lab
+	.ci/build release apus-lab
 
 build-apus: ## build only .build/release/apus
 	@.ci/setup build
-	$(RELEASE) --product apus
+	.ci/build release apus
 
 demo: build-apus ## build, start three nodes, kill one leader, freeze another, and show that nothing is lost
 	@Tests/Demo/demo.sh
 
-# The release build often has work for only one core, and the Python tests mostly wait. The debug build and its compute-bound tests
-# use the time that is left.
+# The Python tests mostly wait. The compute-bound Swift tests use the time that is left.
 test: ## install what the tests need, and run the quick suite
 	@.ci/setup test
-	@$(MAKE) --no-print-directory --jobs=2 test-release test-debug
+	@$(MAKE) --no-print-directory timed-build-tests
+	@.ci/phase last-release .ci/released 6e3d95bb
+	@$(MAKE) --no-print-directory --jobs=2 timed-test-python test-when-idle
 	@$(MAKE) --no-print-directory timed-test-live
 	@$(MAKE) --no-print-directory timed-test-serial
 
-# Tests that run make must not inherit the job server.
-test-release: timed-build-release
-	@MAKEFLAGS= $(MAKE) --no-print-directory timed-test-python
-
-test-debug:
+test-when-idle:
 	@$(WHEN_IDLE) $(MAKE) --no-print-directory timed-test-compute
 
 timed-%:
 	@.ci/phase $* $(MAKE) --no-print-directory $*
 
-timed-test-compute: timed-build-tests
-
-test-long: ## run every test, with all seeds and the long campaigns
+test-long: build ## run every test, with all seeds and the long campaigns; the Python tests use the release build
 	@.ci/setup long
-	old=$$(Tests/Cluster/build-first-release.sh); second=$$(Tests/Cluster/build-first-release.sh 4534aab); \
+	old=$$(.ci/released 309f17b); second=$$(.ci/released 4534aab); BROKER_BINARY=$${BROKER_BINARY:-$$PWD/$(APUS)} \
 	  OLD_BROKER_BINARY=$$old SECOND_RELEASE_BINARY=$$second LONG_TESTS=1 $(MAKE) --no-print-directory test
+
+test-file: ## run the Python tests in FILE, after building only apus
+	$(if $(FILE),,$(error name the tests, as in: make test-file FILE=Tests/Cluster/test_cluster.py))
+	@.ci/setup test
+	.ci/build test apus
+	MAKEFLAGS= $(PYTEST) $(FILE) $(if $(LONG_TESTS),,-m 'not long')
 
 test-swift: build-tests ## run the Swift tests that match FILTER
 	$(SWIFT_TEST) --filter '$(FILTER)' $(REQUIRE_TESTS)
 
 test-compute:
-	.ci/swift-tests .build/tests/debug/apusPackageTests.xctest '$(LIVE)'
+	.ci/swift-tests $(TEST_BUNDLE) '$(LIVE)'
 
 test-live:
 	$(SWIFT_TEST) --no-parallel --filter '$(LIVE)' $(REQUIRE_TESTS)
 
 test-python:
-	$(PYTEST) Tests -m '$(MARKERS) not serial' --numprocesses=$(TEST_JOBS) --dist=loadfile
+	$(PYTEST_ALL) -m '$(MARKERS) not serial' --numprocesses=$(TEST_JOBS) --dist=loadfile --no-loadscope-reorder
 
 test-serial:
-	$(PYTEST) Tests -m '$(MARKERS) serial'
+	$(PYTEST_ALL) -m '$(MARKERS) serial'
 
-# Unlike `build`, this plans once, and compiles the simulator beside the server.
-build-release:
-	$(RELEASE)
-
-build-tests:
+build-tests: ## build .build/test: apus and apus-lab with mutants, and the Swift tests
 	@.ci/setup build
-	$(DEBUG_BUILD) --build-tests --disable-xctest
-
-# The debug build goes second, to take the objects of BoringSSL from ccache.
-dependencies:
-	@.ci/setup build
-	$(RELEASE) --target Dependencies
-	$(DEBUG_BUILD) --target Dependencies
+	.ci/build test
 
 lint: ## lint the files added after the first release
 	@.ci/setup test
 	.ci/lint
 
-docs: build ## regenerate the configuration and CLI references and the man page
-	python3 Docs/generate/generate.py
+docs: build-tests ## regenerate the configuration and CLI references and the man page
+	BROKER_BINARY=$${BROKER_BINARY:-$$PWD/.build/test/apus} python3 Docs/generate/generate.py
 
-sim: build ## simulate SIM_SEEDS (default 10,000) clusters in virtual time; a failure prints its trace and seed
-	for nodes in 3 5; do $(APUS) sim run --nodes $$nodes --seeds $$(( $(SIM_SEEDS) / 2 )) --seconds 75 --load mixed; done
+sim: build-tests ## simulate SIM_SEEDS (default 10,000) clusters in virtual time; a failure prints its trace and seed
+	for nodes in 3 5; do $(TEST_LAB) sim run --nodes $$nodes --seeds $$(( $(SIM_SEEDS) / 2 )) --seconds 75 --load mixed; done
 
 sweep: ## simulate new seeds for SWEEP_MINUTES (default 60) and record them; see Docs/simulation.md
 	@.ci/setup build
-	$(RELEASE) --product apus-lab
+	.ci/build test apus-lab
 	Tests/Sweep/keep-worker.sh
 	python3 Tests/Sweep/sweep.py run --minutes $(SWEEP_MINUTES)
 
 mutants: ## check that the simulator finds every deliberate bug
 	@.ci/setup build
-	$(RELEASE) --product apus-lab --scratch-path .build/mutants -Xswiftc -DAPUS_MUTANTS
-	.build/mutants/release/apus-lab sim mutants
+	.ci/build test apus-lab
+	$(TEST_LAB) sim mutants
 
 run: build-apus ## a broker on 127.0.0.1:9092 and a schema registry on port 8081, with data in ./apus-data
 	APUS_SCHEMA_REGISTRY_LISTENER=$${APUS_SCHEMA_REGISTRY_LISTENER-127.0.0.1:8081} exec $(APUS) start
@@ -198,7 +183,8 @@ micro: ## the microbenchmarks of codecs, batches, checksums, appends and reads
 tidy: build-tests ## only the checks of layering, size and style
 	$(SWIFT_TEST) --filter Tidy $(REQUIRE_TESTS)
 
-clean: ## remove everything that was built
+clean: ## remove everything that was built, also the builds that all checkouts share
+	. .ci/cache.sh; rm -rf "$$cache/builds"
 	rm -rf .build Benchmarks/.build Tests/Fuzz/.build
 
 # Absent when the image is built.

@@ -12,15 +12,19 @@ let common: [SwiftSetting] = [
 ]
 /// Cores never touch memory by hand, so the compiler is told to say so.
 let core: [SwiftSetting] = common + [.strictMemorySafety()]
+/// Set by `.ci/build`, to `release` or `test`. A plain `swift build`, or a package that uses KafkaClient, has neither.
+let buildKind: String? = Context.environment["APUS_BUILD"]
 /// Deliberate bugs that tests can switch on to see whether they are found. Release builds have none of them.
-let mutants: [SwiftSetting] = [.define("APUS_MUTANTS", .when(configuration: .debug))]
-/// For build tools: optimizing them takes longer than running them.
-let unoptimized: [SwiftSetting] = [.unsafeFlags(["-Onone"])]
-let linkerScript: String = Context.packageDirectory + "/Sources/Tools/apus/unwind-tables.ld"
-/// The Makefile asks for this where glibc supports it. The default linker, gold, cannot do it.
-let packedRelocations: [LinkerSetting] =
-  Context.environment["APUS_PACK_RELOCATIONS"] == "1"
-  ? [.unsafeFlags(["-use-ld=lld", "-Xlinker", "-z", "-Xlinker", "pack-relative-relocs", "-Xlinker", "--script=\(linkerScript)"])] : []
+let mutants: [SwiftSetting] = [.define("APUS_MUTANTS", buildKind == "test" ? nil : .when(configuration: .debug))]
+/// For build tools and tests: optimizing them takes longer than running them.
+let unoptimized: [SwiftSetting] = [.unsafeFlags(["-Onone", "-no-emit-module-separately-wmo"])]
+/// `--static-swift-stdlib` would also change how every target is compiled, and the toolchain has no static Swift Testing.
+let staticRuntime: [String] = [
+  "-static-stdlib", "-lCoreFoundation", "-l_FoundationICU", "-l_FoundationCShims", "-l_FoundationCollections", "-lswiftSynchronization",
+]
+/// `.ci/build` asks for this where glibc supports it. The default linker, gold, cannot do it.
+let packedRelocations: [String] = Context.environment["APUS_PACK_RELOCATIONS"] == "1" ? ["-Xlinker", "-zpack-relative-relocs"] : []
+let executable: [LinkerSetting] = buildKind == nil ? [] : [.unsafeFlags(["-use-ld=lld"] + staticRuntime + packedRelocations)]
 
 let nioCore: Target.Dependency = .product(name: "NIOCore", package: "swift-nio")
 let nioPosix: Target.Dependency = .product(name: "NIOPosix", package: "swift-nio")
@@ -192,7 +196,7 @@ let package = Package(
     .plugin(name: "WirePlugin", capability: .buildTool(), dependencies: ["wiregen"], path: "Sources/Tools/WirePlugin"),
     .plugin(name: "CommitPlugin", capability: .buildTool(), path: "Sources/Tools/CommitPlugin"),
     .target(name: "BuildInfo", path: "Sources/Tools/BuildInfo", exclude: ["write-commit.sh"], swiftSettings: common, plugins: ["CommitPlugin"]),
-    .target(name: "CommandSupport", dependencies: ["ConfigCore", "KafkaClient", "Observability", "AccessControl", argumentParser],
+    .target(name: "CommandSupport", dependencies: ["Base", "ConfigCore", "KafkaClient", "Observability", "AccessControl", argumentParser],
       path: "Sources/Tools/CommandSupport", swiftSettings: common),
     // Server and the four targets after it compile in parallel: see Docs/internals/build.md.
     .target(name: "Server",
@@ -225,17 +229,18 @@ let package = Package(
       dependencies: ["BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "DiskCommands", "Server", argumentParser],
       path: "Sources/Tools/RootCommand", swiftSettings: common),
     .executableTarget(name: "apus", dependencies: ["RootCommand"],
-      path: "Sources/Tools/apus", exclude: ["unwind-tables.ld"], swiftSettings: common, linkerSettings: packedRelocations),
+      path: "Sources/Tools/apus", swiftSettings: common, linkerSettings: executable),
     .executableTarget(name: "apus-lab",
       dependencies: ["Base", "Model", "JSON", "Election", "ConfigCore", "Metadata", "ClusterSimulation", "ElectionLab", "BuildInfo",
         "CommandSupport", "Controller", "MetadataRecords", argumentParser, nioCore, nioPosix],
-      path: "Sources/Tools/apus-lab", swiftSettings: common + mutants),
+      path: "Sources/Tools/apus-lab", swiftSettings: common + mutants, linkerSettings: executable),
 
     // Tests. One unit target per target; the others are named for what they prove.
-    .target(name: "Dependencies",
-      dependencies: [nioCore, nioPosix, nioHTTP1, nioSSL, nioEmbedded, nioTLS, crypto, cryptoExtras, asn1, deque, hashTrees, heap,
-        orderedCollections, argumentParser, logging, metrics, histogram, httpClient, httpCompression],
-      path: "Tests/Dependencies"),
+    .target(name: "FuzzTargets",
+      dependencies: ["Base", "Model", "Compression", "Records", "Wire", "AccessControl", "ConfigCore", "TLS", "SASL", "JSON", "Telemetry",
+        "Schemas", "Subjects", nioCore],
+      path: "Tests/Fuzz/Targets", swiftSettings: common),
+    .testTarget(name: "FuzzReplayTests", dependencies: ["Base", "FuzzTargets"], path: "Tests/Fuzz/Replay", swiftSettings: common),
     .target(name: "TestSupport", path: "Tests/Support", swiftSettings: common),
     .testTarget(name: "BaseTests", dependencies: ["Base", "Model"], path: "Tests/Unit/BaseTests", swiftSettings: common),
     .testTarget(name: "CompressionTests", dependencies: ["Base", "Compression"], path: "Tests/Unit/CompressionTests", swiftSettings: common),
@@ -248,22 +253,22 @@ let package = Package(
       "AccessControl"],
       path: "Tests/Unit/MetadataTests", swiftSettings: common),
     .testTarget(name: "ReplicationTests", dependencies: ["Base", "Model", "Replication", "LogCore", "TestSupport"], path: "Tests/Unit/ReplicationTests",
-      swiftSettings: common + mutants),
+      swiftSettings: common),
     .testTarget(name: "GroupsTests", dependencies: ["Base", "Model", "Groups", "AccessControl"],
-      path: "Tests/Unit/GroupsTests", swiftSettings: common + mutants),
+      path: "Tests/Unit/GroupsTests", swiftSettings: common),
     .testTarget(name: "TransactionsTests", dependencies: ["Base", "Model", "Transactions"], path: "Tests/Unit/TransactionsTests",
-      swiftSettings: common + mutants),
+      swiftSettings: common),
     .testTarget(name: "SharesTests", dependencies: ["Base", "Model", "Shares"], path: "Tests/Unit/SharesTests",
-      swiftSettings: common + mutants),
+      swiftSettings: common),
     .testTarget(name: "TelemetryTests", dependencies: ["Base", "Model", "Protobuf", "ConfigCore", "Telemetry"],
       path: "Tests/Unit/TelemetryTests", swiftSettings: common),
     .testTarget(name: "SchemasTests", dependencies: ["Base", "JSON", "Schemas"], path: "Tests/Unit/SchemasTests", swiftSettings: common),
     .testTarget(name: "SubjectsTests", dependencies: ["Base", "JSON", "Schemas", "Subjects"], path: "Tests/Unit/SubjectsTests",
-      swiftSettings: common + mutants),
+      swiftSettings: common),
     .testTarget(name: "TieringTests", dependencies: ["Base", "Model", "LogCore", "Tiering"], path: "Tests/Unit/TieringTests",
       swiftSettings: common),
     .testTarget(name: "LogCoreTests", dependencies: ["Base", "Model", "LogCore"], path: "Tests/Unit/LogCoreTests",
-      swiftSettings: common + mutants),
+      swiftSettings: common),
     .testTarget(name: "StorageTests",
       dependencies: ["Base", "Model", "Compression", "Records", "LogCore", "Environment", "Storage", "PosixDisk", "VirtualWorld", nioCore, "TestSupport"],
       path: "Tests/Unit/StorageTests", swiftSettings: common),
@@ -280,7 +285,7 @@ let package = Package(
       dependencies: ["Base", "Model", "Wire", "Environment", "Broker", "NIOServer", "VirtualWorld", nioCore, nioPosix],
       path: "Tests/Unit/NIOServerTests", swiftSettings: common),
     .testTarget(name: "AccessControlTests", dependencies: ["Base", "Model", "AccessControl", "TestSupport"],
-      path: "Tests/Unit/AccessControlTests", swiftSettings: common + mutants),
+      path: "Tests/Unit/AccessControlTests", swiftSettings: common),
     .testTarget(name: "TLSTests", dependencies: ["Base", "AccessControl", "TLS", nioCore, nioSSL],
       path: "Tests/Unit/TLSTests", swiftSettings: common),
     .testTarget(name: "SASLTests", dependencies: ["Base", "Model", "JSON", "Wire", "AccessControl", "SASL", "HTTPRequests", nioCore, crypto, cryptoExtras],
@@ -307,19 +312,28 @@ let package = Package(
         "DiskCommands", "RootCommand", argumentParser, nioCore],
       path: "Tests/Unit/ApusTests", swiftSettings: common),
     .testTarget(name: "RaftTests", dependencies: ["Base", "Model", "Election", "Raft"], path: "Tests/Unit/RaftTests",
-      swiftSettings: common + mutants),
+      swiftSettings: common),
     .testTarget(name: "RaftPaperTests", dependencies: ["Base", "Model", "Election", "Raft"], path: "Tests/Paper/Raft", swiftSettings: common),
     .testTarget(name: "ElectionPaperTests", dependencies: ["Base", "Model", "Election", "ElectionVariants"], path: "Tests/Paper/Elections",
       swiftSettings: common),
     .testTarget(name: "ElectionLabTests", dependencies: ["Base", "Model", "Election", "ElectionVariants", "Raft", "ElectionLab", "TestSupport"],
       path: "Tests/Unit/ElectionLabTests", swiftSettings: common),
     .testTarget(name: "RaftSimulation", dependencies: ["Base", "Model", "Election", "Raft", "TestSupport"], path: "Tests/Simulation/Raft",
-      swiftSettings: common + mutants),
+      swiftSettings: common),
     .testTarget(name: "ClusterSimulationTests",
       dependencies: ["Base", "Model", "ConfigCore", "Metadata", "Controller", "Broker", "VirtualWorld", "ClusterSimulation",
         "TestSupport", "Environment", "Peers", "Raft", "Storage", "Wire", "LogCore", "Tiering"],
-      path: "Tests/Simulation/Cluster", swiftSettings: common + mutants),
+      path: "Tests/Simulation/Cluster", swiftSettings: common),
     .testTarget(name: "Tidy", path: "Tests/Tidy", swiftSettings: common),
   ],
   swiftLanguageModes: [.v6]
 )
+
+for target in package.targets where target.swiftSettings != nil {
+  let isTest: Bool = target.path?.hasPrefix("Tests/") == true
+  if isTest { target.swiftSettings? += mutants }
+  guard buildKind == "test" else { continue }
+  target.swiftSettings? += isTest ? unoptimized : [.unsafeFlags(["-enable-testing"])]
+  // The test bundle inherits this faster linker.
+  if target.name == "TestSupport" { target.linkerSettings = [.unsafeFlags(["-use-ld=lld"])] }
+}

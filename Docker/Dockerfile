@@ -10,6 +10,7 @@ FROM swift:6.3-bookworm AS build
 WORKDIR /source
 COPY .ci/setup .ci/setup
 RUN .ci/setup build
+COPY .ci .ci
 COPY Makefile Package.swift ./
 COPY Sources Sources
 COPY Tests Tests

@@ -32,9 +32,10 @@ release-tag: ## fail unless TAG is the source's version with a leading v
 release-packages: $(BUILD_FIRST) ## the tarball and the Debian package, in .build/dist
 	@$(RELEASE_STEP) packages
 
-release-check: $(BUILD_FIRST) ## pack a tarball and run three nodes from it
+release-check: $(BUILD_FIRST) ## test the build that ships: its tarball, its linking, a cluster and the released formats
 	@.ci/setup test
-	$(PYTEST) Tests/Install/test_tarball.py
+	BROKER_BINARY=$${BROKER_BINARY:-$$PWD/$(APUS)} $(PYTEST) -m 'not long' Tests/Install/test_{tarball,linked_constants,executables}.py \
+	  Tests/Cluster/test_{cluster,second_release,third_release}.py
 
 release-images: image ## the images as a file for `docker load`, in .build/dist
 	@$(RELEASE_STEP) images

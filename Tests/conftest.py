@@ -8,7 +8,7 @@ from engine import NoEngine, find_engine, why_prebuilt_does_not_run
 
 def pytest_sessionstart(session):
     if not BINARY.exists():
-        pytest.exit(f"{BINARY} is missing: build it with `make build`", returncode=3)
+        pytest.exit(f"{BINARY} is missing: build it with `make build-tests`", returncode=3)
 
 
 def pytest_itemcollected(item):

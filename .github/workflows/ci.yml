@@ -31,6 +31,6 @@ jobs:
           path: |
             ~/.cache/apus
             ~/.cache/ccache
-          key: dependencies-${{ hashFiles('Package.swift', 'Makefile') }}
-          restore-keys: dependencies-
+          key: build-${{ github.sha }}
+          restore-keys: build-
       - run: .ci/run

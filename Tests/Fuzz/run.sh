@@ -12,6 +12,6 @@ for target in ${FUZZ_TARGETS:-$(ls Seeds)}; do
   cp "Seeds/$target"/* ".build/corpus/$target"
   if [ "$target" = keystore ]; then cp -R ../Security/stores/. .build/corpus/keystore; fi
   echo "== $target"
-  APUS_FUZZ=$target .build/release/fuzz -max_total_time="${FUZZ_SECONDS:-60}" -rss_limit_mb=4096 -print_final_stats=1 \
-    -artifact_prefix=".build/$target-" ".build/corpus/$target" 2>&1 | grep -vE '^#[0-9]+\s+(NEW|REDUCE|pulse)' || exit 1
+  env -C ../.. APUS_FUZZ="$target" "$PWD/.build/release/fuzz" -max_total_time="${FUZZ_SECONDS:-60}" -rss_limit_mb=4096 -print_final_stats=1 \
+    -artifact_prefix="$PWD/.build/$target-" "$PWD/.build/corpus/$target" 2>&1 | grep -vE '^#[0-9]+\s+(NEW|REDUCE|pulse)' || exit 1
 done

@@ -1,5 +1,5 @@
 """Swift names an array literal after its function and a counter. If two targets specialize one generic function and inline differently,
-they give that name to different arrays, and the linker keeps one of them. Debug builds, and so the Swift tests, cannot show this."""
+they give that name to different arrays, and the linker keeps one of them."""
 
 import re
 import shlex
@@ -28,12 +28,13 @@ def contents(path, names):
             yield name, (sections[index].data()[start:end], targets)
 
 
-@pytest.mark.parametrize("product", ["apus", "apus-lab"])
+@pytest.mark.parametrize("product", ["apus", "apus-lab", "apusPackageTests.xctest"])
 def test_targets_agree_on_their_array_literals(product):
-    link_list = BINARY.parent / f"{product}.product/Objects.LinkFileList"
-    if not link_list.exists():
-        pytest.skip("BROKER_BINARY is not in a build directory")
-    objects = [path for path in shlex.split(link_list.read_text()) if path.endswith(".swift.o")]
+    built = BINARY.parent / "objects"
+    if not (built.exists() and (BINARY.parent / product).exists()):
+        pytest.skip(f"BROKER_BINARY is not in a build directory with {product}")
+    linked = shlex.split((built / f"{product.removesuffix('.xctest')}.product/Objects.LinkFileList").read_text())
+    objects = [built / path.rsplit("/.build/", 1)[1].split("/", 2)[2] for path in linked if path.endswith(".swift.o")]
     listing = subprocess.run(["nm", "-AP", "--defined-only", *objects], capture_output=True, text=True, check=True).stdout
     definers, shared, versions = defaultdict(list), defaultdict(list), defaultdict(set)
     for path, name in WEAK_LITERAL.findall(listing):

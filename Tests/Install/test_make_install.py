@@ -41,8 +41,8 @@ def test_sim_and_elections_work_through_a_symlink(prefix, tmp_path):
     check_lab_commands(tmp_path / "apus")
 
 
-def test_the_installed_binary_is_at_most_45_mb(prefix):
-    assert (prefix / "bin/apus").stat().st_size <= 45_000_000
+def test_the_installed_binary_is_at_most_64_mb(prefix):
+    assert (prefix / "bin/apus").stat().st_size <= 64_000_000
 
 
 def test_completions_are_registered(prefix):

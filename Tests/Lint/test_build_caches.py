@@ -1,4 +1,4 @@
-""".ci/cc and .ci/dependencies, which keep CI from compiling the same dependency twice."""
+""".ci/cc, which keeps CI from compiling the same dependency twice."""
 
 import os
 import shutil
@@ -49,50 +49,16 @@ def test_our_own_code_keeps_its_flags(run, tmp_path):
     assert not (tmp_path / "ccache").exists()
 
 
-@pytest.fixture
-def clean_run(run, tmp_path):
-    """Runs .ci/dependencies in a new checkout at the same path. The build prints whether it had to compile."""
-    build = "test -e .build/checkouts/object || { mkdir -p .build/checkouts; touch .build/checkouts/object; echo compiled; }"
-
-    def clean_run(build=build):
-        shutil.rmtree(tmp_path / "checkout", ignore_errors=True)
-        (tmp_path / "checkout/.ci").mkdir(parents=True)
-        (tmp_path / "checkout/.build/venv").mkdir(parents=True)
-        return run(shutil.copy(CI / "dependencies", tmp_path / "checkout/.ci"), "sh", "-c", build)
-
-    return clean_run
-
-
-def test_the_next_checkout_starts_with_the_dependencies_and_nothing_else(clean_run, run, tmp_path):
-    built = tmp_path / "checkout/.build"
-    assert clean_run().stdout == "compiled\n"
-    modified = (built / "checkouts/object").stat().st_mtime_ns
-    (built / "apus").touch()
-    assert run(tmp_path / "checkout/.ci/dependencies", "true").returncode == 0
-
-    done = clean_run()
-    assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
-    assert (built / "checkouts/object").stat().st_mtime_ns == modified
-    [cache] = (tmp_path / "cache/apus").iterdir()
-    assert run("tar", "--list", "--file", cache).stdout.split() == [".build/checkouts/", ".build/checkouts/object"]
-
-
-def test_a_damaged_cache_is_replaced(clean_run, tmp_path):
-    clean_run()
-    [cache] = (tmp_path / "cache/apus").iterdir()
-    cache.write_bytes(cache.read_bytes()[:700])
-    done = clean_run()
-    assert (done.returncode, done.stdout) == (0, "compiled\n") and "starting again without it" in done.stderr
-    assert (tmp_path / "checkout/.build/venv").exists()
-    assert clean_run().stdout == ""
-
-
-def test_a_failed_build_fails_and_is_not_kept(clean_run, tmp_path):
-    assert clean_run("mkdir .build/checkouts; exit 3").returncode == 3
-    assert not (tmp_path / "cache").exists()
-
-
-def test_an_unwritable_cache_only_warns(clean_run, tmp_path):
-    (tmp_path / "cache").touch()
-    done = clean_run()
-    assert (done.returncode, done.stdout) == (0, "compiled\n") and "cannot write" in done.stderr
+@needs_compiler
+@pytest.mark.parametrize(("first_line", "is_precompiled"), [("", True), ("#define _FILE_OFFSET_BITS 64", False)])
+def test_precompiled_headers_do_not_change_an_object(run, tmp_path, first_line, is_precompiled):
+    objects = []
+    for directory in (tmp_path / ".build/checkouts/library", tmp_path / "Sources"):
+        directory.mkdir(parents=True)
+        code = '#include <algorithm>\n#include <stdio.h>\nFILE *f(char *a, char *b) { return fopen(std::min(a, b), "r"); }\n'
+        (directory / "a.cc").write_text(f"{first_line}\n{code}")
+        done = run(CI / "cc", *RELEASE, "-MD", "-MF", directory / "a.d", "-std=c++17", "-c", directory / "a.cc", "-o", directory / "a.o")
+        assert (done.returncode, done.stderr) == (0, "")
+        objects.append((directory / "a.o").read_bytes())
+    assert objects[0] == objects[1]
+    assert any(tmp_path.glob(".build/*.pch")) == is_precompiled

@@ -9,7 +9,7 @@ import pytest
 from Harness.apus_process import ROOT
 
 LINT_FILES = [".ci/lint", ".ci/lint-setup", ".ci/lint-requirements.txt", ".ci/new_files.py", ".ci/mypy.ini"]
-LINT_FILES += [".biome.json", ".ruff.toml", ".swift-format"]
+LINT_FILES += [".ci/cache.sh", ".biome.json", ".ruff.toml", ".swift-format"]
 OLD = "import os\n" + "".join(f"old_{n} = {n}\n" for n in range(40))
 NEW = "VALUE = 1\n"
 BAD_JAVASCRIPT = "export const {name} = misspelled;\n"
@@ -151,10 +151,6 @@ def test_each_linter_reports_new_files_only(repo):
     tools = ROOT / ".build/lint"
     if not (tools / "conda/.installed").exists():
         pytest.skip("the pinned linters are not installed: run `make lint`")
-    # Through the link below, an update would record the temporary path in the installed tools.
-    subprocess.run([ROOT / ".ci/lint-setup"], check=True)
-    (repo.path / ".build").mkdir()
-    (repo.path / ".build/lint").symlink_to(tools)
     repo.write("good.js", "export const title = document.title;\n")
     repo.write("good.h", "struct point {\n  int x;\n};\n")
     done = repo.lint()

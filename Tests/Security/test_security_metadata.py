@@ -239,7 +239,7 @@ def test_a_rolling_restart_creates_initial_users(tmp_path):
 
 @pytest.mark.long
 def test_nothing_is_stored_until_the_last_old_node_is_upgraded(tmp_path):
-    assert "OLD_BROKER_BINARY" in os.environ, "set OLD_BROKER_BINARY to the path that Tests/Cluster/build-first-release.sh prints"
+    assert "OLD_BROKER_BINARY" in os.environ, "set OLD_BROKER_BINARY to the path that `.ci/released 309f17b` prints"
     # The old binary rejects keys that it does not know.
     cluster = Cluster(tmp_path, settings={key: value for key, value in STEADY.items() if not key.startswith("slow.broker.")})
     for node in cluster.nodes.values():

@@ -1,6 +1,6 @@
 """Simulated clusters on the release build: every fault, load and cluster shape, and the seeds that are pinned for a bug.
 
-The release build takes a tenth of the debug build's time. A seed that fails prints its trace, and the command that repeats it.
+A seed that fails prints its trace, and the command that repeats it.
 """
 
 import json

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Copies the release build of apus-lab to .build/sweep/worker, and records the commit that the tally will name.
+# Copies the test build of apus-lab to .build/sweep/worker, and records the commit that the tally will name.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -8,5 +8,5 @@ commit=$(git log -1 --format=%h --abbrev=8 -- "${simulated[@]}" 2>/dev/null) || 
 [ -z "$(git status --porcelain -- "${simulated[@]}" 2>/dev/null)" ] || commit+=+
 
 rm -f .build/sweep/commit
-install -D .build/release/apus-lab .build/sweep/worker
+install -D .build/test/apus-lab .build/sweep/worker
 printf %s "$commit" >.build/sweep/commit

@@ -85,7 +85,7 @@ enum ImportTable {
     "WirePlugin": ["wiregen"],
     "CommitPlugin": [],
     "BuildInfo": [],
-    "CommandSupport": ["ConfigCore", "KafkaClient", "Observability", "ArgumentParser", "AccessControl"],
+    "CommandSupport": ["Base", "ConfigCore", "KafkaClient", "Observability", "ArgumentParser", "AccessControl"],
     "Server": Set(Self.production + ["BuildInfo", "CommandSupport", "Logging", "CoreMetrics", "NIOCore", "NIOPosix"]),
     // These four import neither Broker nor NIOServer, so that they compile in parallel with them.
     // Only DiskCommands depends on Storage, Controller and Raft, so that an edit there recompiles no other command.

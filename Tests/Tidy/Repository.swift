@@ -3,7 +3,7 @@ import Foundation
 /// The working tree this test was built from.
 struct Repository {
   /// Three folders above this file.
-  let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+  let root = URL.currentDirectory()
 
   /// Every Swift file under `folders`, without what builds leave behind.
   func swiftFiles(in folders: [String]) throws -> [SourceText] {

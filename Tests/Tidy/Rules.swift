@@ -6,6 +6,7 @@ enum Rules {
     Rule(name: "no order of a hashed collection leaks from a core", check: Self.hashedLoops),
     Rule(name: "unchecked Sendable only at the edges", check: Self.uncheckedSendable),
     Rule(name: "no lock around a bare closure", check: Self.lockedClosures),
+    Rule(name: "code works in the test build", check: Self.testBuild),
     Rule(name: "the libraries behind the commands do not print", check: Self.printing),
     Rule(name: "no part holds or extends a whole node", check: Self.wholeNode),
     Rule(name: "files and lines keep their size", check: Self.sizes),
@@ -89,6 +90,13 @@ enum Rules {
     file.offences(in: file.code, matching: #/\bMutex<[^>]*\)\s*(?:throws\s*)?->/#, hints: ["Mutex<"]) { _ in
       "put the closure into a struct: the lock wraps it anew at each look"
     }
+  }
+
+  /// The test build is optimized, and compiled from a copy of the checkout.
+  static func testBuild(_ file: SourceText) -> [Offence] {
+    let debugOnly = #/\x23if\b.*\bDEBUG\b|\bassert(?:ionFailure)?\(/#.wordBoundaryKind(.simple)
+    return file.offences(in: file.code, matching: debugOnly, hints: ["DEBUG", "assert"]) { "\($0): `make test` would never run this" }
+      + file.offences(in: file.code, matching: #/\x23filePath/#, hints: ["filePath"]) { "\($0): tests run in the root of the checkout" }
   }
 
   /// A part that can reach an assembly can reach all the other parts. An extension in another file needs the owner's state not private.

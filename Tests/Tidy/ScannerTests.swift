@@ -68,6 +68,11 @@ import Testing
     #expect(Rules.printing(self.file("StandardError.line(a)", path: "Sources/Tools/Commands/X.swift")).isEmpty)
   }
 
+  @Test func testBuild() {
+    for code in ["#if DEBUG", "assert(a)", "let a = #filePath"] { #expect(Rules.testBuild(self.file(code)).count == 1, "\(code)") }
+    for code in ["#if APUS_MUTANTS", "loop.assertInEventLoop()"] { #expect(Rules.testBuild(self.file(code)).isEmpty, "\(code)") }
+  }
+
   @Test func wholeNode() {
     let part = "Sources/Engine/Broker/X.swift"
     for code in ["private let broker: Broker", "weak var all: BrokerServer?", "extension Broker {", "extension LogManager {"] {

@@ -293,8 +293,7 @@ struct LocalSegments: Sendable {
   }
 
   /// The next batch of `batches`, which was made for this segment.
-  mutating func next(_ batches: inout SurvivingBatches, in index: Int) throws(StorageError) -> (header: BatchHeader, position: Int64)?
-  {
+  mutating func next(_ batches: inout SurvivingBatches, in index: Int) throws(StorageError) -> (header: BatchHeader, position: Int64)? {
     try batches.next(of: &self.all[index])
   }
 

@@ -3,7 +3,8 @@
 # Generates the Swift function that names the commit. SOURCE_COMMIT supplies it for sources without a git repository.
 set -eu
 
-commit=${SOURCE_COMMIT:-}
+# .ci/build writes this file into its copy of the checkout.
+commit=${SOURCE_COMMIT:-$(cat "$1/COMMIT" 2>/dev/null || true)}
 if [ -z "$commit" ] && [ -e "$1/.git" ]; then
   commit=$(git -C "$1" rev-parse --short=12 HEAD 2>/dev/null) || commit=
 fi

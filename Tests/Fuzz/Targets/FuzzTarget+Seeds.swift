@@ -1,8 +1,8 @@
 import FoundationEssentials
 
 extension FuzzTarget {
-  private static let tests: URL = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-    .deletingLastPathComponent()
+  /// The tests and the fuzzers run in the root of the checkout.
+  private static let tests: URL = URL.currentDirectory().appending(path: "Tests")
 
   var seedDirectory: URL { Self.tests.appending(path: "Fuzz/Seeds/\(self.rawValue)") }
 

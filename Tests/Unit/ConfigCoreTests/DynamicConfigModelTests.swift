@@ -73,7 +73,7 @@ import Testing
     #expect((StoredListenerConfig(started.listeners[0], layers, started: started).conflict == nil) == isServed)
   }
 
-  #if DEBUG
+  #if APUS_MUTANTS
     @Test(arguments: DynamicConfigMutant.allCases)
     func theCheckerFinds(_ mutant: DynamicConfigMutant) throws { #expect(try self.firstViolation(mutant) != nil) }
   #endif

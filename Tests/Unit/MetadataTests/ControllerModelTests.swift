@@ -41,7 +41,7 @@ import Testing
     for what in needed { #expect(counts[what, default: 0] >= 3, "\(what): \(counts[what, default: 0])") }
   }
 
-  #if DEBUG
+  #if APUS_MUTANTS
     /// Each mistake is noticed within eight times as many lives as the other test lives.
     @Test(arguments: Campaign.cases(ControllerMutant.allCases)) func mutantsAreFound(_ mutant: ControllerMutant) throws {
       if mutant == .skipsKafkaValidation { return #expect(KafkaValidationTests.storesWhatKafkaRejects(mutant: mutant)) }

@@ -16,7 +16,7 @@ import Testing
     #expect(Self.live(seed: seed, mutant: nil).violations == [])
   }
 
-  #if DEBUG
+  #if APUS_MUTANTS
     @Test(arguments: Self.mutants) func mutantsAreFound(_ mutant: ControllerMutant) {
       #expect((0..<20).contains { !Self.live(seed: $0, mutant: mutant).violations.isEmpty })
     }

@@ -78,7 +78,7 @@ struct LeaderPolicyModelTests {
     #expect(try Self.load(seed: seed, nil) == [])
   }
 
-  #if DEBUG
+  #if APUS_MUTANTS
     @Test(arguments: LeaderPolicyMutant.allCases) func mutantsAreFound(_ mutant: LeaderPolicyMutant) throws {
       let violations = try Self.slowBrokers(seed: 0, mutant) + Self.load(seed: 0, mutant)
       #expect(!violations.isEmpty)

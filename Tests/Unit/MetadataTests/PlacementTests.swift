@@ -14,7 +14,7 @@ import Testing
     #expect(Self.live(seed: seed, mutant: nil).violations == [])
   }
 
-  #if DEBUG
+  #if APUS_MUTANTS
     @Test(arguments: Self.mutants) func mutantsAreFound(_ mutant: ControllerMutant) { #expect(Self.finds(mutant)) }
   #endif
 

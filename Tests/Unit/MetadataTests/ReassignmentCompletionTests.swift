@@ -38,7 +38,7 @@ import Testing
     #expect(partition.reason == .uncleanElection && partition.eligibleLeaderReplicas.isEmpty)
   }
 
-  #if DEBUG
+  #if APUS_MUTANTS
     @Test func oneThatAnOlderControllerLeftOpenIsCompleted() throws {
       var harness = try self.cluster()
       harness.machine.mutant = .electionLeavesReassignmentOpen

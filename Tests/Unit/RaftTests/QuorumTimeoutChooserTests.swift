@@ -26,7 +26,7 @@ import Testing
 
   @Test func timeoutsFollowThePeers() { #expect(self.followsHistory(QuorumTimeoutChooser(Self.config))) }
 
-  #if DEBUG
+  #if APUS_MUTANTS
     @Test(arguments: QuorumTimeoutChooser.Mutant.allCases) func mutantsAreFound(_ mutant: QuorumTimeoutChooser.Mutant) {
       var chooser = QuorumTimeoutChooser(Self.config)
       chooser.mutant = mutant

@@ -8,8 +8,7 @@ import Testing
 
 /// Batches that kafka-python, aiokafka and librdkafka made (Tests/Golden/records/generate.py), read by us; and ours for them to read.
 @Suite struct GoldenBatchTests {
-  static let directory = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-    .appendingPathComponent("../../Golden/records").standardizedFileURL
+  static let directory = URL(fileURLWithPath: "Tests/Golden/records")
 
   struct Golden: CustomTestStringConvertible, Sendable {
     var file: String

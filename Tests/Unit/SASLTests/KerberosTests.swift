@@ -22,8 +22,7 @@ struct KerberosTests {
   }
 
   @Test func rulesGiveKafkasResults() throws {
-    let tests = #filePath.split(separator: "/", omittingEmptySubsequences: false).dropLast(3).joined(separator: "/")
-    let rows = try TextFile.read("\(tests)/Golden/kerberos/name-rules.tsv").split(separator: "\n").map { Text.split(String($0), at: "\t") }
+    let rows = try TextFile.read("Tests/Golden/kerberos/name-rules.tsv").split(separator: "\n").map { Text.split(String($0), at: "\t") }
     try #require(rows.count > 100)
     for row in rows.dropFirst() {
       var results = ["invalid"]

@@ -13,7 +13,7 @@ struct RegistryModelTests {
     #expect(world.checker.schemas.count > 5)
   }
 
-  #if DEBUG
+  #if APUS_MUTANTS
     @Test(arguments: [(RegistryMutant.forgetsRetiredIDs, Violation.reusedID), (.reusesDeletedVersions, .lostVersion)])
     func theCheckerFinds(mutant: RegistryMutant, violation: Violation) {
       #expect(throws: violation) {

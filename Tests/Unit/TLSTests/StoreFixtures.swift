@@ -4,7 +4,7 @@ import TLS
 /// The files that Tests/Security/make-stores.sh writes.
 enum StoreFixtures {
   static func path(_ name: String) -> String {
-    "/" + #filePath.split(separator: "/").dropLast(3).joined(separator: "/") + "/Security/stores/\(name)"
+    "Tests/Security/stores/\(name)"
   }
 
   static func bytes(_ name: String) throws -> [UInt8] { Array(try Data(contentsOf: URL(filePath: Self.path(name)))) }

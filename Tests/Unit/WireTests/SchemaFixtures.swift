@@ -18,8 +18,7 @@ struct MessageFixture: Sendable, CustomTestStringConvertible {
 
 /// The schema files of the Wire target, parsed by the generator's own parser, and the types that the generator made of them.
 enum SchemaFixtures {
-  static let repository = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-    .deletingLastPathComponent().deletingLastPathComponent()
+  static let repository = URL.currentDirectory()
   static let goldenFolder = Self.repository.appending(path: "Tests/Golden/wire")
 
   static let schemas: [Schema] = {

@@ -72,7 +72,7 @@ import Wire
   }
 
   @Test func theDocumentedTableIsCurrent() throws {
-    let path = "/" + #filePath.split(separator: "/").dropLast(5).joined(separator: "/") + "/Docs/security/permissions.md"
+    let path = "Docs/security/permissions.md"
     let page = try String(contentsOfFile: path, encoding: .utf8)
     let head = "| Key | API | Permission |\n|---|---|---|\n"
     let rows = (0...Int16.max).compactMap { self.routes[$0] }.map { "| \($0.key.rawValue) | \($0.key.name) | \($0.permission) |\n" }

@@ -25,7 +25,7 @@ import Wire
     #expect(expected.subtracting(seen).isEmpty)
   }
 
-  #if DEBUG
+  #if APUS_MUTANTS
     @Test(arguments: [EngineMutant.losesChangesBetweenFetches, .overlooksLogStartChanges])
     func theComparisonFindsTheMutant(_ mutant: EngineMutant) throws {
       let isFound = try (UInt64(1)...4).contains { seed in

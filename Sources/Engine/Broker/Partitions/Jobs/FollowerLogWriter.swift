@@ -181,8 +181,7 @@ struct FollowerLogWriter: Sendable {
     return follower.epoch == position.currentLeaderEpoch && follower.log.logEndOffset == position.fetchOffset
   }
 
-  private func replay(_ append: DeferredAppend, after failure: StorageError?, _ state: inout Partition.State, _ effects: inout Effects)
-  {
+  private func replay(_ append: DeferredAppend, after failure: StorageError?, _ state: inout Partition.State, _ effects: inout Effects) {
     guard Self.isCurrent(append, state) else { return }
     let input = failure.map { self.appendFailed($0, &state, &effects) } ?? .answered(append.response)
     self.partition.handle(input, &state, &effects, records: append.records)

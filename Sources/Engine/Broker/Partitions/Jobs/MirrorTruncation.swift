@@ -21,8 +21,7 @@ struct MirrorTruncation: Sendable {
   }
 
   /// Runs under the lock, for every registration. Returns whether it names this replica, which has to truncate before it leads.
-  func defers(_ registration: inout PartitionRegistration, _ standings: () -> [BrokerStanding], _ state: inout Partition.State) -> Bool
-  {
+  func defers(_ registration: inout PartitionRegistration, _ standings: () -> [BrokerStanding], _ state: inout Partition.State) -> Bool {
     guard let epoch = state.settings.mirroring?.truncationEpochs[self.partition.key.partition] else { return false }
     registration.uncleanLeaderEpoch = max(registration.uncleanLeaderEpoch, epoch)
     state.mirror.election = nil

@@ -1,3 +1,4 @@
+import Broker
 import Environment
 import NIOCore
 import Wire

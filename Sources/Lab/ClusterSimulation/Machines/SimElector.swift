@@ -40,7 +40,7 @@ private final class SimElector<Algorithm: ElectionAlgorithm>: Sendable {
     var durable = PersistToken.none
     var held: [Held] = []
     var links: [NodeID: WorldLink] = [:]
-    var timer: WorldTimer?
+    var timer: (any TimerHandle)?
     var timerAt = Instant.distantFuture
     var isAppointed = false
     var hasStarted = false

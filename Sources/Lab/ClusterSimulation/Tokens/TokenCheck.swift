@@ -1,5 +1,6 @@
 import AccessControl
 import Broker
+import Environment
 import Metadata
 import Model
 import NIOCore

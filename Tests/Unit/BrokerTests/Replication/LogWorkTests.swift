@@ -136,16 +136,16 @@ struct LogWorkTests {
       TestNode.frame(CreateTopicsRequest(topics: [.init(name: "t", numPartitions: 1, replicationFactor: 1)])),
     ]
     let hasRun = Atomic(false)
-    node.disk.probe.observe { [weak broker = node.broker, client = node.connect()] call in
-      guard isMoment(call), let broker, !hasRun.exchange(true, ordering: .relaxed), let lane = call.lane else { return }
-      broker.environment.hold(lane)
+    node.disk.probe.observe { [weak broker = node.broker, weak environment = node.environment, client = node.connect()] call in
+      guard isMoment(call), let broker, let environment, !hasRun.exchange(true, ordering: .relaxed), let lane = call.lane else { return }
+      environment.hold(lane)
       let before = broker.catalog.image.topicID("t")
       for frame in frames {
         broker.handle(frame, from: client.context, reply: Reply(sink: client.sink, slot: client.sink.open()))
-        broker.environment.settle()
+        environment.settle()
       }
       #expect(![before, nil].contains(broker.catalog.image.topicID("t")))
-      broker.environment.release(lane)
+      environment.release(lane)
     }
   }
 

@@ -1,6 +1,6 @@
 """Writes Tests/Golden/first-release.tar.gz, a data directory of commit 309f17b, and defines what it holds.
 
-    BROKER_BINARY=$(Tests/Cluster/build-first-release.sh) PYTHONPATH=Tests/Clients .build/venv/bin/python Tests/Cluster/first_release.py
+    BROKER_BINARY=$(.ci/released 309f17b) PYTHONPATH=Tests/Clients .build/venv/bin/python Tests/Cluster/first_release.py
 """
 
 import tarfile

@@ -1,6 +1,6 @@
 """Writes Tests/Golden/second-release.tar.xz, log directories of commit 4534aab (format version 2), and defines what they hold.
 
-BROKER_BINARY=$(Tests/Cluster/build-first-release.sh 4534aab) PYTHONPATH=Tests/Clients:Tests/Migration \\
+BROKER_BINARY=$(.ci/released 4534aab) PYTHONPATH=Tests/Clients:Tests/Migration \\
   .build/venv/bin/python Tests/Cluster/second_release.py
 
 native     A killed node with two log directories. Its last records exist only in the write-ahead logs.
@@ -124,6 +124,12 @@ def write_unmounted(directory):
     run(directory, "ab")
 
 
+def pack(root, names, archive):
+    assert not [path for path in Path(root).rglob("*") if path.is_file() and root.encode() in path.read_bytes()]
+    options = ["--sparse", "--owner=0", "--group=0", "--numeric-owner", "--sort=name"]
+    subprocess.run(["tar", *options, "-cJf", archive, *names], cwd=root, check=True)
+
+
 def main():
     assert "4534aab" in apus("--version").stdout, "set BROKER_BINARY to the binary of commit 4534aab"
     writers = {"native": write_native, "adopted": write_adopted, "swapped": write_swapped, "unmounted": write_unmounted}
@@ -134,9 +140,7 @@ def main():
             writer(directory)
             for path in [*directory.glob("*.log"), *directory.glob("*.properties"), *directory.glob("*/flight-*")]:
                 path.unlink()
-        assert not [path for path in Path(root).rglob("*") if path.is_file() and root.encode() in path.read_bytes()]
-        options = ["--sparse", "--owner=0", "--group=0", "--numeric-owner", "--sort=name"]
-        subprocess.run(["tar", *options, "-cJf", ARCHIVE, *writers], cwd=root, check=True)
+        pack(root, writers, ARCHIVE)
 
 
 if __name__ == "__main__":

@@ -1,8 +1,10 @@
-"""Compatibility with commit 309f17b: its data directories open, and its nodes work in one cluster with current ones."""
+"""Compatibility with releases: data directories of commit 309f17b open, and nodes of each release work in one cluster with current ones."""
 
 import os
 import subprocess
-from contextlib import closing
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
+from threading import Event
 
 import pytest
 from confluent_kafka import TopicPartition
@@ -11,10 +13,14 @@ from confluent_kafka.admin import ConfigResource
 import first_release as old
 from Harness.apus_process import BINARY, Apus, apus
 from Harness.batches import batch, produce
-from Harness.cluster import Cluster
-from Harness.probe import CLIENTS, Probe, check
+from Harness.cluster import STEADY, Cluster
+from Harness.probe import CLIENTS, INTERVAL, Probe, check
+from Harness.registry import with_registry
+from Harness.tiering import EARLIEST_LOCAL, LATEST, offset
 from test_librdkafka import admin_for, create, producer_for, read, send
 from test_storage import SOON, alter, wait_until
+from Tests.Schemas.serializers import serde
+from Tests.Shares.share_queue import Queue
 
 
 @pytest.fixture
@@ -25,7 +31,7 @@ def old_data(tmp_path):
 
 @pytest.fixture
 def old_binary():
-    assert "OLD_BROKER_BINARY" in os.environ, "set OLD_BROKER_BINARY to the path that Tests/Cluster/build-first-release.sh prints"
+    assert "OLD_BROKER_BINARY" in os.environ, "set OLD_BROKER_BINARY to the binary of commit 309f17b, as `make test-long` does"
     return os.environ["OLD_BROKER_BINARY"]
 
 
@@ -107,8 +113,62 @@ def wait_for_progress(nodes, load):
     def counts():
         return [sum(moment > 0 for moment in partition.acknowledged) for partition in load.partitions.values()]
 
-    before = counts()
-    nodes.wait_until(lambda: all(now >= then + 200 for then, now in zip(before, counts(), strict=True)), "all partitions accept writes")
+    before, rate = counts(), round(1 / load.interval)
+    nodes.wait_until(lambda: all(now >= then + rate for then, now in zip(before, counts(), strict=True)), "all partitions accept writes")
+
+
+def assert_stored_once(nodes, load, topic):
+    """Returns the number of records."""
+    totals = check(load, nodes.bootstrap, topic, once=True)
+    assert not load.errors() and totals["acknowledged"] == totals["sent"] == totals["stored"]
+    return totals["stored"]
+
+
+def cluster_of(release, directory, settings):
+    base = {**SOON, "min.insync.replicas": 2, "log.retention.ms": -1, "offsets.topic.num.partitions": 3}
+    nodes = Cluster(directory, settings=base | settings)
+    for node in nodes.nodes.values():
+        node.binary = os.environ[release]
+    return nodes
+
+
+def upgrade_under_load(nodes, controller, config, lz4=(), interval=INTERVAL, at_each_stage=lambda: None):
+    """`config` is that of the topic under load. `at_each_stage` runs with none, one, two and all of the nodes upgraded."""
+    nodes.apus("topic", "create", "sealed", "--partitions", 3, *(f"--config={k}={v}" for k, v in config.items()))
+    nodes.apus("topic", "create", "lz4", "--partitions", 1)
+    nodes.wait_replicated("sealed")
+    with closing(old.consumer_for(nodes.nodes[1], "group")) as consumer:
+        consumer.commit(offsets=[TopicPartition("sealed", 0, 5)], asynchronous=False)
+    active = nodes.controller()
+    order = sorted(nodes.nodes, key=lambda number: number == active, reverse=controller == "first")
+    load = Probe(nodes.bootstrap, "sealed", range(3), CLIENTS["idempotent"], interval=interval).start()
+    try:
+        for number in order:
+            wait_for_progress(nodes, load)
+            at_each_stage()
+            node = nodes.nodes[number]
+            assert node.stop() == 0, node.log_text()
+            if number == order[0] and lz4:
+                # The upgraded node has to replicate these from an old one.
+                wait_for_progress(nodes, load)
+                old.write_lz4(nodes.nodes[nodes.leader("lz4", 0)])
+            node.binary = BINARY
+            nodes.start(number)
+            nodes.apus("topic", "create", f"after-{number}", "--partitions", 3, bootstrap=node.address)
+            for topic in ("sealed", "lz4", f"after-{number}"):
+                nodes.wait_replicated(topic)
+            # Old nodes now follow upgraded leaders too.
+            nodes.apus("cluster", "elect", "--preferred", "--all")
+        wait_for_progress(nodes, load)
+        at_each_stage()
+    finally:
+        load.stop()
+
+    assert_stored_once(nodes, load, "sealed")
+    assert committed_offset(nodes.nodes[1], "group") == 5
+    assert values(nodes.nodes[1], "lz4") == [value for _, value in lz4]
+    assert len({(node.data / f"lz4-0/{0:020}.log").read_bytes() for node in nodes.nodes.values()}) == 1
+    assert all(list(node.data.glob("sealed-*/*.log.zst")) for node in nodes.nodes.values())
 
 
 @pytest.mark.long
@@ -116,44 +176,69 @@ def wait_for_progress(nodes, load):
 @pytest.mark.parametrize("controller", ["first", "last"])
 @pytest.mark.parametrize("release", ["OLD_BROKER_BINARY", "SECOND_RELEASE_BINARY"], ids=["309f17b", "4534aab"])
 def test_a_rolling_upgrade_under_load_loses_nothing(tmp_path, release, controller):
-    assert release in os.environ, f"set {release} to the path that Tests/Cluster/build-first-release.sh prints"
+    assert release in os.environ, f"set {release} to that release's binary, as `make test-long` does"
     # Only the first release accepts these batches.
     lz4 = old.LZ4 if release == "OLD_BROKER_BINARY" else []
-    nodes = Cluster(tmp_path, settings={**SOON, "min.insync.replicas": 2, "log.retention.ms": -1, "offsets.topic.num.partitions": 3})
-    for node in nodes.nodes.values():
-        node.binary = os.environ[release]
-    with nodes:
-        nodes.apus("topic", "create", "sealed", "--partitions", 3, *(f"--config={k}={v}" for k, v in old.TOPICS["sealed"].items()))
-        nodes.apus("topic", "create", "lz4", "--partitions", 1)
-        nodes.wait_replicated("sealed")
-        with closing(old.consumer_for(nodes.nodes[1], "group")) as consumer:
-            consumer.commit(offsets=[TopicPartition("sealed", 0, 5)], asynchronous=False)
-        active = nodes.controller()
-        order = sorted(nodes.nodes, key=lambda number: number == active, reverse=controller == "first")
-        load = Probe(nodes.bootstrap, "sealed", range(3), CLIENTS["idempotent"]).start()
-        try:
-            for number in order:
-                wait_for_progress(nodes, load)
-                node = nodes.nodes[number]
-                assert node.stop() == 0, node.log_text()
-                if number == order[0] and lz4:
-                    # The upgraded node has to replicate these from an old one.
-                    wait_for_progress(nodes, load)
-                    old.write_lz4(nodes.nodes[nodes.leader("lz4", 0)])
-                node.binary = BINARY
-                nodes.start(number)
-                nodes.apus("topic", "create", f"after-{number}", "--partitions", 3, bootstrap=node.address)
-                for topic in ("sealed", "lz4", f"after-{number}"):
-                    nodes.wait_replicated(topic)
-                # Old nodes now follow upgraded leaders too.
-                nodes.apus("cluster", "elect", "--preferred", "--all")
-            wait_for_progress(nodes, load)
-        finally:
-            load.stop()
+    with cluster_of(release, tmp_path, {}) as nodes:
+        upgrade_under_load(nodes, controller, old.TOPICS["sealed"], lz4)
 
-        totals = check(load, nodes.bootstrap, "sealed", once=True)
-        assert not load.errors() and totals["acknowledged"] == totals["sent"] == totals["stored"]
-        assert committed_offset(nodes.nodes[1], "group") == 5
-        assert values(nodes.nodes[1], "lz4") == [value for _, value in lz4]
-        assert len({(node.data / f"lz4-0/{0:020}.log").read_bytes() for node in nodes.nodes.values()}) == 1
-        assert all(list(node.data.glob("sealed-*/*.log.zst")) for node in nodes.nodes.values())
+
+@contextmanager
+def busy_queue(nodes, name, topic_configs, interval):
+    """Runs a producer and a worker, and yields the offsets accepted so far. Every record must be delivered, and none accepted twice."""
+    received, accepted, stop = set(), set(), Event()
+
+    def work(worker):
+        while not stop.wait(interval):
+            messages = list(worker.poll(0.1))
+            assert not [each.error() for each in messages if each.error()]
+            offsets = {each.offset() for each in messages}
+            received.update(offsets)
+            if offsets and list(worker.commit_sync().values()) == [None]:
+                assert not offsets & accepted, "accepted twice"
+                accepted.update(offsets)
+
+    with Queue(nodes, name, topic_configs=topic_configs) as queue, ThreadPoolExecutor() as pool:
+        working = pool.submit(work, queue.worker())
+        try:
+            load = Probe(nodes.bootstrap, name, [0], CLIENTS["idempotent"], interval=interval).start()
+            try:
+                yield accepted
+            finally:
+                load.stop()
+            queue.wait_for_lag(0)
+        finally:
+            stop.set()
+            working.result()
+    assert received == set(range(assert_stored_once(nodes, load, name)))
+
+
+@pytest.mark.skipif("THIRD_RELEASE_BINARY" not in os.environ, reason="THIRD_RELEASE_BINARY is not set")
+@pytest.mark.long_except("first")
+@pytest.mark.parametrize("controller", ["first", "last"])
+def test_tiering_a_queue_and_the_registry_work_through_a_rolling_upgrade(tmp_path, controller):
+    # The load is light, because the old binary may be a debug build. The queue's segments therefore roll by time.
+    orders = []
+    tiered = {"segment.ms": "1000", "remote.storage.enable": "true", "local.retention.bytes": "1"}
+    settings = STEADY | {
+        "remote.log.storage.system.enable": "true", "remote.storage.url": f"file://{tmp_path}/bucket",
+        "remote.log.manager.task.interval.ms": 500, "share.coordinator.state.topic.num.partitions": 1,
+        "log.cleaner.backoff.ms": 500, "log.flush.offset.checkpoint.interval.ms": 1000,
+    }
+    nodes = with_registry(cluster_of("THIRD_RELEASE_BINARY", tmp_path, settings))
+
+    def use_features():
+        brokers, revision = list(nodes.nodes.values()), len(orders)
+        end = max(offset(node, "jobs", LATEST) for node in brokers)
+        assert end > 0
+        writer = serde("AVRO", brokers[revision % 3].registry, revision=revision)
+        orders.append((writer.write("orders", revision)[0], writer.order(revision)))
+        for node in brokers:
+            reader = serde("AVRO", node.registry)
+            assert [(value, reader.read("orders", value)) for value, _ in orders] == orders
+        nodes.wait_until(lambda: max(accepted.copy(), default=-1) >= end, "the worker accepts new records")
+        nodes.wait_until(lambda: all(offset(node, "jobs", EARLIEST_LOCAL) >= end for node in brokers), "old records are only remote")
+        nodes.wait_until(lambda: all(list(node.data.glob("sealed-*/*.log.zst")) for node in brokers), "every node has sealed a segment")
+
+    with nodes, busy_queue(nodes, "jobs", tiered, interval=0.1) as accepted:
+        upgrade_under_load(nodes, controller, old.TOPICS["sealed"], interval=0.01, at_each_stage=use_features)

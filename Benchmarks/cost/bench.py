@@ -28,7 +28,8 @@ ROUNDS, SECONDS = 3, 20
 def parse(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
-    add("--quick", action="store_true", help="one round with loads of 1 s, fewer scrapes, and 2,000 instead of 10,000 of each thing")
+    add("--quick", action="store_true", help="one round with loads of 1 s, fewer scrapes, and 2,000 instead of 10,000 of each thing; "
+        "a case then takes under a minute")
     add("--only", nargs="+", action="extend", choices=CASES, metavar="NAME", help=f"cases to run: {', '.join(CASES)}")
     add("--rounds", type=int, help=f"how often each case runs (default: {ROUNDS})")
     add("--seconds", type=float, help=f"how long each load lasts (default: {SECONDS})")

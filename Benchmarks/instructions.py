@@ -1,0 +1,74 @@
+"""Counts the instructions that three brokers execute for one replicated record, and for one batch of 64 KiB.
+
+The counts come from Valgrind, so they show differences of a few percent on a machine whose clock cannot. They exclude the kernel.
+BROKER_BINARY selects the Apus binary.
+"""
+
+import argparse
+import re
+import shutil
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+
+from Benchmarks import conditions
+from Benchmarks.cost.clients import LIVE_TOPIC
+from Benchmarks.cost.records import live_clients
+from Benchmarks.cost.trial import Trial, pids_of
+from Harness.apus_process import BINARY, apus
+
+RECORDS, BATCHES, RECORDS_PER_BATCH, IDLE_SECONDS, ROUNDS = 500, 200, 600, 3, 3
+
+
+def since_last_call(pids: list[int], directory: Path) -> int:
+    subprocess.run(["callgrind_control", "--dump", *map(str, pids)], check=True, capture_output=True)
+    dumps = list(directory.glob("counts.*.*"))
+    assert len(dumps) == len(pids), f"{len(dumps)} of {len(pids)} brokers wrote their counts"
+    total = 0
+    for dump in dumps:
+        total += int(re.findall(r"^totals: (\d+)", dump.read_text(), re.MULTILINE)[0])
+        dump.unlink()
+    return total
+
+
+def count(work: Callable[[], object], read: Callable[[], int]) -> tuple[int, float]:
+    """Returns the instructions and the seconds."""
+    read()
+    began = time.monotonic()
+    work()
+    return read(), time.monotonic() - began
+
+
+def measure(binary: Path, directory: Path) -> None:
+    wrapper = ["valgrind", "--quiet", "--tool=callgrind", "--fair-sched=yes", f"--callgrind-out-file={directory}/counts.%p"]
+    with Trial(binary, directory, 0, False).cluster(3, wrapper=wrapper) as cluster, ExitStack() as stack:
+        clients, read = live_clients(stack, cluster), partial(since_last_call, pids_of(cluster), directory)
+        batches = partial(apus, "bench", "produce", "--bootstrap", cluster.nodes[1].address, "--topic", LIVE_TOPIC, "--acks", "all",
+                          "--in-flight", 1, "--records", BATCHES * RECORDS_PER_BATCH)
+        for unit, number, work in ("record", RECORDS, partial(clients.exchange, RECORDS)), ("batch", BATCHES, batches):
+            work()
+            idle, idle_seconds = count(partial(time.sleep, IDLE_SECONDS), read)
+            rounds = [(busy - idle * seconds / idle_seconds) / number for busy, seconds in (count(work, read) for _ in range(ROUNDS))]
+            print(f"{binary}: {', '.join(f'{each:.0f}' for each in sorted(rounds))} instructions per {unit}", flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--baseline", type=Path, metavar="BINARY", help="a second Apus binary to measure")
+    parser.add_argument("--directory", help="where the brokers keep their data, instead of .build")
+    options = parser.parse_args()
+    binaries = [BINARY, *([options.baseline] if options.baseline else [])]
+    for program in "valgrind", *(binary.resolve() for binary in binaries):
+        if not shutil.which(program):
+            parser.error(f"{program} is missing")
+    for binary in binaries:
+        with tempfile.TemporaryDirectory(dir=conditions.data_root(options.directory, needs_disk=True)) as directory:
+            measure(binary.resolve(), Path(directory).resolve())
+
+
+if __name__ == "__main__":
+    main()

@@ -149,3 +149,16 @@ def test_damaged_objects_are_replaced(checkout):
 def test_an_unwritable_cache_only_warns(checkout, tmp_path):
     (tmp_path / "file").touch()
     assert checkout.build(XDG_CACHE_HOME=str(tmp_path / "file")) == ALL and "cannot write" in checkout.log
+
+
+@pytest.mark.parametrize("flags", [[], ["-enable-testing"]], ids=["release", "test"])
+def test_a_new_commit_does_not_change_the_module_that_others_import(flags, tmp_path):
+    target, modules = ROOT / "Sources/Tools/BuildInfo", set()
+    for commit in "aaaa", "bbbb":
+        (tmp_path / "COMMIT").write_text(commit)
+        subprocess.run(["sh", target / "write-commit.sh", tmp_path, tmp_path], env=os.environ | {"SOURCE_COMMIT": ""}, check=True)
+        assert commit in (tmp_path / "SourceCommit.swift").read_text()
+        options = "-O -wmo -cross-module-optimization -package-name apus -module-name BuildInfo -emit-module -c".split()
+        subprocess.run(["swiftc", *options, *flags, target / "BuildInfo.swift", "SourceCommit.swift"], cwd=tmp_path, check=True)
+        modules.add((tmp_path / "BuildInfo.swiftmodule").read_bytes())
+    assert len(modules) == 1

@@ -16,6 +16,7 @@ case $commit in
 esac
 
 mkdir -p "$2"
-text="func sourceCommit() -> String { \"${commit:-unknown}\" }"
+# The attributes keep the commit out of the module file. A change there would recompile the targets above.
+text="@inline(never) @_semantics(\"optimize.no.crossmodule\") func sourceCommit() -> String { \"${commit:-unknown}\" }"
 # Rewriting an unchanged file would relink the executables.
 [ "$(cat "$2/SourceCommit.swift" 2>/dev/null)" = "$text" ] || echo "$text" >"$2/SourceCommit.swift"

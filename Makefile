@@ -30,7 +30,7 @@ LIVE := ^((KafkaClientTests|NIONetworkTests|NIOServerTests|ApusTests|ConsoleTest
 WHEN_IDLE = $(if $(shell command -v chrt),chrt --idle 0,nice -n 19)
 MARKERS := $(if $(LONG_TESTS),,not long and)
 # Python tests mostly wait, so there can be more of them than cores.
-TEST_JOBS ?= 3
+TEST_JOBS ?= 4
 FILTER ?= .
 SIM_SEEDS ?= 10000
 SWEEP_MINUTES ?= 60

@@ -333,7 +333,9 @@ for target in package.targets where target.swiftSettings != nil {
   let isTest: Bool = target.path?.hasPrefix("Tests/") == true
   if isTest { target.swiftSettings? += mutants }
   guard buildKind == "test" else { continue }
-  target.swiftSettings? += isTest ? unoptimized : [.unsafeFlags(["-enable-testing"])]
+  if !isTest { target.swiftSettings? += [.unsafeFlags(["-enable-testing"])] }
+  // These two are small, and compute for long.
+  if isTest, !["Tidy", "RaftSimulation"].contains(target.name) { target.swiftSettings? += unoptimized }
   // The test bundle inherits this faster linker.
   if target.name == "TestSupport" { target.linkerSettings = [.unsafeFlags(["-use-ld=lld"])] }
 }

@@ -4,7 +4,7 @@ import TLS
 /// The files that Tests/Security/make-stores.sh writes.
 enum StoreFixtures {
   static func path(_ name: String) -> String {
-    "Tests/Security/stores/\(name)"
+    FileManager.default.currentDirectoryPath + "/Tests/Security/stores/\(name)"
   }
 
   static func bytes(_ name: String) throws -> [UInt8] { Array(try Data(contentsOf: URL(filePath: Self.path(name)))) }

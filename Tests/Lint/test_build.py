@@ -158,7 +158,7 @@ def test_a_new_commit_does_not_change_the_module_that_others_import(flags, tmp_p
         (tmp_path / "COMMIT").write_text(commit)
         subprocess.run(["sh", target / "write-commit.sh", tmp_path, tmp_path], env=os.environ | {"SOURCE_COMMIT": ""}, check=True)
         assert commit in (tmp_path / "SourceCommit.swift").read_text()
-        options = "-O -wmo -cross-module-optimization -package-name apus -module-name BuildInfo -emit-module -c".split()
+        options = ["-O", "-wmo", "-cross-module-optimization", "-package-name", "apus", "-module-name", "BuildInfo", "-emit-module", "-c"]
         subprocess.run(["swiftc", *options, *flags, target / "BuildInfo.swift", "SourceCommit.swift"], cwd=tmp_path, check=True)
         modules.add((tmp_path / "BuildInfo.swiftmodule").read_bytes())
     assert len(modules) == 1

@@ -10,6 +10,7 @@ import pytest
 
 from Harness.apus_process import ROOT
 from Harness.waiting import wait_until
+from test_lint import Repository
 
 SWIFT = shutil.which("swift")
 pytestmark = pytest.mark.skipif(not SWIFT, reason="needs Swift")
@@ -122,6 +123,20 @@ def test_a_changed_toolchain(checkout, tmp_path):
 def test_the_kinds_share_what_has_the_same_flags(checkout):
     assert (checkout.build("test"), checkout.output("test")) == ({"apus"}, "old 1 kept flag")
     assert (checkout.build(), checkout.output()) == (set(), "old 1 kept")
+
+
+def test_a_new_commit_reaches_the_executable(checkout):
+    shutil.copytree(ROOT / "Sources/Tools/CommitPlugin", checkout.path / "Sources/Commit")
+    shutil.copy(ROOT / "Sources/Tools/BuildInfo/write-commit.sh", checkout.path / "Sources/apus")
+    plugin = '.plugin(name: "Commit", capability: .buildTool(), path: "Sources/Commit")'
+    checkout.edit("Package.swift", ": kind)", f': kind, plugins: ["Commit"]), {plugin}')
+    checkout.edit("Sources/apus/main.swift", '"old"', "sourceCommit()")
+    repository = Repository(checkout.path)
+    repository.git("init")
+    repository.write(".gitignore", ".build/\n")
+    for _ in range(3):
+        commit = repository.commit()
+        assert "Library" not in checkout.build(SOURCE_COMMIT="") and checkout.output() == f"{commit[:12]} 1 kept"
 
 
 def test_two_checkouts_at_once(checkout, tmp_path):

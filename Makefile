@@ -5,7 +5,7 @@ SHELL := bash
 .PHONY: help build build-apus demo test test-long lint docs sim sweep mutants elections run cluster cluster-down failover bench \
   bench-slow-disk bench-even-load bench-controller \
   bench-replicated bench-security bench-reference micro image up down tidy fuzz clean test-swift test-compute build-tests \
-  test-live test-python test-serial test-file test-when-idle
+  test-live test-python test-serial test-file test-processes test-when-idle
 
 # .ci/build has the compiler's flags, and Docs/internals/build.md explains them.
 TEST_BUNDLE := .build/test/apusPackageTests.xctest
@@ -48,12 +48,14 @@ build-apus: ## build only .build/release/apus
 demo: build-apus ## build, start three nodes, kill one leader, freeze another, and show that nothing is lost
 	@Tests/Demo/demo.sh
 
-# The Python tests mostly wait. The compute-bound Swift tests use the time that is left.
+# The tests with real processes often wait. The compute-bound Swift tests use the time that is left.
 test: ## install what the tests need, and run the quick suite
 	@.ci/setup test
 	@$(MAKE) --no-print-directory timed-build-tests
 	@.ci/phase last-release .ci/released 6e3d95bb
-	@$(MAKE) --no-print-directory --jobs=2 timed-test-python test-when-idle
+	@$(MAKE) --no-print-directory --jobs=2 test-processes test-when-idle
+
+test-processes: timed-test-python
 	@$(MAKE) --no-print-directory timed-test-live
 	@$(MAKE) --no-print-directory timed-test-serial
 

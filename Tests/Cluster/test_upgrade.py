@@ -214,10 +214,11 @@ def busy_queue(nodes, name, topic_configs, interval):
 
 
 @pytest.mark.skipif("THIRD_RELEASE_BINARY" not in os.environ, reason="THIRD_RELEASE_BINARY is not set")
+@pytest.mark.serial
 @pytest.mark.long_except("first")
 @pytest.mark.parametrize("controller", ["first", "last"])
 def test_tiering_a_queue_and_the_registry_work_through_a_rolling_upgrade(tmp_path, controller):
-    # The load is light, because the old binary may be a debug build. The queue's segments therefore roll by time.
+    # The load is light, because the old binary is unoptimized. The queue's segments therefore roll by time.
     orders = []
     tiered = {"segment.ms": "1000", "remote.storage.enable": "true", "local.retention.bytes": "1"}
     settings = STEADY | {

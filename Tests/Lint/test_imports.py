@@ -42,6 +42,8 @@ def imports(source):
 
 
 def touches_search_path(source):
+    if not re.search(r"\bsys\b|addsitedir|syspath_prepend", source):
+        return False
     attributes = {ast.unparse(node) for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Attribute)}
     return any(name == "sys.path" or name.endswith((".addsitedir", ".syspath_prepend")) for name in attributes | set(imports(source)))
 

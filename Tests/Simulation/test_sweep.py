@@ -116,10 +116,10 @@ def test_nothing_is_begun_when_the_time_is_over(sweep):
 
 def test_builds_that_differ_are_found_out(sweep, tmp_path):
     apus = tmp_path / "apus"
-    apus.write_text("""#!/bin/sh\ncase "$*" in *9025350*) echo '{"digest": "2"}';; *) echo '{"digest": "1"}';; esac\n""")
+    apus.write_text("""#!/bin/sh\ncase "$*" in *9304550*) echo '{"digest": "2"}';; *) echo '{"digest": "1"}';; esac\n""")
     apus.chmod(0o755)
     done = sweep("compare", "--apus", apus)
-    assert (done.returncode, done.stdout) == (1, "the builds differ in seeds [9025350]\n")
+    assert (done.returncode, done.stdout) == (1, "the builds differ in seeds [9304550]\n")
 
 
 def test_every_seed_that_ever_failed_is_pinned_or_guarded():

@@ -186,7 +186,7 @@ tidy: build-tests ## only the checks of layering, size and style
 	$(SWIFT_TEST) --filter Tidy $(REQUIRE_TESTS)
 
 clean: ## remove everything that was built, also the builds that all checkouts share
-	. .ci/cache.sh; rm -rf "$$cache/builds"
+	. .ci/cache.sh; flock "$$cache/build.lock" rm -rf "$$cache/builds"
 	rm -rf .build Benchmarks/.build Tests/Fuzz/.build
 
 # Absent when the image is built.

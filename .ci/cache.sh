@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # Sourced from the root of the checkout. Sets `cache` to the directory that all checkouts share. It can be deleted between commands.
 
+[ -z "${XDG_CACHE_HOME:-}" ] || XDG_CACHE_HOME=$(realpath -m "$XDG_CACHE_HOME")
 cache=${XDG_CACHE_HOME:-${HOME:-}/.cache}/apus
 if ! mkdir -p "$cache" 2>/dev/null || [ ! -w "$cache" ]; then
   echo "cannot write $cache; using .build/cache, which other checkouts do not share" >&2

@@ -155,6 +155,33 @@ def test_a_killed_build_is_continued(checkout):
     assert checkout.build() <= {"apus"} and checkout.output() == "new 1 kept"
 
 
+def test_a_cache_that_was_deleted_during_a_build(checkout):
+    [builds] = checkout.cache.glob("apus/builds/*")
+    shutil.rmtree(builds)
+    (builds / "apus/.build").mkdir(parents=True)
+    assert checkout.build() == ALL
+
+
+def test_pinned_versions_go_with_their_file(checkout):
+    (checkout.path / "Package.resolved").write_text("{")
+    checkout.finish(checkout.start(), status=1)
+    (checkout.path / "Package.resolved").unlink()
+    assert checkout.build() == set()
+
+
+def test_a_link_to_a_file_that_is_not_copied_is_an_error(checkout):
+    (checkout.path / "outside.swift").touch()
+    (checkout.path / "Sources/apus/Link.swift").symlink_to("../../outside.swift")
+    checkout.finish(checkout.start(), status=1)
+    assert "Sources/apus/Link.swift must not link" in checkout.log
+
+
+def test_debug_information_has_paths_of_the_checkout(checkout):
+    checkout.build(DEBUG_INFO="dwarf")
+    lines = subprocess.check_output(["readelf", "--debug-dump=rawline", checkout.path / ".build/release/apus"], text=True)
+    assert "Sources/apus" in lines and "/apus/Sources" not in lines
+
+
 def test_damaged_objects_are_replaced(checkout):
     [damaged] = (checkout.cache / "apus/builds").rglob("Library.swift.o")
     damaged.write_bytes(damaged.read_bytes()[:100])

@@ -261,3 +261,9 @@ def test_logs_are_sealed_compacted_and_verified_while_no_broker_runs(tmp_path):
     (place, summary) = map(json.loads, found.stdout.splitlines())
     assert place["path"] == str(damaged) and place["type"] == "corrupt" and place["position"] >= 0
     assert summary["sound"] is False
+
+
+@pytest.mark.parametrize("name", ["ordrs-0", "00000000000000000000.log"])
+def test_a_missing_path_does_not_verify(tmp_path, name):
+    done = apus("log", "verify", tmp_path / name, check=False)
+    assert done.returncode == 1 and "no such file or directory" in done.stderr and "verification FAILED" in done.stdout

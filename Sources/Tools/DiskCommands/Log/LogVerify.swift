@@ -29,7 +29,13 @@ struct LogVerify: AsyncParsableCommand {
     var output = DumpOutput(isJSON: self.json)
     output.isQuiet = true
     var check = FileCheck(of: self.paths)
-    for path in self.paths { check.run(path, &output) }
+    for path in self.paths {
+      if Descriptor.isDirectory(path) || Descriptor.isRegularFile(path) {
+        check.run(path, &output)
+      } else {
+        output.report(path, DumpFailure("no such file or directory, or no permission to reach it", kind: .unreadable))
+      }
+    }
     check.progress.clear()
     output.isQuiet = false
     let isSound = !output.hasFailed

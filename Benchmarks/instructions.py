@@ -1,7 +1,7 @@
 """Counts the instructions that three brokers execute for one replicated record, and for one batch of 64 KiB.
 
 The counts come from Valgrind, so they show differences of a few percent on a machine whose clock cannot. They exclude the kernel.
-BROKER_BINARY selects the Apus binary.
+Periodic work adds to some rounds, so compare the lowest. BROKER_BINARY selects the Apus binary.
 """
 
 import argparse
@@ -9,8 +9,6 @@ import re
 import shutil
 import subprocess
 import tempfile
-import time
-from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
@@ -21,7 +19,11 @@ from Benchmarks.cost.records import live_clients
 from Benchmarks.cost.trial import Trial, pids_of
 from Harness.apus_process import BINARY, apus
 
-RECORDS, BATCHES, RECORDS_PER_BATCH, IDLE_SECONDS, ROUNDS = 500, 200, 600, 3, 3
+RECORDS, BATCHES, RECORDS_PER_BATCH, ROUNDS = 150, 50, 600, 3
+QUIET: dict[str, object] = {
+    "broker.heartbeat.interval.ms": 5_000, "broker.session.timeout.ms": 60_000, "log.flush.offset.checkpoint.interval.ms": 3_600_000,
+    "controller.quorum.fetch.timeout.ms": 8_000, "broker.load.report.enable": "false",
+}
 
 
 def since_last_call(pids: list[int], directory: Path) -> int:
@@ -35,24 +37,18 @@ def since_last_call(pids: list[int], directory: Path) -> int:
     return total
 
 
-def count(work: Callable[[], object], read: Callable[[], int]) -> tuple[int, float]:
-    """Returns the instructions and the seconds."""
-    read()
-    began = time.monotonic()
-    work()
-    return read(), time.monotonic() - began
-
-
 def measure(binary: Path, directory: Path) -> None:
     wrapper = ["valgrind", "--quiet", "--tool=callgrind", "--fair-sched=yes", f"--callgrind-out-file={directory}/counts.%p"]
-    with Trial(binary, directory, 0, False).cluster(3, wrapper=wrapper) as cluster, ExitStack() as stack:
+    with Trial(binary, directory, 0, False).cluster(3, QUIET, wrapper) as cluster, ExitStack() as stack:
         clients, read = live_clients(stack, cluster), partial(since_last_call, pids_of(cluster), directory)
         batches = partial(apus, "bench", "produce", "--bootstrap", cluster.nodes[1].address, "--topic", LIVE_TOPIC, "--acks", "all",
                           "--in-flight", 1, "--records", BATCHES * RECORDS_PER_BATCH)
+        read()
         for unit, number, work in ("record", RECORDS, partial(clients.exchange, RECORDS)), ("batch", BATCHES, batches):
-            work()
-            idle, idle_seconds = count(partial(time.sleep, IDLE_SECONDS), read)
-            rounds = [(busy - idle * seconds / idle_seconds) / number for busy, seconds in (count(work, read) for _ in range(ROUNDS))]
+            rounds = []
+            for _ in range(ROUNDS):
+                work()
+                rounds.append(read() / number)
             print(f"{binary}: {', '.join(f'{each:.0f}' for each in sorted(rounds))} instructions per {unit}", flush=True)
 
 

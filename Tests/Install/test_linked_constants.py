@@ -44,7 +44,7 @@ def test_targets_agree_on_their_array_literals(product):
         pytest.skip(f"BROKER_BINARY is not in a build directory with {product}")
     linked = shlex.split((built / f"{product.removesuffix('.xctest')}.product/Objects.LinkFileList").read_text())
     objects = [built / path.rsplit("/.build/", 1)[1].split("/", 2)[2] for path in linked if path.endswith(".swift.o")]
-    listing = subprocess.run(["nm", "-AP", "--defined-only", "--extern-only", "--no-sort", *objects], capture_output=True, text=True, check=True).stdout
+    listing = subprocess.check_output(["nm", "-AP", "--defined-only", "--extern-only", "--no-sort", *objects], text=True)
     definers, shared, versions = defaultdict(list), defaultdict(list), defaultdict(set)
     for path, name in WEAK_LITERAL.findall(listing):
         definers[name].append(path)

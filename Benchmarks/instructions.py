@@ -1,6 +1,6 @@
 """Counts the instructions that three brokers execute for one replicated record, and for one batch of 64 KiB.
 
-The counts come from Valgrind, so they show differences of a few percent on a machine whose clock cannot. They exclude the kernel.
+The counts come from Valgrind, and exclude the kernel. Runs differ by up to 10%.
 Periodic work adds to some rounds, so compare the lowest. BROKER_BINARY selects the Apus binary.
 """
 

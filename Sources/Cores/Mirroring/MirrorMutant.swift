@@ -14,6 +14,10 @@ public enum MirrorMutant: String, Hashable, Sendable, CaseIterable {
   case keepsSourceProducerIDs
   /// The site that was promoted last can be made to follow the other.
   case reversesNewerTopic
+  /// Every cluster gives out the same producer IDs.
+  case reusesProducerIDs
+  /// A reversed topic deletes the history that its new source lacks.
+  case dropsHistoryOnReversal
 }
 
 extension MirrorMutant? {

@@ -1,6 +1,6 @@
 import Model
 
-/// Moves the source's producer IDs out of the range that this cluster allocates from, which is below 2^40.
+/// Keeps the source's producer IDs apart from this cluster's. Kafka and earlier releases give out the same ones everywhere.
 ///
 /// The mask is the same in both directions. After a reversal, a producer's markers therefore match the records that it wrote here.
 public struct ProducerIDMask: Sendable, Hashable {

@@ -17,6 +17,14 @@ public struct AppendResult: Hashable, Sendable {
   public var didRoll: Bool
 }
 
+extension AppendResult {
+  public init(duplicateOf earlier: AppendedBatch, logStartOffset: Offset) {
+    self.init(
+      baseOffset: earlier.baseOffset, lastOffset: earlier.lastOffset, maxTimestamp: earlier.timestamp, logStartOffset: logStartOffset,
+      isDuplicate: true, didRoll: false)
+  }
+}
+
 extension PartitionLog {
   /// Appends one batch at the end of the log, giving it its offsets.
   ///
@@ -43,9 +51,7 @@ extension PartitionLog {
     if header.producerID.rawValue >= 0,
       let earlier = try self.earlierAppend(of: header, batch, origin: origin, admitsStrangers: admitsStrangers)
     {
-      return AppendResult(
-        baseOffset: earlier.baseOffset, lastOffset: earlier.lastOffset, maxTimestamp: earlier.timestamp,
-        logStartOffset: self.logStartOffset, isDuplicate: true, didRoll: false)
+      return AppendResult(duplicateOf: earlier, logStartOffset: self.logStartOffset)
     }
     let didRoll = try self.rollIfNeeded(for: header, now: now)
     try self.segments.prepare(for: header)

@@ -29,7 +29,7 @@ extension PartitionLog {
 }
 
 extension ProducerBatch {
-  init(_ header: BatchHeader, end: TransactionEnd? = nil) {
+  public init(_ header: BatchHeader, end: TransactionEnd? = nil) {
     self.init(
       producerID: header.producerID, epoch: header.producerEpoch, baseSequence: header.baseSequence, lastSequence: header.lastSequence,
       baseOffset: header.baseOffset, lastOffset: header.lastOffset, maxTimestamp: header.maxTimestamp,

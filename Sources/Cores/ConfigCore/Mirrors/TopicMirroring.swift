@@ -8,6 +8,10 @@ public struct TopicMirroring: Sendable, Hashable {
   public var truncationEpochs: [PartitionID: LeaderEpoch] = [:]
   /// A replica must truncate here before it leads.
   public var truncationOffsets: [PartitionID: Offset] = [:]
+  /// Nil once the mirror is deleted.
+  public var sourceClusterID: String?
+  /// Where copying ended.
+  public var copiedEnds: [PartitionID: Offset] = [:]
 
   public init(mirror: String?, isCopying: Bool) { (self.mirror, self.isCopying) = (mirror, isCopying) }
 

@@ -1,6 +1,7 @@
 import ConfigCore
 import Environment
 import Metadata
+import Mirroring
 import Model
 import Synchronization
 import Wire
@@ -36,8 +37,13 @@ final class ProducerIDBlock: Sendable {
     self.controllerClient.askController(
       request, timeout: .seconds(5), isUndecided: { $0.errorCode == .notController },
       answer: { result in
-        self.receive(result.flatMap(Self.block))
+        self.receive(result.flatMap(Self.block).map(self.shifted))
       })
+  }
+
+  private func shifted(_ block: Range<Int64>) -> Range<Int64> {
+    let mutant: MirrorMutant? = self.node.environment.mutantName.flatMap { MirrorMutant(rawValue: $0) }
+    return mutant.is(.reusesProducerIDs) ? block : ProducerIDShift(incarnationID: self.node.incarnationID).apply(to: block)
   }
 
   private static func block(_ response: AllocateProducerIdsResponse) -> Result<Range<Int64>, ApiError> {

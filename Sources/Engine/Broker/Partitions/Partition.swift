@@ -3,6 +3,7 @@ import ConfigCore
 import Environment
 import LogCore
 import Metadata
+import Mirroring
 import Model
 import Peers
 import Replication
@@ -20,6 +21,10 @@ struct PartitionSettings: Sendable {
   var throttledLeaders = ThrottledReplicas.none
   var throttledFollowers = ThrottledReplicas.none
   var mirroring: TopicMirroring?
+  /// Of the mirror that copied the topic, while that exists.
+  var producerMask: ProducerIDMask?
+  /// The topic was mirrored or restored.
+  var mayHaveMovedProducers: Bool = false
 
   var isReadOnly: Bool { self.mirroring?.mirror != nil }
 

@@ -4,6 +4,7 @@ import Controller
 import Environment
 import LogCore
 import Metadata
+import Mirroring
 import Replication
 
 /// Resolves a topic's configuration, and from it the settings of its partitions.
@@ -39,7 +40,9 @@ final class TopicSettings: Sendable {
     return PartitionSettings(
       log: LogConfig(config, segmentJitter: .milliseconds(jitter), producerIDExpiration: expiration),
       leader: self.leaderSettings(config), follower: self.followerSettings(config), flushInterval: config.flushInterval,
-      throttledLeaders: config.throttledLeaders, throttledFollowers: config.throttledFollowers, mirroring: config.mirroring)
+      throttledLeaders: config.throttledLeaders, throttledFollowers: config.throttledFollowers, mirroring: config.mirroring,
+      producerMask: config.mirroring?.sourceClusterID.map { ProducerIDMask(self.node.clusterID, $0) },
+      mayHaveMovedProducers: config.mirroring != nil || config.restoreSource != nil)
   }
 
   /// What leaders take from the configuration.

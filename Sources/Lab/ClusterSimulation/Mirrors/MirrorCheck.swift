@@ -55,8 +55,7 @@ struct MirrorCheck {
       guard header == other.header, own.bytes.readableBytesView.dropFirst(61) == other.bytes.readableBytesView.dropFirst(61) else {
         throw SimSite.Failure(text: "\(name) differs from the source at offset \(header.baseOffset)")
       }
-      // Only the cluster that allocated an ID has it in the low range.
-      guard producers.updateValue(id, forKey: sourceID) ?? id == id, id == .none || max(id, sourceID).rawValue >= 1 << 40 else {
+      guard producers.updateValue(id, forKey: sourceID) ?? id == id, id == .none || id != sourceID else {
         throw SimSite.Failure(text: "\(name) has producer ID \(id) for the source's \(sourceID)")
       }
     }

@@ -105,9 +105,23 @@ struct LeaderLogWriter: Sendable {
     _ header: BatchHeader, _ bytes: ByteBuffer, _ state: inout Partition.State, admitsStrangers: Bool, now: Instant
   ) throws(StorageError) -> AppendResult {
     let (epoch, time) = (state.replica.leader.epoch, self.environment.wallClock())
+    var mayFollowGap: Bool = false
+    if state.settings.mayHaveMovedProducers, header.producerID != .none {
+      switch try MovedProducers.judge(header, bytes, &state) {
+      case .usual, .resembles: break
+      case .duplicate(let earlier): return AppendResult(duplicateOf: earlier, logStartOffset: state.log.logStartOffset)
+      case .continues: return try state.log.append(header, batch: bytes, leaderEpoch: epoch, origin: .coordinator, now: time)
+      case .mayFollowGap: mayFollowGap = true
+      }
+    }
     do {
       return try state.log.append(header, batch: bytes, leaderEpoch: epoch, admitsStrangers: false, now: time)
     } catch {
+      if mayFollowGap, case .producer(let refusal) = error, refusal.isGap,
+        !state.leaderWriter.sequenceGaps.mayClose(header.producerID, header.producerEpoch, now: now)
+      {
+        return try state.log.append(header, batch: bytes, leaderEpoch: epoch, origin: .coordinator, now: time)
+      }
       guard admitsStrangers, case .producer(.unknownProducer) = error,
         !state.leaderWriter.sequenceGaps.mayClose(header.producerID, header.producerEpoch, now: now)
       else { throw error }

@@ -28,6 +28,8 @@ struct ShareGroup: Sendable {
   var state: String { self.isEmpty ? "Empty" : "Stable" }
   private var sortedMembers: [(key: ExactName, value: Member)] { self.members.sorted { $0.key < $1.key } }
 
+  func reads(_ topic: String) -> Bool { self.members.values.contains { $0.subscription.topics.contains(topic) } }
+
   var described: DescribedShareGroup {
     DescribedShareGroup(
       state: self.state, epoch: self.epoch, assignmentEpoch: self.assignmentEpoch,

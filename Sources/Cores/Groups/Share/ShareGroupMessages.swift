@@ -34,7 +34,9 @@ public enum ShareGroupRequest: Sendable {
   case heartbeat(ShareHeartbeat)
   case describe
   /// Of existing partitions. Creates the group if needed.
-  case alterOffsets([TopicIDPartition: Offset], topicNames: [KafkaUUID: String])
+  case alterOffsets([TopicIDPartition: QueueProgress], topicNames: [KafkaUUID: String])
+  /// The same for a mirror. A topic that a member reads here keeps its state: GROUP_SUBSCRIBED_TO_TOPIC.
+  case copyOffsets([TopicIDPartition: QueueProgress], topicNames: [KafkaUUID: String])
   case deleteOffsets(topics: [KafkaUUID])
 }
 
@@ -62,5 +64,5 @@ public struct ShareStateChange: Sendable {
   public var id: UInt64
   /// Nil deletes the state.
   public var stateEpoch: Int32?
-  public var partitions: [(partition: TopicIDPartition, startOffset: Offset)]
+  public var partitions: [(partition: TopicIDPartition, progress: QueueProgress)]
 }

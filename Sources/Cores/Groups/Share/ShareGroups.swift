@@ -81,14 +81,25 @@ struct ShareGroups<Token: Sendable>: Sendable {
       case .describe: desk.answer(token, .share(.success(.described(try self.group(id).described))))
       case .alterOffsets(let offsets, _) where offsets.isEmpty && !self.contains(id): desk.answer(token, .share(.success(.changed([:]))))
       case .alterOffsets(let offsets, let names):
-        if self.groups[id] == nil { self.groups[id] = ShareGroup(id: id) }
-        // A new state epoch fences the leaders that still have the old state.
-        let epoch: Int32 = try self.idleGroup(id).epoch + 1
-        self.groups[id]?.write(.epoch(epoch), &desk)
-        self.initialize(offsets.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }, names, of: id, .request(token), &desk)
+        if self.contains(id) { _ = try self.idleGroup(id) }
+        self.reset(offsets, names, of: id, token, &desk)
+      case .copyOffsets(let offsets, let names):
+        guard self.pending[id] == nil, names.keys.allSatisfy({ desk.topics.copyEpoch(of: $0) != 0 }) else { throw Self.busy }
+        if names.values.contains(where: { self.groups[id]?.reads($0) == true }) { throw ApiError(.groupSubscribedToTopic) }
+        self.reset(offsets, names, of: id, token, &desk)
       case .deleteOffsets(let topics): self.deleteState(of: topics, try self.idleGroup(id), .request(token), &desk)
       }
     } catch { desk.answer(token, .share(.failure(error))) }
+  }
+
+  private mutating func reset(
+    _ offsets: [TopicIDPartition: QueueProgress], _ names: [KafkaUUID: String], of id: String, _ token: Token,
+    _ desk: inout GroupDesk<Token>
+  ) {
+    // A new state epoch fences the leaders that still have the old state.
+    let epoch: Int32 = (self.groups[id]?.epoch ?? 0) + 1
+    self.groups[ExactName(id), default: ShareGroup(id: id)].write(.epoch(epoch), &desk)
+    self.initialize(offsets.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }, names, of: id, .request(token), &desk)
   }
 
   /// DeleteGroups.
@@ -123,7 +134,12 @@ struct ShareGroups<Token: Sendable>: Sendable {
     guard request.epoch >= 0, let missing = self.groups[id]?.uninitialized, !missing.isEmpty else { return response }
     if self.pending[id] == nil {
       let names: [KafkaUUID: String] = Dictionary(uniqueKeysWithValues: missing.map { ($0.partitions[0].topicID, $0.name) })
-      self.initialize(missing.flatMap { $0.partitions }.map { ($0, .unknown) }, names, of: id, .subscription, &desk)
+      // A partition that was added to a topic of the group has only new records (KAFKA-20742).
+      let known: Set<KafkaUUID> = Set(self.groups[id]?.partitions.initialized.map { $0.topicID } ?? [])
+      let starts: [(TopicIDPartition, QueueProgress)] = missing.flatMap { $0.partitions }.map {
+        ($0, QueueProgress(start: known.contains($0.topicID) ? .zero : .unknown))
+      }
+      self.initialize(starts, names, of: id, .subscription, &desk)
     }
     // The member should not wait a whole heartbeat interval for its first partitions.
     response.pause = .milliseconds(100) + (desk.now - (self.pending[id]?.began ?? desk.now)) / 2
@@ -133,7 +149,8 @@ struct ShareGroups<Token: Sendable>: Sendable {
   // MARK: - State at the share coordinators
 
   private mutating func initialize(
-    _ offsets: [(TopicIDPartition, Offset)], _ names: [KafkaUUID: String], of id: String, _ purpose: Purpose, _ desk: inout GroupDesk<Token>
+    _ offsets: [(TopicIDPartition, QueueProgress)], _ names: [KafkaUUID: String], of id: String, _ purpose: Purpose,
+    _ desk: inout GroupDesk<Token>
   ) {
     self.changePartitions(of: id, &desk) { set in
       for (partition, _) in offsets where !set.initialized.contains(partition) {
@@ -155,11 +172,11 @@ struct ShareGroups<Token: Sendable>: Sendable {
         set.deleting.insert(topic.id)
       }
     }
-    self.begin(known.flatMap { $0.partitions }.map { ($0, .unknown) }, stateEpoch: nil, of: group.id, purpose, &desk)
+    self.begin(known.flatMap { $0.partitions }.map { ($0, QueueProgress(start: .unknown)) }, stateEpoch: nil, of: group.id, purpose, &desk)
   }
 
   private mutating func begin(
-    _ offsets: [(TopicIDPartition, Offset)], stateEpoch: Int32?, of id: String, _ purpose: Purpose, _ desk: inout GroupDesk<Token>
+    _ offsets: [(TopicIDPartition, QueueProgress)], stateEpoch: Int32?, of id: String, _ purpose: Purpose, _ desk: inout GroupDesk<Token>
   ) {
     let change: ShareStateChange = ShareStateChange(group: id, id: desk.generator.next(), stateEpoch: stateEpoch, partitions: offsets)
     self.pending[id] = Pending(change: change, purpose: purpose, began: desk.now)

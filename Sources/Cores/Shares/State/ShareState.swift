@@ -39,6 +39,12 @@ public struct StateBatch: Equatable, Sendable {
   }
 }
 
+extension QueueProgress {
+  public var batches: [StateBatch] {
+    self.runs.compactMap { run in RecordState(rawValue: run.state).map { StateBatch(run.offsets, $0, deliveryCount: run.deliveryCount) } }
+  }
+}
+
 /// The stored progress of a share partition, or a change to it.
 ///
 /// Merging is idempotent and independent of order, so a write that is repeated or arrives late undoes nothing.
@@ -69,6 +75,12 @@ public struct ShareState: Equatable, Sendable {
   }
 
   public var batches: [StateBatch] { self.deliveries.runs.map { StateBatch($0.range, $0.value.state, deliveryCount: $0.value.count) } }
+
+  public var progress: QueueProgress {
+    var progress: QueueProgress = QueueProgress(start: self.startOffset)
+    progress.runs = self.deliveries.runs.map { .init($0.range, state: $0.value.state.rawValue, deliveryCount: $0.value.count) }
+    return progress
+  }
 
   /// The oldest unfinished record. Only the partition's leader knows whether a member holds it.
   public var head: QueueHead { InFlightRecords(self, start: .zero, settings: DeliverySettings(), mutant: nil).head(now: .origin) }

@@ -3,7 +3,7 @@ import Model
 
 /// A request to a share coordinator, about one share partition.
 public enum ShareStateRequest: Equatable, Sendable {
-  case initialize(stateEpoch: Int32, startOffset: Offset)
+  case initialize(stateEpoch: Int32, startOffset: Offset, deliveries: [Int64] = [])
   /// Also fences the leaders of earlier epochs.
   case read(LeaderEpoch)
   case write(ShareState)
@@ -104,13 +104,14 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
     switch request {
     case .summary: return .success(entry?.state ?? ShareState())
     case .delete: if entry != nil { self.write(.tombstone(key), &effects) }
-    case .initialize(let epoch, let start):
+    case .initialize(let epoch, let start, let deliveries):
       if let entry, epoch != -1, epoch < entry.state.stateEpoch { return .failure(ApiError(.fencedStateEpoch)) }
       // A repeated request must not erase the progress since the first.
-      if entry?.state.stateEpoch == epoch, start == .unknown { break }
-      let state: ShareState = ShareState(
+      if entry?.state.stateEpoch == epoch, start == .unknown || start == .zero && entry?.state.startOffset != .unknown { break }
+      var state: ShareState = ShareState(
         stateEpoch: epoch, leaderEpoch: entry?.state.leaderEpoch ?? LeaderEpoch(0), startOffset: start,
         finishedCount: start < .zero ? -1 : 0)
+      state.merge(ShareState(startOffset: start, batches: QueueProgress(start: start, deliveries: deliveries).batches))
       self.write(.snapshot(key, snapshotEpoch: entry.map { $0.snapshotEpoch &+ 1 } ?? 0, state, time), &effects)
     case .read(let epoch):
       guard let entry else { return .failure(.missingShareState) }

@@ -35,7 +35,14 @@ public struct ShareGroupAdmin: Sendable {
   /// Sets start offsets, and forgets the acknowledgements and delivery counts of those partitions. Creates the group if needed; it must
   /// have no members. Returns an error, or nil, for each partition.
   public func setOffsets(_ name: String, _ offsets: [TopicPartition: Int64]) async throws(KafkaError) -> [TopicPartition: KafkaError?] {
-    let request: AlterShareGroupOffsetsRequest = Self.request(name, offsets)
+    try await self.setProgress(name, offsets.mapValues { QueueProgress(start: Offset($0)) })
+  }
+
+  /// Also sets which of the later records are finished.
+  package func setProgress(
+    _ name: String, _ progress: [TopicPartition: QueueProgress]
+  ) async throws(KafkaError) -> [TopicPartition: KafkaError?] {
+    let request: AlterShareGroupOffsetsRequest = Self.request(name, progress)
     return try await self.admin.cluster.withCoordinator(of: name, "alter offsets", needs: .read) { node throws(KafkaError) in
       try Self.results(of: name, in: await self.admin.cluster.send(request, to: .node(node)))
     }
@@ -90,11 +97,15 @@ public struct ShareGroupAdmin: Sendable {
     return offsets
   }
 
-  private static func request(_ name: String, _ offsets: [TopicPartition: Int64]) -> AlterShareGroupOffsetsRequest {
+  private static func request(_ name: String, _ offsets: [TopicPartition: QueueProgress]) -> AlterShareGroupOffsetsRequest {
     var request: AlterShareGroupOffsetsRequest = AlterShareGroupOffsetsRequest(groupId: name)
     for (topic, partitions) in KafkaAdmin.grouped(Array(offsets.keys)) {
       request.topics.append(
-        .init(topicName: topic, partitions: partitions.map { .init(partitionIndex: $0.partition, startOffset: offsets[$0]!) }))
+        .init(
+          topicName: topic,
+          partitions: partitions.map {
+            .init(partitionIndex: $0.partition, startOffset: offsets[$0]!.start.rawValue, deliveries: offsets[$0]!.deliveries)
+          }))
     }
     return request
   }

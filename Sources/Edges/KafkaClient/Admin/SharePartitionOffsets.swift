@@ -29,6 +29,8 @@ public struct SharePartitionOffsets: Sendable {
   public var problem: String?
   /// Why the offsets are not known.
   public var error: KafkaError?
+  /// See `QueueProgress`.
+  package var deliveries: [Int64] = []
 
   package init() {}
 
@@ -39,6 +41,7 @@ public struct SharePartitionOffsets: Sendable {
       return
     }
     self.startOffset = data.startOffset < 0 ? nil : data.startOffset
+    self.deliveries = data.deliveries
     self.lag = data.lag < 0 ? nil : data.lag
     if data.endOffset >= 0 { (self.endOffset, self.acquiredCount) = (data.endOffset, Int64(data.acquiredCount)) }
     guard data.oldestOffset >= 0 else { return }

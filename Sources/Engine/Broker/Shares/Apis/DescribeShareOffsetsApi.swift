@@ -38,7 +38,7 @@ final class DescribeShareOffsetsApi: Sendable {
       context.respond(DescribeShareGroupOffsetsResponse(groups: $0))
     }
     for (index, asked) in groups.enumerated() {
-      self.topics(asked, context) { result in
+      self.topics(asked, context, withAdded: request.includeDetails) { result in
         guard case .success(let topics) = result else {
           return collector.note(Group(groupId: asked.groupId, errorCode: result.code, errorMessage: result.error?.message), at: index)
         }
@@ -48,7 +48,11 @@ final class DescribeShareOffsetsApi: Sendable {
   }
 
   /// The entries of the response, without offsets. A topic that is missing or hidden has no ID.
-  private func topics(_ asked: Asked, _ context: RequestContext, _ done: @escaping @Sendable (Result<[Topic], ApiError>) -> Void) {
+  ///
+  /// - Parameter withAdded: includes the partitions that were added while the group had no member. They start at 0.
+  private func topics(
+    _ asked: Asked, _ context: RequestContext, withAdded: Bool, _ done: @escaping @Sendable (Result<[Topic], ApiError>) -> Void
+  ) {
     let image: MetadataImage = self.cache.catalog.image
     do { try image.requireShareGroups() } catch { return done(.failure(error)) }
     guard context.allows(.describe, .group, asked.groupId) else { return done(.failure(.denied(.describe, .group))) }
@@ -66,7 +70,12 @@ final class DescribeShareOffsetsApi: Sendable {
         return done(result.code == .groupIdNotFound || result.code == .invalidGroupId ? .success([]) : .failure(result.rejection))
       }
       let topics: [Topic] = group.partitions.byTopic.compactMap { id, partitions in
-        image.topic(id).flatMap { context.mayList(.topic, $0.name) ? topic($0.name, partitions) : nil }
+        guard let known = image.topic(id), context.mayList(.topic, known.name) else { return nil }
+        var entry: Topic = topic(known.name, partitions)
+        for index in 0..<Int32(known.partitions.count) where withAdded && !group.partitions.contains(.init(id, index: index)) {
+          entry.partitions.append(.init(partitionIndex: index, startOffset: 0))
+        }
+        return entry
       }
       done(.success(topics))
     }
@@ -96,7 +105,9 @@ extension DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponsePar
   mutating func fill(_ stored: ShareStateResult, _ leader: ShareLeaderStatus?, withDetails: Bool) {
     var status: ShareLeaderStatus = leader ?? ShareLeaderStatus(errorCode: .leaderNotAvailable)
     if withDetails { (self.problem, self.endOffset) = (stored.error.map { $0.message ?? "\($0)" } ?? status.problem, status.endOffset) }
-    guard case .success(let state) = stored else { return }
+    guard case .success(var state) = stored else { return }
+    if self.startOffset == 0, state.startOffset == .unknown { state = ShareState(startOffset: .zero, finishedCount: 0) }
+    if withDetails { self.deliveries = state.progress.deliveries }
     (self.startOffset, self.leaderEpoch) = (state.startOffset.rawValue, state.leaderEpoch.rawValue)
     guard state.startOffset != .unknown else {
       // State that waits for its first fetch has an epoch.

@@ -64,11 +64,11 @@ final class ShareGroupApis: Sendable {
 
   func handleAlterOffsets(_ context: RequestContext, _ request: AlterShareGroupOffsetsRequest) {
     let topics: [Result<TopicImage, ApiError>] = request.topics.map { self.topic($0.topicName, context) }
-    var (offsets, names): ([TopicIDPartition: Offset], [KafkaUUID: String]) = ([:], [:])
+    var (offsets, names): ([TopicIDPartition: QueueProgress], [KafkaUUID: String]) = ([:], [:])
     for case (let asked, .success(let topic)) in zip(request.topics, topics) {
       names[topic.id] = topic.name
       for each in asked.partitions where each.problem(in: topic) == nil {
-        offsets[.init(topic.id, index: each.partitionIndex)] = Offset(each.startOffset)
+        offsets[.init(topic.id, index: each.partitionIndex)] = QueueProgress(start: Offset(each.startOffset), deliveries: each.deliveries)
       }
     }
     self.groups.askShareGroup(request.groupId, .alterOffsets(offsets, topicNames: names)) { result in

@@ -24,8 +24,11 @@ final class ShareStateClient: Sendable {
 
   /// Carries out a group coordinator's change.
   func apply(_ change: ShareStateChange, _ done: @escaping @Sendable ([ApiError?]) -> Void) {
-    let items: [ShareStateItem] = change.partitions.map { partition, start in
-      (partition, change.stateEpoch.map { .initialize(stateEpoch: $0, startOffset: start) } ?? .delete)
+    let items: [ShareStateItem] = change.partitions.map { partition, progress in
+      (
+        partition,
+        change.stateEpoch.map { .initialize(stateEpoch: $0, startOffset: progress.start, deliveries: progress.deliveries) } ?? .delete
+      )
     }
     self.send(group: change.group, items) { done($0.map { $0.error }) }
   }

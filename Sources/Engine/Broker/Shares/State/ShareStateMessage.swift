@@ -59,15 +59,18 @@ extension InitializeShareGroupStateRequest: ShareStateMessage {
   var items: [ShareStateItem] {
     self.topics.flatMap { topic in
       topic.partitions.map {
-        (.init(topic.topicId, index: $0.partition), .initialize(stateEpoch: $0.stateEpoch, startOffset: Offset($0.startOffset)))
+        (
+          .init(topic.topicId, index: $0.partition),
+          .initialize(stateEpoch: $0.stateEpoch, startOffset: Offset($0.startOffset), deliveries: $0.deliveries)
+        )
       }
     }
   }
 
   init(group: String, _ items: [ShareStateItem]) {
     func entry(_ index: Int32, _ request: ShareStateRequest) -> PartitionData {
-      guard case .initialize(let epoch, let start) = request else { preconditionFailure("mixed requests") }
-      return PartitionData(partition: index, stateEpoch: epoch, startOffset: start.rawValue)
+      guard case .initialize(let epoch, let start, let deliveries) = request else { preconditionFailure("mixed requests") }
+      return PartitionData(partition: index, stateEpoch: epoch, startOffset: start.rawValue, deliveries: deliveries)
     }
     self.init(groupId: group, topics: nestByTopic(items, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
   }
@@ -195,12 +198,13 @@ extension ReadShareGroupStateSummaryRequest: ShareStateMessage {
         partition: index, stateEpoch: state.stateEpoch, leaderEpoch: state.leaderEpoch.rawValue, startOffset: state.startOffset.rawValue,
         deliveryCompleteCount: state.finishedCount)
       if !state.batches.isEmpty { entry.describe(state.head) }
+      entry.deliveries = state.progress.deliveries
       return entry
     }
     return Response(results: nestByTopic(outcomes, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
   }
 
-  /// The states have only the batches up to their oldest unfinished record.
+  /// From an earlier release, the states have only the batches up to their oldest unfinished record.
   static func outcomes(_ response: Response) -> [ShareStateOutcome] {
     response.results.flatMap { topic in
       topic.partitions.map { each in
@@ -212,7 +216,8 @@ extension ReadShareGroupStateSummaryRequest: ShareStateMessage {
         ]
         let state: ShareState = ShareState(
           stateEpoch: each.stateEpoch, leaderEpoch: LeaderEpoch(each.leaderEpoch), startOffset: Offset(each.startOffset),
-          finishedCount: each.deliveryCompleteCount, batches: batches.decoded)
+          finishedCount: each.deliveryCompleteCount,
+          batches: each.deliveries.isEmpty ? batches.decoded : QueueProgress(start: .zero, deliveries: each.deliveries).batches)
         return outcome(topic.topicId, each.partition, each.errorCode, each.errorMessage, state)
       }
     }

@@ -74,6 +74,11 @@ public struct TopicConfig: Sendable, Hashable {
   public var remoteUploadInterval: Duration? = Keys.topic.remoteLogUploadIntervalMs.defaultValue
   /// `<store URL>/topics/<topic ID>`, normalized.
   public var restoreSource: String? = Keys.topic.remoteRestoreSource.defaultValue
+  /// How many partitions start from `restoreSource`; -1 for all.
+  public var restoredPartitionCount: Int32 = Keys.topic.remoteRestorePartitions.defaultValue
+  /// The broker keeps a copy of this compacted topic in its object store. No config key sets it.
+  public var isBackedUp: Bool = false
+  public var hasObjects: Bool { self.isTiered || self.isBackedUp }
   /// Nil if the topic was never mirrored.
   public var mirroring: TopicMirroring?
 
@@ -265,17 +270,21 @@ public final class TopicKeys: KeyGroup {
   ) { $0.recordsValidation = $1 }
   public let remoteLogCopyDisable: TopicKey<Bool> = .init(
     "remote.log.copy.disable", .boolean, "false", broker: .none, kafka: .has,
-    "Whether a tiered topic stops copying segments to remote storage."
+    "Whether a tiered or compacted topic stops copying segments to remote storage."
   ) { $0.remoteCopyIsDisabled = $1 }
   public let remoteLogDeleteOnDisable: TopicKey<Bool> = .init(
     "remote.log.delete.on.disable", .boolean, "false", broker: .none, kafka: .has,
-    "Whether remote segments are deleted when tiered storage is disabled."
+    "Whether remote segments are deleted when tiered storage is disabled. A compacted topic then has no backup."
   ) { $0.deletesRemoteOnDisable = $1 }
   public let remoteLogUploadIntervalMs: TopicKey<Duration?> = .init(
     "remote.log.upload.interval.ms", KeyType<Int64>.long.map { $0 < 0 ? nil : .milliseconds($0) }, "600000", .atLeast(-1),
     broker: .sameName, kafka: .lacks,
-    "How long committed records of a tiered topic may wait for their upload, in milliseconds; -1 waits until their segment is closed."
+    "How long committed records may wait for their upload, in milliseconds; -1 waits until their segment is closed."
   ) { $0.remoteUploadInterval = $1 }
+  public let remoteRestorePartitions: TopicKey<Int32> = .init(
+    "remote.restore.partitions", .int, "-1", .atLeast(-1), broker: .none, kafka: .lacks, traits: [.unlisted],
+    "How many partitions start from remote.restore.source; -1 for all."
+  ) { $0.restoredPartitionCount = $1 }
   public let remoteRestoreSource: TopicKey<String?> = .init(
     "remote.restore.source", .restoreSource, "", broker: .none, kafka: .lacks, traits: [.unlisted],
     "The remote log that a restored topic starts from. It can be set only when the topic is created, with ALTER on the cluster."

@@ -21,6 +21,10 @@ public struct LogConfig: Hashable, Sendable {
   public var sealing: SealingConfig?
   /// Nil: the log is not tiered. Otherwise the retention limits above count its remote records too.
   public var tiering: LogTiering?
+  /// Of a compacted log that is copied to the object store. All its records stay local too.
+  public var backup: LogTiering?
+  /// `remote.restore.partitions`.
+  public var restoredPartitionCount: Int32 = .max
   /// Tiering is off, with `remote.log.delete.on.disable=true`.
   public var deletesRemoteLog: Bool = false
   /// `file.delete.delay.ms`: how long a deleted segment's files stay, renamed, for those who still read them.

@@ -1,3 +1,5 @@
+import Model
+
 /// The settings of a log with `remote.storage.enable=true`.
 public struct LogTiering: Hashable, Sendable {
   /// `local.retention.bytes`; nil is no limit.
@@ -18,6 +20,13 @@ public struct LogTiering: Hashable, Sendable {
 }
 
 extension LogConfig {
+  /// Of a log that is tiered or backed up.
+  public var uploads: LogTiering? { self.tiering ?? self.backup }
+
+  public func restoreSource(of partition: PartitionID) -> String? {
+    partition.rawValue < self.restoredPartitionCount ? self.uploads?.restoreSource : nil
+  }
+
   /// With the limits that apply to uploaded segments on this disk.
   public var withLocalRetention: LogConfig {
     var config: LogConfig = self

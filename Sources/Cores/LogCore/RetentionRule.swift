@@ -7,6 +7,15 @@ public struct SegmentSummary: Hashable, Sendable {
   public var byteCount: Int64
   /// The youngest record's time; where records carry none, when the segment was last written as far as is known.
   public var largestTimestamp: Timestamp
+  /// When it was last written; `none` if that is not known.
+  public var writeTime: Timestamp = .none
+
+  /// As local retention sees it: a record that is dated ahead does not keep it on disk (KAFKA-20609).
+  public var withLocalAge: SegmentSummary {
+    var segment: SegmentSummary = self
+    if self.writeTime != .none { segment.largestTimestamp = min(self.largestTimestamp, self.writeTime) }
+    return segment
+  }
 
   public init(baseOffset: Offset, byteCount: Int64, largestTimestamp: Timestamp) {
     (self.baseOffset, self.byteCount, self.largestTimestamp) = (baseOffset, byteCount, largestTimestamp)

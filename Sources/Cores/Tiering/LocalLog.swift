@@ -19,7 +19,7 @@ public struct LocalLog: Hashable, Sendable {
   public enum Role: Hashable, Sendable {
     case follower
     case leader(LeaderEpoch)
-    /// Elected with an empty log. It serves nothing until it has learned where the remote log ends.
+    /// Elected with a log that may lack uploaded records. It serves nothing until `Resumption` is over.
     case resuming(LeaderEpoch)
 
     public var epoch: LeaderEpoch? {
@@ -42,6 +42,13 @@ public struct LocalLog: Hashable, Sendable {
   public var time: Timestamp
   /// A file could not be read, so `lastStableOffset` is too low or the segments seem too new.
   public var fault: TieringFault?
+  /// The records below were there when this process opened the log.
+  public var inheritedEnd: Offset = .zero
+  public var restoreSource: String?
+  /// A mirror writes it, and will bring the markers of its open transactions.
+  public var isCopy: Bool = false
+  /// A resync removes the records from here on.
+  public var truncationOffset: Offset?
 
   public init(
     role: Role, lineage: LogLineage, highWatermark: Offset, lastStableOffset: Offset, segments: [SegmentSummary],
@@ -52,7 +59,7 @@ public struct LocalLog: Hashable, Sendable {
   }
 
   /// Up to where `local.retention.*` would delete segments if they were all uploaded.
-  var localRetentionEnd: Offset { self.retentionEnd(of: self.segments, self.config.withLocalRetention) }
+  var localRetentionEnd: Offset { self.retentionEnd(of: self.segments.map { $0.withLocalAge }, self.config.withLocalRetention) }
 
   /// Up to where `retention.*` deletes the log. Without a manifest, the remote records count as one segment of no size.
   func retentionEnd(_ manifest: RemoteManifest?) -> Offset {

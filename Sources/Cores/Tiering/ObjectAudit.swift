@@ -9,6 +9,7 @@ public struct ObjectAudit: Sendable {
   private var unseenCounts: [UploadID: Int32]
 
   public init(_ manifest: RemoteManifest) { self.unseenCounts = manifest.objectCounts }
+  public init(_ segments: [RemoteSegment]) { self.unseenCounts = Dictionary(segments.map { ($0.id, $0.partCount) }) { $1 } }
 
   /// Returns the objects that no manifest can come to name. Those of a later leader are its own business.
   public mutating func orphans(among names: [String], upTo epoch: LeaderEpoch) -> [String] {

@@ -28,6 +28,10 @@ public struct RemoteManifest: Hashable, Sendable {
   public var diverged: [RemoteSegment] = []
   /// Topics in other stores, as in `remote.restore.source`.
   public var sources: [String] = []
+  /// The open transactions and the latest producers at the end. Nil if they are not known.
+  public var producers: ProducerTable?
+  /// The records below came from another cluster.
+  public var restoredEnd: Offset = .zero
 
   public init() {}
 
@@ -81,7 +85,11 @@ public struct RemoteManifest: Hashable, Sendable {
     self.pages.removeAll { $0.segments.last?.endOffset ?? .zero <= start }
     if let first = self.pages.first?.segments.first, first.endOffset <= start { self.pages[0].segments.removeAll { $0.endOffset <= start } }
     self.recent.removeAll { $0.endOffset <= start }
-    if self.isEmpty { (self.epochs, self.sources) = (LeaderEpochCache(), []) } else { self.epochs.truncate(toStart: start) }
+    if self.isEmpty {
+      (self.epochs, self.sources, self.producers) = (LeaderEpochCache(), [], nil)
+    } else {
+      self.epochs.truncate(toStart: start)
+    }
   }
 
   /// Forgets the records from `offset` on, and returns the segments that have any.
@@ -90,6 +98,7 @@ public struct RemoteManifest: Hashable, Sendable {
       self.recent = self.pages.removeLast().segments + self.recent
     }
     let removed: [RemoteSegment] = self.recent.filter { $0.endOffset > offset }
+    if !removed.isEmpty { self.producers = nil }
     self.recent.removeAll { $0.baseOffset >= offset }
     if self.endOffset > offset, !self.recent.isEmpty { self.recent[self.recent.count - 1].endOffset = offset }
     self.epochs.truncate(toEnd: offset)
@@ -97,7 +106,13 @@ public struct RemoteManifest: Hashable, Sendable {
     return removed
   }
 
-  mutating func append(_ segments: [RemoteSegment], epochs: LeaderEpochCache) {
+  /// Only the latest producers can still retry a batch, and the manifest must stay small.
+  mutating func append(_ segments: [RemoteSegment], epochs: LeaderEpochCache, producers: ProducerTable? = nil) {
+    self.producers = producers.map { table in
+      let entries: [ProducerEntry] = table.sortedEntries.sorted { $0.lastOffset > $1.lastOffset }
+      let kept: [ProducerEntry] = entries.prefix(64) + entries.dropFirst(64).filter { $0.transactionFirstOffset != nil }
+      return ProducerTable(entries: kept, endOffset: segments.last?.endOffset ?? self.endOffset)
+    }
     var added: LeaderEpochCache = epochs
     added.truncate(toStart: self.endOffset)
     self.recent += segments
@@ -120,10 +135,21 @@ public struct RemoteManifest: Hashable, Sendable {
     copy.startOffset = self.startOffset
     if self.isEmpty { return copy }
     copy.sources = [source] + self.sources
+    (copy.producers, copy.restoredEnd) = (self.producers, self.endOffset)
     copy.recent = Array(self.segments)
     for index in copy.recent.indices { copy.recent[index].source += 1 }
     copy.epochs.assign(LeaderEpoch(0), startOffset: self.startOffset)
     return copy
+  }
+
+  /// The store of a segment's objects; nil for the partition's own.
+  public func source(of segment: RemoteSegment) -> String? { segment.isRestored ? self.sources[Int(segment.source) - 1] : nil }
+
+  var summary: RemoteLogSummary {
+    var summary: RemoteLogSummary = RemoteLogSummary(startingAt: self.startOffset)
+    (summary.endOffset, summary.epochs) = (self.endOffset, self.epochs)
+    summary.maxTimestamp = self.segments.reduce(.none) { max($0, $1.retentionTime) }
+    return summary
   }
 
   // MARK: - Objects

@@ -26,7 +26,10 @@ public struct TieringMachine: Sendable {
     /// Answers `load` and `loadSource`. Nil if there is no manifest.
     case loaded(RemoteManifest?)
     /// The first of the requested segments, at least one. The last may end early.
-    case uploaded([RemoteSegment])
+    case uploaded([RemoteSegment], producers: ProducerTable? = nil)
+    case foundProducers(ProducerTable)
+    /// Answers `auditSources`: the restored segments that lack an object.
+    case audited([RemoteSegment])
     case listed([String], nextToken: String?)
     /// Answers the other requests.
     case done
@@ -41,8 +44,16 @@ public struct TieringMachine: Sendable {
     case upload([RemoteSegment], epochs: LeaderEpochCache)
     case list(token: String?)
     case delete([String])
-    /// Continue the empty log after these records, and lead.
-    case resume(RemoteLogSummary, LeaderEpoch)
+    case auditSources(RemoteManifest)
+    /// Read the last segments to learn the producers at the end.
+    case findProducers(RemoteManifest)
+    /// Upload a segment with the markers of the transactions that are open at the end.
+    case uploadMarkers(RemoteManifest, UploadID)
+    /// Replace the local records from this offset on with the rest of the segment that holds it.
+    case download(RemoteManifest, from: Offset, LeaderEpoch)
+    /// Replace the log with one that continues after these records, and lead.
+    case resume(RemoteLogSummary, ProducerTable?, LeaderEpoch)
+    case lead(LeaderEpoch, truncatingTo: Offset?)
   }
 
   public enum Effect: Equatable, Sendable {
@@ -66,6 +77,8 @@ public struct TieringMachine: Sendable {
   /// With the leader epoch in which it was made.
   private var pending: (request: Request, epoch: LeaderEpoch?)?
   private var schedule: UploadSchedule?
+  private var resumption: Resumption?
+  private var backup: CompactedBackup?
   private var garbage: [String] = []
   private var audit: ObjectAudit?
   private var sweeps: SweepSchedule = SweepSchedule()
@@ -73,6 +86,8 @@ public struct TieringMachine: Sendable {
   private var hasCleanupFailed: Bool = false
   /// Records whose objects the last audit did not find.
   private var lost: Range<Offset>?
+  private var lostAtSource: (end: Offset, fault: TieringFault)?
+  private var isSourceAuditDue: Bool = false
   private var fault: TieringFault?
   private var backoff: Duration = .zero
   private var isBackingOff: Bool = false
@@ -90,8 +105,14 @@ public struct TieringMachine: Sendable {
 
   public func status(_ log: LocalLog) -> TieringStatus {
     let loss: TieringFault? = self.lost.flatMap { $0.upperBound > log.lineage.start && log.role != .follower ? .missing($0) : nil }
-    return TieringStatus(log, self.manifest, self.schedule, fault: self.fault ?? loss ?? log.fault)
+    let sourceLoss: TieringFault? = self.lostAtSource.flatMap { $0.end > log.lineage.start && log.role != .follower ? $0.fault : nil }
+    return TieringStatus(log, self.manifest, self.schedule, fault: self.fault ?? loss ?? sourceLoss ?? log.fault)
   }
+
+  /// No compaction may begin.
+  public var holdsCompaction: Bool { self.backup?.pass != nil }
+  /// The producers before the records that are being uploaded.
+  public var uploadedProducers: ProducerTable { (self.backup?.pass?.manifest ?? self.manifest)?.producers ?? ProducerTable() }
 
   /// - Parameter mayWrite: the store's catalog belongs to this cluster and lists the topic.
   public mutating func handle(_ input: Input, _ current: LocalLog, mayWrite: Bool, now: Instant, into effects: inout [Effect]) {
@@ -101,10 +122,11 @@ public struct TieringMachine: Sendable {
     case .retry: self.isBackingOff = false
     case .changed: break
     case .manifestWanted: self.wantsLoad = true
-    case .loaded, .uploaded, .listed, .done, .failed: self.conclude(input, log, &effects)
+    case .loaded, .uploaded, .foundProducers, .audited, .listed, .done, .failed: self.conclude(input, log, &effects)
     }
     let uploadedEnd: Offset = self.uploadedEnd(log)
     self.schedule?.noteUploaded(upTo: uploadedEnd, log)
+    if self.pending == nil, log.config.backup == nil || self.backup?.epoch != log.role.epoch || !mayWrite { self.backup = nil }
     guard self.pending == nil, !self.isBackingOff else { return }
     do throws(TieringFault) {
       guard let request = try self.nextRequest(&log, mayWrite: mayWrite, &effects) else {
@@ -126,7 +148,7 @@ public struct TieringMachine: Sendable {
       return Self.advanceStart(of: &log, to: log.lineage.localStart, &effects)
     }
     if case .leader(let epoch) = log.role {
-      Self.advanceStart(of: &log, to: log.retentionEnd(self.manifest), &effects)
+      if log.config.backup == nil { Self.advanceStart(of: &log, to: log.retentionEnd(self.manifest), &effects) }
       if self.schedule?.epoch != epoch { self.schedule = UploadSchedule(epoch: epoch, log, now: now) }
       let uploadedEnd: Offset = self.uploadedEnd(log)
       self.schedule?.update(log, uploadedEnd: uploadedEnd, now: now)
@@ -152,12 +174,13 @@ public struct TieringMachine: Sendable {
 
   private mutating func nextRequest(_ log: inout LocalLog, mayWrite: Bool, _ effects: inout [Effect]) throws(TieringFault) -> Request? {
     guard let epoch = log.role.epoch else { return self.wantsLoad ? .load : nil }
-    if log.role == .resuming(epoch), log.config.tiering == nil { return .resume(RemoteLogSummary(startingAt: .zero), epoch) }
+    if log.role == .resuming(epoch), self.leadsWithoutStore(log) { return .lead(epoch, truncatingTo: log.truncationOffset) }
     guard self.loadedEpoch == epoch, let stored = self.manifest else { return .load }
     guard stored.revision.epoch <= epoch else {
       throw TieringFault(.conflict, "the manifest was written in leader epoch \(stored.revision.epoch), and this leader has epoch \(epoch)")
     }
-    if log.role == .resuming(epoch) { return mayWrite ? self.resumption(of: stored, log, epoch) : nil }
+    if log.role == .resuming(epoch) { return mayWrite ? self.resume(stored, log, epoch) : nil }
+    if log.config.backup != nil { return mayWrite ? self.backUp(stored, log, epoch) : nil }
 
     let wanted: RemoteManifest = try self.reconciled(stored, &log, &effects)
     let stableEnd: Offset = self.mutant.is(.uploadsOpenTransactions) ? log.highWatermark : log.lastStableOffset
@@ -169,13 +192,36 @@ public struct TieringMachine: Sendable {
     return due.isEmpty ? nil : .upload(due.map { RemoteSegment(id: self.newID(epoch), offsets: $0) }, epochs: log.lineage.epochs)
   }
 
-  private mutating func resumption(of stored: RemoteManifest, _ log: LocalLog, _ epoch: LeaderEpoch) -> Request {
-    if !self.isStored, let source = log.config.tiering?.restoreSource { return .loadSource(source) }
+  /// `remote.log.copy.disable` is the operator's way out when an unclean election waits for a store that is down.
+  private func leadsWithoutStore(_ log: LocalLog) -> Bool {
+    guard let uploads = log.config.uploads else { return true }
+    let needsStore: Bool = log.config.backup != nil ? log.restoreSource != nil : log.lineage.end == .zero || log.truncationOffset != nil
+    return !uploads.copies && self.fault != nil && !needsStore
+  }
+
+  private mutating func resume(_ stored: RemoteManifest, _ log: LocalLog, _ epoch: LeaderEpoch) -> Request {
+    if !self.isStored, log.lineage.end == .zero, let source = log.restoreSource { return .loadSource(source) }
     if !self.hasClaimed { return self.commit(stored, epoch) }
-    var summary: RemoteLogSummary = RemoteLogSummary(startingAt: stored.startOffset)
-    (summary.endOffset, summary.epochs) = (stored.endOffset, stored.epochs)
-    summary.maxTimestamp = stored.segments.reduce(.none) { max($0, $1.retentionTime) }
-    return .resume(summary, epoch)
+    let resumption: Resumption = self.resumption.flatMap { $0.epoch == epoch ? $0 : nil } ?? Resumption(epoch: epoch)
+    self.resumption = resumption
+    switch resumption.next(stored, log, markerID: { self.newID(epoch) }, mutant: self.mutant) {
+    case .request(let request): return request
+    case .commit(let manifest): return self.commit(manifest, epoch)
+    }
+  }
+
+  /// Nothing is listed or deleted during a pass, because no manifest names its objects yet.
+  private mutating func backUp(_ stored: RemoteManifest, _ log: LocalLog, _ epoch: LeaderEpoch) -> Request? {
+    guard self.isStored || log.lineage.end > .zero && log.config.backup?.copies == true else { return nil }
+    if !self.hasClaimed { return self.commit(stored, epoch) }
+    if self.backup == nil { self.backup = CompactedBackup(epoch: epoch, stored, log) }
+    if !self.holdsCompaction, !self.hasCleanupFailed || self.audit != nil, let cleanup = self.cleanup(of: stored) { return cleanup }
+    let dueEnd: Offset = self.schedule.flatMap { $0.epoch == epoch ? $0.dueEnd(log) : nil } ?? .zero
+    switch self.backup?.next(stored, log, dueEnd: dueEnd) {
+    case .upload(let offsets): return .upload([RemoteSegment(id: self.newID(epoch), offsets: offsets)], epochs: log.lineage.epochs)
+    case .commit(let manifest): return self.commit(manifest, epoch)
+    case nil: return self.cleanup(of: stored)
+    }
   }
 
   /// The manifest without what the leader's log has deleted or never had.
@@ -185,6 +231,7 @@ public struct TieringMachine: Sendable {
     if log.config.deletesRemoteLog {
       Self.advanceStart(of: &log, to: log.lineage.localStart, &effects)
       if !stored.isEmpty { wanted.startOffset = log.lineage.start }
+      wanted.producers = nil
       (wanted.pages, wanted.recent, wanted.diverged, wanted.epochs) = ([], [], [], LeaderEpochCache())
       return wanted
     }
@@ -220,6 +267,7 @@ public struct TieringMachine: Sendable {
       defer { self.garbage = Array(self.garbage.dropFirst(Self.deletionCountMax)) }
       return .delete(Array(self.garbage.prefix(Self.deletionCountMax)))
     }
+    if exchange(&self.isSourceAuditDue, with: false) { return .auditSources(stored) }
     guard self.sweeps.isDue, !self.mutant.is(.keepsOrphans) else { return nil }
     if self.audit == nil { self.audit = ObjectAudit(stored) }
     return .list(token: self.audit?.token)
@@ -239,17 +287,23 @@ public struct TieringMachine: Sendable {
       // A leader puts back a manifest that was deleted under it. The audit then finds what else is gone.
       let own: RemoteManifest? = self.manifest?.revision.epoch == epoch ? self.manifest : nil
       (self.manifest, self.isStored) = (found ?? own ?? RemoteManifest(), found != nil || own != nil)
-      (self.loadedEpoch, self.hasClaimed, self.wantsLoad, self.audit) = (epoch, false, false, nil)
+      (self.loadedEpoch, self.hasClaimed, self.wantsLoad, self.audit, self.backup) = (epoch, false, false, nil, nil)
       if log.localRetentionEnd > .zero { effects.append(.applyLocalRetention) }
     case (.loadSource(let source), .loaded(let found)):
       if let leading { self.send(self.commit((found ?? RemoteManifest()).restored(from: source), leading), log, &effects) }
-    case (.upload(_, let epochs), .uploaded(let segments)):
-      guard let leading, var next = self.manifest else {
-        self.sweeps = SweepSchedule()
-        return
-      }
-      next.append(segments, epochs: epochs)
-      self.send(self.commit(next, leading), log, &effects)
+    case (.upload(_, let epochs), .uploaded(let segments, let producers)) where self.holdsCompaction:
+      self.backup?.noteUploaded(segments, epochs: epochs, producers: producers)
+    case (.upload(_, let epochs), .uploaded(let segments, let producers)):
+      self.extend(by: segments, epochs, producers, leading, log, &effects)
+    case (.uploadMarkers(let stored, let id), .uploaded(let segments, let producers)):
+      var epochs: LeaderEpochCache = LeaderEpochCache()
+      epochs.assign(id.epoch, startOffset: stored.endOffset)
+      self.extend(by: segments, epochs, producers, leading, log, &effects)
+    case (.findProducers(let scanned), .foundProducers(let producers)):
+      self.resumption?.noteProducers(producers, at: scanned.endOffset)
+      if scanned == self.manifest { self.manifest?.append([], epochs: LeaderEpochCache(), producers: producers) }
+    case (.download(let stored, let offset, _), .done): self.resumption?.noteDownload(upTo: stored.segment(holding: offset)?.endOffset)
+    case (.auditSources(let stored), .audited(let missing)): self.noteMissing(missing, of: stored)
     case (.commit(let next, _), .done): self.committed(next, log, &effects)
     case (.list, .listed(let names, let token)):
       guard let leading, var audit = self.audit.take() else {
@@ -260,9 +314,32 @@ public struct TieringMachine: Sendable {
       audit.token = token
       if token == nil { self.finish(audit, leading, log, &effects) } else { self.audit = audit }
     case (.delete, .done): self.hasCleanupFailed = false
-    case (.resume, .done): break
+    case (.resume, .done), (.lead, .done): self.resumption = nil
     default: invariant(false, "\(input) does not answer \(request)")
     }
+  }
+
+  private mutating func extend(
+    by segments: [RemoteSegment], _ epochs: LeaderEpochCache, _ producers: ProducerTable?, _ leading: LeaderEpoch?, _ log: LocalLog,
+    _ effects: inout [Effect]
+  ) {
+    guard let leading, var next = self.manifest else {
+      self.sweeps = SweepSchedule()
+      return
+    }
+    next.append(segments, epochs: epochs, producers: producers)
+    self.send(self.commit(next, leading), log, &effects)
+  }
+
+  private mutating func noteMissing(_ restored: [RemoteSegment], of manifest: RemoteManifest) {
+    self.lostAtSource = restored.last.map { last in
+      var fault: TieringFault = .missing(restored[0].baseOffset..<last.endOffset)
+      fault.message = "restored objects are gone from \(manifest.source(of: last) ?? ""): \(fault.message)"
+      return (last.endOffset, fault)
+    }
+    if restored.isEmpty { return }
+    self.sweeps = SweepSchedule()
+    self.sweeps.noteSwept()
   }
 
   private mutating func committed(_ next: RemoteManifest, _ log: LocalLog, _ effects: inout [Effect]) {
@@ -270,7 +347,8 @@ public struct TieringMachine: Sendable {
     if !next.isEmpty, next.endOffset > old.endOffset {
       if !self.hasCleanupFailed { (self.fault, self.backoff) = (nil, .zero) }
       if log.localRetentionEnd > .zero { effects.append(.applyLocalRetention) }
-    } else {
+    }
+    if next.isEmpty || next.endOffset <= old.endOffset || self.backup != nil {
       self.garbage += old.objectNames(droppedBy: next, countMax: Self.garbageCountMax - self.garbage.count)
     }
     if next.endOffset < old.endOffset, next.diverged.count > old.diverged.count {
@@ -286,6 +364,13 @@ public struct TieringMachine: Sendable {
     self.sweeps.noteSwept()
     if self.garbage.isEmpty { self.hasCleanupFailed = false }
     let missing: [RemoteSegment] = next.segments.filter { !$0.isRestored && audit.isMissing($0.id) }
+    self.isSourceAuditDue = !next.sources.isEmpty && log.config.backup == nil
+    if log.config.backup != nil {
+      if !missing.isEmpty || !audit.hasSeenManifest || next.pages.contains(where: { audit.isMissing($0.id) }) {
+        self.backup?.noteMissingObjects()
+      }
+      return
+    }
     let localStart: Offset = log.config.tiering?.copies == true ? log.lineage.localStart : log.lineage.end
     self.lost = missing.last { $0.baseOffset < localStart }.map { missing[0].baseOffset..<min($0.endOffset, localStart) }
     // The report has to end soon after the objects are back.
@@ -301,9 +386,12 @@ public struct TieringMachine: Sendable {
   private mutating func fail(_ request: Request, _ fault: TieringFault, _ effects: inout [Effect]) {
     switch request {
     case .commit: if !self.mutant.is(.trustsFailedCommit) { self.loadedEpoch = nil }
-    case .list, .delete: (self.hasCleanupFailed, self.garbage, self.audit) = (true, [], nil)
-    case .upload: self.hasCleanupFailed = false
-    case .load, .loadSource, .resume: break
+    case .list, .delete, .auditSources: (self.hasCleanupFailed, self.garbage, self.audit) = (true, [], nil)
+    case .upload:
+      self.hasCleanupFailed = false
+      if self.backoff > .seconds(5) { self.backup?.abandonPass() }
+    case .download: self.resumption?.noteDownload(upTo: nil)
+    case .load, .loadSource, .findProducers, .uploadMarkers, .resume, .lead: break
     }
     self.sweeps = SweepSchedule()
     self.backOff(fault, &effects)

@@ -14,8 +14,10 @@ public enum TieringMutant: String, Hashable, Sendable, CaseIterable {
   case keepsOrphans
   /// A leader does not compare the remote log's epochs with its own.
   case ignoresRemoteDivergence
-  /// A broker with older metadata than the catalog's takes new topics for deleted ones.
+  /// A broker with older metadata than the catalog's replaces it.
   case trustsStaleMetadata
+  /// A leader that is elected uncleanly keeps its shorter log, although the store has the rest.
+  case ignoresUploadedRecords
 }
 
 extension TieringMutant? {

@@ -42,6 +42,8 @@ public struct TieringStatus: Hashable, Sendable {
     case uploadPending = "upload_pending"
     /// It is uploaded, and goes with the next task interval.
     case deletionPending = "deletion_pending"
+    /// The store has a backup of it.
+    case compacted
     /// The partition is not served until its manifest is read.
     case resuming
   }
@@ -58,6 +60,8 @@ public struct TieringStatus: Hashable, Sendable {
   /// A leader's records that are due for upload, and since when.
   public var lagByteCount: Int64 = 0
   public var lagStart: Instant?
+  /// Offsets that the store has, and that the log lost in an unclean election.
+  public var divergedCount: Int64
   public var hold: Hold
   public var fault: TieringFault?
 
@@ -65,6 +69,7 @@ public struct TieringStatus: Hashable, Sendable {
     (self.isLeader, self.fault) = (log.role != .follower, fault)
     (self.logStartOffset, self.localStartOffset, self.logEndOffset) = (log.lineage.start, log.lineage.localStart, log.lineage.end)
     self.uploadedEnd = manifest?.matchingEnd(of: log.lineage)
+    self.divergedCount = manifest?.diverged.reduce(0) { $0 &+ ($1.endOffset - $1.baseOffset) } ?? 0
     for segment in (manifest ?? RemoteManifest()).segments {
       self.segmentCount += 1
       self.byteCount += segment.byteCount
@@ -78,8 +83,10 @@ public struct TieringStatus: Hashable, Sendable {
     self.hold =
       if case .resuming = log.role {
         .resuming
-      } else if log.config.tiering?.copies != true {
+      } else if log.config.uploads?.copies != true {
         .copyDisabled
+      } else if log.config.backup != nil {
+        .compacted
       } else if log.localRetentionEnd == .zero {
         .localRetention
       } else if oldestEnd <= uploaded {

@@ -15,16 +15,17 @@ struct UploadSchedule: Sendable {
 
   private static var markCountMax: Int { 16 }
 
-  /// Nobody knows how long the records of earlier leaders have waited.
+  /// Nobody knows how long the records of earlier leaders and processes have waited.
   init(epoch: LeaderEpoch, _ log: LocalLog, now: Instant) {
     (self.epoch, self.waitingSince) = (epoch, now)
-    if log.config.tiering?.uploadInterval != nil { self.overdueEnd = log.lineage.epochs.entries.last?.startOffset ?? .zero }
+    guard log.config.uploads?.uploadInterval != nil else { return }
+    self.overdueEnd = max(log.lineage.epochs.entries.last?.startOffset ?? .zero, min(log.inheritedEnd, log.lineage.end))
   }
 
   mutating func update(_ log: LocalLog, uploadedEnd: Offset, now: Instant) {
     if log.lastStableOffset <= max(uploadedEnd, self.overdueEnd) {
       self.waitingSince = now
-    } else if let interval = log.config.tiering?.uploadInterval, now - self.waitingSince >= interval {
+    } else if let interval = log.config.uploads?.uploadInterval, now - self.waitingSince >= interval {
       (self.overdueEnd, self.waitingSince) = (log.lastStableOffset, now)
     }
     self.overdueEnd = max(self.overdueEnd, log.localRetentionEnd)
@@ -36,7 +37,7 @@ struct UploadSchedule: Sendable {
   }
 
   mutating func noteUploaded(upTo end: Offset, _ log: LocalLog) {
-    self.marks.removeAll { $0.end <= end || log.config.tiering?.copies != true }
+    self.marks.removeAll { $0.end <= end || log.config.uploads?.copies != true }
   }
 
   /// Since when the oldest record that is not uploaded has been due.
@@ -44,7 +45,7 @@ struct UploadSchedule: Sendable {
 
   /// It can be above the last stable offset.
   func dueEnd(_ log: LocalLog) -> Offset {
-    log.config.tiering?.copies == true ? max(self.overdueEnd, log.segments[log.segments.count - 1].baseOffset) : .zero
+    log.config.uploads?.copies == true ? max(self.overdueEnd, log.segments[log.segments.count - 1].baseOffset) : .zero
   }
 
   /// The next uploads, each within one local segment, so that retention keeps the granularity of `segment.bytes`.

@@ -20,6 +20,12 @@ extension LogConfig {
       sealing: config.sealsSegments ? SealingConfig(config) : nil, fileDeleteDelay: config.fileDeleteDelay,
       producerIDExpiration: producerIDExpiration, holdsUnsyncedFiles: config.flushPolicy == .fsync)
     self.deletesRemoteLog = !config.isTiered && config.deletesRemoteOnDisable
+    self.restoredPartitionCount = config.restoredPartitionCount < 0 ? .max : config.restoredPartitionCount
+    if config.isBackedUp {
+      self.backup = LogTiering(
+        localBytes: nil, localAge: nil, copies: !config.remoteCopyIsDisabled, uploadInterval: config.remoteUploadInterval,
+        restoreSource: config.restoreSource)
+    }
     guard config.isTiered else { return }
     // A broker's static default escapes the controller's validation.
     self.compaction = nil

@@ -50,6 +50,12 @@ extension MetadataChange {
     case .security(let change): change.record
     case .kafka(let change): change.record
     case .mirror(let change): .noOp(change.record)
+    case .bucket(let history):
+      .noOp(
+        NoOpRecord(
+          brokerStarts: history.starts.map {
+            .init(brokerId: $0.node.rawValue, incarnationId: $0.incarnationID, offset: $0.offset.rawValue)
+          }, deletedTopicIds: history.deletedTopics))
     case .noOp: .noOp(NoOpRecord())
     }
   }
@@ -93,6 +99,11 @@ extension MetadataChange {
     case .noOp(let record) where record.hasKafkaOrigin: self = .kafkaOrigin
     case .noOp(let record) where !record.leaderRestrictions.isEmpty:
       self = .leaderRestriction(LeaderRestriction(record.leaderRestrictions[0]))
+    case .noOp(let record) where !record.brokerStarts.isEmpty || !record.deletedTopicIds.isEmpty:
+      let starts: [BrokerStart] = record.brokerStarts.map {
+        BrokerStart(node: NodeID($0.brokerId), incarnationID: $0.incarnationId, offset: Offset($0.offset))
+      }
+      self = .bucket(BucketHistory(starts: starts, deletedTopics: record.deletedTopicIds))
     case .noOp(let record) where record.requestId != .zero:
       let items = record.appliedItems.map { RequestReceipt.Item(name: $0.name, number: $0.number, topicID: $0.topicId) }
       self = .receipt(RequestReceipt(requestID: record.requestId, items: items))

@@ -52,11 +52,8 @@ public struct BatchTranslator {
       throw MirrorFault(.invalidRecords, "the source continues at offset \(end), and a copy can skip at most 2^43 offsets")
     }
     while self.offsets.lowerBound < end {
-      let header: BatchHeader = BatchHeader(
-        baseOffset: self.offsets.lowerBound, batchLength: Int32(BatchHeader.byteCount - BatchHeader.logOverhead),
-        partitionLeaderEpoch: self.epoch, magic: 2, crc: 0, attributes: BatchAttributes(rawValue: 0),
-        lastOffsetDelta: Int32(min(end - self.offsets.lowerBound, Self.spanMax) - 1), baseTimestamp: .none, maxTimestamp: .none,
-        producerID: .none, producerEpoch: .none, baseSequence: -1, recordCount: 0)
+      let start: Offset = self.offsets.lowerBound
+      let header: BatchHeader = BatchHeader(filling: start..<start + min(end - start, Self.spanMax), epoch: self.epoch)
       chunk.writeRepeatingByte(0, count: BatchHeader.byteCount)
       self.finish(header, at: chunk.writerIndex - BatchHeader.byteCount, &chunk)
     }

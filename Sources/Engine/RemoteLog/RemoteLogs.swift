@@ -3,6 +3,7 @@ import Environment
 import Model
 import Synchronization
 import Tiering
+import Wire
 
 /// What a broker's tiered storage reports to metrics and to DescribeLogDirs.
 public struct TieringMeasures: Sendable {
@@ -15,6 +16,9 @@ public struct TieringMeasures: Sendable {
   public var cacheByteCount: Int
   /// For `TieringStatus.lagStart`.
   public var now: Instant
+  /// Zero unless two clusters from the same disks have used the prefix.
+  public var disputeID: KafkaUUID
+  public var unknownTopics: [RemoteCatalogObject.Topic]
 }
 
 /// The tiered storage of one broker: its partitions, and the task that visits them and backs up the cluster's metadata.
@@ -29,11 +33,12 @@ public final class RemoteLogs: Sendable {
   private static var slicePartitionCount: Int { 64 }
 
   public init(
-    runtime: RemoteRuntime, url: String, cacheByteCount: Int, cluster: any BackupSource, report: @escaping @Sendable (TieringEvent) -> Void
+    runtime: RemoteRuntime, url: String, cacheByteCount: Int, taskInterval: Duration, cluster: any BackupSource,
+    report: @escaping @Sendable (TieringEvent) -> Void
   ) {
     self.services = RemoteServices(runtime: runtime, url: url, sizes: RemoteSizes(cacheByteCount: cacheByteCount), report: report)
     self.downloads = Downloads(byteCountMax: cacheByteCount, runtime: runtime)
-    self.catalog = CatalogSync(cluster: cluster, services: self.services)
+    self.catalog = CatalogSync(cluster: cluster, services: self.services, taskInterval: taskInterval)
     self.offsets = OffsetBackup(cluster: cluster, services: self.services)
     self.catalog.onNewTopics { [weak self] topics in
       guard let self else { return }
@@ -76,7 +81,7 @@ public final class RemoteLogs: Sendable {
       url: self.services.bucket.url, fault: self.catalog.fault ?? self.offsets.fault,
       partitions: self.partitions.withLock { $0 }.compactMap { partition in partition.status.map { (partition.name, $0) } },
       traffic: self.services.traffic.counts.withLock { $0 }, cacheByteCount: self.downloads.byteCount,
-      now: self.services.runtime.environment.now())
+      now: self.services.runtime.environment.now(), disputeID: self.catalog.disputeID, unknownTopics: self.catalog.unknownTopics)
   }
 
   private func visit(_ partitions: ArraySlice<RemotePartition>, _ input: TieringMachine.Input, _ done: @escaping RemoteRuntime.Work) {

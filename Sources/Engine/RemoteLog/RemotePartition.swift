@@ -15,6 +15,8 @@ public final class RemotePartition: Sendable {
     var status: TieringStatus?
     var hasEnded: Bool = false
     var isRetentionQueued: Bool = false
+    var holdsCompaction: Bool = false
+    var loadedAt: Instant?
   }
 
   private struct State: Sendable {
@@ -53,6 +55,24 @@ public final class RemotePartition: Sendable {
   var manifest: RemoteManifest? { self.published.withLock { $0.manifest } }
   var hasEnded: Bool { self.published.withLock { $0.hasEnded } }
 
+  /// A pass of the backup is under way.
+  public var holdsCompaction: Bool { self.published.withLock { $0.holdsCompaction } }
+  /// See `RemoteManifest`. Nil until that is read.
+  public var restoredEnd: Offset? { self.published.withLock { $0.manifest?.restoredEnd } }
+
+  /// Where the remote log ends, for a replica that does not lead. Nil until the manifest has been read again.
+  public func freshEnd() -> Offset? {
+    let (known, now): (Published, Instant) = (self.published.withLock { $0 }, self.services.runtime.environment.now())
+    if let time = known.loadedAt, now - time < .seconds(2) { return known.manifest?.endOffset }
+    if self.readers.mayRequestManifest() { self.send(.manifestWanted) }
+    return nil
+  }
+
+  /// - Parameter source: nil for the partition's own.
+  func objects(at source: String?) throws(TieringFault) -> ManifestObjects {
+    if let source { try self.services.objects(source: source, self.key.partition) } else { self.objects }
+  }
+
   /// As of the last task interval or request to the store. Nil before the first.
   public var status: TieringStatus? {
     guard var status = self.published.withLock({ $0.status }) else { return nil }
@@ -66,7 +86,7 @@ public final class RemotePartition: Sendable {
     self.services.runtime.mutant.is(.deletesBeforeUpload) ? log.end : self.manifest?.matchingEnd(of: log) ?? log.start
   }
 
-  /// The replica was elected with an empty log. It does not wait for the next task interval.
+  /// The replica was elected, and has to resume. It does not wait for the next task interval.
   public func beginResuming() {
     self.catalog.hurry(for: self.key.topicID)
     self.send(.changed)
@@ -77,14 +97,18 @@ public final class RemotePartition: Sendable {
   /// On the control lane.
   func step(_ input: TieringMachine.Input) {
     guard !self.hasEnded, let log = self.replica.localLog() else { return self.published.withLock { $0 = Published(hasEnded: true) } }
-    let (mayWrite, now): (Bool, Instant) = (self.catalog.allowsWrites(to: self.key.topicID), self.services.runtime.environment.now())
+    let mayWrite: Bool = self.catalog.allowsWrites(to: self.key.topicID, isUrgent: log.role.epoch.map { .resuming($0) } == log.role)
+    let now: Instant = self.services.runtime.environment.now()
     var effects: [TieringMachine.Effect] = []
-    let (manifest, status): (RemoteManifest?, TieringStatus) = self.state.withLock { state in
+    let (manifest, status, holds): (RemoteManifest?, TieringStatus, Bool) = self.state.withLock { state in
       state.machine.handle(input, log, mayWrite: mayWrite, now: now, into: &effects)
-      return (state.machine.manifest, state.machine.status(log))
+      return (state.machine.manifest, state.machine.status(log), state.machine.holdsCompaction)
     }
-    let isUnused: Bool = log.config.tiering == nil && manifest?.isEmpty != false && log.lineage.start == log.lineage.localStart
-    self.published.withLock { ($0.manifest, $0.status) = (manifest, isUnused ? nil : status) }
+    let isUnused: Bool = log.config.uploads == nil && manifest?.isEmpty != false && log.lineage.start == log.lineage.localStart
+    self.published.withLock { published in
+      (published.manifest, published.status, published.holdsCompaction) = (manifest, isUnused ? nil : status, holds)
+      if case .loaded = input { published.loadedAt = now }
+    }
     if let fault = status.fault { self.services.report(fault, of: self.name) }
     for effect in effects { self.perform(effect, log) }
     if case .loaded = input { self.replica.wakeReaders() }
@@ -121,23 +145,45 @@ public final class RemotePartition: Sendable {
       }
     case .upload(let segments, _):
       let upload: SegmentUpload = SegmentUpload(
-        from: self.replica, to: directory, level: log.config.sealing?.level, services: self.services
-      ) {
-        self.conclude($0.map { .uploaded($0) })
-      }
-      upload.start(segments)
+        from: self.replica, to: directory, level: log.config.sealing?.level, services: self.services, done: self.conclude)
+      upload.start(segments, after: self.state.withLock { $0.machine.uploadedProducers })
     case .list(let token):
       self.run(within: upkeep) { done in
         self.objects.list(token: token) { done($0.map { .listed($0.keys, nextToken: $0.nextToken) }) }
       }
     case .delete(let names): self.run(within: upkeep) { done in bucket.delete(names.map { directory + $0 }) { done($0.map { .done }) } }
-    case .resume(let summary, let epoch):
-      self.services.runtime.environment.submit(to: self.services.runtime.uploadLane(UInt64(self.key.partition.rawValue))) {
-        do throws(TieringFault) { try self.replica.resume(after: summary, epoch: epoch) } catch { return self.send(.failed(error)) }
-        if summary.endOffset > log.lineage.end { self.services.report(.resumed(self.name, summary.startOffset..<summary.endOffset)) }
-        self.send(.done)
-      }
+    case .auditSources(let manifest): self.run(within: upkeep) { self.audit(manifest.sources[...], of: manifest, [], $0) }
+    case .findProducers(let manifest): RemoteTail(SegmentStream(manifest: manifest, partition: self), done: self.conclude).findProducers()
+    case .uploadMarkers(let manifest, let id):
+      RemoteTail(SegmentStream(manifest: manifest, partition: self), done: self.conclude).uploadMarkers(id)
+    case .download(let manifest, let start, let epoch):
+      SegmentDownload(SegmentStream(manifest: manifest, partition: self), from: start, into: self.replica, epoch: epoch).start(
+        self.conclude)
+    case .resume(let summary, let producers, let epoch): self.resume(.restart(summary, producers), epoch)
+    case .lead(let epoch, let offset): self.resume(.lead(truncatingTo: offset), epoch)
     }
+  }
+
+  private func resume(_ change: LogResumption, _ epoch: LeaderEpoch) {
+    self.services.runtime.environment.submit(to: self.services.runtime.uploadLane(UInt64(self.key.partition.rawValue))) {
+      do throws(TieringFault) { try self.replica.resume(change, epoch: epoch) } catch { return self.send(.failed(error)) }
+      if case .restart(let summary, _) = change { self.services.report(.resumed(self.name, summary.startOffset..<summary.endOffset)) }
+      self.send(.done)
+    }
+  }
+
+  private func audit(
+    _ sources: ArraySlice<String>, of manifest: RemoteManifest, _ missing: [RemoteSegment],
+    _ done: @escaping Bucket.Completion<TieringMachine.Input>
+  ) {
+    guard let source = sources.first else { return done(.success(.audited(missing.ordered { $0.baseOffset < $1.baseOffset }))) }
+    do throws(TieringFault) {
+      try self.objects(at: source).findMissing(manifest.segments.filter { manifest.source(of: $0) == source }) { result in
+        do throws(TieringFault) { self.audit(sources.dropFirst(), of: manifest, try missing + result.get(), done) } catch {
+          done(.failure(error))
+        }
+      }
+    } catch { done(.failure(error)) }
   }
 
   private func run(within limit: TransferLimit, _ request: @escaping @Sendable (@escaping Bucket.Completion<TieringMachine.Input>) -> Void)
@@ -168,6 +214,7 @@ public final class RemotePartition: Sendable {
         self.state.withLock { $0.failedRebuild }.map { $0.start == log.lineage.start && now - $0.time < .seconds(600) } ?? false
       // The machine puts back a manifest that it wrote itself.
       let known: RemoteManifest? = stored?.manifest ?? (self.manifest?.revision.epoch == log.role.epoch ? self.manifest : nil)
+      if known == nil, case .resuming = log.role, log.lineage.end == .zero { return self.requireNoRecords(done) }
       guard case .leader = log.role, !hasJustFailed, let rebuild = ManifestRebuild(known, log.lineage) else {
         return done(.success(self.noting(stored?.version, .loaded(stored?.manifest))))
       }
@@ -177,6 +224,16 @@ public final class RemotePartition: Sendable {
         done(result.map { self.noting(stored?.version, .loaded($0 ?? stored?.manifest)) })
       }
       scan.list(rebuild)
+    }
+  }
+
+  /// With neither a log nor a manifest, the leader would take the only copy of the records for abandoned uploads.
+  private func requireNoRecords(_ done: @escaping Bucket.Completion<TieringMachine.Input>) {
+    let problem: String = "has records but no manifest. Put the manifest back, or delete the objects to start empty"
+    let fault: TieringFault = TieringFault(.missing, "\(self.objects.bucket.url(of: self.objects.directory)) \(problem)")
+    self.objects.list(token: nil) { result in
+      let hasRecords: Result<Bool, TieringFault> = result.map { $0.keys.contains { RemoteSegment.baseOffset(objectName: $0) != nil } }
+      done(hasRecords.flatMap { $0 ? .failure(fault) : .success(self.noting(nil, .loaded(nil))) })
     }
   }
 

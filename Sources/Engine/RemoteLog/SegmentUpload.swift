@@ -1,4 +1,5 @@
 import Environment
+import LogCore
 import Model
 import NIOCore
 import Synchronization
@@ -9,12 +10,14 @@ final class SegmentUpload: Sendable {
   /// Passed from each part to the next.
   private struct Progress: Sendable {
     var planned: ArraySlice<RemoteSegment>
+    var producers: ProducerTable
     var encoder: SegmentEncoder?
     var byteCount: Int = 0
   }
 
   private struct State: Sendable {
     var finished: [RemoteSegment] = []
+    var producers: ProducerTable?
     /// Parts that wait, are being built or are on their way.
     var openCount: Int = 0
     var fault: TieringFault?
@@ -24,7 +27,7 @@ final class SegmentUpload: Sendable {
   private let directory: String
   private let level: Int?
   private let services: RemoteServices
-  private let done: Bucket.Completion<[RemoteSegment]>
+  private let done: Bucket.Completion<TieringMachine.Input>
   private let state: Mutex<State> = Mutex(State())
 
   private static var blocksPerPart: Int { 4 }
@@ -33,12 +36,14 @@ final class SegmentUpload: Sendable {
 
   init(
     from replica: any TieredReplica, to directory: String, level: Int?, services: RemoteServices,
-    done: @escaping Bucket.Completion<[RemoteSegment]>
+    done: @escaping Bucket.Completion<TieringMachine.Input>
   ) {
     (self.replica, self.directory, self.level, self.services, self.done) = (replica, directory, level, services, done)
   }
 
-  func start(_ planned: [RemoteSegment]) { self.queuePart(Progress(planned: planned[...])) }
+  func start(_ planned: [RemoteSegment], after producers: ProducerTable) {
+    self.queuePart(Progress(planned: planned[...], producers: producers))
+  }
 
   private func queuePart(_ progress: Progress) {
     guard let planned = progress.planned.first else { return }
@@ -71,6 +76,7 @@ final class SegmentUpload: Sendable {
     var progress: Progress = before
     var encoder: SegmentEncoder =
       progress.encoder ?? SegmentEncoder(planned, level: self.level, time: self.services.runtime.environment.wallClock())
+    for block in blocks { progress.producers.record(block.bytes) }
     progress.byteCount += blocks.reduce(0) { $0 + $1.bytes.readableBytes }
     let isFull: Bool = progress.byteCount >= Self.blocksPerUpload * self.services.sizes.blockByteCount
     let isLast: Bool = isFull || blocks.last?.endOffset == planned.endOffset
@@ -78,7 +84,7 @@ final class SegmentUpload: Sendable {
     do throws(TieringFault) { part = try encoder.encodePart(blocks, isLast: isLast) } catch { return self.endPart(error) }
     progress.encoder = isLast ? nil : encoder
     if isLast {
-      self.state.withLock { $0.finished.append(encoder.segment) }
+      self.state.withLock { ($0.finished, $0.producers) = ($0.finished + [encoder.segment], progress.producers) }
       progress.planned = isFull || self.services.uploads.bytesPerSecond != nil ? [] : progress.planned.dropFirst()
     }
     self.services.uploads.record(byteCount: part.bytes.readableBytes)
@@ -94,6 +100,8 @@ final class SegmentUpload: Sendable {
       return state
     }
     self.services.uploads.release()
-    if state.openCount == 0 { self.done(state.fault.map { .failure($0) } ?? .success(state.finished)) }
+    if state.openCount == 0 {
+      self.done(state.fault.map { .failure($0) } ?? .success(.uploaded(state.finished, producers: state.producers)))
+    }
   }
 }

@@ -12,10 +12,19 @@ public protocol TieredReplica: Sendable {
   func advanceLogStart(to offset: Offset)
   /// Does not wait for it.
   func applyLocalRetention(_ done: @escaping @Sendable () -> Void)
-  /// Does nothing unless the replica is still resuming in `epoch`.
-  func resume(after summary: RemoteLogSummary, epoch: LeaderEpoch) throws(TieringFault)
+  /// Throws unless the replica is still resuming in `epoch`.
+  func resume(_ change: LogResumption, epoch: LeaderEpoch) throws(TieringFault)
   /// Has the waiting fetches read again.
   func wakeReaders()
+}
+
+/// What a resuming replica does to its log.
+public enum LogResumption: Sendable {
+  /// Replaces what it has from the first of these batches on. It goes on resuming.
+  case append(ByteBuffer, from: Offset, logStart: Offset)
+  /// Replaces the log with one that continues after the remote records, and leads.
+  case restart(RemoteLogSummary, ProducerTable?)
+  case lead(truncatingTo: Offset?)
 }
 
 /// A run of whole batches to upload. It is empty where compaction once removed all of them.

@@ -347,6 +347,7 @@ struct LocalSegments: Sendable {
       }
       summaries.append(
         SegmentSummary(baseOffset: self.all[index].baseOffset, byteCount: self.all[index].byteCount, largestTimestamp: largest))
+      summaries[index].writeTime = self.all[index].lastTouched
     }
     return summaries
   }

@@ -127,7 +127,8 @@ extension PartitionLog {
     let summaries = try self.segments.summaries(withTimestamps: self.config.retentionAge != nil || self.isTiered)
     let limit = self.isTiered ? min(highWatermark, max(uploadedEnd, self.logStartOffset)) : highWatermark
     let decision = RetentionRule.decide(
-      segments: summaries, logStartOffset: self.localLogStartOffset, logEndOffset: self.logEndOffset, highWatermark: limit,
+      segments: self.isTiered ? summaries.map { $0.withLocalAge } : summaries, logStartOffset: self.localLogStartOffset,
+      logEndOffset: self.logEndOffset, highWatermark: limit,
       config: self.isTiered ? self.config.withLocalRetention : self.config, now: now)
     guard !decision.reasons.isEmpty else { return nil }
     if decision.rollsActiveSegment { try self.rollActive(now: now) }

@@ -1,5 +1,7 @@
 /// Kafka's rules for the names of topics (`org.apache.kafka.common.internals.Topic`).
 public enum TopicName {
+  /// Where schema registries keep their state.
+  public static let schemas: String = "_schemas"
   public static let byteCountMax = 249
   /// The metadata log's own topic, which nobody may create.
   public static let clusterMetadata = "__cluster_metadata"

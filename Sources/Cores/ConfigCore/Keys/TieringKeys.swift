@@ -6,6 +6,12 @@ public final class TieringKeys: KeyGroup {
   public let url: BrokerKey<String> = .init(
     "remote.storage.url", .string, nil, kafka: .lacks,
     "The object store for tiered storage: s3://bucket/prefix or file:///path. All brokers need the same value.")
+  public let claim: BrokerKey<String> = .init(
+    "remote.storage.claim", .string, nil, dynamic: .cluster, kafka: .lacks,
+    "Set by `apus cluster bucket claim`: the dispute over the prefix that was decided for this cluster.")
+  public let discardedTopics: BrokerKey<String> = .init(
+    "remote.storage.discarded.topics", .string, nil, dynamic: .cluster, kafka: .lacks,
+    "Set by `apus cluster bucket discard`: the IDs of unknown topics whose objects are to be deleted.")
   public let cacheBytes: BrokerKey<Int> = .init(
     "remote.storage.cache.bytes", .long, "134217728", .atLeast(1_048_576), kafka: .lacks,
     "The memory for records that were read from the object store, in bytes.")

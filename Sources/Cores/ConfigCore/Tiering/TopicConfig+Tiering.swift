@@ -22,8 +22,8 @@ extension TopicConfig {
         "This change turns \(key) off, which deletes all records that are only in the object store. To delete them, also set "
           + "remote.log.delete.on.disable=true. To keep them, keep \(key)=true; remote.log.copy.disable=true stops the uploads.")
     }
-    if self.restoreSource != nil, old.restoreSource == nil, !self.isTiered {
-      throw ConfigError(key, "\(Keys.topic.remoteRestoreSource.name) needs \(key)=true.")
+    if self.restoreSource != nil, old.restoreSource == nil, !self.isTiered, !self.cleanupPolicy.contains(.compact) {
+      throw ConfigError(key, "\(Keys.topic.remoteRestoreSource.name) needs \(key)=true, or a compacted topic.")
     }
     let known: [ConfigError] = old.tieringConflicts
     for conflict in self.tieringConflicts where !known.contains(conflict) { throw conflict }

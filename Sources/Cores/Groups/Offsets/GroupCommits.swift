@@ -6,6 +6,9 @@ public struct GroupCommits: Sendable {
     public var partition: TopicPartition
     public var topicID: KafkaUUID
     public var offset: Offset
+    public var metadata: String = ""
+    /// A mirror wrote it.
+    public var isCopied: Bool = false
 
     public init(partition: TopicPartition, topicID: KafkaUUID, offset: Offset) {
       (self.partition, self.topicID, self.offset) = (partition, topicID, offset)

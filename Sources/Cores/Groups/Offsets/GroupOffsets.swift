@@ -30,7 +30,9 @@ struct GroupOffsets: Sendable {
       guard let known = id(topic) else { continue }
       commits.reserveCapacity(entries.count)
       for entry in entries where entry.offset.offset >= .zero && !entry.offset.isStray(from: known, wasDeleted: false) {
-        commits.append(GroupCommits.Commit(partition: TopicPartition(topic, entry.partition), topicID: known, offset: entry.offset.offset))
+        var commit = GroupCommits.Commit(partition: TopicPartition(topic, entry.partition), topicID: known, offset: entry.offset.offset)
+        (commit.metadata, commit.isCopied) = (entry.offset.metadata, entry.offset.copyEpoch < 0)
+        commits.append(commit)
       }
     }
     return commits

@@ -72,6 +72,11 @@ public struct CreatePartitions: RetriableRequest {
         } else {
           added = try newPartitions(try state.place(count: additional, replicationFactor: factor, using: &generator), in: state.image)
         }
+        // New partitions of a restored topic start empty.
+        let (configs, limit) = (state.image.configs(of: .topic(topic.name)), Keys.topic.remoteRestorePartitions.name)
+        if configs[Keys.topic.remoteRestoreSource.name] != nil, configs[limit] == nil {
+          try records.append(.config(.topic(topic.name), name: limit, value: "\(existing)"))
+        }
         for (index, partition) in added.enumerated() {
           try records.append(.partition(TopicIDPartition(image.id, PartitionID(Int32(existing + index))), partition))
         }

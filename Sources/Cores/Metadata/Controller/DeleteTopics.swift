@@ -66,7 +66,8 @@ public struct DeleteTopics: RetriableRequest {
         results.append(TopicResult(name: topic.name, id: topic.id, error: error))
       }
     }
-    return Decision(records.records, results)
+    let deleted: [KafkaUUID] = records.records.compactMap { if case .removeTopic(let id) = $0 { id } else { nil } }
+    return Decision(records.records + state.records(of: BucketHistory(deletedTopics: deleted)), results)
   }
 
   private func find(_ topic: Topic, _ image: MetadataImage) throws(ApiError) -> TopicImage {

@@ -64,12 +64,14 @@ public struct RegisterBroker: ControllerRequest {
     }
     // The registration comes last: a controller that finds only a part of this has the rest still to do. Its epoch is the offset of the
     // first record, which is greater than any before.
+    let start: BrokerStart = BrokerStart(node: self.nodeID, incarnationID: self.incarnationID)
+    let closing: [MetadataChange] = state.records(of: BucketHistory(starts: [start])) + [.registerBroker(registration)]
     guard let existing, !mutates(state.mutant, .registrationKeepsSync) else {
-      return Decision([.registerBroker(registration)], registration.epoch, isDivisible: true)
+      return Decision(closing, registration.epoch, isDivisible: true)
     }
     let isClean = self.previousEpoch == existing.epoch
     let sets = state.index.leadersFirst([self.nodeID]) + (isClean ? [] : [state.index.eligible(self.nodeID)])
-    let sweep = PartitionSweep(sets, closing: [.registerBroker(registration)]) { [registration] partitions, state in
+    let sweep = PartitionSweep(sets, closing: closing) { [registration] partitions, state in
       self.leave(partitions, of: existing, for: registration, isClean: isClean, on: state)
     }
     return Decision(sweep, registration.epoch, on: state)

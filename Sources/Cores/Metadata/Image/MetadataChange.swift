@@ -29,6 +29,8 @@ public enum MetadataChange: Sendable, Hashable {
   indirect case kafka(KafkaChange)
   /// Stored in a NoOpRecord.
   indirect case mirror(MirrorChange)
+  /// Stored in a NoOpRecord. It is appended to the history.
+  indirect case bucket(BucketHistory)
   case noOp
 }
 

@@ -30,6 +30,7 @@ public struct MetadataImage: Sendable, Hashable {
   public private(set) var restrictions: LeaderRestrictions = LeaderRestrictions()
   private(set) var security: BoxedSecurityImage = BoxedSecurityImage()
   public private(set) var mirrors: MirrorImage = MirrorImage()
+  public private(set) var bucketHistory: BucketHistory = BucketHistory()
   /// Kafka created the cluster, or it was exported to Kafka. Stays true when the migration is finalized; see `isAdopted`.
   public private(set) var hasKafkaOrigin: Bool = false
   /// Kafka 3's `ZkMigrationState`.
@@ -131,6 +132,7 @@ public struct MetadataImage: Sendable, Hashable {
     case .clearEligibleLeaderReplicas(let name): try self.clearEligibleLeaderReplicas(name, &delta)
     case .receipt(let receipt): self.receipts.append(receipt)
     case .mirror(let change): try self.changeMirror(change, &delta)
+    case .bucket(let events): self.bucketHistory.append(events, at: offset)
     case .security(let change): try self.security.apply(change, into: &delta)
     case .kafka(.zooKeeperMigrationState(let state)): self.zooKeeperMigrationState = state
     case .kafka(.unused(let key, let value, let isRemoval)): self.security.setUnused(key, isRemoval ? nil : value)

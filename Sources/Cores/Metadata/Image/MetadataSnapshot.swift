@@ -75,6 +75,7 @@ public struct MetadataSnapshot: Sequence, IteratorProtocol, Sendable {
       _ = self.advance(to: .security)
     case .security:
       self.pending = self.image.security.value.records.map { .security($0) } + self.image.mirrors.records.map { .mirror($0) }
+      if !self.image.bucketHistory.isEmpty { self.pending.append(.bucket(self.image.bucketHistory)) }
       if !mutates(self.mutant, .snapshotForgetsKafkaOrigin) { self.pending += self.image.kafkaRecords.map { .kafka($0) } }
       _ = self.advance(to: .receipts)
     case .receipts:

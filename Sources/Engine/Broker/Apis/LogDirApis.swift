@@ -51,7 +51,19 @@ final class LogDirApis: Sendable {
     }
     response.results = results
     self.tiering.measures?.describe(wanted, into: &response)
+    response.remoteEnds = (wanted ?? []).ordered().compactMap(self.remoteEnd)
+    response.registryProblem = self.node.registryProblem.withLock { $0 }
     context.respond(response)
+  }
+
+  /// Nil unless the partition has no leader, and has objects.
+  private func remoteEnd(_ name: TopicPartition) -> DescribeLogDirsResponse.RemoteEnd? {
+    let catalog: Catalog = self.cache.catalog
+    guard catalog.image.topic(name.topic)?[name.partition]?.hasLeader == false,
+      let partition = try? catalog.partition(.name(name.topic), name.partition).get(),
+      let remote = partition.state.withLock({ $0.log.config.uploads == nil ? nil : $0.tiering.remote })
+    else { return nil }
+    return .init(topic: name.topic, partitionIndex: name.partition.rawValue, endOffset: remote.freshEnd()?.rawValue ?? -1)
   }
 
   private func describe(

@@ -55,7 +55,7 @@ final class PartitionFactory: Sendable {
     try self.strays.requireNoLogInFailedDirectory(partition, image, home: directory)
     try self.strays.setTwinsAside(of: partition, topicID, in: directory, assigned: assigned)
     // An only replica that is given up leads again without an unclean election.
-    let isReplacement = config.isTiered && image.assignedReplicas.count == 1 && image.leaderEpoch > LeaderEpoch(0)
+    let isReplacement = config.hasObjects && image.assignedReplicas.count == 1 && image.leaderEpoch > LeaderEpoch(0)
     func create() throws(StorageError) -> PartitionLog {
       try PartitionLog.create(
         in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log, awaitsRemoteLog: isReplacement,

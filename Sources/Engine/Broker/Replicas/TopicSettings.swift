@@ -21,6 +21,18 @@ final class TopicSettings: Sendable {
   }
 
   func topicConfig(_ name: String, _ image: MetadataImage, _ defaults: TopicConfig) -> TopicConfig {
+    var defaults: TopicConfig = defaults
+    // No record should reach the store long before its schema.
+    if name == TopicName.schemas { defaults.remoteUploadInterval = .zero }
+    var config: TopicConfig = self.resolve(name, image, defaults)
+    let isRestoring: Bool = config.restoreSource != nil && config.restoredPartitionCount != 0
+    config.isBackedUp =
+      (self.node.config.tiering != nil || isRestoring) && config.cleanupPolicy.contains(.compact) && !config.deletesRemoteOnDisable
+      && !TopicName.isInternal(name)
+    return config
+  }
+
+  private func resolve(_ name: String, _ image: MetadataImage, _ defaults: TopicConfig) -> TopicConfig {
     let overrides = image.configs(of: .topic(name))
     var defaults = defaults
     defaults.mirroring = image.topicID(name).flatMap { image.mirrors.mirroring(of: $0) }

@@ -20,6 +20,8 @@ final class NodeContext: Sendable {
   let authorization: NodeAuthorization
   let quotas: ClientQuotas
   let deadlines: DeadlineQueue
+  /// Why the built-in schema registry cannot read its topic; empty if it can, or is off.
+  let registryProblem: Mutex<String> = Mutex("")
   private let phase = Atomic(Phase.opened)
   /// It was admitted to the cluster once, and could serve.
   private let hasStarted = Atomic(false)

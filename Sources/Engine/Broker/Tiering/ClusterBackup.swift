@@ -5,22 +5,42 @@ import Environment
 import Groups
 import Metadata
 import Model
+import NIOCore
 import RemoteLog
+import Replication
+import Shares
 import Wire
 
 /// Describes this broker's metadata and groups in the form in which the object store keeps them.
 struct ClusterBackup: BackupSource {
   let node: NodeContext
   let cache: MetadataCache
+  let lease: ServingLease
   let groups: GroupCoordinators
+  let shares: ShareCoordinators
 
   var purgesDeletedTopics: Bool { self.cache.catalog.image.brokers.first { !$0.isFenced }?.nodeID == self.node.config.nodeID }
 
-  var coordinatedPartitions: [PartitionID] { self.groups.all.map { $0.partition.topicPartition.partition }.ordered() }
+  var coordinatedPartitions: [CoordinatedPartition] {
+    self.groups.all.map { $0.partition.key.partition }.ordered().map { CoordinatedPartition($0, isShareState: false) }
+      + self.shares.partitions.map { $0.key.partition }.ordered().map { CoordinatedPartition($0, isShareState: true) }
+  }
 
-  func catalog() -> RemoteCatalogObject? {
+  func catalog() -> CatalogDraft? {
     guard self.node.hasServed else { return nil }
     let catalog: Catalog = self.cache.catalog
+    let decisions: ConfigValues = catalog.image.configs(of: .defaultBroker)
+    var draft: CatalogDraft = CatalogDraft(self.object(catalog))
+    draft.deletedTopics = catalog.image.bucketHistory.deletedTopics
+    draft.discardedTopics = configList(decisions[Keys.tiering.discardedTopics.name] ?? "").compactMap { KafkaUUID($0) }
+    draft.claim = decisions[Keys.tiering.claim.name].flatMap { KafkaUUID($0) }
+    if !self.node.isShuttingDown, self.lease.current.isLive(at: self.node.environment.now()) {
+      draft.running = BrokerStart(node: self.node.config.nodeID, incarnationID: self.node.incarnationID)
+    }
+    return draft
+  }
+
+  private func object(_ catalog: Catalog) -> RemoteCatalogObject {
     let image: MetadataImage = catalog.image
     var object: RemoteCatalogObject = RemoteCatalogObject(
       clusterId: self.node.clusterID, recoveryCount: image.nextProducerID.rawValue / RecoveredMetadata.producerIDGap,
@@ -34,7 +54,8 @@ struct ClusterBackup: BackupSource {
         name: topic.name, topicId: topic.id, partitionCount: Int32(topic.partitions.count),
         replicationFactor: Int16(clamping: replicaCount),
         configs: image.configs(of: .topic(topic.name)).pairs.map { .init(name: $0.name, value: $0.value) },
-        retentionMs: config.retention?.wholeMilliseconds ?? -1, retentionBytes: config.retentionBytes ?? -1, hasObjects: config.isTiered)
+        retentionMs: config.retention?.wholeMilliseconds ?? -1, retentionBytes: config.retentionBytes ?? -1, hasObjects: config.hasObjects,
+        isBackedUp: config.isBackedUp)
     }
     object.acls = image.acls.matching(AclFilter()).map { entry in
       let acl: AclBinding = entry.binding
@@ -42,21 +63,49 @@ struct ClusterBackup: BackupSource {
         resourceType: acl.pattern.resourceType.rawValue, resourceName: acl.pattern.name, patternType: acl.pattern.patternType.rawValue,
         principal: acl.principal.description, host: acl.host, operation: acl.operation.rawValue, permissionType: acl.permission.rawValue)
     }
+    object.starts = image.bucketHistory.starts.map {
+      .init(brokerId: $0.node.rawValue, incarnationId: $0.incarnationID, offset: $0.offset.rawValue)
+    }
+    object.topicDefaults = CarriedConfigs.defaults(self.node.configLayers(image)).pairs.map { .init(name: $0.name, value: $0.value) }
+    object.settings = image.clientSettings.ordered { $0.key < $1.key }.map { .init(path: $0.key.path, value: $0.value) }
+    object.users = image.scramCredentials.all.filter { $0.name != ScramCredentials.decoyName }.map { user in
+      .init(
+        name: user.name, mechanism: user.mechanism.rawValue, iterations: user.credential.iterations,
+        salt: ByteBuffer(bytes: user.credential.salt.revealedBytes), storedKey: ByteBuffer(bytes: user.credential.storedKey.revealedBytes),
+        serverKey: ByteBuffer(bytes: user.credential.serverKey.revealedBytes))
+    }
+    object.tokenCount = Int32(clamping: image.delegationTokens.all().count)
     return object
   }
 
-  func committedOffsets(in partition: PartitionID) -> RemoteOffsetsObject? {
-    guard let coordinator = self.groups[partition], let epoch = coordinator.partition.ledEpoch,
-      coordinator.partition.refusalToSpeak() == nil, let groups = coordinator.ask({ $0.commits })
+  func committedOffsets(in coordinated: CoordinatedPartition) -> RemoteOffsetsObject? {
+    let (catalog, topic): (Catalog, InternalTopic) = (self.cache.catalog, coordinated.isShareState ? .shareState : .offsets)
+    guard let partition = try? catalog.partition(.name(topic.rawValue), coordinated.id).get(), let epoch = partition.ledEpoch,
+      partition.refusalToSpeak() == nil, let groups = coordinated.isShareState ? self.queues(coordinated.id) : self.offsets(coordinated.id)
     else { return nil }
-    let catalog: Catalog = self.cache.catalog
-    var object: RemoteOffsetsObject = RemoteOffsetsObject(topicId: coordinator.partition.topicID, leaderEpoch: epoch.rawValue)
-    for group in groups.ordered(by: { $0.group < $1.group }) {
-      let commits: [RemoteOffsetsObject.Commit] = group.commits.filter { catalog.topic(.id($0.topicID))?.config.isTiered == true }
-        .ordered { $0.partition < $1.partition }
-        .map { .init(topicId: $0.topicID, partitionIndex: $0.partition.partition.rawValue, offset: $0.offset.rawValue) }
-      if !commits.isEmpty { object.groups.append(.init(groupId: group.group, commits: commits)) }
+    var object: RemoteOffsetsObject = RemoteOffsetsObject(topicId: partition.topicID, leaderEpoch: epoch.rawValue)
+    for var group in groups {
+      group.commits.removeAll { catalog.topic(.id($0.topicId))?.config.hasObjects != true }
+      if !group.commits.isEmpty { object.groups.append(group) }
     }
     return object
+  }
+
+  private func offsets(_ id: PartitionID) -> [RemoteOffsetsObject.Group]? {
+    self.groups[id]?.ask { $0.commits }?.ordered { ExactName($0.group) < ExactName($1.group) }.map { group in
+      let commits: [RemoteOffsetsObject.Commit] = group.commits.ordered { $0.partition < $1.partition }.map {
+        .init(topicId: $0.topicID, partitionIndex: $0.partition.partition.rawValue, offset: $0.offset.rawValue, metadata: $0.metadata)
+      }
+      return .init(groupId: group.group, commits: commits)
+    }
+  }
+
+  private func queues(_ id: PartitionID) -> [RemoteOffsetsObject.Group]? {
+    self.shares.states(in: id)?.ordered { $0.key < $1.key }.map { key, state in
+      let commit: RemoteOffsetsObject.Commit = .init(
+        topicId: key.partition.topicID, partitionIndex: key.partition.partition.rawValue, offset: state.startOffset.rawValue,
+        deliveries: state.progress.deliveries)
+      return .init(groupId: key.group, commits: [commit])
+    }
   }
 }

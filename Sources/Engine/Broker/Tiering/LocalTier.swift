@@ -24,10 +24,8 @@ struct LocalTier: TieredReplica {
     self.partition.surroundings.tiering.applyRetention(to: self.partition, done)
   }
 
-  func resume(after summary: RemoteLogSummary, epoch: LeaderEpoch) throws(TieringFault) {
-    if let error = PartitionTiering(self.partition).resume(after: summary, epoch: epoch) {
-      throw TieringFault(.localDisk, "\(error)")
-    }
+  func resume(_ change: LogResumption, epoch: LeaderEpoch) throws(TieringFault) {
+    if let fault = PartitionTiering(self.partition).resume(change, epoch: epoch) { throw fault }
   }
 
   func wakeReaders() { self.partition.step { state, _ in state.watchers.invalidate() } }

@@ -44,7 +44,7 @@ final class TieredStorage: Sendable {
 
   /// Nil if the log has no use for it. Runs under the partition lock.
   func attach(_ partition: Partition, _ log: borrowing PartitionLog) -> RemotePartition? {
-    guard log.isTiered || self.node.config.tiering != nil else { return nil }
+    guard log.isTiered || log.config.backup != nil || self.node.config.tiering != nil else { return nil }
     return self.state.withLock { self.logs(&$0) }.attach(LocalTier(partition), name: partition.topicPartition, key: partition.key)
   }
 
@@ -67,7 +67,7 @@ final class TieredStorage: Sendable {
     let (config, events): (TieringConfig?, any BrokerEvents) = (self.node.config.tiering, self.node.events)
     let logs: RemoteLogs = RemoteLogs(
       runtime: RemoteRuntime(self.node.environment, isEnabled: config != nil), url: config?.url ?? "",
-      cacheByteCount: config?.cacheBytes ?? 1 << 20, cluster: self.cluster
+      cacheByteCount: config?.cacheBytes ?? 1 << 20, taskInterval: self.taskInterval, cluster: self.cluster
     ) { events.record(.tiering($0)) }
     self.limit(logs)
     state.logs = logs

@@ -8,8 +8,14 @@ extension TieringMeasures {
   /// - Parameter wanted: nil for all. Partitions that are resuming, or have a fault or a lag, are described in any case.
   func describe(_ wanted: Set<TopicPartition>?, into response: inout DescribeLogDirsResponse) {
     response.remoteStore = .init(url: self.url, faultKind: self.fault?.kind.rawValue ?? "", fault: self.fault?.message ?? "")
+    response.remoteStore.disputeId = self.disputeID
+    response.remoteStore.unknownTopics = self.unknownTopics.map { .init(name: $0.name, topicId: $0.topicId) }
     for (name, status) in self.partitions {
-      guard wanted?.contains(name) != false || status.fault != nil || status.lagByteCount > 0 || status.hold == .resuming else { continue }
+      if status.isLeader, status.uploadedEnd == nil { response.remoteStore.unknownPartitionCount += 1 }
+      if status.isLeader, let end = status.uploadedEnd { response.remoteStore.pendingCount &+= max(0, status.logEndOffset - end) }
+      let diverged: Int64 = status.isLeader ? status.divergedCount : 0
+      guard wanted?.contains(name) != false || status.fault != nil || status.lagByteCount > 0 || status.hold == .resuming || diverged > 0
+      else { continue }
       response.tieredReplicas.append(
         .init(
           topic: name.topic, partitionIndex: name.partition.rawValue, isLeader: status.isLeader,
@@ -17,7 +23,7 @@ extension TieringMeasures {
           logEndOffset: status.logEndOffset.rawValue, uploadedEndOffset: status.uploadedEnd?.rawValue ?? -1,
           segmentCount: Int32(clamping: status.segmentCount), size: status.byteCount, storedSize: status.storedByteCount,
           lagBytes: status.lagByteCount, lagMs: status.lagStart.map { (self.now - $0).wholeMilliseconds } ?? 0, hold: status.hold.rawValue,
-          faultKind: status.fault?.kind.rawValue ?? "", fault: status.fault?.message ?? ""))
+          faultKind: status.fault?.kind.rawValue ?? "", fault: status.fault?.message ?? "", divergedCount: diverged))
     }
   }
 }

@@ -1,14 +1,38 @@
 import Model
 import Wire
 
+/// A broker's committed metadata, as far as the catalog depends on it.
+public struct CatalogDraft: Sendable {
+  /// With its topics in the order of their names.
+  public var catalog: RemoteCatalogObject
+  /// This process, while its lease is live.
+  public var running: BrokerStart?
+  public var deletedTopics: [KafkaUUID] = []
+  /// Unknown topics whose objects an operator has given up.
+  public var discardedTopics: [KafkaUUID] = []
+  /// The dispute that an operator has decided for this cluster.
+  public var claim: KafkaUUID?
+
+  public init(_ catalog: RemoteCatalogObject) { self.catalog = catalog }
+}
+
+/// One partition of `__consumer_offsets` or of `__share_group_state`.
+public struct CoordinatedPartition: Hashable, Sendable {
+  public let id: PartitionID
+  public let isShareState: Bool
+
+  public init(_ id: PartitionID, isShareState: Bool) { (self.id, self.isShareState) = (id, isShareState) }
+
+  var key: String { (self.isShareState ? RemoteFormat.sharesDirectory : RemoteFormat.offsetsDirectory) + "\(self.id)" }
+}
+
 /// What a broker knows of its cluster, for the backup. Called on a lane.
 public protocol BackupSource: Sendable {
-  /// The committed metadata, with its topics in the order of their names. Nil until the broker has caught up.
-  func catalog() -> RemoteCatalogObject?
+  /// Nil until the broker has caught up.
+  func catalog() -> CatalogDraft?
   /// True on about one broker at a time. Several do no harm.
   var purgesDeletedTopics: Bool { get }
-  /// The partitions of `__consumer_offsets` that this broker coordinates.
-  var coordinatedPartitions: [PartitionID] { get }
+  var coordinatedPartitions: [CoordinatedPartition] { get }
   /// In a fixed order. Nil unless the coordinator serves requests.
-  func committedOffsets(in partition: PartitionID) -> RemoteOffsetsObject?
+  func committedOffsets(in partition: CoordinatedPartition) -> RemoteOffsetsObject?
 }

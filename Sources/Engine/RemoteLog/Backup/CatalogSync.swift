@@ -7,8 +7,8 @@ import Wire
 
 /// Keeps the store's catalog as new as this broker's metadata. Every broker does, with conditional writes.
 ///
-/// A partition writes nothing before the catalog lists its topic. So a restore knows every topic that has objects, a topic that leaves the
-/// catalog was certainly deleted, and a cluster that is given another's prefix changes nothing there.
+/// A partition writes nothing before the catalog lists its topic. So a restore knows every topic that has objects, and a cluster that is
+/// given another's prefix changes nothing there.
 final class CatalogSync: Sendable {
   private struct State: Sendable {
     var isRunning: Bool = false
@@ -18,6 +18,10 @@ final class CatalogSync: Sendable {
     /// Nil unless the catalog is this cluster's.
     var writableTopics: Set<KafkaUUID>?
     var fault: TieringFault?
+    /// Nil until the catalog is read as this cluster's.
+    var probation: Probation?
+    var disputeID: KafkaUUID = .zero
+    var unknownTopics: [RemoteCatalogObject.Topic] = []
     /// Runs to come at short intervals.
     var hurriedCount: Int = 0
     var awaitedTopics: Set<KafkaUUID> = []
@@ -27,9 +31,11 @@ final class CatalogSync: Sendable {
   private let cluster: any BackupSource
   private let services: RemoteServices
   private let purge: TopicPurge
+  private let taskInterval: Duration
   private let state: Mutex<State> = Mutex(State())
 
-  init(cluster: any BackupSource, services: RemoteServices) {
+  init(cluster: any BackupSource, services: RemoteServices, taskInterval: Duration) {
+    self.taskInterval = taskInterval
     (self.cluster, self.services, self.purge) = (cluster, services, TopicPurge(services: services))
   }
 
@@ -42,8 +48,14 @@ final class CatalogSync: Sendable {
     return TieringFault(.unavailable, "\(self.services.bucket.url) has not responded for over 10 s")
   }
 
-  var isOwner: Bool { self.state.withLock { $0.writableTopics != nil } }
-  func allowsWrites(to topic: KafkaUUID) -> Bool { self.state.withLock { $0.writableTopics?.contains(topic) == true } }
+  var isOwner: Bool { self.state.withLock { $0.writableTopics != nil && $0.probation?.isOver == true } }
+  var disputeID: KafkaUUID { self.state.withLock { $0.disputeID } }
+  var unknownTopics: [RemoteCatalogObject.Topic] { self.state.withLock { $0.unknownTopics } }
+
+  /// - Parameter isUrgent: clients wait for the write, so the probation does not apply.
+  func allowsWrites(to topic: KafkaUUID, isUrgent: Bool = true) -> Bool {
+    self.state.withLock { $0.writableTopics?.contains(topic) == true && (isUrgent || $0.probation?.covers(topic) == false) }
+  }
 
   /// `listener` gets the topics that have become writable.
   func onNewTopics(_ listener: @escaping @Sendable (Set<KafkaUUID>) -> Void) { self.state.withLock { $0.listener = listener } }
@@ -86,10 +98,14 @@ final class CatalogSync: Sendable {
         guard let own = self.cluster.catalog() else { return self.state.withLock { $0.isRunning = false } }
         do throws(TieringFault) {
           let stored: (message: RemoteCatalogObject, version: ObjectVersion)? = try result.get()
-          var next: RemoteCatalogObject = try self.successor(of: stored?.message, own)
+          let (runtime, url): (RemoteRuntime, String) = (self.services.runtime, self.services.bucket.url)
+          let update: CatalogUpdate = CatalogUpdate(draft: own, url: url, time: runtime.environment.wallClock(), mutant: runtime.mutant)
+          var next: RemoteCatalogObject = if let stored { try update.successor(of: stored.message) } else { own.catalog }
+          next.deletedTopics.removeAll { self.purge.isFinal($0) }
+          self.state.withLock { $0.probation = $0.probation ?? Probation(topics: stored?.message.topicsWithObjects) }
           if next == stored?.message { return self.probe(next) }
-          next.writeTime = self.services.runtime.environment.wallClock().rawValue
-          if stored == nil, !self.isOwner { return self.claim(next, attempt: attempt) }
+          next.writeTime = update.time.rawValue
+          if stored == nil { return self.claim(next, attempt: attempt) }
           self.write(next, replacing: stored?.version, attempt: attempt)
         } catch { self.fail(error) }
       }
@@ -97,17 +113,18 @@ final class CatalogSync: Sendable {
   }
 
   /// A prefix whose catalog was deleted still belongs to the cluster that has its topics.
-  private func claim(_ catalog: RemoteCatalogObject, attempt: Int, token: String? = nil, hasSeenObjects: Bool = false) {
+  private func claim(_ before: RemoteCatalogObject, attempt: Int, token: String? = nil, seen: Set<KafkaUUID> = []) {
     self.services.bucket.list(RemoteFormat.topicsDirectory, token: token) { result in
       let page: ObjectPage
       do throws(TieringFault) { page = try result.get() } catch { return self.fail(error) }
-      let topics: Set<KafkaUUID> = Set(
+      let topics: Set<KafkaUUID> = seen.union(
         page.keys.compactMap { KafkaUUID($0.dropFirst(RemoteFormat.topicsDirectory.count).prefix { $0 != "/" }) })
-      let hasObjects: Bool = hasSeenObjects || !topics.isEmpty
-      if catalog.topics.contains(where: { topics.contains($0.topicId) }) || !hasObjects && page.nextToken == nil {
+      var catalog: RemoteCatalogObject = before
+      catalog.addTopics(of: page.keys)
+      if page.nextToken != nil { return self.claim(catalog, attempt: attempt, token: page.nextToken, seen: topics) }
+      if topics.isEmpty || self.isOwner || catalog.topics.contains(where: { !$0.isLost && topics.contains($0.topicId) }) {
         return self.write(catalog, replacing: nil, attempt: attempt)
       }
-      if page.nextToken != nil { return self.claim(catalog, attempt: attempt, token: page.nextToken, hasSeenObjects: hasObjects) }
       let problem: String = "has no catalog, and its topics are not this cluster's, so nothing is written there"
       self.fail(TieringFault(.sharedPrefix, "\(self.services.bucket.url) \(problem). Give this cluster its own remote.storage.url"))
     }
@@ -120,39 +137,10 @@ final class CatalogSync: Sendable {
     }
   }
 
-  private func successor(of stored: RemoteCatalogObject?, _ current: RemoteCatalogObject) throws(TieringFault) -> RemoteCatalogObject {
-    var own: RemoteCatalogObject = current
-    guard var stored else { return own }
-    let time: Int64 = self.services.runtime.environment.wallClock().rawValue
-    switch CatalogRule.decide(stored: ClusterOutline(stored), own: ClusterOutline(own), mutant: self.services.runtime.mutant) {
-    case .foreign:
-      let (url, id): (String, String) = (self.services.bucket.url, stored.clusterId)
-      let mark: String = id == own.clusterId ? "the same cluster ID but other disks" : "the ID \(id)"
-      throw TieringFault(
-        .sharedPrefix,
-        "\(url) belongs to another cluster, with \(mark), so nothing "
-          + "is written there. Give this cluster its own remote.storage.url; apus cluster restore --from \(url) brings the other's topics")
-    case .keep: break
-    case .replace(let deletesMissingTopics):
-      let (existing, tiered): (Set<KafkaUUID>, Set<KafkaUUID>) = (Set(own.topics.map { $0.topicId }), Self.tieredTopics(stored))
-      for index in own.topics.indices where tiered.contains(own.topics[index].topicId) { own.topics[index].hasObjects = true }
-      own.deletedTopics = stored.deletedTopics.filter { !existing.contains($0.topicId) }
-      for var topic in stored.topics where topic.hasObjects && !existing.contains(topic.topicId) {
-        topic.isLost = topic.isLost || !deletesMissingTopics
-        if topic.isLost { own.topics.append(topic) } else { own.deletedTopics.append(.init(topicId: topic.topicId, deleteTime: time)) }
-      }
-      if (own.topics, own.acls, own.directoryIds, own.recoveryCount) != (
-        stored.topics, stored.acls, stored.directoryIds, stored.recoveryCount
-      ) {
-        stored = own
-      }
-    }
-    stored.deletedTopics.removeAll { self.purge.isFinal($0) }
-    return stored
-  }
-
   /// Some stores accept a condition and ignore it. Nothing would fence a deposed leader there.
   private func probe(_ catalog: RemoteCatalogObject) {
+    self.state.withLock { $0.disputeID = catalog.disputeId }
+    if catalog.disputeId != .zero { return self.fail(CatalogUpdate.dispute(at: self.services.bucket.url)) }
     if self.state.withLock({ $0.isProbed }) { return self.succeed(catalog) }
     let impossible: WriteCondition = .version(ObjectVersion("\"" + String(repeating: "0", count: 32) + "\""))
     self.services.bucket.put(RemoteFormat.catalogKey, RemoteFormat.encode(catalog), if: impossible) { result in
@@ -165,34 +153,26 @@ final class CatalogSync: Sendable {
   }
 
   private func succeed(_ catalog: RemoteCatalogObject) {
-    let topics: Set<KafkaUUID> = Self.tieredTopics(catalog)
+    let (topics, now): (Set<KafkaUUID>, Instant) = (catalog.topicsWithObjects, self.services.runtime.environment.now())
     let old: State = self.state.withLock { state in
-      defer { (state.isRunning, state.isProbed, state.writableTopics, state.fault) = (false, true, topics, nil) }
-      return state
+      let old: State = state
+      (state.isRunning, state.isProbed, state.writableTopics, state.fault) = (false, true, topics, nil)
+      state.unknownTopics = catalog.unknownTopics
+      state.probation?.noteUndisputed(readAt: old.runStart, now: now, taskInterval: self.taskInterval)
+      return old
     }
     if old.fault != nil { self.services.report(.recovered) }
-    let added: Set<KafkaUUID> = topics.subtracting(old.writableTopics ?? [])
+    let added: Set<KafkaUUID> = self.isOwner && old.probation?.isOver == false ? topics : topics.subtracting(old.writableTopics ?? [])
     if !added.isEmpty { old.listener?(added) }
-    self.purge.tick(self.cluster.purgesDeletedTopics ? catalog.deletedTopics.map { $0.topicId } : [])
+    self.purge.tick(self.isOwner && self.cluster.purgesDeletedTopics ? catalog.deletedTopics.map { $0.topicId } : [])
   }
 
   private func fail(_ fault: TieringFault) {
     self.state.withLock { state in
       (state.isRunning, state.fault) = (false, fault)
-      if fault.kind == .sharedPrefix { state.writableTopics = nil }
+      if fault.kind == .sharedPrefix { (state.writableTopics, state.probation) = (nil, nil) }
     }
     self.services.report(fault, of: nil)
   }
 
-  private static func tieredTopics(_ catalog: RemoteCatalogObject) -> Set<KafkaUUID> {
-    Set(catalog.topics.filter { $0.hasObjects }.map { $0.topicId })
-  }
-}
-
-extension ClusterOutline {
-  fileprivate init(_ catalog: RemoteCatalogObject) {
-    self.init(
-      clusterID: catalog.clusterId, recoveryCount: catalog.recoveryCount, metadataOffset: Offset(catalog.metadataOffset),
-      topicIDs: catalog.topics.map { $0.topicId }, directoryIDs: catalog.directoryIds)
-  }
 }

@@ -6,13 +6,13 @@ import Synchronization
 import Tiering
 import Wire
 
-/// Copies the committed offsets of the groups that this broker coordinates, one object for each partition of `__consumer_offsets`.
+/// Copies the committed offsets and the share state that this broker coordinates, one object for each partition of their topics.
 final class OffsetBackup: Sendable {
   private struct State: Sendable {
     /// The checksums of what is stored, without its time.
-    var written: [PartitionID: UInt32] = [:]
-    var running: Set<PartitionID> = []
-    var faults: [PartitionID: TieringFault] = [:]
+    var written: [CoordinatedPartition: UInt32] = [:]
+    var running: Set<CoordinatedPartition> = []
+    var faults: [CoordinatedPartition: TieringFault] = [:]
   }
 
   private let cluster: any BackupSource
@@ -21,18 +21,18 @@ final class OffsetBackup: Sendable {
 
   init(cluster: any BackupSource, services: RemoteServices) { (self.cluster, self.services) = (cluster, services) }
 
-  var fault: TieringFault? { self.state.withLock { $0.faults.min { $0.key < $1.key }?.value } }
+  var fault: TieringFault? { self.state.withLock { $0.faults.min { $0.key.key < $1.key.key }?.value } }
 
   /// On the control lane.
   func tick() {
-    let partitions: [PartitionID] = self.cluster.coordinatedPartitions
+    let partitions: [CoordinatedPartition] = self.cluster.coordinatedPartitions
     self.state.withLock { state in state.faults = state.faults.filter { partitions.contains($0.key) } }
     for partition in partitions {
       guard let offsets = self.cluster.committedOffsets(in: partition) else { continue }
       let checksum: UInt32 = offsets.encoded(version: 0).buffer.withUnsafeReadableBytes { CRC32C.checksum($0) }
       guard self.state.withLock({ $0.written[partition] != checksum && $0.running.insert(partition).inserted }) else { continue }
       self.services.upkeep.acquire {
-        self.write(offsets, to: RemoteFormat.offsetsDirectory + "\(partition)") { fault in
+        self.write(offsets, to: partition.key) { fault in
           self.services.upkeep.release()
           self.state.withLock { state in
             state.running.remove(partition)

@@ -1,6 +1,7 @@
 import Environment
 import LogCore
 import Model
+import NIOCore
 import Peers
 import Tiering
 import Wire
@@ -39,6 +40,23 @@ public struct ManifestObjects: Sendable {
     self.bucket.list(self.directory, token: token) { result in
       done(result.map { page in ObjectPage(keys: page.keys.map { String($0.dropFirst(self.directory.count)) }, nextToken: page.nextToken) })
     }
+  }
+
+  /// Lists the objects, and returns those of `segments` that lack one.
+  public func findMissing(_ segments: [RemoteSegment], _ done: @escaping Bucket.Completion<[RemoteSegment]>) {
+    @Sendable func audit(_ before: ObjectAudit, token: String?) {
+      self.list(token: token) { result in
+        var (next, page): (ObjectAudit, ObjectPage)
+        do throws(TieringFault) { (next, page) = (before, try result.get()) } catch { return done(.failure(error)) }
+        _ = next.orphans(among: page.keys, upTo: .unknown)
+        if let token = page.nextToken.take() {
+          audit(next, token: token)
+        } else {
+          done(.success(segments.filter { next.isMissing($0.id) }))
+        }
+      }
+    }
+    if segments.isEmpty { done(.success([])) } else { audit(ObjectAudit(segments), token: nil) }
   }
 
   func commit(
@@ -98,7 +116,8 @@ public struct ManifestObjects: Sendable {
       epochs: manifest.epochs.entries.map { .init(leaderEpoch: $0.epoch.rawValue, startOffset: $0.startOffset.rawValue) },
       pages: manifest.pages.map { .init(leaderEpoch: $0.id.epoch.rawValue, nonce: Int64(bitPattern: $0.id.nonce)) },
       segments: manifest.recent.map { entry($0, isDiverged: false) } + manifest.diverged.map { entry($0, isDiverged: true) },
-      sources: manifest.sources)
+      sources: manifest.sources, producers: ByteBuffer(bytes: manifest.producers.map(ProducerSnapshot.encode) ?? []),
+      restoredEnd: manifest.restoredEnd.rawValue)
   }
 
   /// Its pages have no segments yet.
@@ -114,6 +133,8 @@ public struct ManifestObjects: Sendable {
     for entry in object.epochs { manifest.epochs.assign(LeaderEpoch(entry.leaderEpoch), startOffset: Offset(entry.startOffset)) }
     manifest.pages = object.pages.map { .init(id: id($0.leaderEpoch, $0.nonce), segments: []) }
     manifest.recent.reserveCapacity(object.segments.count)
+    manifest.producers = try? ProducerSnapshot.decode(Array(buffer: object.producers), endOffset: .zero)
+    manifest.restoredEnd = Offset(object.restoredEnd)
     let sizes: Range<Int64> = 0..<1 << 32
     for entry in object.segments {
       guard 0 <= entry.baseOffset, entry.baseOffset < entry.endOffset, entry.endOffset < 1 << 62, 0 <= entry.indexStart,

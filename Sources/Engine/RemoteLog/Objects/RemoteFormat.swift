@@ -13,6 +13,7 @@ public enum RemoteFormat {
   public static let catalogKey: String = "catalog"
   public static let topicsDirectory: String = "topics/"
   public static let offsetsDirectory: String = "offsets/"
+  public static let sharesDirectory: String = "shares/"
 
   public static func directory(of topic: KafkaUUID) -> String { self.topicsDirectory + "\(topic)/" }
   public static func directory(of key: TopicIDPartition) -> String { self.directory(of: key.topicID) + "\(key.partition)/" }
@@ -20,7 +21,7 @@ public enum RemoteFormat {
   /// The value of `remote.restore.source`.
   public static func source(url: String, topic: KafkaUUID) -> String { "\(url)/topics/\(topic)" }
 
-  static func parse(source: String) throws(TieringFault) -> (url: String, topic: KafkaUUID) {
+  public static func parse(source: String) throws(TieringFault) -> (url: String, topic: KafkaUUID) {
     let words: [Substring] = source.split(separator: "/", omittingEmptySubsequences: false)
     guard words.count > 2, words[words.count - 2] == "topics", let topic = KafkaUUID(words[words.count - 1]) else {
       throw TieringFault(.misconfigured, "remote.restore.source does not end with /topics/ and a topic ID")

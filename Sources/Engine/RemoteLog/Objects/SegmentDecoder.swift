@@ -38,7 +38,7 @@ public enum SegmentDecoder {
   }
 
   /// The batch's checksum does not cover it.
-  private static var leaderEpochPosition: Int { 12 }
+  static var leaderEpochPosition: Int { 12 }
 }
 
 extension ByteBuffer {

@@ -128,8 +128,7 @@ final class Downloads: Sendable {
       partition.readers.downloadEnded(upTo: endOffset, fault)
     }
     @Sendable func request() throws(TieringFault) {
-      var found: ManifestObjects = partition.objects
-      if let source = target.source { found = try partition.services.objects(source: source, partition.key.partition) }
+      let found: ManifestObjects = try partition.objects(at: target.source)
       let (bucket, key): (Bucket, String) = (found.bucket, found.directory + target.segment.name(ofPart: part))
       bucket.get(key, range: bytes) { result in
         self.runtime.environment.submit(to: lane) {

@@ -58,7 +58,7 @@ public struct RemoteReader: Sendable {
   }
 
   func target(_ segment: RemoteSegment) -> Downloads.Target {
-    .init(partition: self.partition, segment: segment, source: segment.isRestored ? self.manifest.sources[Int(segment.source) - 1] : nil)
+    .init(partition: self.partition, segment: segment, source: self.manifest.source(of: segment))
   }
 
   private static func awaitManifest(of partition: RemotePartition) -> RemoteWait {

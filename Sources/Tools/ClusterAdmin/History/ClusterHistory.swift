@@ -163,7 +163,8 @@ package struct ClusterHistory {
     case .config(let resource, let name, let value) where resource.kind == .topic:
       self.topicConfigs[resource.name, default: [:]][name] = value
       return place == nil ? nil : .topicConfigured(name: resource.name, config: name, value: value)
-    case .config, .security, .featureLevel, .producerIDs, .registerController, .unregisterController, .receipt, .kafka, .mirror, .noOp:
+    case .config, .security, .featureLevel, .producerIDs, .registerController, .unregisterController, .receipt, .kafka, .mirror, .bucket,
+      .noOp:
       return nil
     }
   }

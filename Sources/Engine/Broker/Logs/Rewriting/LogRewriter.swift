@@ -3,6 +3,7 @@ import ConfigCore
 import Environment
 import LogCore
 import Model
+import RemoteLog
 import Storage
 import Synchronization
 
@@ -273,7 +274,7 @@ final class LogRewriter: Sendable {
   /// What there is to compact; nil if nothing is due.
   private static func compactionCandidate(of partition: Partition, now: Timestamp) throws(StorageError) -> CompactionCandidate? {
     try partition.withAttachedLog { state throws(StorageError) in
-      guard let config = state.log.config.compaction, state.isInService else { return nil }
+      guard let config = state.log.config.compaction, state.isInService, state.tiering.remote?.holdsCompaction != true else { return nil }
       let candidate = try state.log.compactionCandidate(highWatermark: state.highWatermark, now: now)
       return candidate.flatMap { $0.isDue(config) ? $0 : nil }
     }

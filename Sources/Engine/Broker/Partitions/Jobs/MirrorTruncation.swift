@@ -16,7 +16,8 @@ struct MirrorTruncation: Sendable {
 
   init(_ partition: Partition) { self.partition = partition }
 
-  private func offset(_ state: inout Partition.State) -> Offset? {
+  /// Nil unless the log has records that a resync removes.
+  func offset(_ state: inout Partition.State) -> Offset? {
     state.settings.mirroring?.truncationOffsets[self.partition.key.partition].flatMap { $0 < state.log.logEndOffset ? $0 : nil }
   }
 
@@ -26,6 +27,8 @@ struct MirrorTruncation: Sendable {
     registration.uncleanLeaderEpoch = max(registration.uncleanLeaderEpoch, epoch)
     state.mirror.election = nil
     guard registration.leader == self.partition.node, self.offset(&state) != nil else { return false }
+    // `PartitionTiering` cuts the remote log first.
+    if state.log.isTiered { return false }
     state.mirror.election = DeferredElection(registration, standings())
     self.partition.environment.submit(to: .follower(worker: 0)) { self.truncate() }
     return true

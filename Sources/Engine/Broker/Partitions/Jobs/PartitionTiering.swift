@@ -1,3 +1,4 @@
+import ConfigCore
 import Environment
 import LogCore
 import Model
@@ -9,13 +10,14 @@ import Tiering
 
 /// Joins a partition's local log to its remote one.
 ///
-/// A replica that is elected with an empty log, in a restored topic or after all copies were lost, would reuse the offsets of the remote
-/// records. It *resumes* first: it stays a follower of nobody until its log continues the remote one.
+/// A replica that is elected uncleanly, or in a restored topic, would reuse the offsets of remote records that it lacks. It *resumes* first:
+/// it stays a follower of nobody until its log continues the remote one.
 struct PartitionTiering: Sendable {
   /// Stored in `Partition.State`, under the partition lock.
   struct State: Sendable {
     fileprivate(set) var remote: RemotePartition?
     fileprivate var election: DeferredElection?
+    fileprivate var inheritedEnd: Offset = .zero
   }
 
   private let partition: Partition
@@ -24,7 +26,10 @@ struct PartitionTiering: Sendable {
 
   /// Runs under the lock, whenever the role or the configuration changes.
   func attachIfNeeded(_ state: inout Partition.State) {
-    guard state.tiering.remote == nil, state.log.isTiered || state.log.config.deletesRemoteLog else { return }
+    guard state.tiering.remote == nil, state.log.isTiered || state.log.config.deletesRemoteLog || state.log.config.backup != nil else {
+      return
+    }
+    state.tiering.inheritedEnd = state.log.logEndOffset
     state.tiering.remote = self.partition.surroundings.tiering.attach(self.partition, state.log)
     if state.log.isTiered, !state.attachment.isDetached { state.log.checkpointLogStart() }
   }
@@ -47,6 +52,9 @@ struct PartitionTiering: Sendable {
         role: role, lineage: state.log.lineage, highWatermark: state.highWatermark, lastStableOffset: stableEnd,
         segments: state.log.segmentSummaries(failure: &failure), remoteMaxTimestamp: state.log.remoteMaxTimestamp,
         config: state.log.config, time: environment.wallClock())
+      (log.inheritedEnd, log.isCopy) = (state.tiering.inheritedEnd, state.settings.isReadOnly)
+      log.restoreSource = state.log.config.restoreSource(of: self.partition.key.partition)
+      log.truncationOffset = state.log.isTiered ? state.settings.mirroring?.truncationOffsets[self.partition.key.partition] : nil
       log.fault = failure.map { TieringFault(.localDisk, "uploads or retention wait for a local file: \($0)") }
       return log
     }
@@ -94,11 +102,18 @@ struct PartitionTiering: Sendable {
     guard let remote = state.tiering.remote else { return false }
     let (end, unclean): (Offset, LeaderEpoch) = (state.log.logEndOffset, registration.uncleanLeaderEpoch)
     let wasResuming: Bool = state.tiering.election.take() != nil
-    guard let tiering = state.log.config.tiering, registration.leader == self.partition.node, state.role == .follower,
-      state.log.logStartOffset == end,
-      wasResuming || state.log.awaitsRemoteLog || unclean == registration.leaderEpoch
-        || end == .zero && (unclean != .unknown || tiering.restoreSource != nil)
-    else { return false }
+    guard registration.leader == self.partition.node else { return false }
+    if MirrorTruncation(self.partition).offset(&state) == nil {
+      guard state.log.config.uploads != nil, state.role == .follower else { return false }
+      // A compacted log is downloaded, and then replicated. Until `apus cluster restore` has seen the end of that, any replica can lack a part.
+      let isRestored: Bool = state.log.config.restoreSource(of: self.partition.key.partition) != nil
+      let isResync: Bool = state.settings.mirroring?.truncationEpochs[self.partition.key.partition] == unclean
+      let isUnclean: Bool = unclean == registration.leaderEpoch && Partition.lastEpoch(state.log) < unclean && !isResync
+      guard
+        wasResuming || state.log.awaitsRemoteLog || isUnclean || isRestored && state.log.config.backup != nil
+          || end == .zero && (unclean != .unknown && (state.log.isTiered || !isResync) || isRestored)
+      else { return false }
+    }
     state.tiering.election = DeferredElection(registration, standings())
     remote.beginResuming()
     return true
@@ -109,24 +124,50 @@ struct PartitionTiering: Sendable {
   }
 
   /// Returns why it failed. Blocks.
-  func resume(after summary: RemoteLogSummary, epoch: LeaderEpoch) -> StorageError? {
-    var (error, event): (StorageError?, BrokerEvent?)
-    self.partition.withDetachedLog { state -> Bool? in
-      state.tiering.election?.registration.leaderEpoch == epoch && state.replica.ending == nil
-        ? summary.endOffset > state.log.logEndOffset : nil
-    } work: { isBehind, log throws(StorageError) in
-      if isBehind { try log.restart(after: summary, producers: nil, now: self.partition.environment.wallClock()) }
-    } finish: { isBehind, failure, state, effects in
-      error = failure
+  func resume(_ change: LogResumption, epoch: LeaderEpoch) -> TieringFault? {
+    var (fault, event): (TieringFault?, BrokerEvent?) = (TieringFault(.conflict, "the leader has changed"), nil)
+    var inputs: [Partition.Follower.Input] = []
+    self.partition.withDetachedLog { state -> Void? in
+      state.tiering.election?.registration.leaderEpoch == epoch && state.replica.ending == nil ? () : nil
+    } work: { _, log throws(StorageError) in
+      try self.apply(change, to: &log, &inputs)
+    } finish: { _, failure, state, effects in
+      fault = failure.map { TieringFault(.localDisk, "\($0)") }
       if state.log.state != .online { effects.failure = failure }
-      guard failure == nil, state.replica.ending == nil, !state.replica.isClosing, let election = state.tiering.election.take() else {
-        return
-      }
-      if isBehind { self.partition.handle(FollowerLogWriter.skipped(state.log), &state, &effects) }
+      guard state.log.state == .online, state.replica.ending == nil, !state.replica.isClosing else { return }
+      for input in inputs { self.partition.handle(input, &state, &effects) }
+      if case .append = change { return PartitionFlusher(self.partition).noteAppend(didRoll: true, &state) }
+      guard failure == nil, let election = state.tiering.election.take() else { return }
       event = self.partition.lead(election.registration, { election.standings }, &state, &effects)
     }
     if let event { self.partition.events.record(event) }
-    return error
+    return fault
+  }
+
+  /// - Parameter inputs: gets what the follower machine must be told.
+  private func apply(_ change: LogResumption, to log: inout PartitionLog, _ inputs: inout [Partition.Follower.Input]) throws(StorageError) {
+    let now: Timestamp = self.partition.environment.wallClock()
+    func cut(at offset: Offset) throws(StorageError) {
+      guard offset < log.logEndOffset else { return }
+      if offset > log.logStartOffset { try log.truncate(to: offset, now: now) } else { try log.truncateFully(to: offset, now: now) }
+      inputs.append(.truncated(endOffset: log.logEndOffset, lastEpoch: Partition.lastEpoch(log)))
+    }
+    switch change {
+    case .lead(let offset): try cut(at: offset ?? .max)
+    case .restart(let summary, let producers):
+      try log.restart(after: summary, producers: producers.map(ProducerSnapshot.encode), now: now)
+      inputs.append(FollowerLogWriter.skipped(log))
+    case .append(let batches, let offset, let start):
+      try cut(at: offset)
+      if log.logEndOffset < offset, offset <= start {
+        try log.truncateFully(to: offset, now: now)
+        inputs.append(.restarted(at: offset))
+      }
+      // Also after a failure between two segments.
+      defer { inputs.append(.appended(endOffset: log.logEndOffset, lastEpoch: Partition.lastEpoch(log))) }
+      _ = try log.appendAsFollower(batches, now: now)
+      try log.advanceLogStart(to: min(start, log.logEndOffset))
+    }
   }
 }
 

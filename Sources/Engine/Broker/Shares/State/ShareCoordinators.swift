@@ -86,6 +86,11 @@ final class ShareCoordinators: Sendable {
     }
   }
 
+  var partitions: [Partition] { self.coordinators.all.map { $0.partition } }
+
+  /// In any order. Nil unless the coordinator is loaded.
+  func states(in id: PartitionID) -> [(key: SharePartitionKey, state: ShareState)]? { self.coordinators[id]?.ask { $0.states } }
+
   /// For the lag metrics, in no particular order: the offset that each share partition would be at if it had finished its records in order.
   var commits: [GroupCommits] {
     let image: MetadataImage = self.cache.catalog.image

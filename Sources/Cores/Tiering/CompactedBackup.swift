@@ -1,0 +1,79 @@
+import Base
+import LogCore
+import Model
+
+/// Decides what a leader uploads of a compacted log.
+///
+/// A *pass* uploads the new records, or the whole log, and one commit then makes it the backup. Compaction waits meanwhile. So a backup
+/// always gives the table that the log gave at its end offset. The whole log is uploaded only if
+/// - compaction may have removed a tombstone or a marker that is not uploaded,
+/// - the backup is twice as large as the log, or consists of too many small uploads, or
+/// - the backup is damaged, belongs to another history, or has objects in another cluster's prefix.
+struct CompactedBackup: Sendable {
+  enum Step {
+    case upload(Range<Offset>)
+    case commit(RemoteManifest)
+  }
+
+  let epoch: LeaderEpoch
+  /// The manifest so far, where the pass ends, and when it began.
+  private(set) var pass: (manifest: RemoteManifest, end: Offset, time: Timestamp)?
+  private var needsWholeLog: Bool
+  /// Uploads of records that the log does not have.
+  private var diverged: [RemoteSegment] = []
+  /// No record after the backup had been compacted by then.
+  private var safeTime: Timestamp
+
+  init(epoch: LeaderEpoch, _ stored: RemoteManifest, _ log: LocalLog) {
+    let common: Offset = stored.matchingEnd(of: log.lineage)
+    (self.epoch, self.needsWholeLog) = (epoch, common < stored.endOffset || !stored.sources.isEmpty)
+    self.safeTime = stored.segment(holding: stored.endOffset + -1)?.uploadTime ?? .none
+    if !log.isCopy { self.diverged = stored.segments.filter { $0.endOffset > common && !$0.isRestored } }
+  }
+
+  /// - Parameter dueEnd: see `UploadSchedule`.
+  mutating func next(_ stored: RemoteManifest, _ log: LocalLog, dueEnd: Offset) -> Step? {
+    if log.config.backup?.copies != true { self.pass = nil } else if self.pass == nil { self.begin(stored, log, dueEnd: dueEnd) }
+    self.pass?.manifest.advanceStart(to: log.lineage.start)
+    guard let (manifest, end, time) = self.pass else { return nil }
+    guard manifest.endOffset < end else {
+      // If the commit fails, the manifest is read again, and this value is replaced.
+      (self.pass, self.needsWholeLog, self.diverged, self.safeTime) = (nil, false, [], time)
+      return .commit(manifest)
+    }
+    // Each local segment takes at least one block of an upload.
+    let limit: Offset? = log.segments.lazy.map { $0.baseOffset }.filter { $0 > manifest.endOffset }.dropFirst(64).first
+    return .upload(manifest.endOffset..<min(end, limit ?? end))
+  }
+
+  private mutating func begin(_ stored: RemoteManifest, _ log: LocalLog, dueEnd: Offset) {
+    let (end, stable): (Offset, Offset) = (max(stored.endOffset, log.lineage.start), log.lastStableOffset)
+    // A new leader may not know yet what is committed.
+    guard stable >= min(stored.matchingEnd(of: log.lineage), log.lineage.end) else { return }
+    let isSafe: Bool = end >= min(stable, log.segments[log.segments.count - 1].baseOffset)
+    if isSafe { self.safeTime = log.time }
+    let retention: Int64 = log.config.compaction?.deleteRetention.wholeMilliseconds ?? .max
+    let size: Int64 = log.byteCount(below: log.lineage.end)
+    let isBloated: Bool = stored.segments.reduce(0) { $0 + $1.byteCount } > 2 * size + (64 << 10)
+    let isScattered: Bool = stored.segmentCount > 256 + log.segments.count + Int(size >> 20)
+    if self.needsWholeLog || isBloated || isScattered || !isSafe && log.time.rawValue - self.safeTime.rawValue >= retention / 2 {
+      var empty: RemoteManifest = RemoteManifest()
+      (empty.diverged, empty.restoredEnd) = (stored.diverged + self.diverged, stored.restoredEnd)
+      self.pass = (empty, stable, log.time)
+    } else if end < min(dueEnd, stable) || stored.startOffset < log.lineage.start {
+      self.pass = (stored, stable, log.time)
+    }
+  }
+
+  mutating func noteUploaded(_ segments: [RemoteSegment], epochs: LeaderEpochCache, producers: ProducerTable?) {
+    guard let time = self.pass?.time else { return }
+    var dated: [RemoteSegment] = segments
+    for index in dated.indices { dated[index].uploadTime = time }
+    self.pass?.manifest.append(dated, epochs: epochs, producers: producers)
+  }
+
+  /// Compaction must not wait for a store that is down.
+  mutating func abandonPass() { self.pass = nil }
+
+  mutating func noteMissingObjects() { self.needsWholeLog = true }
+}

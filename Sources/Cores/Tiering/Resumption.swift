@@ -1,0 +1,61 @@
+import LogCore
+import Model
+
+/// Brings an elected replica and its remote log into agreement before the replica leads: after a restore, an unclean election or a resync.
+///
+/// Only records below the last stable offset are uploaded, so every transaction in the store is decided. Its marker can lie after the
+/// last upload, though. The missing markers are therefore added to the remote log, where one commit gives them to all replicas.
+struct Resumption: Sendable {
+  enum Step {
+    case request(TieringMachine.Request)
+    case commit(RemoteManifest)
+  }
+
+  let epoch: LeaderEpoch
+  /// Where a resync cuts the remote log.
+  private var cut: Offset?
+  /// Compaction can have removed the last records of a segment, so the log's end does not tell.
+  private var downloadedEnd: Offset?
+
+  init(epoch: LeaderEpoch) { self.epoch = epoch }
+
+  func next(_ stored: RemoteManifest, _ log: LocalLog, markerID: () -> UploadID, mutant: TieringMutant?) -> Step {
+    if let offset = log.truncationOffset { return self.truncation(at: offset, stored, log) }
+    let isEmpty: Bool = log.lineage.start == log.lineage.end
+    guard Self.isAhead(stored, of: log.lineage), isEmpty || !mutant.is(.ignoresUploadedRecords) else {
+      return .request(.lead(self.epoch, truncatingTo: nil))
+    }
+    if !stored.isEmpty {
+      guard let producers = stored.producers else { return .request(.findProducers(stored)) }
+      if producers.firstOpenTransactionOffset != nil, !log.isCopy { return .request(.uploadMarkers(stored, markerID())) }
+    }
+    guard log.config.backup != nil, !stored.isEmpty else {
+      // After an unclean election, running producers are far ahead of the sequences that the store has.
+      let producers: ProducerTable? = log.isCopy || log.restoreSource != nil ? stored.producers : nil
+      return .request(.resume(stored.summary, producers, self.epoch))
+    }
+    return .request(.download(stored, from: self.downloadedEnd ?? max(stored.startOffset, stored.matchingEnd(of: log.lineage)), self.epoch))
+  }
+
+  /// As in an election: the later epoch wins, and then the longer log.
+  private static func isAhead(_ stored: RemoteManifest, of log: LogLineage) -> Bool {
+    guard let remote = stored.epochs.epoch(at: stored.endOffset + -1), log.start < log.end, let own = log.epochs.epoch(at: log.end + -1)
+    else { return stored.endOffset > log.end }
+    return (remote, stored.endOffset) > (own, log.end)
+  }
+
+  private func truncation(at offset: Offset, _ stored: RemoteManifest, _ log: LocalLog) -> Step {
+    var wanted: RemoteManifest = stored
+    _ = wanted.truncate(to: self.cut ?? offset)
+    if self.cut == nil, !wanted.isEmpty { return .request(.findProducers(wanted)) }
+    if wanted.isEmpty { wanted.startOffset = min(wanted.startOffset, offset) }
+    if wanted != stored { return .commit(wanted) }
+    let isWhole: Bool = log.lineage.start == log.lineage.localStart || stored.endOffset >= log.lineage.localStart
+    return .request(isWhole ? .lead(self.epoch, truncatingTo: offset) : .resume(stored.summary, nil, self.epoch))
+  }
+
+  /// The indexes say how each transaction ended, and the source may end those that are open at the cut in another way.
+  mutating func noteProducers(_ producers: ProducerTable, at end: Offset) { self.cut = producers.firstOpenTransactionOffset ?? end }
+
+  mutating func noteDownload(upTo end: Offset?) { self.downloadedEnd = end }
+}

@@ -1,0 +1,101 @@
+import Model
+import Tiering
+import Wire
+
+/// Merges a broker's metadata into the stored catalog. A topic leaves the catalog only if its deletion was recorded.
+struct CatalogUpdate {
+  let draft: CatalogDraft
+  let url: String
+  let time: Timestamp
+  let mutant: TieringMutant?
+
+  func successor(of stored: RemoteCatalogObject) throws(TieringFault) -> RemoteCatalogObject {
+    var own: ClusterOutline = ClusterOutline(self.draft.catalog)
+    own.topicIDs += self.draft.deletedTopics
+    let verdict: CatalogRule.Verdict = CatalogRule.decide(
+      stored: ClusterOutline(stored), own: own, running: self.draft.running, mutant: self.mutant)
+    if verdict == .foreign {
+      let mark: String =
+        stored.clusterId == own.clusterID ? "the same cluster ID but other disks or metadata" : "the ID \(stored.clusterId)"
+      throw TieringFault(
+        .sharedPrefix,
+        "\(self.url) belongs to another cluster, with \(mark), so nothing is written there. Give this cluster its own "
+          + "remote.storage.url; apus cluster restore --from \(self.url) brings the other's topics")
+    }
+    if stored.disputeId != .zero { return stored.disputeId == self.draft.claim ? self.merged(stored) : stored }
+    if verdict != .disputed { return verdict == .replace ? self.merged(stored) : stored }
+    // A broker that a recovery of the quorum has left behind must not stop the cluster.
+    guard let running = self.draft.running else { throw Self.dispute(at: self.url) }
+    var disputed: RemoteCatalogObject = stored
+    disputed.disputeId = KafkaUUID(high: running.incarnationID.high, low: UInt64(truncatingIfNeeded: self.time.rawValue))
+    return disputed
+  }
+
+  static func dispute(at url: String) -> TieringFault {
+    TieringFault(
+      .sharedPrefix,
+      "two clusters from the same disks have used \(url), so neither writes or deletes there. Stop the copy or give it another prefix, "
+        + "and run apus cluster bucket claim on the cluster with the latest records")
+  }
+
+  private func merged(_ stored: RemoteCatalogObject) -> RemoteCatalogObject {
+    var next: RemoteCatalogObject = self.draft.catalog
+    let (existing, tiered): (Set<KafkaUUID>, Set<KafkaUUID>) = (Set(next.topics.map { $0.topicId }), stored.topicsWithObjects)
+    let deleted: Set<KafkaUUID> = Set(self.draft.deletedTopics).union(Set(self.draft.discardedTopics).subtracting(next.restoreSources))
+    for index in next.topics.indices where tiered.contains(next.topics[index].topicId) { next.topics[index].hasObjects = true }
+    next.deletedTopics = stored.deletedTopics.filter { !existing.contains($0.topicId) }
+    for var topic in stored.topics where topic.hasObjects && !existing.contains(topic.topicId) {
+      topic.isLost = true
+      if deleted.contains(topic.topicId) {
+        next.deletedTopics.append(.init(topicId: topic.topicId, deleteTime: self.time.rawValue))
+      } else {
+        next.topics.append(topic)
+      }
+    }
+    var content: RemoteCatalogObject = next
+    (content.metadataOffset, content.writeTime) = (stored.metadataOffset, stored.writeTime)
+    return content == stored ? stored : next
+  }
+}
+
+extension RemoteCatalogObject {
+  var topicsWithObjects: Set<KafkaUUID> { Set(self.topics.filter { $0.hasObjects }.map { $0.topicId }) }
+
+  /// Those with objects that the cluster neither has nor has restored.
+  var unknownTopics: [Topic] {
+    let used: Set<KafkaUUID> = self.restoreSources
+    return self.topics.filter { $0.isLost && !used.contains($0.topicId) }
+  }
+
+  fileprivate var restoreSources: Set<KafkaUUID> {
+    let configs: [Config] = self.topics.filter { !$0.isLost }.flatMap { $0.configs }
+    return Set(configs.filter { $0.name == "remote.restore.source" }.compactMap { try? RemoteFormat.parse(source: $0.value).topic })
+  }
+
+  /// For a catalog that is written anew: lists the topics of these keys that it lacks.
+  mutating func addTopics(of keys: [String]) {
+    for key in keys where key.hasSuffix("/" + RemoteManifest.objectName) {
+      let words: [Substring] = key.split(separator: "/")
+      guard words.count == 4, let id = KafkaUUID(words[1]), let index = Int32(words[2]), (0..<1_000_000).contains(index) else { continue }
+      if let place = self.topics.firstIndex(where: { $0.topicId == id }) {
+        self.topics[place].hasObjects = true
+        if self.topics[place].isLost { self.topics[place].partitionCount = max(self.topics[place].partitionCount, index + 1) }
+        continue
+      }
+      self.topics.append(
+        Topic(
+          name: "unknown-\(id)", topicId: id, partitionCount: index + 1, replicationFactor: 3,
+          configs: [.init(name: "remote.storage.enable", value: "true")], retentionMs: -1, retentionBytes: -1, hasObjects: true,
+          isLost: true))
+    }
+  }
+}
+
+extension ClusterOutline {
+  fileprivate init(_ catalog: RemoteCatalogObject) {
+    self.init(
+      clusterID: catalog.clusterId, recoveryCount: catalog.recoveryCount, metadataOffset: Offset(catalog.metadataOffset),
+      topicIDs: catalog.topics.map { $0.topicId }, directoryIDs: catalog.directoryIds)
+    self.starts = catalog.starts.map { BrokerStart(node: NodeID($0.brokerId), incarnationID: $0.incarnationId, offset: Offset($0.offset)) }
+  }
+}

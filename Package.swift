@@ -219,7 +219,7 @@ let package = Package(
     .target(name: "Commands",
       dependencies: ["Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "Environment", "NIONetwork",
         "PosixDisk", "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport", "ClusterAdmin", "LoadGenerator",
-        "AccessControl", "TLS", "SASL", "Mirrors", "Schemas", "SchemaRegistry", argumentParser, logging, nioCore],
+        "AccessControl", "TLS", "SASL", "Mirroring", "Mirrors", "Schemas", "SchemaRegistry", argumentParser, logging, nioCore],
       path: "Sources/Tools/Commands", swiftSettings: common),
     .target(name: "DiskCommands",
       dependencies: ["Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Environment",

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Generates Docs/cli.md, Docs/configuration.md and the man page Packaging/apus.1 from the built executables."""
+"""Generates Docs/cli.md, Docs/configuration.md, Docs/application-state.md and the man page Packaging/apus.1 from the built executables."""
 
 import argparse
 import difflib
@@ -14,6 +14,7 @@ import cli_page
 import commands
 import configuration_page
 import man_page
+import state_page
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -46,6 +47,7 @@ def render(binary: Path) -> dict[str, str]:
     return {
         "Docs/cli.md": cli_page.render(root),
         "Docs/configuration.md": configuration_page.render(query(binary, "config-reference")),
+        "Docs/application-state.md": state_page.render(query(binary, "config-reference")),
         "Packaging/apus.1": man_page.render(root),
     }
 

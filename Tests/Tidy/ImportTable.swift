@@ -101,7 +101,7 @@ enum ImportTable {
     "Commands": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "Environment", "NIONetwork", "PosixDisk",
       "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport", "ClusterAdmin", "LoadGenerator", "ArgumentParser",
-      "Logging", "NIOCore", "AccessControl", "TLS", "SASL", "Mirrors", "Schemas", "SchemaRegistry",
+      "Logging", "NIOCore", "AccessControl", "TLS", "SASL", "Mirroring", "Mirrors", "Schemas", "SchemaRegistry",
     ],
     "DiskCommands": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Environment", "Storage",

@@ -107,7 +107,13 @@ extension RegistryMachine {
       return same.copy(as: key)
     }
     guard self.state.highestID < Int32.max else { throw RegistryError(.notPermitted, "The highest schema ID is in use.") }
-    return SchemaVersion(key: key, id: self.state.highestID + 1, guid: self.state.guid(of: content), content: content)
+    return SchemaVersion(key: key, id: self.lastSkippedID + 1, guid: self.state.guid(of: content), content: content)
+  }
+
+  private var lastSkippedID: Int {
+    guard let takeover = self.takeover, !self.state.takeovers.contains(takeover) else { return self.state.highestID }
+    let gap: Int = 100_000 + takeover.utf8.reduce(0) { ($0 * 257 + Int($1)) % 999_983 }
+    return self.state.highestID + max(0, min(gap, (Int(Int32.max) - self.state.highestID) / 2))
   }
 
   private mutating func importedVersion(_ submission: inout Submission, id: Int, _ allows: Authorizer) throws(RegistryError)
@@ -156,6 +162,12 @@ extension RegistryMachine {
     }
     let deleted: [SchemaVersion] = self.state.versions(of: subject).filter { $0.isDeleted && $0.id == version.id }
     if !deleted.isEmpty { records += self.state.tombstones(hiddenBy: deleted) }
+    if let takeover = self.takeover, !self.state.takeovers.contains(takeover), version.id > self.lastSkippedID {
+      // Other registries take it for the deletion of a subject that does not exist.
+      let name: String = "__takeover-\(takeover)"
+      let members: JSONMembers = [("subject", .string(name)), ("version", .int(1)), ("takeover", .string(takeover))]
+      records.append(RecordKey.deleteSubject(Subject(name)).record(members + [("highestId", .int(self.lastSkippedID))]))
+    }
     records.append(version.record)
     // A schema that is deleted and registered over and over leaves only one version.
     for old in deleted where old.key.number < version.key.number {

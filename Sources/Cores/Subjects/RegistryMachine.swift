@@ -19,6 +19,9 @@ public struct RegistryDecision: Hashable, Sendable {
 /// the replay. A machine that may have missed a tombstone must be replaced by a new one.
 public struct RegistryMachine: Sendable {
   public private(set) var state: RegistryState
+  /// Names the restore or promotion by which the cluster got another's records. That cluster may have given out IDs which never arrived
+  /// here, and clients have cached them. So the first new ID follows a gap, whose size differs between two restores of one backup.
+  public var takeover: String?
   var cache: ParsedSchemaCache
   let mutant: RegistryMutant?
 

@@ -21,6 +21,8 @@ public struct RegistryState: Sendable {
   private(set) var contexts: Set<Subject> = [.defaultContext]
   /// The fingerprints of hard-deleted schemas.
   private(set) var retired: [SchemaID: String] = [:]
+  /// The restores and promotions after which IDs have been skipped. See `RegistryMachine.takeover`.
+  private(set) var takeovers: Set<String> = []
   /// Grows when a version is removed or replaced, which outdates parsed schemas.
   private(set) var removalCount: Int = 0
 
@@ -87,6 +89,10 @@ public struct RegistryState: Sendable {
     case .mode(let subject): self.modes[subject] = try RegistryMode(value["mode"] ?? .null)
     case .context(let context): self.contexts.insert(context)
     case .deleteSubject(let subject):
+      if let takeover = value["takeover"]?.asString {
+        self.takeovers.insert(takeover)
+        self.highestID = max(self.highestID, value["highestId"]?.asInt ?? 0)
+      }
       if let id = value["retiredId"]?.asInt, let fingerprint = value["fingerprint"]?.asString {
         self.retired[SchemaID(context: subject.context, number: id)] = fingerprint
         self.highestID = max(self.highestID, id)

@@ -310,6 +310,8 @@ public final class Broker: RequestHandler {
 
   /// Nil if tiered storage is off and no partition needs it.
   public var tieringMeasures: TieringMeasures? { self.brokerServer?.tiering.measures }
+  /// For `apus cluster status`. Empty if the schema registry works.
+  public func noteRegistryProblem(_ problem: String) { self.node.registryProblem.withLock { $0 = problem } }
 
   /// This broker's share of the mirrors. Nil without any. Blocks.
   public var mirrorMeasures: (status: DescribeMirrorsResponse, copiedBytes: [(name: String, count: UInt64)])? {

@@ -56,7 +56,7 @@ extension KafkaAdmin {
     try await self.alter(user, AlterUserScramCredentialsRequest(deletions: [.init(name: user, mechanism: mechanism.rawValue)]))
   }
 
-  private func alter(_ user: String, _ request: AlterUserScramCredentialsRequest) async throws(KafkaError) {
+  package func alter(_ user: String, _ request: AlterUserScramCredentialsRequest) async throws(KafkaError) {
     try await self.cluster.retrying("alter user \(user)") { () throws(KafkaError) in
       guard let result = try await self.cluster.send(request, to: .controller).results.first else { throw Self.missing("user \(user)") }
       if result.errorCode != .none { throw KafkaError(result.errorCode, result.errorMessage, about: "users", needs: .alter) }

@@ -19,6 +19,8 @@ package actor BuiltInRegistry {
     package var isAdopted: Bool = false
     /// One that would ignore the condition of an append.
     package var outdatedBroker: Int32?
+    /// Nil unless the cluster has restored or mirrored topics. Otherwise the copy epoch of `_schemas`, or 0.
+    package var takeoverCount: Int32?
 
     package init() {}
   }
@@ -59,8 +61,13 @@ package actor BuiltInRegistry {
   private static var emptyMachine: RegistryMachine { RegistryMachine { Array(Insecure.MD5.hash(data: $0)) } }
 
   /// Follows the log until the task is cancelled.
-  package func run() async {
-    while (try? await Task.sleep(for: .seconds(1))) != nil { await self.catchUp() }
+  ///
+  /// - Parameter report: gets why the log cannot be read, or nothing.
+  package func run(report: @Sendable (String) -> Void) async {
+    while (try? await Task.sleep(for: .seconds(1))) != nil {
+      await self.catchUp()
+      report(self.topic == nil ? "" : self.failure?.description ?? "")
+    }
     await self.topic?.admin.close()
   }
 
@@ -106,6 +113,7 @@ package actor BuiltInRegistry {
         if let failure = self.failure { throw failure }
         // The next read has begun to load the log anew.
         if self.readAt == nil { continue }
+        self.machine.takeover = self.cluster().takeoverCount.map { "\(self.head?.id ?? .zero)-\($0)" }
         let decision: RegistryDecision = self.machine.decide(request, allows: allows)
         if decision.records.isEmpty { return decision }
         if try await self.append(decision) {

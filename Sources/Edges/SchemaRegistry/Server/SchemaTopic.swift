@@ -15,7 +15,7 @@ struct SchemaTopic: Sendable {
     var end: Int64
   }
 
-  static let name: String = "_schemas"
+  static let name: String = TopicName.schemas
 
   let admin: KafkaAdmin
 

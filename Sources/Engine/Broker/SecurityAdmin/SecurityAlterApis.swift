@@ -66,8 +66,12 @@ final class SecurityAlterApis: Sendable {
     var alterations = request.deletions.map { AlterScramCredentials.Alteration(user: $0.name, mechanism: $0.mechanism, .delete) }
     for entry in request.upsertions {
       let (password, salt) = (Secret(bytes: Array(buffer: entry.saltedPassword)), Secret(bytes: Array(buffer: entry.salt)))
-      alterations.append(
-        .init(user: entry.name, mechanism: entry.mechanism, .set(saltedPassword: password, salt: salt, iterations: entry.iterations)))
+      let restored: ScramCredential = ScramCredential(
+        salt: salt, storedKey: Secret(bytes: Array(buffer: entry.storedKey)), serverKey: Secret(bytes: Array(buffer: entry.serverKey)),
+        iterations: entry.iterations)
+      let action: AlterScramCredentials.Alteration.Action =
+        entry.storedKey.readableBytes > 0 ? .restore(restored) : .set(saltedPassword: password, salt: salt, iterations: entry.iterations)
+      alterations.append(.init(user: entry.name, mechanism: entry.mechanism, action))
     }
     self.decide(AlterScramCredentials(alterations, keyDeriver: self.keyDeriver), context, request) { results in
       AlterUserScramCredentialsResponse(

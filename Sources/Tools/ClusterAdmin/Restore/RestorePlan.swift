@@ -2,6 +2,8 @@ import AccessControl
 import CommandSupport
 import ConfigCore
 import KafkaClient
+import Metadata
+import Mirroring
 import Model
 import Tiering
 import Wire
@@ -24,7 +26,8 @@ package final class RestorePlan {
     enum Outcome: String { case planned, restored, exists, active, failed }
 
     let name: String
-    let offsets: [KafkaClient.TopicPartition: Int64]
+    let isShareGroup: Bool
+    let offsets: [KafkaClient.TopicPartition: RemoteOffsetsObject.Commit]
     var outcome: Outcome = .planned
   }
 
@@ -34,6 +37,9 @@ package final class RestorePlan {
   /// Those that the cluster lacks.
   private(set) var acls: [AclBinding] = []
   var createdAclCount: Int = 0
+  private(set) var settings: [(key: ClientSetting, value: String)] = []
+  private(set) var users: [RemoteCatalogObject.User] = []
+  private(set) var gaps: [StateGap] = []
   /// The prefixes with the records: the source's, and those that it was restored from.
   private(set) var prefixes: Set<String>
   /// Besides those of the topics.
@@ -42,10 +48,13 @@ package final class RestorePlan {
 
   /// Changes nothing.
   package init(from source: RestoreSource, into target: RestoreTarget, _ options: Options, _ admin: KafkaAdmin) async throws {
-    self.topics = try source.topics(named: options.topics ?? source.topicNames).map { RestoredTopic($0, url: source.url, target, options) }
+    self.topics = try source.topics(named: options.topics ?? source.topicNames, onlyLost: target.takesBack).map {
+      RestoredTopic($0, source, target, options)
+    }
     (self.source, self.prefixes) = (source, [source.url])
     // If the source is running, manifests that are read later cover more of these.
-    let offsets = await source.offsets(errors: &self.errors)
+    let offsets: [RemoteOffsetsObject] = await source.offsets(in: RemoteFormat.offsetsDirectory, errors: &self.errors)
+    let queues: [RemoteOffsetsObject] = await source.offsets(in: RemoteFormat.sharesDirectory, errors: &self.errors)
     await self.readManifests(target)
     if target.isSource {
       self.warnings.append("this is the cluster's own backup; the preview shows what an empty cluster would get")
@@ -53,13 +62,61 @@ package final class RestorePlan {
       try await self.findExistingTopics(admin)
       try await RestoreRun.create(self.topics, validateOnly: true, admin)
     }
-    self.addGroups(offsets)
-    try self.addAcls(isPartial: options.topics != nil)
-    if !target.isSource { try await self.removeExistingAcls(admin) }
+    let isPartial: Bool = options.topics != nil
+    for kind in ApplicationState.allCases {
+      switch kind {
+      case .records:
+        let empty: [String] = self.topics.filter { !$0.hasRecords }.map { $0.name }
+        if !empty.isEmpty {
+          self.gaps.append(StateGap(kind, "\(ClusterText.some(empty)) had no backup; nor had the groups' positions there"))
+        }
+      // The leaders take these from the manifests, and `RestoredTopic` has the configs.
+      case .producers, .transactions, .topicConfigs: break
+      case .consumerOffsets: self.addGroups(offsets, areShareGroups: false)
+      case .shareState: self.addGroups(queues, areShareGroups: true)
+      case .schemas: if !target.takesBack { self.checkSchemas() }
+      case .acls:
+        try self.addAcls(isPartial: isPartial)
+        if !target.isSource { try await self.removeExistingAcls(admin) }
+      case .groupConfigs, .quotas: self.addSettings(kind, isPartial: isPartial)
+      case .users: self.addUsers(isPartial: isPartial)
+      }
+      if source.catalog.topicDefaults.isEmpty, [.shareState, .groupConfigs, .users, .quotas].contains(kind) {
+        self.gaps.append(StateGap(kind, "the release that wrote this backup stored none"))
+      }
+    }
   }
 
+  private func checkSchemas() {
+    guard self.source.topicNames.contains(TopicName.schemas),
+      !self.topics.contains(where: { $0.name == TopicName.schemas && $0.error == nil && $0.recordCount > 0 })
+    else { return }
+    self.gaps.append(StateGap(.schemas, "\(TopicName.schemas) is not restored, so this cluster's registry cannot decode the records"))
+  }
+
+  /// A part of a cluster brings the configs of its groups, and the quotas and credentials of the users in its ACLs.
+  private func addSettings(_ kind: ApplicationState, isPartial: Bool) {
+    for stored in self.source.catalog.settings {
+      guard let key = ClientSetting(path: stored.path), key.isQuota == (kind == .quotas) else { continue }
+      let isUsed: Bool =
+        switch key.subject {
+        case .group(let name): self.groups.contains { ExactName($0.name) == name }
+        case .quota(let entity): entity.user?.text.map(self.hasAcl) == true
+        }
+      if isUsed || !isPartial { self.settings.append((key, stored.value)) }
+    }
+  }
+
+  private func addUsers(isPartial: Bool) {
+    self.users = self.source.catalog.users.filter { !isPartial || self.hasAcl($0.name) }
+    let count: Int = Int(self.source.catalog.tokenCount)
+    if count > 0 { self.gaps.append(StateGap(.users, "\(ClusterText.counted(count, "delegation token")) must be created again")) }
+  }
+
+  private func hasAcl(_ user: String) -> Bool { self.acls.contains { $0.principal.description == "User:\(user)" } }
+
   private func readManifests(_ target: RestoreTarget) async {
-    var rest = self.topics.filter { $0.isTiered }.flatMap { topic in (0..<topic.partitionCount).map { (topic, PartitionID($0)) } }[...]
+    var rest = self.topics.filter { $0.hasRecords }.flatMap { topic in (0..<topic.partitionCount).map { (topic, PartitionID($0)) } }[...]
     while !rest.isEmpty {
       let manifests = await self.source.manifests(of: rest.prefix(256).map { TopicIDPartition($0.sourceID, $1) })
       for result in manifests {
@@ -68,7 +125,11 @@ package final class RestorePlan {
         let checked = (try? result.get()) ?? RestoreSource.CheckedManifest()
         let manifest = checked.manifest
         if !checked.missing.isEmpty {
-          let offsets = ClusterText.some(checked.missing.map { "\($0)" })
+          let (offsets, start): (String, Offset) = (
+            ClusterText.some(checked.missing.map { "\($0.baseOffset)" }), manifest?.startOffset ?? .zero
+          )
+          for segment in checked.missing { topic.missingCount &+= segment.endOffset - max(segment.baseOffset, start) }
+          if topic.isDownloaded { topic.fail("a compacted topic cannot be restored with a hole") }
           self.errors.append(
             "\(topic.name)-\(partition): objects are missing at offset \(offsets); consumers stop there until they are back")
         }
@@ -87,26 +148,29 @@ package final class RestorePlan {
     var existing: [String: TopicDescription] = [:]
     for case .success(let topic) in try await admin.describeTopics() { existing[topic.name] = topic }
     let names = self.topics.map { $0.name }.filter { existing[$0] != nil }
-    let configs = try await admin.topicConfigs(names, names: [Keys.topic.remoteRestoreSource.name, Keys.topic.cleanupPolicy.name])
+    let configs = try await admin.topicConfigs(
+      names, names: [Keys.topic.remoteRestoreSource.name, Keys.topic.remoteRestorePartitions.name, Keys.topic.cleanupPolicy.name])
     for topic in self.topics {
       if let other = existing[topic.name], let own = configs[topic.name] { topic.compare(with: other, configs: own) }
     }
   }
 
-  private func addGroups(_ objects: [RemoteOffsetsObject]) {
+  private func addGroups(_ objects: [RemoteOffsetsObject], areShareGroups: Bool) {
     var byID: [KafkaUUID: RestoredTopic] = [:]
     for topic in self.topics where topic.error == nil { byID[topic.sourceID] = topic }
-    var offsets: [String: [KafkaClient.TopicPartition: Int64]] = [:]
+    var offsets: [ExactName: [KafkaClient.TopicPartition: RemoteOffsetsObject.Commit]] = [:]
     var ahead: Set<String> = []
     for group in objects.flatMap({ $0.groups }) {
-      for commit in group.commits where commit.offset >= 0 {
+      for var commit in group.commits where commit.offset >= 0 || areShareGroups {
         guard let topic = byID[commit.topicId], topic.offsets.indices.contains(Int(commit.partitionIndex)) else { continue }
         let end = topic.offsets[Int(commit.partitionIndex)].upperBound
-        offsets[group.groupId, default: [:]][.init(topic: topic.name, partition: commit.partitionIndex)] = min(commit.offset, end)
         if commit.offset > end { ahead.insert(group.groupId) }
+        let progress: QueueProgress = QueueProgress(start: Offset(commit.offset), deliveries: commit.deliveries).clamped(to: Offset(end))
+        (commit.offset, commit.deliveries) = (progress.start.rawValue, progress.deliveries)
+        offsets[ExactName(group.groupId), default: [:]][.init(topic: topic.name, partition: commit.partitionIndex)] = commit
       }
     }
-    self.groups = offsets.keys.sorted().map { Group(name: $0, offsets: offsets[$0] ?? [:]) }
+    self.groups += offsets.keys.sorted().map { Group(name: $0.text, isShareGroup: areShareGroups, offsets: offsets[$0] ?? [:]) }
     if ahead.isEmpty { return }
     self.warnings.append("groups that had read past the uploaded records continue at their end: \(ClusterText.some(ahead.sorted()))")
   }
@@ -137,6 +201,7 @@ package final class RestorePlan {
       self.warnings.append(
         "this cluster has no authorizer, so it lacks the source's \(ClusterText.counted(self.acls.count, "ACL")) and every client has full "
           + "access; set authorizer.class.name and repeat the command")
+      self.gaps.append(StateGap(.acls, "this cluster has no authorizer"))
       self.acls = []
     }
   }

@@ -1,6 +1,8 @@
 import CommandSupport
 import JSON
 import KafkaClient
+import Metadata
+import Mirroring
 import Wire
 
 /// The output of `apus cluster restore`.
@@ -11,6 +13,8 @@ package struct RestoreReport {
   package init(_ plan: RestorePlan, isPreview: Bool) { (self.plan, self.isPreview) = (plan, isPreview) }
 
   package var errors: [String] { self.plan.topics.compactMap { topic in topic.error.map { "\(topic.name): \($0)" } } + self.plan.errors }
+
+  private var users: [String] { Set(self.plan.users.map { $0.name }).sorted() }
 
   /// Topics with the same warning share a line.
   private var warnings: [String] {
@@ -35,13 +39,14 @@ package struct RestoreReport {
     for topic in self.plan.topics {
       let outcome =
         switch topic.outcome {
-        case .planned: !self.isPreview ? "unfinished" : topic.isTiered ? "restore" : "create empty"
+        case .planned: !self.isPreview ? "unfinished" : topic.hasRecords ? "restore" : "create empty"
         case .createdEmpty: "created empty"
         default: topic.outcome.rawValue
         }
       let (start, end) = (topic.offsets.map { $0.lowerBound }.min() ?? 0, topic.offsets.map { $0.upperBound }.max() ?? 0)
       table.add([
-        topic.name, outcome, "\(topic.partitionCount)", "\(topic.request.replicationFactor ?? 0)", topic.isTiered ? "\(start)-\(end)" : "-",
+        topic.name, outcome, "\(topic.partitionCount)", "\(topic.request.replicationFactor ?? 0)",
+        topic.hasRecords ? "\(start)-\(end)" : "-",
         Readable.count(Int(topic.recordCount)), Readable.bytes(topic.byteCount), time(topic.newestRecord), time(topic.newestUpload),
       ])
     }
@@ -56,11 +61,13 @@ package struct RestoreReport {
       if !names.isEmpty { lines.append("groups that \(text): \(ClusterText.some(names))") }
     }
     lines.append(self.isPreview ? "ACLs to create: \(self.plan.acls.count)" : "ACLs created: \(self.plan.createdAclCount)")
+    if !self.plan.users.isEmpty { lines.append("users, unless they exist: \(ClusterText.some(self.users))") }
+    if !self.plan.settings.isEmpty { lines.append("group configs and quotas, unless they are set: \(self.plan.settings.count)") }
+    lines += self.plan.gaps.map { $0.line }
     if !warnings.isEmpty { lines += ["", "warnings:"] + warnings.map { "  " + $0 } }
     return lines + [
-      "", "Not restored: records that were not uploaded, topic IDs, leader epochs, producer and transaction state, offset metadata,",
-      "share groups, group and broker configs, users, delegation tokens and quotas.",
-      "Keep the objects at \(self.plan.prefixes.sorted().joined(separator: " and ")): restored records are read there and never copied.",
+      "", "Not restored: records after LAST UPLOAD, topic IDs, leader epochs and broker configs.",
+      "Keep the objects at \(self.plan.prefixes.sorted().joined(separator: " and ")): tiered records are read there and never copied.",
       "A source cluster that still runs keeps deleting them by retention and with its topics.",
     ]
   }
@@ -69,10 +76,14 @@ package struct RestoreReport {
     let groups = self.plan.groups.map { group -> JSONValue in
       let offsets = group.offsets.keys.sorted().map { id -> JSONValue in
         .object([
-          ("topic", .string(id.topic)), ("partition", ClusterText.json(id.partition)), ("offset", ClusterText.json(group.offsets[id])),
+          ("topic", .string(id.topic)), ("partition", ClusterText.json(id.partition)),
+          ("offset", ClusterText.json(group.offsets[id]?.offset)),
         ])
       }
-      return .object([("group", .string(group.name)), ("outcome", .string(group.outcome.rawValue)), ("offsets", .array(offsets))])
+      return .object([
+        ("group", .string(group.name)), ("outcome", .string(group.outcome.rawValue)), ("offsets", .array(offsets)),
+        ("shareGroup", .bool(group.isShareGroup)),
+      ])
     }
     let (source, errors) = (self.plan.source, self.errors)
     return .object([
@@ -82,13 +93,15 @@ package struct RestoreReport {
       ("groups", .array(groups)), ("acls", .array(self.plan.acls.map { .string("\($0)") })),
       ("aclsCreated", .integer(Int64(self.plan.createdAclCount))), ("warnings", .array(self.warnings.map(JSONValue.string))),
       ("errors", .array(errors.map(JSONValue.string))),
+      ("users", .array(self.users.map(JSONValue.string))), ("settings", .array(self.plan.settings.map { .string("\($0.key)") })),
+      ("notCarried", .array(self.plan.gaps.map { $0.json })),
     ])
   }
 
   private static func json(_ topic: RestoredTopic) -> JSONValue {
     func time(_ milliseconds: Int64) -> JSONValue { milliseconds < 0 ? .null : .integer(milliseconds) }
     let partitions = (0..<Int(topic.partitionCount)).map { index -> JSONValue in
-      let offsets = topic.isTiered ? topic.offsets[index] : 0..<0
+      let offsets = topic.hasRecords ? topic.offsets[index] : 0..<0
       return .object([
         ("partition", .integer(Int64(index))), ("startOffset", .integer(offsets.lowerBound)), ("endOffset", .integer(offsets.upperBound)),
       ])
@@ -98,7 +111,8 @@ package struct RestoreReport {
       ("topic", .string(topic.name)), ("outcome", .string(topic.outcome.rawValue)), ("error", ClusterText.json(topic.error)),
       ("tiered", .bool(topic.isTiered)), ("replicationFactor", .integer(Int64(topic.request.replicationFactor ?? 0))),
       ("configs", .object(configs.keys.sorted().map { ($0, ClusterText.json(configs[$0])) })), ("records", .integer(topic.recordCount)),
-      ("expiringRecords", .integer(topic.expiringCount)), ("size", .integer(topic.byteCount)),
+      ("missingRecords", .integer(topic.missingCount)), ("expiringRecords", .integer(topic.expiringCount)),
+      ("size", .integer(topic.byteCount)),
       ("newestRecordTime", time(topic.newestRecord)), ("lastUploadTime", time(topic.newestUpload)), ("partitions", .array(partitions)),
     ])
   }

@@ -1,6 +1,8 @@
 import AccessControl
 import CommandSupport
+import ConfigCore
 import KafkaClient
+import Metadata
 import Model
 import Wire
 
@@ -19,9 +21,14 @@ package struct RestoreRun {
     let topics = self.plan.topics.filter { $0.error == nil }
     do {
       try await Self.create(topics, validateOnly: false, self.admin)
-      let tiered = topics.filter { $0.isTiered && $0.error == nil }
+      try await self.applySettings()
+      try await self.createUsers()
+      let tiered = topics.filter { $0.hasRecords && $0.error == nil }
       if !tiered.isEmpty { log("waiting for the leaders of \(ClusterText.counted(tiered.count, "topic"))") }
       let ends = try await self.wait(for: tiered)
+      for topic in tiered where topic.isDownloaded && topic.error == nil {
+        try await self.admin.alterConfigs(.topic(topic.name), [Keys.topic.remoteRestorePartitions.name: .set("0")])
+      }
       for index in self.plan.groups.indices { self.plan.groups[index].outcome = try await self.commit(self.plan.groups[index], ends) }
       if self.plan.acls.isEmpty || topics.allSatisfy({ $0.error == nil }) { return try await self.createAcls() }
       self.plan.errors.append("the ACLs are not restored yet, because they could deny the rest of the restore")
@@ -43,7 +50,7 @@ package struct RestoreRun {
       for result in try await admin.createTopics(batch, validateOnly: validateOnly) {
         let topic = rest.removeFirst()
         if case .failure(let error) = result { topic.fail("\(error)") }
-        if topic.error == nil, !validateOnly, !topic.isTiered { topic.outcome = .createdEmpty }
+        if topic.error == nil, !validateOnly, !topic.hasRecords { topic.outcome = .createdEmpty }
       }
     }
   }
@@ -51,6 +58,7 @@ package struct RestoreRun {
   /// Returns the end offsets of the topics that are served.
   private func wait(for topics: [RestoredTopic]) async throws -> Offsets {
     var (waiting, served, deadline) = (topics, Offsets(), ContinuousClock.now + self.timeout)
+    var downloaded: Int64 = 0
     while !waiting.isEmpty {
       let ends = try await self.list(waiting.flatMap { $0.partitions }, .latest)
       let starts = try await self.list(Array(ends.keys), .earliest)
@@ -64,6 +72,12 @@ package struct RestoreRun {
         }
       }
       waiting = late.map { $0.topic }
+      // A download can take long.
+      if waiting.contains(where: { $0.isDownloaded }) {
+        let sizes: [Int64]? = try? await self.admin.describeLogDirectories(topics: waiting.flatMap { $0.partitions })
+          .flatMap { $0.replicas }.map { $0.byteCount }
+        if let sum = sizes?.reduce(0, &+), sum > downloaded { (downloaded, deadline) = (sum, .now + self.timeout) }
+      }
       if .now >= deadline {
         let faults = await self.faults()
         for (topic, problem) in late { topic.fail(problem + (faults[topic.name] ?? "")) }
@@ -83,7 +97,7 @@ package struct RestoreRun {
       }
       // A running source moves on after the first run.
       let isNew = topic.outcome == .planned
-      if isNew || end == 0, start < wanted.lowerBound || end < wanted.upperBound {
+      if isNew || end == 0 || topic.isIncomplete, start < wanted.lowerBound || end < wanted.upperBound {
         return "partition \(partition.partition) has the offsets \(start) to \(end) instead of \(wanted.lowerBound) to "
           + "\(wanted.upperBound). Check that the brokers see the same objects at the source's URL, then delete the topic and repeat"
       }
@@ -118,19 +132,65 @@ package struct RestoreRun {
 
   private func commit(_ group: RestorePlan.Group, _ ends: Offsets) async throws -> RestorePlan.Group.Outcome {
     do throws(KafkaError) {
-      let existing = try await self.admin.groupOffsets(group.name)
-      var (missing, isWhole): ([KafkaClient.TopicPartition: CommittedGroupOffset], Bool) = ([:], true)
-      for (partition, offset) in group.offsets where existing[partition] == nil {
-        if let end = ends[partition] { missing[partition] = CommittedGroupOffset(offset: min(offset, end)) } else { isWhole = false }
+      let existing: Set<KafkaClient.TopicPartition> =
+        if group.isShareGroup {
+          Set(try await self.admin.shareGroups.offsets(group.name).filter { $1.startOffset ?? 0 > 0 || !$1.deliveries.isEmpty }.keys)
+        } else {
+          Set(try await self.admin.groupOffsets(group.name).keys)
+        }
+      var (missing, isWhole): ([KafkaClient.TopicPartition: (QueueProgress, metadata: String)], Bool) = ([:], true)
+      for (partition, commit) in group.offsets where !existing.contains(partition) {
+        let progress: QueueProgress = QueueProgress(start: Offset(commit.offset), deliveries: commit.deliveries)
+        if let end = ends[partition] { missing[partition] = (progress.clamped(to: Offset(end)), commit.metadata) } else { isWhole = false }
       }
-      if !missing.isEmpty { for case let error? in try await self.admin.setGroupOffsets(group.name, missing).values { throw error } }
+      if group.isShareGroup, !missing.isEmpty {
+        for case let error? in try await self.admin.shareGroups.setProgress(group.name, missing.mapValues { $0.0 }).values { throw error }
+      } else if !missing.isEmpty {
+        let offsets: [KafkaClient.TopicPartition: CommittedGroupOffset] = missing.mapValues {
+          .init(offset: $0.start.rawValue, metadata: $1)
+        }
+        for case let error? in try await self.admin.setGroupOffsets(group.name, offsets).values { throw error }
+      }
       return !isWhole ? .failed : missing.isEmpty ? .exists : .restored
     } catch {
       // The coordinator accepts a commit from outside only for a group without members.
-      let isActive = error.code == .unknownMemberId || error.code == .rebalanceInProgress
+      let isActive = error.code == .unknownMemberId || error.code == .rebalanceInProgress || error.code == .nonEmptyGroup
       if !isActive, error.isRetriable { throw error }
       self.plan.errors.append("group \(group.name): " + (isActive ? "it has members; stop them and repeat the command" : "\(error)"))
       return isActive ? .active : .failed
+    }
+  }
+
+  private func applySettings() async throws {
+    let quotas: [QuotaDescription] = self.plan.settings.contains { $0.key.isQuota } ? try await self.admin.describeQuotas() : []
+    for (key, value) in self.plan.settings {
+      do throws(KafkaError) {
+        switch key.subject {
+        case .group(let group):
+          let own: [ConfigEntry] = try await self.admin.describeConfigs(in: .group(group.text), names: [key.name])
+          if own.contains(where: { $0.source == .group }) { continue }
+          try await self.admin.alterConfigs(in: .group(group.text), [key.name: .set(value)], validateOnly: false)
+        case .quota(let entity):
+          guard let name = QuotaKey(rawValue: key.name), let number = Double(value) else { throw KafkaError(.malformed, "unknown quota") }
+          if !quotas.contains(where: { $0.entity == entity && $0.values[name] != nil }) {
+            try await self.admin.alterQuotas(entity, set: [name: number])
+          }
+        }
+      } catch {
+        if error.isRetriable { throw error }
+        self.plan.errors.append("\(key): \(error)")
+      }
+    }
+  }
+
+  private func createUsers() async throws {
+    if self.plan.users.isEmpty { return }
+    let existing: [ScramCredentialDescription] = try await self.admin.describeScramCredentials()
+    for user in self.plan.users where !existing.contains(where: { $0.user == user.name && $0.mechanism.rawValue == user.mechanism }) {
+      let entry: AlterUserScramCredentialsRequest.ScramCredentialUpsertion = .init(
+        name: user.name, mechanism: user.mechanism, iterations: user.iterations, salt: user.salt, storedKey: user.storedKey,
+        serverKey: user.serverKey)
+      try await self.admin.alter(user.name, AlterUserScramCredentialsRequest(upsertions: [entry]))
     }
   }
 

@@ -12,11 +12,11 @@ import Wire
 package struct RestoreSource: Sendable {
   typealias Manifest = Result<CheckedManifest, TieringFault>
 
-  /// A manifest, compared with a listing of the partition's own objects.
+  /// A manifest, compared with listings of its objects.
   struct CheckedManifest: Sendable {
     var manifest: RemoteManifest?
-    /// The first offset of each segment that lacks an object.
-    var missing: [Offset] = []
+    /// The segments that lack an object, here or in an earlier cluster's prefix.
+    var missing: [RemoteSegment] = []
     /// Objects after its end, which it does not name.
     var laterCount: Int = 0
   }
@@ -25,12 +25,14 @@ package struct RestoreSource: Sendable {
 
   let catalog: RemoteCatalogObject
   private let bucket: Bucket
+  private let open: @Sendable (_ url: String) -> Bucket
 
   var url: String { self.bucket.url }
 
   package init(_ url: StoreURL, _ config: S3Config) async throws(CommandFailure) {
     let factory = ObjectStoreFactory(config)
-    let bucket = Bucket(factory.store(at: url.description)) { delay, retry in _ = factory.loop.scheduleTask(in: TimeAmount(delay), retry) }
+    self.open = { Bucket(factory.store(at: $0)) { delay, retry in _ = factory.loop.scheduleTask(in: TimeAmount(delay), retry) } }
+    let bucket: Bucket = self.open(url.description)
     switch await Self.wait({ bucket.read(RemoteCatalogObject.self, at: RemoteFormat.catalogKey, $0) }) {
     case .success(let found?): (self.catalog, self.bucket) = (found.message, bucket)
     case .success(nil): throw CommandFailure("there is no catalog at \(url); --from must be the source cluster's remote.storage.url")
@@ -42,13 +44,19 @@ package struct RestoreSource: Sendable {
   package var topicNames: [String] { Set(self.catalog.topics.map { $0.name }.filter { !TopicName.isInternal($0) }).sorted() }
 
   /// A live topic comes before lost ones of its name, and the catalog lists the latest loss first.
-  func topics(named names: [String]) throws(CommandFailure) -> [RemoteCatalogObject.Topic] {
+  ///
+  /// - Parameter onlyLost: for the cluster's own prefix.
+  func topics(named names: [String], onlyLost: Bool) throws(CommandFailure) -> [RemoteCatalogObject.Topic] {
     var places: [String: Int] = [:]
-    for (place, topic) in self.catalog.topics.enumerated() where !topic.isLost || places[topic.name] == nil { places[topic.name] = place }
+    for (place, topic) in self.catalog.topics.enumerated() where topic.isLost ? places[topic.name] == nil : !onlyLost {
+      places[topic.name] = place
+    }
     var topics: [RemoteCatalogObject.Topic] = []
     for name in Set(names).sorted() {
       if TopicName.isInternal(name) { throw CommandFailure("\(name) is an internal topic, and cannot be restored") }
-      guard let place = places[name] else { throw CommandFailure("the catalog at \(self.url) has no topic '\(name)'") }
+      guard let place = places[name] else {
+        throw CommandFailure("the catalog at \(self.url) has no \(onlyLost ? "unknown " : "")topic '\(name)'")
+      }
       guard (1...1_000_000).contains(self.catalog.topics[place].partitionCount) else {
         throw CommandFailure("the catalog at \(self.url) is corrupt: topic \(name) has an impossible partition count")
       }
@@ -82,23 +90,29 @@ package struct RestoreSource: Sendable {
         checked.laterCount += orphans.count { RemoteSegment.baseOffset(objectName: $0) ?? .unknown >= manifest.endOffset }
         token = page.nextToken
       } while token != nil
-      checked.missing = manifest.segments.filter { !$0.isRestored && audit.isMissing($0.id) }.map { $0.baseOffset }
+      checked.missing = manifest.segments.filter { !$0.isRestored && audit.isMissing($0.id) }
+      for source in manifest.sources {
+        let (url, topic): (String, KafkaUUID) = try RemoteFormat.parse(source: source)
+        let earlier: ManifestObjects = ManifestObjects(of: TopicIDPartition(topic, key.partition), in: self.open(url))
+        let segments: [RemoteSegment] = manifest.segments.filter { manifest.source(of: $0) == source }
+        checked.missing = try await Self.wait { earlier.findMissing(segments, $0) }.get() + checked.missing
+      }
       guard checked.manifest == nil, checked.laterCount > 0 else { return .success(checked) }
       throw TieringFault(.missing, "\(self.url)/\(RemoteFormat.directory(of: key)) has records but no manifest")
     } catch { return .failure(error) }
   }
 
   /// Oldest first: after `__consumer_offsets` was created again, two objects can have the same group.
-  func offsets(errors: inout [String]) async -> [RemoteOffsetsObject] {
+  func offsets(in directory: String, errors: inout [String]) async -> [RemoteOffsetsObject] {
     var (objects, token): ([RemoteOffsetsObject], String?) = ([], nil)
     func fail(_ fault: TieringFault) { errors.append("some committed offsets cannot be restored: \(fault.message)") }
     repeat {
       let page: ObjectPage
-      do { page = try await Self.wait { self.bucket.list(RemoteFormat.offsetsDirectory, token: token, $0) }.get() } catch {
+      do { page = try await Self.wait { self.bucket.list(directory, token: token, $0) }.get() } catch {
         fail(error)
         break
       }
-      for key in page.keys where Int32(key.dropFirst(RemoteFormat.offsetsDirectory.count)) != nil {
+      for key in page.keys where Int32(key.dropFirst(directory.count)) != nil {
         switch await Self.wait({ self.bucket.read(RemoteOffsetsObject.self, at: key, $0) }) {
         case .success(let found?): objects.insert(found.message, at: objects.count { $0.writeTime < found.message.writeTime })
         case .success(nil): break

@@ -10,11 +10,14 @@ package struct RestoreTarget {
   let brokerCount: Int
   /// The cluster previews its own backup.
   private(set) var isSource: Bool = false
+  /// The cluster takes topics that it does not know back from its own prefix.
+  private(set) var takesBack: Bool = false
+  private(set) var topicDefaults: ConfigValues = [:]
   /// Of one broker.
   private var configs: [String: String] = [:]
 
   /// Throws if the cluster cannot serve topics from `source`, or would write there.
-  package init(_ admin: KafkaAdmin, source: StoreURL, isPreview: Bool) async throws {
+  package init(_ admin: KafkaAdmin, source: StoreURL, topics: [String], isPreview: Bool) async throws {
     let brokers = try await admin.liveBrokers()
     guard let first = brokers.first else { throw CommandFailure("no broker is alive; see `apus cluster status`") }
     for broker in brokers {
@@ -23,7 +26,10 @@ package struct RestoreTarget {
         throw CommandFailure(
           "tiered storage is off on broker \(broker); set remote.log.storage.system.enable=true, and remote.storage.url to a new prefix")
       }
-      if isPreview, store.url == "\(source)", store.faultKind != TieringFault.Kind.sharedPrefix.rawValue {
+      let isOwn: Bool = store.url == "\(source)" && store.faultKind != TieringFault.Kind.sharedPrefix.rawValue
+      if isOwn, !topics.isEmpty, !isPreview || topics.allSatisfy(store.unknownTopics.map { $0.name }.contains) {
+        self.takesBack = true
+      } else if isPreview, store.url == "\(source)", store.faultKind != TieringFault.Kind.sharedPrefix.rawValue {
         self.isSource = true
       } else if (store.url + "/").hasPrefix("\(source)/") {
         throw CommandFailure(
@@ -35,6 +41,9 @@ package struct RestoreTarget {
     let placements = try await BrokerPlacement.byBroker(admin)
     self.brokerCount = max(1, brokers.count { placements[$0]?.ban == nil })
     for entry in try await admin.describeConfigs(.broker(first)) where entry.value != "" { self.configs[entry.name] = entry.value }
+    var layers: BrokerConfigLayers = BrokerConfigLayers(staticConfig: StaticConfig())
+    for (name, value) in self.configs { layers.dynamicBroker[name] = value }
+    self.topicDefaults = CarriedConfigs.defaults(layers)
   }
 
   /// Adds the brokers' settings where neither `given` nor the environment has one.
@@ -50,11 +59,8 @@ package struct RestoreTarget {
   }
 
   var minInSyncReplicas: Int64 { self.number(Keys.topic.minInSyncReplicas.name) ?? 1 }
-  var retentionBytes: Int64? { self.number("log.retention.bytes") }
-  var retentionMs: Int64? {
-    self.number(Keys.log.retentionMs.name) ?? self.number(Keys.log.retentionMinutes.name, unit: 60_000)
-      ?? self.number(Keys.log.retentionHours.name, unit: 3_600_000)
-  }
+  var retentionBytes: Int64? { self.topicDefaults[Keys.topic.retentionBytes.name].flatMap { Int64($0) } }
+  var retentionMs: Int64? { self.topicDefaults[Keys.topic.retentionMs.name].flatMap { Int64($0) } }
 
-  private func number(_ key: String, unit: Int64 = 1) -> Int64? { self.configs[key].flatMap { Int64($0) }.map { max(-1, $0 &* unit) } }
+  private func number(_ key: String) -> Int64? { self.configs[key].flatMap { Int64($0) } }
 }

@@ -13,8 +13,15 @@ final class RestoredTopic {
 
   let sourceID: KafkaUUID
   let isTiered: Bool
+  /// It is compacted, and its leaders download it.
+  let isDownloaded: Bool
+  var hasRecords: Bool { self.isTiered || self.isDownloaded }
+  /// Offsets whose objects are gone.
+  var missingCount: Int64 = 0
+  /// An earlier run did not see the end of the download.
+  private(set) var isIncomplete: Bool = false
   private(set) var request: NewTopic
-  /// By partition; empty unless it is tiered.
+  /// By partition; empty unless it has records.
   private(set) var offsets: [Range<Int64>] = []
   private(set) var byteCount: Int64 = 0
   private(set) var expiringCount: Int64 = 0
@@ -29,30 +36,41 @@ final class RestoredTopic {
 
   var name: String { self.request.name }
   var partitionCount: Int32 { self.request.partitions ?? 0 }
-  var recordCount: Int64 { self.offsets.reduce(0) { $0 &+ Int64($1.count) } }
+  var recordCount: Int64 { self.offsets.reduce(0 &- self.missingCount) { $0 &+ Int64($1.count) } }
   var partitions: [KafkaClient.TopicPartition] { self.offsets.indices.map { .init(topic: self.name, partition: Int32($0)) } }
 
-  init(_ topic: RemoteCatalogObject.Topic, url: String, _ target: RestoreTarget, _ options: RestorePlan.Options) {
+  init(_ topic: RemoteCatalogObject.Topic, _ source: RestoreSource, _ target: RestoreTarget, _ options: RestorePlan.Options) {
     let keys = Keys.topic
     var configs: [String: String] = [:]
+    for each in source.catalog.topicDefaults where each.value != target.topicDefaults[each.name] { configs[each.name] = each.value }
     if topic.retentionMs != target.retentionMs { configs[keys.retentionMs.name] = "\(topic.retentionMs)" }
     if topic.retentionBytes != target.retentionBytes { configs[keys.retentionBytes.name] = "\(topic.retentionBytes)" }
     for config in topic.configs { configs[config.name] = config.value }
     // Turning tiering off deletes the objects.
     self.isTiered = topic.hasObjects && configs[keys.remoteStorageEnable.name]?.lowercased().contains("true") == true
+    self.isDownloaded = topic.isBackedUp
+    if self.isTiered, (configs[keys.cleanupPolicy.name] ?? target.topicDefaults[keys.cleanupPolicy.name])?.contains("compact") == true {
+      configs[keys.cleanupPolicy.name] = "delete"
+    }
+    // The controller does not know the defaults in the brokers' files.
+    if self.isDownloaded {
+      configs[keys.cleanupPolicy.name] = configs[keys.cleanupPolicy.name] ?? target.topicDefaults[keys.cleanupPolicy.name]
+    }
+    configs[keys.remoteRestorePartitions.name] = nil
     (self.sourceID, self.inheritedSource) = (topic.topicId, configs[keys.remoteRestoreSource.name])
     configs[keys.leaderReplicationThrottledReplicas.name] = nil
     configs[keys.followerReplicationThrottledReplicas.name] = nil
     for (name, value) in options.configs { configs[name] = value }
-    configs[keys.remoteRestoreSource.name] = self.isTiered ? RemoteFormat.source(url: url, topic: topic.topicId) : nil
+    configs[keys.remoteRestoreSource.name] =
+      self.isTiered || self.isDownloaded ? RemoteFormat.source(url: source.url, topic: topic.topicId) : nil
     let factor = options.replicationFactor ?? min(topic.replicationFactor, Int16(clamping: target.brokerCount))
     self.request = NewTopic(topic.name, partitions: topic.partitionCount, replicationFactor: factor, configs: configs)
 
-    if !self.isTiered { self.warnings.append("not tiered, so the store has none of the records: created empty") }
-    if self.isTiered, configs[keys.remoteLogCopyDisable.name]?.lowercased().contains("true") == true {
+    if !self.hasRecords { self.warnings.append("not tiered, so the store has none of the records: created empty") }
+    if self.hasRecords, configs[keys.remoteLogCopyDisable.name]?.lowercased().contains("true") == true {
       self.warnings.append("remote.log.copy.disable=true: its later records were not uploaded, and new ones will not be")
     }
-    if topic.isLost { self.warnings.append("lost by the source cluster in a quorum recovery") }
+    if topic.isLost { self.warnings.append("lost by the source cluster, for example in a quorum recovery") }
     if options.replicationFactor == nil, factor < topic.replicationFactor {
       self.warnings.append("replication factor \(factor) instead of \(topic.replicationFactor), because there are no more brokers")
     }
@@ -78,24 +96,26 @@ final class RestoredTopic {
       self.newestUpload = max(self.newestUpload, segment.uploadTime.rawValue)
       rest -= segment.byteCount
       let expires = ageMax >= 0 && now - segment.retentionTime.rawValue > ageMax || byteCountMax >= 0 && rest >= byteCountMax
-      if expires, segment.baseOffset.rawValue <= keptFrom { keptFrom = segment.endOffset.rawValue }
+      let deletes: Bool = self.request.configs[Keys.topic.cleanupPolicy.name]?.contains("delete") ?? true
+      if expires, deletes, segment.baseOffset.rawValue <= keptFrom { keptFrom = segment.endOffset.rawValue }
     }
     self.expiringCount &+= keptFrom - start
     self.offsets.append(start..<manifest.endOffset.rawValue)
   }
 
-  /// Decides whether an earlier run created the topic of this name. Only a tiered topic records its source.
+  /// Decides whether an earlier run created the topic of this name. Only a topic with records names its source.
   func compare(with existing: TopicDescription, configs: [String: String]) {
     let partitionCount = existing.partitions.count
     let (source, policy) = (Keys.topic.remoteRestoreSource.name, Keys.topic.cleanupPolicy.name)
     let hasPolicy = self.request.configs[policy].map { $0.contains("compact") == configs[policy]?.contains("compact") } ?? true
     (self.warnings, self.expiringCount) = ([], 0)
-    if configs[source] != self.request.configs[source] || !self.isTiered && (partitionCount != self.partitionCount || !hasPolicy) {
+    if configs[source] != self.request.configs[source] || !self.hasRecords && (partitionCount != self.partitionCount || !hasPolicy) {
       self.fail("another topic has this name, and is left alone; to restore this one, delete that and repeat the command", as: .conflict)
     } else if partitionCount < self.partitionCount {
-      self.fail("the source has got more partitions since; add them with `apus topic alter --partitions \(self.partitionCount)`")
+      self.fail("the source has got more partitions since; to restore them too, delete the topic and repeat the command")
     } else if self.error == nil {
       self.outcome = .exists
+      self.isIncomplete = self.isDownloaded && configs[Keys.topic.remoteRestorePartitions.name] != "0"
       self.request.replicationFactor = existing.partitions.first.map { Int16(clamping: $0.replicas.count) }
     }
   }

@@ -19,6 +19,7 @@ package struct ClusterCommand: AsyncParsableCommand {
       ClusterStatus.self, ClusterLeaders.self, ClusterExplain.self, ClusterElect.self, ClusterReassign.self, ClusterDrain.self,
       ClusterBalance.self, ClusterMaintenance.self, ClusterCanStop.self, ClusterVoters.self, ClusterControllers.self,
       ClusterFeatures.self, ClusterDecommission.self, ClusterUnregister.self, ClusterDurability.self, ClusterRestore.self,
+      ClusterBucket.self,
     ])
 
   package init() {}

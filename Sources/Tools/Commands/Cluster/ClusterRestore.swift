@@ -8,11 +8,11 @@ import KafkaClient
 /// `apus cluster restore`
 struct ClusterRestore: AsyncParsableCommand {
   static let configuration: CommandConfiguration = CommandConfiguration(
-    commandName: "restore", abstract: "Restore topics, committed offsets and ACLs from another cluster's tiered storage.",
+    commandName: "restore", abstract: "Restore topics, groups, schemas, users and ACLs from another cluster's tiered storage.",
     discussion: """
-      Tiered topics keep their offsets and are served from the source's objects, which must stay and are never changed. Other topics \
-      are created empty. This cluster needs tiered storage with a prefix of its own. Both this command and the brokers read the source; \
-      the command uses the AWS_ variables and profile of its own environment.
+      Tiered topics keep their offsets and are served from the source's objects, which must stay and are never changed. Compacted \
+      topics are downloaded, and other topics are created empty. This cluster needs tiered storage with a prefix of its own. Both this \
+      command and the brokers read the source; the command uses the AWS_ variables and profile of its own environment.
 
       Existing topics, existing committed offsets and active groups are left alone. If the command is interrupted, run it again. It stops \
       waiting when no further topic comes online within --timeout.
@@ -46,8 +46,9 @@ struct ClusterRestore: AsyncParsableCommand {
     do { _ = try StoreURL(self.from) } catch { throw ValidationError("--from is invalid: \(error).") }
     try self.pattern.validate(hasNames: !self.topic.isEmpty, needsOne: false)
     if let replicationFactor, replicationFactor < 1 { throw ValidationError("--replication-factor must be greater than 0.") }
-    let key = Keys.topic.remoteRestoreSource.name
-    if try ConfigUnits.convert(self.config)[key] != nil { throw ValidationError("--config cannot set \(key); it follows from --from.") }
+    for key in [Keys.topic.remoteRestoreSource.name, Keys.topic.remoteRestorePartitions.name] {
+      if try ConfigUnits.convert(self.config)[key] != nil { throw ValidationError("--config cannot set \(key); it follows from --from.") }
+    }
   }
 
   func run() async throws {
@@ -70,7 +71,7 @@ struct ClusterRestore: AsyncParsableCommand {
 
   private func plan(_ admin: KafkaAdmin) async throws -> RestorePlan {
     let url = try StoreURL(self.from)
-    let target = try await RestoreTarget(admin, source: url, isPreview: self.preview)
+    let target = try await RestoreTarget(admin, source: url, topics: self.topic, isPreview: self.preview)
     let s3 = S3Config(endpoint: self.s3Endpoint, region: self.s3Region, usesInstanceCredentials: self.s3InstanceCredentials)
     let source = try await RestoreSource(url, target.completing(s3))
     var names = self.topic

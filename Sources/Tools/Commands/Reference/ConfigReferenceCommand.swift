@@ -1,6 +1,7 @@
 import ArgumentParser
 import ConfigCore
 import JSON
+import Mirroring
 
 /// `apus config-reference`: the configuration keys as JSON, from which `Docs/generate` writes `Docs/configuration.md`.
 struct ConfigReferenceCommand: ParsableCommand {
@@ -16,8 +17,18 @@ struct ConfigReferenceCommand: ParsableCommand {
       ("broker", .array(broker.map { Self.entry($0, synonyms: []) })),
       ("topic", .array(topic)),
       ("group", .array(ConfigRegistry.groupConfigs.map { Self.groupEntry($0) })),
+      ("state", .array(ApplicationState.allCases.map(Self.stateEntry))),
     ])
     print(reference.text)
+  }
+
+  private static func stateEntry(_ kind: ApplicationState) -> JSONValue {
+    let rules: ApplicationState.Rules = kind.rules
+    let cells: [(String, String)] = [
+      ("name", kind.rawValue), ("backup", rules.backup), ("restore", rules.restore), ("mirroring", rules.mirroring),
+      ("promotion", rules.promotion), ("reversal", rules.reversal), ("resync", rules.resync),
+    ]
+    return .object(cells.map { ($0, .string($1)) })
   }
 
   private static func groupEntry(_ definition: ConfigDefinition) -> JSONValue {

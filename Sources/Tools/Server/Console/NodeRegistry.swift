@@ -29,6 +29,10 @@ struct NodeRegistry: Sendable {
       (cluster.brokerCount, cluster.isAdopted) = (image.brokers.count, image.isAdopted)
       // Conditional appends came with mirrors.
       cluster.outdatedBroker = image.brokers.first { !$0.features.contains { $0.name == MirrorVersion.feature } }?.nodeID.rawValue
+      let hasRestored: Bool = image.configuredResources.contains { image.configs(of: $0)[Keys.topic.remoteRestoreSource.name] != nil }
+      if hasRestored || !image.mirrors.topics.isEmpty {
+        cluster.takeoverCount = image.topicID(TopicName.schemas).flatMap { image.mirrors[$0]?.copyEpoch } ?? 0
+      }
       guard broker.condition.isReady else { return cluster }
       var client: ClientConfiguration = clients.nodeConfiguration("apus-schema-registry")
       (client.connectTimeout, client.requestTimeout) = (.seconds(1), .seconds(5))
@@ -38,7 +42,7 @@ struct NodeRegistry: Sendable {
     }
   }
 
-  func start() -> Task<Void, Never> { Task { await self.registry.run() } }
+  func start() -> Task<Void, Never> { Task { await self.registry.run(report: self.broker.noteRegistryProblem) } }
 
   func service(_ authentication: ConsoleAuthentication?) -> RESTService {
     RESTService(

@@ -10,6 +10,7 @@ public struct AlterScramCredentials: RetriableRequest {
     public enum Action: Sendable {
       case delete
       case set(saltedPassword: Secret, salt: Secret, iterations: Int32)
+      case restore(ScramCredential)
     }
 
     fileprivate let user: String
@@ -61,6 +62,13 @@ public struct AlterScramCredentials: RetriableRequest {
     guard let mechanism = ScramMechanism(rawValue: alteration.mechanism) else {
       throw ApiError(
         .unsupportedSaslMechanism, "Invalid mechanism \(alteration.mechanism). Expected SCRAM-SHA-256 (1) or SCRAM-SHA-512 (2).")
+    }
+    if case .restore(let credential) = alteration.action {
+      let keyByteCount: Int = mechanism == .sha256 ? 32 : 64
+      guard ScramMechanism.iterationRange.contains(credential.iterations), Self.byteCounts.contains(credential.salt.revealedBytes.count),
+        credential.storedKey.revealedBytes.count == keyByteCount, credential.serverKey.revealedBytes.count == keyByteCount
+      else { throw ApiError(.unacceptableCredential, "The keys, the salt or the iterations are invalid for \(mechanism.name).") }
+      return .scramCredential(user: user, mechanism, credential)
     }
     guard case .set(let saltedPassword, let salt, let iterations) = alteration.action else {
       if credentials[user, mechanism] == nil { throw ApiError(.resourceNotFound, "The user has no \(mechanism.name) credential.") }

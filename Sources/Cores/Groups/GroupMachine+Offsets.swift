@@ -55,9 +55,16 @@ extension GroupMachine {
         let error: ErrorCode = epoch == 0 ? .invalidRequest : isOwn ? .groupSubscribedToTopic : .none
         errors.append(PartitionError(partition: each.partition, error: error))
         if epoch == 0 || isOwn && self.desk.mutant != .mirrorsOverOwnOffsets { continue }
+        // The source has deleted it.
+        if each.offset == .unknown {
+          if old?.copyEpoch == 0 &- epoch { self.deleteOffset(group, TopicPartition(topic.topic, each.partition)) }
+          continue
+        }
         var new: CommittedOffset = .init(offset: each.offset, metadata: each.metadata ?? "", commitTime: time)
-        new.topicID = topic.topicID ?? .zero
-        if let old, old.commitTime > renewal, (old.offset, old.metadata, old.topicID) == (new.offset, new.metadata, new.topicID) {
+        (new.topicID, new.copyEpoch) = (topic.topicID ?? .zero, 0 &- epoch)
+        if let old, old.commitTime > renewal, old.copyEpoch == new.copyEpoch,
+          (old.offset, old.metadata, old.topicID) == (new.offset, new.metadata, new.topicID)
+        {
           continue
         }
         self.write(.offset(group: group, TopicPartition(topic.topic, each.partition), new))

@@ -14,6 +14,8 @@ public struct MirrorFault: Error, Hashable, Sendable, CustomStringConvertible {
     case diverged
     case recordsDeleted = "records-deleted"
     case invalidRecords = "invalid-records"
+    /// The only kind with which copying goes on.
+    case tombstonesMissed = "tombstones-missed"
 
     /// Whether it usually ends without an operator.
     public var isTransient: Bool { self == .sourceUnavailable || self == .localUnavailable }
@@ -23,6 +25,8 @@ public struct MirrorFault: Error, Hashable, Sendable, CustomStringConvertible {
   public var description: String
   /// Truncating the copy here ends the fault.
   public var resyncOffset: Offset?
+  /// The source does not have the API.
+  public var isUnsupported: Bool = false
 
   public init(_ kind: Kind, _ description: String, resyncOffset: Offset? = nil) {
     (self.kind, self.description, self.resyncOffset) = (kind, description, resyncOffset)

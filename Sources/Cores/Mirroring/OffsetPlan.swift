@@ -8,6 +8,10 @@ public struct OffsetPlan: Sendable {
     public var metadata: String?
     /// A transaction is about to change it.
     public var isPending: Bool = false
+    /// Of a share group. See `QueueProgress`.
+    public var deliveries: [Int64] = []
+
+    public var progress: QueueProgress { QueueProgress(start: self.offset, deliveries: self.deliveries) }
 
     public init(_ partition: TopicPartition, offset: Offset, metadata: String?) {
       (self.partition, self.offset, self.metadata) = (partition, offset, metadata)
@@ -18,7 +22,13 @@ public struct OffsetPlan: Sendable {
     public var name: String
     public var commits: [Commit]
 
-    public init(name: String, commits: [Commit]) { (self.name, self.commits) = (name, commits) }
+    public var isShareGroup: Bool
+    /// Partitions in which the mirror has stored a position that the source no longer has.
+    public var deleted: [TopicPartition] = []
+
+    public init(name: String, commits: [Commit], isShareGroup: Bool = false) {
+      (self.name, self.commits, self.isShareGroup) = (name, commits, isShareGroup)
+    }
   }
 
   /// The committed end of a partition that is known to continue the source's log.
@@ -41,11 +51,16 @@ public struct OffsetPlan: Sendable {
         if commit.isPending || end.map({ commit.offset > $0.offset && !$0.isComplete }) ?? true {
           self.unsettledTopics.insert(commit.partition.topic)
         }
-        guard let end, commit.offset >= .zero else { continue }
-        if !mutant.is(.mirrorsOffsetsAhead) { commit.offset = min(commit.offset, end.offset) }
+        guard let end, commit.offset >= .zero || group.isShareGroup && !commit.isPending else { continue }
+        let clamped: QueueProgress = commit.progress.clamped(to: end.offset)
+        if clamped != commit.progress, !end.isComplete { self.unsettledTopics.insert(commit.partition.topic) }
+        if !mutant.is(.mirrorsOffsetsAhead) { (commit.offset, commit.deliveries) = (clamped.start, clamped.deliveries) }
         commits.append(commit)
       }
-      if !commits.isEmpty { self.groups.append(Group(name: group.name, commits: commits)) }
+      var stored: Group = group
+      // A topic that was deleted on the source has lost its offsets there, and its copy still needs them.
+      (stored.commits, stored.deleted) = (commits, group.deleted.filter { ends[$0] != nil })
+      if !stored.commits.isEmpty || !stored.deleted.isEmpty { self.groups.append(stored) }
     }
     // A group can be missing from the list while its coordinator changes.
     self.unsettledTopics.formUnion(earlier.values.flatMap { $0.map { $0.partition.topic } })

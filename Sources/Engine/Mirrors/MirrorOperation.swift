@@ -9,7 +9,9 @@ public enum MirrorOperation: Int8, Sendable {
   case create = 0
   case alter, delete, promote, reverse, resync
   case followTopics = 16
-  case followAcls, reportCopying, reportPromoting
+  case followAcls, reportCopying, reportPromoting, followSettings
+  /// A resync that removes no record.
+  case dropMarkers
 
   /// These need CLUSTER_ACTION instead of ALTER.
   public var isFromBroker: Bool { self.rawValue >= Self.followTopics.rawValue }
@@ -41,6 +43,8 @@ extension AlterMirrorRequest {
 extension AlterMirrorRequest.Partition {
   public init(_ id: PartitionID, _ epoch: LeaderEpoch, _ state: MirroredPartition) {
     self.init(partitionIndex: id.rawValue, leaderEpoch: epoch.rawValue, divergingOffset: state.divergingOffset?.rawValue ?? -1)
+    (self.sourceEpoch, self.startTimeMs) = (state.evidence.sourceEpoch.rawValue, state.evidence.startTime.rawValue)
+    self.gapOffset = state.evidence.gapOffset.rawValue
     guard let promotion = state.promotion else { return }
     (self.copiedEnd, self.sourceEnd) = (promotion.copiedEnd.rawValue, promotion.sourceEnd.rawValue)
     (self.completeTimeMs, self.abortedCount, self.isSealed) = (promotion.completeTime.rawValue, promotion.abortedCount, promotion.isSealed)
@@ -50,7 +54,9 @@ extension AlterMirrorRequest.Partition {
     let promotion: MirroredPartition.Promotion = .init(
       copiedEnd: Offset(self.copiedEnd), sourceEnd: Offset(self.sourceEnd), completeTime: Timestamp(self.completeTimeMs),
       abortedCount: self.abortedCount, isSealed: self.isSealed)
-    return .init(
+    var state: MirroredPartition = .init(
       divergingOffset: self.divergingOffset < 0 ? nil : Offset(self.divergingOffset), promotion: self.copiedEnd < 0 ? nil : promotion)
+    state.evidence = .init(sourceEpoch: self.sourceEpoch, startTime: self.startTimeMs, gapOffset: self.gapOffset)
+    return state
   }
 }

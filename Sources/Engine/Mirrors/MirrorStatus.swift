@@ -26,6 +26,7 @@ public struct MirrorStatus: Sendable {
     let views: [DescribeMirrorsResponse.Link] = responses.flatMap { $0.mirrors }.filter { $0.name == link.name }
     self.link = link
     self.link.problems = Set(views.flatMap { $0.problems }).ordered()
+    self.link.gaps = views.flatMap { $0.gaps }
     self.link.groupsWithOwnOffsets = Set(views.flatMap { $0.groupsWithOwnOffsets }).ordered()
     self.link.roundAgeMs = views.contains { $0.roundAgeMs < 0 } ? -1 : views.map { $0.roundAgeMs }.max() ?? -1
     self.link.groupCount = views.reduce(0) { $0 &+ $1.groupCount }
@@ -59,6 +60,14 @@ public struct MirrorStatus: Sendable {
 
   public subscript(key: MirrorSettings.Key) -> String? { self.link.configs.first { $0.name == key.rawValue }?.value }
   public var isPaused: Bool { self[.paused] == "true" }
+
+  /// What is not carried for `topics`.
+  public var gaps: [StateGap] {
+    let names: Set<String> = Set(self.topics(in: .copying).map { $0.name })
+    return self.link.gaps.filter { $0.topic.isEmpty ? !names.isEmpty : names.contains($0.topic) }.map {
+      StateGap(ApplicationState(rawValue: $0.kind) ?? .records, $0.detail, topic: $0.topic)
+    }
+  }
 
   public func topics(in state: MirroredTopic.State) -> [Topic] { self.topics.filter { $0.state == state.rawValue } }
 

@@ -24,7 +24,9 @@ public enum SourceMessages {
     if case .disconnected(.unreachable(let reason)) = error, reason.hasPrefix("SASL login failed") || reason.contains("certificate") {
       return MirrorFault(.loginRejected, "\(address): \(reason)")
     }
-    return MirrorFault(.sourceUnavailable, "\(address): \(error)")
+    var fault: MirrorFault = MirrorFault(.sourceUnavailable, "\(address): \(error)")
+    if case .unsupported = error { fault.isUnsupported = true }
+    return fault
   }
 
   // MARK: - ListOffsets
@@ -111,7 +113,8 @@ public enum SourceMessages {
         }
         found = .init(
           offsets: (found?.offsets.lowerBound ?? header.baseOffset)..<header.nextOffset,
-          byteCount: (found?.byteCount ?? 0) + header.totalByteCount, lastEpoch: header.partitionLeaderEpoch,
+          byteCount: (found?.byteCount ?? 0) + header.totalByteCount, recordCount: (found?.recordCount ?? 0) + Int64(header.recordCount),
+          lastEpoch: header.partitionLeaderEpoch,
           lastTimestamp: header.maxTimestamp)
       }
     } catch { if found == nil { return .failed(MirrorFault(error, at: offset)) } }

@@ -53,7 +53,7 @@ extension AbortedTransaction {
 
 extension TransactionEnd {
   /// Reads the marker of a control batch; nil for any other batch, and where there is none.
-  init?(_ header: BatchHeader, batch: ByteBuffer) {
+  public init?(_ header: BatchHeader, batch: ByteBuffer) {
     guard header.attributes.isControl, header.producerID.rawValue >= 0, header.recordCount > 0,
       let view = try? RecordBatchView(frontOf: batch), var records = try? view.records(using: RecordWorkspace().decompressor),
       let record = try? records.next(), let marker = try? EndTransactionMarker(record)

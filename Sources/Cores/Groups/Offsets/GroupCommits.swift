@@ -7,8 +7,8 @@ public struct GroupCommits: Sendable {
     public var topicID: KafkaUUID
     public var offset: Offset
     public var metadata: String = ""
-    /// A mirror wrote it.
-    public var isCopied: Bool = false
+    /// As in `CommittedOffset`.
+    public var copyEpoch: Int32 = 0
 
     public init(partition: TopicPartition, topicID: KafkaUUID, offset: Offset) {
       (self.partition, self.topicID, self.offset) = (partition, topicID, offset)

@@ -31,7 +31,7 @@ struct GroupOffsets: Sendable {
       commits.reserveCapacity(entries.count)
       for entry in entries where entry.offset.offset >= .zero && !entry.offset.isStray(from: known, wasDeleted: false) {
         var commit = GroupCommits.Commit(partition: TopicPartition(topic, entry.partition), topicID: known, offset: entry.offset.offset)
-        (commit.metadata, commit.isCopied) = (entry.offset.metadata, entry.offset.copyEpoch < 0)
+        (commit.metadata, commit.copyEpoch) = (entry.offset.metadata, entry.offset.copyEpoch)
         commits.append(commit)
       }
     }

@@ -31,6 +31,7 @@ public struct AlterMirror: RetriableRequest {
     let source: String? = link.configs[MirrorSettings.Key.source.rawValue]
     for change in self.changes { link.configs[change.name] = change.value }
     _ = try MirrorSettings(link.configs)
+    if self.changes.contains(where: { $0.name == MirrorSettings.Key.topics.rawValue }) { link.deletedTopics = [] }
     // The stored password would go to whoever listens at the new address.
     if link.configs[MirrorSettings.Key.source.rawValue] != source, self.credentials == nil, !link.credentials.isEmpty {
       throw ApiError(.invalidRequest, "A new source address needs the credentials again: add --source-config.")

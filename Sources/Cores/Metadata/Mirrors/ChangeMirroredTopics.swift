@@ -57,7 +57,10 @@ public struct ChangeMirroredTopics: RetriableRequest {
         errors.append(error)
       }
     }
-    return Decision(records.records, errors)
+    let changed: Set<KafkaUUID> = Set(self.appliedItems(in: errors).map { $0.topicID })
+    guard case .reverse = self.operation, !records.records.isEmpty else { return Decision(records.records, errors) }
+    let scope: MirrorScope = MirrorScope(link, try MirrorSettings(link.configs), state.image, reversing: changed)
+    return Decision(records.records + scope.adoption(in: state.image), errors)
   }
 
   private func records(for asked: Topic, _ link: MirrorLink, _ image: MetadataImage) throws(ApiError) -> [MetadataChange] {
@@ -91,9 +94,6 @@ public struct ChangeMirroredTopics: RetriableRequest {
       for partition in asked.partitions { new[partition.id].divergingOffset = partition.state.divergingOffset ?? .zero }
     case .resync:
       new = try current()
-      if TopicConfig.usesTieredStorage(image.configs(of: .topic(topic.name))) {
-        throw ApiError(.invalidRequest, "Topic '\(topic.name)' is tiered and cannot be truncated. Delete it here to copy it again.")
-      }
       elections = try Self.truncate(asked, topic, &new)
     case .report(let state):
       new = try current()
@@ -109,6 +109,8 @@ public struct ChangeMirroredTopics: RetriableRequest {
         let offset = asked.state.divergingOffset
       else { throw ApiError(.invalidRequest, "Partition \(topic.name)-\(asked.id) has changed meanwhile. Try again.") }
       (mirrored[asked.id].divergingOffset, mirrored[asked.id].isTruncating) = (offset, true)
+      mirrored[asked.id].evidence.sourceEpoch = .unknown
+      if offset == .zero { mirrored[asked.id].evidence = MirroredPartition.Evidence() }
       mirrored[asked.id].truncationEpoch = LeaderEpoch(partition.leaderEpoch.rawValue + 1)
       var change: PartitionChange = PartitionChange()
       (change.leader, change.reason) = (partition.leader, .mirrorResync)
@@ -119,6 +121,13 @@ public struct ChangeMirroredTopics: RetriableRequest {
   /// Reports of former leaders are dropped. The topic becomes writable with the report of its last sealed partition.
   private static func store(_ asked: Topic, _ topic: TopicImage, _ mirrored: inout MirroredTopic) {
     for (id, epoch, state) in asked.partitions where topic[id]?.leaderEpoch == epoch && mirrored[id].promotion?.isSealed != true {
+      if state.evidence != MirroredPartition.Evidence() {
+        // A late report must not take back a gap.
+        let gap: Offset = max(mirrored[id].evidence.gapOffset, state.evidence.gapOffset)
+        mirrored[id].evidence = state.evidence
+        mirrored[id].evidence.gapOffset = gap
+        continue
+      }
       (mirrored[id].divergingOffset, mirrored[id].isTruncating) = (state.divergingOffset, false)
       mirrored[id].promotion = state.promotion ?? mirrored[id].promotion
     }

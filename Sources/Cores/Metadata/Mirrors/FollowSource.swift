@@ -13,6 +13,8 @@ public struct FollowSourceTopic: ControllerRequest {
   public var partitionCount: Int32 = 1
   public var replicationFactor: Int16 = -1
   public var configs: ConfigValues = [:]
+  /// Those of `configs` that would delete records which the topic keeps. A reversal does not apply them.
+  public var shorteningConfigs: [String] = []
 
   public init(mirror: String, name: String) { (self.mirror, self.name) = (mirror, name) }
 
@@ -37,10 +39,16 @@ public struct FollowSourceTopic: ControllerRequest {
         return decision.responding(())
       }
       if mirrored.sourceConfigs == self.configs { return Decision([], ()) }
+      if mirrored.isReversed, mirrored.sourceConfigs.isEmpty {
+        for pair in state.image.configs(of: .topic(self.name)).pairs where !CarriedConfigs.isLocal(pair.name) {
+          mirrored.sourceConfigs[pair.name] = pair.value
+        }
+        for name in self.shorteningConfigs { mirrored.sourceConfigs[name] = self.configs[name] }
+      }
       try records.append(contentsOf: try self.configRecords(since: mirrored.sourceConfigs, state, nextOffset))
       mirrored.sourceConfigs = self.configs
       try records.append(.mirror(.topic(mirrored)))
-    } else if settings.includes(topic: self.name) {
+    } else if settings.includes(topic: self.name), !link.deletedTopics.contains(self.sourceTopicID) {
       let topic: CreateTopics.Topic = .init(
         self.name, numPartitions: self.partitionCount, replicationFactor: self.replicationFactor,
         configs: self.configs.pairs.map { .init(name: $0.name, value: $0.value) })
@@ -80,7 +88,11 @@ public struct FollowSourceAcls: ControllerRequest {
 
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Void> {
     let link: MirrorLink = try state.image.mirrors.link(named: self.mirror)
-    guard try MirrorSettings(link.configs).copiesAcls else { return Decision([], ()) }
+    // A topic may have been promoted since the broker planned this.
+    let scope: MirrorScope = MirrorScope(link, try MirrorSettings(link.configs), state.image)
+    guard (self.added + self.removed.compactMap { state.image.acls[$0] }).allSatisfy({ scope.follows($0.pattern) }) else {
+      return Decision([], ())
+    }
     let creation: Decision<[ApiError?]> = try CreateAcls(self.added.map { .success($0) }).decide(on: state, nextOffset: nextOffset)
     // Without one DENY, the other rules could allow too much.
     for case let error? in creation.response { throw error }
@@ -91,5 +103,53 @@ public struct FollowSourceAcls: ControllerRequest {
     }
     for id in Set(self.removed).sorted() where id.high == link.id.high && state.image.acls[id] != nil { changes.append(.removeAcl(id: id)) }
     return try state.securityDecision(changes, ())
+  }
+}
+
+/// Applies the changes of the source's group configs and quotas. The response has an error or nil for each.
+public struct FollowSourceSettings: ControllerRequest {
+  public typealias Response = [ApiError?]
+
+  private let mirror: String
+  private let changes: [(key: ClientSetting, value: String?)]
+
+  public init(mirror: String, changes: [(key: ClientSetting, value: String?)]) { (self.mirror, self.changes) = (mirror, changes) }
+
+  public func schedule(on state: ControllerMachine) -> RequestSchedule { RequestSchedule(size: self.changes.count) }
+
+  public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Response> {
+    var link: MirrorLink = try state.image.mirrors.link(named: self.mirror)
+    let scope: MirrorScope = MirrorScope(link, try MirrorSettings(link.configs), state.image)
+    let own: [ClientSetting: String] = state.image.clientSettings
+    var (records, errors): (BoundedRecords, Response) = (BoundedRecords(), self.changes.map { _ in nil })
+    for (index, (key, value)) in self.changes.enumerated() where scope.follows(key) && link.sourceSettings[key] != value {
+      do throws(ApiError) {
+        if link.sourceSettings[key] != nil || own[key] == nil {
+          try records.append(contentsOf: try Self.records(key, value, state, nextOffset))
+        }
+        link.sourceSettings[key] = value
+      } catch { errors[index] = error }
+    }
+    guard link.fitsIntoRecord else { throw ApiError(.policyViolation, "There are too many for one mirror. Narrow --groups.") }
+    return Decision(link == scope.link ? [] : records.records + [.mirror(.link(link))], errors)
+  }
+
+  private static func records(
+    _ key: ClientSetting, _ value: String?, _ state: ControllerMachine, _ offset: Offset
+  ) throws(ApiError) -> [MetadataChange] {
+    switch key.subject {
+    case .group(let name):
+      let request: IncrementalAlterConfigs = .init([
+        .init(ConfigResource(.group, name.text), [.init(key.name, value == nil ? .delete : .set, value)])
+      ])
+      let decision: Decision<[AlterConfigsResult]> = try request.decide(on: state, nextOffset: offset)
+      if let error = decision.response.first?.error { throw error }
+      return decision.records
+    case .quota(let entity):
+      let request: AlterClientQuotas = .init([.init(entity: entity.components, operations: [(key.name, value.flatMap { Double($0) })])])
+      let decision: Decision<[ApiError?]> = try request.decide(on: state, nextOffset: offset)
+      for case let error? in decision.response { throw error }
+      return decision.records
+    }
   }
 }

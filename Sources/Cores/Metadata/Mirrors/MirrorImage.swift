@@ -25,6 +25,10 @@ public struct MirrorLink: Sendable, Hashable {
   /// See `MirrorSettings`.
   public var configs: ConfigValues
   public var credentials: [Credential]
+  /// The source's group configs and quotas as last seen. Only their changes are applied.
+  public var sourceSettings: [ClientSetting: String] = [:]
+  /// The source's IDs of the latest topics that were promoted and then deleted here. They are not copied again.
+  public var deletedTopics: [KafkaUUID] = []
 
   public init(id: KafkaUUID, name: String, sourceClusterID: String, configs: ConfigValues, credentials: [Credential]) {
     (self.id, self.name, self.sourceClusterID, self.configs, self.credentials) = (id, name, sourceClusterID, configs, credentials)
@@ -63,10 +67,13 @@ public struct MirroredTopic: Sendable, Hashable {
   /// When two topics were promoted from each other, the one that was promoted last has the newer records.
   public func wasPromoted(after other: KafkaUUID, copyEpoch: Int32) -> Bool { self.sourceTopicID == other && self.copyEpoch >= copyEpoch }
 
-  /// The source's compaction removes tombstones of this age.
-  public func canMissTombstones(lagMs: Int64) -> Bool {
-    self.sourceConfigs[Keys.topic.cleanupPolicy.name]?.contains("compact") == true
-      && lagMs > self.sourceConfigs[Keys.topic.deleteRetentionMs.name].flatMap { Int64($0) } ?? .max
+  /// It was writable here before.
+  public var isReversed: Bool { self.copyEpoch > 1 }
+
+  /// The source's compaction removes tombstones of this age. Nil if it does not compact.
+  public var tombstoneRetentionMs: Int64? {
+    guard self.sourceConfigs[Keys.topic.cleanupPolicy.name]?.contains("compact") == true else { return nil }
+    return self.sourceConfigs[Keys.topic.deleteRetentionMs.name].flatMap { Int64($0) }.flatMap { $0 < 0 ? nil : $0 } ?? .max
   }
 
   public subscript(id: PartitionID) -> MirroredPartition {
@@ -98,6 +105,23 @@ public struct MirroredPartition: Sendable, Hashable {
     }
   }
 
+  /// What the source's compaction could hide from a later leader. It is stored before the batches that it is about are appended.
+  public struct Evidence: Sendable, Hashable {
+    /// Of the last batch. It shows a truncation even if that batch is gone.
+    public var sourceEpoch: LeaderEpoch = .unknown
+    /// When the first batch was copied.
+    public var startTime: Timestamp = .none
+    /// From here on, the source may have removed tombstones before they were copied; otherwise `unknown`.
+    public var gapOffset: Offset = .unknown
+
+    public init() {}
+
+    public init(sourceEpoch: Int32, startTime: Int64, gapOffset: Int64) {
+      (self.sourceEpoch, self.startTime, self.gapOffset) = (LeaderEpoch(sourceEpoch), Timestamp(max(-1, startTime)), Offset(gapOffset))
+    }
+  }
+
+  public var evidence: Evidence = Evidence()
   /// Records from here on are not known to be the source's. Nothing is copied while this is set.
   public var divergingOffset: Offset?
   /// An operator has agreed to remove those records.
@@ -146,7 +170,12 @@ public struct MirrorImage: Sendable, Hashable {
     }
   }
 
-  mutating func removeTopic(_ id: KafkaUUID) { self.topicsByID[id] = nil }
+  mutating func removeTopic(_ id: KafkaUUID) {
+    guard let topic = self.topicsByID.removeValue(forKey: id), topic.state == .promoted, topic.sourceTopicID != .zero,
+      let index = self.links.firstIndex(where: { $0.id == topic.linkID })
+    else { return }
+    self.links[index].deletedTopics = self.links[index].deletedTopics.suffix(4_095) + [topic.sourceTopicID]
+  }
 
   /// What the topic's replicas need to know.
   public func mirroring(of topicID: KafkaUUID) -> TopicMirroring? {

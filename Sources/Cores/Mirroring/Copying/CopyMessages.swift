@@ -11,8 +11,14 @@ public struct CopyAssignment: Sendable, Hashable {
   public var state: MirroredTopic.State
   public var stored: MirroredPartition
   public var isPaused: Bool
+  public var isReversed: Bool
+  /// Nil unless the source compacts the topic.
+  public var tombstoneRetentionMs: Int64?
+  /// Retention is longer here, so what the source deletes may only have expired there.
+  public var keepsMore: Bool = false
 
   public init(_ name: TopicPartition, of topic: MirroredTopic, leaderEpoch: LeaderEpoch, isPaused: Bool) {
+    (self.isReversed, self.tombstoneRetentionMs) = (topic.isReversed, topic.tombstoneRetentionMs)
     (self.key, self.name, self.leaderEpoch) = (TopicIDPartition(topic.topicID, name.partition), name, leaderEpoch)
     (self.sourceTopicID, self.state, self.stored, self.isPaused) = (topic.sourceTopicID, topic.state, topic[name.partition], isPaused)
   }
@@ -20,7 +26,6 @@ public struct CopyAssignment: Sendable, Hashable {
 
 /// The local log at a moment when all of it is committed.
 public struct LocalCopy: Sendable {
-  /// The offsets on local disk.
   public var start: Offset
   public var end: Offset
   /// Nothing was copied yet, so the copy may begin wherever the source does.
@@ -28,6 +33,8 @@ public struct LocalCopy: Sendable {
   public var lastTimestamp: Timestamp = .none
   public var lastBatchByteCount: Int = 0
   public var openTransactionCount: Int32 = 0
+  /// From the diverging offset on, it has only abort markers.
+  public var divergesByAborts: Bool = false
 
   public init(start: Offset, end: Offset) { (self.start, self.end, self.isBlank) = (start, end, end == .zero) }
 }
@@ -66,10 +73,12 @@ public enum SourceResult: Sendable {
   public struct Batches: Sendable {
     public var offsets: Range<Offset>
     public var byteCount: Int
+    public var recordCount: Int64
     public var lastEpoch: LeaderEpoch
     public var lastTimestamp: Timestamp
 
-    public init(offsets: Range<Offset>, byteCount: Int, lastEpoch: LeaderEpoch, lastTimestamp: Timestamp) {
+    public init(offsets: Range<Offset>, byteCount: Int, recordCount: Int64, lastEpoch: LeaderEpoch, lastTimestamp: Timestamp) {
+      self.recordCount = recordCount
       (self.offsets, self.byteCount, self.lastEpoch, self.lastTimestamp) = (offsets, byteCount, lastEpoch, lastTimestamp)
     }
   }
@@ -114,6 +123,8 @@ public enum MirrorEffect: Sendable, Hashable {
   case append(CopyAssignment, attempt: UInt64, offsets: Range<Offset>, byteCount: Int)
   case advanceLogStart(CopyAssignment, to: Offset)
   case abortTransactions(CopyAssignment)
+  /// Asks the controller for a resync at the stored diverging offset.
+  case dropMarkers(CopyAssignment)
   /// Asks the controller to store it. It is repeated until the assignment changes.
   case report(CopyAssignment, MirroredPartition)
   /// A fault that is not transient has begun, or with nil ended.

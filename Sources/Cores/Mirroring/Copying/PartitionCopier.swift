@@ -46,9 +46,14 @@ public struct PartitionCopier: Sendable {
   private var local: LocalCopy = LocalCopy(start: .zero, end: .zero)
   private var committedEnd: Offset = .zero
   private var followedStart: Offset = .zero
+  /// It has no record below the source's start.
+  private var beganBlank: Bool = false
   /// The source's epoch of the last batch. It shows a truncation even if that batch was compacted away.
   private var lastEpoch: LeaderEpoch = .unknown
   private var failureCount: Int = 0
+  private var hasSourceForgottenEpoch: Bool = false
+  /// The source's log start offset when this leader first saw it.
+  private var firstSourceStart: Offset?
 
   init(_ assignment: CopyAssignment) { self.assignment = assignment }
 
@@ -73,6 +78,7 @@ public struct PartitionCopier: Sendable {
   mutating func assign(_ assignment: CopyAssignment, _ step: inout Step) {
     if assignment == self.assignment { return }
     if assignment.leaderEpoch != self.assignment.leaderEpoch { self.lastEpoch = .unknown }
+    if assignment.state != self.assignment.state || assignment.keepsMore != self.assignment.keepsMore { self.firstSourceStart = nil }
     if assignment.state != self.assignment.state || assignment.stored.isTruncating { self.fault = nil }
     (self.assignment, self.failureCount) = (assignment, 0)
     self.close(for: .zero, &step)
@@ -137,7 +143,7 @@ public struct PartitionCopier: Sendable {
       if try result.get().end != self.local.end { self.lastEpoch = .unknown }
       self.local = try result.get()
     } catch { return self.fail(error, &step) }
-    (self.committedEnd, self.followedStart) = (self.local.end, .zero)
+    (self.committedEnd, self.followedStart, self.beganBlank) = (self.local.end, .zero, self.local.isBlank)
     self.lag.noteRecord(self.local.lastTimestamp, time: step.time)
     let stored: MirroredPartition = self.assignment.stored
     if self.assignment.state == .promoting, !stored.isTruncating { return self.seal(&step) }
@@ -171,10 +177,15 @@ public struct PartitionCopier: Sendable {
     self.followLogStart(&step)
   }
 
+  /// A former source can have history that the promoted site never had, or did not keep. It follows only the deletions that it sees happen.
   private mutating func followLogStart(_ step: inout Step) {
+    self.firstSourceStart = self.firstSourceStart ?? self.lag.sourceStart
+    let keeps: Bool = self.assignment.keepsMore || self.assignment.isReversed && self.lag.sourceStart == self.firstSourceStart
+    if keeps, !self.beganBlank, !step.mutant.is(.dropsHistoryOnReversal) { return }
     let start: Offset = min(self.lag.sourceStart, self.committedEnd)
     if start > self.followedStart { step.effects.append(.advanceLogStart(self.assignment, to: start)) }
     self.followedStart = max(self.followedStart, start)
+    if self.committedEnd > .zero { self.beganBlank = false }
   }
 
   // MARK: - The source
@@ -185,7 +196,7 @@ public struct PartitionCopier: Sendable {
     case .failed(let fault): self.fail(fault, &step)
     case .outOfRange:
       // Also the response to an epoch that the source has forgotten.
-      if self.failureCount > 0 { self.lastEpoch = .unknown }
+      if self.failureCount > 0 { (self.lastEpoch, self.hasSourceForgottenEpoch) = (.unknown, true) }
       self.fail(MirrorFault(.offsetOutOfRange), &step)
     case .range(let start, let end):
       self.lag.noteSource(start: start, end: end, at: sentAt)
@@ -219,7 +230,11 @@ public struct PartitionCopier: Sendable {
     let hasDiverged: Bool = self.assignment.stored.divergingOffset != nil
     switch comparison {
     case .different: return self.diverge(before: offset, &step)
-    case .unknown: if hasDiverged { return self.diverge(before: offset, &step) }
+    case .unknown:
+      if hasDiverged { return self.diverge(before: offset, &step) }
+      if self.lastEpoch == .unknown, !self.local.isBlank, !self.hasSourceForgottenEpoch, self.assignment.tombstoneRetentionMs != nil {
+        self.lastEpoch = self.assignment.stored.evidence.sourceEpoch
+      }
     case .equal(_, let epoch):
       self.lastEpoch = epoch
       if hasDiverged { return self.report(MirroredPartition(), &step) }
@@ -246,16 +261,41 @@ public struct PartitionCopier: Sendable {
   }
 
   private mutating func stop(at offset: Offset, _ step: inout Step) {
+    // Both sites have aborted the transactions that the failover interrupted, each with markers of its own.
+    if self.assignment.isReversed, self.local.divergesByAborts, offset == self.assignment.stored.divergingOffset {
+      step.effects.append(.dropMarkers(self.assignment))
+      return self.close(for: .seconds(1), &step)
+    }
     let cause: String =
       "the source does not have the records that are here at offsets \(max(offset, min(self.local.start, self.local.end + -1))) to "
       + "\(self.local.end + -1): it was truncated, or promoted without them"
     self.fail(MirrorFault(.diverged, cause, resyncOffset: offset), &step)
   }
 
+  /// A tombstone stays for `delete.retention.ms` after the records that it deletes have gone. It can have been missed only if that much time
+  /// has passed since the copy began or was complete, and only where the source has a gap.
+  private func evidence(with batches: SourceResult.Batches, time: Timestamp) -> MirroredPartition.Evidence {
+    var evidence: MirroredPartition.Evidence = self.assignment.stored.evidence
+    guard let retention = self.assignment.tombstoneRetentionMs else { return evidence }
+    if batches.lastEpoch != .unknown { evidence.sourceEpoch = batches.lastEpoch }
+    if self.local.isBlank {
+      if evidence.startTime == .none { evidence.startTime = time }
+    } else if evidence.gapOffset == .unknown, batches.recordCount < batches.offsets.upperBound - self.local.end,
+      time.rawValue - max(self.lag.completeTime, evidence.startTime).rawValue > retention
+    {
+      evidence.gapOffset = self.local.end
+    }
+    return evidence
+  }
+
   private mutating func append(_ batches: SourceResult.Batches?, at position: Offset, _ step: inout Step) {
     var end: Offset = self.local.end
     if let batches {
       guard batches.offsets.lowerBound >= end else { return self.diverge(before: batches.offsets.lowerBound, &step) }
+      var found: MirroredPartition = MirroredPartition()
+      found.evidence = self.evidence(with: batches, time: step.time)
+      guard found.evidence == self.assignment.stored.evidence else { return self.report(found, &step) }
+      (self.local.isBlank, self.hasSourceForgottenEpoch) = (false, false)
       (end, self.lastEpoch) = (batches.offsets.upperBound, batches.lastEpoch)
       self.lag.noteRecord(batches.lastTimestamp, time: step.time)
     } else if position == self.lag.sourceEnd {

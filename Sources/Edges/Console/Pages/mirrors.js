@@ -45,7 +45,8 @@ const noMirrors = [
 const stateOf = ({ paused, topics }) => (paused ? 'paused' : byUrgency(topics)[0]?.state ?? 'no topics');
 
 function section(mirror, choices) {
-  const { name, source, configs, problems, topics, groupsWithOwnOffsets } = mirror;
+  const { name, source, configs, notCarried = [], topics, groupsWithOwnOffsets } = mirror;
+  const problems = [...mirror.problems, ...notCarried.map((gap) => `Not carried: ${gap.kind}: ${gap.topic ?? ''} ${gap.detail}`)];
   const link = ({ topic }) => h('a', { href: place('mirrors', name, topic) }, topic);
   return h('section', { key: `mirror ${name}`, class: 'wrapped', 'aria-label': `Mirror ${name}` },
     h('h2', null, name),

@@ -46,10 +46,16 @@ final class AlterMirrorApi: Sendable {
     case .delete: change(link: .delete)
     case .promote: change(topics: .promote)
     case .reverse: change(topics: .reverse)
-    case .resync: change(topics: .resync)
+    case .resync, .dropMarkers: change(topics: .resync)
     case .reportCopying: change(topics: .report(.copying))
     case .reportPromoting: change(topics: .report(.promoting))
     case .followTopics: self.follow(context, request, reply)
+    case .followSettings:
+      let changes: [(ClientSetting, String?)] = try request.settings.map { setting throws(ApiError) in
+        guard let key = ClientSetting(path: setting.path) else { throw ApiError(.invalidRequest, "A setting's path is invalid.") }
+        return (key, setting.value)
+      }
+      self.decisions.decide(FollowSourceSettings(mirror: request.name, changes: changes), for: context, timeoutMs: timeout) { reply($0) }
     case .followAcls:
       let added: [AclBinding] = try request.addedAcls.map { acl throws(ApiError) in
         try AclBinding(
@@ -72,6 +78,7 @@ final class AlterMirrorApi: Sendable {
         topic.sourceTopicId, topic.partitionCount, topic.replicationFactor
       )
       for config in topic.configs { change.configs[config.name] = config.value }
+      change.shorteningConfigs = topic.shorteningConfigs
       self.decisions.decide(change, for: context, timeoutMs: self.decisions.controlTimeoutMs) { result in
         if case .failure(let error) = result { errors.note(error, at: index) } else { errors.note(nil, at: index) }
       }

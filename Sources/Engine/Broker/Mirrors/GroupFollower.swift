@@ -1,3 +1,4 @@
+import AccessControl
 import Base
 import ConfigCore
 import Environment
@@ -9,7 +10,7 @@ import Model
 import Peers
 import Wire
 
-/// One round of copying the committed offsets of the groups that this broker coordinates.
+/// One round of copying the positions of the consumer groups and share groups that this broker coordinates.
 ///
 /// It reads the source's offsets, then the source's metadata, and then the ends of the copies. In this order, an offset for a
 /// recreated topic or beyond a copy is noticed.
@@ -25,7 +26,16 @@ struct GroupFollower: Sendable {
   }
 
   typealias Done = @Sendable (Outcome) -> Void
-  private typealias Listed = (name: String, coordinator: NodeID)
+
+  private struct Listed: Sendable {
+    var name: String
+    /// For a group that the source has not listed, any broker.
+    var coordinator: NodeID
+    var isShareGroup: Bool
+    var isListed: Bool = true
+    /// Where the mirror has stored a position.
+    var copied: [TopicPartition] = []
+  }
 
   let link: MirrorLink
   let settings: MirrorSettings
@@ -44,13 +54,31 @@ struct GroupFollower: Sendable {
       for (node, result) in zip(cluster.brokers, results) {
         do throws(MirrorFault) {
           let response: ListGroupsResponse = try result.get()
-          listed += response.groups.filter { $0.protocolType != "share" }.map { ($0.groupId, node) }
+          listed += response.groups.map { Listed(name: $0.groupId, coordinator: node, isShareGroup: $0.protocolType == "share") }
           if response.errorCode != .none { throw MirrorFault(response.errorCode) }
         } catch { outcome.problem = error.description }
       }
+      if outcome.problem == nil, let node = cluster.brokers.first { self.addCopied(to: &listed, asking: node) }
       self.select(listed.filter { self.settings.includes(group: $0.name) }, outcome, done)
     }
     for (index, node) in cluster.brokers.enumerated() { self.source.call(ListGroupsRequest(), to: node) { lists.note($0, at: index) } }
+  }
+
+  /// A group that is missing from the list may only be hidden, so its coordinator is asked before anything is deleted.
+  private func addCopied(to listed: inout [Listed], asking node: NodeID) {
+    let image: MetadataImage = self.context.image
+    var copies: [Listed] = self.previous.filter { $0.isShareGroup }.map {
+      Listed(name: $0.name, coordinator: node, isShareGroup: true, isListed: false, copied: $0.commits.map { $0.partition })
+    }
+    for group in self.context.groups.commits.ordered(by: { $0.group < $1.group }) {
+      let copied: [TopicPartition] = group.commits.filter { self.mirrored($0.partition.topic, image)?.copyEpoch == 0 &- $0.copyEpoch }
+        .map { $0.partition }
+      copies.append(Listed(name: group.group, coordinator: node, isShareGroup: false, isListed: false, copied: copied.ordered()))
+    }
+    let places: [ExactName: Int] = Dictionary(listed.enumerated().map { (ExactName($1.name), $0) }) { $1 }
+    for copy in copies where !copy.copied.isEmpty {
+      if let place = places[ExactName(copy.name)] { listed[place].copied = copy.copied } else { listed.append(copy) }
+    }
   }
 
   private func select(_ listed: [Listed], _ before: Outcome, _ done: @escaping Done) {
@@ -75,15 +103,52 @@ struct GroupFollower: Sendable {
     let batch: ArraySlice<Listed> = groups.prefix(100)
     let fetched: ResponseCollector<Result<OffsetPlan.Group, MirrorFault>> = ResponseCollector(count: batch.count) { results in
       var outcome: Outcome = before
-      for result in results {
+      for (asked, result) in zip(batch, results) {
         switch result {
-        case .success(let group): if !group.commits.isEmpty { outcome.groups.append(group) }
+        case .success(var group):
+          group.deleted = Set(asked.copied).subtracting(group.commits.map { $0.partition }).ordered()
+          if !group.commits.isEmpty || !group.deleted.isEmpty { outcome.groups.append(group) }
         case .failure(let fault): outcome.problem = fault.description
         }
       }
       self.fetch(groups.dropFirst(batch.count), outcome, done)
     }
-    for (index, group) in batch.enumerated() { self.fetch(group, pending: []) { fetched.note($0, at: index) } }
+    for (index, group) in batch.enumerated() { self.fetch(group) { fetched.note($0, at: index) } }
+  }
+
+  private func fetch(_ group: Listed, _ reply: @escaping MirrorSource.Reply<OffsetPlan.Group>) {
+    if group.isListed { return group.isShareGroup ? self.fetchQueue(group, reply) : self.fetch(group, pending: [], reply) }
+    self.source.call(FindCoordinatorRequest(key: group.name), to: group.coordinator, notAbove: 3) { result in
+      do throws(MirrorFault) {
+        let response: FindCoordinatorResponse = try result.get()
+        if response.errorCode != .none { throw MirrorFault(.sourceUnavailable, "group \(group.name): \(response.errorCode)") }
+        self.fetch(Listed(name: group.name, coordinator: NodeID(response.nodeId), isShareGroup: group.isShareGroup), reply)
+      } catch { reply(.failure(error)) }
+    }
+  }
+
+  private func fetchQueue(_ group: Listed, _ reply: @escaping MirrorSource.Reply<OffsetPlan.Group>) {
+    let request: DescribeShareGroupOffsetsRequest = .init(groups: [.init(groupId: group.name, topics: nil)], includeDetails: true)
+    self.source.call(request, to: group.coordinator) { result in
+      let response: DescribeShareGroupOffsetsResponse
+      do throws(MirrorFault) { response = try result.get() } catch { return reply(.failure(error)) }
+      guard let found = response.groups.first, found.errorCode == .none || found.errorCode == .groupIdNotFound else {
+        return reply(
+          .failure(MirrorFault(.sourceUnavailable, "group \(group.name): \(response.groups.first?.errorCode ?? .unknownServerError)")))
+      }
+      var commits: [OffsetPlan.Commit] = []
+      for topic in found.topics where self.mirrored(topic.topicName, self.context.image) != nil {
+        for each in topic.partitions {
+          let isKnown: Bool = each.errorCode == .none && (each.startOffset >= 0 || each.problem.isEmpty)
+          var commit: OffsetPlan.Commit = .init(
+            TopicPartition(topic.topicName, PartitionID(each.partitionIndex)), offset: isKnown ? Offset(each.startOffset) : .unknown,
+            metadata: nil)
+          (commit.isPending, commit.deliveries) = (!isKnown, each.deliveries)
+          commits.append(commit)
+        }
+      }
+      reply(.success(OffsetPlan.Group(name: group.name, commits: commits, isShareGroup: true)))
+    }
   }
 
   /// If a transaction has pending offsets, it asks again for the last committed ones.
@@ -139,7 +204,7 @@ struct GroupFollower: Sendable {
     let stored: ResponseCollector<[ErrorCode]> = ResponseCollector(count: plan.groups.count) { results in
       var outcome: Outcome = before
       outcome.unsettled = plan.unsettledTopics
-      // The second is for a share group of that name.
+      // The second is for a group of the other type with that name.
       let own: [ErrorCode] = [.groupSubscribedToTopic, .groupIdNotFound]
       for (group, codes) in zip(plan.groups, results) {
         if codes.contains(where: own.contains) { outcome.groupsWithOwnOffsets.append(group.name) }
@@ -151,9 +216,13 @@ struct GroupFollower: Sendable {
     }
     let image: MetadataImage = self.context.image
     for (index, group) in plan.groups.enumerated() {
+      if group.isShareGroup {
+        QueueCopy(group, context: self.context) { self.mirrored($0, image)?.topicID }.run { stored.note($0, at: index) }
+        continue
+      }
       var request: CommitOffsets = CommitOffsets(id: GroupMemberID(group: group.name, member: ""), topics: [])
       request.isMirrored = true
-      for commit in group.commits {
+      for commit in group.commits + group.deleted.map({ .init($0, offset: .unknown, metadata: nil) }) {
         let name: String = commit.partition.topic
         guard let topic = self.mirrored(name, image) else { continue }
         if request.topics.last?.topic != name { request.topics.append(TopicOffsets(topic: name, topicID: topic.topicID, partitions: [])) }

@@ -45,13 +45,23 @@ final class MirrorFetcher: Sendable {
       switch effect {
       case .send(let request): if request.queries[0].kind == .range { self.listOffsets(request) } else { self.fetch(request) }
       case .refreshMetadata: self.refresh(now: now)
-      case .open(let assignment): opened.append((assignment.key, Result { () throws(MirrorFault) in try self.log(assignment).open() }))
+      case .open(let assignment):
+        opened.append(
+          (
+            assignment.key,
+            Result { () throws(MirrorFault) in try self.log(assignment).open(divergingAt: assignment.stored.divergingOffset) }
+          ))
       case .append(let assignment, let attempt, let offsets, let byteCount):
         self.append(fetched[assignment.key], to: assignment, offsets) { result in
           self.source.run { self.handle(.committed(assignment.key, attempt: attempt, byteCount: byteCount, result)) }
         }
       case .advanceLogStart(let assignment, let offset): try? self.log(assignment).advanceLogStart(to: offset)
       case .abortTransactions(let assignment): try? self.log(assignment).abortTransactions()
+      case .dropMarkers(let assignment):
+        let partition: AlterMirrorRequest.Partition = .init(assignment.key.partition, assignment.leaderEpoch, assignment.stored)
+        self.context.askController(
+          .init(.dropMarkers, self.name, topics: [.init(topicId: assignment.key.topicID, partitions: [partition])])
+        ) { _ in }
       case .report(let assignment, let state): reports.append((assignment, state))
       case .stopped(let partition, let fault): self.context.node.events.record(.mirror(self.name, partition, problem: fault?.description))
       }

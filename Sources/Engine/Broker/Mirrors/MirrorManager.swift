@@ -28,7 +28,11 @@ final class MirrorManager: Sendable {
   func apply(_ update: MetadataUpdate) {
     guard update.delta.mirrorsChanged || !update.image.mirrors.links.isEmpty else { return }
     self.context.peers.apply(update)
-    if update.delta.mirrorsChanged || !update.changedTopics.isEmpty || !update.delta.removedTopics.isEmpty { self.update() }
+    if update.delta.mirrorsChanged || !update.delta.changedConfigs.isEmpty || !update.changedTopics.isEmpty
+      || !update.delta.removedTopics.isEmpty
+    {
+      self.update()
+    }
   }
 
   func stop() {
@@ -80,8 +84,7 @@ final class MirrorManager: Sendable {
         guard var row = self.row(copier) else { continue }
         if reversed.contains(copier.assignment.name.topic) { row.lagRecords = -1 }
         rows[copier.assignment.key.topicID, default: []].append(row)
-        if !row.isCopying, row.highWatermark > 0, image.mirrors[copier.assignment.key.topicID]?.canMissTombstones(lagMs: row.lagMs) == true
-        {
+        if !row.isCopying, row.highWatermark > 0, row.lagMs > copier.assignment.tombstoneRetentionMs ?? .max {
           stale.insert(copier.assignment.name.topic)
         }
       }
@@ -118,7 +121,9 @@ final class MirrorManager: Sendable {
       partitionIndex: assignment.key.partition.rawValue, leaderId: partition.node.rawValue, leaderEpoch: assignment.leaderEpoch.rawValue,
       isCopying: copier.isCopying, logStartOffset: start.rawValue, lastStableOffset: (stable ?? .unknown).rawValue,
       highWatermark: end.rawValue, sourceStart: lag.sourceStart.rawValue, sourceEnd: lag.sourceEnd.rawValue)
-    if let fault = copier.fault {
+    let gap: Offset = assignment.state == .copying ? assignment.stored.evidence.gapOffset : .unknown
+    let cause: String = "the copy was more than delete.retention.ms behind at offset \(gap), so deleted keys can remain here"
+    if let fault = copier.fault ?? (gap == .unknown ? nil : MirrorFault(.tombstonesMissed, cause, resyncOffset: .zero)) {
       (row.fault, row.faultMessage) = (fault.kind.rawValue, String(fault.description.prefix(2_000)))
       row.resyncOffset = (fault.resyncOffset ?? .unknown).rawValue
     }

@@ -18,6 +18,8 @@ final class MirrorTask: Sendable {
     var sourceProblem: String?
     var topics: TopicFollower.Outcome = .init()
     var groups: GroupFollower.Outcome = .init()
+    /// Of the last round that could tell. A forced promotion needs them when the source is gone.
+    var gaps: [StateGap] = []
     /// When the round began that gave `groups`, if it had no problem.
     var roundAt: Instant?
 
@@ -54,9 +56,12 @@ final class MirrorTask: Sendable {
       var assignments: [CopyAssignment] = []
       for mirrored in image.mirrors.topics(of: self.id) {
         guard let topic = image.topic(mirrored.topicID) else { continue }
+        // Until the first round after a reversal, the source's retention is not known.
+        let keepsMore: Bool = mirrored.sourceConfigs.isEmpty || !self.context.shortening(topic.name, mirrored.sourceConfigs).isEmpty
         for (index, partition) in topic.partitions.enumerated() where partition.leader == self.context.node.config.nodeID {
           let name: TopicPartition = TopicPartition(topic.name, PartitionID(Int32(index)))
           assignments.append(CopyAssignment(name, of: mirrored, leaderEpoch: partition.leaderEpoch, isPaused: settings.isPaused))
+          assignments[assignments.count - 1].keepsMore = keepsMore
         }
       }
       self.fetcher.handle(.assigned(assignments, bytesPerSecond: settings.bytesPerSecond, interval: settings.interval))
@@ -93,6 +98,7 @@ final class MirrorTask: Sendable {
         topics in
         @Sendable func end(_ groups: GroupFollower.Outcome) {
           self.endRound(link, settings) {
+            $0.gaps = topics.gaps ?? $0.gaps
             ($0.sourceProblem, $0.topics, $0.groups, $0.roundAt) = (nil, topics, groups, groups.problem == nil ? began : nil)
           }
         }
@@ -123,6 +129,8 @@ final class MirrorTask: Sendable {
     (link.problems, link.reversibleTopics) = (state.problems.prefix(20).map { String($0.prefix(2_000)) }, state.topics.reversible)
     link.roundAgeMs = state.roundAt.map { (self.now - $0).wholeMilliseconds } ?? -1
     (link.offsetsPartitions, link.groupCount) = (state.groups.offsetsPartitions, Int32(state.groups.groups.count))
+    link.gaps = state.gaps.map { .init(kind: $0.kind.rawValue, topic: $0.topic, detail: $0.detail) }
+    link.notes = state.topics.notes
     link.groupsWithOwnOffsets = state.groups.groupsWithOwnOffsets
     link.unsettledTopics = state.groups.unsettled.union(state.topics.unsettled).ordered()
   }

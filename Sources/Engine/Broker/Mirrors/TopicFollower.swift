@@ -7,11 +7,14 @@ import Mirrors
 import Model
 import Wire
 
-/// One round of copying topics, partition counts, configs and ACLs. Every broker plans, and the one with the lowest ID acts.
+/// One round of copying topics, partition counts and configs. Every broker plans, and the one with the lowest ID acts.
 struct TopicFollower: Sendable {
   struct Outcome: Sendable {
     var problems: [String] = []
     var unsettled: [String] = []
+    var notes: [String] = []
+    /// Nil if the round could not tell.
+    var gaps: [StateGap]? = []
     var reversible: [DescribeMirrorsResponse.ReversibleTopic] = []
     /// The source copies these from here, so its new records are no news.
     var reversed: Set<String> = []
@@ -32,9 +35,18 @@ struct TopicFollower: Sendable {
     guard plan.needsOrigins else { return self.follow(plan, Outcome(), done) }
     self.source.call(DescribeMirrorsRequest(), to: self.node) { result in
       let response: DescribeMirrorsResponse? = try? result.get()
+      // A copy of a topic that was deleted here would pass for a new topic.
+      if case .failure(let fault) = result, !fault.isUnsupported {
+        return done(Outcome(problems: ["Cannot read the source's mirrors: \(fault)"], unsettled: plan.followed, gaps: nil))
+      }
+      // Clusters with the same ID cannot be told apart.
+      let (own, other): (String, String) = (self.context.node.clusterID, self.link.sourceClusterID)
+      let mirrorsOfHere: [String] = (response?.mirrors ?? []).filter { $0.sourceClusterId == own && own != other }.map { $0.name }
       let topics: [String: MirrorStatus.Topic] = Dictionary((response?.topics ?? []).map { ($0.name, $0) }) { $1 }
       let origins: [String: TopicPlan.Origin] = topics.mapValues {
-        .init(topicID: $0.sourceTopicId, isPromoted: !$0.promotions.isEmpty, copyEpoch: $0.copyEpoch)
+        var origin: TopicPlan.Origin = .init(topicID: $0.sourceTopicId, isPromoted: !$0.promotions.isEmpty, copyEpoch: $0.copyEpoch)
+        origin.isFromHere = mirrorsOfHere.contains($0.mirrorName)
+        return origin
       }
       let plan: TopicPlan = TopicPlan(
         self.link, self.settings, source: self.cluster, origins: origins, image: self.context.image, mutant: self.source.mutant)
@@ -55,11 +67,14 @@ struct TopicFollower: Sendable {
     var outcome: Outcome = outcome
     outcome.problems += plan.problems
     let acts: Bool = self.context.image.brokers.first { !$0.isFenced }?.nodeID == self.context.node.config.nodeID
-    if acts, !self.settings.isPaused, !plan.followed.isEmpty { self.follow(plan.followed[...], outcome, done) } else { done(outcome) }
+    if !plan.deleted.isEmpty { outcome.notes = ["Deleted here, and not copied again: \(TopicPlan.list(plan.deleted))"] }
+    if self.settings.isPaused { outcome.gaps = nil }
+    guard acts, !self.settings.isPaused, !plan.followed.isEmpty else { return done(outcome) }
+    self.follow(plan.followed[...], outcome) { StateFollower(round: self, topics: plan.followed).run($0, done) }
   }
 
   private func follow(_ names: ArraySlice<String>, _ before: Outcome, _ done: @escaping Done) {
-    if names.isEmpty { return self.settings.copiesAcls ? self.followAcls(before, done) : done(before) }
+    if names.isEmpty { return done(before) }
     let request: DescribeConfigsRequest = .init(
       resources: names.prefix(200).map { .init(resourceType: ConfigResource.Kind.topic.rawValue, resourceName: $0, configurationKeys: nil) }
     )
@@ -68,7 +83,13 @@ struct TopicFollower: Sendable {
       do throws(MirrorFault) {
         for topic in try result.get().results {
           if topic.errorCode == .topicAuthorizationFailed { denied.append(topic.resourceName) }
-          if topic.errorCode == .none, let change = self.change(topic) { changed.append(change) }
+          if topic.errorCode == .none {
+            if let change = self.change(topic) { changed.append(change) }
+            outcome.gaps? += Self.gaps(topic)
+          } else if topic.errorCode != .topicAuthorizationFailed {
+            outcome.problems.append("Cannot read the configs of \(topic.resourceName): \(topic.errorCode)")
+            outcome.unsettled.append(topic.resourceName)
+          }
         }
       } catch {
         (outcome.problems, outcome.unsettled) = (outcome.problems + ["Cannot read topic configs: \(error)"], outcome.unsettled + names)
@@ -79,6 +100,13 @@ struct TopicFollower: Sendable {
       if changed.isEmpty { return self.follow(names.dropFirst(200), outcome, done) }
       self.ask(AlterMirrorRequest(.followTopics, self.link.name, topics: changed), outcome) { self.follow(names.dropFirst(200), $0, done) }
     }
+  }
+
+  private static func gaps(_ described: DescribeConfigsResponse.DescribeConfigsResult) -> [StateGap] {
+    let unknown: [String] = described.configs.filter { $0.configSource == ConfigSource.dynamicTopic.rawValue }.map { $0.name }
+      .filter { !CarriedConfigs.isLocal($0) && ConfigRegistry.topicConfig($0) == nil }
+    return unknown.isEmpty
+      ? [] : [StateGap(.topicConfigs, "has \(TopicPlan.list(unknown)), which Apus lacks", topic: described.resourceName)]
   }
 
   /// Nil if the copy is up to date.
@@ -98,43 +126,8 @@ struct TopicFollower: Sendable {
     return .init(
       sourceTopicId: topic.id, name: described.resourceName, partitionCount: Int32(topic.leaders.count),
       replicationFactor: TopicPlan.replicationFactor(source: topic.replicationFactor, default: fallback, self.settings, image),
-      configs: configs.pairs.map { .init(name: $0.name, value: $0.value) })
-  }
-
-  private func followAcls(_ before: Outcome, _ done: @escaping Done) {
-    let everything: DescribeAclsRequest = .init(
-      resourceTypeFilter: 1, resourceNameFilter: nil, patternTypeFilter: 1, principalFilter: nil, hostFilter: nil, operation: 1,
-      permissionType: 1)
-    self.source.call(everything, to: self.node) { result in
-      var request: AlterMirrorRequest = AlterMirrorRequest(.followAcls, self.link.name)
-      do {
-        let changes: (added: [AclBinding], removed: [KafkaUUID]) =
-          TopicPlan.aclChanges(self.link, self.settings, source: try Self.acls(result.get()), image: self.context.image)
-        request.removedAcls = changes.removed
-        request.addedAcls = changes.added.map {
-          .init(
-            resourceType: $0.pattern.resourceType.rawValue, resourceName: $0.pattern.name, patternType: $0.pattern.patternType.rawValue,
-            principal: $0.principal.description, host: $0.host, operation: $0.operation.rawValue, permissionType: $0.permission.rawValue)
-        }
-      } catch {
-        var outcome: Outcome = before
-        outcome.problems.append("Cannot read the source's ACLs: \(error)")
-        return done(outcome)
-      }
-      if request.addedAcls.isEmpty, request.removedAcls.isEmpty { done(before) } else { self.ask(request, before, done) }
-    }
-  }
-
-  /// Leaves out the resource types that other products have added.
-  private static func acls(_ response: DescribeAclsResponse) throws -> [AclBinding] {
-    if response.errorCode != .none { throw ApiError(response.errorCode, response.errorMessage) }
-    return try response.resources.filter { AclResourceType(rawValue: $0.resourceType) != nil }.flatMap { resource in
-      try resource.acls.map {
-        try AclBinding(
-          resourceType: resource.resourceType, name: resource.resourceName, patternType: resource.patternType, principal: $0.principal,
-          host: $0.host, operation: $0.operation, permission: $0.permissionType)
-      }
-    }
+      configs: configs.pairs.map { .init(name: $0.name, value: $0.value) },
+      shorteningConfigs: self.context.shortening(described.resourceName, configs))
   }
 
   private func ask(_ request: AlterMirrorRequest, _ before: Outcome, _ done: @escaping Done) {

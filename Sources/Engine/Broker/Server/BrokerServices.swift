@@ -40,6 +40,8 @@ final class BrokerServices: Sendable {
     self.sharePartitions = SharePartitions(
       services: ShareServices(node: node, states: self.shareStates, deadLetters: deadLetters), cache: cache)
     self.mirrors = MirrorManager(
-      MirrorContext(node: node, cache: cache, controller: controller, groups: coordinators.groups, topicCreator: self.topicCreator))
+      MirrorContext(
+        node: node, cache: cache, controller: controller, groups: coordinators.groups, topicCreator: self.topicCreator,
+        shareStates: self.shareStates))
   }
 }

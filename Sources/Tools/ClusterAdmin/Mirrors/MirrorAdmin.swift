@@ -33,6 +33,19 @@ package struct MirrorAdmin: Sendable {
     }
   }
 
+  /// For each partition that has offsets which the promoted site never got: its topic and index, the first of them and their number.
+  package func uncopiedOffsets(of reversals: [AlterMirrorRequest.Topic]) async throws -> [[String]] {
+    let copied: [(id: KafkaClient.TopicPartition, end: Int64)] = reversals.flatMap { topic in
+      topic.partitions.map { (.init(topic: topic.name, partition: $0.partitionIndex), $0.divergingOffset) }
+    }
+    let ends: [KafkaClient.TopicPartition: Int64?] = try await self.admin
+      .listOffsets(Dictionary(copied.map { ($0.id, .latest) }) { $1 }, waitsForLeaders: false).mapValues { try? $0.get().offset }
+    return copied.compactMap { id, first in
+      let count: Int64? = ends[id]?.map { $0 - first }
+      return count ?? 1 > 0 ? [id.topic, "\(id.partition)", "\(first)", count.map { "\($0)" } ?? "unknown"] : nil
+    }
+  }
+
   package func send(_ request: AlterMirrorRequest) async throws {
     let response: AlterMirrorResponse = try await self.admin.cluster.retrying("change mirror \(self.name)") { () throws(KafkaError) in
       let response: AlterMirrorResponse = try await self.admin.cluster.send(request, to: .any)

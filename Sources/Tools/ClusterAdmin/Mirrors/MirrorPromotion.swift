@@ -10,6 +10,7 @@ import Wire
 package struct MirrorPromotion: TableReport {
   private let topics: [MirrorStatus.Topic]
   private let isForced: Bool
+  private var isPreview: Bool = false
   package let warnings: [String]
 
   /// Returns the status at the moment when nothing would be lost. Changes nothing.
@@ -25,6 +26,9 @@ package struct MirrorPromotion: TableReport {
         let obstacle = machine.obstacle(status.progress, status.rounds, askedAt: askedAt, now: .origin + (.now - start))
       else { return status }
       if status.isPaused { throw CommandFailure("the mirror is paused; resume it, or use --force if the source is gone") }
+      if status.topics(in: .copying).contains(where: { $0.partitions.contains { $0.resyncOffset >= 0 && !$0.isCopying } }) {
+        throw CommandFailure("nothing was promoted: \(obstacle). Run `apus mirror resync \(mirror.name)` first")
+      }
       let problems: [String] = status.link.problems.filter { !$0.hasPrefix("Not copying") }
       let cause: String = ([obstacle] + problems.prefix(1)).joined(separator: ". ")
       let hint: String = status.progress.contains { $0.problem != nil } ? ". If the source is gone, use --force" : ""
@@ -32,6 +36,22 @@ package struct MirrorPromotion: TableReport {
       progress(cause)
       try await Task.sleep(for: .milliseconds(250))
     }
+  }
+
+  /// What a forced promotion would report now.
+  package init(previewing status: MirrorStatus) {
+    let now: Int64 = WallClock.milliseconds()
+    self.topics = status.topics(in: .copying).map { copying in
+      var topic: MirrorStatus.Topic = copying
+      topic.promotions = topic.partitions.map {
+        .init(
+          copiedEnd: $0.highWatermark, sourceEnd: $0.sourceEnd, completeTimeMs: $0.lagMs < 0 ? -1 : now - $0.lagMs,
+          abortedCount: $0.lastStableOffset == $0.highWatermark ? 0 : -1)
+      }
+      return topic
+    }
+    (self.isForced, self.warnings) = (true, status.gaps.map { $0.line } + MirrorReport.problems(of: status))
+    self.isPreview = true
   }
 
   /// Ends copying, and waits until the topics of `status` accept writes.
@@ -62,7 +82,8 @@ package struct MirrorPromotion: TableReport {
   }
 
   package var lines: [String] {
-    let summary: String = "Promoted and writable: \(TopicPlan.list(self.topics.map { $0.name }))."
+    let summary: String =
+      self.isPreview ? "Nothing was promoted. With --force now:" : "Promoted and writable: \(TopicPlan.list(self.topics.map { $0.name }))."
     let isWhole: Bool = self.topics.flatMap { $0.promotions }.allSatisfy { Self.missingCount($0) ?? 0 == 0 && $0.abortedCount == 0 }
     if isWhole, !self.isForced { return [summary] }
     let titles: [String] = ["PARTITION", "COPIED-TO", "KNOWN-MISSING", "ABORTED-TXNS"]
@@ -71,7 +92,8 @@ package struct MirrorPromotion: TableReport {
       for (index, row) in topic.promotions.enumerated() {
         let time: String = row.completeTimeMs < 0 ? "unknown" : TimeArgument.text(milliseconds: row.completeTimeMs)
         table.add([
-          topic.name, "\(index)", "\(row.copiedEnd)", Self.missingCount(row).map { "\($0)" } ?? "unknown", "\(row.abortedCount)", time,
+          topic.name, "\(index)", "\(row.copiedEnd)", Self.missingCount(row).map { "\($0)" } ?? "unknown",
+          row.abortedCount < 0 ? "some" : "\(row.abortedCount)", time,
         ])
       }
     }

@@ -55,14 +55,17 @@ package struct MirrorReport: TableReport {
     return problems
   }
 
-  /// The sum of the records is unknown if any part is.
+  /// Each is unknown if any part is.
   private static func lag(_ rows: [Partition]) -> (records: Int64?, milliseconds: Int64?) {
-    (rows.contains { $0.lagRecords < 0 } ? nil : rows.reduce(0) { $0 &+ $1.lagRecords }, rows.map { $0.lagMs }.filter { $0 >= 0 }.max())
+    (
+      rows.contains { $0.lagRecords < 0 } ? nil : rows.reduce(0) { $0 &+ $1.lagRecords },
+      rows.contains { $0.lagMs < 0 } ? nil : rows.map { $0.lagMs }.max()
+    )
   }
 
   private static func state(_ rows: [Partition], of topic: MirrorStatus.Topic, in mirror: MirrorStatus) -> String {
     if let state = MirroredTopic.State(rawValue: topic.state), state != .copying { return "\(state)" }
-    if rows.contains(where: { MirrorFault.Kind(rawValue: $0.fault)?.isTransient == false }) { return "stopped" }
+    if rows.contains(where: { !$0.isCopying && MirrorFault.Kind(rawValue: $0.fault)?.isTransient == false }) { return "stopped" }
     if mirror.isPaused { return "paused" }
     return rows.allSatisfy { $0.isCopying } ? "copying" : rows.allSatisfy { $0.fault.isEmpty } ? "starting" : "retrying"
   }
@@ -92,7 +95,7 @@ package struct MirrorReport: TableReport {
       }
     }
     let title: String = "\(mirror.link.name): from \(mirror[.source] ?? ""), \(settings.joined(separator: ", "))"
-    return [title] + (mirror.topics.isEmpty ? [] : table.lines) + Self.notes(on: mirror)
+    return [title] + (mirror.topics.isEmpty ? [] : table.lines) + Self.notes(on: mirror) + mirror.link.notes + mirror.gaps.map { $0.line }
       + Self.problems(of: mirror).map { "Problem: \($0)" }
   }
 
@@ -135,6 +138,7 @@ package struct MirrorReport: TableReport {
       ("sourceClusterId", .string(mirror.link.sourceClusterId)),
       ("paused", .bool(mirror.isPaused)), ("configs", .object(mirror.link.configs.map { ($0.name, .string($0.value)) })),
       ("groups", Self.number(mirror.link.groupCount)),
+      ("notCarried", .array(mirror.gaps.map { $0.json })), ("notes", .array(mirror.link.notes.map(JSONValue.string))),
       ("groupsWithOwnOffsets", .array(mirror.link.groupsWithOwnOffsets.map(JSONValue.string))),
       ("problems", .array(Self.problems(of: mirror).map(JSONValue.string))), ("topics", .array(topics)),
     ]

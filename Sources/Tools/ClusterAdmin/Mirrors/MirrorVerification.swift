@@ -27,17 +27,16 @@ package struct MirrorVerification: TableReport {
   }
 
   private var rows: [Row] = []
+  private let gaps: [StateGap]
   package var warnings: [String] {
     let kept: [String] = Set(self.rows.filter { $0.isGood && $0.total.onlyHereCount > 0 }.map { $0.topic }).sorted()
-    if kept.isEmpty { return [] }
-    return [
-      "Only the source has compacted some records of \(TopicPlan.list(kept)). If the lag was ever above delete.retention.ms, "
-        + "deleted keys can remain here: delete the copy to copy it again."
-    ]
+    let compacted: [String] = kept.isEmpty ? [] : ["Only the source has compacted some records of \(TopicPlan.list(kept))."]
+    return compacted + self.gaps.map { $0.line }
   }
   package var isGood: Bool { self.rows.allSatisfy { $0.isGood } }
 
   package init(_ mirror: MirrorAdmin, _ status: MirrorStatus, timeout: Duration, progress: (_ done: Int, _ total: Int) -> Void) async {
+    self.gaps = status.gaps
     for topic in status.topics {
       for (index, each) in topic.partitions.enumerated() {
         let end: Int64 = index < topic.promotions.count ? topic.promotions[index].copiedEnd : each.highWatermark

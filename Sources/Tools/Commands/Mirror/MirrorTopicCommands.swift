@@ -2,6 +2,7 @@ import ArgumentParser
 import ClusterAdmin
 import CommandSupport
 import Metadata
+import Mirroring
 import Mirrors
 import Wire
 
@@ -38,10 +39,14 @@ struct MirrorPromote: AsyncParsableCommand {
       Stop the producers and consumers on the source first. The command waits until the source is idle, the lag is zero, no transaction \
       is open and the groups' offsets are copied. Interrupting it until then changes nothing.
 
+      It stops for state that is not carried, such as missing users, until you add that here or pass --accept.
+
       \(MirrorCommand.exitCodes)
       """)
 
-  @Flag(help: "The source is gone: do not wait, abort open transactions, and report what may be missing.") var force: Bool = false
+  @Flag(help: "The source is gone: do not wait, abort open transactions, and accept and report what is missing.") var force: Bool = false
+  @Flag(help: "Show what --force would lose now, and change nothing.") var preview: Bool = false
+  @Option(help: ArgumentHelp("Promote without these kinds of state, such as users,quotas.", valueName: "kinds")) var accept: [String] = []
   @Option(help: ArgumentHelp("How long the source must be unchanged. Consumers commit every 5s.", valueName: "duration")) var idle:
     DurationArgument = .init(
       .seconds(6))
@@ -50,9 +55,24 @@ struct MirrorPromote: AsyncParsableCommand {
   @OptionGroup var confirmation: Confirmation
   @OptionGroup var selection: MirrorSelection
 
+  private var accepted: [String] { self.accept.flatMap { $0.lowercased().split { $0 == "," || $0 == " " } }.map(String.init) }
+
+  func validate() throws {
+    guard let unknown = self.accepted.first(where: { ApplicationState(rawValue: $0) == nil }) else { return }
+    throw ValidationError("--accept takes \(ApplicationState.allCases.map { $0.rawValue }.joined(separator: ", ")); not '\(unknown)'.")
+  }
+
+  private func check(_ gaps: [StateGap]) throws {
+    for gap in gaps { StandardError.line(TerminalText.escaped(gap.line)) }
+    let open: [String] = Set(gaps.map { $0.kind.rawValue }).subtracting(self.accepted).sorted()
+    if self.force || open.isEmpty { return }
+    throw CommandFailure("nothing was promoted. Add what is not carried, or pass --accept \(open.joined(separator: ","))")
+  }
+
   func run() async throws {
     try await self.selection.target.run { mirror in
       var status: MirrorStatus = try await self.selection.status(mirror)
+      if self.preview { return Listing.print(MirrorPromotion(previewing: status), json: self.json) }
       if let note = MirrorReport.notes(on: status).first {
         StandardError.line("Warning: \(note)")
         if !self.force { try self.confirmation.ask("Promote with those offsets?") }
@@ -60,6 +80,8 @@ struct MirrorPromote: AsyncParsableCommand {
       if self.force {
         let isLive: Bool = status.topics.contains { $0.partitions.contains { $0.isCopying && $0.sourceEndAgeMs < 2_000 } }
         if isLive { StandardError.line("Warning: the source still responds. Without --force, nothing would be lost.") }
+        if status.link.roundAgeMs < 0 { StandardError.line("Warning: it is not known whether groups, ACLs and users are complete.") }
+        try self.check(status.gaps)
         try self.confirmation.ask("Promote \(status.topics.count) topic(s), although records may be missing?")
       } else {
         var progress: MirrorProgress = MirrorProgress()
@@ -67,6 +89,8 @@ struct MirrorPromote: AsyncParsableCommand {
         status = try await MirrorPromotion.waitUntilReady(
           mirror, topics: self.selection.topics, quietTime: self.idle.duration, limit: self.wait.duration
         ) { progress.show("Waiting: \($0)") }
+        progress.line.clear()
+        try self.check(status.gaps)
       }
       let timeout: Duration = self.selection.target.client.timeout.duration
       Listing.print(try await MirrorPromotion(mirror, status, isForced: self.force, timeout: timeout), json: self.json)
@@ -107,11 +131,14 @@ struct MirrorReverse: AsyncParsableCommand {
   static let configuration: CommandConfiguration = CommandConfiguration(
     commandName: "reverse", abstract: "Make a former source follow the topics that were promoted from it.",
     discussion: """
-      Create a mirror on the former source first. Its topics become read-only, and keep their records.
+      Create a mirror on the former source first. Its topics become read-only, and keep their records and their retention. It lists the \
+      offsets that the promoted site never got; `apus mirror resync` deletes those. If the mirror has --acls, rights that the \
+      promoted site lacks are removed.
 
       \(MirrorCommand.exitCodes)
       """)
 
+  @Flag(help: "Only list the topics and those offsets.") var preview: Bool = false
   @OptionGroup var confirmation: Confirmation
   @OptionGroup var selection: MirrorSelection
 
@@ -125,6 +152,14 @@ struct MirrorReverse: AsyncParsableCommand {
           "\(missing.map { "'\($0)' is not a" } ?? "there is no") writable topic here from which the source's was promoted"
           + "; run this on the former source"
         throw CommandFailure(([cause] + status.link.problems).joined(separator: ". "))
+      }
+      let rows: [[String]] = try await mirror.uncopiedOffsets(of: topics)
+      if !rows.isEmpty {
+        Listing.print(["TOPIC", "PARTITION", "ONLY-HERE-FROM", "OFFSETS"], rows)
+        MirrorCommand.print("Unless these are only abort markers, their partitions stop until you run `apus mirror resync`.")
+      }
+      if self.preview {
+        return MirrorCommand.print("Would make read-only, and delete no record of: \(TopicPlan.list(topics.map { $0.name }))")
       }
       try self.confirmation.ask("Make \(topics.count) topic(s) read-only here?", details: topics.prefix(20).map { $0.name })
       try await mirror.send(.reverse, topics: topics)
@@ -144,6 +179,7 @@ struct MirrorResync: AsyncParsableCommand {
       """)
 
   @Flag(help: "Delete the records.") var execute: Bool = false
+  @OptionGroup var confirmation: Confirmation
   @OptionGroup var selection: MirrorSelection
 
   func run() async throws {
@@ -160,6 +196,7 @@ struct MirrorResync: AsyncParsableCommand {
       let rewind: GroupRewind = try await GroupRewind(mirror, status)
       if let summary = rewind.summary { MirrorCommand.print(TerminalText.escaped(summary)) }
       guard self.execute else { return MirrorCommand.print("Nothing was changed. Save the records that you need, then add --execute.") }
+      try self.confirmation.ask("Delete these records?")
       try await rewind.apply()
       try await mirror.send(.resync, topics: status.resyncs)
       MirrorCommand.print("Resyncing \(rows.count) partition(s).")

@@ -10,12 +10,15 @@ enum MirrorMetrics {
     var seconds: MetricFamily = .init("apus_mirror_lag_seconds", .gauge, "The span of writes that losing the source now could cost.")
     var failing: MetricFamily = .init("apus_mirror_failing_partitions", .gauge, "Partitions that are not being copied, by cause.")
     var problems: MetricFamily = .init("apus_mirror_problems", .gauge, "Problems with copying topics, configs, ACLs or group offsets.")
+    var gaps: MetricFamily = .init("apus_mirror_not_carried", .gauge, "Findings about state that a promotion would lack.")
     var bytes: MetricFamily = .init("apus_mirror_copied_bytes_total", .counter, "Bytes of records copied from the source.")
     for link in status.mirrors {
       var faults: [String: Int] = [:]
       for topic in status.topics where topic.mirrorName == link.name && topic.state == MirroredTopic.State.copying.rawValue {
         let known: [Double] = topic.partitions.filter { $0.lagRecords >= 0 }.map { Double($0.lagRecords) }
-        if !known.isEmpty { records.add(known.reduce(0, +), ("mirror", link.name), ("topic", topic.name)) }
+        if !known.isEmpty, known.count == topic.partitions.count {
+          records.add(known.reduce(0, +), ("mirror", link.name), ("topic", topic.name))
+        }
         if let lag = topic.partitions.map({ $0.lagMs }).max(), lag >= 0 {
           seconds.add(Double(lag) / 1_000, ("mirror", link.name), ("topic", topic.name))
         }
@@ -25,8 +28,9 @@ enum MirrorMetrics {
         failing.add(Double(faults[kind.rawValue] ?? 0), ("mirror", link.name), ("cause", kind.rawValue))
       }
       problems.add(Double(link.problems.count), ("mirror", link.name))
+      gaps.add(Double(link.gaps.count), ("mirror", link.name))
     }
     for (name, count) in copiedBytes { bytes.add(Double(count), ("mirror", name)) }
-    return [records, seconds, failing, problems, bytes]
+    return [records, seconds, failing, problems, gaps, bytes]
   }
 }

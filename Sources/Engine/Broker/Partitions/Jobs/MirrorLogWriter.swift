@@ -6,9 +6,11 @@ import Mirrors
 import Model
 import NIOCore
 import Records
+import RemoteLog
 import Replication
 import Storage
 import Synchronization
+import Tiering
 
 /// A mirror's use of a partition that this broker leads. Everything blocks.
 struct MirrorLogWriter: Sendable {
@@ -23,21 +25,32 @@ struct MirrorLogWriter: Sendable {
     guard state.replica.isActiveLeader, state.replica.epoch == self.epoch else { throw Self.fault("the partition has no leader here") }
   }
 
-  func open() throws(MirrorFault) -> LocalCopy {
+  func open(divergingAt offset: Offset?) throws(MirrorFault) -> LocalCopy {
     var copy: LocalCopy = try self.partition.withAttachedLog { state throws(MirrorFault) in
       try self.checkLeads(&state)
       let isTruncating: Bool = state.settings.mirroring?.truncationOffsets[self.partition.key.partition] != nil
       guard state.highWatermark == state.log.logEndOffset, !isTruncating || state.replica.leader.areReplicasAtEnd else {
         throw Self.fault("waiting for the replicas here")
       }
-      var copy: LocalCopy = LocalCopy(start: state.log.localLogStartOffset, end: state.log.logEndOffset)
+      var copy: LocalCopy = LocalCopy(start: state.log.logStartOffset, end: state.log.logEndOffset)
       copy.openTransactionCount = Int32(try Self.openTransactions(&state).count)
       return copy
     }
-    guard let last = try self.read(from: copy.end + -1).withUnsafeReadableBytes({ BatchHeader(reading: $0) }) else { return copy }
+    // A promotion must not depend on the object store. The comparison that follows reports a failed read.
+    guard let last = (try? self.read(from: copy.end + -1))?.withUnsafeReadableBytes({ BatchHeader(reading: $0) }) else { return copy }
+    if let offset, offset >= copy.start, (1...1_000).contains(copy.end - offset) {
+      copy.divergesByAborts = (offset.rawValue..<copy.end.rawValue).allSatisfy { self.isAbortMarker(at: Offset($0)) }
+    }
     (copy.lastTimestamp, copy.lastBatchByteCount) = (last.maxTimestamp, last.totalByteCount)
     copy.isBlank = BatchTranslator.isFullFiller(last)
     return copy
+  }
+
+  private func isAbortMarker(at offset: Offset) -> Bool {
+    guard let batch = try? self.read(from: offset), let header = batch.withUnsafeReadableBytes({ BatchHeader(reading: $0) }) else {
+      return false
+    }
+    return TransactionEnd(header, batch: batch)?.isCommitted == false
   }
 
   private static func openTransactions(_ state: inout Partition.State) throws(MirrorFault) -> [ProducerEntry] {
@@ -46,11 +59,17 @@ struct MirrorLogWriter: Sendable {
     }
   }
 
-  /// The batch at `offset` or the next one. Empty if that is not on local disk.
+  /// The batch at `offset` or the next one. Empty if that is not in the log. Throws while it is being downloaded.
   func read(from offset: Offset) throws(MirrorFault) -> ByteBuffer {
-    let (start, end): (Offset, Offset) = self.partition.state.withLock { ($0.log.localLogStartOffset, $0.log.logEndOffset) }
-    guard start <= offset, offset < end else { return ByteBuffer() }
-    do { return try PartitionReader(self.partition).batches(from: offset, upTo: end, byteCount: 1).bytes } catch {
+    let (log, remote): (LogLineage, RemotePartition?) = self.partition.state.withLock { ($0.log.lineage, $0.tiering.remote) }
+    guard log.start <= offset, offset < log.end else { return ByteBuffer() }
+    if offset < log.localStart, let remote {
+      do {
+        return try RemoteReader(remote, log: log).read(from: offset, maxBytes: 1, upTo: log.end, minOneBatch: true)?.pieces.first
+          ?? ByteBuffer()
+      } catch { throw Self.fault("waiting for the object store, to compare offset \(offset) with the source") }
+    }
+    do { return try PartitionReader(self.partition).batches(from: offset, upTo: log.end, byteCount: 1).bytes } catch {
       throw Self.fault("\(error)")
     }
   }

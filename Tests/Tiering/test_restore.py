@@ -90,7 +90,18 @@ def lost(tmp_path_factory):
         orders.write(200, timestamps=[int(time.time() - 30 * 86_400) * 1000] * 200)
         run(broker, "topic", "create", "clicks", "--partitions", 20, "--config", "remote.storage.enable=true")
         run(broker, "produce", "clicks", "--partition", 17, input="a\nb\n")
-        run(broker, "topic", "create", "table", "--partitions", 2, "--config", "cleanup.policy=compact")
+        run(
+            broker,
+            "topic",
+            "create",
+            "table",
+            "--partitions",
+            2,
+            "--config",
+            "cleanup.policy=compact",
+            "--config",
+            "remote.log.delete.on.disable=true",
+        )
         commit(broker, "billing", "orders", 70)
         commit(broker, "hasty", "orders", 9_000)
         run(broker, "acl", "add", "--allow-principal", "User:bob", "--operation", "read", "--topic", "orders", "--topic", "clicks",

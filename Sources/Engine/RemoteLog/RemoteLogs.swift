@@ -19,6 +19,8 @@ public struct TieringMeasures: Sendable {
   /// Zero unless two clusters from the same disks have used the prefix.
   public var disputeID: KafkaUUID
   public var unknownTopics: [RemoteCatalogObject.Topic]
+  /// Replicas that have no status yet.
+  public var unvisitedCount: Int
 }
 
 /// The tiered storage of one broker: its partitions, and the task that visits them and backs up the cluster's metadata.
@@ -57,13 +59,15 @@ public final class RemoteLogs: Sendable {
   /// Runs the task now, and `interval` after each run.
   public func start(interval: Duration) {
     self.services.onControlLane {
-      self.catalog.tick()
-      if self.catalog.isOwner { self.offsets.tick() }
       self.downloads.removeIdle()
       let partitions: [RemotePartition] = self.partitions.withLock { all in
         all.removeAll { $0.hasEnded }
         return all
       }
+      self.catalog.note(
+        ObjectInventory(manifests: partitions.filter { $0.hasRecords }.map { $0.key }, positionKeys: self.offsets.storedKeys))
+      self.catalog.tick()
+      if self.catalog.isOwner { self.offsets.tick(listed: self.catalog.positionKeys) }
       self.visit(partitions[...], .tick) { self.services.runtime.after(interval) { self.start(interval: interval) } }
     }
   }
@@ -81,7 +85,8 @@ public final class RemoteLogs: Sendable {
       url: self.services.bucket.url, fault: self.catalog.fault ?? self.offsets.fault,
       partitions: self.partitions.withLock { $0 }.compactMap { partition in partition.status.map { (partition.name, $0) } },
       traffic: self.services.traffic.counts.withLock { $0 }, cacheByteCount: self.downloads.byteCount,
-      now: self.services.runtime.environment.now(), disputeID: self.catalog.disputeID, unknownTopics: self.catalog.unknownTopics)
+      now: self.services.runtime.environment.now(), disputeID: self.catalog.disputeID, unknownTopics: self.catalog.unknownTopics,
+      unvisitedCount: self.partitions.withLock { $0 }.count { !$0.wasVisited })
   }
 
   private func visit(_ partitions: ArraySlice<RemotePartition>, _ input: TieringMachine.Input, _ done: @escaping RemoteRuntime.Work) {

@@ -17,6 +17,7 @@ public final class RemotePartition: Sendable {
     var isRetentionQueued: Bool = false
     var holdsCompaction: Bool = false
     var loadedAt: Instant?
+    var wasVisited: Bool = false
   }
 
   private struct State: Sendable {
@@ -54,6 +55,8 @@ public final class RemotePartition: Sendable {
 
   var manifest: RemoteManifest? { self.published.withLock { $0.manifest } }
   var hasEnded: Bool { self.published.withLock { $0.hasEnded } }
+  var hasRecords: Bool { self.published.withLock { $0.manifest?.isEmpty == false } }
+  var wasVisited: Bool { self.published.withLock { $0.wasVisited || $0.hasEnded } }
 
   /// A pass of the backup is under way.
   public var holdsCompaction: Bool { self.published.withLock { $0.holdsCompaction } }
@@ -107,6 +110,7 @@ public final class RemotePartition: Sendable {
     let isUnused: Bool = log.config.uploads == nil && manifest?.isEmpty != false && log.lineage.start == log.lineage.localStart
     self.published.withLock { published in
       (published.manifest, published.status, published.holdsCompaction) = (manifest, isUnused ? nil : status, holds)
+      published.wasVisited = true
       if case .loaded = input { published.loadedAt = now }
     }
     if let fault = status.fault { self.services.report(fault, of: self.name) }

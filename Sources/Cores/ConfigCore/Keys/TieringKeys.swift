@@ -12,6 +12,9 @@ public final class TieringKeys: KeyGroup {
   public let discardedTopics: BrokerKey<String> = .init(
     "remote.storage.discarded.topics", .string, nil, dynamic: .cluster, kafka: .lacks,
     "Set by `apus cluster bucket discard`: the IDs of unknown topics whose objects are to be deleted.")
+  public let finishedRestore: BrokerKey<String> = .init(
+    "remote.restore.finished", .string, nil, dynamic: .cluster, kafka: .lacks,
+    "Set by `apus cluster restore`: the cluster whose users, quotas, group configs and ACLs it has restored.")
   public let cacheBytes: BrokerKey<Int> = .init(
     "remote.storage.cache.bytes", .long, "134217728", .atLeast(1_048_576), kafka: .lacks,
     "The memory for records that were read from the object store, in bytes.")

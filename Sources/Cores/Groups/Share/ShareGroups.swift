@@ -135,9 +135,9 @@ struct ShareGroups<Token: Sendable>: Sendable {
     if self.pending[id] == nil {
       let names: [KafkaUUID: String] = Dictionary(uniqueKeysWithValues: missing.map { ($0.partitions[0].topicID, $0.name) })
       // A partition that was added to a topic of the group has only new records (KAFKA-20742).
-      let known: Set<KafkaUUID> = Set(self.groups[id]?.partitions.initialized.map { $0.topicID } ?? [])
+      let readTopics: Set<KafkaUUID> = Set(self.groups[id]?.partitions.initialized.map { $0.topicID } ?? [])
       let starts: [(TopicIDPartition, QueueProgress)] = missing.flatMap { $0.partitions }.map {
-        ($0, QueueProgress(start: known.contains($0.topicID) ? .zero : .unknown))
+        ($0, QueueProgress(start: readTopics.contains($0.topicID) ? .zero : .unknown))
       }
       self.initialize(starts, names, of: id, .subscription, &desk)
     }

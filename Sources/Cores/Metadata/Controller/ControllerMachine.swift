@@ -78,7 +78,7 @@ public struct ControllerMachine: Sendable {
     case .fenceBroker(let id, let epoch): self.noteFencing(id, epoch, true, offset)
     case .unfenceBroker(let id, let epoch): self.noteFencing(id, epoch, false, offset)
     case .topic, .partition, .partitionChange, .removeTopic, .config, .featureLevel, .producerIDs, .clearEligibleLeaderReplicas,
-      .registerController, .unregisterController, .mirror, .receipt, .leaderRestriction, .security, .kafka, .noOp:
+      .registerController, .unregisterController, .mirror, .bucket, .receipt, .leaderRestriction, .security, .kafka, .noOp:
       break
     }
   }

@@ -5,6 +5,7 @@ import Environment
 import LogCore
 import Metadata
 import Mirroring
+import Model
 import Replication
 
 /// Resolves a topic's configuration, and from it the settings of its partitions.

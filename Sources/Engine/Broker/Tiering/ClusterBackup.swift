@@ -85,7 +85,12 @@ struct ClusterBackup: BackupSource {
     else { return nil }
     var object: RemoteOffsetsObject = RemoteOffsetsObject(topicId: partition.topicID, leaderEpoch: epoch.rawValue)
     for var group in groups {
-      group.commits.removeAll { catalog.topic(.id($0.topicId))?.config.hasObjects != true }
+      // A topic without a backup is restored empty. A group without a position there would skip the first new records.
+      group.commits = group.commits.compactMap { commit in
+        catalog.topic(.id(commit.topicId)).map {
+          $0.config.hasObjects ? commit : .init(topicId: commit.topicId, partitionIndex: commit.partitionIndex, offset: 0)
+        }
+      }
       if !group.commits.isEmpty { object.groups.append(group) }
     }
     return object

@@ -1,5 +1,6 @@
 import ConfigCore
 import Environment
+import LogCore
 import Model
 import RemoteLog
 import Storage

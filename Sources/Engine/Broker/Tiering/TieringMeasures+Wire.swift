@@ -6,11 +6,14 @@ import Wire
 
 extension TieringMeasures {
   /// - Parameter wanted: nil for all. Partitions that are resuming, or have a fault or a lag, are described in any case.
-  func describe(_ wanted: Set<TopicPartition>?, into response: inout DescribeLogDirsResponse) {
+  func describe(_ wanted: Set<TopicPartition>?, into response: inout DescribeLogDirsResponse, logEnd: (TopicPartition) -> Offset?) {
     response.remoteStore = .init(url: self.url, faultKind: self.fault?.kind.rawValue ?? "", fault: self.fault?.message ?? "")
     response.remoteStore.disputeId = self.disputeID
     response.remoteStore.unknownTopics = self.unknownTopics.map { .init(name: $0.name, topicId: $0.topicId) }
-    for (name, status) in self.partitions {
+    response.remoteStore.unknownPartitionCount = Int32(clamping: self.unvisitedCount)
+    for (name, var status) in self.partitions {
+      // The status is as old as a task interval.
+      if status.isLeader { status.logEndOffset = logEnd(name) ?? status.logEndOffset }
       if status.isLeader, status.uploadedEnd == nil { response.remoteStore.unknownPartitionCount += 1 }
       if status.isLeader, let end = status.uploadedEnd { response.remoteStore.pendingCount &+= max(0, status.logEndOffset - end) }
       let diverged: Int64 = status.isLeader ? status.divergedCount : 0

@@ -22,6 +22,8 @@ final class CatalogSync: Sendable {
     var probation: Probation?
     var disputeID: KafkaUUID = .zero
     var unknownTopics: [RemoteCatalogObject.Topic] = []
+    var inventory: ObjectInventory = ObjectInventory()
+    var positionKeys: [String] = []
     /// Runs to come at short intervals.
     var hurriedCount: Int = 0
     var awaitedTopics: Set<KafkaUUID> = []
@@ -49,6 +51,8 @@ final class CatalogSync: Sendable {
   }
 
   var isOwner: Bool { self.state.withLock { $0.writableTopics != nil && $0.probation?.isOver == true } }
+  /// As the catalog lists them.
+  var positionKeys: [String] { self.state.withLock { $0.positionKeys } }
   var disputeID: KafkaUUID { self.state.withLock { $0.disputeID } }
   var unknownTopics: [RemoteCatalogObject.Topic] { self.state.withLock { $0.unknownTopics } }
 
@@ -84,6 +88,8 @@ final class CatalogSync: Sendable {
     }
   }
 
+  func note(_ inventory: ObjectInventory) { self.state.withLock { $0.inventory = inventory } }
+
   func tick() {
     let begins: Bool = self.state.withLock { state in
       if !state.isRunning { state.runStart = self.services.runtime.environment.now() }
@@ -101,6 +107,7 @@ final class CatalogSync: Sendable {
           let (runtime, url): (RemoteRuntime, String) = (self.services.runtime, self.services.bucket.url)
           let update: CatalogUpdate = CatalogUpdate(draft: own, url: url, time: runtime.environment.wallClock(), mutant: runtime.mutant)
           var next: RemoteCatalogObject = if let stored { try update.successor(of: stored.message) } else { own.catalog }
+          if next.disputeId == .zero { self.state.withLock { $0.inventory }.add(to: &next) }
           next.deletedTopics.removeAll { self.purge.isFinal($0) }
           self.state.withLock { $0.probation = $0.probation ?? Probation(topics: stored?.message.topicsWithObjects) }
           if next == stored?.message { return self.probe(next) }
@@ -157,7 +164,7 @@ final class CatalogSync: Sendable {
     let old: State = self.state.withLock { state in
       let old: State = state
       (state.isRunning, state.isProbed, state.writableTopics, state.fault) = (false, true, topics, nil)
-      state.unknownTopics = catalog.unknownTopics
+      (state.unknownTopics, state.positionKeys) = (catalog.unknownTopics, catalog.positionKeys)
       state.probation?.noteUndisputed(readAt: old.runStart, now: now, taskInterval: self.taskInterval)
       return old
     }

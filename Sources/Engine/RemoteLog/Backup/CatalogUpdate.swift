@@ -52,6 +52,7 @@ struct CatalogUpdate {
         next.topics.append(topic)
       }
     }
+    stored.inventory.add(to: &next)
     var content: RemoteCatalogObject = next
     (content.metadataOffset, content.writeTime) = (stored.metadataOffset, stored.writeTime)
     return content == stored ? stored : next

@@ -12,6 +12,8 @@ final class OffsetBackup: Sendable {
     /// The checksums of what is stored, without its time.
     var written: [CoordinatedPartition: UInt32] = [:]
     var running: Set<CoordinatedPartition> = []
+    var storedKeys: Set<String> = []
+    var tickCount: Int = 0
     var faults: [CoordinatedPartition: TieringFault] = [:]
   }
 
@@ -23,19 +25,28 @@ final class OffsetBackup: Sendable {
 
   var fault: TieringFault? { self.state.withLock { $0.faults.min { $0.key.key < $1.key.key }?.value } }
 
+  var storedKeys: [String] { self.state.withLock { $0.storedKeys }.ordered() }
+
   /// On the control lane.
-  func tick() {
+  ///
+  /// - Parameter listed: the objects that a restore expects. Every twentieth call writes those again that are lost.
+  func tick(listed: [String]) {
     let partitions: [CoordinatedPartition] = self.cluster.coordinatedPartitions
-    self.state.withLock { state in state.faults = state.faults.filter { partitions.contains($0.key) } }
+    self.state.withLock { state in
+      state.faults = state.faults.filter { partitions.contains($0.key) }
+      state.tickCount += 1
+      if state.tickCount % 20 == 0 { state.written = state.written.filter { !listed.contains($0.key.key) } }
+    }
     for partition in partitions {
       guard let offsets = self.cluster.committedOffsets(in: partition) else { continue }
       let checksum: UInt32 = offsets.encoded(version: 0).buffer.withUnsafeReadableBytes { CRC32C.checksum($0) }
       guard self.state.withLock({ $0.written[partition] != checksum && $0.running.insert(partition).inserted }) else { continue }
       self.services.upkeep.acquire {
-        self.write(offsets, to: partition.key) { fault in
+        self.write(offsets, to: partition.key, isListed: listed.contains(partition.key)) { fault in
           self.services.upkeep.release()
           self.state.withLock { state in
             state.running.remove(partition)
+            if fault == nil, !offsets.groups.isEmpty { state.storedKeys.insert(partition.key) }
             (state.written[partition], state.faults[partition]) = (fault == nil ? checksum : nil, fault?.kind == .conflict ? nil : fault)
           }
           if let fault, fault.kind != .conflict { self.services.report(fault, of: nil) }
@@ -45,14 +56,16 @@ final class OffsetBackup: Sendable {
   }
 
   /// Replaces a corrupt object, but not that of a later coordinator.
-  private func write(_ offsets: RemoteOffsetsObject, to key: String, _ done: @escaping @Sendable (TieringFault?) -> Void) {
+  private func write(_ offsets: RemoteOffsetsObject, to key: String, isListed: Bool, _ done: @escaping @Sendable (TieringFault?) -> Void) {
     self.services.bucket.get(key, range: nil) { result in
       if case .failure(let fault) = result, fault.kind != .missing { return done(fault) }
       let object: StoredObject? = try? result.get()
       let stored: RemoteOffsetsObject? = object.flatMap { try? RemoteFormat.decode($0.bytes, name: key) }
       if let stored, stored.topicId == offsets.topicId, stored.leaderEpoch > offsets.leaderEpoch { return done(nil) }
-      if object == nil, offsets.groups.isEmpty { return done(nil) }
+      if object == nil, offsets.groups.isEmpty, !isListed { return done(nil) }
       var stamped: RemoteOffsetsObject = offsets
+      stamped.writeTime = stored?.writeTime ?? 0
+      if stamped == stored { return done(nil) }
       stamped.writeTime = self.services.runtime.environment.wallClock().rawValue
       self.services.bucket.put(key, RemoteFormat.encode(stamped), if: WriteCondition(replacing: object?.version)) { result in
         if case .failure(let fault) = result { done(fault) } else { done(nil) }

@@ -46,10 +46,11 @@ public struct ManifestObjects: Sendable {
   public func findMissing(_ segments: [RemoteSegment], _ done: @escaping Bucket.Completion<[RemoteSegment]>) {
     @Sendable func audit(_ before: ObjectAudit, token: String?) {
       self.list(token: token) { result in
-        var (next, page): (ObjectAudit, ObjectPage)
-        do throws(TieringFault) { (next, page) = (before, try result.get()) } catch { return done(.failure(error)) }
+        var next: ObjectAudit = before
+        let page: ObjectPage
+        do throws(TieringFault) { page = try result.get() } catch { return done(.failure(error)) }
         _ = next.orphans(among: page.keys, upTo: .unknown)
-        if let token = page.nextToken.take() {
+        if let token = page.nextToken {
           audit(next, token: token)
         } else {
           done(.success(segments.filter { next.isMissing($0.id) }))

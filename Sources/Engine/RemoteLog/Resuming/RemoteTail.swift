@@ -31,7 +31,9 @@ final class RemoteTail: Sendable {
 
   private func scan(_ segments: ArraySlice<RemoteSegment>) {
     guard let segment = segments.first else { return self.done(.success(.foundProducers(self.producers.withLock { $0 }))) }
-    self.stream.read(segment, from: .zero, { batches in self.producers.withLock { $0.record(batches) } }) { result in
+    self.stream.read(segment, from: .zero) { batches in
+      self.producers.withLock { $0.record(batches) }
+    } done: { result in
       // A hole must not keep the other records from being served. A second marker for a transaction does no harm.
       if case .failure(let fault) = result, fault.kind != .missing, fault.kind != .corrupt { return self.done(.failure(fault)) }
       self.scan(segments.dropFirst())

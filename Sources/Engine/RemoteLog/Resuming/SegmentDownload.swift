@@ -22,7 +22,9 @@ final class SegmentDownload: Sendable {
     guard let segment = self.stream.manifest.segment(holding: start) else {
       return done(.failure(TieringFault(.corrupt, "the leader epochs of the backup's manifest do not match its records")))
     }
-    self.stream.read(segment, from: start, { batches throws(TieringFault) in try self.append(batches) }) { result in
+    self.stream.read(segment, from: start) { batches throws(TieringFault) in
+      try self.append(batches)
+    } done: { result in
       do throws(TieringFault) {
         try result.get()
         if segment.endOffset == self.stream.manifest.endOffset { try self.fill(to: segment.endOffset) }

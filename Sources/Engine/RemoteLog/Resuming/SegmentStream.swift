@@ -20,7 +20,7 @@ struct SegmentStream: Sendable {
   }
 
   /// Visits the batches that end after `start`.
-  func read(_ segment: RemoteSegment, from start: Offset, _ visit: @escaping Visitor, _ done: @escaping Bucket.Completion<Void>) {
+  func read(_ segment: RemoteSegment, from start: Offset, visit: @escaping Visitor, done: @escaping Bucket.Completion<Void>) {
     @Sendable func next(_ blocks: ArraySlice<RemoteIndexObject.Block>) {
       guard let block = blocks.first else { return done(.success(())) }
       self.get(Int(block.position)..<Int(block.position) + Int(block.storedSize), part: block.part, segment) { result, name in

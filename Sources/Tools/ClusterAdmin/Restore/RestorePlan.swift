@@ -5,6 +5,7 @@ import KafkaClient
 import Metadata
 import Mirroring
 import Model
+import RemoteLog
 import Tiering
 import Wire
 
@@ -15,6 +16,7 @@ package final class RestorePlan {
     let topics: [String]?
     let replicationFactor: Int16?
     let configs: [String: String]
+    package var restoresRightsAgain: Bool = false
 
     package init(topics: [String]?, replicationFactor: Int16?, configs: [String: String]) {
       (self.topics, self.replicationFactor, self.configs) = (topics, replicationFactor, configs)
@@ -37,6 +39,8 @@ package final class RestorePlan {
   /// Those that the cluster lacks.
   private(set) var acls: [AclBinding] = []
   var createdAclCount: Int = 0
+  /// For `remote.restore.finished`; nil if that must not change.
+  private(set) var receipt: String?
   private(set) var settings: [(key: ClientSetting, value: String)] = []
   private(set) var users: [RemoteCatalogObject.User] = []
   private(set) var gaps: [StateGap] = []
@@ -63,12 +67,17 @@ package final class RestorePlan {
       try await RestoreRun.create(self.topics, validateOnly: true, admin)
     }
     let isPartial: Bool = options.topics != nil
+    if !isPartial, self.topics.contains(where: { $0.name == TopicName.schemas && $0.hasRecords && $0.outcome == .conflict }) {
+      throw CommandFailure(
+        "this cluster has schemas of its own, whose IDs would decode the restored records wrongly. Delete the topic \(TopicName.schemas) "
+          + "here, or select topics without schemas with --topic")
+    }
     for kind in ApplicationState.allCases {
       switch kind {
       case .records:
         let empty: [String] = self.topics.filter { !$0.hasRecords }.map { $0.name }
         if !empty.isEmpty {
-          self.gaps.append(StateGap(kind, "\(ClusterText.some(empty)) had no backup; nor had the groups' positions there"))
+          self.gaps.append(StateGap(kind, "\(ClusterText.some(empty)) had no backup"))
         }
       // The leaders take these from the manifests, and `RestoredTopic` has the configs.
       case .producers, .transactions, .topicConfigs: break
@@ -85,13 +94,24 @@ package final class RestorePlan {
         self.gaps.append(StateGap(kind, "the release that wrote this backup stored none"))
       }
     }
+    self.omitRestoredRights(options.restoresRightsAgain || target.isSource ? nil : target.finishedRestore, isPartial: isPartial)
+  }
+
+  /// What has gone missing since a complete restore was revoked on purpose.
+  private func omitRestoredRights(_ finished: String?, isPartial: Bool) {
+    let (all, withoutAcls): (String, String) = (self.source.catalog.clusterId, self.source.catalog.clusterId + " without ACLs")
+    if !isPartial, finished != all { self.receipt = self.gaps.contains { $0.kind == .acls } ? withoutAcls : all }
+    guard finished == all || finished == withoutAcls else { return }
+    (self.users, self.settings) = ([], [])
+    if finished == all { self.acls = [] }
+    self.warnings.append("users, quotas, group configs and ACLs that an earlier run restored are not created again without --rights-again")
   }
 
   private func checkSchemas() {
     guard self.source.topicNames.contains(TopicName.schemas),
       !self.topics.contains(where: { $0.name == TopicName.schemas && $0.error == nil && $0.recordCount > 0 })
     else { return }
-    self.gaps.append(StateGap(.schemas, "\(TopicName.schemas) is not restored, so this cluster's registry cannot decode the records"))
+    self.gaps.append(StateGap(.schemas, "\(TopicName.schemas) is not restored, so the records' schema IDs are unknown or wrong here"))
   }
 
   /// A part of a cluster brings the configs of its groups, and the quotas and credentials of the users in its ACLs.
@@ -131,7 +151,8 @@ package final class RestorePlan {
           for segment in checked.missing { topic.missingCount &+= segment.endOffset - max(segment.baseOffset, start) }
           if topic.isDownloaded { topic.fail("a compacted topic cannot be restored with a hole") }
           self.errors.append(
-            "\(topic.name)-\(partition): objects are missing at offset \(offsets); consumers stop there until they are back")
+            "\(topic.name)-\(partition): objects are missing at offset \(offsets)"
+              + (topic.isDownloaded ? "" : "; consumers stop there until they are back"))
         }
         if checked.laterCount > 0 {
           topic.warnings.append("partition \(partition) has later objects that are not restored: an interrupted upload, or an old manifest")
@@ -162,8 +183,8 @@ package final class RestorePlan {
     var ahead: Set<String> = []
     for group in objects.flatMap({ $0.groups }) {
       for var commit in group.commits where commit.offset >= 0 || areShareGroups {
-        guard let topic = byID[commit.topicId], topic.offsets.indices.contains(Int(commit.partitionIndex)) else { continue }
-        let end = topic.offsets[Int(commit.partitionIndex)].upperBound
+        guard let topic = byID[commit.topicId], (0..<topic.partitionCount).contains(commit.partitionIndex) else { continue }
+        let end = topic.hasRecords ? topic.offsets[Int(commit.partitionIndex)].upperBound : 0
         if commit.offset > end { ahead.insert(group.groupId) }
         let progress: QueueProgress = QueueProgress(start: Offset(commit.offset), deliveries: commit.deliveries).clamped(to: Offset(end))
         (commit.offset, commit.deliveries) = (progress.start.rawValue, progress.deliveries)

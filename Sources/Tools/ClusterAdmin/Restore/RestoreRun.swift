@@ -25,15 +25,32 @@ package struct RestoreRun {
       try await self.createUsers()
       let tiered = topics.filter { $0.hasRecords && $0.error == nil }
       if !tiered.isEmpty { log("waiting for the leaders of \(ClusterText.counted(tiered.count, "topic"))") }
-      let ends = try await self.wait(for: tiered)
+      var ends: Offsets = try await self.wait(for: tiered)
+      let empty: Set<String> = Set(topics.filter { !$0.hasRecords && $0.error == nil }.map { $0.name })
+      let read: [KafkaClient.TopicPartition] = self.plan.groups.flatMap { $0.offsets.keys }.filter { empty.contains($0.topic) }
+      // This waits for their leaders.
+      if !read.isEmpty { _ = try await self.list(read, .latest) }
+      for partition in read { ends[partition] = 0 }
       for topic in tiered where topic.isDownloaded && topic.error == nil {
         try await self.admin.alterConfigs(.topic(topic.name), [Keys.topic.remoteRestorePartitions.name: .set("0")])
       }
       for index in self.plan.groups.indices { self.plan.groups[index].outcome = try await self.commit(self.plan.groups[index], ends) }
-      if self.plan.acls.isEmpty || topics.allSatisfy({ $0.error == nil }) { return try await self.createAcls() }
-      self.plan.errors.append("the ACLs are not restored yet, because they could deny the rest of the restore")
+      guard self.plan.acls.isEmpty || topics.allSatisfy({ $0.error == nil }) else {
+        return self.plan.errors.append("the ACLs are not restored yet, because they could deny the rest of the restore")
+      }
+      try await self.createAcls()
+      await self.storeReceipt()
     } catch {
       self.plan.errors.append("\(error); repeat the command to continue")
+    }
+  }
+
+  /// The restored ACLs may deny this.
+  private func storeReceipt() async {
+    guard let receipt = self.plan.receipt, self.plan.errors.isEmpty, self.plan.topics.allSatisfy({ $0.error == nil }) else { return }
+    do { try await self.admin.alterConfigs(.allBrokers, [Keys.tiering.finishedRestore.name: .set(receipt)]) } catch {
+      self.plan.warnings.append(
+        "a repeated restore would bring back users and ACLs that you remove, because this one was not recorded: \(error)")
     }
   }
 
@@ -168,7 +185,7 @@ package struct RestoreRun {
         switch key.subject {
         case .group(let group):
           let own: [ConfigEntry] = try await self.admin.describeConfigs(in: .group(group.text), names: [key.name])
-          if own.contains(where: { $0.source == .group }) { continue }
+          if own.contains(where: { $0.source == .other }) { continue }
           try await self.admin.alterConfigs(in: .group(group.text), [key.name: .set(value)], validateOnly: false)
         case .quota(let entity):
           guard let name = QuotaKey(rawValue: key.name), let number = Double(value) else { throw KafkaError(.malformed, "unknown quota") }

@@ -105,13 +105,15 @@ package struct RestoreSource: Sendable {
   /// Oldest first: after `__consumer_offsets` was created again, two objects can have the same group.
   func offsets(in directory: String, errors: inout [String]) async -> [RemoteOffsetsObject] {
     var (objects, token): ([RemoteOffsetsObject], String?) = ([], nil)
+    var missing: [String] = self.catalog.positionKeys.filter { $0.hasPrefix(directory) }
     func fail(_ fault: TieringFault) { errors.append("some committed offsets cannot be restored: \(fault.message)") }
     repeat {
       let page: ObjectPage
       do { page = try await Self.wait { self.bucket.list(directory, token: token, $0) }.get() } catch {
         fail(error)
-        break
+        return objects
       }
+      missing.removeAll(where: page.keys.contains)
       for key in page.keys where Int32(key.dropFirst(directory.count)) != nil {
         switch await Self.wait({ self.bucket.read(RemoteOffsetsObject.self, at: key, $0) }) {
         case .success(let found?): objects.insert(found.message, at: objects.count { $0.writeTime < found.message.writeTime })
@@ -121,6 +123,7 @@ package struct RestoreSource: Sendable {
       }
       token = page.nextToken
     } while token != nil
+    for key in missing { fail(TieringFault(.missing, "\(self.url)/\(key) is missing")) }
     return objects
   }
 

@@ -58,6 +58,7 @@ package struct RestoreTarget {
     return config
   }
 
+  var finishedRestore: String? { self.configs[Keys.tiering.finishedRestore.name] }
   var minInSyncReplicas: Int64 { self.number(Keys.topic.minInSyncReplicas.name) ?? 1 }
   var retentionBytes: Int64? { self.topicDefaults[Keys.topic.retentionBytes.name].flatMap { Int64($0) } }
   var retentionMs: Int64? { self.topicDefaults[Keys.topic.retentionMs.name].flatMap { Int64($0) } }

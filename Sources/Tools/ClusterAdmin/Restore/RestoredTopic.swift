@@ -33,6 +33,7 @@ final class RestoredTopic {
   var warnings: [String] = []
   /// Set if the source had itself restored the topic.
   private let inheritedSource: String?
+  private let storedPartitions: [Int32]
 
   var name: String { self.request.name }
   var partitionCount: Int32 { self.request.partitions ?? 0 }
@@ -48,7 +49,7 @@ final class RestoredTopic {
     for config in topic.configs { configs[config.name] = config.value }
     // Turning tiering off deletes the objects.
     self.isTiered = topic.hasObjects && configs[keys.remoteStorageEnable.name]?.lowercased().contains("true") == true
-    self.isDownloaded = topic.isBackedUp
+    (self.isDownloaded, self.storedPartitions) = (topic.isBackedUp, topic.storedPartitions)
     if self.isTiered, (configs[keys.cleanupPolicy.name] ?? target.topicDefaults[keys.cleanupPolicy.name])?.contains("compact") == true {
       configs[keys.cleanupPolicy.name] = "delete"
     }
@@ -82,7 +83,9 @@ final class RestoredTopic {
 
   /// Adds the next partition.
   func add(_ found: RemoteManifest?, _ target: RestoreTarget, now: Int64) {
-    if found == nil, let inheritedSource {
+    if found == nil, self.storedPartitions.contains(Int32(self.offsets.count)) {
+      self.fail("topics/\(self.sourceID)/\(self.offsets.count)/ had records, but its manifest is missing")
+    } else if found == nil, let inheritedSource {
       self.warnings.append("partition \(self.offsets.count) is empty: the source had not yet restored it from \(inheritedSource)")
     }
     let manifest = found ?? RemoteManifest()

@@ -26,6 +26,8 @@ struct ClusterRestore: AsyncParsableCommand {
   var topic: [String] = []
   @OptionGroup var pattern: TopicPattern
   @Flag(name: .long, help: "Show what would be restored without changing anything.") var preview: Bool = false
+  @Flag(help: "Create the users, quotas, group configs and ACLs again that were removed since an earlier restore.") var rightsAgain: Bool =
+    false
   @Option(name: .long, help: ArgumentHelp("Replicas per partition. Default: the source's, at most one per broker.", valueName: "count"))
   var replicationFactor: Int16?
   @Option(
@@ -79,8 +81,9 @@ struct ClusterRestore: AsyncParsableCommand {
       names = try self.pattern.filter(source.topicNames)
       if names.isEmpty { throw CommandFailure("no topic's whole name in the catalog matches the regular expression '\(text)'") }
     }
-    let options = RestorePlan.Options(
+    var options = RestorePlan.Options(
       topics: names.isEmpty ? nil : names, replicationFactor: self.replicationFactor, configs: try ConfigUnits.convert(self.config))
+    options.restoresRightsAgain = self.rightsAgain
     return try await RestorePlan(from: source, into: target, options, admin)
   }
 }

@@ -19,13 +19,13 @@ import state_page
 ROOT = Path(__file__).resolve().parents[2]
 
 
-def query(binary: Path, argument: str) -> dict[str, Any]:
+def query(binary: Path, *arguments: str) -> dict[str, Any]:
     try:
-        done = subprocess.run([binary, argument], capture_output=True, encoding="utf-8", check=True)
+        done = subprocess.run([binary, *arguments], capture_output=True, encoding="utf-8", check=True)
     except OSError as error:
         sys.exit(f"cannot run {binary}: {error.strerror}; run `make build`")
     except subprocess.CalledProcessError as error:
-        sys.exit(f"`{binary} {argument}` failed; run `make build`\n{error.stderr}")
+        sys.exit(f"`{binary} {arguments[0]}` failed; run `make build`\n{error.stderr}")
     result: dict[str, Any] = json.loads(done.stdout)
     return result
 
@@ -47,7 +47,7 @@ def render(binary: Path) -> dict[str, str]:
     return {
         "Docs/cli.md": cli_page.render(root),
         "Docs/configuration.md": configuration_page.render(query(binary, "config-reference")),
-        "Docs/application-state.md": state_page.render(query(binary, "config-reference")),
+        "Docs/application-state.md": state_page.render(query(binary, "config-reference", "--state")),
         "Packaging/apus.1": man_page.render(root),
     }
 

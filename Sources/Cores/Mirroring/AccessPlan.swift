@@ -50,7 +50,7 @@ public struct SettingPlan: Sendable {
     for key in Set(source.keys).union(seen.keys).sorted() where key.isQuota == (kind == .quotas) && source[key] != seen[key] {
       guard scope.concerns(key), !unread.contains(key.subject) else { continue }
       if !scope.follows(key) {
-        if source[key] != own[key] { withheld.append("\(key)") }
+        if source[key] != own[key] { withheld.append("\(key) (\(source[key] ?? "unset") there, \(own[key] ?? "unset") here)") }
       } else if self.changes.count < 1_000 {
         self.changes.append((key, source[key]))
       }

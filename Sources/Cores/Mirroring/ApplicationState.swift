@@ -24,16 +24,16 @@ public enum ApplicationState: String, CaseIterable, Sendable {
       Rules(
         backup: "Tiered and compacted topics, up to the last upload",
         restore: "With their offsets. Other topics are created empty, and **named**",
-        mirroring: "Batches as they are. Deletions follow, unless retention is longer here. Missed tombstones are **named**",
+        mirroring: "Batches as they are. Deletions follow. Missed tombstones are **named**",
         promotion: "Waits for all. `--force` reports what is missing",
-        reversal: "Deletes none. History that the other site lacks stays",
+        reversal: "Deletes none. History that the other site lacks stays, and so does a longer retention",
         resync: "Deletes the offsets that it lists, also in the object store")
     case .producers:
       Rules(
         backup: "The sequences of each partition's latest 64 producers",
         restore: "Running producers continue, and new ones get unused IDs",
         mirroring: "With the records",
-        promotion: "Running producers continue. Their retries are recognized if the source is an Apus after 0.3.0",
+        promotion: "Running producers continue. Their retries are recognized if the source is Apus 0.3.0 or later",
         reversal: "A producer can move back without a restart", resync: "Rebuilt from the remaining records")
     case .transactions:
       Rules(
@@ -43,7 +43,7 @@ public enum ApplicationState: String, CaseIterable, Sendable {
         reversal: "Abort markers that only the former source has are replaced", resync: "Those that it cuts end as on the source")
     case .consumerOffsets:
       Rules(
-        backup: "With their metadata, in the topics that have a backup", restore: "At most the restored end. An existing offset stays",
+        backup: "With their metadata", restore: "At most the restored end, so 0 in an empty topic. An existing offset stays",
         mirroring: "Never beyond the copy; deletions too. A group that has run here keeps its own", promotion: "Waits for the last commits",
         reversal: "Follow the new source", resync: "Moved back to the cut")
     case .shareState:

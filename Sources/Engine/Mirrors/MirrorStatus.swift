@@ -27,6 +27,7 @@ public struct MirrorStatus: Sendable {
     self.link = link
     self.link.problems = Set(views.flatMap { $0.problems }).ordered()
     self.link.gaps = views.flatMap { $0.gaps }
+    self.link.notes = Set(views.flatMap { $0.notes }).ordered()
     self.link.groupsWithOwnOffsets = Set(views.flatMap { $0.groupsWithOwnOffsets }).ordered()
     self.link.roundAgeMs = views.contains { $0.roundAgeMs < 0 } ? -1 : views.map { $0.roundAgeMs }.max() ?? -1
     self.link.groupCount = views.reduce(0) { $0 &+ $1.groupCount }

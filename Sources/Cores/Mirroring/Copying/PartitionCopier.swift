@@ -177,10 +177,10 @@ public struct PartitionCopier: Sendable {
     self.followLogStart(&step)
   }
 
-  /// A former source can have history that the promoted site never had, or did not keep. It follows only the deletions that it sees happen.
+  /// A former source can have history that the promoted site lacks. It follows only the deletions that it sees happen.
   private mutating func followLogStart(_ step: inout Step) {
     self.firstSourceStart = self.firstSourceStart ?? self.lag.sourceStart
-    let keeps: Bool = self.assignment.keepsMore || self.assignment.isReversed && self.lag.sourceStart == self.firstSourceStart
+    let keeps: Bool = self.assignment.isReversed && (self.assignment.keepsMore || self.lag.sourceStart == self.firstSourceStart)
     if keeps, !self.beganBlank, !step.mutant.is(.dropsHistoryOnReversal) { return }
     let start: Offset = min(self.lag.sourceStart, self.committedEnd)
     if start > self.followedStart { step.effects.append(.advanceLogStart(self.assignment, to: start)) }
@@ -272,8 +272,8 @@ public struct PartitionCopier: Sendable {
     self.fail(MirrorFault(.diverged, cause, resyncOffset: offset), &step)
   }
 
-  /// A tombstone stays for `delete.retention.ms` after the records that it deletes have gone. It can have been missed only if that much time
-  /// has passed since the copy began or was complete, and only where the source has a gap.
+  /// A tombstone stays for `delete.retention.ms` after the records that it deletes have gone. It can have been missed only if that much
+  /// time has passed since the copy began or was complete, and only where the source has a gap.
   private func evidence(with batches: SourceResult.Batches, time: Timestamp) -> MirroredPartition.Evidence {
     var evidence: MirroredPartition.Evidence = self.assignment.stored.evidence
     guard let retention = self.assignment.tombstoneRetentionMs else { return evidence }

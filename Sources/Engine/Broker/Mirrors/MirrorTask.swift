@@ -57,7 +57,8 @@ final class MirrorTask: Sendable {
       for mirrored in image.mirrors.topics(of: self.id) {
         guard let topic = image.topic(mirrored.topicID) else { continue }
         // Until the first round after a reversal, the source's retention is not known.
-        let keepsMore: Bool = mirrored.sourceConfigs.isEmpty || !self.context.shortening(topic.name, mirrored.sourceConfigs).isEmpty
+        let keepsMore: Bool =
+          mirrored.isReversed && (mirrored.sourceConfigs.isEmpty || !self.context.shortening(topic.name, mirrored.sourceConfigs).isEmpty)
         for (index, partition) in topic.partitions.enumerated() where partition.leader == self.context.node.config.nodeID {
           let name: TopicPartition = TopicPartition(topic.name, PartitionID(Int32(index)))
           assignments.append(CopyAssignment(name, of: mirrored, leaderEpoch: partition.leaderEpoch, isPaused: settings.isPaused))

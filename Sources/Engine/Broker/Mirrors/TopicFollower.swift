@@ -13,6 +13,8 @@ struct TopicFollower: Sendable {
     var problems: [String] = []
     var unsettled: [String] = []
     var notes: [String] = []
+    /// Tiered only on the source.
+    var untiered: [String] = []
     /// Nil if the round could not tell.
     var gaps: [StateGap]? = []
     var reversible: [DescribeMirrorsResponse.ReversibleTopic] = []
@@ -74,7 +76,12 @@ struct TopicFollower: Sendable {
   }
 
   private func follow(_ names: ArraySlice<String>, _ before: Outcome, _ done: @escaping Done) {
-    if names.isEmpty { return done(before) }
+    if names.isEmpty {
+      var outcome: Outcome = before
+      let note: String = "Tiered only on the source, so without a backup after a failover: \(TopicPlan.list(before.untiered))"
+      if !before.untiered.isEmpty { outcome.notes.append(note) }
+      return done(outcome)
+    }
     let request: DescribeConfigsRequest = .init(
       resources: names.prefix(200).map { .init(resourceType: ConfigResource.Kind.topic.rawValue, resourceName: $0, configurationKeys: nil) }
     )
@@ -86,6 +93,10 @@ struct TopicFollower: Sendable {
           if topic.errorCode == .none {
             if let change = self.change(topic) { changed.append(change) }
             outcome.gaps? += Self.gaps(topic)
+            let isTiered: Bool = topic.configs.contains { $0.name == Keys.topic.remoteStorageEnable.name && $0.value == "true" }
+            if isTiered, self.context.cache.catalog.topic(.name(topic.resourceName))?.config.hasObjects == false {
+              outcome.untiered.append(topic.resourceName)
+            }
           } else if topic.errorCode != .topicAuthorizationFailed {
             outcome.problems.append("Cannot read the configs of \(topic.resourceName): \(topic.errorCode)")
             outcome.unsettled.append(topic.resourceName)

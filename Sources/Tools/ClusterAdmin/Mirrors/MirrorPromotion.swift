@@ -1,6 +1,7 @@
 import Base
 import CommandSupport
 import JSON
+import KafkaClient
 import Metadata
 import Mirroring
 import Mirrors

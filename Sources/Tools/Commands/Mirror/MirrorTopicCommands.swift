@@ -66,7 +66,7 @@ struct MirrorPromote: AsyncParsableCommand {
     for gap in gaps { StandardError.line(TerminalText.escaped(gap.line)) }
     let open: [String] = Set(gaps.map { $0.kind.rawValue }).subtracting(self.accepted).sorted()
     if self.force || open.isEmpty { return }
-    throw CommandFailure("nothing was promoted. Add what is not carried, or pass --accept \(open.joined(separator: ","))")
+    throw CommandFailure("nothing was promoted. Make this cluster match the source, or pass --accept \(open.joined(separator: ","))")
   }
 
   func run() async throws {
@@ -163,6 +163,10 @@ struct MirrorReverse: AsyncParsableCommand {
       }
       try self.confirmation.ask("Make \(topics.count) topic(s) read-only here?", details: topics.prefix(20).map { $0.name })
       try await mirror.send(.reverse, topics: topics)
+      if status.isPaused {
+        return MirrorCommand.print(
+          "\(topics.count) topic(s) are now read-only. Nothing is copied until `apus mirror resume \(mirror.name)`.")
+      }
       MirrorCommand.print("\(topics.count) topic(s) are now read-only and follow the source. See `apus mirror status`.")
     }
   }

@@ -8,7 +8,10 @@ struct ConfigReferenceCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "config-reference", abstract: "Print every configuration key as JSON.", shouldDisplay: false)
 
+  @Flag(help: "Print the rules for application state instead.") var state: Bool = false
+
   func run() {
+    if self.state { return print(JSONValue.object([("state", .array(ApplicationState.allCases.map(Self.stateEntry)))]).text) }
     let broker = ConfigRegistry.brokerConfigs + ConfigRegistry.brokerPatterns
     let topic = ConfigRegistry.topicConfigs.map { definition in
       Self.entry(definition, synonyms: ConfigRegistry.synonyms(ofTopicConfig: definition.name).map(\.name))
@@ -17,7 +20,6 @@ struct ConfigReferenceCommand: ParsableCommand {
       ("broker", .array(broker.map { Self.entry($0, synonyms: []) })),
       ("topic", .array(topic)),
       ("group", .array(ConfigRegistry.groupConfigs.map { Self.groupEntry($0) })),
-      ("state", .array(ApplicationState.allCases.map(Self.stateEntry))),
     ])
     print(reference.text)
   }

@@ -16,6 +16,7 @@ struct CompactedBackup: Sendable {
   }
 
   let epoch: LeaderEpoch
+  private let mutant: TieringMutant?
   /// The manifest so far, where the pass ends, and when it began.
   private(set) var pass: (manifest: RemoteManifest, end: Offset, time: Timestamp)?
   private var needsWholeLog: Bool
@@ -24,7 +25,8 @@ struct CompactedBackup: Sendable {
   /// No record after the backup had been compacted by then.
   private var safeTime: Timestamp
 
-  init(epoch: LeaderEpoch, _ stored: RemoteManifest, _ log: LocalLog) {
+  init(epoch: LeaderEpoch, _ stored: RemoteManifest, _ log: LocalLog, mutant: TieringMutant?) {
+    self.mutant = mutant
     let common: Offset = stored.matchingEnd(of: log.lineage)
     (self.epoch, self.needsWholeLog) = (epoch, common < stored.endOffset || !stored.sources.isEmpty)
     self.safeTime = stored.segment(holding: stored.endOffset + -1)?.uploadTime ?? .none
@@ -56,7 +58,8 @@ struct CompactedBackup: Sendable {
     let size: Int64 = log.byteCount(below: log.lineage.end)
     let isBloated: Bool = stored.segments.reduce(0) { $0 + $1.byteCount } > 2 * size + (64 << 10)
     let isScattered: Bool = stored.segmentCount > 256 + log.segments.count + Int(size >> 20)
-    if self.needsWholeLog || isBloated || isScattered || !isSafe && log.time.rawValue - self.safeTime.rawValue >= retention / 2 {
+    let mayLackTombstones: Bool = !isSafe && log.time.rawValue - self.safeTime.rawValue >= retention / 2
+    if self.needsWholeLog || isBloated || isScattered || mayLackTombstones && !self.mutant.is(.missesTombstones) {
       var empty: RemoteManifest = RemoteManifest()
       (empty.diverged, empty.restoredEnd) = (stored.diverged + self.diverged, stored.restoredEnd)
       self.pass = (empty, stable, log.time)

@@ -214,7 +214,7 @@ public struct TieringMachine: Sendable {
   private mutating func backUp(_ stored: RemoteManifest, _ log: LocalLog, _ epoch: LeaderEpoch) -> Request? {
     guard self.isStored || log.lineage.end > .zero && log.config.backup?.copies == true else { return nil }
     if !self.hasClaimed { return self.commit(stored, epoch) }
-    if self.backup == nil { self.backup = CompactedBackup(epoch: epoch, stored, log) }
+    if self.backup == nil { self.backup = CompactedBackup(epoch: epoch, stored, log, mutant: self.mutant) }
     if !self.holdsCompaction, !self.hasCleanupFailed || self.audit != nil, let cleanup = self.cleanup(of: stored) { return cleanup }
     let dueEnd: Offset = self.schedule.flatMap { $0.epoch == epoch ? $0.dueEnd(log) : nil } ?? .zero
     switch self.backup?.next(stored, log, dueEnd: dueEnd) {

@@ -18,6 +18,8 @@ public enum TieringMutant: String, Hashable, Sendable, CaseIterable {
   case trustsStaleMetadata
   /// A leader that is elected uncleanly keeps its shorter log, although the store has the rest.
   case ignoresUploadedRecords
+  /// The backup of a compacted log is continued, although compaction may have removed tombstones that it lacks.
+  case missesTombstones
 }
 
 extension TieringMutant? {

@@ -4,10 +4,20 @@ import Model
 import Testing
 import Tiering
 
+private struct Record {
+  var offset: Offset
+  var key: Int
+  var isTombstone: Bool
+  var deleteHorizon: Int64?
+
+  static func table(_ records: [Record]) -> [Int: Offset] { records.reduce(into: [:]) { $0[$1.key] = $1.isTombstone ? nil : $1.offset } }
+}
+
 /// Objects by name.
 private struct Store {
   var manifest: RemoteManifest?
   var names: Set<String> = []
+  var records: [UploadID: [Record]] = [:]
   var refuses: (TieringMachine.Request) -> Bool = { _ in false }
 }
 
@@ -18,6 +28,8 @@ private struct Replica {
   var now = Instant.origin
   var seen: UploadID?
   var requests: [TieringMachine.Request] = []
+  /// Only of a compacted log.
+  var records: [Record] = []
 
   init(epochs: [(Int32, Int64)] = [(0, 0)], localStart: Int64 = 0, end: Int64) {
     var (cache, config) = (LeaderEpochCache(), LogConfig(retentionAge: nil))
@@ -35,6 +47,21 @@ private struct Replica {
     (self.log.lineage.end, self.log.highWatermark, self.log.lastStableOffset) = (Offset(end), Offset(end), Offset(end))
     self.log.segments = stride(from: self.log.lineage.localStart.rawValue, through: end, by: 10).map {
       SegmentSummary(baseOffset: Offset($0), byteCount: 10 * min(10, end - $0), largestTimestamp: Timestamp($0))
+    }
+  }
+
+  /// Tombstones stay for 6 s.
+  mutating func makeCompacted() {
+    (self.log.config.tiering, self.log.config.compaction) = (nil, CompactionConfig(deleteRetention: .seconds(6)))
+    self.log.config.backup = LogTiering(localBytes: nil, localAge: nil, uploadInterval: .seconds(2))
+  }
+
+  mutating func compact() {
+    let (end, time) = (self.log.segments[self.log.segments.count - 1].baseOffset, self.log.time.rawValue)
+    let closed = self.records.filter { $0.offset < end }
+    self.records.removeAll { old in old.deleteHorizon ?? .max <= time || closed.contains { $0.key == old.key && $0.offset > old.offset } }
+    for (index, record) in self.records.enumerated() where record.isTombstone && record.offset < end {
+      self.records[index].deleteHorizon = record.deleteHorizon ?? time + 6_000
     }
   }
 
@@ -72,11 +99,15 @@ private struct Replica {
           1, 10 * (end - base), Timestamp(base.rawValue)
         )
         store.names.insert(segments[index].name(ofPart: 0))
+        store.records[segments[index].id] = self.records.filter { (base..<end).contains($0.offset) }
       }
       return .uploaded(segments)
     case .list: return .listed(store.names.sorted() + [RemoteManifest.objectName], nextToken: nil)
     case .delete(let names): store.names.subtract(names)
-    case .resume: self.log.role = .follower
+    case .resume, .lead: self.log.role = .follower
+    case .auditSources: return .audited([])
+    case .findProducers: return .foundProducers(ProducerTable())
+    case .uploadMarkers, .download: Issue.record("\(request) was not expected")
     }
     return .done
   }
@@ -159,6 +190,69 @@ private struct Replica {
     before.formIntersection(store.names)
     #expect(before.isEmpty)
   }
+
+  @Test func anUncleanLeaderTakesOverALongerRemoteLog() {
+    var (store, _) = self.uploaded()
+    var short = Replica(end: 35)
+    short.log.role = .resuming(LeaderEpoch(2))
+    short.tick(&store)
+    #expect(short.requests.contains { if case .resume(let summary, _, _) = $0 { summary.endOffset == Offset(100) } else { false } })
+    var later = Replica(epochs: [(0, 0), (1, 30)], end: 35)
+    later.log.role = .resuming(LeaderEpoch(3))
+    later.tick(&store)
+    #expect(later.requests.last == .lead(LeaderEpoch(3), truncatingTo: nil) && store.manifest?.endOffset == Offset(100))
+  }
+
+  @Test func anUncleanLeaderWaitsForTheStoreUnlessUploadsAreDisabled() {
+    var (store, replica) = (Store { $0 == .load }, Replica(end: 35))
+    replica.log.role = .resuming(LeaderEpoch(2))
+    for _ in 0..<3 { replica.tick(&store) }
+    #expect(replica.requests.allSatisfy { $0 == .load })
+    replica.log.config.tiering?.copies = false
+    replica.tick(&store)
+    #expect(replica.requests.last == .lead(LeaderEpoch(2), truncatingTo: nil))
+  }
+
+  /// Whether the backup always gives the table that the log gave at its end, through compaction, outages and restarts, and catches up.
+  private func backupIsRight(seed: UInt64, mutant: TieringMutant? = nil) -> Bool {
+    var (store, leader, random, history) = (Store(), Replica(end: 0), SeededGenerator(seed: seed), [Record]())
+    leader.makeCompacted()
+    for step in 0..<130 {
+      for _ in 0..<(step < 120 ? Int.random(in: 0...4, using: &random) : 0) {
+        history.append(
+          Record(offset: Offset(Int64(history.count)), key: .random(in: 0..<30, using: &random), isTombstone: .random(using: &random)))
+        leader.records += history.suffix(1)
+      }
+      leader.grow(to: Int64(history.count))
+      leader.log.time = Timestamp(leader.log.time.rawValue + 1_000)
+      if !leader.machine.holdsCompaction { leader.compact() }
+      if step % 10 == 0 {
+        let outage = step < 120 ? Int.random(in: 0..<5, using: &random) : 4
+        store.refuses = {
+          if case .upload = $0 { outage < 2 } else if case .commit = $0 { outage == 0 || outage == 2 } else { outage == 0 }
+        }
+      }
+      if step < 120, Int.random(in: 0..<25, using: &random) == 0 {
+        leader.machine = TieringMachine(seed: random.next(), pageSegmentCount: 4)
+      }
+      leader.machine.mutant = mutant
+      leader.tick(&store)
+      guard let manifest = store.manifest else { continue }
+      let stored = manifest.segments.flatMap { store.names.contains($0.name(ofPart: 0)) ? store.records[$0.id] ?? [] : [] }
+      if Record.table(stored) != Record.table(history.filter { $0.offset < manifest.endOffset }) { return false }
+    }
+    return store.manifest?.endOffset == Offset(Int64(history.count))
+  }
+
+  @Test func aCompactedBackupIsAlwaysATableThatTheLogHad() {
+    #expect((0..<200).filter { !self.backupIsRight(seed: $0) } == [])
+  }
+
+  #if APUS_MUTANTS
+    @Test func aBackupThatMissesTombstonesIsFound() {
+      #expect((0..<200).contains { !self.backupIsRight(seed: $0, mutant: .missesTombstones) })
+    }
+  #endif
 
   @Test func aGapIsReportedAndNothingIsWritten() {
     var (store, leader) = (Store(), Replica(localStart: 50, end: 85))

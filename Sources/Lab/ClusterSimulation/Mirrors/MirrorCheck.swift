@@ -10,6 +10,8 @@ struct MirrorCheck {
   let source: SimSite
   let copy: SimSite
   let board: Board
+  /// Where a reversed topic must still start, although its source starts later.
+  var keptStart: Int64?
 
   /// Waits until the copy is complete, and resyncs partitions that stopped for an `allowed` cause. Returns those causes.
   @discardableResult
@@ -40,8 +42,9 @@ struct MirrorCheck {
     var (theirs, ours): ([SeenBatch], [SeenBatch]) = try (self.source.batches(of: name), self.copy.batches(of: name))
     let sourceStart: Int64 = try self.source.offset(of: name, latest: false)
     let expires: Bool = self.source.cluster.plan.topics.contains { $0.name == name.topic && $0.hasRetention }
-    let start: Int64 = try self.copy.eventually("\(name) does not start at \(sourceStart)") {
+    let start: Int64 = try self.copy.eventually("\(name) does not start at \(self.keptStart ?? sourceStart)") {
       let start: Int64 = try self.copy.offset(of: name, latest: false)
+      if let kept = self.keptStart { return start == kept ? sourceStart : nil }
       return start == sourceStart || start > sourceStart && (expires || self.source.cluster.ledger.isUnclean(name)) ? start : nil
     }
     theirs.removeAll { $0.header.nextOffset.rawValue <= start }

@@ -15,7 +15,6 @@ struct MirrorDrill {
 
   private var primary: SimSite { self.forward.source }
   private var standby: SimSite { self.forward.copy }
-  private var backward: MirrorCheck { MirrorCheck(source: self.standby, copy: self.primary, board: self.forward.board) }
   private var name: TopicPartition { TopicPartition(SimSite.name, PartitionID(0)) }
 
   private func require(_ condition: Bool, _ complaint: String) throws { if !condition { throw SimSite.Failure(text: complaint) } }
@@ -32,9 +31,22 @@ struct MirrorDrill {
     if isForced { try self.force() } else { try self.promote() }
     try self.require(self.standby.committed("own", self.name) == 1, "a group lost the offset that it had committed on the standby")
     try self.standby.commit(self.standby.write(Int(self.standby.world.draw(1...6))), group: "moved")
-    try self.reverse(hasDiverged: isForced)
-    try self.truncateSource()
+    try self.compareProducerIDs()
+    // The promoted site keeps less history than the former source.
+    let start: Int64 = try self.primary.offset(of: self.name, latest: false)
+    try self.standby.deleteRecords(before: start + 2)
+    let backward: MirrorCheck = MirrorCheck(source: self.standby, copy: self.primary, board: self.forward.board, keptStart: start)
+    try self.reverse(backward, hasDiverged: isForced)
+    try self.truncateSource(backward)
     try self.moveBack()
+  }
+
+  private func compareProducerIDs() throws {
+    func blocks(_ site: SimSite) throws -> Set<Int64> {
+      Set(
+        try site.cluster.brokers.map { _ in try site.ask(InitProducerIdRequest(transactionalId: nil)) { $0.errorCode }.producerId / 1_000 })
+    }
+    try self.require(blocks(self.primary).isDisjoint(with: blocks(self.standby)), "both sites give out the same producer IDs")
   }
 
   /// Afterwards each site has been promoted from the other.
@@ -49,9 +61,7 @@ struct MirrorDrill {
     try self.primary.write(3)
     try self.forward.settle([self.name])
     try self.standby.alter(.alter, [.paused: "true"])
-    let start: Int64 = try self.primary.write(3) - self.primary.world.draw(0...1)
-    let request: DeleteRecordsRequest = .init(topics: [.init(name: SimSite.name, partitions: [.init(offset: start)])], timeoutMs: 1_500)
-    try self.primary.ask(request) { $0.topics[0].partitions[0].errorCode }
+    try self.primary.deleteRecords(before: self.primary.write(3) - self.primary.world.draw(0...1))
     try self.standby.alter(.alter, [.paused: nil])
     try self.require(!self.forward.settle([self.name]) { _ in [.recordsDeleted] }.isEmpty, "the mirror skipped records silently")
   }
@@ -109,32 +119,32 @@ struct MirrorDrill {
     return status
   }
 
-  private func reverse(hasDiverged: Bool) throws {
+  private func reverse(_ backward: MirrorCheck, hasDiverged: Bool) throws {
     let first: SeenBatch? = try self.primary.batches(of: self.name).first
     try self.primary.mirror(self.standby, topics: [SimSite.name])
     try self.primary.alter(.reverse, topics: self.primary.status("find the promoted topic") { !$0.reversals.isEmpty }.reversals)
-    try self.require(self.backward.settle([self.name]) { _ in [.diverged] }.isEmpty != hasDiverged, "the former source's own records")
+    try self.require(backward.settle([self.name]) { _ in [.diverged] }.isEmpty != hasDiverged, "the former source's own records")
     try self.require(self.primary.batches(of: self.name).first?.header == first?.header, "the reversal copied everything again")
     try self.require(
       self.primary.offset(of: self.name, stable: true) == self.primary.offset(of: self.name), "the abort marker did not match")
-    try self.backward.compareOffsets(of: "moved", self.name)
+    try backward.compareOffsets(of: "moved", self.name)
     self.forward.board.count(.mirrorReversed)
   }
 
   /// The source loses unsynced records, and has written more than before when the mirror looks again.
-  private func truncateSource() throws {
+  private func truncateSource(_ backward: MirrorCheck) throws {
     let configs: [IncrementalAlterConfigsRequest.AlterableConfig] = [
       .init(name: Keys.topic.flushPolicy.name, value: "os"), .init(name: Keys.topic.uncleanLeaderElectionEnable.name, value: "true"),
     ]
     let request: IncrementalAlterConfigsRequest = .init(resources: [.init(resourceType: 2, resourceName: SimSite.name, configs: configs)])
     try self.standby.ask(request) { $0.responses[0].errorCode }
     try self.standby.write(6)
-    try self.backward.settle([self.name])
+    try backward.settle([self.name])
     try self.primary.alter(.alter, [.paused: "true"])
     for node in self.standby.cluster.nodes { node.cutPower() }
     for node in self.standby.cluster.nodes { node.begin() }
     try self.standby.write(7)
     try self.primary.alter(.alter, [.paused: nil])
-    try self.backward.settle([self.name]) { _ in [.diverged] }
+    try backward.settle([self.name]) { _ in [.diverged] }
   }
 }

@@ -103,6 +103,11 @@ struct SimSite {
     return end
   }
 
+  func deleteRecords(before start: Int64) throws {
+    let request: DeleteRecordsRequest = .init(topics: [.init(name: Self.name, partitions: [.init(offset: start)])], timeoutMs: 1_500)
+    try self.ask(request) { $0.topics[0].partitions[0].errorCode }
+  }
+
   func offset(of name: TopicPartition, latest: Bool = true, stable: Bool = false) throws -> Int64 {
     let partition: ListOffsetsRequest.ListOffsetsPartition = .init(partitionIndex: name.partition.rawValue, timestamp: latest ? -1 : -2)
     let request: ListOffsetsRequest = .init(

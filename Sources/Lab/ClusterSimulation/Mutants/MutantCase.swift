@@ -100,6 +100,8 @@
       MutantCase("promotesWithLag", 2..<5, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
       MutantCase("mirrorsOffsetsAhead", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
       MutantCase("keepsSourceProducerIDs", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
+      MutantCase("reusesProducerIDs", 1..<5, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
+      MutantCase("dropsHistoryOnReversal", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
       MutantCase("reversesNewerTopic", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
       MutantCase("mirrorsOverOwnOffsets", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
       // Client telemetry.
@@ -111,7 +113,8 @@
       MutantCase("overwritesManifest", 7..<27, nodes: 1, seconds: 28, faults: [], load: .varied, conditions: Self.tiered, quick: true),
       MutantCase("trustsFailedCommit", 6..<26, nodes: 1, seconds: 28, faults: [], load: .varied, conditions: Self.tiered, quick: true),
       MutantCase("keepsOrphans", 1..<11, nodes: 1, seconds: 28, faults: [.kill], load: .varied, conditions: Self.tiered),
-      MutantCase("ignoresRemoteDivergence", 2..<8, seconds: 20, faults: [.unclean], load: .varied, conditions: Self.tiered),
+      MutantCase("ignoresRemoteDivergence", 3..<8, seconds: 20, faults: [.unclean], load: .varied, conditions: Self.tiered),
+      MutantCase("ignoresUploadedRecords", 2..<8, seconds: 20, faults: [.unclean], load: .varied, conditions: Self.tiered),
       MutantCase("trustsStaleMetadata", 11..<41, faults: [.isolate], load: .varied, conditions: Self.tiered),
       // The adopted state.
       MutantCase("leavesKafkaFormat", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.adopted]), quick: true),

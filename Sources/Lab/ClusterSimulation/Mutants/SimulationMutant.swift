@@ -18,10 +18,12 @@
     /// All that this build can have, by their names.
     public static let all: [SimulationMutant] =
       (RaftMutant.named.keys.sorted() + Mutant.allCases.map(\.rawValue) + ControllerMutant.allCases.map(\.rawValue)).map { Self($0) }
-      + Self.onlyInClusters + [Self.revocation, Self.sweep] + Self.leaderPolicy
+      + Self.onlyInClusters + [Self.revocation] + Self.tieringModels + Self.leaderPolicy
 
     private static let shares: [SimulationMutant] = ShareMutant.allCases.map { Self($0.rawValue) }
-    private static let tiering: [SimulationMutant] = TieringMutant.allCases.map { Self($0.rawValue) }.filter { $0 != Self.sweep }
+    private static let tiering: [SimulationMutant] = TieringMutant.allCases.map { Self($0.rawValue) }.filter {
+      !Self.tieringModels.contains($0)
+    }
     private static let telemetry: [SimulationMutant] = TelemetryMutant.allCases.map { Self($0.rawValue) }
     private static let mirrors: [SimulationMutant] = MirrorMutant.allCases.map { Self($0.rawValue) }
     private static let leaderPolicy: [SimulationMutant] = LeaderPolicyMutant.allCases.map { Self($0.rawValue) }
@@ -29,8 +31,10 @@
     /// Found by `WriteAheadSimulation`. No cluster seed is known that shows it.
     private static let revocation = Self(EngineMutant.replaysRevokedEntries.rawValue)
 
-    /// Found by `TieringRaceTests`. In a cluster, the lease nearly always stops a deposed leader before its successor uploads.
-    private static let sweep: SimulationMutant = Self(TieringMutant.sweepsLaterEpochs.rawValue)
+    /// Found by `TieringRaceTests` and `TieringMachineTests`. In a cluster, the lease nearly always stops a deposed leader before its
+    /// successor uploads, and no outage of the store outlasts a tombstone.
+    private static let tieringModels: [SimulationMutant] =
+      [TieringMutant.sweepsLaterEpochs, .missesTombstones].map { Self($0.rawValue) }
 
     /// Found by `StorageTests`. Simulated clusters have no linked partition directories.
     private static let links: SimulationMutant = Self(EngineMutant.assumesOneFileSystem.rawValue)

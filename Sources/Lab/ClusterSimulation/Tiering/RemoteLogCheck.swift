@@ -82,6 +82,8 @@ final class RemoteLogCheck: Sendable {
         }
       }
     }
+    if catalog.disputeId != .zero { self.board.violate(.tiering, "the cluster disputes its own prefix") }
+    for topic in catalog.topics where topic.isLost { self.board.violate(.tiering, "the catalog lists \(topic.name) as unknown") }
     for topic in catalog.deletedTopics {
       guard let name = self.livePartition(of: RemoteFormat.directory(of: TopicIDPartition(topic.topicId, PartitionID(0)))) else { continue }
       self.board.violate(.tiering, "the catalog lists the live topic \(name.topic) as deleted")

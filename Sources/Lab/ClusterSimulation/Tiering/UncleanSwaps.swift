@@ -1,12 +1,15 @@
 import Base
+import ConfigCore
+import Environment
 import Metadata
 import Model
 import VirtualWorld
+import Wire
 
 /// Before the clients start, the two replicas of an unclean tiered partition take turns in running alone, which random faults seldom do.
 ///
-/// After the first swap the leader has an empty log, and must resume after the remote one. After the second, its log diverges from the
-/// remote one. After the third, it may lack records that it had deleted from its disk.
+/// After the first swap the leader has an empty log, and must resume after the remote one. After the others, its log is shorter than the
+/// remote one. No uploaded record may be lost, except with three swaps: then the store is down too, and an operator gives those up.
 struct UncleanSwaps {
   let simulation: Simulation
 
@@ -20,20 +23,45 @@ struct UncleanSwaps {
       let producer = cluster.producers.first(where: { $0.plan.partitions.contains(name) }),
       var nodes = cluster.metadataCheck.newest?.topic(name.topic)?[name.partition]?.assignedReplicas.compactMap({ cluster.node($0) })
     else { return }
-    defer { nodes[1].begin() }
+    var isStoreDown: Bool = false { didSet { if isStoreDown != oldValue { self.setStoreDown(isStoreDown, topic: name.topic) } } }
+    defer {
+      nodes[1].begin()
+      isStoreDown = false
+    }
     nodes[1].kill()
     producer.connect()
     for turn in 0...count {
+      let uploaded: Offset = check.log(of: name).end
       producer.writeToEveryPartition()
       var isOnlyRemote: Bool {
         let (local, remote): (DiskLog, StoredLog) = (nodes[0].logs.read(name, durable: false), check.log(of: name))
         return local.batches.isEmpty && local.endOffset == remote.end
       }
-      guard self.wait(until: { producer.openCount == 0 }), turn < count, self.wait(until: { isOnlyRemote }) else { return }
+      guard self.wait(until: { producer.openCount == 0 }) else { return }
+      if isStoreDown {
+        isStoreDown = false
+      } else if nodes[0].logs.read(name, durable: false).batches.contains(where: { $0.baseOffset < uploaded })
+        || check.log(of: name).hasDiverged
+      {
+        return cluster.board.violate(.tiering, "an unclean election reused offsets of \(name) below \(uploaded), which are uploaded")
+      }
+      guard turn < count, self.wait(until: { isOnlyRemote }) else { return }
+      isStoreDown = turn > 0 && count == 3
       nodes[0].kill()
       nodes[1].begin()
       nodes.reverse()
     }
+  }
+
+  private func setStoreDown(_ isDown: Bool, topic: String) {
+    let cluster: SimCluster = self.simulation.cluster
+    cluster.remoteCheck?.bucket.setOutage(isDown ? .unavailable : nil)
+    let configs: [IncrementalAlterConfigsRequest.AlterableConfig] = [
+      .init(name: Keys.topic.remoteLogCopyDisable.name, value: "\(isDown)"),
+      .init(name: Keys.topic.localRetentionBytes.name, value: isDown ? "-2" : "0"),
+    ]
+    let request: IncrementalAlterConfigsRequest = .init(resources: [.init(resourceType: 2, resourceName: topic, configs: configs)])
+    do { try SimSite(cluster).ask(request) { $0.responses[0].errorCode } } catch { cluster.board.violate(.healing, "\(error)") }
   }
 
   /// False if the faults are due first.

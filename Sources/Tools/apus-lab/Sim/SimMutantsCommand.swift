@@ -8,7 +8,7 @@ struct SimMutantsCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "mutants", abstract: "Check that the simulation detects deliberate bugs (mutants).",
     discussion: """
-      Requires a debug build or one built with `-Xswiftc -DAPUS_MUTANTS`. Each mutant runs with its own faults and seed range until a seed \
+      Requires a debug build, or the one of `make build-tests`. Each mutant runs with its own faults and seed range until a seed \
       detects it. A crash is reported with the mutant and the seed, and the other mutants still run.
 
       Exit codes: 0 all mutants detected; 1 a mutant was not detected, or crashed; 64 usage error, or the build has no mutants.

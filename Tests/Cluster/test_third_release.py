@@ -33,7 +33,9 @@ def state(directory):
 @pytest.fixture(scope="module")
 def opened(directory):
     assert list(directory.glob("main/node-1/__cluster_metadata-0/*.checkpoint"))
-    with old.main_on(directory) as cluster:
+    cluster = old.main_on(directory)
+    # It is degraded, because its mirror's source is not running.
+    with cluster.nodes[1]:
         yield cluster
         assert cluster.nodes[1].stop() == 0
         assert not [line for line in cluster.nodes[1].log if any(word in line for word in ("corrupt", "stray", "offline"))]
@@ -89,7 +91,8 @@ def test_schemas_keep_their_ids_and_decode_their_records(opened, state):
             assert client.write(topic, revision)[0] == value, "a known schema keeps its ID"
             assert json.loads(line)["customer"] == {"name": f"Zoë {revision}"}
     value, _ = serde("AVRO", opened.registry, revision=len(old.REVISIONS)).write("AVRO", 0)
-    assert int.from_bytes(value[1:5]) == max(each["id"] for each in state["schemas"]) + 1
+    gap = int.from_bytes(value[1:5]) - max(each["id"] for each in state["schemas"])
+    assert 100_000 < gap < 1_100_000, "a cluster with mirrored topics skips the IDs that their source may have given out"
 
 
 def test_a_delegation_token_logs_in_as_its_owner(opened, state, tmp_path):

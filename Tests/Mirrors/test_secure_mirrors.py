@@ -49,7 +49,7 @@ def test_login_permissions_secrets_and_acls(tmp_path):
         assert "credentials again" in mirror.run("alter", "--source", copy.bootstrap, check=False).stderr
         renewed = set_password("alter", "renewed")
         copy.end()
-        copy.start()
+        copy.nodes[1].start()
         mirror.wait("t", "cause", ["login-rejected"])
         segment = next(copy.nodes[1].data.glob("__cluster_metadata-0/*.log"))
         dump = apus("log", "dump", segment).stdout

@@ -111,7 +111,7 @@ def test_a_source_that_was_restored_from_a_backup_while_the_mirror_was_down(tmp_
         source.start()
         for batch in "FGHI":
             write(source, "t", batch)
-        copy.start()
+        copy.nodes[1].start()
         mirror.wait("t", "cause", ["diverged", None])
         mirror.wait_for_problem("offsets 5 to 7")
         assert values(copy, "t") == list("abcdefgh") and "mirror stopped copying the partition" in copy.log_text()

@@ -69,8 +69,9 @@ function waitsFor({ state, member, clientId, host, lockRemainingMs }) {
   return `${host === null ? 'a former member' : `${clientId} at ${host}`} (${member}), lock expires in ${duration(lockRemainingMs)}`;
 }
 
-function answer({ lag: records, behind }, isShare) {
+function answer({ lag: records, behind, isPartial }, isShare) {
   if (records === null) return h('strong', null, isShare ? 'The lag is not known.' : 'No committed offsets.');
+  if (isPartial) return [h('strong', null, `At least ${counted(records, 'record')} behind`), ': the lag of some partitions is not known.'];
   if (records === 0) return h('strong', null, 'No lag.');
   return [h('strong', null, `${counted(records, 'record')} behind`), `, time lag ${duration(behind)}.`];
 }

@@ -20,6 +20,7 @@ export function lag(group) {
   const known = group?.offsets.filter((each) => each.lag !== null) ?? [];
   return {
     lag: known.length > 0 ? known.reduce((sum, each) => sum + each.lag, 0) : null,
-    behind: known.length > 0 ? Math.max(...known.map((each) => each.lagMs ?? 0)) : null,
+    behind: known.some((each) => each.lagMs !== null) ? Math.max(...known.map((each) => each.lagMs ?? 0)) : null,
+    isPartial: group?.offsets.some((each) => each.lag === null && each.problem) ?? false,
   };
 }

@@ -88,11 +88,16 @@ const diagnoses = (title, list = []) => list.length > 0 && [
     command && h('p', null, 'Fix: ', h('code', null, command))))),
 ];
 
-const tiering = ({ urls, lagBytes, lagMs, laggingPartitions }) => [
+function pending(records) {
+  if (records === null) return 'The upload lag is not known for all partitions.';
+  return records > 0 ? `${counted(records, 'record')} not uploaded yet, none overdue.` : 'No upload lag.';
+}
+
+const tiering = ({ urls, lagBytes, lagMs, laggingPartitions, pendingRecords }) => [
   h('h2', null, 'Tiered storage'),
   urls.map((url) => h('p', null, h('code', null, url))),
   h('p', null, lagBytes > 0
-    ? `Upload lag: ${size(lagBytes)} for ${duration(lagMs)}, in ${counted(laggingPartitions, 'partition')}.` : 'No upload lag.'),
+    ? `Upload lag: ${size(lagBytes)} for ${duration(lagMs)}, in ${counted(laggingPartitions, 'partition')}.` : pending(pendingRecords)),
 ];
 
 const fencing = (broker, events) => events.find(({ event, node, change }) => event === 'broker' && node === broker && change === 'fenced');

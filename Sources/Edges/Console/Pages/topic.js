@@ -68,7 +68,7 @@ const remoteLogs = (rows, choices) => table({
     sizeColumn('Remote size', 'remoteSize'),
     {
       title: 'Upload lag', isNumber: true, value: (row) => row.lagBytes,
-      cell: (row) => (row.lagBytes > 0 ? `${size(row.lagBytes)} for ${duration(row.lagMs)}` : 'none'),
+      cell: (row) => (row.lagBytes > 0 ? `${size(row.lagBytes)} for ${duration(row.lagMs)}` : row.lagText),
     },
     { title: 'Oldest local segment', value: (row) => row.holdText },
   ],

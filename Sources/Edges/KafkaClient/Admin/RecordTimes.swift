@@ -12,10 +12,16 @@ package struct RecordTimes: Sendable {
   private static let partitionByteCount: Int32 = 16 << 10
   private static let partitionsPerFetch: Int = 256
 
+  /// The time of an offset after which the log has only transaction markers. No consumer has anything to read there.
+  package static let nothingToRead: Int64 = .max
+
   private let admin: KafkaAdmin
   private let pool: DecompressorPool = DecompressorPool()
 
-  package init(_ admin: KafkaAdmin) { self.admin = admin }
+  private let ends: [TopicPartition: Int64]
+
+  /// - Parameter ends: of the logs. With them, a time can be `nothingToRead`.
+  package init(_ admin: KafkaAdmin, ends: [TopicPartition: Int64] = [:]) { (self.admin, self.ends) = (admin, ends) }
 
   /// The time of the first record at or after each offset; nothing where there is none. If a leader fails, the others are still asked.
   package func find(_ offsets: [TopicPartition: Set<Int64>]) async -> (times: Times, failure: KafkaError?) {
@@ -37,7 +43,7 @@ package struct RecordTimes: Sendable {
     return (times, failure)
   }
 
-  /// Every round ends at least one offset of each open search.
+  /// Every round ends an offset, or passes a marker, in each open search.
   private func complete(_ searches: inout [Search], on leader: Int32) async throws(KafkaError) {
     var open: [Int] = searches.indices.filter { !searches[$0].left.isEmpty }
     while !open.isEmpty {
@@ -51,7 +57,7 @@ package struct RecordTimes: Sendable {
           if let bytes = records, chunk.count > 1, (try? RecordBatchView(frontOf: bytes)) == nil {
             records = try await self.fetch([searches[index]], from: leader)[partition]
           }
-          searches[index].advance(with: records ?? ByteBuffer(), self.pool)
+          searches[index].advance(with: records ?? ByteBuffer(), self.pool, end: self.ends[partition])
         }
       }
       open.removeAll { searches[$0].left.isEmpty }
@@ -63,7 +69,7 @@ package struct RecordTimes: Sendable {
     var request = FetchRequest(replicaId: -1, maxWaitMs: 0, minBytes: 0, maxBytes: Int32(searches.count) * Self.partitionByteCount)
     var names: [KafkaUUID: String] = [:]
     for search in searches {
-      guard let offset = search.left.first else { continue }
+      guard let offset = search.position else { continue }
       if request.topics.last?.topic != search.partition.topic {
         request.topics.append(.init(topic: search.partition.topic, topicId: search.topicID, partitions: []))
         names[search.topicID] = search.partition.topic
@@ -89,6 +95,10 @@ package struct RecordTimes: Sendable {
     /// Ascending.
     private(set) var left: ArraySlice<Int64>
     private(set) var times: [Int64: Int64] = [:]
+    private var markersEnd: Int64 = 0
+
+    /// Where to fetch next.
+    var position: Int64? { self.left.first.map { max($0, self.markersEnd) } }
 
     init(_ partition: TopicPartition, topicID: KafkaUUID, _ offsets: Set<Int64>) {
       (self.partition, self.topicID, self.left) = (partition, topicID, offsets.sorted()[...])
@@ -97,11 +107,16 @@ package struct RecordTimes: Sendable {
     private mutating func take(_ time: Int64) { self.times[self.left.removeFirst()] = time }
 
     /// Takes the records that were fetched from the first offset that is left. That offset is done, even without a result.
-    mutating func advance(with records: ByteBuffer, _ pool: DecompressorPool) {
-      let count: Int = self.left.count
+    mutating func advance(with records: ByteBuffer, _ pool: DecompressorPool, end: Int64?) {
+      let (count, before): (Int, Int64?) = (self.left.count, self.position)
       var batches = BatchSequence(records, checksChecksums: false)
       while !self.left.isEmpty, let view = try? batches.next() {
         let header: BatchHeader = view.header
+        if let end, header.attributes.isControl {
+          self.markersEnd = header.nextOffset.rawValue
+          while self.markersEnd >= end, !self.left.isEmpty { self.take(RecordTimes.nothingToRead) }
+          continue
+        }
         let isRecordTime: Bool = !header.attributes.hasDeleteHorizon && !header.attributes.isLogAppendTime
         while isRecordTime, let offset = self.left.first, offset <= header.baseOffset.rawValue { self.take(header.baseTimestamp.rawValue) }
         guard let first = self.left.first, first <= header.lastOffset.rawValue else { continue }
@@ -115,7 +130,7 @@ package struct RecordTimes: Sendable {
         }
         while let offset = self.left.first, offset <= header.lastOffset.rawValue { self.take(header.maxTimestamp.rawValue) }
       }
-      if self.left.count == count { self.left = self.left.dropFirst() }
+      if self.left.count == count, self.position == before { self.left = self.left.dropFirst() }
     }
   }
 }

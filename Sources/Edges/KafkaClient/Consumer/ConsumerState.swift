@@ -319,7 +319,10 @@ public struct ConsumerState: Sendable {
     reading.isBusy = false
     reading.backoff.reset()
     reading.unknownSince = nil
-    reading.stall = nil
+    // A broker that cannot read its object store responds with errors and without records in turn.
+    let stableEnd: Int64 = self.configuration.readCommitted ? answer.lastStableOffset : answer.highWatermark
+    let isUnserved: Bool = answer.records.readableBytes == 0 && reading.fetchOffset < stableEnd
+    if !isUnserved || reading.stall?.reason.code != .kafkaStorageError { reading.stall = nil }
     reading.highWatermark = answer.highWatermark
     var filter = AbortedTransactionFilter(answer.aborted)
     var batches = BatchSequence(answer.records, checksChecksums: self.configuration.checksChecksums)

@@ -4,6 +4,7 @@ import Environment
 import Metadata
 import Model
 import Peers
+import Storage
 import Wire
 
 /// DeleteRecords (KIP-107): moves the start of logs forward, and answers when all live replicas have done so.
@@ -27,7 +28,7 @@ final class DeleteRecordsApi: Sendable {
   func handleDeleteRecords(_ context: RequestContext, _ request: DeleteRecordsRequest) {
     let catalog = self.cache.catalog
     var response = DeleteRecordsResponse()
-    var waits: [Place] = []
+    var (waits, deleted): ([Place], [Place]) = ([], [])
     var offsets = TopicEntries<Int64>()
     for topic in request.topics {
       for asked in topic.partitions { offsets.set(asked.offset, topic: topic.name, partition: asked.partitionIndex) }
@@ -49,6 +50,7 @@ final class DeleteRecordsApi: Sendable {
         switch outcome {
         case .success(let start):
           if case .success(let partition) = found {
+            deleted.append(.init(partition: partition, offset: start, topicIndex: response.topics.count, partitionIndex: index))
             let low = partition.lowWatermark
             if low >= start { return .init(partitionIndex: asked.index, lowWatermark: low.rawValue) }
             waits.append(.init(partition: partition, offset: start, topicIndex: response.topics.count, partitionIndex: index))
@@ -59,8 +61,21 @@ final class DeleteRecordsApi: Sendable {
       }
       response.topics.append(.init(name: topic.name, partitions: partitions))
     }
-    if waits.isEmpty { return context.respond(response) }
-    self.respondWhenDeleted(context, response, waits, timeout: .milliseconds(Int64(max(0, request.timeoutMs))))
+    if deleted.isEmpty { return context.respond(response) }
+    // The new log start offsets must survive a crash.
+    self.node.environment.submit(to: .follower(worker: 0)) { [response, waits, deleted] in
+      var (response, waits) = (response, waits)
+      for place in deleted {
+        do throws(StorageError) { try place.partition.surroundings.directory.store.writeCheckpoints() } catch {
+          // Deleting records is how a full disk gets room.
+          if case .disk(let cause) = error, cause.kind == .noSpace { continue }
+          response.topics[place.topicIndex].partitions[place.partitionIndex].errorCode = .kafkaStorageError
+          waits.removeAll { $0.partition === place.partition }
+        }
+      }
+      if waits.isEmpty { return context.respond(response) }
+      self.respondWhenDeleted(context, response, waits, timeout: .milliseconds(Int64(max(0, request.timeoutMs))))
+    }
   }
 
   /// Waits for the low watermark of each partition.

@@ -1,5 +1,7 @@
+import Base
 import Environment
 import LogCore
+import Metadata
 import Model
 import RemoteLog
 import Storage
@@ -50,7 +52,9 @@ final class LogDirApis: Sendable {
       results.append(.init(errorCode: .kafkaStorageError, logDir: former.path))
     }
     response.results = results
-    self.tiering.measures?.describe(wanted, into: &response)
+    self.tiering.measures?.describe(wanted, into: &response) {
+      try? self.cache.catalog.partition(.name($0.topic), $0.partition).get().logEndOffset
+    }
     response.remoteEnds = (wanted ?? []).ordered().compactMap(self.remoteEnd)
     response.registryProblem = self.node.registryProblem.withLock { $0 }
     context.respond(response)

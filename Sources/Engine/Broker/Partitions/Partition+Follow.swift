@@ -50,6 +50,8 @@ extension Partition {
     case .advanceLogStart(let offset):
       do throws(StorageError) {
         try state.log.advanceLogStart(to: offset)
+        // Deleted records must not return after a crash.
+        self.surroundings.directory.requestCheckpoint(self.environment)
         return .logStartAdvanced(to: state.log.logStartOffset)
       } catch {
         effects.failure = error

@@ -99,7 +99,10 @@ package final class ConsoleAnswers: Sendable {
     var configuration = self.configuration
     let known = self.knownBrokers.withLock { $0 }
     configuration.bootstrap += known
-    let state = try await ClusterState.gather(configuration)
+    var state = try await ClusterState.gather(configuration)
+    if state.topics.contains(where: { $0.name == InternalTopic.shareState.rawValue }) {
+      state.shareGroupWarnings = await BlockedShareGroups.warnings(state, configuration, timeout: LivenessProber.defaultTimeout)
+    }
     let brokers = state.cluster.brokers.filter { $0.isFenced != true }.map(\.address)
     if brokers != known {
       self.knownBrokers.withLock { $0 = brokers }

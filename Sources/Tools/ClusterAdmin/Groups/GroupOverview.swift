@@ -51,9 +51,10 @@ package struct GroupOverview: Sendable, TableReport {
     for group in survey.groups {
       var (row, positions): (Row, [GroupProgress.Position]) = (await Self.row(of: group, admin), [])
       row.parts.removeAll { topics?.contains($0.topic) == false }
-      for (partition, offset) in group.committed.sorted(by: { $0.key < $1.key }) where topics?.contains(partition.topic) ?? true {
+      for partition in GroupReport.allPartitions(besides: Set(group.committed.keys), survey.metadata)
+      where topics?.contains(partition.topic) ?? true {
         guard let topic = survey.metadata.topics[partition.topic] else { continue }
-        positions.append(.init(partition, topicID: topic.id, committed: offset))
+        positions.append(.init(partition, topicID: topic.id, committed: group.committed[partition]))
       }
       if topics != nil, row.parts.isEmpty, positions.isEmpty { continue }
       self.rows.append(row)

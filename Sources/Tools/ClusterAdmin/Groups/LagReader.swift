@@ -55,13 +55,16 @@ package struct LagReader: Sendable {
       if let time = logs[place].known[offset] { logs[place].times[offset] = time } else { logs[place].missing.insert(offset) }
     }
     let missing = Dictionary(uniqueKeysWithValues: logs.filter { !$0.missing.isEmpty }.map { ($0.partition, $0.missing) })
-    let (fetched, failure) = await RecordTimes(admin).find(missing)
+    let ends: [KafkaClient.TopicPartition: Int64] = Dictionary(logs.compactMap { log in log.range.map { (log.partition, $0.end) } }) { $1 }
+    let (fetched, failure) = await RecordTimes(admin, ends: ends).find(missing)
     self.times = [:]
     for index in logs.indices {
       if let times = fetched[logs[index].partition] { logs[index].times.merge(times) { $1 } }
       let log: Log = logs[index]
       // Without an ID, a new topic of the same name would inherit the times.
-      if log.topicID != .zero, !log.times.isEmpty { self.times[log.partition] = (log.topicID, log.times) }
+      if log.topicID != .zero, !log.times.isEmpty {
+        self.times[log.partition] = (log.topicID, log.times.filter { $1 != RecordTimes.nothingToRead })
+      }
     }
     return Result(rows: Self.rows(of: groups, logs, places), failure: remote.failure ?? failure)
   }
@@ -93,7 +96,8 @@ package struct LagReader: Sendable {
       return zip(group.positions, own).map { position, place in
         let time: Int64? = logs[place].oldest(after: position.committed).flatMap { logs[place].times[$0] }
         return GroupReport.Row(
-          partition: position.partition, committed: position.committed, end: logs[place].range?.end, oldest: time.map { max(0, $0) })
+          partition: position.partition, committed: position.committed, end: logs[place].range?.end, oldest: time.map { max(0, $0) },
+          hasRecords: logs[place].range.map { $0.start < $0.end } ?? false)
       }
     }
   }

@@ -1,6 +1,7 @@
 import CommandSupport
 import JSON
 import KafkaClient
+import Wire
 
 /// What an election of one partition would do: who the candidates are, and what each of them would lose.
 ///
@@ -38,13 +39,17 @@ package struct ElectionPreview {
   let candidates: [Candidate]
   /// The highest that any replica knows; nil: none told.
   let highWatermark: Int64?
+  /// Where the records in the object store end, which the new leader takes over. -1 if the store did not respond; nil without one.
+  let remoteEnd: Int64?
   /// What would come of it.
   package let outcome: String
 
-  init(_ id: TopicPartition, _ partition: PartitionDescription, _ type: ElectionType, answers: [Int32: Answer]) {
+  init(_ id: TopicPartition, _ partition: PartitionDescription, _ type: ElectionType, answers: [Int32: Answer], remoteEnd: Int64? = nil) {
+    self.remoteEnd = remoteEnd
     (self.id, self.partition, self.type) = (id, partition, type)
     let ends = answers.values.compactMap { answer -> ReplicaLogEnd? in if case .end(let end) = answer { end } else { nil } }
-    self.highWatermark = ends.compactMap(\.highWatermark).max()
+    let uploaded: Int64 = remoteEnd ?? -1
+    self.highWatermark = (ends.compactMap(\.highWatermark) + (uploaded > 0 ? [uploaded] : [])).max()
     // The leader's log is the partition's; without one, the log that a careful election takes: the newest epoch, then the longest.
     let reference: ReplicaLogEnd? =
       if let leader = partition.leader, case .end(let end)? = answers[leader] { end } else { ends.max { Self.isShorter($0, $1) } }
@@ -54,12 +59,15 @@ package struct ElectionPreview {
       var candidate = Candidate(node: node, standing: Self.standing(of: node, partition), answer: answer)
       if let end = candidate.end {
         let isSafe = [.leader, .inSync, .eligible].contains(candidate.standing)
-        candidate.lostCommitted = isSafe ? 0 : watermark.map { max(0, $0 - end.offset) }
-        candidate.lostInAll = reference.map { max(0, $0.offset - end.offset) }
+        candidate.lostCommitted = isSafe ? 0 : remoteEnd == -1 ? nil : watermark.map { max(0, $0 - max(end.offset, uploaded)) }
+        candidate.lostInAll = reference.map { max(0, $0.offset - max(end.offset, uploaded)) }
       }
       return candidate
     }
-    self.outcome = Self.outcome(partition, type, self.candidates)
+    let store: String? = remoteEnd.map {
+      $0 < 0 ? "; the object store did not respond, and the new leader waits for it" : "; the object store keeps those below offset \($0)"
+    }
+    self.outcome = Self.outcome(partition, type, self.candidates) + (store ?? "")
   }
 
   /// Requests the log end offset from every replica. Returns the previews in partition order.
@@ -81,8 +89,9 @@ package struct ElectionPreview {
         for id in asked { answers[id, default: [:]][node] = .unreachable("\(error)") }
       }
     }
+    let remoteEnds = type == .unclean ? await Self.remoteEnds(partitions.filter { $1.leader == nil }, admin) : [:]
     return partitions.sorted { $0.key < $1.key }.map {
-      ElectionPreview($0.key, $0.value, type, answers: answers[$0.key] ?? [:])
+      ElectionPreview($0.key, $0.value, type, answers: answers[$0.key] ?? [:], remoteEnd: remoteEnds[$0.key])
     }
   }
 
@@ -123,6 +132,30 @@ package struct ElectionPreview {
     }
   }
 
+  /// A replica reads the manifest when it is asked, and knows the end a moment later.
+  private static func remoteEnds(
+    _ partitions: [TopicPartition: PartitionDescription], _ admin: KafkaAdmin
+  ) async -> [TopicPartition: Int64] {
+    var ends: [TopicPartition: Int64] = [:]
+    let nodes: Set<Int32> = Set(partitions.values.flatMap(\.replicas)).intersection((try? await admin.liveBrokers()) ?? [])
+    let request: DescribeLogDirsRequest = .init(topics: partitions.keys.map { .init(topic: $0.topic, partitions: [$0.partition]) })
+    for _ in 0..<25 {
+      for node in nodes {
+        for each in (try? await admin.cluster.send(request, to: .node(node)))?.remoteEnds ?? [] {
+          let id: TopicPartition = TopicPartition(topic: each.topic, partition: each.partitionIndex)
+          ends[id] = max(ends[id] ?? -1, each.endOffset)
+        }
+      }
+      guard ends.values.contains(-1), (try? await Task.sleep(for: .milliseconds(200))) != nil else { break }
+    }
+    return ends
+  }
+
+  /// A replica that did not respond may know of more.
+  private func isLowerBound(_ candidate: Candidate) -> Bool {
+    self.partition.leader == nil && ![.inSync, .eligible].contains(candidate.standing) && self.candidates.contains { $0.end == nil }
+  }
+
   // MARK: Words
 
   package static let columns: [(title: String, alignment: TextTable.Alignment)] = [
@@ -138,7 +171,7 @@ package struct ElectionPreview {
       }
       return [
         "\(self.id)", "\(candidate.node)", candidate.standing.rawValue, "\(end.offset)", number(end.leaderEpoch.map(Int64.init)),
-        number(end.highWatermark), number(candidate.lostCommitted), number(candidate.lostInAll),
+        number(end.highWatermark), number(candidate.lostCommitted) + (self.isLowerBound(candidate) ? "+" : ""), number(candidate.lostInAll),
       ]
     }
   }
@@ -147,17 +180,23 @@ package struct ElectionPreview {
     .object([
       ("topic", .string(self.id.topic)), ("partition", .integer(Int64(self.id.partition))),
       ("leader", ClusterText.json(self.partition.leader)), ("highWatermark", ClusterText.json(self.highWatermark)),
-      ("outcome", .string(self.outcome)),
-      ("candidates", .array(self.candidates.map { candidate in
-        var problem: String?
-        if case .unreachable(let reason) = candidate.answer { problem = reason }
-        return .object([
-          ("node", .integer(Int64(candidate.node))), ("standing", .string(candidate.standing.rawValue)),
-          ("endOffset", ClusterText.json(candidate.end?.offset)), ("leaderEpoch", ClusterText.json(candidate.end?.leaderEpoch)),
-          ("highWatermark", ClusterText.json(candidate.end?.highWatermark)), ("losesCommitted", ClusterText.json(candidate.lostCommitted)),
-          ("lacksInAll", ClusterText.json(candidate.lostInAll)), ("problem", ClusterText.json(problem)),
-        ])
-      })),
+      ("outcome", .string(self.outcome)), ("remoteEndOffset", ClusterText.json(self.remoteEnd == -1 ? nil : self.remoteEnd)),
+      (
+        "candidates",
+        .array(
+          self.candidates.map { candidate in
+            var problem: String?
+            if case .unreachable(let reason) = candidate.answer { problem = reason }
+            return .object([
+              ("node", .integer(Int64(candidate.node))), ("standing", .string(candidate.standing.rawValue)),
+              ("endOffset", ClusterText.json(candidate.end?.offset)), ("leaderEpoch", ClusterText.json(candidate.end?.leaderEpoch)),
+              ("highWatermark", ClusterText.json(candidate.end?.highWatermark)),
+              ("losesCommitted", ClusterText.json(candidate.lostCommitted)),
+              ("lacksInAll", ClusterText.json(candidate.lostInAll)), ("problem", ClusterText.json(problem)),
+              ("mayLoseMore", .bool(self.isLowerBound(candidate))),
+            ])
+          })
+      ),
     ])
   }
 }

@@ -30,6 +30,11 @@ package struct BrokerInspection: Sendable {
   /// Nil if the broker did not describe its log directories.
   var remoteStore: DescribeLogDirsResponse.RemoteStore?
   var tieredReplicas: [DescribeLogDirsResponse.TieredReplica] = []
+  var registryProblem: String = ""
+  /// Nil if the broker is not Apus, or did not describe them.
+  var mirrors: DescribeMirrorsResponse?
+  /// Why tiered storage, the registry or the mirrors were not described.
+  var omission: KafkaError?
 
   /// Asks all brokers concurrently. A broker whose probe failed is not asked again.
   static func take(
@@ -71,7 +76,17 @@ package struct BrokerInspection: Sendable {
     inspection.configs = try? await admin.layeredConfigs(of: broker.id, names: DurabilitySettings.brokerKeys + [Self.reserveKey])
     // Kafka and earlier releases do not flag a full directory.
     let reserve = inspection.configs?[Self.reserveKey].flatMap { Int64($0.value) } ?? 1 << 20
-    guard let storage = try? await admin.storage(of: leaderless) else { return inspection }
+    do throws(KafkaError) {
+      let response: DescribeMirrorsResponse = try await admin.cluster.send(DescribeMirrorsRequest(), to: .any)
+      if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage) }
+      inspection.mirrors = response
+    } catch { if error.kind != .unsupportedVersion { inspection.omission = error } }
+    let storage: DescribeLogDirsResponse
+    do throws(KafkaError) { storage = try await admin.storage(of: leaderless) } catch {
+      inspection.omission = error
+      return inspection
+    }
+    inspection.registryProblem = storage.registryProblem
     (inspection.remoteStore, inspection.tieredReplicas) = (storage.remoteStore, storage.tieredReplicas)
     inspection.heldReplicas = storage.heldReplicas.map { ("\($0.topic)-\($0.partitionIndex)", $0.reason) }
     for result in storage.results.sorted(by: { $0.logDir < $1.logDir }) {

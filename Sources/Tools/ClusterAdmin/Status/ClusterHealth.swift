@@ -82,7 +82,7 @@ package struct ClusterHealth {
   /// `fix` is set for the problems that do not go away without an operator.
   package private(set) var found: [(verdict: Verdict, text: String, fix: String?)] = []
   private(set) var repairs: [ClusterRepair] = []
-  /// Full and offline log directories, and faults of tiered storage. They are among `found` too.
+  /// Full and offline log directories, and faults of tiered storage, mirrors and the registry. They are among `found` too.
   private(set) var storage: [Diagnosis] = []
   /// What is behind the other problems in `found`.
   package private(set) var causes: [Diagnosis] = []
@@ -101,8 +101,9 @@ package struct ClusterHealth {
     self.tiering = TieringCheck(state)
     (self.storage, self.causes, self.warnings) = (faults.storage, faults.causes, faults.warnings + DurabilityCheck(state).findings)
     self.warnings += state.shareGroupWarnings
-    self.storage += self.tiering?.faults ?? []
-    self.warnings += self.tiering?.warnings ?? []
+    let features: FeatureCheck = FeatureCheck(state)
+    self.storage += (self.tiering?.faults ?? []) + features.faults
+    self.warnings += (self.tiering?.warnings ?? []) + features.warnings
     for fault in self.storage { self.note(.degraded, fault.problem, fix: fault.remedy) }
     self.judgeQuorum(state, lagMax)
     self.judgeBrokers(state)

@@ -1,5 +1,7 @@
 import CommandSupport
 import JSON
+import KafkaClient
+import Model
 import Tiering
 import Wire
 
@@ -16,6 +18,10 @@ package struct TieringCheck {
   private var lagging: [String] = []
   private var lagByteCount: Int64 = 0
   private var lagMilliseconds: Int64 = 0
+  /// Offsets that are not uploaded, whether or not they are due.
+  private var pendingCount: Int64 = 0
+  /// Some leader has not reported.
+  private var isPartial: Bool = false
 
   /// Nil if tiered storage is off.
   package init?(_ state: ClusterState) {
@@ -24,6 +30,8 @@ package struct TieringCheck {
     for id in state.inspections.keys.sorted() {
       guard let inspection = state.inspections[id], let store = inspection.remoteStore else { continue }
       brokersByURL[store.url, default: []].append(id)
+      self.pendingCount &+= store.pendingCount
+      if store.unknownPartitionCount > 0 { self.isPartial = true }
       if !store.faultKind.isEmpty { byKind[store.faultKind, default: (store.fault, [], [])].brokers.insert(id) }
       for replica in inspection.tieredReplicas {
         let name = "\(replica.topic)-\(replica.partitionIndex)"
@@ -40,13 +48,18 @@ package struct TieringCheck {
     self.urls = brokersByURL.keys.sorted().filter { !$0.isEmpty }
     if self.urls.isEmpty, byKind.isEmpty { return nil }
     self.compare(brokersByURL)
+    self.findUnusedObjects(state)
+    if state.topics.contains(where: { $0.partitions.contains { $0.leader.flatMap { state.inspections[$0]?.remoteStore } == nil } }) {
+      self.isPartial = true
+    }
+    let isDisputed: Bool = state.inspections.values.contains { $0.remoteStore?.disputeId ?? .zero != .zero }
     for name in byKind.keys.sorted() {
       guard let (message, brokers, partitions) = byKind[name] else { continue }
       let kind = TieringFault.Kind(rawValue: name)
       let place = ClusterText.nodes(brokers.sorted()) + (partitions.isEmpty ? "" : " for \(ClusterText.some(partitions.sorted()))")
       let fault = Diagnosis(
         kind: .tieringFault, node: brokers.count == 1 ? brokers.first : nil, problem: "tiered storage fails on \(place): \(message)",
-        advice: Self.advice(kind))
+        advice: isDisputed && kind == .sharedPrefix ? "see `apus cluster bucket claim --help`" : Self.advice(kind))
       if kind == .conflict { self.warnings.append(fault) } else { self.faults.append(fault) }
     }
     guard !self.lagging.isEmpty, self.lagMilliseconds > Self.lagMillisecondsMax || !self.faults.isEmpty else { return }
@@ -56,6 +69,23 @@ package struct TieringCheck {
       : "watch the free disk space until tiered storage works again"
     let problem = "\(self.lag): these records of \(ClusterText.some(self.lagging.sorted())) stay on disk and have no backup"
     self.warnings.append(Diagnosis(kind: .uploadLag, problem: problem, advice: advice))
+  }
+
+  private mutating func findUnusedObjects(_ state: ClusterState) {
+    let unknown: [String] = Set(state.inspections.values.flatMap { $0.remoteStore?.unknownTopics ?? [] }.map { $0.name }).sorted()
+    if let first = unknown.first {
+      self.warnings.append(
+        Diagnosis(
+          kind: .unknownObjects, problem: "the object store has topics that this cluster does not know: \(ClusterText.some(unknown))",
+          advice: "`apus cluster restore --from \(self.urls.first ?? "URL") --topic \(first)`, or `apus cluster bucket discard`"))
+    }
+    let diverged: [String] = state.inspections.values.flatMap { $0.tieredReplicas }.filter { $0.divergedCount > 0 }
+      .map { "\($0.topic)-\($0.partitionIndex)" }.sorted()
+    if diverged.isEmpty { return }
+    self.warnings.append(
+      Diagnosis(
+        kind: .unknownObjects, problem: "the object store has records of \(ClusterText.some(diverged)) that their logs have lost",
+        advice: "they stay until retention ends; `zstd -d` and `apus log dump` read them"))
   }
 
   /// Some brokers have no URL while a rolling restart turns tiered storage on.
@@ -84,7 +114,10 @@ package struct TieringCheck {
   }
 
   private var lag: String {
-    self.lagging.isEmpty ? "no upload lag" : "upload lag " + TieredPartition.lag(self.lagByteCount, milliseconds: self.lagMilliseconds)
+    if !self.lagging.isEmpty { return "upload lag " + TieredPartition.lag(self.lagByteCount, milliseconds: self.lagMilliseconds) }
+    if self.isPartial { return "upload lag not known for all partitions" }
+    return self.pendingCount > 0
+      ? "\(ClusterText.counted(Int(self.pendingCount), "record")) not uploaded yet, none overdue" : "no upload lag"
   }
 
   package var isWorking: Bool { self.faults.isEmpty && self.warnings.isEmpty }
@@ -93,7 +126,7 @@ package struct TieringCheck {
   var json: JSONValue {
     .object([
       ("urls", .array(self.urls.map(JSONValue.string))), ("lagBytes", .integer(self.lagByteCount)),
-      ("lagMs", .integer(self.lagMilliseconds)),
+      ("lagMs", .integer(self.lagMilliseconds)), ("pendingRecords", self.isPartial ? .null : .integer(self.pendingCount)),
       ("laggingPartitions", .integer(Int64(self.lagging.count))), ("unservedPartitions", .integer(Int64(self.unservedCount))),
     ])
   }

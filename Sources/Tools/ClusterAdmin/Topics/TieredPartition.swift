@@ -29,9 +29,18 @@ package final class TieredPartition: Sendable {
     case .openTransaction: "waits for an open transaction"
     case .uploadPending: "waits for its upload"
     case .deletionPending: "is uploaded and about to be deleted"
+    case .compacted: "stays: the store has a backup"
     case .resuming: "none: not served until the remote log is read"
     case nil: self.report.hold
     }
+  }
+
+  /// Nil until the manifest is read.
+  private var pendingCount: Int64? { self.hasManifest ? max(0, self.report.logEndOffset &- self.report.uploadedEndOffset) : nil }
+
+  private var lagText: String {
+    if self.report.lagBytes > 0 { return Self.lag(self.report.lagBytes, milliseconds: self.report.lagMs) }
+    return self.pendingCount.map { $0 == 0 ? "none" : "\(ClusterText.counted(Int($0), "record")), not due" } ?? "unknown"
   }
 
   static func lag(_ byteCount: Int64, milliseconds: Int64) -> String {
@@ -49,7 +58,7 @@ package final class TieredPartition: Sendable {
       let (report, isKnown) = (partition.report, partition.hasManifest)
       table.add([
         "\(report.partitionIndex)", "\(report.localStartOffset)", isKnown ? "\(report.uploadedEndOffset)" : "-",
-        isKnown ? Readable.bytes(report.size) : "-", Self.lag(report.lagBytes, milliseconds: report.lagMs), partition.reason,
+        isKnown ? Readable.bytes(report.size) : "-", partition.lagText, partition.reason,
       ])
       if !report.fault.isEmpty { faults[report.fault, default: []].append("\(report.topic)-\(report.partitionIndex)") }
     }
@@ -64,6 +73,7 @@ package final class TieredPartition: Sendable {
       ("localStartOffset", .integer(report.localStartOffset)), ("uploadedEndOffset", known(report.uploadedEndOffset)),
       ("remoteSegments", known(Int64(report.segmentCount))), ("remoteSize", known(report.size)), ("storedSize", known(report.storedSize)),
       ("lagBytes", .integer(report.lagBytes)), ("lagMs", .integer(report.lagMs)), ("hold", .string(report.hold)),
+      ("pendingRecords", ClusterText.json(self.pendingCount)), ("lagText", .string(self.lagText)),
       ("holdText", .string(self.reason)), ("faultKind", text(report.faultKind)), ("fault", text(report.fault)),
     ])
   }

@@ -21,9 +21,9 @@ struct ClusterStatus: AsyncParsableCommand {
       upload lag, and durability settings that are not in effect (see `apus cluster durability`). Warnings do not change the exit code.
 
       Exit codes: 0 healthy; 1 degraded (an under-replicated partition, a fenced, stopping, demoted or unreachable broker, a lagging \
-      voter, a follower that cannot connect, a full or offline log directory, failing tiered storage, or a damaged internal topic); \
-      2 unavailable (a partition without a live leader, no active controller, or no reachable broker); 64 usage error; 77 not \
-      authenticated, or not authorized to DESCRIBE the cluster.
+      voter, a follower that cannot connect, a full or offline log directory, a failing object store, mirror or schema registry, or a \
+      damaged internal topic); 2 unavailable (a partition without a live leader, no active controller, or no reachable broker); 64 usage \
+      error; 77 not authenticated, or not authorized to DESCRIBE the cluster.
       """)
 
   @Flag(name: .long, help: "Print a JSON object.") var json = false

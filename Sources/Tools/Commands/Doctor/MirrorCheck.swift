@@ -7,10 +7,11 @@ import Wire
 enum MirrorCheck {
   static func all(_ configuration: ClientConfiguration) async -> [Finding] {
     let report: MirrorReport? = try? await ClusterCommand.withAdmin(configuration) { try await MirrorReport($0) }
-    return (report?.mirrors ?? []).map { mirror in
+    return (report?.mirrors ?? []).compactMap { mirror in
       let subject: String = "mirror \(mirror.link.name)"
       if let problem = MirrorReport.problems(of: mirror).first { return .bad(subject, problem, fix: "see `apus mirror status`") }
-      if mirror.isPaused { return .doubtful(subject, "is paused", fix: "apus mirror resume \(mirror.link.name)") }
+      // `FeatureCheck` has warned of these.
+      guard !mirror.isPaused, mirror.gaps.isEmpty else { return nil }
       return .good(subject, "has \(mirror.topics.count) topic(s) and no problem")
     }
   }

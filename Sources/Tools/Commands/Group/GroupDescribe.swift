@@ -84,7 +84,7 @@ struct GroupDescribe: AsyncParsableCommand {
     for row in rows {
       table.add([
         row.partition.topic, "\(row.partition.partition)", text(row.committed), text(row.end), text(row.lag),
-        row.lag == 0 ? "0s" : row.oldest.map { Readable.age(now - $0) } ?? "-", row.member?.id ?? "-", row.member?.host ?? "-",
+        row.lag == 0 ? "0s" : row.oldest.map { Readable.age(max(0, now - $0)) } ?? "-", row.member?.id ?? "-", row.member?.host ?? "-",
       ])
     }
     return table

@@ -59,7 +59,7 @@ struct NodeMetrics: Sendable {
     case .topic: families += Self.byTopic(measures)
     case .partition: families += Self.byPartition(measures)
     }
-    if detail == .topic || detail == .partition { families += ShareMetrics.families(self.broker.shareMeasures) }
+    families += (detail == .topic || detail == .partition ? ShareMetrics.families : ShareMetrics.alarms)(self.broker.shareMeasures)
     return families
   }
 

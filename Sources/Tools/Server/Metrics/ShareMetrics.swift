@@ -6,6 +6,13 @@ import Shares
 enum ShareMetrics {
   private static let groupsMax: Int = 1000
 
+  /// Every scrape has the groups that are blocked, so that an alert can fire.
+  static func alarms(_ measures: ShareMeasures) -> [MetricFamily] {
+    var blocked: ShareMeasures = measures
+    blocked.groups.removeAll { $0.blockedCount == 0 }
+    return blocked.groups.isEmpty ? [] : Self.families(blocked).suffix(1)
+  }
+
   static func families(_ measures: ShareMeasures) -> [MetricFamily] {
     var records: MetricFamily = MetricFamily("apus_share_records_total", .counter, "Records of a share group, by what happened to them.")
     var acquired: MetricFamily = MetricFamily("apus_share_acquired_records", .gauge, "Records that the members of a share group hold.")

@@ -38,6 +38,7 @@ enum TieringMetrics {
       ("apus_remote_stored_bytes", "Size of the objects that hold those records.", storedByteCount),
       ("apus_remote_segments", "Remote segments of the partitions that this broker leads.", Int64(segmentCount)),
       ("apus_remote_upload_lag_bytes", "Records that are due for upload.", lagByteCount),
+      ("apus_remote_unknown_topics", "Topics in the object store that the cluster does not know.", Int64(measures.unknownTopics.count)),
     ]
     return plain.map { MetricFamily($0.name, $0.name.hasSuffix("_total") ? .counter : .gauge, $0.help, $0.value) } + [
       lag, holds, faults, backup,

@@ -10,8 +10,8 @@ import Tiering
 
 /// Joins a partition's local log to its remote one.
 ///
-/// A replica that is elected uncleanly, or in a restored topic, would reuse the offsets of remote records that it lacks. It *resumes* first:
-/// it stays a follower of nobody until its log continues the remote one.
+/// A replica that is elected uncleanly, or in a restored topic, would reuse the offsets of remote records that it lacks. It *resumes*
+/// first: it stays a follower of nobody until its log continues the remote one.
 struct PartitionTiering: Sendable {
   /// Stored in `Partition.State`, under the partition lock.
   struct State: Sendable {
@@ -105,7 +105,7 @@ struct PartitionTiering: Sendable {
     guard registration.leader == self.partition.node else { return false }
     if MirrorTruncation(self.partition).offset(&state) == nil {
       guard state.log.config.uploads != nil, state.role == .follower else { return false }
-      // A compacted log is downloaded, and then replicated. Until `apus cluster restore` has seen the end of that, any replica can lack a part.
+      // A compacted log is downloaded, and then replicated. Until `apus cluster restore` has seen its end, any replica can lack a part.
       let isRestored: Bool = state.log.config.restoreSource(of: self.partition.key.partition) != nil
       let isResync: Bool = state.settings.mirroring?.truncationEpochs[self.partition.key.partition] == unclean
       let isUnclean: Bool = unclean == registration.leaderEpoch && Partition.lastEpoch(state.log) < unclean && !isResync

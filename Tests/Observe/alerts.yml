@@ -351,3 +351,63 @@ tests:
             exp_annotations:
               summary: 'Uploads of apus lag by 30m 0s.'
               runbook_url: Docs/runbooks.md#apusuploadsbehind
+
+  # Each fault lasts two minutes, and then returns to stay.
+  - name: mirrors, queues, the registry and unknown objects
+    interval: 1m
+    input_series:
+      - {series: 'apus_remote_unknown_topics{job="apus"}', values: '1x2 0x9 1x20'}
+      - {series: 'apus_mirror_failing_partitions{job="apus", mirror="m"}', values: '1x2 0x9 1x20'}
+      - {series: 'apus_mirror_lag_seconds{job="apus", mirror="m"}', values: '400x2 1x9 400x20'}
+      - {series: 'apus_mirror_not_carried{job="apus", mirror="m"}', values: '1x2 0x9 1x20'}
+      - {series: 'apus_share_blocked_partitions{job="apus", group="workers"}', values: '1x2 0x9 1x20'}
+      - {series: 'apus_schema_registry_current{job="apus", instance="one"}', values: '0x2 1x9 0x20'}
+    alert_rule_test:
+      - {alertname: ApusUnknownObjects, eval_time: 15m}
+      - alertname: ApusUnknownObjects
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: apus, severity: ticket}
+            exp_annotations:
+              summary: 'The object store of apus has topics that the cluster does not know.'
+              runbook_url: Docs/runbooks.md#apusunknownobjects
+      - {alertname: ApusMirrorFailing, eval_time: 15m}
+      - alertname: ApusMirrorFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: apus, mirror: m, severity: ticket}
+            exp_annotations:
+              summary: 'Mirror m of apus is failing.'
+              runbook_url: Docs/runbooks.md#apusmirrorfailing
+      - {alertname: ApusMirrorBehind, eval_time: 15m}
+      - alertname: ApusMirrorBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: apus, mirror: m, severity: ticket}
+            exp_annotations:
+              summary: 'Mirror m of apus is over five minutes behind.'
+              runbook_url: Docs/runbooks.md#apusmirrorbehind
+      - {alertname: ApusMirrorIncomplete, eval_time: 15m}
+      - alertname: ApusMirrorIncomplete
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: apus, mirror: m, severity: ticket}
+            exp_annotations:
+              summary: 'Mirror m of apus does not carry some state.'
+              runbook_url: Docs/runbooks.md#apusmirrorincomplete
+      - {alertname: ApusQueueBlocked, eval_time: 15m}
+      - alertname: ApusQueueBlocked
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: apus, group: workers, severity: ticket}
+            exp_annotations:
+              summary: 'Share group workers of apus is blocked.'
+              runbook_url: Docs/runbooks.md#apusqueueblocked
+      - {alertname: ApusSchemaRegistryStale, eval_time: 15m}
+      - alertname: ApusSchemaRegistryStale
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: apus, instance: one, severity: ticket}
+            exp_annotations:
+              summary: 'The schema registry on one cannot read its topic.'
+              runbook_url: Docs/runbooks.md#apusschemaregistrystale

@@ -6,8 +6,12 @@ import pytest
 from Harness.apus_process import ROOT
 from Harness.certificates import Authority
 from Harness.cluster import Cluster, free_ports
+from Harness.mirror import Mirror
+from Harness.registry import with_registry
+from Tests.Mirrors import sites
+from Tests.Shares.share_queue import EXPLICIT, FEW_PARTITIONS, REJECT, Queue, take
 from trouble import make_trouble
-from watching import Prometheus, scrape
+from watching import Prometheus, get, samples, scrape
 
 
 @pytest.fixture(scope="session")
@@ -54,3 +58,18 @@ def watched(tools, tmp_path_factory):
         prometheus.scrapes = {by: [scrape(node, by) for node in nodes] for by in ("cluster", "broker", "topic", "partition")}
         prometheus.wait_for_scrapes(2)
         yield prometheus
+
+
+@pytest.fixture
+def standby_scrape(tmp_path):
+    """The default scrape of a node with a mirror, a registry, and a queue whose dead-letter topic is missing."""
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    standby = with_registry(sites.site(tmp_path / "b", **FEW_PARTITIONS, **{"http.listener": address}))
+    with sites.site(tmp_path / "a") as source, standby, Queue(standby, "jobs", {"errors.deadletterqueue.topic.name": "dlq.jobs"}) as queue:
+        sites.create(source, "t")
+        sites.write(source, "t", "a")
+        sites.caught_up(Mirror(source, standby).create("t"), "t")
+        queue.write(["job"])
+        take(queue.worker(EXPLICIT), 1, lambda _: REJECT)
+        standby.wait_until(lambda: samples(get(address, "/metrics"), "apus_share_blocked_partitions") == [1], "the queue is blocked")
+        return get(address, "/metrics")

@@ -7,7 +7,7 @@ import subprocess
 import yaml
 
 from Harness.apus_process import ROOT
-from watching import DRILL, OBSERVE
+from watching import DRILL, OBSERVE, samples
 
 RULES = yaml.safe_load((OBSERVE / "rules/apus.yml").read_text())["groups"][0]["rules"]
 DASHBOARD = json.loads((OBSERVE / "grafana/dashboards/apus.json").read_text())
@@ -55,9 +55,9 @@ def test_runbooks_name_pictures_that_there_are():
     assert named and [name for name in named if not any(title.startswith(name) for title in titles)] == []
 
 
-def test_alerts_ask_for_what_there_is(watched):
+def test_alerts_ask_for_what_there_is(watched, standby_scrape):
     asked = {f"{name}{labels}" for rule in RULES for name, labels in SELECTOR.findall(rule["expr"])}
-    assert sorted(selector for selector in asked if not watched.values(f"count({selector})")) == []
+    assert sorted(each for each in asked if not watched.values(f"count({each})") and not samples(standby_scrape, re.escape(each))) == []
 
 
 def test_only_the_drill_fires(watched):

@@ -178,3 +178,53 @@ groups:
         annotations:
           summary: 'Uploads of {{ $labels.job }} lag by {{ $value | humanizeDuration }}.'
           runbook_url: Docs/runbooks.md#apusuploadsbehind
+
+      - alert: ApusUnknownObjects
+        expr: max by (job) (apus_remote_unknown_topics) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'The object store of {{ $labels.job }} has topics that the cluster does not know.'
+          runbook_url: Docs/runbooks.md#apusunknownobjects
+
+      - alert: ApusMirrorFailing
+        expr: >-
+          sum by (job, mirror) (apus_mirror_failing_partitions) > 0
+          or sum by (job, mirror) (apus_mirror_problems) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} of {{ $labels.job }} is failing.'
+          runbook_url: Docs/runbooks.md#apusmirrorfailing
+
+      - alert: ApusMirrorBehind
+        expr: max by (job, mirror) (apus_mirror_lag_seconds) > 300
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} of {{ $labels.job }} is over five minutes behind.'
+          runbook_url: Docs/runbooks.md#apusmirrorbehind
+
+      - alert: ApusMirrorIncomplete
+        expr: max by (job, mirror) (apus_mirror_not_carried) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} of {{ $labels.job }} does not carry some state.'
+          runbook_url: Docs/runbooks.md#apusmirrorincomplete
+
+      - alert: ApusQueueBlocked
+        expr: sum by (job, group) (apus_share_blocked_partitions) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Share group {{ $labels.group }} of {{ $labels.job }} is blocked.'
+          runbook_url: Docs/runbooks.md#apusqueueblocked
+
+      - alert: ApusSchemaRegistryStale
+        expr: min by (job, instance) (apus_schema_registry_current) == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'The schema registry on {{ $labels.instance }} cannot read its topic.'
+          runbook_url: Docs/runbooks.md#apusschemaregistrystale

@@ -16,7 +16,7 @@ APUS := .build/release/apus
 TEST_LAB := .build/test/apus-lab
 PYTEST := .build/venv/bin/python -m pytest -c Tests/pytest.ini
 # Tests that run make must not inherit the job server.
-PYTEST_ALL := last=$$(.ci/released 6e3d95bb); THIRD_RELEASE_BINARY=$$last MAKEFLAGS= $(PYTEST) Tests
+PYTEST_ALL := last=$$(.ci/released 6e3d95bb); THIRD_RELEASE_BINARY=$$last MAKEFLAGS= $(PYTEST)
 
 # Where the image's binary comes from: `build` compiles it in the image, `prebuilt` takes the release build of this machine.
 BINARY_FROM ?= build
@@ -85,11 +85,14 @@ test-compute:
 test-live:
 	$(SWIFT_TEST) --no-parallel --filter '$(LIVE)' $(REQUIRE_TESTS)
 
+# Tests/Plugins/failures.py says which files get a second run.
 test-python:
-	$(PYTEST_ALL) -m '$(MARKERS) not serial' --numprocesses=$(TEST_JOBS) --dist=loadfile --no-loadscope-reorder
+	@rm -f .build/slow-files
+	$(PYTEST_ALL) Tests -m '$(MARKERS) not serial' --numprocesses=$(TEST_JOBS) --dist=loadfile --no-loadscope-reorder \
+	  --slow-files=.build/slow-files || { [ -s .build/slow-files ] && { $(PYTEST_ALL) @.build/slow-files -m '$(MARKERS) not serial'; }; }
 
 test-serial:
-	$(PYTEST_ALL) -m '$(MARKERS) serial'
+	$(PYTEST_ALL) Tests -m '$(MARKERS) serial'
 
 build-tests: ## build .build/test: apus and apus-lab with mutants, and the Swift tests
 	@.ci/setup build

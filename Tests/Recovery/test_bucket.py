@@ -1,0 +1,116 @@
+"""Only a recorded decision deletes objects."""
+
+import shutil
+import time
+
+import pytest
+
+from Harness.apus_process import apus
+from Harness.tiering import EARLIEST
+from Harness.tiering import offset as list_offset
+from Harness.waiting import wait_until
+from recovery_site import COMPACTED, ONLY_REMOTE, TIERED, Site, numbers
+from Tests.Mirrors.sites import create, values, write
+
+
+def filled(cluster, topic="t"):
+    create(cluster, topic, *ONLY_REMOTE)
+    write(cluster, topic, numbers(100))
+    cluster.wait_until_only_remote(topic)
+    return cluster
+
+
+def test_a_lost_metadata_disk_leaves_the_bucket_alone(site, tmp_path):
+    old = filled(site("old", {"log.dirs": f"{tmp_path}/a,{tmp_path}/b"}))
+    old.end()
+    before = old.objects()
+    shutil.rmtree(tmp_path / "a")
+    apus("storage", "detach", tmp_path / "b")
+    old.restart()
+    create(old, "other", TIERED)
+    assert old.wait_for_report("belongs to another cluster") == 1
+    new = site("new")
+    new.restore(old)
+    assert old.objects() == before and values(new, "t") == numbers(100)
+
+
+def test_two_clusters_from_the_same_disks_stop_until_one_claims_the_prefix(site, tmp_path):
+    real = filled(site("real"))
+    real.nodes[1].pause()
+    shutil.copytree(real.nodes[1].data, tmp_path / "clone/node-1")
+    real.nodes[1].resume()
+    before, clone = real.objects(), Site(tmp_path / "clone", 1, {"remote.storage.url": real.url})
+    try:
+        clone.restart()
+        clone.apus("topic", "delete", "t")
+        assert [each.wait_for_report("two clusters from the same disks") for each in (real, clone)] == [1, 1]
+        write(real, "t", ["100"])
+        assert real.objects() == before
+    finally:
+        clone.end()
+    real.apus("cluster", "bucket", "claim")
+    real.wait_until_only_remote("t")
+    real.wait_healthy()
+    assert values(real, "t") == numbers(101)
+    assert "no copy of this cluster" in real.apus("cluster", "bucket", "claim", check=False).stderr
+
+
+def test_topics_that_an_old_disk_does_not_know_are_restored_or_discarded(site, tmp_path):
+    cluster = filled(site("a"))
+    cluster.end()
+    saved = shutil.copytree(cluster.nodes[1].data, tmp_path / "saved")
+    cluster.restart()
+    kept = filled(cluster, "wanted").objects()
+    everything = filled(cluster, "unwanted").objects()
+    cluster.end()
+    shutil.rmtree(cluster.nodes[1].data)
+    saved.rename(cluster.nodes[1].data)
+    cluster.restart()
+    cluster.wait_for_report("two clusters from the same disks")
+    cluster.apus("cluster", "bucket", "claim")
+    cluster.wait_for_report("does not know: unwanted, wanted")
+    assert "nothing was deleted" in cluster.apus("cluster", "bucket", "discard", "t", "--execute", check=False).stderr
+    assert "Nothing was deleted" in cluster.apus("cluster", "bucket", "discard").stdout and cluster.objects() == everything
+    cluster.restore(cluster, "--topic", "wanted")
+    cluster.apus("cluster", "bucket", "discard", "--execute")
+    wait_until(lambda: set(cluster.store.glob("topics/*/*/*.zst")) == set(kept), "only the unwanted objects are deleted", 60)
+    cluster.restart()
+    assert values(cluster, "wanted") == values(cluster, "t") == numbers(100)
+
+
+@pytest.mark.parametrize("config", [TIERED, COMPACTED])
+def test_an_unclean_election_keeps_what_is_uploaded(site, config):
+    cluster, rows = site("a", count=3), dict.fromkeys(numbers(492), "value")
+    cluster.apus("topic", "create", "t", "--replica-assignment", "1:2", "--config", config, "--config", "min.insync.replicas=1")
+    cluster.put("t", dict.fromkeys(numbers(100), "value"))
+    cluster.nodes[2].stop()
+    cluster.put("t", dict.fromkeys(numbers(100, 492), "value"))
+    cluster.wait_for_upload("t")
+    cluster.nodes[1].kill()
+    cluster.nodes[2].start()
+    wait_until(lambda: cluster.leader("t", 0) is None, "no leader", 60)
+    (preview,) = cluster.json("cluster", "elect", "--unclean", "--topic", "t", "--preview")
+    assert preview["remoteEndOffset"] == 492
+    assert (0, True) in [(each["losesCommitted"], each["mayLoseMore"]) for each in preview["candidates"]]
+    cluster.apus("cluster", "elect", "--unclean", "--topic", "t")
+    cluster.put("t", {"new": "value"})
+    assert cluster.table("t") == rows | {"new": "value"}
+    cluster.start(1)
+    cluster.wait_replicated("t")
+
+
+def test_a_record_that_is_dated_ahead_does_not_stay_on_disk(site):
+    cluster = site("a")
+    create(cluster, "t", *ONLY_REMOTE)
+    cluster.apus("produce", "t", "--json", input=f'{{"value": "early", "ts": {int(time.time() + 3_000) * 1000}}}')
+    cluster.wait_until_only_remote("t")
+    assert values(cluster, "t") == ["early"]
+
+
+def test_deleted_records_stay_deleted_after_a_kill(site):
+    cluster = site("a")
+    create(cluster, "t")
+    write(cluster, "t", numbers(10))
+    cluster.apus("topic", "delete-records", "t", "--before-offset", 7)
+    cluster.restart()
+    assert values(cluster, "t") == numbers(7, 10) and list_offset(cluster.nodes[1], "t", EARLIEST) == 7

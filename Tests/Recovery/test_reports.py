@@ -1,0 +1,41 @@
+"""What is unknown or partial is not shown as healthy or as zero."""
+
+from Harness.mirror import Mirror
+from Harness.waiting import wait_until
+from recovery_site import TIERED, numbers
+from Tests.Mirrors.sites import caught_up, commit, create, ranges, write
+
+
+def test_a_dead_source_degrades_its_standby_also_after_a_restart(site):
+    mirror = Mirror(site("a"), site("b"))
+    create(mirror.source, "t")
+    write(mirror.source, "t", "a")
+    caught_up(mirror.create("t"), "t")
+    for change in mirror.source.end, mirror.copy.restart:
+        change()
+        wait_until(lambda: mirror.copy.status()["health"] == "degraded", "the standby is degraded", 60)
+        assert "mirror m: " in str(mirror.copy.status()["reasons"])
+    assert [row["lagRecords"] for row in mirror.partitions("t")] == [None]
+
+
+def test_waiting_records_are_counted_and_a_restart_does_not_delay_them(site):
+    cluster = site("a", {"remote.log.upload.interval.ms": 3_600_000})
+    create(cluster, "t", TIERED)
+    write(cluster, "t", numbers(900))
+    assert cluster.wait_for_report("900 records not uploaded yet") == 0
+    assert "900 records, not due" in cluster.apus("topic", "describe", "t").stdout
+    cluster.restart()
+    cluster.wait_for_report("no upload lag")
+    assert cluster.objects()
+
+
+def test_the_lag_of_a_group_with_a_marker_ahead_and_a_partition_without_a_commit(site):
+    cluster = site("a")
+    create(cluster, "t", partitions=2)
+    cluster.apus("produce", "t", "--partition", 0, "--transactional-id", "shop", input="a\n")
+    wait_until(lambda: ranges(cluster, "t")[0] == (0, 2), "the marker", 60)
+    write(cluster, "t", numbers(400), partition=1)
+    commit(cluster, "g", "t", 1)
+    assert [(row["lag"], row["lagMs"]) for row in cluster.json("group", "describe", "g")["offsets"]] == [(1, 0), (None, None)]
+    for done in cluster.apus("group", "describe", "g"), cluster.apus("group", "list"):
+        assert "no offset is committed in t-1" in done.stdout + done.stderr

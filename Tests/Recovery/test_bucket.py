@@ -72,7 +72,7 @@ def test_topics_that_an_old_disk_does_not_know_are_restored_or_discarded(site, t
     assert "nothing was deleted" in cluster.apus("cluster", "bucket", "discard", "t", "--execute", check=False).stderr
     assert "Nothing was deleted" in cluster.apus("cluster", "bucket", "discard").stdout and cluster.objects() == everything
     cluster.restore(cluster, "--topic", "wanted")
-    cluster.apus("cluster", "bucket", "discard", "--execute")
+    assert [row["topic"] for row in cluster.json("cluster", "bucket", "discard", "--execute")] == ["unwanted"]
     wait_until(lambda: set(cluster.store.glob("topics/*/*/*.zst")) == set(kept), "only the unwanted objects are deleted", 60)
     cluster.restart()
     assert values(cluster, "wanted") == values(cluster, "t") == numbers(100)

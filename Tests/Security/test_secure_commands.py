@@ -109,6 +109,7 @@ def test_every_connecting_command(node, tmp_path):
     # One node cannot do these. The reasons come from the cluster.
     rejected = {
         "cluster decommission 1": "no other broker is available", f"cluster restore --from file://{tmp_path}": "tiered storage is off",
+        "cluster bucket claim": "tiered storage is off", "cluster bucket discard": "tiered storage is off",
         "cluster drain 9": "has no broker", "cluster unregister 9": "BROKER_ID_NOT_REGISTERED",
         "cluster voters add 9 --endpoint CONTROLLER://127.0.0.1:1": "observer", "cluster voters remove 9": "not a voter",
         "broker move-replicas 1 all --to elsewhere": "no log directory", "cluster maintenance enable 9": "not registered",

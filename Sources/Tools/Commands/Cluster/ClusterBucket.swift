@@ -2,6 +2,7 @@ import ArgumentParser
 import ClusterAdmin
 import CommandSupport
 import ConfigCore
+import JSON
 import KafkaClient
 import Model
 import Wire
@@ -31,6 +32,7 @@ struct BucketClaim: AsyncParsableCommand {
       \(MirrorCommand.exitCodes)
       """)
 
+  @Flag(help: "Print a JSON object.") var json: Bool = false
   @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
 
@@ -41,6 +43,7 @@ struct BucketClaim: AsyncParsableCommand {
       }
       try self.confirmation.ask("Does this cluster have the latest records of \(store.url)?")
       try await admin.alterConfigs(.allBrokers, [Keys.tiering.claim.name: .set("\(store.disputeId)")])
+      if self.json { return ClusterText.print(JSONValue.object([("url", .string(store.url))])) }
       ClusterText.print("Claimed \(store.url). Uploads continue within three task intervals.")
     }
   }
@@ -58,6 +61,7 @@ struct BucketDiscard: AsyncParsableCommand {
 
   @Argument(help: ArgumentHelp("Their names or IDs. Default: all.", valueName: "topic")) var topics: [String] = []
   @Flag(help: "Delete the objects.") var execute: Bool = false
+  @Flag(help: "Print a JSON array.") var json: Bool = false
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
@@ -69,16 +73,24 @@ struct BucketDiscard: AsyncParsableCommand {
       }
       // The value of a config is limited.
       let rows: [[String]] = Array(unknown.filter { self.topics.isEmpty || $0.contains(where: self.topics.contains) }.prefix(500))
-      if rows.isEmpty { return ClusterText.print("The brokers report no unknown topic.") }
-      Listing.print(["TOPIC", "ID"], rows)
-      guard self.execute else {
-        return ClusterText.print("Nothing was deleted. These may be the only copies; add --execute to delete them.")
+      if self.execute, !rows.isEmpty {
+        let key: String = Keys.tiering.discardedTopics.name
+        let earlier: [String] = configList(try await admin.describeConfigs(.allBrokers).first { $0.name == key }?.value ?? "")
+        let ids: Set<String> = Set(earlier.filter(unknown.joined().contains) + rows.map { $0[1] })
+        try await admin.alterConfigs(.allBrokers, [key: .set(ids.sorted().joined(separator: ","))])
       }
-      let key: String = Keys.tiering.discardedTopics.name
-      let earlier: [String] = configList(try await admin.describeConfigs(.allBrokers).first { $0.name == key }?.value ?? "")
-      let ids: Set<String> = Set(earlier.filter(unknown.joined().contains) + rows.map { $0[1] })
-      try await admin.alterConfigs(.allBrokers, [key: .set(ids.sorted().joined(separator: ","))])
-      ClusterText.print("Deleting the objects of \(rows.count) topic(s).")
+      self.report(rows)
     }
+  }
+
+  private func report(_ rows: [[String]]) {
+    let objects: [JSONValue] = rows.map {
+      .object([("topic", .string($0[0])), ("id", .string($0[1])), ("discarded", .bool(self.execute))])
+    }
+    if self.json { return ClusterText.print(JSONValue.array(objects)) }
+    if rows.isEmpty { return ClusterText.print("The brokers report no unknown topic.") }
+    Listing.print(["TOPIC", "ID"], rows)
+    if self.execute { return ClusterText.print("Deleting the objects of \(rows.count) topic(s).") }
+    ClusterText.print("Nothing was deleted. These may be the only copies; add --execute to delete them.")
   }
 }

@@ -141,7 +141,7 @@ def test_a_mirror_keeps_schemas_and_ids(site, tmp_path):
         rejected = register(copy.registry, "c", "C").json()
         assert rejected["error_code"] == 42205 and "mirror" in rejected["message"]
         mirror.promote()
-        assert register(copy.registry, "c", "C").json()["id"] == 3
+        assert 100_002 < register(copy.registry, "c", "C").json()["id"] < 1_100_000, "the IDs that the source may use next are skipped"
 
 
 def test_a_deleted_topic_is_restored_from_a_running_broker(site):

@@ -20,8 +20,8 @@ def records(cluster):
     lines = [{"partition": 3, "key": MARKUP, "payload": VALUE, "headers": [MARKUP, MARKUP]}] + [
         {"partition": 3, "key": f"key-{number}", "payload": f"value {number}"} for number in range(1, 5)]
     cluster.apus("produce", "orders", "--json", input="".join(json.dumps(line) + "\n" for line in lines))
-    cluster.apus("produce", "orders", "--partition", 4, input=b"\x00\xff\xfebytes\n", text=False)
     cluster.apus("consume", "orders", "--group", MARKUP, "--from-beginning", "--count", 2, "--json")
+    cluster.apus("produce", "orders", "--partition", 4, input=b"\x00\xff\xfebytes\n", text=False)
 
 
 def test_leaders_are_who_the_cluster_says(cluster, open_page):
@@ -72,11 +72,11 @@ def test_messages(cluster, records, open_page):
 
 def test_groups(cluster, records, open_page):
     page = open_page(cluster.console, "#/groups")
-    expect(rows(page, "1 group")).to_contain_text(MARKUP)
+    expect(rows(page, "1 group")).to_contain_text([MARKUP, "no offset is committed in orders-4"])
     page.get_by_role("link", name=MARKUP).click()
     described = json.loads(cluster.apus("group", "describe", MARKUP, "--json").stdout)
     lag = sum(each["lag"] or 0 for each in described["offsets"])
-    expect(page.locator(".answer")).to_contain_text(f"{lag} records behind" if lag > 1 else "1 record behind" if lag else "No lag")
+    expect(page.locator(".answer")).to_contain_text(f"At least {lag} records behind")
 
 
 def test_a_share_group_shows_its_oldest_record(cluster, records, open_page):

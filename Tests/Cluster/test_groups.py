@@ -201,6 +201,9 @@ def test_fifty_members(group, brokers):
 def test_a_static_member_starts_again_unnoticed(group, library, brokers):
     everybody = group(brokers)
     others = everybody.join("librdkafka", 2, **{"group.instance.id": "other-%d", "session.timeout.ms": 30_000})
+    if library == "kafka-python":
+        # It repeats a join that succeeds between two polls. From a group's leader, that asks for a rebalance, so another member leads.
+        everybody.settle()
     static = {"group.instance.id": "static", "session.timeout.ms": 30_000}
     if library != "librdkafka":
         static = {key.replace(".", "_"): value for key, value in static.items()}

@@ -1,21 +1,33 @@
+import Base
 import Environment
 import Raft
 import Storage
 
 /// `apus-metadata-committed` in the metadata log directory: the offset and epoch up to which this node knows its log to be committed.
 ///
-/// It is overwritten in place and never synced. A value that is old or missing protects less of the log, and does no other harm.
+/// It is overwritten in place and never synced. A value that is old or missing protects less of the log, and does no other harm. One that
+/// is too high would stop the node, and a torn write of 762 over 759 can leave 769. So a second line has a checksum.
 struct CommittedOffsetFile: Sendable {
   let disk: any DiskPort
   let logDirectory: String
   var path: String { self.logDirectory + "/apus-metadata-committed" }
 
-  func read() -> LogEnd? {
-    guard let text = try? SmallFile.readText(self.path, on: self.disk) else { return nil }
-    return SnapshotFiles.parse(String(text.prefix { $0.isNumber || $0 == "-" }) + SnapshotFiles.suffix)
-  }
+  func read() -> LogEnd? { (try? SmallFile.readText(self.path, on: self.disk)).flatMap(Self.parse) }
 
   func write(_ end: LogEnd) throws(DiskError) {
-    try SmallFile.write(Array((SnapshotFiles.name(end) + "\n").utf8), to: try self.disk.open(self.path, .create), at: 0)
+    try SmallFile.write(Array(Self.text(of: end).utf8), to: try self.disk.open(self.path, .create), at: 0)
+  }
+
+  /// Always of the same length, so that it covers the text before.
+  static func text(of end: LogEnd) -> String {
+    let name: String = SnapshotFiles.name(end)
+    let checksum: String = String(Array(name.utf8).withUnsafeBytes { CRC32C.checksum($0) }, radix: 16)
+    return "\(name)\n\(String(repeating: "0", count: 8 - checksum.count))\(checksum)\n"
+  }
+
+  /// Version 0.2.0 writes and reads only the first line.
+  static func parse(_ text: String) -> LogEnd? {
+    let name: String = String(text.prefix { $0.isNumber || $0 == "-" })
+    return SnapshotFiles.parse(name + SnapshotFiles.suffix).flatMap { text == Self.text(of: $0) || text == name + "\n" ? $0 : nil }
   }
 }

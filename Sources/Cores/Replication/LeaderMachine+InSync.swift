@@ -32,6 +32,7 @@ extension LeaderMachine {
   /// Takes the ISR and the assignment from what the controller committed. Whatever was proposed on an older basis can no longer be applied.
   mutating func adopt(_ registration: PartitionRegistration, _ now: Instant, into effects: inout [Effect]) {
     self.partitionEpoch = registration.partitionEpoch
+    self.isRecovering = registration.isRecovering
     let lost = self.pending == nil ? [] : self.followers.filter { $0.isInSync && !$0.isProposed }.map { $0.node }
     self.dropProposal()
     if registration.assignedReplicas != self.assignedReplicas {
@@ -127,6 +128,12 @@ extension LeaderMachine {
       joining = least == 0 ? zip(joining, refusals).filter { $0.1 == 0 }.map(\.0) : [joining[refusals.firstIndex(of: least)!]]
     }
     self.propose({ $0.isInSync || joining.contains($0.node) }, .caughtUp(joining), into: &effects)
+  }
+
+  /// Every proposal ends the recovery, but an only replica makes no other. Its later elections would all count as unclean.
+  mutating func reportRecovery(into effects: inout [Effect]) {
+    guard self.followers.isEmpty, self.pending == nil, self.resignation == nil, !self.isCatchingUp else { return }
+    self.propose({ $0.isInSync }, .recovered, into: &effects)
   }
 
   private mutating func proposeShrink(_ now: Instant, into effects: inout [Effect]) {

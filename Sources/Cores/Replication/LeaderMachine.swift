@@ -137,6 +137,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
   var isAwaitingLease = false
   var wasUnderMinInSync = false
   var hasBegun = false
+  var isRecovering: Bool
   /// In the order of their offsets, since offsets are handed out in order.
   var commits: [WaitingOffset] = []
   /// One for each follower with a `parkedAt`.
@@ -164,6 +165,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     self.settings = settings
     self.log = log
     self.epochStartOffset = log.logEndOffset
+    self.isRecovering = registration.isRecovering
     self.assignedReplicas = registration.assignedReplicas
     self.followers = registration.assignedReplicas.filter { $0 != node }.map { follower in
       FollowerProgress(
@@ -211,6 +213,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     case .timerFired: self.timerFired(now, lease, into: &effects)
     case .resigned(let error): self.resign(error, successor: nil, into: &effects)
     }
+    if self.isRecovering { self.reportRecovery(into: &effects) }
   }
 
   // MARK: - Beginning and ending

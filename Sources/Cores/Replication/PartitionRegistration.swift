@@ -14,6 +14,8 @@ public struct PartitionRegistration: Hashable, Sendable {
   public var uncleanLeaderEpoch: LeaderEpoch
   /// Out of the ISR, but electable (KIP-966). An unclean election clears the list.
   public var eligibleLeaderReplicas: [NodeID] = []
+  /// No leader has reported to the controller since an unclean election (KIP-704).
+  public var isRecovering: Bool = false
 
   public init(
     leader: NodeID, leaderEpoch: LeaderEpoch, partitionEpoch: PartitionEpoch, assignedReplicas: [NodeID], inSyncReplicas: [NodeID],

@@ -10,6 +10,8 @@ public enum ReplicationEvent: Hashable, Sendable {
     case silent([NodeID])
     /// These hold everything up to the high watermark, and this leader's epoch from its start.
     case caughtUp([NodeID])
+    /// The only replica leads again after an unclean election.
+    case recovered
     /// Nobody told what became of the same proposal before.
     case unanswered
   }

@@ -8,6 +8,7 @@ extension PartitionRegistration {
       leader: image.leader, leaderEpoch: image.leaderEpoch, partitionEpoch: image.partitionEpoch, assignedReplicas: image.assignedReplicas,
       inSyncReplicas: image.inSyncReplicas, uncleanLeaderEpoch: max(image.uncleanLeaderEpoch, image.adoptedLeaderEpoch))
     self.eligibleLeaderReplicas = image.eligibleLeaderReplicas
+    self.isRecovering = image.leaderRecoveryState == .recovering
   }
 }
 

@@ -52,6 +52,7 @@ enum ReplicationLogText {
     case .lagging(let nodes): "replicas \(nodes) lagged for longer than replica.lag.time.max.ms"
     case .silent(let nodes): "replicas \(nodes) did not fetch within replica.silence.time.max.ms"
     case .caughtUp(let nodes): "replicas \(nodes) caught up"
+    case .recovered: "the leader has recovered from an unclean election"
     case .unanswered: "the previous AlterPartition request got no response"
     }
   }

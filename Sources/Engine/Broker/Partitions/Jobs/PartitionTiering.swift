@@ -113,18 +113,6 @@ struct PartitionTiering: Sendable {
         wasResuming || state.log.awaitsRemoteLog || isUnclean || isRestored && state.log.config.backup != nil
           || end == .zero && (unclean != .unknown && (state.log.isTiered || !isResync) || isRestored)
       else { return false }
-      // An only replica can be elected uncleanly after a mere restart. It goes on waiting only if the store is known to have more.
-      if registration.assignedReplicas.count == 1, state.log.logStartOffset < end, state.log.isTiered || !isRestored && !wasResuming {
-        _ = self.partition.environment.schedule(after: .milliseconds(1_500)) { [partition = self.partition] in
-          partition.environment.submit(to: .tiering(worker: 0)) {
-            let epoch: LeaderEpoch? = partition.state.withLock {
-              $0.log.logEndOffset == end ? $0.tiering.election?.registration.leaderEpoch : nil
-            }
-            guard epoch == registration.leaderEpoch, remote.freshEnd() ?? .zero <= end else { return }
-            _ = PartitionTiering(partition).resume(.lead(truncatingTo: nil), epoch: registration.leaderEpoch)
-          }
-        }
-      }
     }
     state.tiering.election = DeferredElection(registration, standings())
     remote.beginResuming()

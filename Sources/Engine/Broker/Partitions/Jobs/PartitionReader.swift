@@ -125,6 +125,10 @@ struct PartitionReader: Sendable {
       return follower.refusal(ofConsumerAt: interest.fetchOffset, currentLeaderEpoch: interest.currentLeaderEpoch)
     }
     if let refusal = self.refusal(ofEpoch: interest.currentLeaderEpoch, &state) { return refusal.code }
+    // A successor may have these records, and the consumer would give up its position for an offset that is out of range.
+    if interest.fetchOffset > state.replica.leader.logEndOffset || interest.lastFetchedEpoch > state.replica.leader.epoch {
+      return state.replica.leader.refusalToSpeak(now: self.environment.now(), lease: self.partition.surroundings.lease.current)
+    }
     // The clock and the lease are looked at only where they matter.
     return state.replica.leader.isCatchingUp
       ? state.replica.leader.refusalOfFetch(now: self.environment.now(), lease: self.partition.surroundings.lease.current) : nil
@@ -261,6 +265,8 @@ struct PartitionReader: Sendable {
         // Kafka says with the offset -1 that nothing is tiered.
         case .latestTiered, .earliestPendingUpload: return .success(ListedOffset())
         case .maxTimestamp, .time:
+          // A replica whose disk has failed no longer reads the store, and its local segments alone would give too late an offset.
+          if remote == nil, state.log.hasRemoteRecords { return .failure(.init(code: .kafkaStorageError)) }
           guard let finished = search else {
             let timestamp: Timestamp? = if case .time(let timestamp) = query { timestamp } else { nil }
             search = state.log.beginSearch(for: timestamp, upTo: end)

@@ -194,6 +194,19 @@ struct LogDirectoryTests {
     #expect(try node.consume("t", partition: partition) == ["a", "c"])
   }
 
+  @Test("A moved replica takes no record while a loss of power could bring its old log back", arguments: [LossMode.all, .none])
+  func unsyncedMove(loss: LossMode) throws {
+    let (node, partition) = try self.moving { node, _ in
+      node.disk.inject(DiskFault(.syncDirectory, .io, pathSuffix: "/one"))
+    }
+    try #require(node.disk.names(in: "/two").contains("t-\(partition)"))
+    #expect(try node.produce("t", partition: partition, ["b"]).errorCode != .none)
+    node.disk.losePower(modes: [loss])
+    let next = try TestNode(disk: node.disk, seed: 2, settings: Self.settings, at: node.environment.wallClock())
+    next.environment.advance(by: .seconds(4))
+    #expect(try next.consume("t", partition: partition) == ["a"])
+  }
+
   /// Of two, a start may take the old one until the controller has heard where the new one is.
   @Test("A partition is made where an earlier one of its name could not be deleted, not beside it")
   func leftover() throws {

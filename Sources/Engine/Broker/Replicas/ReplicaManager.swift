@@ -492,8 +492,12 @@ final class ReplicaManager: Sendable {
         try copy.withdraw()
         throw error
       }
+      do throws(StorageError) { try removal.sync() } catch {
+        // The next start may find either log. They stay equal, because the replica is offline with its old directory until then.
+        partition.surroundings.directory.health.fail(error)
+        throw error
+      }
       self.directories.settle(name, in: target)
-      do throws(StorageError) { try removal.sync() } catch { diskFailure = error }
       self.remover.remove(removal)
     } catch {
       result = .failure(error)

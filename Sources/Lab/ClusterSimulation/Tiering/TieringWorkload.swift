@@ -73,6 +73,9 @@ struct TieringWorkload {
 
   /// After all writes: uploads catch up, retention holds on disks and in the store, no orphan stays, and all history can be read.
   func audit() {
+    for replayer in self.replayers where replayer.partition.topic == TieringPlan.trimmedTopic {
+      guard self.settle({ self.repeatDeletion(by: replayer) }) else { return }
+    }
     guard self.settle({ self.check.topics.flatMap { topic in topic.partitions.flatMap { self.overdue($0, of: topic) } } }) else { return }
     for replayer in self.replayers { replayer.finish() }
     guard self.settle({ self.replayers.filter { !$0.isFinished }.map { "\($0.partition) was not replayed" } }) else { return }
@@ -80,6 +83,15 @@ struct TieringWorkload {
     let lastArrival: Duration = self.cluster.plan.calm + self.cluster.plan.trouble + .milliseconds(StoreFaults.delayMax)
     self.simulation.advance(by: max(.zero, lastArrival - (self.cluster.world.now - .origin)))
     _ = self.settle { (self.scratch.names + self.check.orphans).map { "\($0) was not deleted" } }
+  }
+
+  /// As in Kafka, a replica that missed a DeleteRecords request brings the records back when it leads. The manual says to repeat it.
+  private func repeatDeletion(by replayer: SimReplayer) -> [String] {
+    let (name, requested): (TopicPartition, Offset) = (replayer.partition, self.cluster.ledger.logStart(of: replayer.partition))
+    let leader: SimNode? = self.registration(of: name).flatMap { self.cluster.node($0.leader) }
+    if leader?.servingBroker?.partitionMeasures.first(where: { $0.name == name })?.logStartOffset ?? .zero >= requested { return [] }
+    replayer.deleteRecords(before: requested)
+    return ["\(name) was not deleted before offset \(requested)"]
   }
 
   /// Waits until nothing is left. The pause between two sweeps can be as long as the run so far, and clocks differ by up to 40 s.

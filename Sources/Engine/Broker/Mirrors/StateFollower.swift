@@ -14,6 +14,8 @@ struct StateFollower: Sendable {
   private struct Finding: Sendable {
     var gaps: [StateGap] = []
     var change: AlterMirrorRequest?
+    /// A source broker did not list its groups. `GroupFollower` reports that if it lasts.
+    var isPartial: Bool = false
   }
 
   private typealias Reply = MirrorSource.Reply<Finding>
@@ -45,6 +47,7 @@ struct StateFollower: Sendable {
         finding.gaps = [StateGap(kind, "not known: \(fault)")]
       }
       outcome.gaps? += finding.gaps
+      if finding.isPartial { outcome.unsettled = self.topics }
       guard let change = finding.change else { return self.follow(kinds.dropFirst(), scope, outcome, done) }
       self.round.context.askController(change) { [outcome] errors in
         var outcome: TopicFollower.Outcome = outcome
@@ -158,19 +161,22 @@ struct StateFollower: Sendable {
   /// Configs can be set before their group exists. Only Kafka 4.1 and later list those, and classic groups have none.
   private func listGroups(_ scope: MirrorScope, _ reply: @escaping Reply) {
     let (source, brokers): (MirrorSource, [NodeID]) = (self.round.source, self.round.cluster.brokers)
-    let lists: ResponseCollector<[String]> = ResponseCollector(count: brokers.count + 1) { lists in
-      var names: Set<ExactName> = Set(lists.joined().map { ExactName($0) })
+    let lists: ResponseCollector<[String]?> = ResponseCollector(count: brokers.count + 1) { lists in
+      var names: Set<ExactName> = Set(lists.flatMap { $0 ?? [] }.map { ExactName($0) })
       // In any order.
       for case .group(let name) in scope.link.sourceSettings.keys.map({ $0.subject }) { names.insert(name) }
-      self.examine(groups: names.ordered().map { $0.text }.filter(scope.settings.includes(group:))[...], [:], unread: [], scope, reply)
+      self.examine(groups: names.ordered().map { $0.text }.filter(scope.settings.includes(group:))[...], [:], unread: [], scope) { result in
+        reply(result.map { Finding(gaps: $0.gaps, change: $0.change, isPartial: lists.contains(nil)) })
+      }
     }
     for (index, node) in brokers.enumerated() {
       source.call(ListGroupsRequest(), to: node) { result in
-        lists.note(
-          ((try? result.get())?.groups ?? []).filter { !["", "classic"].contains($0.groupType.lowercased()) }.map { $0.groupId }, at: index)
+        guard let response = try? result.get(), response.errorCode == .none else { return lists.note(nil, at: index) }
+        lists.note(response.groups.filter { !["", "classic"].contains($0.groupType.lowercased()) }.map { $0.groupId }, at: index)
       }
     }
     source.call(ListConfigResourcesRequest(), to: self.round.node) { result in
+      if case .failure(let fault) = result, !fault.isUnsupported { return lists.note(nil, at: brokers.count) }
       let resources: [ListConfigResourcesResponse.ConfigResource] = (try? result.get())?.configResources ?? []
       lists.note(resources.filter { $0.resourceType == ConfigResource.Kind.group.rawValue }.map { $0.resourceName }, at: brokers.count)
     }

@@ -39,3 +39,36 @@ def test_the_lag_of_a_group_with_a_marker_ahead_and_a_partition_without_a_commit
     assert [(row["lag"], row["lagMs"]) for row in cluster.json("group", "describe", "g")["offsets"]] == [(1, 0), (None, None)]
     for done in cluster.apus("group", "describe", "g"), cluster.apus("group", "list"):
         assert "no offset is committed in t-1" in done.stdout + done.stderr
+
+
+def test_a_partition_that_only_the_old_source_has_is_named(site):
+    mirror = Mirror(site("a"), site("b"))
+    create(mirror.source, "t")
+    write(mirror.source, "t", "a")
+    mirror.create("t").promote()
+    mirror.source.apus("topic", "alter", "t", "--partitions", 2)
+    write(mirror.source, "t", numbers(7), partition=1)
+    wait_until(lambda: "t has 2 partitions on the source" in str(mirror.status()["problems"]), "the status names it", 60)
+    verified = mirror.run("verify", check=False)
+    assert verified.returncode == 2 and "t has 2 partitions on the source" in verified.stderr
+    preview = Mirror(mirror.copy, mirror.source, "back").create("t").run("reverse", "--preview").stdout
+    assert preview.splitlines()[1].split() == ["t", "1", "0", "7"]
+
+
+def test_diverged_records_do_not_count_as_copied_even_while_the_source_is_down(site):
+    mirror = Mirror(site("a"), site("b"))
+    create(mirror.source, "t")
+    write(mirror.source, "t", "ab")
+    mirror.create("t").promote()
+    write(mirror.source, "t", "vwxyz")
+    write(mirror.copy, "t", "cde")
+    back = Mirror(mirror.copy, mirror.source, "back").create("t")
+    back.run("reverse")
+    back.wait("t", "cause", ["diverged"])
+    assert "Already read-only here: t" in back.run("reverse", check=False).stderr
+    assert [(row["copiedTo"], row["knownMissing"]) for row in back.copy.json("mirror", "promote", "back", "--preview")] == [(2, 3)]
+    back.source.end()
+    back.copy.restart()
+    wait_until(lambda: "offsets 2 to 6 in partition 0" in back.run("promote", "--preview").stderr, "the preview names them", 60)
+    resync = back.run("resync", check=False)
+    assert resync.returncode == 1 and "it is not known whether t-0" in resync.stderr

@@ -3,6 +3,7 @@
 import time
 
 import pytest
+from confluent_kafka import Consumer
 
 from Harness.mirror import Mirror
 from Harness.share_groups import EARLIEST
@@ -70,6 +71,23 @@ def test_a_queue_goes_through_a_failover_and_a_resync(mirror):
     back.run("resync", "--execute")
     back.promote()
     source.work(numbers(100, 110))
+
+
+def test_a_quick_failback_waits_for_the_members_from_before_the_outage(mirror):
+    source, copy = mirror.source, mirror.copy
+    create(source, "t")
+    write(source, "t", "abc")
+    commit(source, "g", "t", 1)
+    mirror.create("t").promote()
+    commit(copy, "g", "t", 3)
+    # A static member does not leave its group when it closes.
+    static = {"group.id": "g", "group.instance.id": "a", "session.timeout.ms": 8000, "enable.auto.commit": False}
+    member = Consumer({"bootstrap.servers": source.bootstrap} | static)
+    member.subscribe(["t"])
+    wait_until(lambda: member.poll(0.2) is not None, "the member reads", 60)
+    member.close()
+    reverse(mirror).promote()
+    assert committed(source, "g", "t").offset == 3
 
 
 def test_a_queue_reads_an_added_partition_from_its_start(mirror):

@@ -34,7 +34,8 @@ public struct SourceCluster: Sendable {
       throw MirrorFault(.topicMissing, "the topic was deleted on the source, or the mirror's user may not describe it")
     }
     guard topic.isSame(as: topicID) else {
-      throw MirrorFault(.topicRecreated, "the topic was deleted and recreated on the source; delete it here to copy the new one")
+      let advice: String = "This may be the only copy of its records: promote it with --force, or delete it here to copy the new one"
+      throw MirrorFault(.topicRecreated, "the topic was deleted and recreated on the source, or restored there. \(advice)")
     }
     let index: Int = Int(partition.partition.rawValue)
     guard index < topic.leaders.count else { throw MirrorFault(.topicMissing, "the source topic has no such partition; add it there") }

@@ -70,6 +70,12 @@ public struct MirrorStatus: Sendable {
     }
   }
 
+  /// One line for each of `topics` in this state of which the source has more partitions.
+  public func uncopiedPartitions(in state: MirroredTopic.State) -> [String] {
+    let names: Set<String> = Set(self.topics(in: state).map { $0.name })
+    return self.link.gaps.filter { $0.kind == RecordGaps.partitionsKind && names.contains($0.topic) }.map { "\($0.topic) \($0.detail)" }
+  }
+
   public func topics(in state: MirroredTopic.State) -> [Topic] { self.topics.filter { $0.state == state.rawValue } }
 
   /// The input of `PromotionMachine`.

@@ -131,6 +131,7 @@ final class MirrorTask: Sendable {
     link.roundAgeMs = state.roundAt.map { (self.now - $0).wholeMilliseconds } ?? -1
     (link.offsetsPartitions, link.groupCount) = (state.groups.offsetsPartitions, Int32(state.groups.groups.count))
     link.gaps = state.gaps.map { .init(kind: $0.kind.rawValue, topic: $0.topic, detail: $0.detail) }
+    link.gaps += state.topics.uncopiedPartitions.map { .init(kind: RecordGaps.partitionsKind, topic: $0.topic, detail: $0.detail) }
     link.notes = state.topics.notes
     link.groupsWithOwnOffsets = state.groups.groupsWithOwnOffsets
     link.unsettledTopics = state.groups.unsettled.union(state.topics.unsettled).ordered()

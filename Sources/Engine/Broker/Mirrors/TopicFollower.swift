@@ -17,6 +17,7 @@ struct TopicFollower: Sendable {
     var untiered: [String] = []
     /// Nil if the round could not tell.
     var gaps: [StateGap]? = []
+    var uncopiedPartitions: [StateGap] = []
     var reversible: [DescribeMirrorsResponse.ReversibleTopic] = []
     /// The source copies these from here, so its new records are no news.
     var reversed: Set<String> = []
@@ -71,8 +72,18 @@ struct TopicFollower: Sendable {
     let acts: Bool = self.context.image.brokers.first { !$0.isFenced }?.nodeID == self.context.node.config.nodeID
     if !plan.deleted.isEmpty { outcome.notes = ["Deleted here, and not copied again: \(TopicPlan.list(plan.deleted))"] }
     if self.settings.isPaused { outcome.gaps = nil }
+    if acts { outcome.uncopiedPartitions = self.uncopiedPartitions(except: Set(plan.reversed + plan.reversible)) }
     guard acts, !self.settings.isPaused, !plan.followed.isEmpty else { return done(outcome) }
     self.follow(plan.followed[...], outcome) { StateFollower(round: self, topics: plan.followed).run($0, done) }
+  }
+
+  private func uncopiedPartitions(except turned: Set<String>) -> [StateGap] {
+    let image: MetadataImage = self.context.image
+    return image.mirrors.topics(of: self.link.id).filter { $0.state == .promoted || self.settings.isPaused }.compactMap { mirrored in
+      image.topic(mirrored.topicID).flatMap {
+        turned.contains($0.name) ? nil : RecordGaps.partitions(of: $0, mirrored, source: self.cluster)
+      }
+    }
   }
 
   private func follow(_ names: ArraySlice<String>, _ before: Outcome, _ done: @escaping Done) {

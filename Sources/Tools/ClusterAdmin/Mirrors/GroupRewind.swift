@@ -56,7 +56,8 @@ package struct GroupRewind {
   package func apply() async throws {
     func move(_ name: String, _ request: () async throws -> [TopicPartition: KafkaError?]) async throws {
       do { for case let error? in try await request().values { throw error } } catch {
-        throw CommandFailure("no record was deleted, because group '\(name)' cannot be moved back. Stop its consumers here. \(error)")
+        let advice: String = "Stop its consumers here. Those that crashed count until their session ends, after 45 s by default"
+        throw CommandFailure("no record was deleted, because group '\(name)' cannot be moved back. \(advice). \(error)")
       }
     }
     for (name, offsets) in self.groups { try await move(name) { try await self.admin.setGroupOffsets(name, offsets) } }

@@ -35,8 +35,15 @@ package struct MirrorAdmin: Sendable {
 
   /// For each partition that has offsets which the promoted site never got: its topic and index, the first of them and their number.
   package func uncopiedOffsets(of reversals: [AlterMirrorRequest.Topic]) async throws -> [[String]] {
-    let copied: [(id: KafkaClient.TopicPartition, end: Int64)] = reversals.flatMap { topic in
-      topic.partitions.map { (.init(topic: topic.name, partition: $0.partitionIndex), $0.divergingOffset) }
+    let described: [TopicDescription] = try await self.admin.describeTopics(reversals.map { $0.name }).map { try $0.get() }
+    let counts: [String: Int] = Dictionary(described.map { ($0.name, $0.partitions.count) }) { $1 }
+    var copied: [(id: KafkaClient.TopicPartition, end: Int64)] = []
+    for topic in reversals {
+      // The promoted site has nothing of a partition that was added here later.
+      for index in 0..<max(topic.partitions.count, counts[topic.name] ?? 0) {
+        let end: Int64 = index < topic.partitions.count ? topic.partitions[index].divergingOffset : 0
+        copied.append((.init(topic: topic.name, partition: Int32(index)), end))
+      }
     }
     let ends: [KafkaClient.TopicPartition: Int64?] = try await self.admin
       .listOffsets(Dictionary(copied.map { ($0.id, .latest) }) { $1 }, waitsForLeaders: false).mapValues { try? $0.get().offset }

@@ -19,16 +19,23 @@ package struct MirrorPromotion: TableReport {
     _ mirror: MirrorAdmin, topics: [String], quietTime: Duration, limit: Duration, progress: (String) -> Void
   ) async throws -> MirrorStatus {
     var machine: PromotionMachine = PromotionMachine(quietTime: quietTime)
+    let lingering: Set<String>? = try await Self.groupsWithMembers(mirror, topics: topics)
     let start: ContinuousClock.Instant = .now
     while true {
       let askedAt: Instant = .origin + (.now - start)
       let status: MirrorStatus = try await mirror.status(of: topics, refreshing: true)
+      // Members from before the outage stay for their session timeout, 45 s by default. Those that stay longer are alive.
+      let stale: [String] =
+        .now - start < min(limit, .seconds(60)) ? status.link.groupsWithOwnOffsets.filter { lingering?.contains($0) ?? true } : []
       guard !status.topics(in: .copying).isEmpty,
         let obstacle = machine.obstacle(status.progress, status.rounds, askedAt: askedAt, now: .origin + (.now - start))
+          ?? (stale.isEmpty ? nil : "\(TopicPlan.list(stale)) cannot follow the source until the members here have left or expired")
       else { return status }
       if status.isPaused { throw CommandFailure("the mirror is paused; resume it, or use --force if the source is gone") }
-      if status.topics(in: .copying).contains(where: { $0.partitions.contains { $0.resyncOffset >= 0 && !$0.isCopying } }) {
-        throw CommandFailure("nothing was promoted: \(obstacle). Run `apus mirror resync \(mirror.name)` first")
+      for topic in status.topics(in: .copying) {
+        guard let row = topic.partitions.first(where: { $0.resyncOffset >= 0 && !$0.isCopying }) else { continue }
+        throw CommandFailure(
+          "nothing was promoted: \(topic.name)-\(row.partitionIndex): \(row.faultMessage). Run `apus mirror resync \(mirror.name)` first")
       }
       let problems: [String] = status.link.problems.filter { !$0.hasPrefix("Not copying") }
       let cause: String = ([obstacle] + problems.prefix(1)).joined(separator: ". ")
@@ -39,6 +46,12 @@ package struct MirrorPromotion: TableReport {
     }
   }
 
+  /// Empty unless this is a failback. Nil if a broker did not list its groups.
+  private static func groupsWithMembers(_ mirror: MirrorAdmin, topics: [String]) async throws -> Set<String>? {
+    guard try await mirror.status(of: topics).topics(in: .copying).contains(where: { $0.copyEpoch > 1 }) else { return [] }
+    return try? Set(await mirror.admin.listGroups().filter { $0.state != "Empty" }.map { $0.name })
+  }
+
   /// What a forced promotion would report now.
   package init(previewing status: MirrorStatus) {
     let now: Int64 = WallClock.milliseconds()
@@ -46,12 +59,15 @@ package struct MirrorPromotion: TableReport {
       var topic: MirrorStatus.Topic = copying
       topic.promotions = topic.partitions.map {
         .init(
-          copiedEnd: $0.highWatermark, sourceEnd: $0.sourceEnd, completeTimeMs: $0.lagMs < 0 ? -1 : now - $0.lagMs,
+          copiedEnd: $0.fault == MirrorFault.Kind.diverged.rawValue ? $0.resyncOffset : $0.highWatermark, sourceEnd: $0.sourceEnd,
+          completeTimeMs: $0.lagMs < 0 ? -1 : now - $0.lagMs,
           abortedCount: $0.lastStableOffset == $0.highWatermark ? 0 : -1)
       }
       return topic
     }
-    (self.isForced, self.warnings) = (true, status.gaps.map { $0.line } + MirrorReport.problems(of: status))
+    let unknown: [String] = status.link.roundAgeMs < 0 ? ["It is not known whether groups, ACLs and users are complete."] : []
+    self.isForced = true
+    self.warnings = status.gaps.map { $0.line } + MirrorReport.problems(of: status) + MirrorReport.notes(on: status) + unknown
     self.isPreview = true
   }
 

@@ -32,10 +32,11 @@ package struct MirrorReport: TableReport {
   }
 
   package static func lateRecords(of mirror: MirrorStatus) -> [String] {
-    mirror.topics(in: .promoted).compactMap { topic in
-      guard let count = Self.lag(topic.partitions.filter { $0.lagRecords > 0 }).records, count > 0 else { return nil }
-      return "The source has \(Readable.count(Int(count))) record(s) in \(topic.name) that were not copied before the promotion"
-    }
+    mirror.uncopiedPartitions(in: .promoted)
+      + mirror.topics(in: .promoted).compactMap { topic in
+        guard let count = Self.lag(topic.partitions.filter { $0.lagRecords > 0 }).records, count > 0 else { return nil }
+        return "The source has \(Readable.count(Int(count))) record(s) in \(topic.name) that were not copied before the promotion"
+      }
   }
 
   /// One line for each kind of fault.

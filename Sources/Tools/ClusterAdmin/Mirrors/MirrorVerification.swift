@@ -1,6 +1,7 @@
 import CommandSupport
 import JSON
 import KafkaClient
+import Metadata
 import Mirroring
 import Mirrors
 import Model
@@ -28,15 +29,16 @@ package struct MirrorVerification: TableReport {
 
   private var rows: [Row] = []
   private let gaps: [StateGap]
+  private let latePartitions: [String]
   package var warnings: [String] {
     let kept: [String] = Set(self.rows.filter { $0.isGood && $0.total.onlyHereCount > 0 }.map { $0.topic }).sorted()
     let compacted: [String] = kept.isEmpty ? [] : ["Only the source has compacted some records of \(TopicPlan.list(kept))."]
-    return compacted + self.gaps.map { $0.line }
+    return compacted + self.latePartitions + self.gaps.map { $0.line }
   }
-  package var isGood: Bool { self.rows.allSatisfy { $0.isGood } }
+  package var isGood: Bool { self.latePartitions.isEmpty && self.rows.allSatisfy { $0.isGood } }
 
   package init(_ mirror: MirrorAdmin, _ status: MirrorStatus, timeout: Duration, progress: (_ done: Int, _ total: Int) -> Void) async {
-    self.gaps = status.gaps
+    (self.gaps, self.latePartitions) = (status.gaps, status.uncopiedPartitions(in: .promoted))
     for topic in status.topics {
       for (index, each) in topic.partitions.enumerated() {
         let end: Int64 = index < topic.promotions.count ? topic.promotions[index].copiedEnd : each.highWatermark

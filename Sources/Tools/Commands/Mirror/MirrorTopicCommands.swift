@@ -73,11 +73,8 @@ struct MirrorPromote: AsyncParsableCommand {
     try await self.selection.target.run { mirror in
       var status: MirrorStatus = try await self.selection.status(mirror)
       if self.preview { return Listing.print(MirrorPromotion(previewing: status), json: self.json) }
-      if let note = MirrorReport.notes(on: status).first {
-        StandardError.line("Warning: \(note)")
-        if !self.force { try self.confirmation.ask("Promote with those offsets?") }
-      }
       if self.force {
+        for note in MirrorReport.notes(on: status) { StandardError.line(TerminalText.escaped("Warning: \(note)")) }
         let isLive: Bool = status.topics.contains { $0.partitions.contains { $0.isCopying && $0.sourceEndAgeMs < 2_000 } }
         if isLive { StandardError.line("Warning: the source still responds. Without --force, nothing would be lost.") }
         if status.link.roundAgeMs < 0 { StandardError.line("Warning: it is not known whether groups, ACLs and users are complete.") }
@@ -85,11 +82,20 @@ struct MirrorPromote: AsyncParsableCommand {
         try self.confirmation.ask("Promote \(status.topics.count) topic(s), although records may be missing?")
       } else {
         var progress: MirrorProgress = MirrorProgress()
-        defer { progress.line.clear() }
-        status = try await MirrorPromotion.waitUntilReady(
-          mirror, topics: self.selection.topics, quietTime: self.idle.duration, limit: self.wait.duration
-        ) { progress.show("Waiting: \($0)") }
-        progress.line.clear()
+        func ready() async throws -> MirrorStatus {
+          defer { progress.line.clear() }
+          return try await MirrorPromotion.waitUntilReady(
+            mirror, topics: self.selection.topics, quietTime: self.idle.duration, limit: self.wait.duration
+          ) { progress.show("Waiting: \($0)") }
+        }
+        status = try await ready()
+        if let note = MirrorReport.notes(on: status).first {
+          StandardError.line(TerminalText.escaped("Warning: \(note)"))
+          let askedAt: ContinuousClock.Instant = .now
+          try self.confirmation.ask("Promote with those offsets?")
+          // The source can have changed while the question was open.
+          if .now - askedAt > self.idle.duration { status = try await ready() }
+        }
         try self.check(status.gaps)
       }
       let timeout: Duration = self.selection.target.client.timeout.duration
@@ -151,7 +157,9 @@ struct MirrorReverse: AsyncParsableCommand {
         let cause: String =
           "\(missing.map { "'\($0)' is not a" } ?? "there is no") writable topic here from which the source's was promoted"
           + "; run this on the former source"
-        throw CommandFailure(([cause] + status.link.problems).joined(separator: ". "))
+        let done: [String] = status.topics(in: .copying).filter { $0.copyEpoch > 1 && missing ?? $0.name == $0.name }.map { $0.name }
+        let reason: String = done.isEmpty ? cause : "nothing is left to reverse. Already read-only here: \(TopicPlan.list(done))"
+        throw CommandFailure(([reason] + status.link.problems).joined(separator: ". "))
       }
       let rows: [[String]] = try await mirror.uncopiedOffsets(of: topics)
       if !rows.isEmpty {
@@ -194,6 +202,10 @@ struct MirrorResync: AsyncParsableCommand {
           let first: Int64 = max(row.resyncOffset, row.logStartOffset)
           return [topic.name, "\(row.partitionIndex)", "\(first)", "\(row.highWatermark - first)", row.fault]
         }
+      }
+      for topic in status.topics(in: .copying) where rows.isEmpty {
+        guard let row = topic.partitions.first(where: { $0.sourceEnd < 0 && !$0.fault.isEmpty }) else { continue }
+        throw CommandFailure("it is not known whether \(topic.name)-\(row.partitionIndex) needs a resync: \(row.faultMessage)")
       }
       if rows.isEmpty { return MirrorCommand.print("No partition needs a resync.") }
       Listing.print(["TOPIC", "PARTITION", "DELETE-FROM", "OFFSETS", "CAUSE"], rows)

@@ -46,7 +46,10 @@ struct MirrorDrill {
       Set(
         try site.cluster.brokers.map { _ in try site.ask(InitProducerIdRequest(transactionalId: nil)) { $0.errorCode }.producerId / 1_000 })
     }
-    try self.require(blocks(self.primary).isDisjoint(with: blocks(self.standby)), "both sites give out the same producer IDs")
+    let (theirs, own): (Set<Int64>, Set<Int64>) = try (blocks(self.primary), blocks(self.standby))
+    try self.require(theirs.isDisjoint(with: own), "both sites give out the same producer IDs")
+    let copied: [SeenBatch] = try self.standby.batches(of: self.name).filter { $0.header.producerID != .none }
+    try self.require(!copied.contains { own.contains($0.header.producerID.rawValue / 1_000) }, "a copied producer ID is given out again")
   }
 
   /// Afterwards each site has been promoted from the other.

@@ -28,13 +28,15 @@
       return options.setMutant(self.mutant) ? options : nil
     }
 
-    /// What the first seed that shows it has to say; nil if none does.
+    /// The report of the first seed that fails with the mutant and passes without it; nil if there is none.
     public func find(willRun: (_ seed: UInt64) -> Void = { _ in }) -> SimulationReport? {
       guard let options = self.options else { return nil }
+      var unmutated: SimulationOptions = options
+      unmutated.mutant = nil
       for seed in self.seeds {
         willRun(seed)
         let report = Simulation.run(seed: seed, options: options)
-        if !report.isGood { return report }
+        if !report.isGood, Simulation.run(seed: seed, options: unmutated).isGood { return report }
       }
       return nil
     }

@@ -5,7 +5,7 @@ import Shares
 /// What the workers of a share group saw and did. Each method returns the invariant that is broken, if any.
 ///
 /// - Every record ends accepted, or in the dead-letter topic because it was rejected or exhausted.
-/// - No two members hold a record at once. A leader change ends all locks, so times near one do not count.
+/// - No two members hold a record at once. A new leader epoch ends the locks of its partition, so the 3 s around it do not count there.
 /// - No fetch that is sent after a confirmed accept or reject gets that record.
 struct QueueCheck: Sendable {
   struct Place: Hashable, Sendable, CustomStringConvertible {
@@ -39,11 +39,12 @@ struct QueueCheck: Sendable {
   static let deliveryLimit: Int16 = 4
 
   private var records: [Place: History] = [:]
-  private var epochs: [PartitionEpoch] = []
-  private var changes: [Instant] = []
+  private var changes: [Int: [(epoch: LeaderEpoch, time: Instant)]] = [:]
 
-  mutating func look(at epochs: [PartitionEpoch], now: Instant) {
-    if exchange(&self.epochs, with: epochs) != epochs { self.changes.append(now) }
+  mutating func look(at epochs: [LeaderEpoch], now: Instant) {
+    for (partition, epoch) in epochs.enumerated() where self.changes[partition]?.last?.epoch != epoch {
+      self.changes[partition, default: []].append((epoch, now))
+    }
   }
 
   mutating func delivered(_ delivery: Delivery) -> String? {
@@ -79,10 +80,11 @@ struct QueueCheck: Sendable {
         }
         for (held, until) in history.holds {
           let rival: Delivery? = history.deliveries.first {
-            $0.node == held.node && $0.receivedAt < until
+            $0.receivedAt < until
               && ($0.sentAt > held.receivedAt || $0.receivedAt > held.sentAt && $0.count > held.count)
           }
-          guard let rival, !self.changes.contains(where: { held.sentAt - $0 < .seconds(3) && $0 - until < .seconds(3) }) else { continue }
+          let changes: [Instant] = self.changes[partition, default: []].map { $0.time }
+          guard let rival, !changes.contains(where: { held.sentAt - $0 < .seconds(3) && $0 - until < .seconds(3) }) else { continue }
           return "\(rival.member) got \(place) while \(held.member) held it: \(held.summary), then \(rival.summary)"
         }
       }

@@ -28,7 +28,7 @@ final class QueueWorkload: Sendable {
   func report(_ violation: String?) { if let violation { self.board.violate(.queue, violation) } }
 
   func look(at image: MetadataImage?) {
-    self.check.withLock { $0.look(at: image?.topic(Self.topic)?.partitions.map { $0.partitionEpoch } ?? [], now: self.world.now) }
+    self.check.withLock { $0.look(at: image?.topic(Self.topic)?.partitions.map { $0.leaderEpoch } ?? [], now: self.world.now) }
   }
 
   func start(in simulation: Simulation) {

@@ -29,6 +29,9 @@ REGRESSIONS = [
 ] + [
     # The growth of a standby's offsets topic was canceled.
     (23, "--seconds 40 --faults all --load mixed --conditions mirror"),
+] + [
+    # A replica that had missed a DeleteRecords request became the leader.
+    (seed, "--seconds 25 --load varied --faults all --conditions tiered-storage") for seed in (7300030, 7300073)
 ]
 
 
@@ -192,6 +195,9 @@ def test_the_replay_command_repeats_a_workers_run():
         ("--slow-nodes 1", "--slow-nodes requires"),
         ("--sync-delay-ms 30 --slow-nodes 0", "at least 1"),
         ("--conditions slow-sync --load mixed", "require --load busy or varied"),
+        ("--conditions mirror --round-trip-ms 20", "mirror cannot be combined with slow-network"),
+        ("--conditions tiered-storage,adopted", "tiered-storage cannot be combined with adopted"),
+        ("--conditions silent-host --nodes 2", "silent-host requires 3 brokers"),
     ],
 )
 def test_invalid_options_are_rejected(options, message):

@@ -1,24 +1,29 @@
 """The long run's bookkeeping, with a worker that fails where it is told to: no failure may get lost, and no seed be counted twice."""
 
+import json
 import subprocess
 import sys
 
 import pytest
 
 from Harness.apus_process import ROOT
-from test_conditions import REGRESSIONS
+from test_conditions import REGRESSIONS, passing, sim
 from test_seeds import OPEN, SEEDS
 
 SWEEP = ROOT / "Tests/Sweep"
 # The failures up to this commit's line of the tally need no pin, because tests or mutants guard their bugs.
 GUARDED_THROUGH = "682de34c"
 WORKER = f"""#!{sys.executable}
-import sys
+import json, sys
 first, count = (int(sys.argv[sys.argv.index(name) + 1]) for name in ("--seed", "--seeds"))
+print(json.dumps(dict(pairs=[["rain", "fog"], ["fog", "wind"]], counters=["kill", "rot"])))
 for seed in range(first, first + count):
+    replay = f"apus sim run --seed {{seed}}" + " --conditions fog,rain" * (seed % 10 == 0)
+    print(json.dumps(dict(replay=replay)))
     if seed in (9_000_007, 9_000_049):
         sys.exit("an invariant is broken")
-    print(seed, 1, {{9_000_003: 61.5, 9_000_210: 4}}.get(seed, 63), "a record is lost" * (seed == 9_000_210), sep="\\t")
+    seconds, violations = {{9_000_003: 61.5, 9_000_210: 4}}.get(seed, 63), ["a record is lost"] * (seed == 9_000_210)
+    print(json.dumps(dict(seed=seed, replay=replay, digest=1, virtual_seconds=seconds, violations=violations, coverage=dict(kill=2))))
 """
 
 
@@ -35,15 +40,15 @@ def sweep(tmp_path):
 def test_failures_are_told_and_kept_and_the_next_run_goes_on(sweep, tmp_path):
     first = sweep("run", "--seeds", "250")
     assert first.returncode == 1
-    assert "seed 9000007: the process ended (1): an invariant is broken" in first.stdout
-    assert "a record is lost\nagain: apus sim run --seeds 1 --seed 9000210 --seconds 75 --load mixed --nodes 5" in first.stdout
+    assert "seed 9000007: the process ended (1): an invariant is broken\nagain: apus sim run --seed 9000007\n" in first.stdout
+    assert "a record is lost\nagain: apus sim run --seed 9000210 --conditions fog,rain" in first.stdout
     second = sweep("run", "--seeds", "100")
     assert second.returncode == 0 and "100 seeds from 9000250" in second.stdout
     counted = "350 seeds, of which failed: 9000007, 9000049, 9000210"
-    assert sweep("status").stdout == f"in all: {counted}\non abc: {counted}\n"
+    assert sweep("status").stdout.splitlines()[:2] == [f"in all: {counted}", f"on abc: {counted}"]
     (tmp_path / "commit").write_text("def")
     assert sweep("run", "--seeds", "50").returncode == 0
-    assert sweep("status").stdout.splitlines() == [
+    assert sweep("status").stdout.splitlines()[:2] == [
         "in all: 400 seeds, of which failed: 9000007, 9000049, 9000210", "on def: 50 seeds, of which failed: none"]
     assert (tmp_path / "tally.tsv").read_text().splitlines()[1].split("\t")[3] == "61.5"
 
@@ -54,7 +59,7 @@ def test_seeds_that_run_again_count_for_the_new_commit_and_once(sweep, tmp_path)
     assert "50 seeds from 9000200" in sweep("run", "--seeds", "50").stdout
     assert "100 seeds from 9000050" in sweep("run", "--again", "9000050", "--seeds", "100").stdout
     assert "150 seeds from 9000150" in sweep("run", "--seeds", "150").stdout
-    assert sweep("status").stdout.splitlines() == [
+    assert sweep("status").stdout.splitlines()[:2] == [
         "in all: 300 seeds, of which failed: 9000007, 9000049, 9000210", "on def: 250 seeds, of which failed: 9000210"]
     assert sweep("run", "--again", "9000051").returncode == sweep("run", "--again", "0").returncode == 2
     assert sweep("run", "--again", "9000350", "--seeds", "50").returncode == 2
@@ -68,34 +73,22 @@ def test_a_sum_over_several_commits_names_them(sweep, tmp_path):
     assert sweep("status", "--since", "xyz").returncode == 2
 
 
-def test_later_seeds_have_all_faults(sweep, tmp_path):
-    (tmp_path / "worker").write_text(WORKER.replace("9_000_007", "9_025_299, 9_025_300"))
-    (tmp_path / "tally.tsv").write_text("first_seed\tseeds\tcommit\tleast_virtual_seconds\tfailed\n9025250\t0\tabc\t63\t\n")
-    told = sweep("run", "--seeds", "100").stdout
-    assert "--seed 9025299 --seconds 75 --load mixed\n" in told and "--seed 9025300 --seconds 75 --load mixed --faults all\n" in told
+def test_coverage_adds_up_until_the_commit_changes(sweep, tmp_path):
+    for commit, count in ("abc", "5"), ("abc", "10"), ("def", "5"):
+        (tmp_path / "commit").write_text(commit)
+        sweep("run", "--seeds", "50")
+        *table, counters = sweep("status").stdout.splitlines()[4:]
+        assert [row.split() for row in table] == [["1", "fog"], ["2", "rain", count], ["3", "wind", "0", "-"]]
+        assert counters == "counters that stayed at zero: rot"
+    (tmp_path / "coverage.json").unlink()
+    assert sweep("status").stdout.endswith("its coverage is not known\n")
 
 
-def test_later_chunks_have_lasting_conditions(sweep, tmp_path):
-    (tmp_path / "worker").write_text(WORKER.replace("9_000_007", "9_296_199, 9_296_250, 9_296_300"))
-    (tmp_path / "tally.tsv").write_text("first_seed\tseeds\tcommit\tleast_virtual_seconds\tfailed\n9296150\t0\tabc\t63\t\n")
-    output = sweep("run", "--seeds", "200").stdout
-    assert "--seed 9296199 --seconds 75 --load mixed --faults all\n" in output
-    assert "--seed 9296250 --seconds 75 --load varied --faults all --conditions slow-sync\n" in output
-    assert "--seed 9296300 --seconds 75 --load mixed --faults all --conditions log-dirs\n" in output
-
-
-def test_some_chunks_run_an_adopted_cluster(sweep, tmp_path):
-    (tmp_path / "worker").write_text(WORKER.replace("9_000_007", "9_301_349, 9_301_350"))
-    (tmp_path / "tally.tsv").write_text("first_seed\tseeds\tcommit\tleast_virtual_seconds\tfailed\n9301300\t0\tabc\t63\t\n")
-    commands = [line for line in sweep("run", "--seeds", "100").stdout.splitlines() if "--seed 93013" in line]
-    assert {("--seed 9301350" in line, "adopted" in line) for line in commands} == {(False, False), (True, True)}
-
-
-def test_only_new_seeds_have_tiered_storage(sweep, tmp_path):
-    (tmp_path / "worker").write_text(WORKER.replace("9_000_007", "9_304_299, 9_304_300"))
-    (tmp_path / "tally.tsv").write_text("first_seed\tseeds\tcommit\tleast_virtual_seconds\tfailed\n9304250\t0\tabc\t63\t\n")
-    commands = [line for line in sweep("run", "--seeds", "100").stdout.splitlines() if "--seed 9304" in line]
-    assert ["tiered-storage" in line for line in commands] == [False, True]
+def test_the_printed_command_repeats_a_drawn_run():
+    possible, *lines = [json.loads(line) for line in sim("--draw --seed 1 --seeds 2").stdout.splitlines()]
+    assert ["tiered-storage", "mirror"] in possible["pairs"] and ["adopted", "mirror"] not in possible["pairs"]
+    assert len(lines) == 4 and lines[0]["replay"].split()[7:] != lines[2]["replay"].split()[7:]
+    assert passing(lines[2]["replay"].removeprefix("apus sim run"))[0]["digest"] == lines[3]["digest"]
 
 
 def test_a_worker_that_never_works_counts_for_nothing(sweep, tmp_path):
@@ -116,10 +109,10 @@ def test_nothing_is_begun_when_the_time_is_over(sweep):
 
 def test_builds_that_differ_are_found_out(sweep, tmp_path):
     apus = tmp_path / "apus"
-    apus.write_text("""#!/bin/sh\ncase "$*" in *9304550*) echo '{"digest": "2"}';; *) echo '{"digest": "1"}';; esac\n""")
+    apus.write_text(WORKER.replace("digest=1", "digest=1 + (seed == 9_000_020)"))
     apus.chmod(0o755)
     done = sweep("compare", "--apus", apus)
-    assert (done.returncode, done.stdout) == (1, "the builds differ in seeds [9304550]\n")
+    assert (done.returncode, done.stdout) == (1, "the builds differ in seeds [9000020]\n")
 
 
 def test_every_seed_that_ever_failed_is_pinned_or_guarded():

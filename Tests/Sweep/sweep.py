@@ -3,7 +3,7 @@
 
   sweep.py run --minutes 60     the next seeds; what came of them is added to tally.tsv
   sweep.py run --again 9100000  goes back to that seed, to show seeds of earlier commits on this one; later runs go on from there
-  sweep.py status               the sums of the tally
+  sweep.py status               the sums of the tally, and what the seeds of its last commit covered
   sweep.py status --since abc   also that of this commit and all behind it
   sweep.py compare              whether the worker and the release build make the same of some seeds
 
@@ -24,86 +24,35 @@ from collections import namedtuple
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import sweep_coverage
+
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 FIRST_SEED = 9_000_000
-# Earlier seeds had the usual faults only, and are shown again with those.
-FIRST_WITH_ALL_FAULTS = 9_025_300
-# From this seed on, chunks take turns in these. Their number is coprime to ten, so each meets every kind of cluster.
-FIRST_WITH_CONDITIONS = 9_296_200
-CONDITIONS = ["", "slow-sync", "log-dirs", "", "slow-network,slow-sync", "log-dirs,retention", "", "slow-network", "retention"]
-# From this seed on, two of seven chunks also have the security condition.
-FIRST_WITH_SECURITY = 9_298_900
-# From this seed on, six of eleven chunks run the leader policy, unless they have lasting delays.
-FIRST_WITH_LEADER_POLICY = 9_300_850
-# From this seed on, six of seventeen chunks end with operators' mistakes, unless they have lasting delays. Some have one node.
-FIRST_WITH_MISTAKES = 9_300_850
-# From this seed on, three of thirteen chunks run an adopted cluster.
-FIRST_WITH_ADOPTED = 9_300_850
-# From this seed on, chunks without delays, the leader policy or mistakes have a silent host, and every second one new addresses.
-FIRST_WITH_LOST_HOSTS = 9_301_500
-# From this seed on, one of nineteen chunks also has delegation tokens.
-FIRST_WITH_TOKENS = 9_303_100
-# From this seed on, every second chunk without delays or an adopted cluster has a share group.
-FIRST_WITH_SHARE_GROUPS = 9_304_000
-# From this seed on, fifteen of 29 chunks have tiered storage, unless they have delays or an adopted cluster.
-FIRST_WITH_TIERING = 9_304_300
-# From this seed on, eight of 31 chunks have client telemetry.
-FIRST_WITH_TELEMETRY = 9_304_350
-# From this seed on, thirteen of 37 chunks have a mirror, unless they have delays or an adopted cluster.
-FIRST_WITH_MIRROR = 9_304_500
-# Seeds of one process, and of one kind of cluster.
+# Seeds of one process.
 CHUNK = 50
 COLUMNS = ["first_seed", "seeds", "commit", "least_virtual_seconds", "failed"]
 
-Outcome = namedtuple("Outcome", "seed digest virtual_seconds violation")
-
-
-def options_of(seed):
-    """Of ten chunks one has five nodes, and one has controllers apart from its brokers."""
-    cluster = {4: ["--nodes", "5"], 9: ["--roles", "separate"]}.get(seed // CHUNK % 10, [])
-    faults = ["--faults", "all"] if seed >= FIRST_WITH_ALL_FAULTS else []
-    names = CONDITIONS[(seed - FIRST_WITH_CONDITIONS) // CHUNK % len(CONDITIONS)] if seed >= FIRST_WITH_CONDITIONS else ""
-    if seed >= FIRST_WITH_SECURITY and (seed - FIRST_WITH_SECURITY) // CHUNK % 7 < 2:
-        names = f"{names},security".lstrip(",")
-    if seed >= FIRST_WITH_LEADER_POLICY and (seed - FIRST_WITH_LEADER_POLICY) // CHUNK % 11 < 6 and "slow" not in names:
-        names = f"{names},leader-policy".lstrip(",")
-    if seed >= FIRST_WITH_MISTAKES and (turn := (seed - FIRST_WITH_MISTAKES) // CHUNK % 17) % 3 == 0 and "slow" not in names:
-        names = f"{names},mistakes".lstrip(",")
-        if turn % 9 == 3 and "leader-policy" not in names:
-            cluster = ["--nodes", "1"]
-    if seed >= FIRST_WITH_ADOPTED and (seed - FIRST_WITH_ADOPTED) // CHUNK % 13 >= 10 and "mistakes" not in names:
-        names = f"{names},adopted".lstrip(",")
-    if seed >= FIRST_WITH_LOST_HOSTS and not any(each in names for each in ("slow", "leader-policy", "mistakes")):
-        names = f"{names},silent-host{',new-addresses' if seed // CHUNK % 2 else ''}".lstrip(",")
-    if seed >= FIRST_WITH_TOKENS and (seed - FIRST_WITH_TOKENS) // CHUNK % 19 == 0:
-        names = f"{names},tokens".lstrip(",")
-    if seed >= FIRST_WITH_SHARE_GROUPS and seed // CHUNK % 23 % 2 == 0 and not any(each in names for each in ("slow", "adopted")):
-        names = f"{names},share-groups".lstrip(",")
-    is_tiered = seed >= FIRST_WITH_TIERING and (seed - FIRST_WITH_TIERING) // CHUNK % 29 < 15
-    if is_tiered and not any(each in names for each in ("slow", "adopted")):
-        names = f"{names},tiered-storage".lstrip(",")
-    if seed >= FIRST_WITH_TELEMETRY and (seed - FIRST_WITH_TELEMETRY) // CHUNK % 31 % 4 == 0:
-        names = f"{names},telemetry".lstrip(",")
-    if seed >= FIRST_WITH_MIRROR and (seed - FIRST_WITH_MIRROR) // CHUNK % 37 < 13:
-        names = f"{names},mirror".lstrip(",")
-    conditions = ["--conditions", names] if names else []
-    return ["--seed", str(seed), "--seconds", "75", "--load", "varied" if "slow" in names else "mixed", *cluster, *faults, *conditions]
+Outcome = namedtuple("Outcome", "seed replay digest virtual_seconds violation pairs counters")
 
 
 def run_seeds(worker, first, count):
     """A seed in which the worker ends has failed; another worker goes on behind it."""
     outcomes = []
     while len(outcomes) < count:
-        command = [worker, "sim", "run", "--sweep", *options_of(first + len(outcomes)), "--seeds", str(count - len(outcomes))]
+        command = [worker, "sim", "run", "--draw", "--seed", str(first + len(outcomes)), "--seeds", str(count - len(outcomes))]
         done = subprocess.run(command, capture_output=True, text=True, errors="replace")
         if -done.returncode in (signal.SIGINT, signal.SIGTERM):
             raise KeyboardInterrupt
-        for line in done.stdout.splitlines():
-            seed, digest, seconds, violation = line.split("\t", 3)
-            outcomes.append(Outcome(int(seed), digest, float(seconds), violation))
+        lines = [json.loads(line) for line in done.stdout.split("\n")[:-1]]
+        for report in lines[2::2]:
+            violation = report["violations"][0].split("\n")[0] if report["violations"] else ""
+            result = int(report["seed"]), report["replay"], report["digest"], report["virtual_seconds"], violation
+            outcomes.append(Outcome(*result, *sweep_coverage.of_seed(lines[0], report)))
         if len(outcomes) < count:
-            outcomes.append(Outcome(first + len(outcomes), "", 0, f"the process ended ({done.returncode}): {done.stderr[:500].strip()}"))
+            replay = lines[-1]["replay"] if lines[1:] and len(lines) % 2 == 0 else "unknown"
+            cause = f"the process ended ({done.returncode}): {done.stderr[:500].strip()}"
+            outcomes.append(Outcome(first + len(outcomes), replay, "", 0, cause, {}, {}))
     return outcomes
 
 
@@ -161,10 +110,11 @@ def run(options):
                 pool.shutdown(cancel_futures=True)
                 sys.exit(f"sweep.py: the worker fails in every seed, which is not counted: {outcomes[0].violation}")
             end = add_to_tally(options.tally, commit, outcomes, end)
+            sweep_coverage.add(options.tally.with_name(sweep_coverage.FILE), commit, outcomes)
             count += len(outcomes)
             for each in (each for each in outcomes if each.violation):
                 is_good = False
-                print(f"seed {each.seed}: {each.violation}\nagain: apus sim run --seeds 1 {' '.join(options_of(each.seed))}", flush=True)
+                print(f"seed {each.seed}: {each.violation}\nagain: {each.replay}", flush=True)
     print(f"{count} seeds from {first}: {count / (time.monotonic() - began):.2f} seeds/s")
     return status(options) and is_good
 
@@ -183,6 +133,7 @@ def status(options):
         # Lines of other commits say nothing of the code as it is.
         commit = rows[-1]["commit"]
         print(f"on {commit}: {summary([row for row in rows if row['commit'] == commit])}")
+        print(*sweep_coverage.describe(options.tally.with_name(sweep_coverage.FILE), commit), sep="\n")
     if options.since:
         later = rows[[row["commit"] for row in rows].index(options.since):]
         print(f"on {' or '.join(dict.fromkeys(row['commit'] for row in later))}: {summary(later)}")
@@ -191,13 +142,9 @@ def status(options):
 
 def compare(options):
     """A digest covers every event of a run and every byte that was sent."""
-    def released(seed):
-        done = subprocess.run([options.apus, "sim", "run", "--json", "--seeds", "1", *options_of(seed)], capture_output=True, text=True)
-        return json.loads(done.stdout.splitlines()[0])["digest"] if done.stdout else None, done.returncode == 0
-
-    # Every kind of cluster, every condition, and several seeds in one process.
-    outcomes = [each for chunk in range(20) for each in run_seeds(options.worker, FIRST_WITH_MIRROR + chunk * CHUNK, 2)]
-    different = [each.seed for each in outcomes if (each.digest, not each.violation) != released(each.seed)]
+    with ThreadPoolExecutor(options.jobs) as pool:
+        outcomes, others = pool.map(lambda binary: run_seeds(binary, FIRST_SEED, CHUNK), [options.worker, options.apus])
+    different = [each.seed for each, other in zip(outcomes, others) if (each.digest, each.violation) != (other.digest, other.violation)]
     print(f"the builds differ in seeds {different}" if different else f"the builds agree in all of {len(outcomes)} seeds")
     return not different
 

@@ -56,7 +56,10 @@ public struct SimulationOptions: Sendable {
   public func replay(seed: UInt64) -> String {
     var command = "apus sim run --seeds 1 --seed \(seed) --nodes \(self.nodeCount) --seconds \(self.duration.wholeMilliseconds / 1000)"
     if self.roles != .combined { command += " --roles \(self.roles.rawValue)" }
-    if let faults { command += " --faults \(faults.isEmpty ? "none" : faults.map(\.rawValue).sorted().joined(separator: ","))" }
+    if let faults {
+      let names = faults.count == FaultKind.allCases.count ? "all" : faults.map(\.rawValue).sorted().joined(separator: ",")
+      command += " --faults \(faults.isEmpty ? "none" : names)"
+    }
     if self.load != .busy { command += " --load \(self.load.rawValue)" }
     for argument in self.conditions.arguments { command += " " + argument }
     if let name = self.mutantName { command += " --mutant \(name)" }

@@ -34,9 +34,17 @@ struct ConditionTests {
   }
 
   @Test func conditionsDoNotChangeTheFaultsOfASeed() {
-    let plans = [[], Set(Conditions.Kind.allCases)].map { SimulationPlan(seed: 5, options: self.options(Conditions($0), faults: nil)) }
-    #expect(!plans[0].faults.events.isEmpty)
-    #expect(plans[0].faults.events.map(\.choice) == plans[1].faults.events.map(\.choice))
+    func choices(_ kinds: [Conditions.Kind]) -> [UInt64] {
+      SimulationPlan(seed: 5, options: self.options(Conditions(Set(kinds)), faults: nil)).faults.events.map(\.choice)
+    }
+    #expect(!choices([]).isEmpty)
+    for pair in ConditionRules.pairs { #expect(choices(pair) == choices([]), "\(pair)") }
+  }
+
+  @Test func theSweepDrawsEveryAllowedPairAndNothingElse() {
+    let drawn = (0..<5_000).map { SweepOptions.of(seed: $0) }
+    #expect(drawn.compactMap(ConditionRules.objection).isEmpty)
+    #expect(ConditionRules.pairs.filter { pair in !drawn.contains { $0.conditions.kinds.isSuperset(of: pair) } }.isEmpty)
   }
 
   @Test func aLaneIsBusyForEachSyncOfAJob() {

@@ -13,14 +13,12 @@ extension SimulationPlan {
     if options.conditions.kinds.contains(.mistakes) { self.addMistakes(using: &generator) }
     if self.delays.isSlow { self.scaleToDelays() }
     if options.conditions.kinds.contains(.adopted) { self.adopt(seed: seed) }
-    if options.conditions.kinds.contains(.shareGroups), !self.delays.isSlow, self.adoption == nil {
-      self.addQueue(nodeCount: options.nodeCount)
-    }
-    if options.conditions.kinds.contains(.tieredStorage), !self.delays.isSlow, self.adoption == nil { self.addTiering(seed: seed) }
+    if options.conditions.kinds.contains(.shareGroups) { self.addQueue(nodeCount: options.nodeCount) }
+    if options.conditions.kinds.contains(.tieredStorage) { self.addTiering(seed: seed) }
     self.isSecured = options.conditions.kinds.contains(.security)
     self.hasTokens = options.conditions.kinds.contains(.tokens)
     self.hasTelemetry = options.conditions.kinds.contains(.telemetry)
-    self.hasMirror = options.conditions.kinds.contains(.mirror) && !self.delays.isSlow && self.adoption == nil
+    self.hasMirror = options.conditions.kinds.contains(.mirror)
     self.hasSilentHost = options.conditions.kinds.contains(.silentHost)
     if options.conditions.kinds.contains(.newAddresses) {
       self.changesAddresses = true

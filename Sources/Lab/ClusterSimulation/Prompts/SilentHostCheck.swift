@@ -17,9 +17,8 @@ struct SilentHostCheck {
   private var cluster: SimCluster { self.simulation.cluster }
 
   func run() {
-    // Delays and the leader policy cause errors of their own. So does the loss of the active controller, which ends the leases.
-    guard self.cluster.plan.hasSilentHost, !self.cluster.plan.delays.isSlow, !self.cluster.plan.runsLeaderPolicy,
-      self.cluster.brokers.count >= 3, self.simulation.waitForRecovery(), let victim = self.victim()
+    // The loss of the active controller would end the leases, which causes errors of its own.
+    guard self.cluster.plan.hasSilentHost, self.cluster.brokers.count >= 3, self.simulation.waitForRecovery(), let victim = self.victim()
     else { return }
     let ids: [Int32] = [victim.id.rawValue] + self.cluster.brokers.filter { $0.id != victim.id }.prefix(2).map { $0.id.rawValue }
     let shared: [[Int32]] = (0..<3).map { Array(ids[$0...] + ids[..<$0]) }

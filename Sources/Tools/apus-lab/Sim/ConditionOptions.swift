@@ -15,7 +15,7 @@ struct ConditionOptions: ParsableArguments {
     help: ArgumentHelp("Delay every round trip by this much, 1 to 200. Default with slow-network: chosen by the seed.", valueName: "ms"))
   var roundTripMs: Int64?
 
-  func resolve(for load: ClientLoad) throws -> Conditions {
+  func resolve() throws -> Conditions {
     var result = Conditions(syncDelayMilliseconds: self.syncDelayMs, slowNodeCount: self.slowNodes, roundTripMilliseconds: self.roundTripMs)
     for name in self.conditions?.split(separator: ",", omittingEmptySubsequences: false) ?? [] {
       guard let kind = Conditions.Kind(rawValue: String(name)) else {
@@ -28,18 +28,6 @@ struct ConditionOptions: ParsableArguments {
     if let count = self.slowNodes {
       if count < 1 { throw ValidationError("--slow-nodes must be at least 1.") }
       if !result.hasSlowSyncs { throw ValidationError("--slow-nodes requires --sync-delay-ms or --conditions slow-sync.") }
-    }
-    if result.hasSlowSyncs || result.hasSlowNetwork, load != .busy, load != .varied {
-      throw ValidationError("lasting delays require --load busy or varied: simulated groups and transactions have fixed timeouts.")
-    }
-    if result.hasSlowSyncs || result.hasSlowNetwork, result.kinds.contains(.leaderPolicy) {
-      throw ValidationError("leader-policy cannot be combined with lasting delays: it slows brokers down itself.")
-    }
-    if result.hasSlowSyncs || result.hasSlowNetwork, result.kinds.contains(.mistakes) {
-      throw ValidationError("mistakes cannot be combined with lasting delays: the simulated operator's steps have fixed times.")
-    }
-    if result.kinds.isSuperset(of: [.adopted, .mistakes]) {
-      throw ValidationError("adopted cannot be combined with mistakes: its checker expects each log directory in its place.")
     }
     return result
   }

@@ -60,8 +60,9 @@ struct SimRunCommand: AsyncParsableCommand {
   @Flag(name: .long, help: ArgumentHelp("Print the trace of every seed, including passing ones.")) var verbose = false
   /// For the processes that the command starts: says which seed it begins, and gives its report as a line of JSON.
   @Flag(name: .long, help: .hidden) var worker = false
-  /// Output for `make sweep`: see `SweepWorker`.
+  /// Output for scripts, with the given options or with those that each seed draws: see `SweepWorker`.
   @Flag(name: .long, help: .hidden) var sweep: Bool = false
+  @Flag(name: .long, help: .hidden) var draw: Bool = false
 
   func validate() throws {
     if !(1...9).contains(self.nodes) { throw ValidationError("--nodes must be between 1 and 9.") }
@@ -71,8 +72,7 @@ struct SimRunCommand: AsyncParsableCommand {
     if self.seeds < 1 { throw ValidationError("--seeds must be at least 1.") }
     if let jobs, !(1...256).contains(jobs) { throw ValidationError("--jobs must be between 1 and 256.") }
     if self.failures < 1 { throw ValidationError("--failures must be at least 1.") }
-    _ = try self.faultKinds()
-    _ = try self.lasting.resolve(for: self.load)
+    if let objection = ConditionRules.objection(to: try self.options()) { throw ValidationError(objection) }
   }
 
   func faultKinds() throws -> Set<FaultKind>? {
@@ -92,7 +92,7 @@ struct SimRunCommand: AsyncParsableCommand {
       nodeCount: self.nodes, duration: .seconds(self.seconds), faults: try self.faultKinds(), load: self.load,
       traceCapacity: self.verbose ? 200_000 : 1_000)
     (options.roles, options.isVerbose) = (self.roles, self.verbose)
-    options.conditions = try self.lasting.resolve(for: self.load)
+    options.conditions = try self.lasting.resolve()
     if let mutant, !options.setMutant(mutant) { throw ValidationError("this build has no mutant '\(mutant)'") }
     return options
   }
@@ -101,6 +101,7 @@ struct SimRunCommand: AsyncParsableCommand {
     let options = try self.options()
     let first = self.seed ?? UInt64.random(in: 0..<1 << 48)
     if self.sweep { return SweepWorker.run(first..<first + self.seeds, options) }
+    if self.draw { return SweepWorker.draw(first..<first + self.seeds) }
     if self.worker { return self.work(from: first, options) }
     let isAlone = self.seeds == 1 || self.jobs == 1
     let sweep = SimSweep(first: first, count: self.seeds, failuresMax: self.failures, json: self.json)

@@ -1,5 +1,6 @@
 import ClusterSimulation
 import CommandSupport
+import JSON
 
 #if canImport(Glibc)
   import Glibc
@@ -18,6 +19,26 @@ enum SweepWorker {
   static func run(_ seeds: Range<UInt64>, _ options: SimulationOptions) {
     var options = options
     options.traceCapacity = 1
+    Self.limiting(seeds) { seed in
+      let report: SimulationReport = Simulation.run(seed: seed, options: options)
+      let violation: Substring = report.violations.first?.description.split(separator: "\n").first ?? ""
+      Process.write("\(seed)\t\(report.digest)\t\(report.virtualTime / .seconds(1))\t\(violation)\n", to: 1)
+    }
+  }
+
+  /// Prints JSON lines: what can be covered, and then two lines per seed. Its command comes before its report, because it may crash.
+  static func draw(_ seeds: Range<UInt64>) {
+    func print(_ line: JSONValue) { Process.write(line.text + "\n", to: 1) }
+    let pairs: [JSONValue] = ConditionRules.pairs.map { .array($0.map { .string($0.rawValue) }) }
+    print(.object([("pairs", .array(pairs)), ("counters", .array(Coverage.Mark.allCases.map { .string($0.name) }))]))
+    Self.limiting(seeds) { seed in
+      let options: SimulationOptions = SweepOptions.of(seed: seed)
+      print(.object([("replay", .string(options.replay(seed: seed)))]))
+      print(Simulation.run(seed: seed, options: options).json)
+    }
+  }
+
+  private static func limiting(_ seeds: Range<UInt64>, _ run: (UInt64) -> Void) {
     // The concurrency runtime blocks most signals on its threads.
     var noSignals = sigset_t()
     sigemptyset(&noSignals)
@@ -29,9 +50,7 @@ enum SweepWorker {
       #else
         setitimer(ITIMER_VIRTUAL, &limit, nil)
       #endif
-      let report = Simulation.run(seed: seed, options: options)
-      let violation: Substring = report.violations.first?.description.split(separator: "\n").first ?? ""
-      Process.write("\(seed)\t\(report.digest)\t\(report.virtualTime / .seconds(1))\t\(violation)\n", to: 1)
+      run(seed)
     }
   }
 }

@@ -150,6 +150,7 @@ def test_a_deleted_topic_is_restored_from_a_running_broker(site):
     assert "_schemas was deleted" in register(site.registry, "b", "B").text
     site.apus("topic", "create", "_schemas", "--partitions", 1, "--config", "cleanup.policy=compact")
     assert "has lost schemas" in register(site.registry, "b", "B").text
+    wait_until(lambda: "the schema registry fails" in site.apus("cluster", "status", check=False).stdout, "the status names it", 60)
     (saved,) = get(site.registry, "/schemas?deleted=true&limit=-1")
     key = {"keytype": "SCHEMA", "subject": "a", "version": 1, "magic": 1}
     site.apus("produce", "_schemas", "--json", input=json.dumps({"key": key, "payload": saved}))

@@ -33,6 +33,11 @@ REGRESSIONS = [
     # A replica that had missed a DeleteRecords request became the leader.
     (seed, "--seconds 25 --load varied --faults all --conditions tiered-storage") for seed in (7300030, 7300073)
 ]
+# The same for bugs that are not fixed.
+UNFIXED = [
+    # A resync leaves the checkpointed high watermark as it is. After a crash, the replica refuses to truncate uncommitted records below it.
+    (9304797, "--seconds 30 --load mixed --faults all --conditions mirror,telemetry,tiered-storage"),
+]
 
 
 def sim(options):
@@ -175,6 +180,12 @@ def test_a_leader_falls_silent_only_after_every_node_is_reachable_again():
 @pytest.mark.parametrize(("seed", "options"), REGRESSIONS)
 def test_regression(seed, options):
     assert passing(f"--seed {seed} --seeds 1 {options}")[-1]["seeds"] == 1
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="found, and not fixed yet")
+@pytest.mark.parametrize(("seed", "options"), UNFIXED)
+def test_unfixed(seed, options):
+    test_regression(seed, options)
 
 
 def test_the_replay_command_repeats_a_workers_run():

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from Harness.apus_process import ROOT
-from test_conditions import REGRESSIONS, passing, sim
+from test_conditions import REGRESSIONS, UNFIXED, passing, sim
 from test_seeds import OPEN, SEEDS
 
 SWEEP = ROOT / "Tests/Sweep"
@@ -118,4 +118,4 @@ def test_builds_that_differ_are_found_out(sweep, tmp_path):
 def test_every_seed_that_ever_failed_is_pinned_or_guarded():
     rows = [line.split("\t") for line in (SWEEP / "tally.tsv").read_text().splitlines()[1:]]
     unguarded = rows[[row[2] for row in rows].index(GUARDED_THROUGH) + 1 :]
-    assert {int(seed) for row in unguarded for seed in row[-1].split()} <= {seed for seed, *_ in SEEDS + OPEN + REGRESSIONS}
+    assert {int(seed) for row in unguarded for seed in row[-1].split()} <= {seed for seed, *_ in SEEDS + OPEN + REGRESSIONS + UNFIXED}

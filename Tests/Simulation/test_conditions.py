@@ -37,6 +37,10 @@ REGRESSIONS = [
 UNFIXED = [
     # A resync leaves the checkpointed high watermark as it is. After a crash, the replica refuses to truncate uncommitted records below it.
     (9304797, "--seconds 30 --load mixed --faults all --conditions mirror,telemetry,tiered-storage"),
+    # After a finalized migration and a power loss, a node has records in its write-ahead log, but not the file that keeps Kafka out.
+    (9304860, "--seconds 26 --load mixed --faults all --conditions adopted,leader-policy,retention,tokens"),
+    # A move between log directories reports an error for a topic that was just deleted.
+    (9304977, "--seconds 75 --load varied --faults all --conditions log-dirs"),
 ]
 
 

@@ -135,7 +135,8 @@ def test_printed_commands_repair_internal_topics(three):
     commands = [line.split("fix: ")[1] for line in done.stdout.splitlines() if "fix: " in line]
     assert done.returncode == 1 and len(commands) == 5, done.stdout
     code, findings = doctor(three, "--probe-timeout", "1m")
-    damaged = [each for each in findings if each["text"].startswith((OFFSETS, TRANSACTIONS))]
+    internal = (OFFSETS, TRANSACTIONS, "__share_group_state", "__cluster_metadata")
+    damaged = [each for each in findings if each["text"].startswith(internal)]
     assert code == 1 and {each["verdict"] for each in damaged} == {"bad"}
     for printed in ([each["fix"] for each in damaged], [each["command"] for each in console(three, 2)["repairs"]]):
         assert [each.split(" --bootstrap")[0] for each in printed] == [each.split(" --bootstrap")[0] for each in commands]
@@ -146,7 +147,7 @@ def test_printed_commands_repair_internal_topics(three):
         three.wait_until(lambda: len(three.status()["reasons"]) == len(commands), "the finding goes away")
     three.wait_healthy()
     three.wait_for_metadata()
-    assert not any(each["text"].startswith((OFFSETS, TRANSACTIONS)) for each in doctor(three)[1])
+    assert not any(each["text"].startswith(internal) for each in doctor(three)[1])
 
     # The committed offset now survives the loss of the broker that had the only copy.
     three.apus("produce", "orders", "--partition", 0, input="unread\n")

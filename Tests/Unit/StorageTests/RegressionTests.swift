@@ -28,6 +28,19 @@ import VirtualWorld
     #expect(try faulty.log.readAll() == all)
   }
 
+  /// Cluster seed 9304860: the second attempt changed nothing, so its sync wrote nothing.
+  @Test func theMarkerThatBlocksKafkaIsDurableAfterAFailedSync() throws {
+    let disk = try FaultyLog().disk
+    let markers = MigrationMarkers(metadataLogDirectory: "/data", on: disk)
+    try disk.createDirectory(markers.metadataLog)
+    try disk.syncDirectory("/data")
+    disk.inject(DiskFault(.syncDirectory, .io))
+    #expect(throws: DiskError.self) { try markers.blockKafka() }
+    try markers.blockKafka()
+    disk.losePower(modes: [.all])
+    #expect(try markers.isKafkaBlocked())
+  }
+
   /// Seed 106: the segment that was removed and made anew under its old name came back with its old batches.
   @Test func whatWasTruncatedToNothingStaysAway() throws {
     var faulty = try FaultyLog()

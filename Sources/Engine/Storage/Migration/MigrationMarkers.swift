@@ -56,7 +56,7 @@ public struct MigrationMarkers: Sendable {
   /// Makes Kafka fail at startup, until an export has completed.
   public func blockKafka() throws(DiskError) {
     _ = try self.disk.open(self.metadataLog + "/" + MigrationFile.exportRequired, .create)
-    try self.disk.syncDirectory(self.metadataLog)
+    try self.sync(self.metadataLog)
   }
 
   func unblockKafka() throws(DiskError) {
@@ -71,11 +71,17 @@ public struct MigrationMarkers: Sendable {
 
   private func set(_ name: String, in path: String, to text: String) throws(DiskError) {
     if try self.text(name, in: path) != text { try SmallFile.replace(path + "/" + name, with: text, on: self.disk) }
-    try self.disk.syncDirectory(path)
+    try self.sync(path)
   }
 
   private func remove(_ name: String, in path: String) throws(DiskError) {
     try SegmentReplacement.remove(path + "/" + name, self.disk)
-    try self.disk.syncDirectory(path)
+    try self.sync(path)
+  }
+
+  /// An earlier attempt may have made the change and failed to sync it. Another sync alone would then write nothing.
+  private func sync(_ directory: String) throws(DiskError) {
+    try TailRewrite.touch(directory, on: self.disk)
+    try self.disk.syncDirectory(directory)
   }
 }

@@ -451,6 +451,11 @@ final class ReplicaManager: Sendable {
     return isTheEnd
   }
 
+  /// The metadata says so before the log is deleted.
+  func isUnassigned(_ partition: Partition) -> Bool {
+    self.cache.catalog.image.topic(partition.topicID)?[partition.key.partition]?.isReplica(self.node.config.nodeID) != true
+  }
+
   /// Closes a partition, completes its copy, and opens it there; where it was, if that fails. Blocks: on the background lane.
   func relocate(
     _ partition: Partition, to target: ServedDirectory, _ copy: PartitionCopy, wasCut: () -> Bool

@@ -116,7 +116,7 @@ struct ReplicaMove: Sendable {
 
   private func abandon(_ error: StorageError?) {
     // A deleted topic takes its files away from under the copy.
-    if let error, !self.partition.isDeleted {
+    if let error, !self.partition.isDeleted, !self.services.replicas.isUnassigned(self.partition) {
       let what = "moving \(self.partition.topicPartition) to \(self.target.path)"
       self.services.node.events.record(.backgroundWorkFailed(what: what, cause: error))
     }

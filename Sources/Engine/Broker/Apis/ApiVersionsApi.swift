@@ -11,13 +11,18 @@ final class ApiVersionsApi: Sendable {
   private let node: NodeContext
   private let cache: MetadataCache
   private let quorum: RaftDriver
-  private let routes: RouteTable
+  /// Computed once, because nodes probe each other with this request.
+  private let served: [ListenerRole: [(api: ApiVersionsResponse.ApiVersion, key: ApiKey, isPrivate: Bool)]]
 
   init(node: NodeContext, cache: MetadataCache, quorum: RaftDriver, routes: RouteTable) {
     self.node = node
     self.cache = cache
     self.quorum = quorum
-    self.routes = routes
+    self.served = [.broker: routes.served(on: .broker), .controller: routes.served(on: .controller)].mapValues { routes in
+      routes.map {
+        (.init(apiKey: $0.key.rawValue, minVersion: $0.advertisedMin, maxVersion: $0.versions.upperBound), $0.key, $0.isPrivate)
+      }
+    }
   }
 
   func handleApiVersions(_ context: RequestContext, _ request: ApiVersionsRequest) {
@@ -48,9 +53,7 @@ final class ApiVersionsApi: Sendable {
     // A Java client that sees these APIs asks for its subscription at every interval, and logs each response.
     let offersTelemetry: Bool = self.node.config.monitoring.offersTelemetry && self.cache.catalog.image.hasClientSubscriptions
     let hidden: [ApiKey] = offersTelemetry ? [] : [.getTelemetrySubscriptions, .pushTelemetry]
-    response.apiKeys = self.routes.served(on: role).filter { (isApus || !$0.isPrivate) && !hidden.contains($0.key) }.map {
-      .init(apiKey: $0.key.rawValue, minVersion: $0.advertisedMin, maxVersion: $0.versions.upperBound)
-    }
+    response.apiKeys = self.served[role, default: []].filter { (isApus || !$0.isPrivate) && !hidden.contains($0.key) }.map { $0.api }
     if error != .none { return response }
     let image = self.cache.catalog.image
     // Clients of the versions before 4 do not take a range that begins at 0.

@@ -175,11 +175,14 @@ struct VotersRemove: AsyncParsableCommand {
     let remaining = first.voters.filter { $0.id != self.node || $0.directoryID != directory }
     if remaining.isEmpty || remaining.count == first.voters.count { return }
     var silent = remaining
+    var fetchTimes: [Int32: Set<Int64>] = [:]
     for _ in 0..<50 {
-      guard let now = try? await admin.describeQuorum() else { return }
-      silent.removeAll { voter in
-        voter.id == now.leader || now.voters.contains { $0.id == voter.id && $0.lastFetch ?? -1 > voter.lastFetch ?? -1 }
+      let now = try await admin.describeQuorum()
+      for voter in first.voters + now.voters where remaining.contains(where: { ($0.id, $0.directoryID) == (voter.id, voter.directoryID) }) {
+        if let time = voter.lastFetch { fetchTimes[voter.id, default: []].insert(time) }
       }
+      // The last fetch of a voter that has just died may still be served, so one more proves nothing.
+      silent.removeAll { $0.id == now.leader || fetchTimes[$0.id, default: []].count > 2 }
       if silent.count * 2 < remaining.count { return }
       try await Task.sleep(for: .milliseconds(100))
     }

@@ -73,8 +73,8 @@ enum ImportTable {
     "Observability": ["Base", "Model", "Environment", "CPosix", "Logging", "CoreMetrics"],
     "KafkaClient": Set(Self.ground + Self.formats + ["NIOCore", "NIOPosix", "Collections", "DequeModule", "AccessControl", "TLS", "SASL"]),
     "SchemaRegistry": [
-      "Model", "JSON", "Records", "Wire", "AccessControl", "Schemas", "Subjects", "HTTPRequests", "KafkaClient", "Logging", "NIOCore",
-      "Crypto",
+      "Base", "Model", "JSON", "Records", "Wire", "AccessControl", "Schemas", "Subjects", "HTTPRequests", "KafkaClient", "Logging",
+      "NIOCore", "Crypto",
     ],
     "Console": ["Base", "JSON", "CPages", "Logging", "NIOHTTP1", "NIOCore", "NIOPosix", "AccessControl", "TLS", "Crypto"],
     "VirtualWorld": ["Base", "Model", "Environment", "NIOCore", "Collections"],

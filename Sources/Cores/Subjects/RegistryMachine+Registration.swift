@@ -112,6 +112,7 @@ extension RegistryMachine {
 
   private var lastSkippedID: Int {
     guard let takeover = self.takeover, !self.state.takeovers.contains(takeover) else { return self.state.highestID }
+    if self.mutant.is(.reusesSchemaIDs) { return self.state.highestID }
     let gap: Int = 100_000 + takeover.utf8.reduce(0) { ($0 * 257 + Int($1)) % 999_983 }
     return self.state.highestID + max(0, min(gap, (Int(Int32.max) - self.state.highestID) / 2))
   }

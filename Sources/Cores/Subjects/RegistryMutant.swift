@@ -4,6 +4,10 @@ public enum RegistryMutant: String, Hashable, Sendable, CaseIterable {
   case forgetsRetiredIDs
   /// A new version is numbered after the last live one, so it overwrites a soft-deleted one.
   case reusesDeletedVersions
+  /// No IDs are skipped after a restore or a promotion.
+  case reusesSchemaIDs
+  /// An append that got no response counts as committed once the log has any batch at its offset.
+  case trustsUnconfirmedAppend
 }
 
 extension RegistryMutant? {

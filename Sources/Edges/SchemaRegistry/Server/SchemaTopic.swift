@@ -7,13 +7,7 @@ import Wire
 
 /// The requests with which a registry uses `_schemas`, as a client with the node's credentials.
 struct SchemaTopic: Sendable {
-  /// The partition as its leader reports it under a lease, so that `end` covers every acknowledged record.
-  struct Head: Sendable, Equatable {
-    var id: KafkaUUID
-    var leader: Int32
-    var epoch: Int32
-    var end: Int64
-  }
+  typealias Head = RegistryLog.Head
 
   static let name: String = TopicName.schemas
 
@@ -29,8 +23,38 @@ struct SchemaTopic: Sendable {
     try await self.cluster.onLoop { self.cluster.refreshMetadata(topics: topics).map { self.cluster.metadata } }
   }
 
-  /// Nil if one broker does not know the topic.
-  func head() async throws(KafkaError) -> Head? {
+  func ask(_ query: RegistryLog.Query) async throws(KafkaError) -> RegistryLog.Reply {
+    switch query {
+    case .head: return .head(try await self.head())
+    case .exists: return .exists(try await self.exists())
+    case .start(let head): return .start(head, try await self.offset(-2, at: head.leader))
+    case .batches(let head, let offset, let epoch):
+      guard let bytes = try await self.read(from: offset, lastEpoch: epoch, head) else { return .batches(head, nil) }
+      do { return .batches(head, try Self.batches(in: bytes)) } catch { throw KafkaError(.malformed, "\(Self.name) is corrupt: \(error)") }
+    }
+  }
+
+  /// Stops early if they decompress to much. The rest is fetched again.
+  private static func batches(in bytes: ByteBuffer) throws(RecordError) -> [RegistryLog.Batch] {
+    var (sequence, batches, byteCount): (BatchSequence, [RegistryLog.Batch], Int) = (BatchSequence(bytes), [], 0)
+    let workspace: RecordWorkspace = RecordWorkspace()
+    while byteCount < 16 << 20, let view = try sequence.next() {
+      var records: RecordIterator = try view.records(using: workspace.decompressor)
+      var batch: RegistryLog.Batch = .init(
+        baseOffset: view.header.baseOffset.rawValue, nextOffset: view.header.nextOffset.rawValue,
+        epoch: view.header.partitionLeaderEpoch.rawValue)
+      while !view.header.attributes.isControl, let each = try records.next() {
+        let record: RegistryRecord = RegistryRecord(
+          key: each.key.map(Array.init(buffer:)) ?? [], value: each.value.map(Array.init(buffer:)))
+        batch.records.append((each.offset.rawValue, record))
+        byteCount += 64 + record.key.count + (record.value?.count ?? 0)
+      }
+      batches.append(batch)
+    }
+    return batches
+  }
+
+  private func head() async throws(KafkaError) -> Head? {
     guard let topic = try await self.metadata([Self.name]).topics[Self.name], topic.errorCode != .unknownTopicOrPartition else {
       return nil
     }
@@ -41,7 +65,7 @@ struct SchemaTopic: Sendable {
     return Head(id: topic.id, leader: partition.leader, epoch: partition.leaderEpoch, end: try await self.offset(-1, at: partition.leader))
   }
 
-  func offset(_ timestamp: Int64, at leader: Int32) async throws(KafkaError) -> Int64 {
+  private func offset(_ timestamp: Int64, at leader: Int32) async throws(KafkaError) -> Int64 {
     let request: ListOffsetsRequest = .init(replicaId: -1, topics: [.init(name: Self.name, partitions: [.init(timestamp: timestamp)])])
     let found: ListOffsetsResponse.ListOffsetsPartitionResponse? = try await self.cluster.send(request, to: .node(leader)).topics.first?
       .partitions.first
@@ -49,8 +73,7 @@ struct SchemaTopic: Sendable {
     return found?.offset ?? 0
   }
 
-  /// Asks the controller, whose answer is never out of date.
-  func exists() async throws(KafkaError) -> Bool {
+  private func exists() async throws(KafkaError) -> Bool {
     do {
       _ = try await self.admin.createTopics([NewTopic(Self.name, partitions: 1, replicationFactor: 1)], validateOnly: true)[0].get()
     } catch {
@@ -61,7 +84,7 @@ struct SchemaTopic: Sendable {
   }
 
   /// Nil if the log no longer continues what was read before `offset`.
-  func read(from offset: Int64, lastEpoch: Int32, _ head: Head) async throws(KafkaError) -> ByteBuffer? {
+  private func read(from offset: Int64, lastEpoch: Int32, _ head: Head) async throws(KafkaError) -> ByteBuffer? {
     let wanted: FetchRequest.FetchPartition = .init(fetchOffset: offset, lastFetchedEpoch: lastEpoch, partitionMaxBytes: 1 << 20)
     let request: FetchRequest = FetchRequest(maxWaitMs: 0, topics: [.init(topic: Self.name, topicId: head.id, partitions: [wanted])])
     let data: FetchResponse.PartitionData? = try await self.cluster.send(request, to: .node(head.leader)).responses.first?.partitions.first

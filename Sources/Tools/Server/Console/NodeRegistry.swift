@@ -24,21 +24,19 @@ struct NodeRegistry: Sendable {
       Authorizer(superUsers: $0.superUsers, allowsEveryoneIfNoAclFound: $0.allowsEveryoneIfNoAclFound)
     }
     self.registry = BuiltInRegistry(log: log) {
-      var cluster: BuiltInRegistry.Cluster = .init()
+      var cluster: RegistryReplica.Cluster = .init()
       guard let image = broker.securityImage else { return cluster }
       (cluster.brokerCount, cluster.isAdopted) = (image.brokers.count, image.isAdopted)
       // Conditional appends came with mirrors.
       cluster.outdatedBroker = image.brokers.first { !$0.features.contains { $0.name == MirrorVersion.feature } }?.nodeID.rawValue
-      let hasRestored: Bool = image.configuredResources.contains { image.configs(of: $0)[Keys.topic.remoteRestoreSource.name] != nil }
-      if hasRestored || !image.mirrors.topics.isEmpty {
-        cluster.takeoverCount = image.topicID(TopicName.schemas).flatMap { image.mirrors[$0]?.copyEpoch } ?? 0
-      }
-      guard broker.condition.isReady else { return cluster }
+      cluster.takeoverCount = image.schemaTakeoverCount
+      return cluster
+    } client: {
+      guard broker.securityImage != nil, broker.condition.isReady else { return nil }
       var client: ClientConfiguration = clients.nodeConfiguration("apus-schema-registry")
       (client.connectTimeout, client.requestTimeout) = (.seconds(1), .seconds(5))
       (client.operationTimeout, client.unreachableTimeout) = (.seconds(5), .seconds(5))
-      cluster.client = client
-      return cluster
+      return client
     }
   }
 

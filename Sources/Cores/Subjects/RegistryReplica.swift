@@ -1,0 +1,87 @@
+import Model
+
+/// One broker's registry. There is no leader: every broker reads `_schemas`, and appends on the condition that it has read all of it.
+///
+/// For a request, the driver tries `knownResponse`. Otherwise it reads the log, and asks for the `response`. If that is a write, it waits
+/// for earlier writes, and then alternates between a read and `nextWrite` until it calls `endWrite`.
+public struct RegistryReplica: Sendable {
+  public typealias Authorizer = (RegistryPermission) -> Bool
+
+  /// What the broker knows of its cluster.
+  public struct Cluster: Sendable {
+    public var brokerCount: Int = 0
+    /// Kafka nodes may return, and reject Apus's own configs.
+    public var isAdopted: Bool = false
+    /// One that would ignore the condition of an append.
+    public var outdatedBroker: Int32?
+    /// See `MetadataImage.schemaTakeoverCount`.
+    public var takeoverCount: Int32?
+
+    public init() {}
+  }
+
+  public enum Response: Sendable {
+    case ready(RegistryDecision)
+    /// If the last read has failed, that is the response.
+    case readAgain
+    case write
+  }
+
+  public enum Write: Sendable {
+    case done(RegistryDecision)
+    case readAgain
+    /// That waits for the first write, so that a mirror can create the topic instead.
+    case createTopic(replicationFactor: Int16, configs: [String: String])
+    /// The decision holds once its records are committed at exactly this offset.
+    case append(RegistryDecision, at: Int64, RegistryLog.Head)
+  }
+
+  public var log: RegistryLog
+
+  public init(_ empty: RegistryMachine) { self.log = RegistryLog(empty) }
+
+  /// An ID never changes its meaning. And while the log is unavailable, serializers go on with the schemas that are known.
+  public mutating func knownResponse(to request: RegistryRequest, hasReadFailed: Bool, allows: Authorizer) -> RegistryDecision? {
+    guard self.log.readAt != nil, request.isLookupByID || hasReadFailed else { return nil }
+    let known: RegistryDecision = self.log.machine.decide(request, allows: allows)
+    return known.isFound ? known : nil
+  }
+
+  public mutating func response(to request: RegistryRequest, hasReadFailed: Bool, allows: Authorizer) -> Response {
+    if self.log.readAt == nil, !hasReadFailed { return .readAgain }
+    if let known = self.log.former?.decide(request, allows: allows), known.isFound { return .ready(known) }
+    let decision: RegistryDecision = self.log.machine.decide(request, allows: allows)
+    if hasReadFailed, self.log.readAt == nil || !decision.isFound { return .readAgain }
+    return decision.records.isEmpty ? .ready(decision) : .write
+  }
+
+  public mutating func nextWrite(for request: RegistryRequest, in cluster: Cluster, hasReadFailed: Bool, allows: Authorizer) -> Write {
+    if let attempt = self.log.attempt, attempt.isFound { return .done(attempt.decision) }
+    if hasReadFailed || self.log.readAt == nil { return .readAgain }
+    self.log.machine.takeover = cluster.takeoverCount.map { "\(self.log.head?.id ?? .zero)-\($0)" }
+    let decision: RegistryDecision = self.log.machine.decide(request, allows: allows)
+    if decision.records.isEmpty { return .done(decision) }
+    if let node = cluster.outdatedBroker {
+      return .done(RegistryDecision(RegistryError(.notPermitted, "The registry is read-only until broker \(node) is upgraded.")))
+    }
+    guard let head = self.log.head else { return Self.creation(in: cluster) }
+    self.log.attempt = (self.log.offset, decision, false)
+    return .append(decision, at: self.log.offset, head)
+  }
+
+  public mutating func endWrite() { self.log.attempt = nil }
+
+  private static func creation(in cluster: Cluster) -> Write {
+    var configs: [String: String] = [
+      "cleanup.policy": "compact", "unclean.leader.election.enable": "false", "max.message.bytes": "\(16 << 20)",
+    ]
+    if cluster.brokerCount >= 3 { configs["min.insync.replicas"] = "2" }
+    if !cluster.isAdopted { configs["flush.policy"] = "fsync" }
+    return .createTopic(replicationFactor: Int16(min(3, cluster.brokerCount)), configs: configs)
+  }
+}
+
+extension RegistryDecision {
+  /// It succeeds without a change.
+  fileprivate var isFound: Bool { self.status == 200 && self.records.isEmpty }
+}

@@ -248,3 +248,36 @@ def test_missed_tombstones_are_reported(mirror):
     mirror.run("resync", "--execute")
     mirror.promote()
     assert mirror.copy.table("t") == source.table("t")
+
+
+def test_a_resync_brings_back_the_values_that_lost_records_had_replaced(site):
+    mirror = Mirror(site("a", count=3), site("b"))
+    source = mirror.source
+    create(source, "t", *EAGER)
+    source.put("t", {"overwritten": "kept"})
+    source.put("t", {"other": "x"})
+    caught_up(mirror.create(".*"), "t")
+    mirror.run("promote", "--force")
+    source.put("t", {"overwritten": "lost"})
+    compact(source, lambda keys: (0, "overwritten") not in keys)
+    back = reverse(mirror)
+    back.wait("t", "cause", ["diverged"])
+    assert "copies the whole partition again" in back.run("status", check=False).stdout
+    back.run("resync", "--execute")
+    assert_copied(back, "t")
+    source.wait_replicated("t")
+    source.nodes[source.leader("t", 0)].stop()
+    assert source.table("t") == {"overwritten": "kept", "other": "x"}
+
+
+def test_a_reversed_table_that_has_missed_a_tombstone_says_so(mirror):
+    create(mirror.source, "t", *EAGER, "delete.retention.ms=100")
+    for key in "deleted", "kept":
+        mirror.source.put("t", {key: "x"})
+    caught_up(mirror.create(".*"), "t")
+    mirror.run("promote", "--force")
+    mirror.copy.put("t", {"deleted": None})
+    compact(mirror.copy, lambda keys: all(key != "deleted" for _, key in keys))
+    # The records arrive long before the source's configs.
+    back = reverse(mirror, "--interval", "1m")
+    back.wait("t", "cause", ["tombstones-missed"])

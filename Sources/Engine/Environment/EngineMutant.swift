@@ -95,6 +95,14 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case hidesUnreachableBrokers
   /// A replica is created and served although it was reassigned while its log was waiting to be created.
   case createsCancelledReplicas
+  /// DeleteRecords is acknowledged before the new log start offset is on disk.
+  case leavesDeletionUnstored
+  /// A conditional append succeeds wherever the log ends.
+  case ignoresExpectedOffset
+  /// A promoted or restored partition does not expect producers from the other cluster.
+  case forgetsMovedProducers
+  /// A mirror compares only its local segments with the source.
+  case comparesOnlyLocalRecords
 }
 
 extension Environment {

@@ -173,6 +173,21 @@ final class CheckpointStore: Sendable {
     self.tables.withLock { $0.highWatermarks.set(offset, of: partition) }
   }
 
+  /// Other records will get the offsets from `end` on, and after a crash they must not pass for committed. Durable with the next `write`.
+  ///
+  /// - Returns: whether the file may have a higher offset.
+  @discardableResult
+  func lowerHighWatermark(of partition: TopicPartition, to end: Offset) -> Bool {
+    self.tables.withLock { tables in
+      if end < tables.highWatermarks.offsets[partition] ?? .zero { tables.highWatermarks.set(end, of: partition) }
+      return end < tables.writtenHighWatermarks[partition] ?? .zero
+    }
+  }
+
+  var hasLoweredHighWatermark: Bool {
+    self.tables.withLock { tables in tables.highWatermarks.offsets.contains { $1 < tables.writtenHighWatermarks[$0] ?? .zero } }
+  }
+
   /// Takes a recovery point, and a log start if it is higher, back before the log behind them is cut: durable when this
   /// returns, for a crash must not find a point that promises what is no longer there.
   func lower(_ partition: TopicPartition, recoveryPoint: Offset, logStartOffset: Offset) throws(StorageError) {

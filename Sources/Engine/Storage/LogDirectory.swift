@@ -254,6 +254,11 @@ public final class LogDirectory: Sendable {
   /// Writes the checkpoints that changed. Blocks: on the background lane, every few seconds.
   public func writeCheckpoints() throws(StorageError) { try self.checkpoints.write() }
 
+  /// Call it after opening logs. One write covers all that have lost committed records, as many do in one power loss. Blocks.
+  public func writeLoweredHighWatermarks() throws(StorageError) {
+    if self.checkpoints.hasLoweredHighWatermark { try self.checkpoints.write() }
+  }
+
   /// Writes them only if the files may still have entries of this deleted log. Blocks.
   public func writeCheckpoints(ifListing deleted: TopicPartition) throws(StorageError) {
     if self.checkpoints.isStillWritten(deleted) { try self.checkpoints.write() }

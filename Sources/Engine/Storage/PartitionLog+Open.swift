@@ -102,6 +102,7 @@ extension PartitionLog {
     log.durability.finishOpening(start: log.localLogStartOffset, end: log.logEndOffset)
     if let topicID { try log.completeMetadata(topicID) }
     try log.settle(placement)
+    store.checkpoints.lowerHighWatermark(of: topicPartition, to: log.logEndOffset)
     report.notices += log.takeNotices()
     report.logEndOffset = log.logEndOffset
     store.endOpening(topicPartition)

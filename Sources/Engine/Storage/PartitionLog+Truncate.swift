@@ -18,7 +18,7 @@ extension PartitionLog {
     try self.beginTruncation()
     self.start.truncate(to: end)
     self.epochs.requireWrite()
-    try self.store.checkpoints.lower(self.topicPartition, recoveryPoint: end, logStartOffset: self.logStartOffset)
+    try self.lowerCheckpoints(end: end, recoveryPoint: end)
     do {
       // Before the directory is synced: a snapshot that comes back would tell of batches that are gone. One that an unfinished
       // checkpoint has written would vouch for a list of aborted transactions that is cut back below; the next writes it again.
@@ -33,12 +33,22 @@ extension PartitionLog {
     try self.finishTruncation()
   }
 
+  /// The records below this offset may have replaced earlier values of their keys.
+  public var compactedEnd: Offset { self.config.compaction == nil ? .zero : min(self.segments.wholeFrom, self.logEndOffset) }
+
+  /// Truncates where committed records are given up. If compaction has used them, the values that they replaced are the latest again, and
+  /// missing here. Then the log is emptied, for its owner to copy it anew. Blocks.
+  public mutating func giveUpRecords(from offset: Offset, now: Timestamp) throws(StorageError) {
+    if offset > self.logStartOffset, offset >= self.compactedEnd { return try self.truncate(to: offset, now: now) }
+    try self.truncateFully(to: min(offset, self.logStartOffset), now: now)
+  }
+
   /// Empties the log; the next batch gets `offset`. Also moves an empty or shorter log forward, as a follower does whose leader's
   /// log begins beyond its own. Blocks.
   public mutating func truncateFully(to offset: Offset, now: Timestamp) throws(StorageError) {
     try self.requireOnline()
     try self.beginTruncation()
-    try self.store.checkpoints.lower(self.topicPartition, recoveryPoint: .zero, logStartOffset: min(self.logStartOffset, offset))
+    try self.lowerCheckpoints(end: offset, recoveryPoint: .zero)
     let summary = self.isTiered || self.start.keepsSummary ? RemoteLogSummary(startingAt: offset) : nil
     do {
       try self.producers.snapshots.removeFiles { _ in true }
@@ -67,6 +77,12 @@ extension PartitionLog {
     self.epochs.replace(with: LeaderEpochCache())
     self.producers.snapshots.discardPending { _ in true }
     try self.finishTruncation()
+  }
+
+  private func lowerCheckpoints(end: Offset, recoveryPoint: Offset) throws(StorageError) {
+    let wasCommitted: Bool = self.store.checkpoints.lowerHighWatermark(of: self.topicPartition, to: end)
+    try self.store.checkpoints.lower(self.topicPartition, recoveryPoint: recoveryPoint, logStartOffset: min(self.logStartOffset, end))
+    if wasCommitted { try self.store.checkpoints.write() }
   }
 
   private mutating func beginTruncation() throws(StorageError) {

@@ -19,7 +19,9 @@ public struct CopyLag: Sendable {
   }
 
   mutating func noteRecord(_ timestamp: Timestamp, time: Timestamp) {
-    if timestamp <= time { self.recordTime = max(self.recordTime, timestamp) }
+    // The producer's clock may be a minute ahead. A later time proves nothing.
+    let earliest: Timestamp = timestamp <= time ? timestamp : Timestamp(timestamp.rawValue - 60_000)
+    if earliest <= time { self.recordTime = max(self.recordTime, earliest) }
   }
 
   mutating func noteCaughtUp(time: Timestamp) { self.caughtUpTime = time }

@@ -35,6 +35,10 @@ public struct LocalCopy: Sendable {
   public var openTransactionCount: Int32 = 0
   /// From the diverging offset on, it has only abort markers.
   public var divergesByAborts: Bool = false
+  /// The records below may have replaced earlier values of their keys.
+  public var compactedEnd: Offset = .zero
+  /// By the topic's own configs. Nil unless it is compacted.
+  public var tombstoneRetentionMs: Int64?
 
   public init(start: Offset, end: Offset) { (self.start, self.end, self.isBlank) = (start, end, end == .zero) }
 }

@@ -261,22 +261,28 @@ public struct PartitionCopier: Sendable {
   }
 
   private mutating func stop(at offset: Offset, _ step: inout Step) {
+    // Such a copy is made anew, which loses what the source no longer has. So the operator is asked about all of it.
+    let isCopiedAgain: Bool = self.local.start < offset && offset < self.local.compactedEnd
+    let losesHistory: Bool = isCopiedAgain && self.local.start < self.lag.sourceStart
     // Both sites have aborted the transactions that the failover interrupted, each with markers of its own.
-    if self.assignment.isReversed, self.local.divergesByAborts, offset == self.assignment.stored.divergingOffset {
+    if self.assignment.isReversed, self.local.divergesByAborts, offset == self.assignment.stored.divergingOffset, !isCopiedAgain {
       step.effects.append(.dropMarkers(self.assignment))
       return self.close(for: .seconds(1), &step)
     }
     let cause: String =
       "the source does not have the records that are here at offsets \(max(offset, min(self.local.start, self.local.end + -1))) to "
       + "\(self.local.end + -1): it was truncated, or promoted without them"
-    self.fail(MirrorFault(.diverged, cause, resyncOffset: offset), &step)
+      + (isCopiedAgain ? ". Compaction has used them, so a resync copies the whole partition again" : "")
+    self.fail(MirrorFault(.diverged, cause, resyncOffset: losesHistory ? .zero : offset), &step)
   }
 
   /// A tombstone stays for `delete.retention.ms` after the records that it deletes have gone. It can have been missed only if that much
   /// time has passed since the copy began or was complete, and only where the source has a gap.
   private func evidence(with batches: SourceResult.Batches, time: Timestamp) -> MirroredPartition.Evidence {
     var evidence: MirroredPartition.Evidence = self.assignment.stored.evidence
-    guard let retention = self.assignment.tombstoneRetentionMs else { return evidence }
+    // A reversed topic begins to copy before it has the source's configs.
+    let own: Int64? = self.assignment.isReversed ? self.local.tombstoneRetentionMs : nil
+    guard let retention = self.assignment.tombstoneRetentionMs ?? own else { return evidence }
     if batches.lastEpoch != .unknown { evidence.sourceEpoch = batches.lastEpoch }
     if self.local.isBlank {
       if evidence.startTime == .none { evidence.startTime = time }

@@ -168,6 +168,8 @@ final class BrokerServer: Sendable {
       },
       done: { error in
         if let error { return failed(error) }
+        // The next checkpoint repeats a write that fails, and reports it.
+        for directory in self.logs.directories.forPartitions { try? directory.store.writeLoweredHighWatermarks() }
         // Before the broker serves: every earlier copy of a directory is then known to be old, and no lost replica can be elected.
         self.advanceGenerations { self.membership.tell(.partitionsLoaded) }
       })

@@ -199,11 +199,14 @@ struct FollowerLogWriter: Sendable {
 
   /// Cuts what the leader does not have. Blocks, without the partition's lock: on `followerLane`.
   private func cut() {
+    var followsLoss: Bool = false
     self.partition.withDetachedLog { state -> LogCut? in
-      state.log.state == .online ? state.replica.takeCut() : nil
+      followsLoss = state.replica.follower?.uncleanLeaderEpoch ?? .unknown > Partition.lastEpoch(state.log)
+      return state.log.state == .online ? state.replica.takeCut() : nil
     } work: { cut, log throws(StorageError) in
       let now = self.environment.wallClock()
       switch cut {
+      case .end(let offset) where followsLoss && offset < log.compactedEnd: try log.giveUpRecords(from: offset, now: now)
       case .end(let offset): if !self.environment.makes(.keepsDivergingTail) { try log.truncate(to: offset, now: now) }
       case .restart(let offset): try log.truncateFully(to: offset, now: now)
       case .skipRemoteLog(let start):

@@ -63,7 +63,9 @@ struct LeaderLogWriter: Sendable {
       if let refusal = state.replica.leader.refusalOfProduce(needsAll: needsAll, now: now, lease: lease) {
         return .failure(ApiError(refusal, refusal == .notEnoughReplicas ? Self.tooFewReplicas(state.replica.leader) : nil))
       }
-      if expectedOffset != .unknown, expectedOffset != state.log.logEndOffset { return .failure(ApiError(.offsetOutOfRange)) }
+      if expectedOffset != .unknown, expectedOffset != state.log.logEndOffset, !self.environment.makes(.ignoresExpectedOffset) {
+        return .failure(ApiError(.offsetOutOfRange))
+      }
       do throws(StorageError) {
         if header.attributes.isTransactional, let refusal = try PartitionTransactions(self.partition).refusal(of: header, proof, &state) {
           return .failure(refusal)
@@ -106,7 +108,7 @@ struct LeaderLogWriter: Sendable {
   ) throws(StorageError) -> AppendResult {
     let (epoch, time) = (state.replica.leader.epoch, self.environment.wallClock())
     var mayFollowGap: Bool = false
-    if state.settings.mayHaveMovedProducers, header.producerID != .none {
+    if state.settings.mayHaveMovedProducers, header.producerID != .none, !self.environment.makes(.forgetsMovedProducers) {
       switch try MovedProducers.judge(header, bytes, &state) {
       case .usual, .resembles: break
       case .duplicate(let earlier): return AppendResult(duplicateOf: earlier, logStartOffset: state.log.logStartOffset)

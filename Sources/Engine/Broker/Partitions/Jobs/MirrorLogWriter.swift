@@ -1,3 +1,4 @@
+import Base
 import ConfigCore
 import Environment
 import LogCore
@@ -33,6 +34,8 @@ struct MirrorLogWriter: Sendable {
         throw Self.fault("waiting for the replicas here")
       }
       var copy: LocalCopy = LocalCopy(start: state.log.logStartOffset, end: state.log.logEndOffset)
+      copy.compactedEnd = state.log.compactedEnd
+      copy.tombstoneRetentionMs = state.log.config.compaction?.deleteRetention.wholeMilliseconds
       copy.openTransactionCount = Int32(try Self.openTransactions(&state).count)
       return copy
     }
@@ -64,6 +67,7 @@ struct MirrorLogWriter: Sendable {
     let (log, remote): (LogLineage, RemotePartition?) = self.partition.state.withLock { ($0.log.lineage, $0.tiering.remote) }
     guard log.start <= offset, offset < log.end else { return ByteBuffer() }
     if offset < log.localStart, let remote {
+      if self.partition.environment.makes(.comparesOnlyLocalRecords) { return ByteBuffer() }
       do {
         return try RemoteReader(remote, log: log).read(from: offset, maxBytes: 1, upTo: log.end, minOneBatch: true)?.pieces.first
           ?? ByteBuffer()

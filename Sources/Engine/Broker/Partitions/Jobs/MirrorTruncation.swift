@@ -43,8 +43,7 @@ struct MirrorTruncation: Sendable {
     self.partition.withDetachedLog { state -> Offset? in
       state.mirror.election == nil || state.replica.ending != nil ? nil : self.offset(&state)
     } work: { offset, log throws(StorageError) in
-      let now: Timestamp = self.partition.environment.wallClock()
-      if offset > log.logStartOffset { try log.truncate(to: offset, now: now) } else { try log.truncateFully(to: offset, now: now) }
+      try log.giveUpRecords(from: offset, now: self.partition.environment.wallClock())
     } finish: { _, failure, state, effects in
       guard state.replica.ending == nil, !state.replica.isClosing, let election = state.mirror.election else { return }
       if let failure {

@@ -1,0 +1,64 @@
+import Compression
+import Environment
+import LogCore
+import Model
+import NIOCore
+import Records
+import Storage
+import Testing
+import VirtualWorld
+
+/// Committed records go in a resync, after an unclean election, and in a power loss with `flush.policy=os`.
+@Suite struct GivenUpRecordsTests {
+  /// One segment for each key.
+  private func committedLog(keys: String, config: LogConfig = LogConfig()) throws -> FaultyLog {
+    var faulty = try FaultyLog(config)
+    for key in keys {
+      var builder = RecordBatchBuilder()
+      try builder.append(timestamp: Timestamp(1), key: ByteBuffer(string: "\(key)"), value: ByteBuffer(string: "value"))
+      try faulty.log.roll(now: Timestamp(0))
+      try faulty.log.append(try builder.finish(using: Compressor()))
+    }
+    try faulty.log.flush()
+    faulty.store.noteHighWatermark(faulty.log.logEndOffset, of: faulty.partition)
+    try faulty.store.writeCheckpoints()
+    return faulty
+  }
+
+  private func highWatermarkAfterNewRecords(_ faulty: inout FaultyLog) throws -> Offset? {
+    try faulty.log.append(makeBatch(values: [[1], [2], [3]]))
+    try faulty.log.flush()
+    faulty.disk.losePower(modes: [.all])
+    try faulty.reopen()
+    return faulty.store.checkpointedHighWatermark(of: faulty.partition)
+  }
+
+  @Test(arguments: [Offset(0), Offset(1)]) func recordsAfterATruncationDoNotPassForCommitted(end: Offset) throws {
+    var faulty = try self.committedLog(keys: "abc")
+    try faulty.log.truncate(to: end, now: Timestamp(0))
+    #expect(try self.highWatermarkAfterNewRecords(&faulty) == end)
+  }
+
+  @Test func recordsAfterALostTailDoNotPassForCommitted() throws {
+    var faulty = try self.committedLog(keys: "a")
+    try faulty.log.append(makeBatch(values: [[1], [2]]))
+    faulty.store.noteHighWatermark(Offset(3), of: faulty.partition)
+    try faulty.store.writeCheckpoints()
+    faulty.disk.losePower(modes: [.all])
+    try faulty.reopen()
+    try faulty.store.writeLoweredHighWatermarks()
+    #expect(try self.highWatermarkAfterNewRecords(&faulty) == Offset(1))
+  }
+
+  @Test(arguments: [(2, 0), (3, 3)]) func aLogIsEmptiedOnlyIfCompactionHasUsedTheRecords(offset: Int64, end: Int64) throws {
+    var faulty = try self.committedLog(keys: "abac", config: LogConfig(compaction: CompactionConfig()))
+    try faulty.log.checkpoint()
+    let candidate = try #require(try faulty.log.compactionCandidate(highWatermark: Offset(4), now: Timestamp(9)))
+    let rewrite = try #require(try faulty.log.beginCompaction(candidate, memory: 1 << 16, loadFactor: 0.9, now: Timestamp(9)))
+    _ = try faulty.log.complete(rewrite)
+    faulty.disk.losePower(modes: [.all])
+    try faulty.reopen()
+    try faulty.log.giveUpRecords(from: Offset(offset), now: Timestamp(9))
+    #expect(faulty.log.logEndOffset == Offset(end))
+  }
+}

@@ -24,4 +24,6 @@ public enum GroupMutant: String, Hashable, Sendable, CaseIterable {
   case forgetsGroupsWithoutOffsets
   /// A mirror replaces the offsets that a group has committed here.
   case mirrorsOverOwnOffsets
+  /// A share group starts at the end of a partition that was added to its topic.
+  case skipsAddedPartitions
 }

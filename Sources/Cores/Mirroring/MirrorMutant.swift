@@ -18,6 +18,14 @@ public enum MirrorMutant: String, Hashable, Sendable, CaseIterable {
   case reusesProducerIDs
   /// A reversed topic deletes the history that its new source lacks.
   case dropsHistoryOnReversal
+  /// The progress of share groups is not copied.
+  case skipsShareGroups
+  /// Only groups with ASCII names are copied.
+  case skipsNonASCIIGroups
+  /// A copy gets only the topic's overrides, and none of the source's defaults.
+  case dropsSourceDefaults
+  /// A failback does not wait until the members from before the outage have expired.
+  case promotesOverOldMembers
 }
 
 extension MirrorMutant? {

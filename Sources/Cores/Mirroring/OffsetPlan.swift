@@ -57,6 +57,8 @@ public struct OffsetPlan: Sendable {
         if !mutant.is(.mirrorsOffsetsAhead) { (commit.offset, commit.deliveries) = (clamped.start, clamped.deliveries) }
         commits.append(commit)
       }
+      if mutant.is(.skipsShareGroups), group.isShareGroup { continue }
+      if mutant.is(.skipsNonASCIIGroups), !group.name.allSatisfy({ $0.isASCII }) { continue }
       var stored: Group = group
       // A topic that was deleted on the source has lost its offsets there, and its copy still needs them.
       (stored.commits, stored.deleted) = (commits, group.deleted.filter { ends[$0] != nil })

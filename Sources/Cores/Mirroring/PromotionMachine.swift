@@ -23,17 +23,29 @@ public struct PromotionMachine: Sendable {
     /// Of the oldest. Nil if some groups were in none.
     public var age: Duration?
     public var unsettledTopics: Set<String>
+    public var groupsWithOwnOffsets: [String]
 
-    public init(age: Duration?, unsettledTopics: Set<String>) { (self.age, self.unsettledTopics) = (age, unsettledTopics) }
+    public init(age: Duration?, unsettledTopics: Set<String>, groupsWithOwnOffsets: [String] = []) {
+      (self.age, self.unsettledTopics, self.groupsWithOwnOffsets) = (age, unsettledTopics, groupsWithOwnOffsets)
+    }
   }
 
   private let quietTime: Duration
   private let mutant: MirrorMutant?
   private var sourceEnds: [TopicPartition: Offset] = [:]
   private var changedAt: Instant = .origin
+  private var oldMembers: (groups: Set<String>?, expiry: Instant)?
   private var lastChange: String = "checking that the source is idle"
 
   public init(quietTime: Duration, mutant: MirrorMutant? = nil) { (self.quietTime, self.mutant) = (quietTime, mutant) }
+
+  /// In a failback, members from before the outage keep their groups from following the source. They stay for their session timeout, 45 s
+  /// by default. Those that stay longer are alive.
+  ///
+  /// - Parameter groups: those with members here; nil if that is not known.
+  public mutating func awaitExpiry(of groups: Set<String>?, now: Instant, limit: Duration) {
+    if !self.mutant.is(.promotesOverOldMembers) { self.oldMembers = (groups, now + min(limit, .seconds(60))) }
+  }
 
   /// Returns what the promotion waits for, or nil if it can go ahead. The brokers responded between `askedAt` and `now`.
   public mutating func obstacle(_ partitions: [Partition], _ rounds: Rounds, askedAt: Instant, now: Instant) -> String? {
@@ -60,6 +72,9 @@ public struct PromotionMachine: Sendable {
     }
     let quiet: Duration = askedAt - self.changedAt - self.quietTime
     if quiet <= .zero { return self.lastChange }
-    return age < quiet && partitions.allSatisfy { $0.sourceEndAge < quiet } ? nil : "waiting for a response from the source"
+    guard age < quiet, partitions.allSatisfy({ $0.sourceEndAge < quiet }) else { return "waiting for a response from the source" }
+    guard let (groups, expiry) = self.oldMembers, now < expiry else { return nil }
+    let stale: [String] = rounds.groupsWithOwnOffsets.filter { groups?.contains($0) ?? true }
+    return stale.isEmpty ? nil : "\(TopicPlan.list(stale)) cannot follow the source until the members here have left or expired"
   }
 }

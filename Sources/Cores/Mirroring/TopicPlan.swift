@@ -78,10 +78,12 @@ public struct TopicPlan: Sendable {
   // MARK: - Configs
 
   /// Leaves out what Apus does not know. An invalid essential value stays, so that the controller reports it.
-  public static func copiedConfigs(_ configs: [(name: String, value: String, isOverride: Bool)]) -> ConfigValues {
+  public static func copiedConfigs(_ configs: [(name: String, value: String, isOverride: Bool)], mutant: MirrorMutant? = nil)
+    -> ConfigValues
+  {
     var copied: ConfigValues = [:]
     for (name, value, isOverride) in configs {
-      if CarriedConfigs.essential.contains(name) { copied[name] = value }
+      if CarriedConfigs.essential.contains(name), !mutant.is(.dropsSourceDefaults) { copied[name] = value }
       guard isOverride, !CarriedConfigs.isLocal(name) else { continue }
       if TopicConfig.ignoredOverrides([name: value]).isEmpty { copied[name] = value }
     }

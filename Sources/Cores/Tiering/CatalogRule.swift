@@ -45,13 +45,14 @@ public enum CatalogRule {
     let isRecovered: Bool = own.recoveryCount > stored.recoveryCount
     if Set(own.topicIDs).isDisjoint(with: stored.topicIDs), Set(own.starts).isDisjoint(with: stored.starts) {
       let isBlank: Bool = stored.topicIDs.isEmpty && stored.starts.isEmpty
+      if mutant.is(.deletesUnknownTopics) { return .replace }
       guard isBlank || isRecovered, !Set(own.directoryIDs).isDisjoint(with: stored.directoryIDs) else { return .foreign }
     }
     if isRecovered { return .replace }
     let hasTwin: Bool = stored.starts.contains {
       $0.node == running?.node && $0.incarnationID != running?.incarnationID && $0.offset > own.metadataOffset
     }
-    if hasTwin || own.contradicts(stored) || stored.contradicts(own) { return .disputed }
+    if hasTwin || own.contradicts(stored) || stored.contradicts(own) { return mutant.is(.ignoresCopiedDisks) ? .replace : .disputed }
     let isNewer: Bool = own.recoveryCount == stored.recoveryCount && own.metadataOffset > stored.metadataOffset
     return isNewer || mutant.is(.trustsStaleMetadata) ? .replace : .keep
   }

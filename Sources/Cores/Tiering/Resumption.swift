@@ -27,7 +27,9 @@ struct Resumption: Sendable {
     }
     if !stored.isEmpty {
       guard let producers = stored.producers else { return .request(.findProducers(stored)) }
-      if producers.firstOpenTransactionOffset != nil, !log.isCopy { return .request(.uploadMarkers(stored, markerID())) }
+      if producers.firstOpenTransactionOffset != nil, !log.isCopy, !mutant.is(.restoresOpenTransactions) {
+        return .request(.uploadMarkers(stored, markerID()))
+      }
     }
     guard log.config.backup != nil, !stored.isEmpty else {
       // After an unclean election, running producers are far ahead of the sequences that the store has.

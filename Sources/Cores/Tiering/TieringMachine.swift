@@ -180,7 +180,7 @@ public struct TieringMachine: Sendable {
       throw TieringFault(.conflict, "the manifest was written in leader epoch \(stored.revision.epoch), and this leader has epoch \(epoch)")
     }
     if log.role == .resuming(epoch) { return mayWrite ? self.resume(stored, log, epoch) : nil }
-    if log.config.backup != nil { return mayWrite ? self.backUp(stored, log, epoch) : nil }
+    if log.config.backup != nil { return mayWrite && !self.mutant.is(.skipsCompactedBackup) ? self.backUp(stored, log, epoch) : nil }
 
     let wanted: RemoteManifest = try self.reconciled(stored, &log, &effects)
     let stableEnd: Offset = self.mutant.is(.uploadsOpenTransactions) ? log.highWatermark : log.lastStableOffset

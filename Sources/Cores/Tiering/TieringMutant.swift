@@ -20,6 +20,14 @@ public enum TieringMutant: String, Hashable, Sendable, CaseIterable {
   case ignoresUploadedRecords
   /// The backup of a compacted log is continued, although compaction may have removed tombstones that it lacks.
   case missesTombstones
+  /// The cluster ID alone proves who owns a prefix, and a topic that the metadata lacks counts as deleted.
+  case deletesUnknownTopics
+  /// A copy of a cluster's disks passes for the cluster.
+  case ignoresCopiedDisks
+  /// Compacted topics are not backed up.
+  case skipsCompactedBackup
+  /// A restored log gets no markers for the transactions that are open at its end.
+  case restoresOpenTransactions
 }
 
 extension TieringMutant? {

@@ -34,7 +34,8 @@ public struct MirrorStatus: Sendable {
     let isWhole: Bool =
       self.link.roundAgeMs >= 0 && Set(views.flatMap { $0.offsetsPartitions }).count >= newest.offsetsPartitionCount
     self.rounds = .init(
-      age: isWhole ? .milliseconds(self.link.roundAgeMs) : nil, unsettledTopics: Set(views.flatMap { $0.unsettledTopics }))
+      age: isWhole ? .milliseconds(self.link.roundAgeMs) : nil, unsettledTopics: Set(views.flatMap { $0.unsettledTopics }),
+      groupsWithOwnOffsets: self.link.groupsWithOwnOffsets)
     var led: [TopicIDPartition: Partition] = [:]
     // A topic is not reported as promoted while some broker still rejects writes.
     let readOnly: Set<KafkaUUID> = Set(

@@ -47,6 +47,7 @@ import Testing
       if mutant == .skipsKafkaValidation { return #expect(KafkaValidationTests.storesWhatKafkaRejects(mutant: mutant)) }
       if mutant == .snapshotForgetsKafkaOrigin { return #expect(!MigrationTests.staysAdoptedThroughSnapshot(mutant: mutant)) }
       if DelegationTokenTests.mutants.contains(mutant) { return #expect(try !DelegationTokenTests.keepsExactlyValidTokens(mutant)) }
+      if mutant == .followsPromotedAcls { return #expect(try MirrorScopeTests.copiesAcl(onTopicIn: .promoted, mutant: mutant)) }
       if PlacementTests.mutants.contains(mutant) { return #expect(PlacementTests.finds(mutant)) }
       let live = GrowthModelTests.mutants.contains(mutant) ? GrowthModelTests.live : Self.live
       let finder = (0..<8 * Self.seeds).first { !live($0, mutant).violations.isEmpty }

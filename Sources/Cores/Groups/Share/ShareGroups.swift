@@ -137,7 +137,7 @@ struct ShareGroups<Token: Sendable>: Sendable {
       // A partition that was added to a topic of the group has only new records (KAFKA-20742).
       let readTopics: Set<KafkaUUID> = Set(self.groups[id]?.partitions.initialized.map { $0.topicID } ?? [])
       let starts: [(TopicIDPartition, QueueProgress)] = missing.flatMap { $0.partitions }.map {
-        ($0, QueueProgress(start: readTopics.contains($0.topicID) ? .zero : .unknown))
+        ($0, QueueProgress(start: readTopics.contains($0.topicID) && desk.mutant != .skipsAddedPartitions ? .zero : .unknown))
       }
       self.initialize(starts, names, of: id, .subscription, &desk)
     }

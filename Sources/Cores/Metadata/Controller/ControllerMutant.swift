@@ -34,6 +34,7 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case stopsAfterFirstSlice
   case revokedTokenStays
   case removesValidTokens
+  case followsPromotedAcls
 }
 
 /// Whether this build makes the mistake.

@@ -89,7 +89,7 @@ public struct FollowSourceAcls: ControllerRequest {
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Void> {
     let link: MirrorLink = try state.image.mirrors.link(named: self.mirror)
     // A topic may have been promoted since the broker planned this.
-    let scope: MirrorScope = MirrorScope(link, try MirrorSettings(link.configs), state.image)
+    let scope: MirrorScope = MirrorScope(link, try MirrorSettings(link.configs), state.image, mutant: state.mutant)
     guard (self.added + self.removed.compactMap { state.image.acls[$0] }).allSatisfy({ scope.follows($0.pattern) }) else {
       return Decision([], ())
     }

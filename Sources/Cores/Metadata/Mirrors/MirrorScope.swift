@@ -16,11 +16,13 @@ public struct MirrorScope: Sendable {
   public private(set) var hasReversedTopics: Bool = false
 
   /// - Parameter reversing: topics that are about to become copies.
-  public init(_ link: MirrorLink, _ settings: MirrorSettings, _ image: MetadataImage, reversing: Set<KafkaUUID> = []) {
+  public init(
+    _ link: MirrorLink, _ settings: MirrorSettings, _ image: MetadataImage, reversing: Set<KafkaUUID> = [], mutant: ControllerMutant? = nil
+  ) {
     (self.link, self.settings) = (link, settings)
     for topic in image.topicsByName where !TopicName.isInternal(topic.name) {
       let mirrored: MirroredTopic? = image.mirrors[topic.id].flatMap { $0.linkID == link.id ? $0 : nil }
-      if mirrored?.state == .copying || reversing.contains(topic.id) {
+      if mirrored?.state == .copying || reversing.contains(topic.id) || mutates(mutant, .followsPromotedAcls) && mirrored != nil {
         self.copies.insert(topic.name)
         self.hasReversedTopics = self.hasReversedTopics || mirrored?.isReversed == true
       } else if mirrored == nil {

@@ -65,7 +65,7 @@ final class DeleteRecordsApi: Sendable {
     // The new log start offsets must survive a crash.
     self.node.environment.submit(to: .follower(worker: 0)) { [response, waits, deleted] in
       var (response, waits) = (response, waits)
-      for place in deleted {
+      for place in deleted where !self.node.environment.makes(.leavesDeletionUnstored) {
         do throws(StorageError) { try place.partition.surroundings.directory.store.writeCheckpoints() } catch {
           // Deleting records is how a full disk gets room.
           if case .disk(let cause) = error, cause.kind == .noSpace { continue }

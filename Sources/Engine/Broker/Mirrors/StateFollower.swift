@@ -1,6 +1,7 @@
 import AccessControl
 import Base
 import ConfigCore
+import Environment
 import Metadata
 import Mirroring
 import Mirrors
@@ -27,7 +28,9 @@ struct StateFollower: Sendable {
   private var image: MetadataImage { self.round.context.image }
 
   func run(_ outcome: TopicFollower.Outcome, _ done: @escaping TopicFollower.Done) {
-    self.follow(ApplicationState.allCases[...], MirrorScope(self.round.link, self.round.settings, self.image), outcome, done)
+    let mutant: ControllerMutant? = self.round.context.node.environment.mutantName.flatMap { ControllerMutant(rawValue: $0) }
+    let scope: MirrorScope = MirrorScope(self.round.link, self.round.settings, self.image, mutant: mutant)
+    self.follow(ApplicationState.allCases[...], scope, outcome, done)
   }
 
   private func follow(

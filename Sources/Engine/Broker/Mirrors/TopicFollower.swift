@@ -138,7 +138,7 @@ struct TopicFollower: Sendable {
     let configs: ConfigValues = TopicPlan.copiedConfigs(
       described.configs.compactMap { config in
         config.value.map { (config.name, $0, config.configSource == ConfigSource.dynamicTopic.rawValue) }
-      })
+      }, mutant: self.source.mutant)
     if let own = image.topic(described.resourceName), own.partitions.count >= topic.leaders.count,
       image.mirrors[own.id]?.sourceConfigs == configs
     {

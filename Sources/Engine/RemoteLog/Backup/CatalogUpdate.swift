@@ -46,7 +46,7 @@ struct CatalogUpdate {
     next.deletedTopics = stored.deletedTopics.filter { !existing.contains($0.topicId) }
     for var topic in stored.topics where topic.hasObjects && !existing.contains(topic.topicId) {
       topic.isLost = true
-      if deleted.contains(topic.topicId) {
+      if deleted.contains(topic.topicId) || self.mutant.is(.deletesUnknownTopics) {
         next.deletedTopics.append(.init(topicId: topic.topicId, deleteTime: self.time.rawValue))
       } else {
         next.topics.append(topic)

@@ -19,17 +19,13 @@ package struct MirrorPromotion: TableReport {
     _ mirror: MirrorAdmin, topics: [String], quietTime: Duration, limit: Duration, progress: (String) -> Void
   ) async throws -> MirrorStatus {
     var machine: PromotionMachine = PromotionMachine(quietTime: quietTime)
-    let lingering: Set<String>? = try await Self.groupsWithMembers(mirror, topics: topics)
+    machine.awaitExpiry(of: try await Self.groupsWithMembers(mirror, topics: topics), now: .origin, limit: limit)
     let start: ContinuousClock.Instant = .now
     while true {
       let askedAt: Instant = .origin + (.now - start)
       let status: MirrorStatus = try await mirror.status(of: topics, refreshing: true)
-      // Members from before the outage stay for their session timeout, 45 s by default. Those that stay longer are alive.
-      let stale: [String] =
-        .now - start < min(limit, .seconds(60)) ? status.link.groupsWithOwnOffsets.filter { lingering?.contains($0) ?? true } : []
       guard !status.topics(in: .copying).isEmpty,
         let obstacle = machine.obstacle(status.progress, status.rounds, askedAt: askedAt, now: .origin + (.now - start))
-          ?? (stale.isEmpty ? nil : "\(TopicPlan.list(stale)) cannot follow the source until the members here have left or expired")
       else { return status }
       if status.isPaused { throw CommandFailure("the mirror is paused; resume it, or use --force if the source is gone") }
       for topic in status.topics(in: .copying) {

@@ -179,7 +179,8 @@ down: ## stop the nodes of `make up`; their data stays
 
 fuzz: ## fuzz every parser of untrusted bytes, for FUZZ_SECONDS each
 	@.ci/setup build
-	Tests/Fuzz/run.sh
+	.ci/build fuzz fuzz
+	Tests/Fuzz/run.py
 
 micro: ## the microbenchmarks of codecs, batches, checksums, appends and reads
 	@.ci/setup build
@@ -190,7 +191,7 @@ tidy: build-tests ## only the checks of layering, size and style
 
 clean: ## remove everything that was built, also the builds that all checkouts share
 	. .ci/cache.sh; flock "$$cache/build.lock" rm -rf "$$cache/builds"
-	rm -rf .build Benchmarks/.build Tests/Fuzz/.build
+	rm -rf .build Benchmarks/.build
 
 # Absent when the image is built.
 -include Packaging/targets.mk

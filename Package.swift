@@ -12,7 +12,7 @@ let common: [SwiftSetting] = [
 ]
 /// Cores never touch memory by hand, so the compiler is told to say so.
 let core: [SwiftSetting] = common + [.strictMemorySafety()]
-/// Set by `.ci/build`, to `release` or `test`. A plain `swift build`, or a package that uses KafkaClient, has neither.
+/// Set by `.ci/build`, to `release`, `test` or `fuzz`. A plain `swift build`, or a package that uses KafkaClient, has none.
 let buildKind: String? = Context.environment["APUS_BUILD"]
 /// Deliberate bugs that tests can switch on to see whether they are found. Release builds have none of them.
 let mutants: [SwiftSetting] = [.define("APUS_MUTANTS", buildKind == "test" ? nil : .when(configuration: .debug))]
@@ -173,8 +173,8 @@ let package = Package(
       path: "Sources/Edges/KafkaClient", swiftSettings: common),
 
     .target(name: "SchemaRegistry",
-      dependencies: ["Model", "JSON", "Records", "Wire", "AccessControl", "Schemas", "Subjects", "HTTPRequests", "KafkaClient", logging,
-        nioCore, crypto],
+      dependencies: ["Base", "Model", "JSON", "Records", "Wire", "AccessControl", "Schemas", "Subjects", "HTTPRequests", "KafkaClient",
+        logging, nioCore, crypto],
       path: "Sources/Edges/SchemaRegistry", swiftSettings: common),
     .target(name: "CPages", path: "Sources/Edges/System/CPages"),
     .target(name: "Console",
@@ -186,7 +186,8 @@ let package = Package(
     .target(name: "ClusterSimulation",
       dependencies: ["Base", "Model", "Compression", "Records", "Wire", "Election", "Raft", "ConfigCore", "Metadata", "Replication",
         "Groups", "Shares", "Transactions", "LogCore", "Environment", "Peers", "Storage", "Controller", "Broker", "VirtualWorld",
-        "ElectionLab", "AccessControl", "Telemetry", "Tiering", "RemoteLog", "Mirroring", "Mirrors", "MetadataRecords", nioCore],
+        "ElectionLab", "AccessControl", "Telemetry", "Tiering", "RemoteLog", "Mirroring", "Mirrors", "MetadataRecords", "JSON",
+        "Subjects", nioCore],
       path: "Sources/Lab/ClusterSimulation", swiftSettings: common + mutants),
     .target(name: "ElectionLab", dependencies: ["Base", "Model", "Election", "ElectionVariants", "Raft", heap],
       path: "Sources/Lab/ElectionLab", swiftSettings: common),
@@ -238,8 +239,11 @@ let package = Package(
     // Tests. One unit target per target; the others are named for what they prove.
     .target(name: "FuzzTargets",
       dependencies: ["Base", "Model", "Compression", "Records", "Wire", "AccessControl", "ConfigCore", "TLS", "SASL", "JSON", "Telemetry",
-        "Schemas", "Subjects", nioCore],
+        "Schemas", "Subjects", "LogCore", "Tiering", "Mirroring", "Environment", "Storage", "RemoteLog", "Mirrors", "HTTPRequests",
+        "ObjectStores", "KafkaClient", "VirtualWorld", "CommandSupport", "ClusterAdmin", "Commands", nioCore],
       path: "Tests/Fuzz/Targets", swiftSettings: common),
+    .executableTarget(name: "fuzz", dependencies: ["FuzzTargets"], path: "Tests/Fuzz/Driver", swiftSettings: common,
+      linkerSettings: [.unsafeFlags(["-sanitize=fuzzer,address", "-use-ld=lld"])]),
     .testTarget(name: "FuzzReplayTests", dependencies: ["Base", "FuzzTargets"], path: "Tests/Fuzz/Replay", swiftSettings: common),
     .target(name: "TestSupport", path: "Tests/Support", swiftSettings: common),
     .testTarget(name: "BaseTests", dependencies: ["Base", "Model"], path: "Tests/Unit/BaseTests", swiftSettings: common),
@@ -329,7 +333,17 @@ let package = Package(
   swiftLanguageModes: [.v6]
 )
 
+// The fuzz targets need `@testable`, and their driver needs libFuzzer.
+if buildKind != "fuzz" { package.targets.removeAll { buildKind == "test" ? $0.name == "fuzz" : $0.path?.hasPrefix("Tests/Fuzz/") == true } }
+
 for target in package.targets where target.swiftSettings != nil {
+  if buildKind == "fuzz", target.name != "wiregen" {
+    target.swiftSettings? += [.unsafeFlags(["-enable-testing", "-sanitize=fuzzer,address"])]
+    // These are large, and mostly no parsers.
+    let large: [String] = ["Wire", "Metadata", "MetadataRecords", "RemoteLog", "KafkaClient", "ClusterAdmin", "LoadGenerator", "Commands",
+      "Console", "Observability", "Raft", "Election", "Replication", "Groups", "Shares", "SchemaRegistry", "ObjectStores", "Mirroring"]
+    if large.contains(target.name) { target.swiftSettings? += unoptimized }
+  }
   let isTest: Bool = target.path?.hasPrefix("Tests/") == true
   if isTest { target.swiftSettings? += mutants }
   guard buildKind == "test" else { continue }

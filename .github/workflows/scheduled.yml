@@ -24,11 +24,7 @@ jobs:
           - target: sweep
             keep: Tests/Sweep/tally.tsv
           - target: fuzz
-            keep: |
-              Tests/Fuzz/.build/*-crash-*
-              Tests/Fuzz/.build/*-oom-*
-              Tests/Fuzz/.build/*-timeout-*
-              Tests/Fuzz/.build/*-slow-unit-*
+            keep: .build/fuzz/results
           - target: micro
     runs-on: ubuntu-24.04
     # The most that GitHub allows.

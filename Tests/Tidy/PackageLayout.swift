@@ -58,7 +58,7 @@ struct PackageLayout {
     return offences
   }
 
-  /// The packages of the microbenchmarks and the fuzz targets build some of these targets a second time, through a link to `Sources`:
+  /// The package of the microbenchmarks builds some of these targets a second time, through a link to `Sources`:
   /// each must be as the main manifest has it.
   func offences(inCopy copy: PackageLayout, at path: String) -> [Offence] {
     copy.targets.filter { $0.path.hasPrefix("Sources/") }.compactMap { target in

@@ -34,7 +34,7 @@ import Testing
     for offence in layout.offences(folders: try self.repository.targetFolders()) { Issue.record("\(offence)") }
   }
 
-  @Test(arguments: ["Benchmarks/Package.swift", "Tests/Fuzz/Package.swift"])
+  @Test(arguments: ["Benchmarks/Package.swift"])
   func copiesFollowThePackage(path: String) throws {
     let layout = PackageLayout(manifest: try self.repository.text(of: "Package.swift"))
     let copy = PackageLayout(manifest: try self.repository.text(of: path))

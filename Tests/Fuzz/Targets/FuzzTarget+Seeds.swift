@@ -6,7 +6,7 @@ extension FuzzTarget {
 
   var seedDirectory: URL { Self.tests.appending(path: "Fuzz/Seeds/\(self.rawValue)") }
 
-  /// The inputs that run.sh starts this fuzzer with, in a fixed order.
+  /// The inputs that run.py starts this fuzzer with, in a fixed order.
   public func seeds() throws -> [[UInt8]] {
     var directories: [URL] = [self.seedDirectory]
     if self == .keystore { directories.append(Self.tests.appending(path: "Security/stores")) }

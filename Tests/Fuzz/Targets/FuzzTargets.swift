@@ -1,6 +1,8 @@
 import Base
 import Compression
 import JSON
+import Mirroring
+import Mirrors
 import Model
 import NIOCore
 import Records
@@ -18,7 +20,7 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
   case message
   /// The record data of a Produce request, as the broker checks it.
   case produce
-  /// The record data of a Fetch answer, as a client walks it.
+  /// The record data of a Fetch answer, as a client walks it and as a mirror compares it.
   case fetched
   /// One value of the metadata log.
   case metadata
@@ -44,6 +46,16 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
   case rest
   /// A regular expression and a text, separated by `~`, in both dialects.
   case pattern
+  /// A JSON text: as such, as a line for `apus produce --json`, and as a reassignment file.
+  case json
+  /// Words of a command line or of the environment: times, sizes, addresses, formats and rules.
+  case argument
+  /// A CSV file, client properties, an AWS profile, a flight recording, an XML response or the input of `apus produce`.
+  case text
+  /// The files of a log directory, whose log is opened and read.
+  case logdir
+  /// A manifest in an object store.
+  case bucket
 
   public func run(_ bytes: UnsafeRawBufferPointer) {
     switch self {
@@ -65,6 +77,11 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
     case .jsonschema: SchemaTargets.schema(.json, Array(bytes))
     case .rest: SchemaTargets.registry(Array(bytes))
     case .pattern: Self.pattern(bytes)
+    case .json: CommandTargets.json(bytes)
+    case .argument: CommandTargets.arguments(String(decoding: bytes, as: UTF8.self))
+    case .text: CommandTargets.file(Array(bytes))
+    case .logdir: StorageTargets.logDirectory(Array(bytes))
+    case .bucket: StorageTargets.object(Array(bytes))
     }
   }
 
@@ -120,6 +137,8 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
   private static func fetched(_ bytes: UnsafeRawBufferPointer) {
     let decompressor = Decompressor()
     for payload in [Array(bytes), Self.withChecksum(bytes)] {
+      var comparison: LogComparison = LogComparison(mask: ProducerIDMask("a", "b"))
+      _ = try? comparison.all(ByteBuffer(bytes: payload), ByteBuffer(bytes: payload), in: .zero..<Offset(1 << 62))
       var batches = BatchSequence(ByteBuffer(bytes: payload))
       while let batch = try? batches.next() {
         guard var records = try? batch.records(using: decompressor, limit: 1 << 20) else { continue }

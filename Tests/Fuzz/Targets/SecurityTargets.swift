@@ -92,6 +92,9 @@ enum SecurityTargets {
       _ = try? BrokerConfig(BrokerConfigLayers(staticConfig: settings))
     }
     guard let properties = try? parseProperties(text) else { return }
+    var overrides: ConfigValues = [:]
+    for property in properties { overrides[property.key] = property.value }
+    try? TopicConfig.validate(overrides, over: TopicConfig())
     self.parseSettings(Dictionary(properties.map { ($0.key, $0.value) }) { $1 }, file: nil)
   }
 

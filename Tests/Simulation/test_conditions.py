@@ -32,16 +32,16 @@ REGRESSIONS = [
 ] + [
     # A replica that had missed a DeleteRecords request became the leader.
     (seed, "--seconds 25 --load varied --faults all --conditions tiered-storage") for seed in (7300030, 7300073)
-]
-# The same for bugs that are not fixed.
-UNFIXED = [
-    # A resync leaves the checkpointed high watermark as it is. After a crash, the replica refuses to truncate uncommitted records below it.
+] + [
+    # A resync left the checkpointed high watermark as it was.
     (9304797, "--seconds 30 --load mixed --faults all --conditions mirror,telemetry,tiered-storage"),
-    # After a finalized migration and a power loss, a node has records in its write-ahead log, but not the file that keeps Kafka out.
+    # The file that keeps Kafka out was not synced again after a failure.
     (9304860, "--seconds 26 --load mixed --faults all --conditions adopted,leader-policy,retention,tokens"),
-    # A move between log directories reports an error for a topic that was just deleted.
+    # A move between log directories reported an error for a topic that was just deleted.
     (9304977, "--seconds 75 --load varied --faults all --conditions log-dirs"),
 ]
+# The same for bugs that are not fixed.
+UNFIXED = []
 
 
 def sim(options):
@@ -212,6 +212,7 @@ def test_the_replay_command_repeats_a_workers_run():
         ("--conditions slow-sync --load mixed", "require --load busy or varied"),
         ("--conditions mirror --round-trip-ms 20", "mirror cannot be combined with slow-network"),
         ("--conditions tiered-storage,adopted", "tiered-storage cannot be combined with adopted"),
+        ("--conditions retention --load recovery", "takes no conditions"),
         ("--conditions silent-host --nodes 2", "silent-host requires 3 brokers"),
     ],
 )
@@ -219,6 +220,17 @@ def test_invalid_options_are_rejected(options, message):
     done = sim(options)
     assert done.returncode == 64
     assert message in done.stderr
+
+
+def test_an_application_outlives_its_clusters():
+    coverage = passing("--seed 0 --seeds 6 --nodes 1 --seconds 21 --faults all --load recovery")[-1]["coverage"]
+    assert {"cluster-restored", "metadata-lost", "cluster-copied", "failed-back", "tiering-switched", "partitions-added"} <= set(coverage)
+    assert {"lost-as-previewed", "retried-across-sites", "schema-conflict", "transaction-aborted"} <= set(coverage)
+
+
+def test_a_recovery_of_three_nodes_is_repeatable():
+    first, second = (passing("--seed 1 --seeds 1 --seconds 20 --faults all --load recovery")[0] for _ in range(2))
+    assert first["digest"] == second["digest"]
 
 
 def test_a_mirror_survives_faults_promotion_and_reversal():

@@ -14,4 +14,6 @@ public enum ClientLoad: String, Sendable, Hashable, CaseIterable {
   /// As `varied`, and groups (as in `groups` or in `migration`) and transactions besides: all that clients can do. Each seed decides how
   /// often.
   case mixed
+  /// One application that outlives its clusters: see `RecoveryDrill`.
+  case recovery
 }

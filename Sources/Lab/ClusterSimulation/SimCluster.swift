@@ -47,15 +47,17 @@ final class SimCluster: Sendable {
   private let clientEnvironments: [WorldNode]
   private let bootstrap: [NodeAddress]
 
-  /// - Parameter primary: makes this a standby in that cluster's world, without topics of its own.
-  init(seed: UInt64, options: SimulationOptions, beside primary: SimCluster? = nil) {
+  /// - Parameter site: puts this cluster into the world of that board.
+  init(seed: UInt64, options: SimulationOptions, site: (plan: SitePlan, board: Board)? = nil) {
     self.seed = seed
     var plan = SimulationPlan(seed: seed, options: options)
-    if let primary { (plan.isStandby, plan.topics, plan.producers, plan.frameLatency) = (true, [], [], primary.plan.frameLatency) }
-    let world = primary?.world ?? World(seed: seed ^ 0x5EED)
-    let board = Board(world: world, traceCapacity: options.traceCapacity, primary: primary?.board)
+    if let site = site?.plan {
+      (plan.site, plan.topics, plan.producers, plan.upkeep, plan.isSecured) = (site, [], [], site.settings, site.hasAuthorizer)
+    }
+    let world = site?.board.world ?? World(seed: seed ^ 0x5EED)
+    let board = Board(world: world, traceCapacity: options.traceCapacity, parent: site.map { ($0.board, $0.plan.name) })
     let ledger = Ledger(board: board, unclean: Set(plan.topics.filter(\.isUnclean).map(\.name)))
-    world.net.setLatency(plan.frameLatency)
+    if site == nil { world.net.setLatency(plan.frameLatency) }
     let ids = (1...options.nodeCount + plan.brokerCount).map { NodeID(Int32($0)) }
     let controllers = Array(ids.prefix(options.nodeCount))
     let (quorumCheck, leaseCheck) = (QuorumCheck(board: board), LeaseCheck(board: board))
@@ -74,7 +76,8 @@ final class SimCluster: Sendable {
     self.metadataCheck = MetadataCheck(self.nodes, board: board)
     // Some clients may be cut off from a node while others are not.
     self.clientEnvironments = (0..<2).map { number in
-      WorldNode(world.addMachine(), host: "client-\(plan.isStandby ? number + 2 : number)", disk: FaultyDisk(seed: seed), in: world)
+      let host: String = (plan.site.map { "\($0.name)-" } ?? "") + "client-\(number)"
+      return WorldNode(world.addMachine(), host: host, disk: FaultyDisk(seed: seed), bucket: plan.site?.bucket, in: world)
     }
     self.clientMachines = self.clientEnvironments.map(\.machine)
     let bootstrap = brokers.map { NodeAddress(host: $0.host, port: NodeSettings.clientPort) }
@@ -113,7 +116,8 @@ final class SimCluster: Sendable {
     self.transactions = accounts
     let intruder = SimulatedLogin.clientID(of: SimIntruder.user)
     self.security =
-      plan.isSecured ? SecurityWorkload(client("security", 100), intruder: client(intruder, 101), brokers: brokers, topic: topics[0]) : nil
+      plan.isSecured && site == nil
+      ? SecurityWorkload(client("security", 100), intruder: client(intruder, 101), brokers: brokers, topic: topics[0]) : nil
     let (owner, delegate) = (SimulatedLogin.clientID(of: TokenWorkload.user), SimulatedLogin.clientID(withTokenOf: TokenWorkload.user))
     self.tokens = plan.hasTokens ? TokenWorkload(client(owner, 102), delegate: client(delegate, 103)) : nil
     self.pusher = plan.hasTelemetry ? SimPusher(client("pusher", 110)) : nil
@@ -134,6 +138,11 @@ final class SimCluster: Sendable {
             && partition.inSyncReplicas.count == partition.assignedReplicas.count
         }
       }
+  }
+
+  /// Its topic allows unclean elections, and it has had one.
+  func mayHaveLostRecords(_ name: TopicPartition) -> Bool {
+    self.ledger.isUnclean(name) && self.metadataCheck.newest?.topic(name.topic)?[name.partition]?.uncleanLeaderEpoch != .unknown
   }
 
   /// Lets go of everything, also of what refers to itself in circles.

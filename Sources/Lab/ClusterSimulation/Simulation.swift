@@ -18,6 +18,7 @@ public struct Simulation {
   }
 
   public static func run(seed: UInt64, options: SimulationOptions) -> SimulationReport {
+    if options.load == .recovery { return RecoveryDrill.run(seed: seed, options: options) }
     let simulation = Simulation(seed: seed, options: options)
     defer { simulation.cluster.end() }
     simulation.run()
@@ -33,13 +34,7 @@ public struct Simulation {
   private var world: World { self.cluster.world }
   private var board: Board { self.cluster.board }
 
-  private var report: SimulationReport {
-    SimulationReport(
-      seed: self.cluster.seed, world: self.cluster.plan.summary, violations: self.board.violations, digest: self.world.digest,
-      virtualTime: self.world.now - .origin, eventCount: self.world.eventCount, coverage: self.board.coverage,
-      trace: self.board.hasViolations || self.options.isVerbose ? self.board.traceLines : [],
-      replay: self.options.replay(seed: self.cluster.seed))
-  }
+  private var report: SimulationReport { self.board.report(seed: self.cluster.seed, world: self.cluster.plan.summary, self.options) }
 
   private func run() {
     self.cluster.plan.adoption?.format(self.cluster.nodes)

@@ -77,8 +77,7 @@ struct SimulationPlan: Sendable {
   var hasTokens: Bool = false
   var hasTelemetry: Bool = false
   var hasMirror: Bool = false
-  /// This is the second cluster of its world.
-  var isStandby: Bool = false
+  var site: SitePlan?
   var hasSilentHost: Bool = false
   var adoption: AdoptionPlan?
   var tiering: TieringPlan?
@@ -168,7 +167,7 @@ struct SimulationPlan: Sendable {
     if self.faults.kinds.contains(.unclean) { self.addUncleanTopic(options, using: &generator) }
     if options.load != .busy { self.slowDown(using: &generator) }
     switch options.load {
-    case .busy, .varied: break
+    case .busy, .varied, .recovery: break
     case .groups: self.addGroups(using: &generator)
     case .migration: self.addMigratingGroup(using: &generator)
     case .transactions: self.addWriters(options, using: &generator)

@@ -47,9 +47,9 @@ struct AdoptionCheck {
   }
 
   private static func problems(inPartition directory: String, on disk: FaultyDisk) -> [String] {
-    disk.names(in: directory).sorted().compactMap { name in
-      let path = directory + "/" + name
-      if name.contains(".zst") { return "has the sealed segment \(path)" }
+    disk.names(in: directory).compactMap { name in
+      var path: String { directory + "/" + name }
+      if name.utf8.contains(UInt8(ascii: "z")), name.contains(".zst") { return "has the sealed segment \(path)" }
       if LogFileName.replacement(marker: name) != nil { return "has \(path), a segment swap that Kafka cannot complete" }
       return Self.isTorn(name, disk.contents(of: path) ?? []) ? "has the incomplete file \(path)" : nil
     }

@@ -67,7 +67,7 @@ struct Audit: Sendable {
     let expired = Set(self.cluster.ledger.known(of: partition).prefix(start).compactMap { $0?.id })
     for (batch, count) in zip(copies.batches, copies.counts) {
       if let time = batch.acknowledged, count == 0, !expired.contains(RecordID(producer: batch.span.producer, number: batch.span.first)) {
-        if batch.acks == -1 && !self.cluster.ledger.isUnclean(partition) || !self.mayLose(batch, since: time) {
+        if batch.acks == -1 && !self.cluster.mayHaveLostRecords(partition) || !self.mayLose(batch, since: time) {
           return board.violate(
             .durability,
             "\(batch.span), acknowledged with acks=\(batch.acks) at \(time.nanoseconds / 1_000_000) ms, is missing from \(partition)")
@@ -75,7 +75,6 @@ struct Audit: Sendable {
           board.count(.lostLeaderAcknowledged)
         }
       }
-      if batch.acknowledged == nil, count == 0 { board.count(.lostUnacknowledged) }
       if count > (batch.isIdempotent ? 1 : batch.attempts) {
         board.violate(.exactlyOnce, "\(batch.span), sent \(batch.attempts) times, appears \(count) times in \(partition)")
       }
@@ -87,7 +86,7 @@ struct Audit: Sendable {
   /// What only the leader had acknowledged may be lost with that leadership, and with the leader's power. A leader that is relieved while
   /// it lives goes on until it hears of it.
   private func mayLose(_ batch: Ledger.Batch, since time: Instant) -> Bool {
-    if self.cluster.ledger.isUnclean(batch.partition) { return true }
+    if self.cluster.mayHaveLostRecords(batch.partition) { return true }
     guard let last = self.cluster.ledger.lastLeadership(of: batch.partition), last + .seconds(1) > time else { return false }
     if self.cluster.brokers.count > 1 { return true }
     return !Set(self.cluster.plan.faults.kinds).isDisjoint(with: SimulationPlan.losingUnsynced + [.fullDisk])

@@ -13,6 +13,7 @@ final class MetadataCheck: Sendable {
     /// The first that was seen at an offset, the newest last.
     var images: [(image: MetadataImage, node: NodeID)] = []
     var lastImage: [NodeID: MetadataImage] = [:]
+    var newest: MetadataImage?
   }
   private let board: Board
   private let nodes: [SimNode]
@@ -23,7 +24,7 @@ final class MetadataCheck: Sendable {
   init(_ nodes: [SimNode], board: Board) { (self.nodes, self.board) = (nodes, board) }
 
   /// The newest image that any node has published.
-  var newest: MetadataImage? { self.state.withLock { $0.images.max { $0.image.offset < $1.image.offset }?.image } }
+  var newest: MetadataImage? { self.state.withLock { $0.newest } }
 
   func look() {
     for node in self.nodes {
@@ -36,6 +37,7 @@ final class MetadataCheck: Sendable {
       let other: NodeID? = self.state.withLock { state in
         if let known = state.images.last(where: { $0.image.offset == image.offset }) { return known.image == image ? nil : known.node }
         state.images.append((image, node.id))
+        if image.offset > state.newest?.offset ?? .unknown { state.newest = image }
         if state.images.count > Self.imagesMax { state.images.removeFirst(Self.imagesMax / 2) }
         return nil
       }

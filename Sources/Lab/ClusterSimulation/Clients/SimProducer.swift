@@ -239,9 +239,6 @@ final class SimProducer: Sendable {
       }
       switch answer.errorCode {
       case .none: self.acknowledged(line, batch.span, Offset(answer.baseOffset))
-      case .duplicateSequenceNumber:
-        self.client.board.count(.duplicateAnswer)
-        self.acknowledged(line, batch.span, .unknown)
       default: self.refused(line, batch, answer)
       }
     }

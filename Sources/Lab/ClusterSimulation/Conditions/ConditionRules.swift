@@ -23,6 +23,7 @@ public enum ConditionRules {
     var kinds: Set<Conditions.Kind> = options.conditions.kinds
     if options.conditions.hasSlowSyncs { kinds.insert(.slowSync) }
     if options.conditions.hasSlowNetwork { kinds.insert(.slowNetwork) }
+    if options.load == .recovery, !kinds.isEmpty { return "--load recovery takes no conditions: it sets up its own clusters." }
     if !kinds.isDisjoint(with: Self.delays), options.load != .busy, options.load != .varied {
       return "lasting delays require --load busy or varied: simulated groups and transactions have fixed timeouts."
     }

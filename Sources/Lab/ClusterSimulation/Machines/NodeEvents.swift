@@ -20,6 +20,7 @@ struct NodeEvents: BrokerEvents {
     self.node.board.record(.broker(event), self.node.subject)
     self.count(event)
     self.node.recoveryCheck.record(event)
+    self.node.deletionCheck.record(event)
     if let complaint = self.complaint(about: event) {
       self.node.board.violate(complaint.property, "node \(self.node.id): \(complaint.text)")
     }
@@ -134,10 +135,11 @@ struct NodeEvents: BrokerEvents {
       if case .writeAheadDamaged = notice { return (.durability, "\(notice)") }
       if case .syncedDataMissing = notice { return (.durability, "\(notice)") }
       return nil
-    case .strayPartition where self.node.settings.plan.movesPartitions: return nil
+    case .strayPartition(_, "this broker is not one of its replicas") where self.node.settings.plan.movesPartitions: return nil
+    case .strayPartition(let path, let reason) where self.isOfDeletedTopic(path, reason): return nil
     // A standby creates this topic amid faults, and the controller cancels its growth to a fenced broker.
     case .strayPartition(let path, "this broker is not one of its replicas")
-    where self.node.settings.plan.isStandby && path.contains(InternalTopic.offsets.rawValue): return nil
+    where self.node.settings.plan.site != nil && path.contains(InternalTopic.offsets.rawValue): return nil
     // A move between log directories was interrupted.
     case .strayPartition(_, let reason) where LogDirectoryPlan.isDuplicate(strayReason: reason): return nil
     // Of a log that was never synced a loss of power may leave records, and not the file that says whose they are.
@@ -145,8 +147,7 @@ struct NodeEvents: BrokerEvents {
       return nil
     case .topicConfigIgnored, .connectionRefused, .strayPartition: return (.process, "\(event)")
     case .replicaHeld, .logDirectoryReplaced:
-      let isExpected = !self.node.settings.plan.mistakes.isEmpty || self.node.board.coverage[.newDisk] > 0
-      return isExpected ? nil : (.process, "no directory was changed: \(event)")
+      return self.node.hasChangedDisk ? nil : (.process, "no directory was changed: \(event)")
     case .partitionOffline where self.node.isMistaken, .logDirectoryFailed where self.node.isMistaken: return nil
     // The second process with a voter's ID stops.
     case .controller(.failed) where self.node.settings.otherHost != nil, .failed where self.node.settings.otherHost != nil: return nil
@@ -158,10 +159,19 @@ struct NodeEvents: BrokerEvents {
       return self.node.hadDiskTrouble(self.life) ? nil : (.process, "no disk fault was injected: \(event)")
     case .failed(.membership(.registrationTimedOut)): return nil
     case .failed: return self.node.hadDiskTrouble(self.life) ? nil : (.process, "no disk fault was injected: \(event)")
-    case .tiering(.failed(_, let fault)) where fault.kind == .sharedPrefix || fault.kind == .misconfigured: return (.tiering, "\(event)")
+    case .tiering(.failed(_, let fault)) where fault.kind == .sharedPrefix && !self.node.sharesPrefix || fault.kind == .misconfigured:
+      return (.tiering, "\(event)")
     case .replica(_, .refusedTruncation): return (.committedStays, "\(event)")
     default: return nil
     }
+  }
+
+  /// Nobody deletes an internal topic, or one that the clients use.
+  private func isOfDeletedTopic(_ path: String, _ reason: String) -> Bool {
+    let plan: SimulationPlan = self.node.settings.plan
+    let kept: [String] = plan.clientTopics.map(\.name) + InternalTopic.allCases.map(\.rawValue)
+    return plan.movesPartitions && !kept.contains { path.contains("/\($0)-") }
+      && (reason == "the partition is not in the cluster metadata" || reason.hasPrefix("it belongs to another topic"))
   }
 
   /// What does not come back without an operator.

@@ -28,10 +28,10 @@ struct NodeSettings: Sendable {
 
   var host: String { self.otherHost ?? self.host(of: self.id) }
 
-  private func host(of id: NodeID) -> String { self.plan.isStandby ? "standby-\(id)" : Self.host(id) }
+  private func host(of id: NodeID) -> String { self.plan.site.map { "\($0.name)-\(id)" } ?? Self.host(id) }
 
   /// What a node of a dynamic quorum is told at its first start.
-  var clusterID: String? { self.plan.isQuorumDynamic ? KafkaUUID(high: 0xA9, low: 0x05).description : nil }
+  var clusterID: String? { self.plan.isQuorumDynamic ? KafkaUUID(high: 0xA9, low: 0x05).description : self.plan.site?.clusterID }
   /// Whether a dynamic quorum begins with this node.
   var isFirst: Bool { self.plan.isQuorumDynamic && self.id == self.controllers.first }
 

@@ -38,6 +38,8 @@ final class SimNode: Sendable {
     /// An operator's mistake is in effect, so the node may refuse to start or run without a log directory.
     var isMistaken: Bool = false
     var isRetired: Bool = false
+    var hasChangedDisk: Bool = false
+    var sharesPrefix: Bool = false
     /// Of a shutdown under way: what to do when the process has ended.
     var onStopped: (@Sendable () -> Void)?
     var nextConnection: UInt64 = 1
@@ -58,6 +60,7 @@ final class SimNode: Sendable {
   let remoteCheck: RemoteLogCheck?
   let recoveryCheck: RecoveryCheck
   let retentionCheck: RetentionCheck
+  let deletionCheck: DeletionCheck = DeletionCheck()
   private let clock: ClockError
   private let usualLatency: WorkLatency
   private let state: Mutex<State>
@@ -126,6 +129,7 @@ final class SimNode: Sendable {
     let replicas = broker.partitionMeasures
     self.recoveryCheck.look(at: replicas)
     self.remoteCheck?.look(at: self, replicas)
+    self.deletionCheck.look(at: self, replicas)
   }
 
   // MARK: - Beginning
@@ -136,7 +140,8 @@ final class SimNode: Sendable {
     let latency = self.state.withLock { $0.latency }
     let environment = WorldNode(
       self.machine, host: self.host, disk: self.disk, clock: self.clock, latency: latency,
-      syncDelay: self.settings.plan.delays.sync(of: self.id), bucket: self.remoteCheck?.bucket, in: self.world)
+      syncDelay: self.settings.plan.delays.sync(of: self.id), bucket: self.remoteCheck?.bucket ?? self.settings.plan.site?.bucket,
+      in: self.world)
     environment.setOpeningLatency(self.settings.plan.openingLatency)
     #if APUS_MUTANTS
       environment.mutant = self.settings.mutant
@@ -258,7 +263,7 @@ final class SimNode: Sendable {
     self.state.withLock { $0.isDiskNew = true }
     self.end(losingPower: false)
     self.disk.replace()
-    self.recoveryCheck.forgetAll()
+    self.noteDiskChange()
   }
 
   /// The process ends, or all of the machine, during the `count`-th change of the disk from now. If none comes, nothing happens.
@@ -339,6 +344,15 @@ final class SimNode: Sendable {
 
   var isMistaken: Bool { self.state.withLock { $0.isMistaken } }
 
+  /// At some time in this run, it has started with another disk than before.
+  var hasChangedDisk: Bool { self.state.withLock { $0.hasChangedDisk } }
+
+  /// Another cluster uses its prefix of the object store.
+  var sharesPrefix: Bool {
+    get { self.state.withLock { $0.sharesPrefix } }
+    set { self.state.withLock { $0.sharesPrefix = newValue } }
+  }
+
   /// Takes effect at the next start.
   func reconfigure(_ overrides: [String], isMistaken: Bool) {
     var settings = self.settings
@@ -349,8 +363,9 @@ final class SimNode: Sendable {
 
   /// The disk no longer holds what the node last served with.
   func noteDiskChange() {
-    self.state.withLock { $0.isDiskNew = true }
+    self.state.withLock { ($0.isDiskNew, $0.hasChangedDisk) = (true, true) }
     self.recoveryCheck.forgetAll()
+    self.deletionCheck.forget()
   }
 
   /// Another machine with this node's ID and an empty disk.
@@ -360,10 +375,17 @@ final class SimNode: Sendable {
     let twin = SimNode(
       settings, seed: 0, world: self.world, board: self.board, ledger: self.ledger, self.quorumCheck, self.leaseCheck, self.remoteCheck)
     twin.reconfigure([], isMistaken: true)
+    twin.noteDiskChange()
     return twin
   }
 
-  /// Ends the process for good.
+  /// Undoes `retire`.
+  func revive() {
+    self.state.withLock { $0.isRetired = false }
+    self.begin()
+  }
+
+  /// Ends the process, and no other one starts.
   func retire() {
     self.state.withLock { $0.isRetired = true }
     self.kill()

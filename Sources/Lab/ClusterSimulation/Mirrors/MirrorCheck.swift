@@ -1,3 +1,4 @@
+import ConfigCore
 import Mirroring
 import Mirrors
 import Model
@@ -12,10 +13,22 @@ struct MirrorCheck {
   let board: Board
   /// Where a reversed topic must still start, although its source starts later.
   var keptStart: Int64?
+  /// The copy's replicas keep only its last batches on disk.
+  var isTiered: Bool = false
 
   /// Waits until the copy is complete, and resyncs partitions that stopped for an `allowed` cause. Returns those causes.
   @discardableResult
   func settle(_ partitions: [TopicPartition], allowed: (String) -> [MirrorFault.Kind] = { _ in [] }) throws -> Set<MirrorFault.Kind> {
+    let causes: Set<MirrorFault.Kind> = try self.catchUp(partitions, allowed: allowed, reaches: ==)
+    for partition in partitions { try self.compare(partition) }
+    return causes
+  }
+
+  /// - Parameter reaches: gets the end of a copy, and the end that its source had at first.
+  @discardableResult
+  func catchUp(_ partitions: [TopicPartition], allowed: (String) -> [MirrorFault.Kind], reaches: (Int64, Int64) -> Bool) throws -> Set<
+    MirrorFault.Kind
+  > {
     var causes: Set<MirrorFault.Kind> = []
     let ends: [Int64] = try partitions.map { try self.source.offset(of: $0) }
     try self.copy.status("catch up") { status in
@@ -30,12 +43,25 @@ struct MirrorCheck {
         MirrorWorkload.disturb(self.copy.cluster)
       }
       return zip(partitions, ends).allSatisfy { name, end in
-        status.progress.contains { $0.name == name && $0.problem == nil && $0.end.rawValue == end }
+        status.progress.contains { $0.name == name && $0.problem == nil && reaches($0.end.rawValue, end) }
       }
     }
     for cause in causes { self.board.count(cause == .diverged ? .mirrorDiverged : .mirrorOutrun) }
-    for partition in partitions { try self.compare(partition) }
     return causes
+  }
+
+  /// The source loses unsynced records of the drill's topic, and has written more than before when the mirror looks again.
+  func rollBackSource(after preparation: () throws -> Void = {}) throws {
+    try self.source.configure(SimSite.name, [Keys.topic.flushPolicy.name: "os", Keys.topic.uncleanLeaderElectionEnable.name: "true"])
+    try self.source.write(6)
+    try self.settle([SimSite.partition])
+    try preparation()
+    try self.copy.alter(.alter, [.paused: "true"])
+    for node in self.source.cluster.nodes { node.cutPower() }
+    for node in self.source.cluster.nodes { node.begin() }
+    try self.source.write(7)
+    try self.copy.alter(.alter, [.paused: nil])
+    try self.settle([SimSite.partition]) { _ in [.diverged] }
   }
 
   func compare(_ name: TopicPartition) throws {
@@ -45,7 +71,7 @@ struct MirrorCheck {
     let start: Int64 = try self.copy.eventually("\(name) does not start at \(self.keptStart ?? sourceStart)") {
       let start: Int64 = try self.copy.offset(of: name, latest: false)
       if let kept = self.keptStart { return start == kept ? sourceStart : nil }
-      return start == sourceStart || start > sourceStart && (expires || self.source.cluster.ledger.isUnclean(name)) ? start : nil
+      return start == sourceStart || start > sourceStart && (expires || self.source.cluster.mayHaveLostRecords(name)) ? start : nil
     }
     theirs.removeAll { $0.header.nextOffset.rawValue <= start }
     ours.removeAll { $0.header.nextOffset.rawValue <= start }
@@ -66,7 +92,10 @@ struct MirrorCheck {
     guard !expires else { return }
     try self.copy.eventually("the replicas of \(name) differ") { () -> Void? in
       let logs: [DiskLog] = self.copy.cluster.brokers.map { $0.logs.read(name, durable: false) }.filter { $0.endOffset > .zero }
-      return logs.allSatisfy { $0.batches.filter { $0.nextOffset.rawValue > start } == ours.map { $0.summary } } ? () : nil
+      return logs.allSatisfy { log in
+        log.batches.filter { $0.nextOffset.rawValue > start }
+          == ours.map { $0.summary }.filter { !self.isTiered || $0.nextOffset > log.startOffset }
+      } ? () : nil
     }
   }
 

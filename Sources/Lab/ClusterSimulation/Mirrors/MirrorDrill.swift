@@ -15,21 +15,15 @@ struct MirrorDrill {
 
   private var primary: SimSite { self.forward.source }
   private var standby: SimSite { self.forward.copy }
-  private var name: TopicPartition { TopicPartition(SimSite.name, PartitionID(0)) }
-
-  private func require(_ condition: Bool, _ complaint: String) throws { if !condition { throw SimSite.Failure(text: complaint) } }
+  private var name: TopicPartition { SimSite.partition }
 
   func run(isForced: Bool) throws {
-    let topic: CreateTopicsRequest.CreatableTopic = .init(
-      name: SimSite.name, numPartitions: 1, replicationFactor: Int16(min(3, self.primary.cluster.brokers.count)))
-    try self.primary.ask(CreateTopicsRequest(topics: [topic], timeoutMs: 1_500), expecting: [.none, .topicAlreadyExists]) {
-      $0.topics[0].errorCode
-    }
+    try self.primary.create(SimSite.name)
     try self.outrun()
     try self.standby.write(1, expecting: .policyViolation)
     try self.lagBehindGroups()
     if isForced { try self.force() } else { try self.promote() }
-    try self.require(self.standby.committed("own", self.name) == 1, "a group lost the offset that it had committed on the standby")
+    try require(self.standby.committed("own", self.name) == 1, "a group lost the offset that it had committed on the standby")
     try self.standby.commit(self.standby.write(Int(self.standby.world.draw(1...6))), group: "moved")
     try self.compareProducerIDs()
     // The promoted site keeps less history than the former source.
@@ -37,7 +31,7 @@ struct MirrorDrill {
     try self.standby.deleteRecords(before: start + 2)
     let backward: MirrorCheck = MirrorCheck(source: self.standby, copy: self.primary, board: self.forward.board, keptStart: start)
     try self.reverse(backward, hasDiverged: isForced)
-    try self.truncateSource(backward)
+    try backward.rollBackSource()
     try self.moveBack()
   }
 
@@ -47,9 +41,9 @@ struct MirrorDrill {
         try site.cluster.brokers.map { _ in try site.ask(InitProducerIdRequest(transactionalId: nil)) { $0.errorCode }.producerId / 1_000 })
     }
     let (theirs, own): (Set<Int64>, Set<Int64>) = try (blocks(self.primary), blocks(self.standby))
-    try self.require(theirs.isDisjoint(with: own), "both sites give out the same producer IDs")
+    try require(theirs.isDisjoint(with: own), "both sites give out the same producer IDs")
     let copied: [SeenBatch] = try self.standby.batches(of: self.name).filter { $0.header.producerID != .none }
-    try self.require(!copied.contains { own.contains($0.header.producerID.rawValue / 1_000) }, "a copied producer ID is given out again")
+    try require(!copied.contains { own.contains($0.header.producerID.rawValue / 1_000) }, "a copied producer ID is given out again")
   }
 
   /// Afterwards each site has been promoted from the other.
@@ -57,7 +51,7 @@ struct MirrorDrill {
     try self.primary.alter(.promote, topics: self.primary.status("respond").topics.map { .init(topicId: $0.topicId) })
     try self.standby.status("offer the reversal") { !$0.reversals.isEmpty }
     self.primary.world.run(for: .seconds(2))
-    try self.require(self.primary.status("respond").reversals.isEmpty, "the live site can be made to follow the standby")
+    try require(self.primary.status("respond").reversals.isEmpty, "the live site can be made to follow the standby")
   }
 
   private func outrun() throws {
@@ -66,7 +60,7 @@ struct MirrorDrill {
     try self.standby.alter(.alter, [.paused: "true"])
     try self.primary.deleteRecords(before: self.primary.write(3) - self.primary.world.draw(0...1))
     try self.standby.alter(.alter, [.paused: nil])
-    try self.require(!self.forward.settle([self.name]) { _ in [.recordsDeleted] }.isEmpty, "the mirror skipped records silently")
+    try require(!self.forward.settle([self.name]) { _ in [.recordsDeleted] }.isEmpty, "the mirror skipped records silently")
   }
 
   private func lagBehindGroups() throws {
@@ -77,17 +71,12 @@ struct MirrorDrill {
     let offset: Int64 = try self.standby.eventually("no offset was copied") {
       try [self.standby.committed("moved", self.name)].first { $0 >= 0 }
     }
-    try self.require(offset <= self.standby.offset(of: self.name), "offset \(offset) of a group is beyond the copy")
+    try require(offset <= self.standby.offset(of: self.name), "offset \(offset) of a group is beyond the copy")
   }
 
   private func promote() throws {
-    var machine: PromotionMachine = PromotionMachine(quietTime: .milliseconds(500), mutant: self.mutant)
-    var askedAt: Instant = self.standby.world.now
     MirrorWorkload.disturb(self.primary.cluster)
-    try self.standby.status("become ready") { status in
-      defer { askedAt = self.standby.world.now }
-      return machine.obstacle(status.progress, status.rounds, askedAt: askedAt, now: self.standby.world.now) == nil
-    }
+    try self.standby.awaitPromotion(PromotionMachine(quietTime: .milliseconds(500), mutant: self.mutant))
     try self.endCopying()
     try self.forward.compare(self.name)
     try self.forward.compareOffsets(of: "moved", self.name)
@@ -108,17 +97,15 @@ struct MirrorDrill {
     MirrorWorkload.setCut(true, self.primary.cluster.nodes, self.standby.cluster.nodes)
     try self.primary.write(3)
     let report: DescribeMirrorsResponse.Promotion? = try self.endCopying().topics.first { $0.name == SimSite.name }?.promotions.first
-    try self.require(report?.copiedEnd == end && report?.abortedCount == 1, "the report is wrong: \(String(describing: report))")
+    try require(report?.copiedEnd == end && report?.abortedCount == 1, "the report is wrong: \(String(describing: report))")
     MirrorWorkload.setCut(false, self.primary.cluster.nodes, self.standby.cluster.nodes)
     self.forward.board.count(.mirrorForced)
   }
 
   @discardableResult
   private func endCopying() throws -> MirrorStatus {
-    try self.standby.alter(.promote, topics: self.standby.status("respond").topics.map { .init(topicId: $0.topicId) })
-    MirrorWorkload.disturb(self.standby.cluster)
-    let status: MirrorStatus = try self.standby.status("finish the promotion") { $0.topics(in: .promoted).count == $0.topics.count }
-    try self.require(self.standby.offset(of: self.name, stable: true) == self.standby.offset(of: self.name), "a transaction is still open")
+    let status: MirrorStatus = try self.standby.promote()
+    try require(self.standby.offset(of: self.name, stable: true) == self.standby.offset(of: self.name), "a transaction is still open")
     return status
   }
 
@@ -126,28 +113,12 @@ struct MirrorDrill {
     let first: SeenBatch? = try self.primary.batches(of: self.name).first
     try self.primary.mirror(self.standby, topics: [SimSite.name])
     try self.primary.alter(.reverse, topics: self.primary.status("find the promoted topic") { !$0.reversals.isEmpty }.reversals)
-    try self.require(backward.settle([self.name]) { _ in [.diverged] }.isEmpty != hasDiverged, "the former source's own records")
-    try self.require(self.primary.batches(of: self.name).first?.header == first?.header, "the reversal copied everything again")
-    try self.require(
+    try require(backward.settle([self.name]) { _ in [.diverged] }.isEmpty != hasDiverged, "the former source's own records")
+    try require(self.primary.batches(of: self.name).first?.header == first?.header, "the reversal copied everything again")
+    try require(
       self.primary.offset(of: self.name, stable: true) == self.primary.offset(of: self.name), "the abort marker did not match")
     try backward.compareOffsets(of: "moved", self.name)
     self.forward.board.count(.mirrorReversed)
   }
 
-  /// The source loses unsynced records, and has written more than before when the mirror looks again.
-  private func truncateSource(_ backward: MirrorCheck) throws {
-    let configs: [IncrementalAlterConfigsRequest.AlterableConfig] = [
-      .init(name: Keys.topic.flushPolicy.name, value: "os"), .init(name: Keys.topic.uncleanLeaderElectionEnable.name, value: "true"),
-    ]
-    let request: IncrementalAlterConfigsRequest = .init(resources: [.init(resourceType: 2, resourceName: SimSite.name, configs: configs)])
-    try self.standby.ask(request) { $0.responses[0].errorCode }
-    try self.standby.write(6)
-    try backward.settle([self.name])
-    try self.primary.alter(.alter, [.paused: "true"])
-    for node in self.standby.cluster.nodes { node.cutPower() }
-    for node in self.standby.cluster.nodes { node.begin() }
-    try self.standby.write(7)
-    try self.primary.alter(.alter, [.paused: nil])
-    try backward.settle([self.name]) { _ in [.diverged] }
-  }
 }

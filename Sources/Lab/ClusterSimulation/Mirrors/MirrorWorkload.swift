@@ -5,35 +5,22 @@ import VirtualWorld
 
 /// The `mirror` condition: a standby cluster copies the clients' topics, with faults of its own and between the sites.
 struct MirrorWorkload {
-  /// The others need the primary's operator and clients.
-  private static let faults: Set<FaultKind> = [
-    .kill, .power, .crashAtWrite, .powerAtWrite, .restart, .rolling, .pause, .fullDisk, .slowDisk, .diskError, .isolate, .cut, .slowWire,
-    .reset, .blackout, .clock,
-  ]
-
   private let primary: SimCluster
   private let standby: SimCluster
   private let check: MirrorCheck
   private let mutant: MirrorMutant?
 
-  init?(_ primary: SimCluster, _ primaryOptions: SimulationOptions) {
+  init?(_ primary: SimCluster, _ options: SimulationOptions) {
     guard primary.plan.hasMirror else { return nil }
-    var options: SimulationOptions = primaryOptions
-    (options.conditions, options.load, options.faults) = (Conditions(), .varied, Self.faults.intersection(options.faults ?? Self.faults))
-    (self.primary, self.standby) = (primary, SimCluster(seed: primary.seed ^ 0x51_7E00_0000, options: options, beside: primary))
+    self.primary = primary
+    self.standby = SitePlan(name: "standby").cluster(seed: primary.seed ^ 0x51_7E00_0000, like: options, board: primary.board)
     self.check = MirrorCheck(source: SimSite(primary), copy: SimSite(self.standby), board: primary.board)
     self.mutant = options.mutantName.flatMap { MirrorMutant(rawValue: $0) }
   }
 
-  private func attempt(_ body: () throws -> Void) {
-    if self.primary.board.hasViolations { return }
-    do { try body() } catch { self.primary.board.violate(.mirror, (error as? SimSite.Failure)?.text ?? "\(error)") }
-  }
-
   func beginFaults() {
-    for node in self.standby.nodes { node.begin() }
-    self.attempt {
-      try self.check.copy.eventually("the standby did not start") { self.standby.nodes.allSatisfy { $0.servingBroker != nil } ? () : nil }
+    self.primary.board.attempt(.mirror) {
+      try self.check.copy.start()
       try self.check.copy.mirror(self.check.source, topics: self.primary.plan.clientTopics.map { $0.name } + [SimSite.name])
     }
     FaultInjector(cluster: self.standby).begin()
@@ -49,12 +36,12 @@ struct MirrorWorkload {
   func endFaults() { FaultInjector(cluster: self.standby).makeAllWell() }
 
   func audit() {
-    self.attempt {
+    self.primary.board.attempt(.mirror) {
       let topics: [SimulationPlan.Topic] = self.primary.plan.clientTopics
       try self.check.settle(topics.flatMap { $0.partitions }) { name in
-        let topic: SimulationPlan.Topic? = topics.first { $0.name == name }
-        return (topic?.isUnclean == true ? [.diverged] : [])
-          + (topic?.hasRetention == true || topic?.tiering != nil ? [.recordsDeleted] : [])
+        let partitions: [TopicPartition] = topics.first { $0.name == name }?.partitions ?? []
+        return (partitions.contains(where: self.primary.mayHaveLostRecords) ? [.diverged] : [])
+          + (partitions.contains { self.primary.ledger.logStart(of: $0) > .zero } ? [.recordsDeleted] : [])
       }
       for group in self.primary.plan.groups {
         for partition in self.primary.plan.groupPartitions { try self.check.compareOffsets(of: group.name, partition) }

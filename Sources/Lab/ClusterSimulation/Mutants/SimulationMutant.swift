@@ -6,6 +6,7 @@
   import Raft
   import Replication
   import Shares
+  import Subjects
   import Telemetry
   import Tiering
   import Transactions
@@ -26,6 +27,7 @@
     }
     private static let telemetry: [SimulationMutant] = TelemetryMutant.allCases.map { Self($0.rawValue) }
     private static let mirrors: [SimulationMutant] = MirrorMutant.allCases.map { Self($0.rawValue) }
+    private static let registry: [SimulationMutant] = [RegistryMutant.reusesSchemaIDs, .trustsUnconfirmedAppend].map { Self($0.rawValue) }
     private static let leaderPolicy: [SimulationMutant] = LeaderPolicyMutant.allCases.map { Self($0.rawValue) }
 
     /// Found by `WriteAheadSimulation`. No cluster seed is known that shows it.
@@ -62,5 +64,6 @@
     public static let onlyInClusters: [SimulationMutant] =
       (EngineMutant.allCases.map(\.rawValue) + TransactionMutant.allCases.map(\.rawValue) + GroupMutant.allCases.map(\.rawValue))
       .map { Self($0) }.filter { !Self.foundElsewhere.contains($0) } + Self.shares + Self.tiering + Self.telemetry + Self.mirrors
+      + Self.registry
   }
 #endif

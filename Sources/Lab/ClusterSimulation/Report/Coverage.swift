@@ -6,12 +6,12 @@ public struct Coverage: Sendable, Hashable {
     case clockError, rollingRestart, blackout, bitFlip, reassignment, reassignKill, voterChange, topicCreated, topicDeleted, partitionsAdded
     case electionAsked, uncleanTopic, quorumRaised, rot, newDisk
     // What came of it.
-    case start, failedStart, cleanStop, recovery, tornTail, lostSyncedData, quorumLeader, partitionLeader, fenced, inSyncShrank, inSyncGrew
-    case uncleanLeader, truncation, snapshotLoaded, offlinePartition, quorumFailed, retried, restartedByOperator, leaseEnded, underMinInSync
+    case start, failedStart, cleanStop, recovery, tornTail, quorumLeader, partitionLeader, fenced, inSyncShrank, inSyncGrew
+    case uncleanLeader, truncation, snapshotLoaded, offlinePartition, quorumFailed, restartedByOperator, leaseEnded, underMinInSync
     case preferredElection, logCompacted, segmentSealed, damageFound, damageRepaired, replanned
     // What the clients saw.
-    case sent, resent, acknowledged, acknowledgedByLeader, refused, disconnected, duplicateAnswer, staleAnswer, followedHint
-    case read, readAgain, latestAsked, latestRefused, lostUnacknowledged, lostLeaderAcknowledged, keptTwice, sequenceGap
+    case sent, resent, acknowledged, acknowledgedByLeader, refused, disconnected, followedHint
+    case read, readAgain, latestAsked, latestRefused, lostLeaderAcknowledged, keptTwice, sequenceGap
     case groupAssigned, offsetCommitted, transactionCommitted, transactionAborted, writerFenced, committedRead, heartbeatDropped
     // Lasting conditions.
     case timedFailover, replicaMoved, directoryFailed, deletedByAge, deletedBySize, consumerReset, followerReset
@@ -20,6 +20,8 @@ public struct Coverage: Sendable, Hashable {
     case mirrorCompared, mirrorDiverged, mirrorOutrun, mirrorPromoted, mirrorForced, mirrorReversed
     case settingAccepted, settingRejected, migrationFinalized
     case silentHost
+    case clusterRestored, metadataLost, clusterCopied, failedBack, tieringSwitched, lostAsPreviewed, retriedAcrossSites
+    case schemaRegistered, schemaConflict
     case shareDelivered, shareRedelivered, shareConfirmed, shareUnconfirmed, workerCrashed, deadLetter
     case storeThrottled, storeDenied, storeDown, storeResponseLost, storeRequestLate, storeCorrupted, wroteWithoutStore
     case partUploaded, abortUploaded, manifestPage, objectDeleted, topicPurged, deletedByRequest, remoteRead, replayed, timeQuery

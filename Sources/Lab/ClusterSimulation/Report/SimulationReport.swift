@@ -37,6 +37,8 @@ public struct Violation: Sendable, Hashable, CustomStringConvertible {
     case tiering
     /// See `MirrorCheck`.
     case mirror
+    /// See `ApplicationLedger` and `RecoveryDrill`.
+    case recovery
     /// A live member is not fenced for a lost heartbeat response, and still receives its assignment.
     case lostResponses = "lost responses"
     /// What a group has committed does not go back.

@@ -21,6 +21,20 @@ struct SeenBatch: Sendable {
     self.header.attributes.isControl && self.records.first.flatMap { try? EndTransactionMarker($0) }?.isCommit == false
   }
 
+  static func all(in data: FetchResponse.PartitionData, isReadCommitted: Bool) throws(RecordError) -> [SeenBatch] {
+    guard case .bytes(let bytes)? = data.records else { return [] }
+    var aborted: [FetchResponse.AbortedTransaction] = data.abortedTransactions ?? []
+    return try Self.all(in: bytes).map { found in
+      func hasBegun(_ entry: FetchResponse.AbortedTransaction) -> Bool {
+        entry.producerId == found.header.producerID.rawValue && entry.firstOffset <= found.header.baseOffset.rawValue
+      }
+      var batch: SeenBatch = found
+      if isReadCommitted, batch.isTransactionalData { batch.isAborted = aborted.contains(where: hasBegun) }
+      if !aborted.isEmpty, batch.isAbortMarker { aborted.removeAll(where: hasBegun) }
+      return batch
+    }
+  }
+
   /// Throws if a batch is damaged.
   static func all(in bytes: ByteBuffer) throws(RecordError) -> [SeenBatch] {
     var (sequence, rest, batches): (BatchSequence, ByteBuffer, [SeenBatch]) = (BatchSequence(bytes), bytes, [])

@@ -22,9 +22,11 @@ final class SimReplayer: Sendable {
   private let client: SimClient
   private let ledger: Ledger
   private let history: HistoryCheck
+  private let brokers: [SimNode]
   private let phase: Mutex<Phase> = Mutex(.replaying)
 
-  init(_ partition: TopicPartition, _ client: SimClient, _ ledger: Ledger, _ history: HistoryCheck) {
+  init(_ partition: TopicPartition, _ client: SimClient, _ ledger: Ledger, _ history: HistoryCheck, brokers: [SimNode]) {
+    self.brokers = brokers
     (self.partition, self.client, self.ledger, self.history) = (partition, client, ledger, history)
   }
 
@@ -75,25 +77,17 @@ final class SimReplayer: Sendable {
   }
 
   private func read(_ data: FetchResponse.PartitionData, from start: Offset, isReadCommitted: Bool, node: NodeID) -> [SeenBatch] {
-    guard case .bytes(let bytes)? = data.records else { return [] }
-    guard let batches = try? SeenBatch.all(in: bytes) else {
+    guard let batches = try? SeenBatch.all(in: data, isReadCommitted: isReadCommitted) else {
       self.client.board.violate(.content, "node \(node) served a damaged batch of \(self.partition) from offset \(start)")
       return []
     }
-    var (position, aborted): (Offset, [FetchResponse.AbortedTransaction]) = (start, data.abortedTransactions ?? [])
+    var position: Offset = start
     let end: Offset = Offset(isReadCommitted ? data.lastStableOffset : data.highWatermark)
-    for var batch in batches {
-      let (offsets, producer): (Range<Offset>, Int64) = (
-        batch.summary.baseOffset..<batch.summary.nextOffset, batch.header.producerID.rawValue
-      )
+    for batch in batches {
+      let offsets: Range<Offset> = batch.summary.baseOffset..<batch.summary.nextOffset
       if !offsets.contains(position) || offsets.upperBound > end {
         self.client.board.violate(.tiering, "node \(node) served \(offsets) of \(self.partition) for offset \(position), up to \(end)")
       }
-      func hasBegun(_ entry: FetchResponse.AbortedTransaction) -> Bool {
-        entry.producerId == producer && entry.firstOffset <= position.rawValue
-      }
-      if isReadCommitted, batch.isTransactionalData { batch.isAborted = aborted.contains(where: hasBegun) }
-      if !aborted.isEmpty, batch.isAbortMarker { aborted.removeAll(where: hasBegun) }
       self.history.note(batch, of: self.partition, from: node, by: self.client.name)
       position = offsets.upperBound
     }
@@ -129,8 +123,11 @@ final class SimReplayer: Sendable {
         .init(name: self.partition.topic, partitions: [.init(partitionIndex: self.partition.partition.rawValue, offset: offset.rawValue)])
       ],
       timeoutMs: 1_000)
+    let confirm: @Sendable () -> Void = DeletionCheck.expect(offset, in: self.partition, leader: known.leader, among: self.brokers)
     peer.call(request, timeout: .seconds(2)) { result in
-      if (try? result.get())?.topics.first?.partitions.first?.errorCode == ErrorCode.none { self.client.board.count(.deletedByRequest) }
+      guard (try? result.get())?.topics.first?.partitions.first?.errorCode == ErrorCode.none else { return }
+      self.client.board.count(.deletedByRequest)
+      confirm()
     }
   }
 }

@@ -23,7 +23,9 @@ struct TieringWorkload {
     guard let plan = cluster.plan.tiering, let check = cluster.remoteCheck else { return nil }
     (self.simulation, self.plan, self.check) = (simulation, plan, check)
     self.replayers = check.topics.flatMap { $0.partitions }.enumerated().map { number, partition in
-      SimReplayer(partition, cluster.client("replayer-\(number)", topic: partition.topic, number: number), cluster.ledger, check.history)
+      SimReplayer(
+        partition, cluster.client("replayer-\(number)", topic: partition.topic, number: number), cluster.ledger, check.history,
+        brokers: cluster.brokers)
     }
     self.scratch = ScratchTopics(cluster.client("scratch", topic: TieringPlan.trimmedTopic, number: 99), cluster.metadataCheck, check)
   }
@@ -85,7 +87,8 @@ struct TieringWorkload {
     _ = self.settle { (self.scratch.names + self.check.orphans).map { "\($0) was not deleted" } }
   }
 
-  /// As in Kafka, a replica that missed a DeleteRecords request brings the records back when it leads. The manual says to repeat it.
+  /// A replica that missed a DeleteRecords request brings the records back when it leads, and the manual says to repeat the request.
+  /// `DeletionCheck` has seen to the replicas without that excuse.
   private func repeatDeletion(by replayer: SimReplayer) -> [String] {
     let (name, requested): (TopicPartition, Offset) = (replayer.partition, self.cluster.ledger.logStart(of: replayer.partition))
     let leader: SimNode? = self.registration(of: name).flatMap { self.cluster.node($0.leader) }

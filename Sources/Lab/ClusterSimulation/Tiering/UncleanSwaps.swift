@@ -56,12 +56,10 @@ struct UncleanSwaps {
   private func setStoreDown(_ isDown: Bool, topic: String) {
     let cluster: SimCluster = self.simulation.cluster
     cluster.remoteCheck?.bucket.setOutage(isDown ? .unavailable : nil)
-    let configs: [IncrementalAlterConfigsRequest.AlterableConfig] = [
-      .init(name: Keys.topic.remoteLogCopyDisable.name, value: "\(isDown)"),
-      .init(name: Keys.topic.localRetentionBytes.name, value: isDown ? "-2" : "0"),
-    ]
-    let request: IncrementalAlterConfigsRequest = .init(resources: [.init(resourceType: 2, resourceName: topic, configs: configs)])
-    do { try SimSite(cluster).ask(request) { $0.responses[0].errorCode } } catch { cluster.board.violate(.healing, "\(error)") }
+    cluster.board.attempt(.healing) {
+      try SimSite(cluster).configure(
+        topic, [Keys.topic.remoteLogCopyDisable.name: "\(isDown)", Keys.topic.localRetentionBytes.name: isDown ? "-2" : "0"])
+    }
   }
 
   /// False if the faults are due first.

@@ -43,6 +43,9 @@ public final class VirtualBucket: Sendable {
   /// In ascending order.
   public func keys(in directory: String) -> [String] { self.state.withLock { $0.objects.keys.filter { $0.hasPrefix(directory) } }.sorted() }
 
+  /// Frees the objects, also while a reference cycle keeps the bucket.
+  public func erase() { self.state.withLock { $0.objects = [:] } }
+
   // MARK: - Requests
 
   func outage(for machine: Int) -> ObjectStoreError.Kind? { self.state.withLock { $0.outages[machine] ?? $0.outages[nil] } }

@@ -45,7 +45,8 @@ struct SimRunCommand: AsyncParsableCommand {
     name: .long,
     help: """
       Client workload: busy; varied (chosen by the seed, faster); groups (adds consumer groups); migration (adds a group that changes \
-      protocol); transactions (adds transactional applications); mixed (adds groups and transactions).
+      protocol); transactions (adds transactional applications); mixed (adds groups and transactions); recovery (an application \
+      that goes through restores and failovers).
       """)
   var load = ClientLoad.busy
   @OptionGroup var lasting: ConditionOptions

@@ -36,7 +36,10 @@ struct Resumption: Sendable {
       let producers: ProducerTable? = log.isCopy || log.restoreSource != nil ? stored.producers : nil
       return .request(.resume(stored.summary, producers, self.epoch))
     }
-    return .request(.download(stored, from: self.downloadedEnd ?? max(stored.startOffset, stored.matchingEnd(of: log.lineage)), self.epoch))
+    // Records that the log gives up may have replaced earlier values of their keys.
+    let common: Offset = stored.matchingEnd(of: log.lineage)
+    let start: Offset = common < log.lineage.end ? stored.startOffset : max(stored.startOffset, common)
+    return .request(.download(stored, from: self.downloadedEnd ?? start, self.epoch))
   }
 
   /// As in an election: the later epoch wins, and then the longer log.

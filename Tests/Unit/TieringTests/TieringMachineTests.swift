@@ -2,7 +2,8 @@ import Base
 import LogCore
 import Model
 import Testing
-import Tiering
+
+@testable import Tiering
 
 private struct Record {
   var offset: Offset
@@ -253,6 +254,17 @@ private struct Replica {
       #expect((0..<200).contains { !self.backupIsRight(seed: $0, mutant: .missesTombstones) })
     }
   #endif
+
+  @Test(arguments: [(45, 45), (55, 0)]) func aCompactedLogThatDivergesIsDownloadedWhole(end: Int64, start: Int64) throws {
+    var (store, leader, successor) = (Store(), Replica(epochs: [(0, 0), (1, 50)], end: 105), Replica(end: end))
+    leader.tick(&store)
+    successor.makeCompacted()
+    var stored = try #require(store.manifest)
+    stored.producers = ProducerTable()
+    let step = Resumption(epoch: LeaderEpoch(2)).next(stored, successor.log, markerID: { stored.revision }, mutant: nil)
+    let request: TieringMachine.Request? = if case .request(let request) = step { request } else { nil }
+    #expect(request == .download(stored, from: Offset(start), LeaderEpoch(2)))
+  }
 
   @Test func aGapIsReportedAndNothingIsWritten() {
     var (store, leader) = (Store(), Replica(localStart: 50, end: 85))

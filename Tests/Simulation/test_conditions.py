@@ -41,7 +41,10 @@ REGRESSIONS = [
     (9304977, "--seconds 75 --load varied --faults all --conditions log-dirs"),
 ]
 # The same for bugs that are not fixed.
-UNFIXED = []
+UNFIXED = [
+    # A fault of the model: `SlowSyncLane` charges a follower's 25 syncs after its job. It joins the ISR first, and then stalls writes.
+    (9305378, "--seconds 45 --load varied --faults all --conditions new-addresses,retention,security,slow-sync,telemetry"),
+]
 
 
 def sim(options):

@@ -1,5 +1,7 @@
 """What a mirror carries besides records, and what a promotion and a reversal leave alone."""
 
+import json
+import os
 import time
 
 import pytest
@@ -232,6 +234,32 @@ def test_a_copy_notices_a_rewritten_source_that_has_compacted_since(mirror):
     assert copy.table("t") == source.table("t")
 
 
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_forced_promotion_names_a_table_that_lacks_replaced_values(mirror, restarts):
+    source, copy = mirror.source, mirror.copy
+    create(source, "t", *EAGER)
+    source.put("t", {"key": "first"})
+    caught_up(mirror.create("t", "--throttle", "20000"), "t")
+    mirror.run("pause")
+    source.put("t", {"key": "second"})
+    written = time.time() * 1000
+    for key in numbers(8):
+        source.put("t", {key: os.urandom(200_000).hex()})
+    source.put("t", {"key": "third"})
+    compact(source, lambda keys: keys[0][0] == 2)
+    mirror.run("resume")
+    wait_until(lambda: "0" in copy.table("t"), "the gap is copied", 60)
+    source.end()
+    if restarts:
+        copy.restart()
+    warning = "t is compacted, and until it has caught up, keys can be missing or old in partition 0"
+    wait_until(lambda: warning in mirror.run("promote", "--preview").stderr, "the preview names it", 20)
+    done = mirror.run("promote", "--force", "--json")
+    (row,) = json.loads(done.stdout)
+    assert copy.table("t")["key"] == "first" and warning in done.stderr
+    assert row["completeUntilMs"] is None if restarts else row["completeUntilMs"] < written
+
+
 def test_missed_tombstones_are_reported(mirror):
     source = mirror.source
     create(source, "t", *EAGER, "delete.retention.ms=500")
@@ -268,6 +296,24 @@ def test_a_resync_brings_back_the_values_that_lost_records_had_replaced(site):
     source.wait_replicated("t")
     source.nodes[source.leader("t", 0)].stop()
     assert source.table("t") == {"overwritten": "kept", "other": "x"}
+
+
+def test_an_unclean_election_brings_back_the_values_that_lost_records_had_replaced(site):
+    cluster = site("a", {"remote.log.storage.system.enable": "false"}, count=3)
+    cluster.apus("topic", "create", "t", "--replica-assignment", "1:2", *(f"--config={each}" for each in (*EAGER, "min.insync.replicas=1")))
+    for key in "overwritten", "other":
+        cluster.put("t", {key: "kept"})
+    cluster.nodes[2].stop()
+    cluster.put("t", {"overwritten": "lost"})
+    compact(cluster, lambda keys: keys[0][0] > 0)
+    cluster.nodes[1].kill()
+    cluster.nodes[2].start()
+    wait_until(lambda: cluster.leader("t", 0) is None, "no leader", 60)
+    cluster.apus("cluster", "elect", "--unclean", "--topic", "t")
+    cluster.start(1)
+    cluster.wait_healthy()
+    cluster.nodes[2].stop()
+    assert cluster.table("t") == {"overwritten": "kept", "other": "kept"}
 
 
 def test_a_reversed_table_that_has_missed_a_tombstone_says_so(mirror):

@@ -14,6 +14,18 @@ public enum RecordGaps {
     return StateGap(.records, detail, topic: topic.name)
   }
 
+  /// One for each compacted topic that has copied the source's gaps, and perhaps not yet the records that caused them.
+  public static func missingValues(in copies: [(copier: PartitionCopier, end: Offset)]) -> [StateGap] {
+    var partitions: [String: [PartitionID]] = [:]
+    for (copier, end) in copies where copier.assignment.state == .copying && copier.lag.mayLackValues(endingAt: end) {
+      partitions[copier.assignment.name.topic, default: []].append(copier.assignment.name.partition)
+    }
+    return partitions.sorted { $0.key < $1.key }.map { topic, indexes in
+      let list: String = indexes.sorted().map { "\($0)" }.joined(separator: ", ")
+      return StateGap(.records, "is compacted, and until it has caught up, keys can be missing or old in partition \(list)", topic: topic)
+    }
+  }
+
   /// A stored divergence becomes the partition's fault only once the source has responded.
   public static func divergence(of copier: PartitionCopier, end: Offset) -> StateGap? {
     let assignment: CopyAssignment = copier.assignment

@@ -139,10 +139,11 @@ public struct PartitionCopier: Sendable {
 
   mutating func opened(_ result: Result<LocalCopy, MirrorFault>, _ step: inout Step) {
     guard self.phase == .opening else { return }
-    do throws(MirrorFault) {
-      if try result.get().end != self.local.end { self.lastEpoch = .unknown }
-      self.local = try result.get()
-    } catch { return self.fail(error, &step) }
+    let knownEnd: Offset = self.local.end
+    do { self.local = try result.get() } catch { return self.fail(error, &step) }
+    if self.local.end != knownEnd { self.lastEpoch = .unknown }
+    if self.local.end < knownEnd, self.local.isBlank { self.lag.noteEmptied() }
+    if self.local.end > knownEnd, self.local.compactedEnd > knownEnd { self.lag.noteGaps(after: self.committedEnd, sourceEnd: .max) }
     (self.committedEnd, self.followedStart, self.beganBlank) = (self.local.end, .zero, self.local.isBlank)
     self.lag.noteRecord(self.local.lastTimestamp, time: step.time)
     let stored: MirroredPartition = self.assignment.stored
@@ -161,10 +162,12 @@ public struct PartitionCopier: Sendable {
       step.effects.append(.abortTransactions(self.assignment))
       return self.close(for: .milliseconds(50), &step)
     }
+    let end: Offset = min(self.local.end, stored.divergingOffset ?? .max)
+
     var promotion: MirroredPartition.Promotion =
       stored.promotion
       ?? .init(
-        copiedEnd: min(self.local.end, stored.divergingOffset ?? .max), sourceEnd: self.lag.sourceEnd, completeTime: self.lag.completeTime,
+        copiedEnd: end, sourceEnd: self.lag.sourceEnd, completeTime: self.lag.completeTime(endingAt: self.local.end),
         abortedCount: openCount, isSealed: false)
     promotion.isSealed = openCount == 0 || step.mutant.is(.promotesOpenTransactions)
     self.report(MirroredPartition(promotion: promotion), &step)
@@ -287,7 +290,7 @@ public struct PartitionCopier: Sendable {
     if self.local.isBlank {
       if evidence.startTime == .none { evidence.startTime = time }
     } else if evidence.gapOffset == .unknown, batches.recordCount < batches.offsets.upperBound - self.local.end,
-      time.rawValue - max(self.lag.completeTime, evidence.startTime).rawValue > retention
+      time.rawValue - max(self.lag.copiedTime, evidence.startTime).rawValue > retention
     {
       evidence.gapOffset = self.local.end
     }
@@ -303,6 +306,11 @@ public struct PartitionCopier: Sendable {
       guard found.evidence == self.assignment.stored.evidence else { return self.report(found, &step) }
       (self.local.isBlank, self.hasSourceForgottenEpoch) = (false, false)
       (end, self.lastEpoch) = (batches.offsets.upperBound, batches.lastEpoch)
+      let isCompacted: Bool = (self.assignment.tombstoneRetentionMs ?? self.local.tombstoneRetentionMs) != nil
+      if isCompacted, batches.recordCount < end - position, !step.mutant.is(.hidesMissingValues) {
+        self.lag.noteGaps(after: self.committedEnd, sourceEnd: self.lag.sourceEnd)
+      }
+
       self.lag.noteRecord(batches.lastTimestamp, time: step.time)
     } else if position == self.lag.sourceEnd {
       // The source may have deleted all its records.

@@ -80,17 +80,21 @@ final class MirrorManager: Sendable {
       task.describe(into: &response.mirrors[response.mirrors.count - 1])
       let reversed: Set<String> = task.reversedTopics
       var stale: Set<String> = []
-      var divergences: [StateGap] = []
+      var copies: [(copier: PartitionCopier, end: Offset)] = []
+      let time: Timestamp = self.context.node.environment.wallClock()
       for copier in task.fetcher.machine.partitions {
         guard var row = self.row(copier) else { continue }
         if reversed.contains(copier.assignment.name.topic) { row.lagRecords = -1 }
         rows[copier.assignment.key.topicID, default: []].append(row)
-        if let gap = RecordGaps.divergence(of: copier, end: Offset(row.highWatermark)) { divergences.append(gap) }
-        if !row.isCopying, row.highWatermark > 0, row.lagMs > copier.assignment.tombstoneRetentionMs ?? .max {
+        copies.append((copier, Offset(row.highWatermark)))
+        if copier.assignment.state == .copying, !row.isCopying, row.highWatermark > 0, row.lagMs != 0,
+          copier.lag.exceeds(tombstoneRetentionMs: copier.assignment.tombstoneRetentionMs, time: time)
+        {
           stale.insert(copier.assignment.name.topic)
         }
       }
-      response.mirrors[response.mirrors.count - 1].gaps += divergences.map {
+      let gaps: [StateGap] = copies.compactMap(RecordGaps.divergence) + RecordGaps.missingValues(in: copies)
+      response.mirrors[response.mirrors.count - 1].gaps += gaps.map {
         .init(kind: $0.kind.rawValue, topic: $0.topic, detail: $0.detail)
       }
       if stale.isEmpty { continue }

@@ -117,6 +117,9 @@
       MutantCase("skipsNonASCIIGroups", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("followsPromotedAcls", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("comparesOnlyLocalRecords", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
+      MutantCase("hidesMissingValues", 0..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),
+            MutantCase("truncatesCompactedCopy", 0..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),
+            
       MutantCase("skipsAddedPartitions", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("dropsSourceDefaults", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("promotesOverOldMembers", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),

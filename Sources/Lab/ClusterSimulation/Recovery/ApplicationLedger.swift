@@ -62,7 +62,7 @@ struct ApplicationLedger: Sendable {
     }
   }
 
-  /// The source may have compacted these values away before they were copied, in favor of later ones that never arrived.
+  /// The preview has said that the source may have compacted values away, in favor of later ones that never arrived.
   mutating func doubtValues(in name: TopicPartition, from start: Int64) {
     for entry in self.entries[name, default: []] where entry.key != nil && entry.offset >= start {
       self.decide(entry.number, in: name, .unknown)

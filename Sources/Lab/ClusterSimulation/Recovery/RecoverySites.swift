@@ -62,7 +62,14 @@ final class RecoverySites {
   func injectFaults(into sites: SimSite...) {
     if self.options.faults != [] { self.bucket.faults = self.store.faulty }
     for site in sites { FaultInjector(cluster: site.cluster).begin() }
-    self.board.world.run(for: sites[0].cluster.plan.trouble)
+    let end: Instant = self.board.world.now + sites[0].cluster.plan.trouble
+    while self.board.world.now < end {
+      self.board.world.run(until: min(end, self.board.world.now + .milliseconds(500)))
+      for site in sites {
+        site.cluster.quorumCheck.look(at: site.cluster.nodes)
+        site.cluster.metadataCheck.look()
+      }
+    }
     for site in sites { FaultInjector(cluster: site.cluster).makeAllWell() }
     self.bucket.faults = self.store.healthy
   }

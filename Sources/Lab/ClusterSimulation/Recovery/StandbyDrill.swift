@@ -45,16 +45,23 @@ struct StandbyDrill {
     if self.sites.pick(true, false) {
       MirrorWorkload.setCut(true, primary.cluster.nodes, standby.cluster.nodes)
       self.sites.pass(500...4_000)
+      if self.sites.pick(true, false) { try self.copyBriefly(from: primary, to: standby) }
       try self.drill.groups.advance(at: primary, jobCount: 500)
     }
     self.drill.loseCluster()
+    // Until the last responses of the source have arrived.
+    self.sites.pass(500...500)
+    let preview: MirrorStatus = try standby.status("open its logs") { status in
+      status.topics.flatMap { $0.partitions }.allSatisfy { $0.highWatermark >= 0 && $0.fault != MirrorFault.Kind.localUnavailable.rawValue }
+    }
+
     let report: MirrorStatus = try standby.promote()
     for (name, safeEnd) in zip(self.drill.partitions, safeEnds) {
       let row: DescribeMirrorsResponse.Promotion? = report.topics.first { $0.name == name.topic }?.promotions[Int(name.partition.rawValue)]
       try self.drill.acceptLoss(of: name, from: row?.copiedEnd ?? -1, safeEnd: safeEnd)
       self.drill.application.ledger.withLock { ledger in
         if row?.abortedCount != 0 { ledger.doubtLastTransactions(in: name) }
-        ledger.doubtValues(in: name, from: safeEnd)
+        if preview.link.gaps.contains(where: { $0.topic == name.topic }) { ledger.doubtValues(in: name, from: safeEnd) }
       }
     }
     try self.drill.move(to: standby, expecting: positions)
@@ -68,6 +75,16 @@ struct StandbyDrill {
     try self.promote(primary)
     self.drill.board.count(.failedBack)
     try self.giveUp(standby)
+  }
+
+  /// The link returns after the source has compacted the table, and lasts only for a part of it.
+  private func copyBriefly(from primary: SimSite, to standby: SimSite) throws {
+    try standby.alter(.alter, [.throttle: "2000"])
+    self.sites.pass(3_000...6_000)
+    let end: Int64 = try standby.offset(of: Application.table)
+    MirrorWorkload.setCut(false, primary.cluster.nodes, standby.cluster.nodes)
+    try standby.wait("the table was not copied on") { try standby.offset(of: Application.table) > end }
+    MirrorWorkload.setCut(true, primary.cluster.nodes, standby.cluster.nodes)
   }
 
   /// Nothing may be lost, and the former primary follows without a resync.

@@ -165,6 +165,8 @@ struct MirrorReverse: AsyncParsableCommand {
       if !rows.isEmpty {
         Listing.print(["TOPIC", "PARTITION", "ONLY-HERE-FROM", "OFFSETS"], rows)
         MirrorCommand.print("Unless these are only abort markers, their partitions stop until you run `apus mirror resync`.")
+
+        MirrorCommand.print("If compaction has used them, that copies the whole partition again.")
       }
       if self.preview {
         return MirrorCommand.print("Would make read-only, and delete no record of: \(TopicPlan.list(topics.map { $0.name }))")

@@ -1,5 +1,6 @@
 import ConfigCore
 import Environment
+import Mirroring
 import Model
 import Replication
 import Storage
@@ -43,7 +44,10 @@ struct MirrorTruncation: Sendable {
     self.partition.withDetachedLog { state -> Offset? in
       state.mirror.election == nil || state.replica.ending != nil ? nil : self.offset(&state)
     } work: { offset, log throws(StorageError) in
-      try log.giveUpRecords(from: offset, now: self.partition.environment.wallClock())
+      let now: Timestamp = self.partition.environment.wallClock()
+      let mutant: MirrorMutant? = self.partition.environment.mutantName.flatMap { MirrorMutant(rawValue: $0) }
+      if mutant.is(.truncatesCompactedCopy) { return try log.truncate(to: offset, now: now) }
+      try log.giveUpRecords(from: offset, now: now)
     } finish: { _, failure, state, effects in
       guard state.replica.ending == nil, !state.replica.isClosing, let election = state.mirror.election else { return }
       if let failure {

@@ -171,7 +171,7 @@ struct VotersRemove: AsyncParsableCommand {
 
   /// The change takes effect before it commits, so without such a majority the quorum stops. A running voter fetches within moments.
   private func requireMajority(without directory: String, _ admin: KafkaAdmin) async throws {
-    guard let first = try? await admin.describeQuorum() else { return }
+    let first = try await admin.describeQuorum()
     let remaining = first.voters.filter { $0.id != self.node || $0.directoryID != directory }
     if remaining.isEmpty || remaining.count == first.voters.count { return }
     var silent = remaining

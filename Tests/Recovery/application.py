@@ -20,6 +20,8 @@ TOPICS = {
     "orders": [TIERED],
     "table": [COMPACTED, "segment.ms=100", "min.cleanable.dirty.ratio=0"],
 }
+# Each revision is larger than the one before, and the registry keeps all in memory. A soak needs a steady load.
+LAST_REVISION = 30
 # The listener APPLICATION has the same addresses on whichever cluster is live.
 LISTENERS = {"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,APPLICATION:PLAINTEXT"}
 
@@ -92,8 +94,9 @@ class Application:
         for key in range(revision, revision + 4):
             self.send(producer, "table", key=str(key))
         self.send(producer, "table", key=str(revision), value=None)
+        revision = min(revision, LAST_REVISION)
         order, _ = serde("AVRO", self.site.registry, revision=revision).write("orders", revision)
-        assert order[:5] not in {earlier[:5] for earlier in self.revisions}, "a schema ID was given out twice"
+        assert order[:5] not in {other[:5] for other, its in self.revisions.items() if its != revision}, "a schema ID was given out twice"
         self.revisions[order] = revision
         self.send(producer, "orders", value=order)
         assert producer.flush(60) == 0

@@ -175,6 +175,30 @@ struct LogWorkTests {
     #expect(try node.killedAndRestarted(settings: settings).consume("t") == ["new"])
   }
 
+  @Test("A move that ends between the deletion of its topic and that of its log reports no error")
+  func deletedBeforeTheEndOfAMove() throws {
+    let node = try TestNode(settings: ["log.dirs": "/one,/two"])
+    try node.createTopic("t")
+    try #require(try node.produce("t", ["old"]).errorCode == .none)
+    let copying = WorkLane.rewriting(worker: 1_000)
+    node.environment.hold(copying)
+    _ = try node.ask(AlterReplicaLogDirsRequest(dirs: [.init(path: "/two", topics: [.init(name: "t", partitions: [0])])]))
+    node.environment.advance(by: .seconds(2))
+    node.environment.hold(.background)
+    node.environment.hold(.logWork)
+    node.environment.release(copying)
+    node.environment.advance(by: .seconds(2))
+    try #require(node.disk.names(in: "/two").contains { $0.hasPrefix("t-0.") })
+    _ = node.send(DeleteTopicsRequest(topics: [.init(name: "t")], timeoutMs: 1_000))
+    for lane in [WorkLane.background, .logWork] {
+      node.environment.advance(by: .seconds(1))
+      node.environment.release(lane)
+    }
+    node.environment.advance(by: .seconds(1))
+    #expect(!node.events.contains { if case .backgroundWorkFailed = $0 { true } else { false } })
+    #expect(!node.disk.names(in: "/two").contains { $0.hasPrefix("t-0") })
+  }
+
   // MARK: - Responses, shutdown and crashes
 
   @Test("CreateTopics responds when the logs exist, and a later request that creates none does not wait for them")

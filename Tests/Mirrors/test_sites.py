@@ -61,7 +61,7 @@ def test_a_lost_site_comes_back_as_the_standby_and_takes_over_again(tmp_path):
         back.run("reverse")
         back.wait_for_problem("offsets 3 to 7")
         assert ranges(first, "t") == [(0, 8)]
-        assert "DELETE-FROM: g, unseen" in back.run("resync", "--execute").stdout
+        assert "go back before them: g, unseen" in back.run("resync", "--execute").stdout
         assert committed(first, "unseen", "t").offset == 3
         assert_copied(back, "t")
         back.promote()

@@ -38,6 +38,10 @@ def compact(cluster, is_done):
     wait_until(attempt, "compaction", 60)
 
 
+def deleted_from(preview):
+    return {line.split()[0]: int(line.split()[2]) for line in preview.splitlines() if line.endswith("diverged")}
+
+
 def test_groups_and_defaults_are_carried_and_deletions_follow(mirror):
     source, copy, groups = mirror.source, mirror.copy, ["facturación", "請求", "retired"]
     create(source, "t")
@@ -252,7 +256,7 @@ def test_a_forced_promotion_names_a_table_that_lacks_replaced_values(mirror, res
     source.end()
     if restarts:
         copy.restart()
-    warning = "t is compacted, and until it has caught up, keys can be missing or old in partition 0"
+    warning = "t is compacted and not known to have caught up, so keys can be missing or old in partition 0"
     wait_until(lambda: warning in mirror.run("promote", "--preview").stderr, "the preview names it", 20)
     done = mirror.run("promote", "--force", "--json")
     (row,) = json.loads(done.stdout)
@@ -291,11 +295,41 @@ def test_a_resync_brings_back_the_values_that_lost_records_had_replaced(site):
     back = reverse(mirror)
     back.wait("t", "cause", ["diverged"])
     assert "copies the whole partition again" in back.run("status", check=False).stdout
+    preview = back.run("resync").stdout
+    assert deleted_from(preview) == {"t": 0} and "t-0 is emptied first" in preview
     back.run("resync", "--execute")
     assert_copied(back, "t")
     source.wait_replicated("t")
     source.nodes[source.leader("t", 0)].stop()
     assert source.table("t") == {"overwritten": "kept", "other": "x"}
+
+
+def test_compaction_waits_for_a_resync_so_that_its_preview_holds(mirror):
+    source = mirror.source
+    for topic, count in {"table": 2, "other": 3}.items():
+        create(source, topic, *EAGER, "min.compaction.lag.ms=3600000", "max.compaction.lag.ms=3600000")
+        for _ in range(count):
+            source.put(topic, {"key": "kept"})
+    caught_up(mirror.create(".*"), "table")
+    caught_up(mirror, "other")
+    mirror.run("promote", "--force")
+    for topic in ["table", "other"] * 3:
+        source.put(topic, {"key": "lost"})
+    back = reverse(mirror)
+    for topic in "table", "other":
+        back.wait(topic, "cause", ["diverged"])
+    before = read(source, "table")
+    source.configure("table", "min.compaction.lag.ms=0")
+    create(source, "t", *EAGER)
+    compact(source, lambda keys: keys[0][0] > 2)
+    assert read(source, "table") == before
+    assert deleted_from(back.run("resync").stdout) == {"table": 2, "other": 3}
+    status = back.run("status", check=False).stdout
+    assert "offsets 2 to 4" in status and "offsets 3 to 5" in status
+    back.run("resync", "--execute")
+    for _ in range(3):
+        mirror.copy.put("table", {"key": "new"})
+    wait_until(lambda: read(source, "table")[0][1] > 0, "compaction goes on", 60)
 
 
 def test_an_unclean_election_brings_back_the_values_that_lost_records_had_replaced(site):

@@ -25,6 +25,8 @@ public struct MirrorFault: Error, Hashable, Sendable, CustomStringConvertible {
   public var description: String
   /// Truncating the copy here ends the fault.
   public var resyncOffset: Offset?
+  /// The records below `resyncOffset` are then deleted too, and copied again.
+  public var resyncEmptiesLog: Bool = false
   /// The source does not have the API.
   public var isUnsupported: Bool = false
 

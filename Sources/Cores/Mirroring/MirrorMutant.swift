@@ -26,7 +26,6 @@ public enum MirrorMutant: String, Hashable, Sendable, CaseIterable {
   case dropsSourceDefaults
   /// A failback does not wait until the members from before the outage have expired.
   case promotesOverOldMembers
-
   /// A compacted copy passes for complete up to its end, although it lacks the records that caused its gaps.
   case hidesMissingValues
   /// A resync only truncates, even if compaction has used the records that it removes.

@@ -22,7 +22,8 @@ public enum RecordGaps {
     }
     return partitions.sorted { $0.key < $1.key }.map { topic, indexes in
       let list: String = indexes.sorted().map { "\($0)" }.joined(separator: ", ")
-      return StateGap(.records, "is compacted, and until it has caught up, keys can be missing or old in partition \(list)", topic: topic)
+      let detail: String = "is compacted and not known to have caught up, so keys can be missing or old in partition \(list)"
+      return StateGap(.records, detail, topic: topic)
     }
   }
 

@@ -15,12 +15,19 @@ import Testing
 
   @Test func compactionGapsHoldTheTimeUntilTheirCausesAreCopied() {
     var lag = CopyLag()
-    lag.noteCaughtUp(time: Timestamp(100))
+    lag.noteCaughtUp(now: .origin, time: Timestamp(100))
     for end in [10, 20] as [Int64] {
       lag.noteGaps(after: Offset(end), sourceEnd: Offset(50))
       lag.noteRecord(Timestamp(200), time: Timestamp(900))
     }
     #expect([49, 50].map { lag.completeTime(endingAt: Offset($0)) } == [Timestamp(100), Timestamp(200)])
+  }
+
+  @Test func aSlowResponseProvesOnlyTheTimeOfItsRequest() {
+    var lag = CopyLag()
+    lag.noteSource(start: .zero, end: Offset(50), at: .origin)
+    lag.noteCaughtUp(now: .origin + .seconds(3), time: Timestamp(10_000))
+    #expect(lag.completeTime(endingAt: Offset(50)) == Timestamp(7_000))
   }
 
   @Test func gapsThatAnotherLeaderCopiedEndWithTheSource() {

@@ -8,6 +8,8 @@ public struct TopicMirroring: Sendable, Hashable {
   public var truncationEpochs: [PartitionID: LeaderEpoch] = [:]
   /// A replica must truncate here before it leads.
   public var truncationOffsets: [PartitionID: Offset] = [:]
+  /// They are not compacted, so that a resync deletes no more than its preview has listed.
+  public var divergedPartitions: Set<PartitionID> = []
   /// Nil once the mirror is deleted.
   public var sourceClusterID: String?
   /// Where copying ended.

@@ -184,6 +184,9 @@ public struct MirrorImage: Sendable, Hashable {
     var mirroring: TopicMirroring = TopicMirroring(mirror: name, isCopying: topic.state == .copying)
     mirroring.sourceClusterID = self.link(topic.linkID)?.sourceClusterID
     for index in topic.partitions.indices { mirroring.copiedEnds[PartitionID(Int32(index))] = topic.partitions[index].promotion?.copiedEnd }
+    for (index, partition) in topic.partitions.enumerated() where partition.divergingOffset != nil && topic.state == .copying {
+      mirroring.divergedPartitions.insert(PartitionID(Int32(index)))
+    }
     for (index, partition) in topic.partitions.enumerated() where partition.truncationEpoch != .unknown {
       mirroring.truncationEpochs[PartitionID(Int32(index))] = partition.truncationEpoch
       if partition.isTruncating { mirroring.truncationOffsets[PartitionID(Int32(index))] = partition.divergingOffset }

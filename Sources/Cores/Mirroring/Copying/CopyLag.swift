@@ -35,7 +35,6 @@ public struct CopyLag: Sendable {
 
   mutating func noteSource(start: Offset, end: Offset, at sentAt: Instant) {
     (self.sourceStart, self.sourceEnd, self.measuredAt) = (max(start, .zero), max(end, .zero), sentAt)
-
     self.replacementsEnd = min(self.replacementsEnd, self.sourceEnd)
   }
 
@@ -45,7 +44,10 @@ public struct CopyLag: Sendable {
     if earliest <= time { self.recordTime = max(self.recordTime, earliest) }
   }
 
-  mutating func noteCaughtUp(time: Timestamp) { self.caughtUpTime = time }
+  /// Counts from the request, because the source can have accepted more while its response was on the way.
+  mutating func noteCaughtUp(now: Instant, time: Timestamp) {
+    self.caughtUpTime = Timestamp(time.rawValue - (now - (self.measuredAt ?? now)).wholeMilliseconds)
+  }
 
   /// Nil until the source has responded.
   public func records(after end: Offset) -> Int64? { self.measuredAt.map { _ in max(0, self.sourceEnd - max(end, self.sourceStart)) } }

@@ -163,7 +163,6 @@ public struct PartitionCopier: Sendable {
       return self.close(for: .milliseconds(50), &step)
     }
     let end: Offset = min(self.local.end, stored.divergingOffset ?? .max)
-
     var promotion: MirroredPartition.Promotion =
       stored.promotion
       ?? .init(
@@ -244,7 +243,7 @@ public struct PartitionCopier: Sendable {
     }
     self.phase = .copying(from: max(self.local.end, self.lag.sourceStart))
     guard self.assignment.isPaused else { return }
-    if self.local.end == self.lag.sourceEnd { self.lag.noteCaughtUp(time: step.time) }
+    if self.local.end == self.lag.sourceEnd { self.lag.noteCaughtUp(now: step.now, time: step.time) }
     self.note(nil, &step)
     self.close(for: step.interval, &step)
   }
@@ -276,7 +275,9 @@ public struct PartitionCopier: Sendable {
       "the source does not have the records that are here at offsets \(max(offset, min(self.local.start, self.local.end + -1))) to "
       + "\(self.local.end + -1): it was truncated, or promoted without them"
       + (isCopiedAgain ? ". Compaction has used them, so a resync copies the whole partition again" : "")
-    self.fail(MirrorFault(.diverged, cause, resyncOffset: losesHistory ? .zero : offset), &step)
+    var fault: MirrorFault = MirrorFault(.diverged, cause, resyncOffset: losesHistory ? .zero : offset)
+    fault.resyncEmptiesLog = isCopiedAgain
+    self.fail(fault, &step)
   }
 
   /// A tombstone stays for `delete.retention.ms` after the records that it deletes have gone. It can have been missed only if that much
@@ -310,7 +311,6 @@ public struct PartitionCopier: Sendable {
       if isCompacted, batches.recordCount < end - position, !step.mutant.is(.hidesMissingValues) {
         self.lag.noteGaps(after: self.committedEnd, sourceEnd: self.lag.sourceEnd)
       }
-
       self.lag.noteRecord(batches.lastTimestamp, time: step.time)
     } else if position == self.lag.sourceEnd {
       // The source may have deleted all its records.
@@ -325,7 +325,7 @@ public struct PartitionCopier: Sendable {
       self.failureCount = 0
       self.note(nil, &step)
     }
-    if end >= self.lag.sourceEnd, self.fault == nil { self.lag.noteCaughtUp(time: step.time) }
+    if end >= self.lag.sourceEnd, self.fault == nil { self.lag.noteCaughtUp(now: step.now, time: step.time) }
     self.followLogStart(&step)
   }
 }

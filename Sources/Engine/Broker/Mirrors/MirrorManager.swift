@@ -134,7 +134,7 @@ final class MirrorManager: Sendable {
     let cause: String = "the copy was more than delete.retention.ms behind at offset \(gap), so deleted keys can remain here"
     if let fault = copier.fault ?? (gap == .unknown ? nil : MirrorFault(.tombstonesMissed, cause, resyncOffset: .zero)) {
       (row.fault, row.faultMessage) = (fault.kind.rawValue, String(fault.description.prefix(2_000)))
-      row.resyncOffset = (fault.resyncOffset ?? .unknown).rawValue
+      (row.resyncOffset, row.resyncEmptiesLog) = ((fault.resyncOffset ?? .unknown).rawValue, fault.resyncEmptiesLog)
     }
     if let time = lag.measuredAt { row.sourceEndAgeMs = (environment.now() - time).wholeMilliseconds }
     if assignment.state == .copying {

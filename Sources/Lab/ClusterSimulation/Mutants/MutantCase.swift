@@ -118,8 +118,7 @@
       MutantCase("followsPromotedAcls", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("comparesOnlyLocalRecords", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("hidesMissingValues", 15..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),
-            MutantCase("truncatesCompactedCopy", 15..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),
-            
+      MutantCase("truncatesCompactedCopy", 15..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("skipsAddedPartitions", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("dropsSourceDefaults", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("promotesOverOldMembers", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),

@@ -54,7 +54,6 @@ struct StandbyDrill {
     let preview: MirrorStatus = try standby.status("open its logs") { status in
       status.topics.flatMap { $0.partitions }.allSatisfy { $0.highWatermark >= 0 && $0.fault != MirrorFault.Kind.localUnavailable.rawValue }
     }
-
     let report: MirrorStatus = try standby.promote()
     for (name, safeEnd) in zip(self.drill.partitions, safeEnds) {
       let row: DescribeMirrorsResponse.Promotion? = report.topics.first { $0.name == name.topic }?.promotions[Int(name.partition.rawValue)]

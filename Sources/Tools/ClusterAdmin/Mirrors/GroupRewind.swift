@@ -50,7 +50,7 @@ package struct GroupRewind {
 
   package var summary: String? {
     let names: [String] = self.groups.map { $0.name } + self.queues.map { $0.name }
-    return names.isEmpty ? nil : "Groups that have read these records go back to DELETE-FROM: \(TopicPlan.list(names))"
+    return names.isEmpty ? nil : "Groups that have read records which the source lacks go back before them: \(TopicPlan.list(names))"
   }
 
   package func apply() async throws {

@@ -56,7 +56,7 @@ package struct MirrorPromotion: TableReport {
       topic.promotions = topic.partitions.map {
         .init(
           copiedEnd: $0.fault == MirrorFault.Kind.diverged.rawValue ? $0.resyncOffset : $0.highWatermark, sourceEnd: $0.sourceEnd,
-          completeTimeMs: $0.lagMs < 0 ? -1 : now - $0.lagMs,
+          completeTimeMs: $0.lagMs < 0 ? -1 : now - ($0.lagMs == 0 ? max(0, $0.sourceEndAgeMs) : $0.lagMs),
           abortedCount: $0.lastStableOffset == $0.highWatermark ? 0 : -1)
       }
       return topic
@@ -112,6 +112,7 @@ package struct MirrorPromotion: TableReport {
     }
     return table.lines + [
       summary, "Records that the source received after COMPLETE-UNTIL may be missing, and so may parts of their transactions.",
+      "In a compacted topic, such records can be below COPIED-TO: their keys are then missing or old.",
       "Groups continue at their last copied offsets, and may read records again.",
     ]
   }

@@ -39,19 +39,20 @@ package struct MirrorReport: TableReport {
       }
   }
 
-  /// One line for each kind of fault.
+  /// One line for each kind of fault, and for each range of offsets that needs a resync.
   package static func problems(of mirror: MirrorStatus) -> [String] {
     var faults: [String: [(name: String, row: Partition)]] = [:]
     var problems: [String] = mirror.link.problems + Self.lateRecords(of: mirror)
     for topic in mirror.topics where topic.state != MirroredTopic.State.promoted.rawValue {
       for row in topic.partitions where !row.fault.isEmpty {
-        faults[row.fault, default: []].append(("\(topic.name)-\(row.partitionIndex)", row))
+        let key: String = row.resyncOffset >= 0 ? "\(row.fault) \(row.faultMessage)" : row.fault
+        faults[key, default: []].append(("\(topic.name)-\(row.partitionIndex)", row))
       }
     }
-    for (kind, found) in faults.sorted(by: { $0.key < $1.key }) {
+    for (_, found) in faults.sorted(by: { $0.key < $1.key }) {
       let others: String = found.count > 1 ? ". The same cause stops \(TopicPlan.list(found.dropFirst().map { $0.name }))" : ""
       let fix: String = found[0].row.resyncOffset >= 0 ? ". See `apus mirror resync \(mirror.link.name)`" : ""
-      problems.append("\(found[0].name) (\(kind)): \(found[0].row.faultMessage)\(others)\(fix)")
+      problems.append("\(found[0].name) (\(found[0].row.fault)): \(found[0].row.faultMessage)\(others)\(fix)")
     }
     return problems
   }

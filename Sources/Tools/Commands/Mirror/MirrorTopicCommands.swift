@@ -165,7 +165,6 @@ struct MirrorReverse: AsyncParsableCommand {
       if !rows.isEmpty {
         Listing.print(["TOPIC", "PARTITION", "ONLY-HERE-FROM", "OFFSETS"], rows)
         MirrorCommand.print("Unless these are only abort markers, their partitions stop until you run `apus mirror resync`.")
-
         MirrorCommand.print("If compaction has used them, that copies the whole partition again.")
       }
       if self.preview {
@@ -201,16 +200,22 @@ struct MirrorResync: AsyncParsableCommand {
       let status: MirrorStatus = try await self.selection.status(mirror)
       let rows: [[String]] = status.topics(in: .copying).flatMap { topic in
         topic.partitions.filter { $0.resyncOffset >= 0 }.map { row in
-          let first: Int64 = max(row.resyncOffset, row.logStartOffset)
+          let first: Int64 = row.resyncEmptiesLog ? row.logStartOffset : max(row.resyncOffset, row.logStartOffset)
           return [topic.name, "\(row.partitionIndex)", "\(first)", "\(row.highWatermark - first)", row.fault]
         }
       }
       for topic in status.topics(in: .copying) where rows.isEmpty {
         guard let row = topic.partitions.first(where: { $0.sourceEnd < 0 && !$0.fault.isEmpty }) else { continue }
-        throw CommandFailure("it is not known whether \(topic.name)-\(row.partitionIndex) needs a resync: \(row.faultMessage)")
+        let hint: String = MirrorFault.Kind(rawValue: row.fault)?.isTransient == true ? ". Try again" : ""
+        throw CommandFailure("it is not known whether \(topic.name)-\(row.partitionIndex) needs a resync: \(row.faultMessage)\(hint)")
       }
       if rows.isEmpty { return MirrorCommand.print("No partition needs a resync.") }
       Listing.print(["TOPIC", "PARTITION", "DELETE-FROM", "OFFSETS", "CAUSE"], rows)
+      for topic in status.topics(in: .copying) {
+        for row in topic.partitions where row.resyncEmptiesLog {
+          MirrorCommand.print(TerminalText.escaped("\(topic.name)-\(row.partitionIndex) is emptied first: \(row.faultMessage)."))
+        }
+      }
       let rewind: GroupRewind = try await GroupRewind(mirror, status)
       if let summary = rewind.summary { MirrorCommand.print(TerminalText.escaped(summary)) }
       guard self.execute else { return MirrorCommand.print("Nothing was changed. Save the records that you need, then add --execute.") }

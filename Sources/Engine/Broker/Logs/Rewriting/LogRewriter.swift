@@ -275,6 +275,7 @@ final class LogRewriter: Sendable {
   private static func compactionCandidate(of partition: Partition, now: Timestamp) throws(StorageError) -> CompactionCandidate? {
     try partition.withAttachedLog { state throws(StorageError) in
       guard let config = state.log.config.compaction, state.isInService, state.tiering.remote?.holdsCompaction != true else { return nil }
+      if state.settings.mirroring?.divergedPartitions.contains(partition.key.partition) == true { return nil }
       let candidate = try state.log.compactionCandidate(highWatermark: state.highWatermark, now: now)
       return candidate.flatMap { $0.isDue(config) ? $0 : nil }
     }

@@ -55,6 +55,7 @@ package struct NodeRunner {
       descriptorsMax: descriptorsMax, log: log, logLevels: ProcessLogLevels(root: threshold), status: status, console: console,
       security: security)
     health?.follow(node.condition)
+    FreeMemory.startReturning()
     // A node on its own has no election or session to lose.
     if !config.broker.cluster.isAlone { ResidentPages.keep(metadataLog: "\(config.broker.metadataLogDirectory)/__cluster_metadata-0") }
     let watch = Task { [clusterID = node.clusterID] in await discovery?.watch(clusterID: clusterID, status) }

@@ -150,6 +150,20 @@ void apus_share_malloc_arena(void) {
 #endif
 }
 
+void apus_limit_arena_slack(int byte_count) {
+#ifdef __GLIBC__
+  mallopt(M_TRIM_THRESHOLD, byte_count);
+  // Setting one threshold freezes the other, at which every block of 128 KiB would be mapped anew. This is the most that it grows to.
+  mallopt(M_MMAP_THRESHOLD, 32 << 20);
+#endif
+}
+
+void apus_trim_arenas(void) {
+#ifdef __GLIBC__
+  malloc_trim(0);
+#endif
+}
+
 #ifdef __linux__
 static int lock_segments(struct dl_phdr_info *object, size_t size, void *is_locked) {
   (void)size;

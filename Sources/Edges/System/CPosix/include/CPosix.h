@@ -41,6 +41,12 @@ int64_t apus_clock_error(void);
 /// Makes all threads allocate from one arena, so that each reuses what the others have freed. Call it before any other thread allocates.
 void apus_share_malloc_arena(void);
 
+/// Limits the free memory that the allocator keeps at the end of each arena.
+void apus_limit_arena_slack(int byte_count);
+
+/// Returns the free pages inside the arenas to the kernel.
+void apus_trim_arenas(void);
+
 /// Locks the pages of the executable and its libraries into memory, and returns 1. Where RLIMIT_MEMLOCK forbids that, it reads each page
 /// instead, so that the kernel counts it as recently used, and returns 0.
 int apus_lock_code(void);

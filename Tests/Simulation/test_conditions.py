@@ -39,12 +39,11 @@ REGRESSIONS = [
     (9304860, "--seconds 26 --load mixed --faults all --conditions adopted,leader-policy,retention,tokens"),
     # A move between log directories reported an error for a topic that was just deleted.
     (9304977, "--seconds 75 --load varied --faults all --conditions log-dirs"),
-]
-# The same for bugs that are not fixed.
-UNFIXED = [
-    # A fault of the model: `SlowSyncLane` charges a follower's 25 syncs after its job. It joins the ISR first, and then stalls writes.
+    # The first pass after a crash synced seven logs in series.
     (9305378, "--seconds 45 --load varied --faults all --conditions new-addresses,retention,security,slow-sync,telemetry"),
 ]
+# The same for bugs that are not fixed.
+UNFIXED = []
 
 
 def sim(options):

@@ -62,6 +62,23 @@ struct ConditionTests {
     #expect(times.withLock { $0 } == [.seconds(1), .seconds(4), .seconds(4), .seconds(5)])
   }
 
+  @Test func concurrentSyncsTakeAsLongAsTheLongestSeries() {
+    let (world, disk) = (World(seed: 1), FaultyDisk(seed: 1))
+    defer { world.end() }
+    let node = WorldNode(world.addMachine(), host: "node", disk: disk, latency: WorkLatency(0...0), syncDelay: .seconds(1), in: world)
+    let times = Mutex<[Duration]>([])
+    for counts in [[2, 3, 1], [2], []] as [[Int]] {
+      node.submit(to: .background) {
+        node.performConcurrently(counts.count, width: 32, on: .background) { index in
+          for _ in 0..<counts[index] { try? disk.syncDirectory(".") }
+        }
+        times.withLock { $0.append(world.now - .origin) }
+      }
+    }
+    world.run(for: .seconds(10))
+    #expect(times.withLock { $0 } == [.zero, .seconds(3), .seconds(5)])
+  }
+
   @Test func mountsSyncAndFailSeparately() throws {
     let disk = FaultyDisk(seed: 1)
     disk.setMounts(["data", "data-2"])

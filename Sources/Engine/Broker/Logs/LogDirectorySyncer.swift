@@ -21,6 +21,7 @@ final class LogDirectorySyncer: Sendable {
     var syncing: Set<ObjectIdentifier> = []
     var machine = GroupCommitMachine()
     var pace: SyncPace
+    var hasSyncedSegments: Bool = false
     var durations = DurationHistogram()
     var writeAheadByteCount = 0
     /// Of the passes that a produce or a follower waits for, and of the probes.
@@ -206,6 +207,11 @@ final class LogDirectorySyncer: Sendable {
   private func flushSegments(_ batch: [Request]) {
     let before = self.environment.now()
     let goesTogether = self.store.trustsFileSystemSync && self.state.withLock { $0.pace.isQuickerTogether(batch.count) }
+    // After a crash, the first pass has the most to sync. One log goes ahead, to show whether the disk needs concurrent syncs.
+    if !goesTogether, !self.state.withLock({ exchange(&$0.hasSyncedSegments, with: true) }), batch.count > 1 {
+      self.flushSegments([batch[0]])
+      return self.flushSegments(Array(batch.dropFirst()))
+    }
     if goesTogether { self.flushTogether(batch) } else { self.flushEach(batch) }
     let took = self.environment.now() - before
     self.state.withLock { $0.pace.note(took, count: batch.count, wasTogether: goesTogether) }

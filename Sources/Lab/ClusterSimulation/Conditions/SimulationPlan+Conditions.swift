@@ -58,8 +58,7 @@ extension SimulationPlan {
     return parts.map { "; " + $0 }.joined()
   }
 
-  /// Keeps one ordinary topic of three partitions. A log directory syncs its partitions in series, so with more of them the time of a write
-  /// would hide that of a failover.
+  /// Keeps one ordinary topic of three partitions. With more of them, the time of their syncs would hide that of a failover.
   private mutating func reduceTopics() {
     self.topics[0].partitionCount = 3
     self.topics = [self.topics[0]] + self.topics.filter(\.isUnclean)

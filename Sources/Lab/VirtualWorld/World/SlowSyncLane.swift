@@ -16,6 +16,8 @@ final class SlowSyncLane: Sendable {
     /// The first job is scheduled or running.
     var jobs: [Job] = []
     var busyUntil: Int64 = 0
+    /// The running job's syncs that took no time, because they ran beside others.
+    var overlappedCount: Int = 0
   }
 
   private let world: World
@@ -47,15 +49,25 @@ final class SlowSyncLane: Sendable {
     if wasIdle { self.schedule(job) }
   }
 
+  /// Called by the running job. Its parts take as long as the longest of them.
+  func overlap(_ count: Int, _ body: (Int) -> Void) {
+    let counts: [Int] = (0..<count).map { index in
+      let before: Int = self.disk.syncCount
+      body(index)
+      return self.disk.syncCount - before
+    }
+    self.state.withLock { $0.overlappedCount += counts.reduce(0, +) - (counts.max() ?? 0) }
+  }
+
   private func schedule(_ job: Job) {
     let start = max(job.submitted, self.state.withLock { $0.busyUntil }) + job.latency
     let due = start + self.syncTime * self.usualSyncCount
     self.world.plan(after: due - self.world.now.nanoseconds, owner: self.owner) {
       let before = self.disk.syncCount
       job.body()
-      let end = start + self.syncTime * Int64(self.disk.syncCount - before)
+      let count = self.disk.syncCount - before
       let next = self.state.withLock { state in
-        state.busyUntil = end
+        (state.busyUntil, state.overlappedCount) = (start + self.syncTime * Int64(count - state.overlappedCount), 0)
         state.jobs.removeFirst()
         return state.jobs.first
       }

@@ -145,6 +145,12 @@ public final class WorldNode: Environment {
     self.world.plan(after: end - now, owner: self.owner, body)
   }
 
+  /// Ignores `width`: a server raises it when it measures slow syncs, which a job that runs in one instant cannot.
+  public func performConcurrently(_ count: Int, width: Int, on lane: WorkLane, _ body: @escaping @Sendable (Int) -> Void) {
+    if self.syncDelay > .zero { return self.slowLane(lane).overlap(count, body) }
+    for index in 0..<count { body(index) }
+  }
+
   private func slowLane(_ lane: WorkLane) -> SlowSyncLane {
     self.state.withLock { state in
       if let known = state.slowLanes[lane] { return known }

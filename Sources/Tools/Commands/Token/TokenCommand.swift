@@ -77,7 +77,7 @@ struct TokenOptions: ParsableArguments {
 
   /// A broker may not have heard of a new token yet.
   private func hmac(_ admin: KafkaAdmin) async throws -> Secret {
-    for pause in [0, 100, 400] {
+    for pause in [0, 100, 400, 1_000, 1_500] {
       try await Task.sleep(for: .milliseconds(pause))
       if let token = try await admin.describeDelegationTokens().first(where: { $0.id == self.id }) { return token.hmac }
     }

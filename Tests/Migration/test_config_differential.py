@@ -75,7 +75,8 @@ def kafka():
 
 def test_random_syntax(kafka):
     generator = random.Random(42)
-    keys = ["broker.rack", "metadata.log.dir"]
+    # The pieces also misspell the keys, which Apus refuses for that of a directory.
+    keys = ["broker.rack", "errors.deadletterqueue.topic.name.prefix"]
     pieces = [*"\\\\=: \t\f\n\r#!tné", "\r\n", "\\\n", "\\\r\n", "\\u00e9", "\\u00", "41", *[f"\n{key}" for key in keys]]
     compared = 0
     for _ in range(300):

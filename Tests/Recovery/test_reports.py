@@ -55,6 +55,46 @@ def test_a_partition_that_only_the_old_source_has_is_named(site):
     assert preview.splitlines()[1].split() == ["t", "1", "0", "7"]
 
 
+def test_a_topic_that_was_created_during_a_pause_is_named_even_while_the_source_is_down(site):
+    mirror = Mirror(site("a"), site("b"))
+    create(mirror.source, "t")
+    caught_up(mirror.create(".*"), "t")
+    mirror.run("pause")
+    create(mirror.source, "late")
+    wait_until(lambda: "nothing was copied from late" in str(mirror.status()["notCarried"]), "the status names it", 60)
+    mirror.source.end()
+    mirror.wait("t", "cause", ["source-unavailable"])
+    assert "it is not known whether t-0" in mirror.run("resync", check=False).stderr
+    assert "nothing was copied from late" in mirror.run("promote", "--force").stderr
+    assert "already promoted" in mirror.run("promote", "--force").stderr
+
+
+def test_after_a_failback_the_standby_asks_for_its_reversal_and_reports_no_loss(site):
+    mirror = Mirror(site("a"), site("b"))
+    create(mirror.source, "t")
+    mirror.create("t").promote()
+    write(mirror.copy, "t", "abc")
+    back = Mirror(mirror.copy, mirror.source, "back").create("t")
+    back.run("reverse")
+    back.promote()
+    wait_until(lambda: "Writable on both sites: t" in str(mirror.status()["notes"]), "the status says so", 60)
+    assert mirror.status()["problems"] == []
+
+
+def test_the_backup_of_a_standby_says_that_it_may_be_behind(site):
+    mirror, new = Mirror(site("a"), site("b")), site("c")
+    create(mirror.source, "t", "cleanup.policy=compact")
+    mirror.source.put("t", {"key": "value"})
+    caught_up(mirror.create("t"), "t")
+
+    def preview():
+        return new.apus("cluster", "restore", "--from", mirror.copy.url, "--preview", check=False).stdout
+
+    wait_until(lambda: "t: a mirror's copy, and not known to have caught up: any key" in preview(), "the preview warns", 60)
+    mirror.promote()
+    wait_until(lambda: "Not restored" in (text := preview()) and "a mirror's copy" not in text, "the warning ends", 60)
+
+
 def test_diverged_records_do_not_count_as_copied_even_while_the_source_is_down(site):
     mirror = Mirror(site("a"), site("b"))
     create(mirror.source, "t")

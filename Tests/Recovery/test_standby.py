@@ -297,6 +297,13 @@ def test_a_resync_brings_back_the_values_that_lost_records_had_replaced(site):
     assert "copies the whole partition again" in back.run("status", check=False).stdout
     preview = back.run("resync").stdout
     assert deleted_from(preview) == {"t": 0} and "t-0 is emptied first" in preview
+    back.run("pause")
+    assert "apus mirror resume back" in back.run("resync", "--execute", check=False).stderr
+    back.run("resume")
+    back.source.end()
+    assert "The source does not respond" in back.run("resync", "--execute", check=False).stderr
+    assert source.table("t")["other"] == "x"
+    back.source.restart()
     back.run("resync", "--execute")
     assert_copied(back, "t")
     source.wait_replicated("t")

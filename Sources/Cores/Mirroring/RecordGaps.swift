@@ -14,6 +14,12 @@ public enum RecordGaps {
     return StateGap(.records, detail, topic: topic.name)
   }
 
+  /// For a mirror that is paused, and so creates no topics.
+  public static func topics(of plan: TopicPlan, image: MetadataImage) -> StateGap? {
+    let missing: [String] = plan.followed.filter { image.topicID($0) == nil }
+    return missing.isEmpty ? nil : StateGap(.records, "the mirror is paused, and nothing was copied from \(TopicPlan.list(missing))")
+  }
+
   /// One for each compacted topic that has copied the source's gaps, and perhaps not yet the records that caused them.
   public static func missingValues(in copies: [(copier: PartitionCopier, end: Offset)]) -> [StateGap] {
     var partitions: [String: [PartitionID]] = [:]

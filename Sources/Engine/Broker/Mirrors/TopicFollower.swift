@@ -19,7 +19,7 @@ struct TopicFollower: Sendable {
     var gaps: [StateGap]? = []
     var uncopiedPartitions: [StateGap] = []
     var reversible: [DescribeMirrorsResponse.ReversibleTopic] = []
-    /// The source copies these from here, so its new records are no news.
+    /// The source copies these from here, or has done so. So its new records are no news.
     var reversed: Set<String> = []
   }
 
@@ -53,7 +53,7 @@ struct TopicFollower: Sendable {
       }
       let plan: TopicPlan = TopicPlan(
         self.link, self.settings, source: self.cluster, origins: origins, image: self.context.image, mutant: self.source.mutant)
-      var outcome: Outcome = Outcome(reversed: Set(plan.reversed))
+      var outcome: Outcome = Outcome(reversed: Set(plan.reversed + plan.reversible))
       outcome.reversible = plan.reversible.compactMap { topics[$0] }.map {
         .init(
           name: $0.name, topicId: $0.sourceTopicId, sourceTopicId: $0.topicId, sourceCopyEpoch: $0.copyEpoch,
@@ -72,7 +72,13 @@ struct TopicFollower: Sendable {
     let acts: Bool = self.context.image.brokers.first { !$0.isFenced }?.nodeID == self.context.node.config.nodeID
     if !plan.deleted.isEmpty { outcome.notes = ["Deleted here, and not copied again: \(TopicPlan.list(plan.deleted))"] }
     if self.settings.isPaused { outcome.gaps = nil }
-    if acts { outcome.uncopiedPartitions = self.uncopiedPartitions(except: Set(plan.reversed + plan.reversible)) }
+    let image: MetadataImage = self.context.image
+    let returned: [String] = plan.reversible.filter { image.topicID($0).flatMap { image.mirrors[$0] }?.linkID == self.link.id }
+    if !returned.isEmpty {
+      outcome.notes.append("Writable on both sites: \(TopicPlan.list(returned)). Run `apus mirror reverse \(self.link.name)` here")
+    }
+    if acts { outcome.uncopiedPartitions = self.uncopiedPartitions(except: outcome.reversed) }
+    if acts, self.settings.isPaused, let gap = RecordGaps.topics(of: plan, image: image) { outcome.uncopiedPartitions.append(gap) }
     guard acts, !self.settings.isPaused, !plan.followed.isEmpty else { return done(outcome) }
     self.follow(plan.followed[...], outcome) { StateFollower(round: self, topics: plan.followed).run($0, done) }
   }

@@ -55,7 +55,7 @@ struct ClusterBackup: BackupSource {
         replicationFactor: Int16(clamping: replicaCount),
         configs: image.configs(of: .topic(topic.name)).pairs.map { .init(name: $0.name, value: $0.value) },
         retentionMs: config.retention?.wholeMilliseconds ?? -1, retentionBytes: config.retentionBytes ?? -1, hasObjects: config.hasObjects,
-        isBackedUp: config.isBackedUp)
+        isBackedUp: config.isBackedUp, isMirrored: config.mirroring?.mirror != nil)
     }
     object.acls = image.acls.matching(AclFilter()).map { entry in
       let acl: AclBinding = entry.binding

@@ -72,6 +72,7 @@ package struct MirrorPromotion: TableReport {
     try await mirror.send(.promote, topics: status.topics(in: .copying).map { .init(topicId: $0.topicId) })
     // A repeated command prints the report again. Otherwise earlier promotions are left out.
     var topics: [MirrorStatus.Topic] = status.topics.filter { $0.promotions.isEmpty }
+    let repeated: [String] = topics.isEmpty ? ["These topics were already promoted. This is the report of that promotion."] : []
     if topics.isEmpty { topics = status.topics }
     let (ids, deadline): (Set<String>, ContinuousClock.Instant) = (Set(topics.map { $0.name }), .now + timeout)
     while let open = topics.first(where: { $0.promotions.isEmpty }) {
@@ -84,9 +85,7 @@ package struct MirrorPromotion: TableReport {
       try await Task.sleep(for: .milliseconds(50))
       topics = try await mirror.status().topics.filter { ids.contains($0.name) }
     }
-    (self.topics, self.isForced, self.warnings) = (
-      topics, isForced, isForced ? [] : status.link.problems
-    )
+    (self.topics, self.isForced, self.warnings) = (topics, isForced, repeated + (isForced ? [] : status.link.problems))
   }
 
   /// Nil if the leader had not heard from the source.

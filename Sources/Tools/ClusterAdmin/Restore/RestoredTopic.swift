@@ -71,6 +71,10 @@ final class RestoredTopic {
     if self.hasRecords, configs[keys.remoteLogCopyDisable.name]?.lowercased().contains("true") == true {
       self.warnings.append("remote.log.copy.disable=true: its later records were not uploaded, and new ones will not be")
     }
+    if self.hasRecords, topic.isMirrored {
+      let loss: String = self.isDownloaded ? "any key can be missing or old" : "records from before LAST UPLOAD can be missing"
+      self.warnings.append("a mirror's copy, and not known to have caught up: \(loss)")
+    }
     if topic.isLost { self.warnings.append("lost by the source cluster, for example in a quorum recovery") }
     if options.replicationFactor == nil, factor < topic.replicationFactor {
       self.warnings.append("replication factor \(factor) instead of \(topic.replicationFactor), because there are no more brokers")

@@ -168,7 +168,7 @@ struct MirrorReverse: AsyncParsableCommand {
         MirrorCommand.print("If compaction has used them, that copies the whole partition again.")
       }
       if self.preview {
-        return MirrorCommand.print("Would make read-only, and delete no record of: \(TopicPlan.list(topics.map { $0.name }))")
+        return MirrorCommand.print("Would make read-only, and delete no record of: \(topics.map { $0.name }.joined(separator: ", "))")
       }
       try self.confirmation.ask("Make \(topics.count) topic(s) read-only here?", details: topics.prefix(20).map { $0.name })
       try await mirror.send(.reverse, topics: topics)
@@ -195,6 +195,23 @@ struct MirrorResync: AsyncParsableCommand {
   @OptionGroup var confirmation: Confirmation
   @OptionGroup var selection: MirrorSelection
 
+  private static func isRetrying(_ row: MirrorStatus.Partition) -> Bool { MirrorFault.Kind(rawValue: row.fault)?.isTransient == true }
+  private static func isEmptied(_ row: MirrorStatus.Partition) -> Bool { row.resyncEmptiesLog || row.resyncOffset == 0 }
+
+  /// Without its source, a partition that is emptied would stay so, and its backup too.
+  private static func requireSource(_ mirror: MirrorAdmin, for status: MirrorStatus) async throws {
+    let names: [String] = status.topics(in: .copying).filter { $0.partitions.contains(where: Self.isEmptied) }.map { $0.name }
+    if names.isEmpty { return }
+    let refusal: String = "nothing was deleted: \(TopicPlan.list(names)) would be emptied, and cannot be copied again now"
+    if status.isPaused { throw CommandFailure("\(refusal). Run `apus mirror resume \(mirror.name)` first") }
+    let start: ContinuousClock.Instant = .now
+    let fresh: MirrorStatus = try await mirror.freshStatus(of: names)
+    func isNew(_ age: Int64) -> Bool { age >= 0 && Duration.milliseconds(age) < start.duration(to: .now) }
+    let rows: [MirrorStatus.Partition] = fresh.topics.flatMap { $0.partitions }.filter(Self.isEmptied)
+    if !rows.isEmpty, isNew(fresh.link.roundAgeMs) || rows.allSatisfy({ isNew($0.sourceEndAgeMs) }) { return }
+    throw CommandFailure("\(refusal). The source does not respond. If it is gone, `apus mirror promote --force` keeps what is here")
+  }
+
   func run() async throws {
     try await self.selection.target.run { mirror in
       let status: MirrorStatus = try await self.selection.status(mirror)
@@ -205,8 +222,8 @@ struct MirrorResync: AsyncParsableCommand {
         }
       }
       for topic in status.topics(in: .copying) where rows.isEmpty {
-        guard let row = topic.partitions.first(where: { $0.sourceEnd < 0 && !$0.fault.isEmpty }) else { continue }
-        let hint: String = MirrorFault.Kind(rawValue: row.fault)?.isTransient == true ? ". Try again" : ""
+        guard let row = topic.partitions.first(where: { $0.sourceEnd < 0 && !$0.fault.isEmpty || Self.isRetrying($0) }) else { continue }
+        let hint: String = Self.isRetrying(row) ? ". Try again" : ""
         throw CommandFailure("it is not known whether \(topic.name)-\(row.partitionIndex) needs a resync: \(row.faultMessage)\(hint)")
       }
       if rows.isEmpty { return MirrorCommand.print("No partition needs a resync.") }
@@ -220,6 +237,7 @@ struct MirrorResync: AsyncParsableCommand {
       if let summary = rewind.summary { MirrorCommand.print(TerminalText.escaped(summary)) }
       guard self.execute else { return MirrorCommand.print("Nothing was changed. Save the records that you need, then add --execute.") }
       try self.confirmation.ask("Delete these records?")
+      try await Self.requireSource(mirror, for: status)
       try await rewind.apply()
       try await mirror.send(.resync, topics: status.resyncs)
       MirrorCommand.print("Resyncing \(rows.count) partition(s).")

@@ -62,8 +62,14 @@ extension PartitionLog {
         }
       }
       try self.addSegment(now: now)
-      // The new segment may have the name of an old one, which a loss of power must not bring back.
-      try onDisk { () throws(DiskError) in try self.store.disk.syncDirectory(self.directory) }
+      // The new segment may have the name of an old one, which a loss of power must not bring back. No flush follows before a new
+      // replica reports this end offset, so its directory is synced here too.
+      try onDisk { () throws(DiskError) in
+        if self.durability.isMetadataUnsynced {
+          try self.store.disk.open(self.directory + "/" + LogFileName.partitionMetadata, .readWrite).sync()
+        }
+        for directory in self.durability.unsyncedDirectories { try self.store.syncDirectory(directory) }
+      }
     } catch {
       self.segments.abandon(at: offset, now: now)
       self.start = LogStartOffsets(offset)

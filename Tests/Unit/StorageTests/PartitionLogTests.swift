@@ -115,6 +115,15 @@ import VirtualWorld
     #expect(faulty.log.leaderEpochs.entries == [.init(epoch: LeaderEpoch(6), startOffset: Offset(150))])
   }
 
+  @Test("A new log that skips to its leader's start has that end after a loss of power", arguments: 1...UInt64(20))
+  func newLogSkipsDurably(seed: UInt64) throws {
+    var faulty = try FaultyLog(seed: seed)
+    try faulty.log.truncateFully(to: Offset(150), now: Timestamp(0))
+    faulty.disk.losePower()
+    try faulty.reopen()
+    #expect(faulty.log.logEndOffset == Offset(150))
+  }
+
   @Test("A producer that writes is known, however old its records say they are")
   func producersOfOldRecords() throws {
     var faulty = try FaultyLog()

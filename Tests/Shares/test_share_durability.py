@@ -11,7 +11,8 @@ from confluent_kafka.admin import OffsetSpec
 from Harness.cluster import Cluster
 from Harness.share_groups import EARLIEST, LEADER, ROLES, STATE_TOPIC
 from Harness.waiting import wait_until
-from share_queue import FEW_PARTITIONS, Queue, deliveries, finish_all_but, take
+from share_queue import EXPLICIT, FEW_PARTITIONS, Queue, deliveries, finish_all_but, take
+from Tests.Differential import codec
 
 
 def test_a_restart_keeps_states_and_delivery_counts(start):
@@ -92,3 +93,20 @@ def test_one_of_three_nodes_is_killed_under_load(tmp_path, roles):
         queue.admin.configure(queue.group, EARLIEST)
         cluster.wait_healthy()
         work_through(queue, cluster.nodes[victim].kill)
+
+
+def test_a_move_between_log_directories_keeps_the_locks(start, tmp_path):
+    disks = {tmp_path / "one", tmp_path / "two"}
+    node = start({"log.dirs": ",".join(map(str, disks))})
+    with Queue(node, "jobs", {"share.record.lock.duration.ms": "60000"}) as queue:
+        queue.write(["held"])
+        holder = queue.worker(EXPLICIT)
+        wait_until(lambda: list(holder.poll(0.1)), "the first worker holds the record", 60)
+        (log,) = tmp_path.glob("*/jobs-0")
+        move = {"Dirs": [{"Path": str(*disks - {log.parent}), "Topics": [{"Name": "jobs", "Partitions": [0]}]}]}
+        with queue.connect(node) as connection:
+            connection.send(codec.encode_request("AlterReplicaLogDirs", 1, move, "test"))
+            connection.receive()
+        wait_until(lambda: not log.exists(), "the move", 30)
+        queue.write(["new"])
+        assert deliveries(take(queue.worker(), 1)) == [(1, 1)]

@@ -40,19 +40,20 @@ final class SharePartition: Expirable {
   private static var idleTimeout: Duration { .seconds(60) }
 
   let key: SharePartitionKey
-  let log: Partition
   let leaderEpoch: LeaderEpoch
   let fetches: ShareFetchQueue
   private let services: ShareServices
   private let onRetired: @Sendable (SharePartition) -> Void
   private let state: Mutex<State>
+  private let currentLog: Mutex<Partition>
 
   /// It loads its state with the first input.
   init(
     _ key: SharePartitionKey, log: Partition, leaderEpoch: LeaderEpoch, config: ShareGroupConfig, services: ShareServices,
     onRetired: @escaping @Sendable (SharePartition) -> Void
   ) {
-    (self.key, self.log, self.leaderEpoch, self.services, self.onRetired) = (key, log, leaderEpoch, services, onRetired)
+    (self.key, self.leaderEpoch, self.services, self.onRetired) = (key, leaderEpoch, services, onRetired)
+    self.currentLog = Mutex(log)
     self.fetches = ShareFetchQueue(environment: log.environment)
     let mutant: ShareMutant? = log.environment.mutantName.flatMap { ShareMutant(rawValue: $0) }
     let machine: SharePartitionMachine = SharePartitionMachine(leaderEpoch: leaderEpoch, settings: DeliverySettings(config), mutant: mutant)
@@ -60,6 +61,10 @@ final class SharePartition: Expirable {
   }
 
   private var environment: any Environment { self.services.node.environment }
+  var log: Partition { self.currentLog.withLock { $0 } }
+
+  /// A move between log directories reopens the log in the same leader epoch. Workers keep their locks.
+  func follow(_ log: Partition) { if self.currentLog.withLock({ exchange(&$0, with: log) }) !== log { self.fetches.logChanged() } }
 
   var status: (head: QueueHead?, problem: ApiError?, counts: DeliveryCounts) {
     self.state.withLock { ($0.machine.head(now: self.environment.now()), $0.problem, $0.counts) }

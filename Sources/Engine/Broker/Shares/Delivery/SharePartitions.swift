@@ -74,7 +74,8 @@ final class SharePartitions: Sendable {
     }.get()
     guard let epoch = log.ledEpoch else { throw ApiError(.notLeaderOrFollower) }
     if let present = self.loaded(key) {
-      if present.log === log, present.leaderEpoch >= epoch {
+      if present.leaderEpoch >= epoch {
+        if present.leaderEpoch == epoch { present.follow(log) }
         if joins { present.handle(.sessionJoined) }
         return present
       }

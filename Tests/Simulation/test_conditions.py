@@ -41,17 +41,16 @@ REGRESSIONS = [
     (9304977, "--seconds 75 --load varied --faults all --conditions log-dirs"),
     # The first pass after a crash synced seven logs in series.
     (9305378, "--seconds 45 --load varied --faults all --conditions new-addresses,retention,security,slow-sync,telemetry"),
-]
-# The same for bugs that are not fixed.
-UNFIXED = [
-    # A move between the leader's log directories drops a share group's locks, so held records are delivered again.
+    # A move between the leader's log directories dropped a share group's locks.
     (9307271, "--nodes 1 --seconds 75 --load varied --faults all --conditions log-dirs,share-groups,telemetry,tiered-storage"),
     (9307531, "--seconds 45 --load varied --faults all --conditions log-dirs,share-groups"),
-    # `ProgressCheck` kills the active controller while another voter has failed on a full disk, and has not restarted yet.
+    # `ProgressCheck` killed the active controller while another voter had failed on a full disk.
     (9307328, "--roles separate --seconds 30 --load varied --faults all --conditions adopted,log-dirs,slow-sync,telemetry"),
-    # A new replica skips to the start of an empty log, and joins the ISR before the name of its directory is durable.
+    # A new replica skipped to the start of an empty log, and joined the ISR before the name of its directory was durable.
     (9307589, "--nodes 5 --seconds 36 --load varied --faults all --conditions retention,share-groups,tiered-storage"),
 ]
+# The same for bugs that are not fixed.
+UNFIXED = []
 
 
 def sim(options):

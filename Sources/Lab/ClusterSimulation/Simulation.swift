@@ -196,7 +196,7 @@ public struct Simulation {
 
   private var unsettledGroups: [String] { self.cluster.groups.filter { !$0.isSettled }.map(\.summary) }
 
-  private var idleNodes: [NodeID] { self.cluster.nodes.filter { $0.servingBroker == nil }.map(\.id) }
+  private var idleNodes: [NodeID] { self.cluster.nodes.filter { $0.servingBroker == nil || $0.awaitsRestart }.map(\.id) }
 
   private func silentProducers(since time: Instant) -> [UInt32] {
     self.cluster.producers.filter { !$0.plan.partitions.isEmpty && $0.lastAcknowledged <= time }.map(\.plan.number)

@@ -185,7 +185,9 @@ struct NodeEvents: BrokerEvents {
 
   private func askForRestart() {
     let (node, life) = (self.node, self.life)
+    node.awaitsRestart = true
     node.world.after(.milliseconds(node.world.draw(500...3_000))) {
+      if node.isCurrent(life), node.isUnattended { node.awaitsRestart = false }
       guard node.isCurrent(life), !node.isUnattended else { return }
       node.board.count(.restartedByOperator)
       node.stop { node.world.after(.milliseconds(200)) { node.begin() } }

@@ -21,6 +21,7 @@ final class SimNode: Sendable {
     var number: Int
     var environment: WorldNode
     var phase = Phase.starting
+    var awaitsRestart: Bool = false
     var broker: Broker?
     /// Whether the disk of this life has been made to fail, so that failures of the process need no other cause.
     var hadDiskTrouble = false
@@ -117,6 +118,12 @@ final class SimNode: Sendable {
   var isUnattended: Bool {
     get { self.state.withLock { $0.isUnattended } }
     set { self.state.withLock { $0.isUnattended = newValue } }
+  }
+
+  /// A part of the process has failed, and its operator has not restarted it yet.
+  var awaitsRestart: Bool {
+    get { self.state.withLock { $0.life?.awaitsRestart == true } }
+    set { self.state.withLock { $0.life?.awaitsRestart = newValue } }
   }
 
   var hasRotted: Bool { self.state.withLock { $0.hasRotted } }

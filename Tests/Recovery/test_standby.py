@@ -304,7 +304,9 @@ def test_a_resync_brings_back_the_values_that_lost_records_had_replaced(site):
     assert "The source does not respond" in back.run("resync", "--execute", check=False).stderr
     assert source.table("t")["other"] == "x"
     back.source.restart()
-    back.run("resync", "--execute")
+    before = source.table("t")
+    saved = back.run("resync", "--execute").stdout.split(" record(s) in ")[1].split(". ")[0]
+    assert source.table(saved) == before and before["overwritten"] == "lost"
     assert_copied(back, "t")
     source.wait_replicated("t")
     source.nodes[source.leader("t", 0)].stop()

@@ -27,7 +27,7 @@ public enum ApplicationState: String, CaseIterable, Sendable {
         mirroring: "Batches as they are. Deletions follow. Missed tombstones are **named**",
         promotion: "Waits for all. `--force` reports what is missing",
         reversal: "Deletes none. History that the other site lacks stays, and so does a longer retention",
-        resync: "Deletes the offsets that it lists, also in the object store")
+        resync: "Deletes the offsets that it lists, also in the object store. Saves a partition that it copies again")
     case .producers:
       Rules(
         backup: "The sequences of each partition's latest 64 producers",

@@ -110,7 +110,8 @@ public struct PartitionCopier: Sendable {
     self.note(fault, &step)
     self.failureCount += 1
     let backoff: ExponentialBackoff = .init(from: .milliseconds(8), doublingsMax: 7)
-    self.close(for: fault.kind.isTransient ? backoff.delay(step: self.failureCount) : step.interval, &step)
+    // A resync waits for the next response of the source.
+    self.close(for: fault.kind.isTransient ? backoff.delay(step: self.failureCount) : min(step.interval, .seconds(5)), &step)
   }
 
   private mutating func note(_ fault: MirrorFault?, _ step: inout Step) {
@@ -142,7 +143,9 @@ public struct PartitionCopier: Sendable {
     let knownEnd: Offset = self.local.end
     do { self.local = try result.get() } catch { return self.fail(error, &step) }
     if self.local.end != knownEnd { self.lastEpoch = .unknown }
-    if self.local.end < knownEnd, self.local.isBlank { self.lag.noteEmptied() }
+    // A resync can cut a tiered log back to the start of a transaction.
+    let isCutEarly: Bool = self.local.end < self.assignment.stored.divergingOffset ?? .zero && self.local.tombstoneRetentionMs == nil
+    if self.local.end < knownEnd, self.local.isBlank || isCutEarly { self.lag.noteEmptied() }
     if self.local.end > knownEnd, self.local.compactedEnd > knownEnd { self.lag.noteGaps(after: self.committedEnd, sourceEnd: .max) }
     (self.committedEnd, self.followedStart, self.beganBlank) = (self.local.end, .zero, self.local.isBlank)
     self.lag.noteRecord(self.local.lastTimestamp, time: step.time)

@@ -7,7 +7,7 @@ import Wire
 /// Requests about one mirror.
 package struct MirrorAdmin: Sendable {
   package let name: String
-  let admin: KafkaAdmin
+  package let admin: KafkaAdmin
 
   package init(_ name: String, _ admin: KafkaAdmin) { (self.name, self.admin) = (name, admin) }
 

@@ -10,6 +10,9 @@ package final class TieredPartition: Sendable {
   init(_ report: DescribeLogDirsResponse.TieredReplica) { self.report = report }
 
   var localStart: Int64 { self.report.localStartOffset }
+  /// Negative until the manifest is read.
+  var uploadedEnd: Int64 { self.report.uploadedEndOffset }
+  var fault: String? { self.report.fault.isEmpty ? nil : self.report.fault }
   var isResuming: Bool { self.report.hold == TieringStatus.Hold.resuming.rawValue }
   private var hasManifest: Bool { self.report.uploadedEndOffset >= 0 }
 

@@ -19,7 +19,7 @@ struct MirrorSelection: ParsableArguments {
 }
 
 /// Progress on standard error: one line at a terminal, and otherwise a new line every five seconds.
-private struct MirrorProgress {
+struct MirrorProgress {
   var line: StatusLine = StatusLine()
   private var printedAt: ContinuousClock.Instant = .now
 
@@ -72,6 +72,7 @@ struct MirrorPromote: AsyncParsableCommand {
   func run() async throws {
     try await self.selection.target.run { mirror in
       var status: MirrorStatus = try await self.selection.status(mirror)
+      for line in await SavedCopy.advice(on: status.topics, mirror.admin) { StandardError.line(line) }
       if self.preview { return Listing.print(MirrorPromotion(previewing: status), json: self.json) }
       if self.force {
         for note in MirrorReport.notes(on: status) { StandardError.line(TerminalText.escaped("Warning: \(note)")) }
@@ -177,70 +178,6 @@ struct MirrorReverse: AsyncParsableCommand {
           "\(topics.count) topic(s) are now read-only. Nothing is copied until `apus mirror resume \(mirror.name)`.")
       }
       MirrorCommand.print("\(topics.count) topic(s) are now read-only and follow the source. See `apus mirror status`.")
-    }
-  }
-}
-
-/// `apus mirror resync`
-struct MirrorResync: AsyncParsableCommand {
-  static let configuration: CommandConfiguration = CommandConfiguration(
-    commandName: "resync", abstract: "Delete the records that the source lacks from stopped partitions, and continue copying.",
-    discussion: """
-      Without --execute, it only lists the offsets. This may be the last copy of those records: save them with `apus consume`.
-
-      \(MirrorCommand.exitCodes)
-      """)
-
-  @Flag(help: "Delete the records.") var execute: Bool = false
-  @OptionGroup var confirmation: Confirmation
-  @OptionGroup var selection: MirrorSelection
-
-  private static func isRetrying(_ row: MirrorStatus.Partition) -> Bool { MirrorFault.Kind(rawValue: row.fault)?.isTransient == true }
-  private static func isEmptied(_ row: MirrorStatus.Partition) -> Bool { row.resyncEmptiesLog || row.resyncOffset == 0 }
-
-  /// Without its source, a partition that is emptied would stay so, and its backup too.
-  private static func requireSource(_ mirror: MirrorAdmin, for status: MirrorStatus) async throws {
-    let names: [String] = status.topics(in: .copying).filter { $0.partitions.contains(where: Self.isEmptied) }.map { $0.name }
-    if names.isEmpty { return }
-    let refusal: String = "nothing was deleted: \(TopicPlan.list(names)) would be emptied, and cannot be copied again now"
-    if status.isPaused { throw CommandFailure("\(refusal). Run `apus mirror resume \(mirror.name)` first") }
-    let start: ContinuousClock.Instant = .now
-    let fresh: MirrorStatus = try await mirror.freshStatus(of: names)
-    func isNew(_ age: Int64) -> Bool { age >= 0 && Duration.milliseconds(age) < start.duration(to: .now) }
-    let rows: [MirrorStatus.Partition] = fresh.topics.flatMap { $0.partitions }.filter(Self.isEmptied)
-    if !rows.isEmpty, isNew(fresh.link.roundAgeMs) || rows.allSatisfy({ isNew($0.sourceEndAgeMs) }) { return }
-    throw CommandFailure("\(refusal). The source does not respond. If it is gone, `apus mirror promote --force` keeps what is here")
-  }
-
-  func run() async throws {
-    try await self.selection.target.run { mirror in
-      let status: MirrorStatus = try await self.selection.status(mirror)
-      let rows: [[String]] = status.topics(in: .copying).flatMap { topic in
-        topic.partitions.filter { $0.resyncOffset >= 0 }.map { row in
-          let first: Int64 = row.resyncEmptiesLog ? row.logStartOffset : max(row.resyncOffset, row.logStartOffset)
-          return [topic.name, "\(row.partitionIndex)", "\(first)", "\(row.highWatermark - first)", row.fault]
-        }
-      }
-      for topic in status.topics(in: .copying) where rows.isEmpty {
-        guard let row = topic.partitions.first(where: { $0.sourceEnd < 0 && !$0.fault.isEmpty || Self.isRetrying($0) }) else { continue }
-        let hint: String = Self.isRetrying(row) ? ". Try again" : ""
-        throw CommandFailure("it is not known whether \(topic.name)-\(row.partitionIndex) needs a resync: \(row.faultMessage)\(hint)")
-      }
-      if rows.isEmpty { return MirrorCommand.print("No partition needs a resync.") }
-      Listing.print(["TOPIC", "PARTITION", "DELETE-FROM", "OFFSETS", "CAUSE"], rows)
-      for topic in status.topics(in: .copying) {
-        for row in topic.partitions where row.resyncEmptiesLog {
-          MirrorCommand.print(TerminalText.escaped("\(topic.name)-\(row.partitionIndex) is emptied first: \(row.faultMessage)."))
-        }
-      }
-      let rewind: GroupRewind = try await GroupRewind(mirror, status)
-      if let summary = rewind.summary { MirrorCommand.print(TerminalText.escaped(summary)) }
-      guard self.execute else { return MirrorCommand.print("Nothing was changed. Save the records that you need, then add --execute.") }
-      try self.confirmation.ask("Delete these records?")
-      try await Self.requireSource(mirror, for: status)
-      try await rewind.apply()
-      try await mirror.send(.resync, topics: status.resyncs)
-      MirrorCommand.print("Resyncing \(rows.count) partition(s).")
     }
   }
 }

@@ -1,0 +1,109 @@
+"""A resync that copies a table again never leaves the source with the only copy."""
+
+import os
+import re
+
+import pytest
+
+from Harness.mirror import Mirror
+from recovery_site import numbers
+from test_standby import EAGER, compact, reverse
+from Tests.Mirrors.sites import assert_copied, caught_up, consumer, create, read, transactional
+
+
+def diverge(primary, standby):
+    """Returns the mirror back to the primary, which has compacted `t` by a record that the standby lacks."""
+    create(primary, "t", *EAGER)
+    primary.put("t", {"key": "kept"})
+    for key in numbers(4):
+        primary.put("t", {key: os.urandom(200_000).hex()})
+    mirror = Mirror(primary, standby).create(".*", "--replication-factor", 1)
+    caught_up(mirror, "t")
+    mirror.run("promote", "--force")
+    primary.put("t", {"key": "lost"})
+    compact(primary, lambda keys: (0, "key") not in keys)
+    back = reverse(mirror)
+    back.wait("t", "cause", ["diverged"])
+    return back
+
+
+def saved_topics(cluster):
+    return re.findall(r"__resync-\S+", cluster.apus("topic", "list").stdout)
+
+
+@pytest.fixture
+def back(site):
+    return diverge(site("a"), site("b"))
+
+
+def test_a_table_survives_the_loss_of_its_source_during_a_resync(back, site):
+    copy, before = back.copy, back.copy.table("t")
+    back.run("alter", "--throttle", "1000")
+    back.run("resync", "--execute")
+    back.source.end()
+    copy.end()
+    restored = site("c")
+    restored.restore(copy, "--pattern", "__resync-.*")
+    assert [restored.table(name) for name in saved_topics(restored)] == [before]
+
+    copy.restart()
+    consume, produce = re.search(r"apus (consume .*) \| apus (.*)", back.run("promote", "--force").stderr).groups()
+    assert "3" not in copy.table("t")
+    copy.apus(*produce.split(), input=copy.apus(*consume.split()).stdout)
+    assert copy.table("t") == before
+
+
+def test_a_refused_resync_deletes_nothing_and_leaves_no_topic(back):
+    copy, before = back.copy, read(back.copy, "t")
+    with consumer(copy, "readers") as reader:
+        reader.subscribe(["t"])
+        while reader.poll(60).offset() < before[-1][1]:
+            pass
+        reader.commit(asynchronous=False)
+        assert "cannot be moved back" in back.run("resync", "--execute", check=False).stderr
+    away = (copy.store / "topics").rename(copy.store.parent / "away")
+    (copy.store / "topics").touch()
+    assert "cannot be saved: they are not uploaded" in back.run("resync", "--execute", "--timeout", "3s", check=False, timeout=120).stderr
+    (copy.store / "topics").unlink()
+    away.rename(copy.store / "topics")
+    assert read(copy, "t") == before
+    back.run("resync", "--execute", "--no-save")
+    assert_copied(back, "t")
+    assert saved_topics(copy) == []
+
+
+def test_the_source_partition_needs_a_leader(site):
+    back = diverge(site("a"), site("b", count=3))
+    back.source.nodes[back.source.leader("t", 0)].stop()
+    assert "t-0 cannot be copied again now" in back.run("resync", "--execute", check=False, timeout=60).stderr
+
+
+def test_committed_records_are_saved_even_behind_an_open_transaction(site):
+    mirror = Mirror(site("a"), site("b"))
+    source, copy = mirror.source, mirror.copy
+    create(source, "t", *EAGER, "delete.retention.ms=500")
+    source.put("t", {"kept": "x", "deleted": "x"})
+    caught_up(mirror.create("t"), "t")
+    mirror.run("pause")
+    source.put("t", {"deleted": None})
+    compact(source, lambda keys: "deleted" not in dict(keys).values())
+    mirror.run("resume")
+    mirror.wait("t", "cause", ["tombstones-missed"])
+    source.configure("t", "delete.retention.ms=600000")
+    slow, quick = transactional(source, "slow"), transactional(source, "quick")
+    for index, outcome in enumerate(["abort", "commit", "open", "abort", "commit", "abort"]):
+        producer = slow if outcome == "open" else quick
+        producer.begin_transaction()
+        producer.produce("t", "x", f"{outcome}-{index}", headers=[("h", b"\xff")], timestamp=1_000 + index)
+        producer.flush(60)
+        if producer is quick:
+            getattr(producer, f"{outcome}_transaction")(60)
+    source.put("t", {"kept": None})
+    caught_up(mirror, "t")
+    mirror.run("resync", "--execute")
+    (saved,) = saved_topics(copy)
+    assert copy.table(saved).keys() == {"deleted", "filler", "commit-1", "commit-4"}
+    assert read(copy, saved)[-2][2:] == ((1, 1_004), b"commit-4", [("h", b"\xff")], b"x")
+    slow.abort_transaction(60)
+    caught_up(mirror, "t")
+    assert "has caught up, so you can delete it" in mirror.run("status").stderr

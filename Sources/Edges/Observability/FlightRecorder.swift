@@ -7,12 +7,15 @@ public final class FlightRecorder<Event: Sendable>: Sendable {
     public var time: Timestamp
     public var event: Event
   }
+  /// Shares its memory with the recorder.
+  public typealias Entries = FlattenSequence<[ArraySlice<Entry>]>
+
   private struct State: Sendable {
-    var ring: [Entry] = []
-    /// Where the oldest is, once the ring is full.
-    var oldest = 0
-    var entries: [Entry] { Array(self.ring[self.oldest...] + self.ring[..<self.oldest]) }
+    /// Oldest first. In chunks, so that neither growing nor reading copies all events under the lock.
+    var chunks: [ArraySlice<Entry>] = []
+    var count: Int = 0
   }
+  private static var chunkSize: Int { 128 }
   private let capacity: Int
   private let state = Mutex(State())
 
@@ -21,23 +24,18 @@ public final class FlightRecorder<Event: Sendable>: Sendable {
   public func record(_ event: Event, at time: Timestamp) {
     let entry = Entry(time: time, event: event)
     // What it replaces is released after unlocking.
-    let gone = self.state.withLock { state -> Entry? in
-      if state.ring.count < self.capacity {
-        state.ring.append(entry)
-        return nil
-      }
-      defer {
-        state.ring[state.oldest] = entry
-        state.oldest = (state.oldest + 1) % self.capacity
-      }
-      return state.ring[state.oldest]
+    let gone = self.state.withLock { state -> ArraySlice<Entry>? in
+      if state.chunks.last?.endIndex ?? Self.chunkSize == Self.chunkSize { state.chunks.append([]) }
+      state.chunks[state.chunks.count - 1].append(entry)
+      if state.count < self.capacity { state.count += 1 } else { state.chunks[0] = state.chunks[0].dropFirst() }
+      return state.chunks[0].isEmpty ? state.chunks.removeFirst() : nil
     }
     _ = gone
   }
 
   /// In their order.
-  public var entries: [Entry] { self.state.withLock { $0.entries } }
+  public var entries: Entries { self.state.withLock { $0.chunks }.joined() }
 
   /// The same after a crash; nothing if it was the thread that holds the recorder, which will not let go of it any more.
-  public var entriesOfCrash: [Entry] { self.state.withLockIfAvailable { $0.entries } ?? [] }
+  public var entriesOfCrash: Entries { (self.state.withLockIfAvailable { $0.chunks } ?? []).joined() }
 }

@@ -15,6 +15,15 @@ import Testing
     #expect(recorder.entriesOfCrash.map(\.event) == [5, 6, 7])
   }
 
+  @Test(arguments: [1, 128, 300]) func laterEventsDoNotChangeWhatWasRead(capacity: Int) {
+    let recorder = FlightRecorder<Int>(capacity: capacity)
+    let read = (0..<700).map { number in
+      recorder.record(number, at: Timestamp(0))
+      return recorder.entries
+    }
+    for (last, entries) in read.enumerated() { #expect(entries.map(\.event) == Array((0...last).suffix(capacity))) }
+  }
+
   @Test func linesHaveTheTimeThatTheyAreGiven() {
     let log = RecordedLog()
     log.turn(to: Timestamp(1_700_000_000_123))

@@ -86,7 +86,7 @@ final class NodeFlight: Sendable {
     }
   }
 
-  private func writePending(_ entries: [Recorder.Entry]) {
+  private func writePending(_ entries: Recorder.Entries) {
     let reason = self.state.withLock { state in
       defer { (state.pending, state.written) = (nil, WallClock.milliseconds()) }
       return state.pending ?? ""
@@ -97,7 +97,7 @@ final class NodeFlight: Sendable {
   /// What is remembered now: a line that says whose it is, and then the log's lines.
   func text(because reason: String) -> String { self.text(because: reason, self.recorder.entries) }
 
-  private func text(because reason: String, _ entries: [Recorder.Entry]) -> String {
+  private func text(because reason: String, _ entries: Recorder.Entries) -> String {
     let log = RecordedLog()
     let events = BrokerEventLog(log: log.logger)
     for entry in entries {

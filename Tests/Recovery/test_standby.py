@@ -370,3 +370,16 @@ def test_a_reversed_table_that_has_missed_a_tombstone_says_so(mirror):
     # The records arrive long before the source's configs.
     back = reverse(mirror, "--interval", "1m")
     back.wait("t", "cause", ["tombstones-missed"])
+
+
+def test_records_that_only_the_former_source_has_do_not_make_it_complete(mirror):
+    create(mirror.source, "t")
+    write(mirror.source, "t", "a")
+    caught_up(mirror.create("t"), "t")
+    mirror.run("promote", "--force")
+    write(mirror.copy, "t", ["never copied"])
+    write(mirror.source, "t", ["later"])
+    back = reverse(mirror)
+    back.wait("t", "cause", ["diverged"])
+    for option in "--preview", "--force":
+        assert json.loads(back.run("promote", option, "--json").stdout)[0]["completeUntilMs"] is None

@@ -11,6 +11,8 @@ public struct CopyLag: Sendable {
   private var caughtUpTime: Timestamp = .none
   /// Of the last copied record. A producer's clock is only the second best evidence.
   private var recordTime: Timestamp = .none
+  /// `recordTime` can stem from a record that the source never had.
+  private var hasDiverged: Bool = false
 
   /// The source may have compacted values away in favor of records below this offset. A copy that ends earlier has neither.
   private var replacementsEnd: Offset = .zero
@@ -23,7 +25,11 @@ public struct CopyLag: Sendable {
   func mayLackValues(endingAt end: Offset) -> Bool { end < self.replacementsEnd }
 
   /// The copy has every record from before this time, or a later value of its key.
-  func completeTime(endingAt end: Offset) -> Timestamp { self.mayLackValues(endingAt: end) ? self.timeBeforeGaps : self.copiedTime }
+  func completeTime(endingAt end: Offset) -> Timestamp {
+    self.mayLackValues(endingAt: end) ? self.timeBeforeGaps : self.hasDiverged ? self.caughtUpTime : self.copiedTime
+  }
+
+  mutating func noteDivergence() { self.hasDiverged = true }
 
   /// - Parameter sourceEnd: at the time when the gaps were fetched, or `max` if another leader did that.
   mutating func noteGaps(after end: Offset, sourceEnd: Offset) {
@@ -46,6 +52,7 @@ public struct CopyLag: Sendable {
 
   /// Counts from the request, because the source can have accepted more while its response was on the way.
   mutating func noteCaughtUp(now: Instant, time: Timestamp) {
+    self.hasDiverged = false
     self.caughtUpTime = Timestamp(time.rawValue - (now - (self.measuredAt ?? now)).wholeMilliseconds)
   }
 

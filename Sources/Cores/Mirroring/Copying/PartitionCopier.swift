@@ -146,6 +146,7 @@ public struct PartitionCopier: Sendable {
     // A resync can cut a tiered log back to the start of a transaction.
     let isCutEarly: Bool = self.local.end < self.assignment.stored.divergingOffset ?? .zero && self.local.tombstoneRetentionMs == nil
     if self.local.end < knownEnd, self.local.isBlank || isCutEarly { self.lag.noteEmptied() }
+    if self.assignment.stored.divergingOffset ?? .max < self.local.end { self.lag.noteDivergence() }
     if self.local.end > knownEnd, self.local.compactedEnd > knownEnd { self.lag.noteGaps(after: self.committedEnd, sourceEnd: .max) }
     (self.committedEnd, self.followedStart, self.beganBlank) = (self.local.end, .zero, self.local.isBlank)
     self.lag.noteRecord(self.local.lastTimestamp, time: step.time)

@@ -6,9 +6,10 @@ import re
 import pytest
 
 from Harness.mirror import Mirror
+from Harness.waiting import wait_until
 from recovery_site import numbers
 from test_standby import EAGER, compact, reverse
-from Tests.Mirrors.sites import assert_copied, caught_up, consumer, create, read, transactional
+from Tests.Mirrors.sites import assert_copied, caught_up, commit, committed, consumer, create, ranges, read, transactional
 
 
 def diverge(primary, standby):
@@ -38,19 +39,32 @@ def back(site):
 
 def test_a_table_survives_the_loss_of_its_source_during_a_resync(back, site):
     copy, before = back.copy, back.copy.table("t")
+    commit(copy, "readers", "t", 5)
     back.run("alter", "--throttle", "1000")
     back.run("resync", "--execute")
     back.source.end()
     copy.end()
     restored = site("c")
-    restored.restore(copy, "--pattern", "__resync-.*")
+    assert "replay it" in str(restored.restore(copy, "--pattern", "__resync-.*"))
     assert [restored.table(name) for name in saved_topics(restored)] == [before]
 
     copy.restart()
+    wait_until(lambda: "has not caught up" in back.run("status", check=False).stderr, "the advice", 30)
     consume, produce = re.search(r"apus (consume .*) \| apus (.*)", back.run("promote", "--force").stderr).groups()
-    assert "3" not in copy.table("t")
+    assert "3" not in copy.table("t") and committed(copy, "readers", "t").offset == ranges(copy, "t")[0][1] < 5
     copy.apus(*produce.split(), input=copy.apus(*consume.split()).stdout)
     assert copy.table("t") == before
+    assert "A replay could overwrite newer values" in back.run("status", check=False).stderr
+
+
+def test_no_replay_is_advised_for_a_partial_or_outdated_save(back):
+    create(back.copy, "__resync-1-999-t")
+    back.run("resync", "--execute")
+    assert_copied(back, "t")
+    back.source.end()
+    back.copy.restart()
+    advice = back.run("promote", "--force").stderr
+    assert "__resync-1-999-t is not known to be complete" in advice and "could overwrite" in advice and "apus consume" not in advice
 
 
 def test_a_refused_resync_deletes_nothing_and_leaves_no_topic(back):

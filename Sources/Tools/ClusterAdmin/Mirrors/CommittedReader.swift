@@ -12,15 +12,14 @@ struct CommittedReader {
   private typealias Page = (batches: [RecordBatchView], data: FetchResponse.PartitionData)
 
   let partition: KafkaClient.TopicPartition
-  private let leader: Int32
-  private let cluster: ClusterClient
+  private let admin: KafkaAdmin
   private let pool: DecompressorPool = DecompressorPool()
   private var position: Int64
   private var highWatermark: Int64 = 0
 
   init(_ topic: String, _ row: MirrorStatus.Partition, _ admin: KafkaAdmin) {
     self.partition = .init(topic: topic, partition: row.partitionIndex)
-    (self.leader, self.cluster, self.position) = (row.leaderId, admin.cluster, row.logStartOffset)
+    (self.admin, self.position) = (admin, row.logStartOffset)
   }
 
   /// Continues to the last stable offset.
@@ -77,13 +76,16 @@ struct CommittedReader {
     return batches
   }
 
-  /// A change of the leader is an error, because it would also fail the resync.
   private func fetch(from offset: Int64, isStable: Bool) async throws -> Page {
     let wanted: FetchRequest.FetchPartition = .init(partition: self.partition.partition, fetchOffset: offset, partitionMaxBytes: 4 << 20)
     var request: FetchRequest = FetchRequest(maxWaitMs: 50, minBytes: 1, topics: [.init(topic: self.partition.topic, partitions: [wanted])])
     request.isolationLevel = isStable ? 1 : 0
-    return try await self.cluster.retrying("read \(self.partition)") { () async throws(KafkaError) -> Page in
-      let response: FetchResponse = try await self.cluster.send(request, to: .node(self.leader), notAbove: 12)
+    return try await self.admin.cluster.retrying("read \(self.partition)") { () async throws(KafkaError) -> Page in
+      let topic: TopicDescription = try await self.admin.describeTopics([self.partition.topic])[0].get()
+      guard let leader = topic.partitions.first(where: { $0.partition == wanted.partition })?.leader else {
+        throw KafkaError(.leaderNotAvailable)
+      }
+      let response: FetchResponse = try await self.admin.cluster.send(request, to: .node(leader), notAbove: 12)
       // A throttled response has no partitions.
       guard let data = response.responses.first?.partitions.first else { throw KafkaError(.throttlingQuotaExceeded) }
       if data.errorCode != .none { throw KafkaError(data.errorCode, about: "topic \(self.partition.topic)", needs: .read) }

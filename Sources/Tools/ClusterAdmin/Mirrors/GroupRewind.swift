@@ -1,5 +1,6 @@
 import CommandSupport
 import KafkaClient
+import Metadata
 import Mirroring
 import Mirrors
 import Wire
@@ -8,19 +9,37 @@ import enum Model.CommitMetadata
 import struct Model.Offset
 import struct Model.QueueProgress
 
-/// The groups that have read records which a resync deletes. They would skip the records that take those offsets.
+/// The groups that have read records which the copy loses in a resync. They would skip the records that take those offsets.
 package struct GroupRewind {
   private let admin: KafkaAdmin
   private var groups: [(name: String, offsets: [TopicPartition: CommittedGroupOffset])] = []
   private var queues: [(name: String, progress: [TopicPartition: QueueProgress])] = []
 
   package init(_ mirror: MirrorAdmin, _ status: MirrorStatus) async throws {
+    try await self.init(mirror, status) { $0.fault == MirrorFault.Kind.diverged.rawValue ? max($0.resyncOffset, $0.sourceStart) : nil }
+  }
+
+  /// A forced promotion can come before a resync has copied everything again. Returns what to tell the operator; nothing here may keep
+  /// the promotion from going on.
+  package static func moveToEnds(_ mirror: MirrorAdmin, topics: [String]) async -> [String] {
+    let advice: String = "Offsets past the end skip new records: see `apus group describe` before clients write."
+    do {
+      let rewind: Self = try await Self(mirror, mirror.status(of: topics)) { row in
+        row.leaderId >= 0 && row.highWatermark != row.sourceEnd ? row.highWatermark : nil
+      }
+      var failures: [String: String] = [:]
+      await rewind.move { failures[$0] = "Warning: group '\($0)' cannot be moved back to the end of the copy. \(advice) \($1)" }
+      return rewind.names.map { failures[$0] ?? "Group '\($0)' was past the end of the copy, and continues there." }
+    } catch { return ["Warning: cannot check the groups' offsets. \(advice) \(error)"] }
+  }
+
+  private init(_ mirror: MirrorAdmin, _ status: MirrorStatus, cut: (MirrorStatus.Partition) -> Int64?) async throws {
     self.admin = mirror.admin
     var cuts: [TopicPartition: CommittedGroupOffset] = [:]
-    for topic in status.topics {
-      for row in topic.partitions where row.fault == MirrorFault.Kind.diverged.rawValue {
-        cuts[TopicPartition(topic: topic.name, partition: row.partitionIndex)] = .init(
-          offset: max(row.resyncOffset, row.sourceStart), metadata: CommitMetadata.resync)
+    for topic in status.topics(in: .copying) {
+      for row in topic.partitions {
+        guard let offset = cut(row) else { continue }
+        cuts[TopicPartition(topic: topic.name, partition: row.partitionIndex)] = .init(offset: offset, metadata: CommitMetadata.resync)
       }
     }
     if cuts.isEmpty { return }
@@ -48,19 +67,28 @@ package struct GroupRewind {
     if !rewound.isEmpty { self.queues.append((name, rewound)) }
   }
 
+  private var names: [String] { self.groups.map { $0.name } + self.queues.map { $0.name } }
+
   package var summary: String? {
-    let names: [String] = self.groups.map { $0.name } + self.queues.map { $0.name }
-    return names.isEmpty ? nil : "Groups that have read records which the source lacks go back before them: \(TopicPlan.list(names))"
+    self.names.isEmpty ? nil : "Groups that have read records which the source lacks go back before them: \(TopicPlan.list(self.names))"
   }
 
   package func apply() async throws {
-    func move(_ name: String, _ request: () async throws -> [TopicPartition: KafkaError?]) async throws {
-      do { for case let error? in try await request().values { throw error } } catch {
-        let advice: String = "Stop its consumers here. Those that crashed count until their session ends, after 45 s by default"
-        throw CommandFailure("no record was deleted, because group '\(name)' cannot be moved back. \(advice). \(error)")
-      }
+    try await self.move { name, error in
+      let advice: String = "Stop its consumers here. Those that crashed count until their session ends, after 45 s by default"
+      throw CommandFailure("no record was deleted, because group '\(name)' cannot be moved back. \(advice). \(error)")
     }
-    for (name, offsets) in self.groups { try await move(name) { try await self.admin.setGroupOffsets(name, offsets) } }
-    for (name, progress) in self.queues { try await move(name) { try await self.admin.shareGroups.setProgress(name, progress) } }
+  }
+
+  private func move(failed: (String, any Error) throws -> Void) async rethrows {
+    func failure(of request: () async throws -> [TopicPartition: KafkaError?]) async -> (any Error)? {
+      do { return try await request().values.compactMap { $0 }.first } catch { return error }
+    }
+    for (name, offsets) in self.groups {
+      if let error = await failure(of: { try await self.admin.setGroupOffsets(name, offsets) }) { try failed(name, error) }
+    }
+    for (name, progress) in self.queues {
+      if let error = await failure(of: { try await self.admin.shareGroups.setProgress(name, progress) }) { try failed(name, error) }
+    }
   }
 }

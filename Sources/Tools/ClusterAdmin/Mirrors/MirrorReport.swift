@@ -35,7 +35,8 @@ package struct MirrorReport: TableReport {
     mirror.uncopiedPartitions(in: .promoted)
       + mirror.topics(in: .promoted).compactMap { topic in
         guard let count = Self.lag(topic.partitions.filter { $0.lagRecords > 0 }).records, count > 0 else { return nil }
-        return "The source has \(Readable.count(Int(count))) record(s) in \(topic.name) that were not copied before the promotion"
+        let bound: String = topic.partitions.contains { $0.lagRecords < 0 } ? "at least " : ""
+        return "The source has \(bound)\(Readable.count(Int(count))) record(s) in \(topic.name) that were not copied before the promotion"
       }
   }
 

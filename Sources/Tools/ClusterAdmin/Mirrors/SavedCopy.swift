@@ -12,6 +12,9 @@ package struct SavedCopy {
     let failure: Mutex<KafkaError?> = Mutex(nil)
   }
 
+  /// Set to 0 at the end, which rejects further writes and tells a whole copy from an interrupted one.
+  static let sealKey: String = "max.message.bytes"
+
   package let name: String
   package let topic: MirrorStatus.Topic
   private let admin: KafkaAdmin
@@ -21,37 +24,19 @@ package struct SavedCopy {
 
   /// Nil if no partition is copied again.
   package init?(of topic: MirrorStatus.Topic, _ mirror: MirrorAdmin) {
-    (self.name, self.topic, self.admin) = (Self.name(for: topic.name, time: "\(WallClock.milliseconds())"), topic, mirror.admin)
-    self.readers = topic.partitions.filter { $0.resyncEmptiesLog || $0.fault == MirrorFault.Kind.tombstonesMissed.rawValue }.map {
-      CommittedReader(topic.name, $0, mirror.admin)
+    guard topic.partitions.contains(where: { $0.resyncEmptiesLog || $0.fault == MirrorFault.Kind.tombstonesMissed.rawValue }) else {
+      return nil
     }
-    if self.readers.isEmpty { return nil }
+    let end: Int64 = topic.partitions.reduce(0) { $0 &+ max(0, $1.sourceEnd) }
+    (self.name, self.topic, self.admin) = (
+      SavedCopyName(topic: topic.name, time: WallClock.milliseconds(), end: end).text, topic, mirror.admin
+    )
+    self.readers = topic.partitions.filter(Self.isEmptied).map { CommittedReader(topic.name, $0, mirror.admin) }
   }
+
+  package static func isEmptied(_ row: MirrorStatus.Partition) -> Bool { row.resyncEmptiesLog || row.resyncOffset == 0 }
 
   package var partitions: [String] { self.readers.map { "\($0.partition)" } }
-
-  /// No mirror copies a name with this prefix.
-  private static func name(for topic: String, time: Substring) -> String { String("__resync-\(time)-\(topic)".prefix(249)) }
-
-  /// What to do with each saved copy of `topics`.
-  package static func advice(on topics: [MirrorStatus.Topic], _ admin: KafkaAdmin) async -> [String] {
-    guard !topics.isEmpty, let all = try? await admin.describeTopics() else { return [] }
-    return all.compactMap { try? $0.get().name }.filter { $0.hasPrefix("__resync-") }.compactMap { saved in
-      let time: Substring = saved.split(separator: "-").dropFirst().first ?? ""
-      guard let topic = topics.first(where: { Self.name(for: $0.name, time: time) == saved }) else { return nil }
-      let fact: String = "\(saved) has the records of \(topic.name) from before a resync."
-      if Self.completeTime(of: topic) > Int64(time) ?? .max { return "\(fact) The new copy has caught up, so you can delete it." }
-      return "\(fact) The new copy is not known to have caught up. If the source is lost, promote, and before clients write, set the keys "
-        + "back to their saved values: apus consume \(saved) --from-beginning --exit-at-end --json --no-schema "
-        + "| apus produce \(topic.name) --json --no-schema"
-    }
-  }
-
-  /// Negative if it is not known.
-  private static func completeTime(of topic: MirrorStatus.Topic) -> Int64 {
-    if let time = topic.promotions.map({ $0.completeTimeMs }).min() { return time }
-    return topic.partitions.map { $0.lagMs < 0 || $0.resyncOffset >= 0 ? -1 : WallClock.milliseconds() - $0.lagMs }.min() ?? -1
-  }
 
   /// Saves the records below the last stable offset. If the topic has a backup, it waits until they have one too.
   package mutating func begin(progress: (String) -> Void) async throws {
@@ -71,7 +56,10 @@ package struct SavedCopy {
   }
 
   /// Adds what was copied meanwhile, and what lies behind an open transaction.
-  package mutating func finish(progress: (String) -> Void) async throws { try await self.copy(isLast: true, progress) }
+  package mutating func finish(progress: (String) -> Void) async throws {
+    try await self.copy(isLast: true, progress)
+    try await self.admin.alterConfigs(.topic(self.name), [Self.sealKey: .set("0")])
+  }
 
   /// Only while the resync is not requested yet.
   package func discard() async { if self.isCreated { _ = try? await self.admin.deleteTopics([self.name]) } }

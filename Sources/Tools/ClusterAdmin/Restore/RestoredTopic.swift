@@ -75,6 +75,9 @@ final class RestoredTopic {
       let loss: String = self.isDownloaded ? "any key can be missing or old" : "records from before LAST UPLOAD can be missing"
       self.warnings.append("a mirror's copy, and not known to have caught up: \(loss)")
     }
+    if SavedCopyName(topic.name) != nil {
+      self.warnings.append("saved by `apus mirror resync`. If the topic that it names lacks keys, replay it: see Docs/mirroring.md")
+    }
     if topic.isLost { self.warnings.append("lost by the source cluster, for example in a quorum recovery") }
     if options.replicationFactor == nil, factor < topic.replicationFactor {
       self.warnings.append("replication factor \(factor) instead of \(topic.replicationFactor), because there are no more brokers")

@@ -86,7 +86,7 @@ struct MirrorShow: AsyncParsableCommand {
       report.showsPartitions = self.partitions
       Listing.print(report, json: self.json)
       if report.mirrors.isEmpty, !self.json { StandardError.line("This cluster has no mirrors.") }
-      for line in await SavedCopy.advice(on: report.mirrors.flatMap { $0.topics }, admin) { StandardError.line(line) }
+      for line in await SavedCopyName.advice(on: report.mirrors.flatMap { $0.topics }, admin) { StandardError.line(line) }
       if report.mirrors.contains(where: { !MirrorReport.problems(of: $0).isEmpty }) { throw ExitCode(2) }
     }
   }

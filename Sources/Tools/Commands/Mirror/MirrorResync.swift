@@ -14,7 +14,7 @@ struct MirrorResync: AsyncParsableCommand {
     discussion: """
       Without --execute, it only lists the offsets. This may be the last copy of those records: save them with `apus consume`.
 
-      A compacted partition that must be copied again is first saved in a new topic, __resync-TIME-TOPIC, which stays until you delete \
+      A compacted partition that must be copied again is first saved in a new topic, named __resync-..., which stays until you delete \
       it. A partition is not emptied, and a tiered one is not cut, while the mirror is paused or the source does not respond.
 
       \(MirrorCommand.exitCodes)
@@ -26,7 +26,6 @@ struct MirrorResync: AsyncParsableCommand {
   @OptionGroup var selection: MirrorSelection
 
   private static func isRetrying(_ row: MirrorStatus.Partition) -> Bool { MirrorFault.Kind(rawValue: row.fault)?.isTransient == true }
-  private static func isEmptied(_ row: MirrorStatus.Partition) -> Bool { row.resyncEmptiesLog || row.resyncOffset == 0 }
 
   /// An emptied partition would stay so without its source. A tiered one also gives up a transaction that is open at the cut.
   private static func requireSource(_ mirror: MirrorAdmin, for status: MirrorStatus) async throws {
@@ -34,7 +33,7 @@ struct MirrorResync: AsyncParsableCommand {
     let configs: [String: [String: String]]? = try? await mirror.admin.topicConfigs(topics, names: [key])
     var waiting: [(topic: String, index: Int32)] = status.topics(in: .copying).flatMap { topic in
       let isTiered: Bool = configs?[topic.name]?[key] != "false"
-      return topic.partitions.filter { Self.isEmptied($0) || isTiered && $0.resyncOffset > 0 }.map { (topic.name, $0.partitionIndex) }
+      return topic.partitions.filter { SavedCopy.isEmptied($0) || isTiered && $0.resyncOffset > 0 }.map { (topic.name, $0.partitionIndex) }
     }
     let start: ContinuousClock.Instant = .now
     while !waiting.isEmpty {
@@ -53,8 +52,17 @@ struct MirrorResync: AsyncParsableCommand {
     }
   }
 
-  /// Everything before the deletion. After a failure, no saved copy remains.
-  private static func prepare(_ mirror: MirrorAdmin, _ status: MirrorStatus, _ copies: inout [SavedCopy]) async throws {
+  /// What the operator has agreed to. Leaders may change meanwhile.
+  private static func cuts(_ status: MirrorStatus) -> [String] {
+    status.topics(in: .copying).flatMap { topic in
+      topic.partitions.filter { $0.resyncOffset >= 0 }.map {
+        "\(topic.topicId) \($0.partitionIndex) \($0.resyncOffset) \($0.resyncEmptiesLog)"
+      }
+    }
+  }
+
+  /// Everything before the deletion. Returns the latest status. After a failure, no saved copy remains.
+  private static func prepare(_ mirror: MirrorAdmin, _ status: MirrorStatus, _ copies: inout [SavedCopy]) async throws -> MirrorStatus {
     var progress: MirrorProgress = MirrorProgress()
     func save(isLast: Bool) async throws {
       defer { progress.line.clear() }
@@ -73,6 +81,10 @@ struct MirrorResync: AsyncParsableCommand {
       try await save(isLast: true)
       // Groups can have read on since the preview.
       try await GroupRewind(mirror, status).apply()
+      if copies.isEmpty { return status }
+      let latest: MirrorStatus = try await mirror.status(of: status.resyncs.map { $0.name })
+      if Self.cuts(latest) == Self.cuts(status) { return latest }
+      throw CommandFailure("nothing was deleted, because the partitions have changed meanwhile. Try again")
     } catch {
       for copy in copies { await copy.discard() }
       throw error
@@ -108,11 +120,11 @@ struct MirrorResync: AsyncParsableCommand {
       if let summary = try await GroupRewind(mirror, status).summary { MirrorCommand.print(TerminalText.escaped(summary)) }
       guard self.execute else { return MirrorCommand.print("Nothing was changed. Save the records that you need, then add --execute.") }
       try self.confirmation.ask("Delete these records?")
-      try await Self.prepare(mirror, status, &copies)
+      let latest: MirrorStatus = try await Self.prepare(mirror, status, &copies)
       for copy in copies {
         MirrorCommand.print("Saved \(copy.recordCount) record(s) in \(copy.name). Keep it until \(copy.topic.name) has caught up.")
       }
-      try await mirror.send(.resync, topics: status.resyncs)
+      try await mirror.send(.resync, topics: latest.resyncs)
       MirrorCommand.print("Resyncing \(rows.count) partition(s).")
     }
   }

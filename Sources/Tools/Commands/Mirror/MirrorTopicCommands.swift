@@ -72,7 +72,7 @@ struct MirrorPromote: AsyncParsableCommand {
   func run() async throws {
     try await self.selection.target.run { mirror in
       var status: MirrorStatus = try await self.selection.status(mirror)
-      for line in await SavedCopy.advice(on: status.topics, mirror.admin) { StandardError.line(line) }
+      for line in await SavedCopyName.advice(on: status.topics, mirror.admin) { StandardError.line(line) }
       if self.preview { return Listing.print(MirrorPromotion(previewing: status), json: self.json) }
       if self.force {
         for note in MirrorReport.notes(on: status) { StandardError.line(TerminalText.escaped("Warning: \(note)")) }
@@ -81,6 +81,7 @@ struct MirrorPromote: AsyncParsableCommand {
         if status.link.roundAgeMs < 0 { StandardError.line("Warning: it is not known whether groups, ACLs and users are complete.") }
         try self.check(status.gaps)
         try self.confirmation.ask("Promote \(status.topics.count) topic(s), although records may be missing?")
+        for line in await GroupRewind.moveToEnds(mirror, topics: self.selection.topics) { StandardError.line(TerminalText.escaped(line)) }
       } else {
         var progress: MirrorProgress = MirrorProgress()
         func ready() async throws -> MirrorStatus {

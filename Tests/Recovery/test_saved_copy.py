@@ -4,12 +4,15 @@ import os
 import re
 
 import pytest
+from confluent_kafka import ShareConsumer
 
 from Harness.mirror import Mirror
+from Harness.share_groups import EARLIEST
 from Harness.waiting import wait_until
 from recovery_site import numbers
 from test_standby import EAGER, compact, reverse
-from Tests.Mirrors.sites import assert_copied, caught_up, commit, committed, consumer, create, ranges, read, transactional
+from Tests.Mirrors.sites import assert_copied, caught_up, client, commit, committed, consumer, create, ranges, read, transactional
+from Tests.Shares.share_queue import take
 
 
 def diverge(primary, standby):
@@ -55,6 +58,30 @@ def test_a_table_survives_the_loss_of_its_source_during_a_resync(back, site):
     copy.apus(*produce.split(), input=copy.apus(*consume.split()).stdout)
     assert copy.table("t") == before
     assert "A replay could overwrite newer values" in back.run("status", check=False).stderr
+
+
+def test_a_forced_promotion_does_not_leave_a_queue_past_the_end(back):
+    copy = back.copy
+    copy.configure_group("workers", EARLIEST)
+
+    def worker():
+        queue = ShareConsumer(client(copy) | {"group.id": "workers"})
+        queue.subscribe(["t"])
+        return queue
+
+    with worker() as first:
+        take(first, 5)
+    back.run("alter", "--throttle", "1000")
+    back.run("resync", "--execute")
+    back.source.end()
+    with worker() as idle:
+        wait_until(lambda: not list(idle.poll(0.1)) and "Stable" in copy.apus("group", "list").stdout, "the worker joins", 60)
+        assert "go back to it: workers" in back.run("promote", "--preview").stderr
+        assert "nothing was promoted, because group 'workers'" in back.run("promote", "--force", check=False).stderr
+    back.run("promote", "--force")
+    copy.put("t", {"new": "x"})
+    with worker() as last:
+        assert [job.key() for job in take(last, 1)] == [b"new"]
 
 
 def test_no_replay_is_advised_for_a_partial_or_outdated_save(back):

@@ -5,90 +5,104 @@ import Mirroring
 import Mirrors
 import Wire
 
+import struct AccessControl.ExactName
 import enum Model.CommitMetadata
 import struct Model.Offset
 import struct Model.QueueProgress
 
 /// The groups that have read records which the copy loses in a resync. They would skip the records that take those offsets.
 package struct GroupRewind {
+  private typealias Cuts = [TopicPartition: Int64]
+
   private let admin: KafkaAdmin
-  private var groups: [(name: String, offsets: [TopicPartition: CommittedGroupOffset])] = []
-  private var queues: [(name: String, progress: [TopicPartition: QueueProgress])] = []
+  private var cuts: Cuts
+  /// Their present positions beyond the cuts.
+  private var groups: [ExactName: [TopicPartition: Int64]] = [:]
+  private var queues: [ExactName: [TopicPartition: QueueProgress]] = [:]
 
   package init(_ mirror: MirrorAdmin, _ status: MirrorStatus) async throws {
-    try await self.init(mirror, status) { $0.fault == MirrorFault.Kind.diverged.rawValue ? max($0.resyncOffset, $0.sourceStart) : nil }
+    let cuts: Cuts = Self.cuts(status) { $0.fault == MirrorFault.Kind.diverged.rawValue ? max($0.resyncOffset, $0.sourceStart) : nil }
+    try await self.init(mirror.admin, cuts: cuts)
   }
 
-  /// A forced promotion can come before a resync has copied everything again. Returns what to tell the operator; nothing here may keep
-  /// the promotion from going on.
-  package static func moveToEnds(_ mirror: MirrorAdmin, topics: [String]) async -> [String] {
-    let advice: String = "Offsets past the end skip new records: see `apus group describe` before clients write."
-    do {
-      let rewind: Self = try await Self(mirror, mirror.status(of: topics)) { row in
-        row.leaderId >= 0 && row.highWatermark != row.sourceEnd ? row.highWatermark : nil
-      }
-      var failures: [String: String] = [:]
-      await rewind.move { failures[$0] = "Warning: group '\($0)' cannot be moved back to the end of the copy. \(advice) \($1)" }
-      return rewind.names.map { failures[$0] ?? "Group '\($0)' was past the end of the copy, and continues there." }
-    } catch { return ["Warning: cannot check the groups' offsets. \(advice) \(error)"] }
-  }
-
-  private init(_ mirror: MirrorAdmin, _ status: MirrorStatus, cut: (MirrorStatus.Partition) -> Int64?) async throws {
-    self.admin = mirror.admin
-    var cuts: [TopicPartition: CommittedGroupOffset] = [:]
-    for topic in status.topics(in: .copying) {
-      for row in topic.partitions {
-        guard let offset = cut(row) else { continue }
-        cuts[TopicPartition(topic: topic.name, partition: row.partitionIndex)] = .init(offset: offset, metadata: CommitMetadata.resync)
-      }
+  /// For a forced promotion, which can come before a resync has copied everything again.
+  package init(toEndsOf topics: [String], _ mirror: MirrorAdmin) async throws {
+    func ends() async throws -> Cuts {
+      Self.cuts(try await mirror.status(of: topics)) { $0.leaderId >= 0 && $0.highWatermark != $0.sourceEnd ? $0.highWatermark : nil }
     }
+    try await self.init(mirror.admin, cuts: ends())
+    if self.names.isEmpty { return }
+    // The copy and its readers can both have gone on.
+    self.cuts = try await ends()
+    (self.groups, self.queues) = (self.groups.compactMapValues(self.beyondCuts), self.queues.compactMapValues(self.beyondCuts))
+  }
+
+  private init(_ admin: KafkaAdmin, cuts: Cuts) async throws {
+    (self.admin, self.cuts) = (admin, cuts)
     if cuts.isEmpty { return }
-    for group in try await self.admin.listGroups() {
+    for group in try await admin.listGroups() {
       if group.protocolType == "share" {
-        try await self.add(queue: group.name, cuts)
-        continue
+        self.queues[ExactName(group.name)] = self.beyondCuts(try await self.progress(of: group.name))
+      } else {
+        self.groups[ExactName(group.name)] = self.beyondCuts(try await admin.groupOffsets(group.name).mapValues { $0.offset })
       }
-      let committed: [TopicPartition: CommittedGroupOffset] = try await self.admin.groupOffsets(group.name)
-      let offsets: [TopicPartition: CommittedGroupOffset] = cuts.filter { committed[$0.key]?.offset ?? -1 > $0.value.offset }
-      if !offsets.isEmpty { self.groups.append((group.name, offsets)) }
     }
   }
 
-  private mutating func add(queue name: String, _ cuts: [TopicPartition: CommittedGroupOffset]) async throws {
-    var rewound: [TopicPartition: QueueProgress] = [:]
-    for (partition, offsets) in try await self.admin.shareGroups.offsets(name) {
-      guard let cut = cuts[partition]?.offset else { continue }
+  private static func cuts(_ status: MirrorStatus, at offset: (MirrorStatus.Partition) -> Int64?) -> Cuts {
+    var cuts: Cuts = [:]
+    for topic in status.topics(in: .copying) {
+      for row in topic.partitions { cuts[TopicPartition(topic: topic.name, partition: row.partitionIndex)] = offset(row) }
+    }
+    return cuts
+  }
+
+  private func progress(of name: String) async throws -> [TopicPartition: QueueProgress] {
+    var found: [TopicPartition: QueueProgress] = [:]
+    for (partition, offsets) in try await self.admin.shareGroups.offsets(name) where self.cuts[partition] != nil {
       if offsets.startOffset == nil, let problem = offsets.problem ?? offsets.error?.description {
         throw CommandFailure("cannot read the state of share group '\(name)' in \(partition): \(problem)")
       }
-      let progress: QueueProgress = QueueProgress(start: Offset(offsets.startOffset ?? -1), deliveries: offsets.deliveries)
-      if progress.clamped(to: Offset(cut)) != progress { rewound[partition] = progress.clamped(to: Offset(cut)) }
+      found[partition] = QueueProgress(start: Offset(offsets.startOffset ?? -1), deliveries: offsets.deliveries)
     }
-    if !rewound.isEmpty { self.queues.append((name, rewound)) }
+    return found
   }
 
-  private var names: [String] { self.groups.map { $0.name } + self.queues.map { $0.name } }
+  private func cut(of partition: TopicPartition) -> Int64 { self.cuts[partition] ?? .max }
 
-  package var summary: String? {
-    self.names.isEmpty ? nil : "Groups that have read records which the source lacks go back before them: \(TopicPlan.list(self.names))"
+  private func beyondCuts(_ offsets: [TopicPartition: Int64]) -> [TopicPartition: Int64]? {
+    let found: [TopicPartition: Int64] = offsets.filter { $0.value > self.cut(of: $0.key) }
+    return found.isEmpty ? nil : found
   }
 
-  package func apply() async throws {
-    try await self.move { name, error in
+  private func beyondCuts(_ progress: [TopicPartition: QueueProgress]) -> [TopicPartition: QueueProgress]? {
+    let found: [TopicPartition: QueueProgress] = progress.filter { $0.value.clamped(to: Offset(self.cut(of: $0.key))) != $0.value }
+    return found.isEmpty ? nil : found
+  }
+
+  package var names: [String] { self.groups.keys.map { $0.text }.sorted() + self.queues.keys.map { $0.text }.sorted() }
+
+  /// `failed` gets the kind of each group that cannot be moved, and a sentence with the cause.
+  package func apply(failed: (ApplicationState, String) throws -> Void) async rethrows {
+    for name in self.names {
+      guard let error = await self.move(name) else { continue }
+      let hasMembers: Bool = error.code == .unknownMemberId || error.code == .nonEmptyGroup
       let advice: String = "Stop its consumers here. Those that crashed count until their session ends, after 45 s by default"
-      throw CommandFailure("no record was deleted, because group '\(name)' cannot be moved back. \(advice). \(error)")
+      let kind: ApplicationState = self.groups[ExactName(name)] == nil ? .shareState : .consumerOffsets
+      try failed(kind, "group '\(name)' cannot be moved back. \(hasMembers ? advice : error.description)")
     }
   }
 
-  private func move(failed: (String, any Error) throws -> Void) async rethrows {
-    func failure(of request: () async throws -> [TopicPartition: KafkaError?]) async -> (any Error)? {
-      do { return try await request().values.compactMap { $0 }.first } catch { return error }
-    }
-    for (name, offsets) in self.groups {
-      if let error = await failure(of: { try await self.admin.setGroupOffsets(name, offsets) }) { try failed(name, error) }
-    }
-    for (name, progress) in self.queues {
-      if let error = await failure(of: { try await self.admin.shareGroups.setProgress(name, progress) }) { try failed(name, error) }
-    }
+  private func move(_ name: String) async -> KafkaError? {
+    do throws(KafkaError) {
+      if var progress = self.queues[ExactName(name)] {
+        for (partition, old) in progress { progress[partition] = old.clamped(to: Offset(self.cut(of: partition))) }
+        return try await self.admin.shareGroups.setProgress(name, progress).values.compactMap { $0 }.first
+      }
+      let offsets: [TopicPartition: CommittedGroupOffset] = self.cuts.filter { self.groups[ExactName(name)]?[$0.key] != nil }.mapValues {
+        CommittedGroupOffset(offset: $0, metadata: CommitMetadata.resync)
+      }
+      return try await self.admin.setGroupOffsets(name, offsets).values.compactMap { $0 }.first
+    } catch { return error }
   }
 }

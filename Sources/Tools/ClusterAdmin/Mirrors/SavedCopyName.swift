@@ -36,13 +36,16 @@ package struct SavedCopyName {
   }
 
   private func advice(on topic: MirrorStatus.Topic) -> String {
-    if Self.completeTime(of: topic) > self.time { return "The new copy has caught up, so you can delete it." }
+    if Self.completeTime(of: topic) > self.time {
+      return "The new copy has caught up, so you can delete it, with any records that the source lacked."
+    }
     let isWritten: Bool = zip(topic.partitions, topic.promotions).contains { $0.highWatermark > $1.copiedEnd + Int64($1.abortedCount) }
     let isKnown: Bool = topic.partitions.allSatisfy { $0.leaderId >= 0 }
     guard isKnown, !isWritten, topic.partitions.reduce(0, { $0 &+ $1.highWatermark }) < self.end else {
       return "A replay could overwrite newer values. Delete it if \(topic.name) lacks none of its keys."
     }
-    return "The new copy has not caught up. If the source is lost, promote, and before clients write, set the keys back to their saved "
+    let lead: String = topic.promotions.isEmpty ? "If the source is lost, promote, and before" : "Before"
+    return "The new copy has not caught up. \(lead) clients write, set the keys back to their saved "
       + "values: apus consume \(self.text) --from-beginning --exit-at-end --json --no-schema "
       + "| apus produce \(topic.name) --json --no-schema"
   }

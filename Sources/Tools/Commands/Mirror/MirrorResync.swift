@@ -80,7 +80,7 @@ struct MirrorResync: AsyncParsableCommand {
       if !copies.isEmpty { try await Self.requireSource(mirror, for: status) }
       try await save(isLast: true)
       // Groups can have read on since the preview.
-      try await GroupRewind(mirror, status).apply()
+      try await GroupRewind(mirror, status).apply { throw CommandFailure("no record was deleted, because \($1)") }
       if copies.isEmpty { return status }
       let latest: MirrorStatus = try await mirror.status(of: status.resyncs.map { $0.name })
       if Self.cuts(latest) == Self.cuts(status) { return latest }
@@ -117,7 +117,9 @@ struct MirrorResync: AsyncParsableCommand {
         MirrorCommand.print(
           "Partitions that are copied again are first saved in a new topic: \(TopicPlan.list(copies.flatMap { $0.partitions }))")
       }
-      if let summary = try await GroupRewind(mirror, status).summary { MirrorCommand.print(TerminalText.escaped(summary)) }
+      let groups: [String] = try await GroupRewind(mirror, status).names
+      let summary: String = "Groups that have read records which the source lacks go back before them: \(TopicPlan.list(groups))"
+      if !groups.isEmpty { MirrorCommand.print(TerminalText.escaped(summary)) }
       guard self.execute else { return MirrorCommand.print("Nothing was changed. Save the records that you need, then add --execute.") }
       try self.confirmation.ask("Delete these records?")
       let latest: MirrorStatus = try await Self.prepare(mirror, status, &copies)

@@ -39,7 +39,8 @@ struct MirrorPromote: AsyncParsableCommand {
       Stop the producers and consumers on the source first. The command waits until the source is idle, the lag is zero, no transaction \
       is open and the groups' offsets are copied. Interrupting it until then changes nothing.
 
-      It stops for state that is not carried, such as missing users, until you add that here or pass --accept.
+      It stops for state that is not carried, such as missing users, until you add that here or pass --accept. Even --force \
+      stops for a group that is past the end of the copy and cannot be moved back.
 
       \(MirrorCommand.exitCodes)
       """)
@@ -69,11 +70,30 @@ struct MirrorPromote: AsyncParsableCommand {
     throw CommandFailure("nothing was promoted. Make this cluster match the source, or pass --accept \(open.joined(separator: ","))")
   }
 
+  /// A group that stayed past the end would skip new records. A preview only names them.
+  private func rewindGroups(_ mirror: MirrorAdmin) async throws {
+    let advice: String = "A group that is past the end skips new records, until `apus group reset-offsets` moves it"
+    let rewind: GroupRewind
+    do { rewind = try await GroupRewind(toEndsOf: self.selection.topics, mirror) } catch {
+      return StandardError.line(TerminalText.escaped("Warning: cannot check the groups' offsets: \(error). \(advice)."))
+    }
+    if rewind.names.isEmpty { return }
+    StandardError.line(TerminalText.escaped("Groups that are past the end of the copy go back to it: \(TopicPlan.list(rewind.names))"))
+    if self.preview { return }
+    try await rewind.apply { kind, cause in
+      if self.accepted.contains(kind.rawValue) { return StandardError.line(TerminalText.escaped("Warning: \(cause). \(advice).")) }
+      throw CommandFailure("nothing was promoted, because \(cause). With --accept \(kind.rawValue), it would skip new records")
+    }
+  }
+
   func run() async throws {
     try await self.selection.target.run { mirror in
       var status: MirrorStatus = try await self.selection.status(mirror)
       for line in await SavedCopyName.advice(on: status.topics, mirror.admin) { StandardError.line(line) }
-      if self.preview { return Listing.print(MirrorPromotion(previewing: status), json: self.json) }
+      if self.preview {
+        try await self.rewindGroups(mirror)
+        return Listing.print(MirrorPromotion(previewing: status), json: self.json)
+      }
       if self.force {
         for note in MirrorReport.notes(on: status) { StandardError.line(TerminalText.escaped("Warning: \(note)")) }
         let isLive: Bool = status.topics.contains { $0.partitions.contains { $0.isCopying && $0.sourceEndAgeMs < 2_000 } }
@@ -81,7 +101,7 @@ struct MirrorPromote: AsyncParsableCommand {
         if status.link.roundAgeMs < 0 { StandardError.line("Warning: it is not known whether groups, ACLs and users are complete.") }
         try self.check(status.gaps)
         try self.confirmation.ask("Promote \(status.topics.count) topic(s), although records may be missing?")
-        for line in await GroupRewind.moveToEnds(mirror, topics: self.selection.topics) { StandardError.line(TerminalText.escaped(line)) }
+        try await self.rewindGroups(mirror)
       } else {
         var progress: MirrorProgress = MirrorProgress()
         func ready() async throws -> MirrorStatus {

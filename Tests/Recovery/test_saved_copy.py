@@ -25,7 +25,8 @@ def diverge(primary, standby):
     caught_up(mirror, "t")
     mirror.run("promote", "--force")
     primary.put("t", {"key": "lost"})
-    compact(primary, lambda keys: (0, "key") not in keys)
+    # Distinct keys, so that a compaction which is still under way removes nothing.
+    compact(primary, lambda keys: (0, "key") not in keys, filler=lambda: os.urandom(8).hex())
     back = reverse(mirror)
     back.wait("t", "cause", ["diverged"])
     return back
@@ -74,6 +75,7 @@ def test_a_forced_promotion_does_not_leave_a_queue_past_the_end(back):
     back.run("alter", "--throttle", "1000")
     back.run("resync", "--execute")
     back.source.end()
+    wait_until(lambda: "has not caught up" in back.run("status", check=False).stderr, "the partition is emptied", 30)
     with worker() as idle:
         wait_until(lambda: not list(idle.poll(0.1)) and "Stable" in copy.apus("group", "list").stdout, "the worker joins", 60)
         assert "go back to it: workers" in back.run("promote", "--preview").stderr
@@ -147,4 +149,4 @@ def test_committed_records_are_saved_even_behind_an_open_transaction(site):
     assert read(copy, saved)[-2][2:] == ((1, 1_004), b"commit-4", [("h", b"\xff")], b"x")
     slow.abort_transaction(60)
     caught_up(mirror, "t")
-    assert "has caught up, so you can delete it" in mirror.run("status").stderr
+    wait_until(lambda: "has caught up, so you can delete it" in mirror.run("status", check=False).stderr, "the advice", 30)

@@ -28,11 +28,11 @@ def reverse(mirror, *options):
     return back
 
 
-def compact(cluster, is_done):
+def compact(cluster, is_done, filler=lambda: "filler"):
     """Rolls the segments of the topic `t` until `is_done` with its keys."""
 
     def attempt():
-        cluster.put("t", {"filler": "x"})
+        cluster.put("t", {filler(): "x"})
         return is_done([(offset, key.decode()) for _, offset, _, key, *_ in read(cluster, "t")])
 
     wait_until(attempt, "compaction", 60)
@@ -215,6 +215,9 @@ def test_a_copy_without_local_records_notices_a_rewritten_source(mirror):
     copy.restart()
     mirror.wait_for_problem("offsets 50 to 99")
     assert mirror.promote(check=False).returncode == copy.apus("doctor", check=False).returncode == 1
+    mirror.run("pause")
+    assert "t-0 cannot be copied again now" in mirror.run("resync", "--execute", check=False).stderr
+    mirror.run("resume")
     mirror.run("resync", "--execute")
     assert_copied(mirror, "t")
 

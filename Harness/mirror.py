@@ -1,6 +1,7 @@
 """A mirror between two clusters, through the `apus` command."""
 
 import json
+from collections.abc import Callable
 from typing import Any
 
 from Harness.waiting import wait_until
@@ -25,10 +26,11 @@ class Mirror:
     def partitions(self, topic: str) -> list[Any]:
         return [row for each in self.status()["topics"] if each["topic"] == topic for row in each["partitions"]]
 
-    def wait(self, topic: str, key: str, values: list[Any]) -> None:
+    def wait(self, topic: str, key: str, values: list[Any] | Callable[[], list[Any]]) -> None:
         """Until the partitions have these values."""
+        wanted = values if callable(values) else lambda: values
         try:
-            wait_until(lambda: [row[key] for row in self.partitions(topic)] == values, f"{topic} has {key} {values}", 60)
+            wait_until(lambda: [row[key] for row in self.partitions(topic)] == wanted(), f"{topic} has {key} {wanted()}", 60)
         except AssertionError as error:
             raise AssertionError(f"{error}: {self.status()}") from None
 

@@ -63,10 +63,10 @@ def values(cluster, topic):
 
 
 def caught_up(mirror, topic):
-    expected = ranges(mirror.source, topic)
-    mirror.wait(topic, "endOffset", [end for _, end in expected])
-    mirror.wait(topic, "state", ["copying"] * len(expected))
-    wait_until(lambda: ranges(mirror.copy, topic) == expected, "the log start offsets follow", 30)
+    """The source is asked each time, because a transaction's markers are written after its producer has the response."""
+    mirror.wait(topic, "endOffset", lambda: [end for _, end in ranges(mirror.source, topic)])
+    mirror.wait(topic, "state", ["copying"] * len(ranges(mirror.source, topic)))
+    wait_until(lambda: ranges(mirror.copy, topic) == ranges(mirror.source, topic), "the log start offsets follow", 30)
 
 
 def assert_copied(mirror, topic):

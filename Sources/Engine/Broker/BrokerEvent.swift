@@ -14,7 +14,9 @@ public protocol BrokerEvents: Sendable {
 }
 
 /// A state change worth explaining to the person who runs the broker, with its cause.
-public enum BrokerEvent: Sendable {
+///
+/// Indirect, because the flight recorder keeps thousands, and each would take the room of the largest.
+public indirect enum BrokerEvent: Sendable {
   /// A log directory was opened; its partitions are being loaded.
   case logDirectoryOpened(path: String, partitionCount: Int, wasClosedCleanly: Bool)
   /// Something in a log directory was found or repaired.

@@ -32,7 +32,7 @@ public enum ControllerEvent: Sendable {
   public enum TokenChange: Sendable { case created, renewed, removed }
 
   /// The metadata is known as far as it was committed when this node joined the quorum. `recordCount`: of the log, behind the snapshot.
-  case loaded(recordCount: Int, image: MetadataImage)
+  indirect case loaded(recordCount: Int, image: MetadataImage)
   /// The metadata was taken from the leader's snapshot, as records before its end are not there any more.
   case snapshotLoaded(endOffset: Offset)
   /// The leader's snapshot is malformed. The log stays as it was, and behind, until a leader has a better one.
@@ -70,7 +70,7 @@ public enum ControllerEvent: Sendable {
   /// This node is slow and resigns as the quorum's leader.
   case handingOver(reason: String)
   /// The leader or the ISR of a partition changed, it is new, or its move was sent to another broker.
-  case partitionChanged(TopicPartition, PartitionTransition)
+  indirect case partitionChanged(TopicPartition, PartitionTransition)
   /// Nobody of those who might lead the partition, though not without loss, answered.
   case uncleanElectionGaveUp(TopicIDPartition)
   indirect case tokenChanged(DelegationToken, TokenChange)

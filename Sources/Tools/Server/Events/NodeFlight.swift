@@ -19,7 +19,7 @@ import Synchronization
 final class NodeFlight: Sendable {
   enum Event: Sendable {
     case broker(BrokerEvent)
-    case server(ServerEvent)
+    indirect case server(ServerEvent)
   }
   private struct State: Sendable {
     /// Why a recording is about to be written.

@@ -2,17 +2,22 @@
 
 import os
 import re
+import subprocess
 
 import pytest
 from confluent_kafka import ShareConsumer
 
+from Harness.frame_relay import FrameRelay
 from Harness.mirror import Mirror
 from Harness.share_groups import EARLIEST
 from Harness.waiting import wait_until
-from recovery_site import numbers
+from recovery_site import AUTHORIZER, COMPACTED, numbers
 from test_standby import EAGER, compact, reverse
 from Tests.Mirrors.sites import assert_copied, caught_up, client, commit, committed, consumer, create, ranges, read, transactional
 from Tests.Shares.share_queue import take
+
+DESCRIBE_LOG_DIRS, CLUSTER_AUTHORIZATION_FAILED = 35, 31
+OPEN_UNLESS_RESERVED = AUTHORIZER | {"super.users": "User:admin", "allow.everyone.if.no.acl.found": "true"}
 
 
 def diverge(primary, standby):
@@ -113,6 +118,77 @@ def test_a_refused_resync_deletes_nothing_and_leaves_no_topic(back):
     back.run("resync", "--execute", "--no-save")
     assert_copied(back, "t")
     assert saved_topics(copy) == []
+
+
+def test_a_resync_must_know_whether_the_table_has_a_backup(back):
+    copy, before = back.copy, back.copy.table("t")
+    with FrameRelay(copy.bootstrap, DESCRIBE_LOG_DIRS, lambda old: old[:13] + CLUSTER_AUTHORIZATION_FAILED.to_bytes(2) + old[15:]) as relay:
+        copy.restart({"advertised.listeners": f"PLAINTEXT://{relay.address}"})
+        back.wait("t", "cause", ["diverged"])
+        assert "did not say whether it has a backup" in back.run("resync", "--execute", check=False).stderr
+        assert copy.table("t") == before and saved_topics(copy) == []
+
+
+@pytest.mark.parametrize("tail", ["record", "marker"])
+def test_a_table_is_saved_even_if_its_leader_has_not_compacted(site, tail):
+    mirror = Mirror(site("a", OPEN_UNLESS_RESERVED), site("b"))
+    primary = mirror.source
+    create(primary, "t", COMPACTED)
+    primary.put("t", {"key": "kept"})
+    producer = transactional(primary, "shop")
+    producer.begin_transaction()
+    producer.produce("t", "undecided", "key")
+    producer.flush(60)
+    caught_up(mirror.create("t"), "t")
+    mirror.run("promote", "--force")
+    producer.abort_transaction(60)
+    wait_until(lambda: ranges(primary, "t") == [(0, 3)], "the abort marker", 60)
+    if tail == "record":
+        primary.put("t", {"key": "lost"})
+    back, before = reverse(mirror), primary.table("t")
+    back.wait("t", "cause", ["diverged"])
+    primary.acl("add", "other", "Read", "--topic", "t")
+    assert "the command has not saved it" in back.run("resync", "--execute", check=False).stderr
+    primary.acl("add", "ANONYMOUS", "All", "--topic", "t")
+    back.run("resync", "--execute")
+    assert [primary.table(name) for name in saved_topics(primary)] == [before]
+    assert_copied(back, "t")
+
+
+@pytest.mark.parametrize("reserved", ["--group=readers", "--topic=t"])
+def test_a_promotion_during_a_resync_must_be_able_to_read_the_groups(site, reserved):
+    back = diverge(site("a", OPEN_UNLESS_RESERVED), site("b"))
+    commit(back.copy, "readers", "t", 5)
+    back.run("alter", "--throttle", "1000")
+    back.run("resync", "--execute")
+    back.source.end()
+    wait_until(lambda: "has not caught up" in back.run("status", check=False).stderr, "the partition is emptied", 30)
+    back.copy.acl("add", "other", "Read", reserved)
+    assert "has not checked whether groups would skip" in back.run("promote", "--force", check=False).stderr
+    assert "Promoted" in back.run("promote", "--force", "--accept", "consumer-offsets").stdout
+
+
+def test_a_resync_needs_the_coordinator_of_every_group(site):
+    back = diverge(site("a", {"offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 3}, count=3), site("b"))
+    commit(back.copy, "readers", "t", 6)
+    back.copy.nodes[back.copy.leader("t", 0) % 3 + 1].stop()
+    back.wait("t", "cause", ["diverged"])
+    assert "some groups cannot be read" in back.run("resync", "--execute", check=False).stderr
+
+
+@pytest.mark.skipif("THIRD_RELEASE_BINARY" not in os.environ, reason="THIRD_RELEASE_BINARY is not set")
+def test_the_released_command_is_refused_only_while_it_could_lose_records(back):
+    def old(verb, flag):
+        command = [os.environ["THIRD_RELEASE_BINARY"], "mirror", verb, back.name, flag, "--bootstrap", back.copy.bootstrap]
+        return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+
+    assert "the command has not saved it" in old("resync", "--execute").stderr
+    back.run("alter", "--throttle", "1000")
+    back.run("resync", "--execute")
+    assert "has not caught up since its resync" in old("promote", "--force").stderr
+    back.run("alter", "--throttle", "1GB")
+    assert_copied(back, "t")
+    wait_until(lambda: old("promote", "--force").returncode == 0, "the promotion", 60)
 
 
 def test_the_source_partition_needs_a_leader(site):

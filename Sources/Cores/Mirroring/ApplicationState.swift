@@ -27,7 +27,7 @@ public enum ApplicationState: String, CaseIterable, Sendable {
         mirroring: "Batches as they are. Deletions follow. Missed tombstones are **named**",
         promotion: "Waits for all. `--force` reports what is missing",
         reversal: "Deletes none. History that the other site lacks stays, and so does a longer retention",
-        resync: "Deletes the offsets that it lists, also in the object store. Saves a partition that it copies again")
+        resync: "Deletes the offsets that it lists, also in the object store. Saves a compacted partition first")
     case .producers:
       Rules(
         backup: "The sequences of each partition's latest 64 producers",
@@ -40,7 +40,8 @@ public enum ApplicationState: String, CaseIterable, Sendable {
         backup: "Only decided ones",
         restore: "Missing markers are added. The last ones can be in only some partitions. Restart the producers",
         mirroring: "Records and markers", promotion: "Waits for their end. `--force` aborts them. Restart the producers",
-        reversal: "Abort markers that only the former source has are replaced", resync: "Those that it cuts end as on the source")
+        reversal: "Abort markers that only the former source has are replaced. In a compacted topic, that takes a resync",
+        resync: "Those that it cuts end as on the source")
     case .consumerOffsets:
       Rules(
         backup: "With their metadata", restore: "At most the restored end, so 0 in an empty topic. An existing offset stays",

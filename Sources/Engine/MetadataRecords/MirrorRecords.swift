@@ -56,6 +56,7 @@ extension MirrorChange {
       divergingOffset: partition.divergingOffset?.rawValue ?? -1, isTruncating: partition.isTruncating,
       truncationEpoch: partition.truncationEpoch.rawValue, copiedEnd: -1, sourceEpoch: partition.evidence.sourceEpoch.rawValue,
       startTimeMs: partition.evidence.startTime.rawValue, gapOffset: partition.evidence.gapOffset.rawValue)
+    stored.isCatchingUp = partition.isCatchingUp
     guard let promotion = partition.promotion else { return stored }
     (stored.copiedEnd, stored.sourceEnd) = (promotion.copiedEnd.rawValue, promotion.sourceEnd.rawValue)
     (stored.completeTimeMs, stored.abortedCount) = (promotion.completeTime.rawValue, promotion.abortedCount)
@@ -67,6 +68,7 @@ extension MirrorChange {
     var partition: MirroredPartition = MirroredPartition(divergingOffset: stored.divergingOffset < 0 ? nil : Offset(stored.divergingOffset))
     (partition.isTruncating, partition.truncationEpoch) = (stored.isTruncating, LeaderEpoch(stored.truncationEpoch))
     partition.evidence = .init(sourceEpoch: stored.sourceEpoch, startTime: stored.startTimeMs, gapOffset: stored.gapOffset)
+    partition.isCatchingUp = stored.isCatchingUp
     if stored.copiedEnd < 0 { return partition }
     partition.promotion = .init(
       copiedEnd: Offset(stored.copiedEnd), sourceEnd: Offset(stored.sourceEnd), completeTime: Timestamp(stored.completeTimeMs),

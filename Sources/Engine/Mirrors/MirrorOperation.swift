@@ -12,6 +12,7 @@ public enum MirrorOperation: Int8, Sendable {
   case followAcls, reportCopying, reportPromoting, followSettings
   /// A resync that removes no record.
   case dropMarkers
+  case reportCaughtUp
 
   /// These need CLUSTER_ACTION instead of ALTER.
   public var isFromBroker: Bool { self.rawValue >= Self.followTopics.rawValue }
@@ -32,7 +33,7 @@ extension AlterMirrorRequest {
   public func topicChange(_ operation: ChangeMirroredTopics.Operation) -> ChangeMirroredTopics {
     let topics: [ChangeMirroredTopics.Topic] = self.topics.map { asked in
       var topic: ChangeMirroredTopics.Topic = .init(id: asked.topicId, sourceTopicID: asked.sourceTopicId)
-      topic.sourceCopyEpoch = asked.sourceCopyEpoch
+      (topic.sourceCopyEpoch, topic.isPrepared) = (asked.sourceCopyEpoch, asked.isPrepared)
       topic.partitions = asked.partitions.map { (PartitionID($0.partitionIndex), LeaderEpoch($0.leaderEpoch), $0.state) }
       return topic
     }

@@ -93,12 +93,12 @@ public struct MirrorStatus: Sendable {
   }
 
   /// The topics of a request that truncates every partition which needs it.
-  public var resyncs: [AlterMirrorRequest.Topic] {
+  public func resyncs(isPrepared: Bool = false) -> [AlterMirrorRequest.Topic] {
     self.topics(in: .copying).compactMap { topic in
       let partitions: [AlterMirrorRequest.Partition] = topic.partitions.filter { $0.resyncOffset >= 0 }.map {
         .init(partitionIndex: $0.partitionIndex, leaderEpoch: $0.leaderEpoch, divergingOffset: $0.resyncOffset)
       }
-      return partitions.isEmpty ? nil : .init(topicId: topic.topicId, name: topic.name, partitions: partitions)
+      return partitions.isEmpty ? nil : .init(topicId: topic.topicId, name: topic.name, partitions: partitions, isPrepared: isPrepared)
     }
   }
 

@@ -48,6 +48,8 @@ import Testing
       if mutant == .snapshotForgetsKafkaOrigin { return #expect(!MigrationTests.staysAdoptedThroughSnapshot(mutant: mutant)) }
       if DelegationTokenTests.mutants.contains(mutant) { return #expect(try !DelegationTokenTests.keepsExactlyValidTokens(mutant)) }
       if mutant == .followsPromotedAcls { return #expect(try MirrorScopeTests.copiesAcl(onTopicIn: .promoted, mutant: mutant)) }
+      if mutant == .resyncsUnsavedTable { return #expect(try MirrorResyncTests.accepts([.resync], policy: "compact", mutant: mutant)) }
+      if mutant == .promotesUncheckedGroups { return #expect(try MirrorResyncTests.accepts([.resync, .promote], mutant: mutant)) }
       if PlacementTests.mutants.contains(mutant) { return #expect(PlacementTests.finds(mutant)) }
       let live = GrowthModelTests.mutants.contains(mutant) ? GrowthModelTests.live : Self.live
       let finder = (0..<8 * Self.seeds).first { !live($0, mutant).violations.isEmpty }

@@ -35,6 +35,8 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case revokedTokenStays
   case removesValidTokens
   case followsPromotedAcls
+  case resyncsUnsavedTable
+  case promotesUncheckedGroups
 }
 
 /// Whether this build makes the mistake.

@@ -13,12 +13,16 @@ public struct ChangeMirroredTopics: RetriableRequest {
     case resync
     /// Stores what partition leaders have found while the topic was in this state.
     case report(MirroredTopic.State)
+    /// These partitions have caught up after a resync.
+    case reportCaughtUp
   }
 
   public struct Topic: Sendable {
     public var id: KafkaUUID
     public var sourceTopicID: KafkaUUID
     public var sourceCopyEpoch: Int32 = 0
+    /// The command has saved the records for a resync, or checked the groups for a promotion, unless the operator waived that.
+    public var isPrepared: Bool = false
     public var partitions: [(id: PartitionID, leaderEpoch: LeaderEpoch, state: MirroredPartition)] = []
 
     public init(id: KafkaUUID, sourceTopicID: KafkaUUID = .zero) { (self.id, self.sourceTopicID) = (id, sourceTopicID) }
@@ -47,6 +51,7 @@ public struct ChangeMirroredTopics: RetriableRequest {
   {
     let link: MirrorLink = try state.image.mirrors.link(named: self.mirror)
     var done: Set<KafkaUUID> = Set(applied.map { $0.topicID })
+    for topic in self.topics where !topic.isPrepared && !done.contains(topic.id) { try self.checkUnprepared(topic.id, state) }
     var (records, errors): (BoundedRecords, Response) = (BoundedRecords(), [])
     for topic in self.topics {
       do throws(ApiError) {
@@ -61,6 +66,29 @@ public struct ChangeMirroredTopics: RetriableRequest {
     guard case .reverse = self.operation, !records.records.isEmpty else { return Decision(records.records, errors) }
     let scope: MirrorScope = MirrorScope(link, try MirrorSettings(link.configs), state.image, reversing: changed)
     return Decision(records.records + scope.adoption(in: state.image), errors)
+  }
+
+  private func checkUnprepared(_ id: KafkaUUID, _ state: ControllerMachine) throws(ApiError) {
+    guard let name = state.image.topic(id)?.name, let mirrored = state.image.mirrors[id], mirrored.state == .copying else { return }
+    switch self.operation {
+    case .resync:
+      // Replicas compact independently. One that has used the removed records empties its log, and can become the leader.
+      let policy: String? = state.image.configs(of: .topic(name))[Keys.topic.cleanupPolicy.name]
+      guard policy?.contains("compact") ?? (mirrored.tombstoneRetentionMs != nil), !mutates(state.mutant, .resyncsUnsavedTable) else {
+        return
+      }
+      throw ApiError(
+        .policyViolation,
+        "A resync can empty the compacted topic '\(name)', and the command has not saved it. That takes apus 0.3.0 or later, and "
+          + "DESCRIBE_CONFIGS on the topics. --no-save skips it.")
+    case .promote:
+      guard mirrored.partitions.contains(where: { $0.isCatchingUp }), !mutates(state.mutant, .promotesUncheckedGroups) else { return }
+      throw ApiError(
+        .policyViolation,
+        "Topic '\(name)' has not caught up since its resync, and the command has not checked whether groups would skip new records. That "
+          + "takes apus 0.3.0 or later, access to the groups, and a leader for each partition. --accept consumer-offsets skips it.")
+    case .reverse, .report, .reportCaughtUp: break
+    }
   }
 
   private func records(for asked: Topic, _ link: MirrorLink, _ image: MetadataImage) throws(ApiError) -> [MetadataChange] {
@@ -98,6 +126,9 @@ public struct ChangeMirroredTopics: RetriableRequest {
     case .report(let state):
       new = try current()
       if new.state == state, state != .promoted { Self.store(asked, topic, &new) }
+    case .reportCaughtUp:
+      new = try current()
+      for (id, epoch, _) in asked.partitions where topic[id]?.leaderEpoch == epoch { new[id].isCatchingUp = false }
     }
     return (new == old ? [] : [.mirror(.topic(new))]) + elections
   }
@@ -109,6 +140,7 @@ public struct ChangeMirroredTopics: RetriableRequest {
         let offset = asked.state.divergingOffset
       else { throw ApiError(.invalidRequest, "Partition \(topic.name)-\(asked.id) has changed meanwhile. Try again.") }
       (mirrored[asked.id].divergingOffset, mirrored[asked.id].isTruncating) = (offset, true)
+      mirrored[asked.id].isCatchingUp = true
       mirrored[asked.id].evidence.sourceEpoch = .unknown
       if offset == .zero { mirrored[asked.id].evidence = MirroredPartition.Evidence() }
       mirrored[asked.id].truncationEpoch = LeaderEpoch(partition.leaderEpoch.rawValue + 1)

@@ -128,6 +128,8 @@ public struct MirroredPartition: Sendable, Hashable {
   public var isTruncating: Bool = false
   /// The leader epoch of the last such truncation. Replicas treat it like an unclean election.
   public var truncationEpoch: LeaderEpoch = .unknown
+  /// The copy has not reached the source's end since that truncation, so groups can be past its own end.
+  public var isCatchingUp: Bool = false
   public var promotion: Promotion?
 
   public init(divergingOffset: Offset? = nil, promotion: Promotion? = nil) {

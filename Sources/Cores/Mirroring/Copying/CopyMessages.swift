@@ -131,6 +131,8 @@ public enum MirrorEffect: Sendable, Hashable {
   case dropMarkers(CopyAssignment)
   /// Asks the controller to store it. It is repeated until the assignment changes.
   case report(CopyAssignment, MirroredPartition)
+  /// Asks the controller to clear `isCatchingUp`. It is repeated too.
+  case reportCaughtUp(CopyAssignment)
   /// A fault that is not transient has begun, or with nil ended.
   case stopped(TopicPartition, MirrorFault?)
 }

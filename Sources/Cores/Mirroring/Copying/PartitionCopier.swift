@@ -54,6 +54,9 @@ public struct PartitionCopier: Sendable {
   private var hasSourceForgottenEpoch: Bool = false
   /// The source's log start offset when this leader first saw it.
   private var firstSourceStart: Offset?
+  /// The source's end when this attempt began.
+  private var catchUpEnd: Offset = .max
+  private var catchUpReportAt: Instant = .origin
 
   init(_ assignment: CopyAssignment) { self.assignment = assignment }
 
@@ -220,6 +223,7 @@ public struct PartitionCopier: Sendable {
     let (start, end, own): (Offset, Offset, Offset) = (self.lag.sourceStart, self.lag.sourceEnd, self.local.end)
     if self.assignment.state == .promoted { return self.close(for: step.interval, &step) }
     if end < own { return self.diverge(before: end, &step) }
+    self.catchUpEnd = end
     if start > own, !self.local.isBlank, !step.mutant.is(.skipsDeletedRecords) {
       let cause: String = "the source deleted offsets \(own) to \(start + -1) before they were copied"
       return self.fail(MirrorFault(.recordsDeleted, cause, resyncOffset: .zero), &step)
@@ -270,8 +274,10 @@ public struct PartitionCopier: Sendable {
     // Such a copy is made anew, which loses what the source no longer has. So the operator is asked about all of it.
     let isCopiedAgain: Bool = self.local.start < offset && offset < self.local.compactedEnd
     let losesHistory: Bool = isCopiedAgain && self.local.start < self.lag.sourceStart
-    // Both sites have aborted the transactions that the failover interrupted, each with markers of its own.
-    if self.assignment.isReversed, self.local.divergesByAborts, offset == self.assignment.stored.divergingOffset, !isCopiedAgain {
+    // Both sites have aborted the transactions that the failover interrupted, each with markers of its own. A compacted partition is left
+    // to the command, which saves it first.
+    let isCompacted: Bool = self.local.tombstoneRetentionMs != nil
+    if self.assignment.isReversed, self.local.divergesByAborts, offset == self.assignment.stored.divergingOffset, !isCompacted {
       step.effects.append(.dropMarkers(self.assignment))
       return self.close(for: .seconds(1), &step)
     }
@@ -330,6 +336,10 @@ public struct PartitionCopier: Sendable {
       self.note(nil, &step)
     }
     if end >= self.lag.sourceEnd, self.fault == nil { self.lag.noteCaughtUp(now: step.now, time: step.time) }
+    if self.assignment.stored.isCatchingUp, self.committedEnd >= self.catchUpEnd, step.now >= self.catchUpReportAt {
+      step.effects.append(.reportCaughtUp(self.assignment))
+      self.catchUpReportAt = step.now + .seconds(1)
+    }
     self.followLogStart(&step)
   }
 }

@@ -49,6 +49,7 @@ final class AlterMirrorApi: Sendable {
     case .resync, .dropMarkers: change(topics: .resync)
     case .reportCopying: change(topics: .report(.copying))
     case .reportPromoting: change(topics: .report(.promoting))
+    case .reportCaughtUp: change(topics: .reportCaughtUp)
     case .followTopics: self.follow(context, request, reply)
     case .followSettings:
       let changes: [(ClientSetting, String?)] = try request.settings.map { setting throws(ApiError) in

@@ -40,7 +40,7 @@ final class MirrorFetcher: Sendable {
     if self.source.isClosed { return }
     let (now, time): (Instant, Timestamp) = (self.environment.now(), self.environment.wallClock())
     var opened: [(TopicIDPartition, Result<LocalCopy, MirrorFault>)] = []
-    var reports: [(CopyAssignment, MirroredPartition)] = []
+    var reports: [(CopyAssignment, MirroredPartition, MirrorOperation)] = []
     for effect in self.state.withLock({ $0.machine.handle(input, now: now, time: time) }) {
       switch effect {
       case .send(let request): if request.queries[0].kind == .range { self.listOffsets(request) } else { self.fetch(request) }
@@ -59,10 +59,11 @@ final class MirrorFetcher: Sendable {
       case .abortTransactions(let assignment): try? self.log(assignment).abortTransactions()
       case .dropMarkers(let assignment):
         let partition: AlterMirrorRequest.Partition = .init(assignment.key.partition, assignment.leaderEpoch, assignment.stored)
-        self.context.askController(
-          .init(.dropMarkers, self.name, topics: [.init(topicId: assignment.key.topicID, partitions: [partition])])
-        ) { _ in }
-      case .report(let assignment, let state): reports.append((assignment, state))
+        let topic: AlterMirrorRequest.Topic = .init(topicId: assignment.key.topicID, partitions: [partition], isPrepared: true)
+        self.context.askController(.init(.dropMarkers, self.name, topics: [topic])) { _ in }
+      case .report(let assignment, let state):
+        reports.append((assignment, state, assignment.state == .copying ? .reportCopying : .reportPromoting))
+      case .reportCaughtUp(let assignment): reports.append((assignment, MirroredPartition(), .reportCaughtUp))
       case .stopped(let partition, let fault): self.context.node.events.record(.mirror(self.name, partition, problem: fault?.description))
       }
     }
@@ -111,10 +112,10 @@ final class MirrorFetcher: Sendable {
     } catch { done(.failure(error)) }
   }
 
-  private func report(_ reports: [(CopyAssignment, MirroredPartition)]) {
-    for (state, operation) in [(MirroredTopic.State.copying, MirrorOperation.reportCopying), (.promoting, .reportPromoting)] {
+  private func report(_ reports: [(CopyAssignment, MirroredPartition, MirrorOperation)]) {
+    for operation in [MirrorOperation.reportCopying, .reportPromoting, .reportCaughtUp] {
       var topics: [AlterMirrorRequest.Topic] = []
-      for (assignment, found) in reports.ordered(by: { $0.0.key < $1.0.key }) where assignment.state == state {
+      for (assignment, found, kind) in reports.ordered(by: { $0.0.key < $1.0.key }) where kind == operation {
         if topics.last?.topicId != assignment.key.topicID { topics.append(.init(topicId: assignment.key.topicID)) }
         topics[topics.count - 1].partitions.append(.init(assignment.key.partition, assignment.leaderEpoch, found))
       }

@@ -38,8 +38,9 @@ struct MirrorCheck {
           causes.insert(kind)
         }
       }
-      if !status.resyncs.isEmpty {
-        try self.copy.alter(.resync, topics: status.resyncs)
+      if let table = status.resyncs().first(where: { $0.name == Application.table.topic }) { try self.copy.expectRefusal(.resync, table) }
+      if !status.resyncs().isEmpty {
+        try self.copy.alter(.resync, topics: status.resyncs(isPrepared: true))
         MirrorWorkload.disturb(self.copy.cluster)
       }
       return zip(partitions, ends).allSatisfy { name, end in

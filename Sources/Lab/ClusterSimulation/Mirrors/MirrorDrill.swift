@@ -20,6 +20,7 @@ struct MirrorDrill {
   func run(isForced: Bool) throws {
     try self.primary.create(SimSite.name)
     try self.outrun()
+    if isForced { try self.promoteDuringResync() }
     try self.standby.write(1, expecting: .policyViolation)
     try self.lagBehindGroups()
     if isForced { try self.force() } else { try self.promote() }
@@ -61,6 +62,25 @@ struct MirrorDrill {
     try self.primary.deleteRecords(before: self.primary.write(3) - self.primary.world.draw(0...1))
     try self.standby.alter(.alter, [.paused: nil])
     try require(!self.forward.settle([self.name]) { _ in [.recordsDeleted] }.isEmpty, "the mirror skipped records silently")
+  }
+
+  /// The pause keeps the emptied copy from catching up.
+  private func promoteDuringResync() throws {
+    let id: KafkaUUID = self.standby.image?.topic(SimSite.name)?.id ?? .zero
+    var stored: MirroredPartition? { self.standby.image?.mirrors[id]?[self.name.partition] }
+    try self.standby.wait("the last resync did not end") { stored?.isCatchingUp == false }
+    let epoch: LeaderEpoch? = stored?.truncationEpoch
+    try self.standby.alter(.alter, [.paused: "true"])
+    try self.primary.deleteRecords(before: self.primary.write(2) - 1)
+    try self.standby.status("begin the resync") { status in
+      try self.standby.alter(.resync, topics: status.resyncs().filter { $0.topicId == id })
+      return stored?.truncationEpoch != epoch
+    }
+    MirrorWorkload.disturb(self.standby.cluster)
+    self.standby.world.run(for: .seconds(1))
+    try self.standby.expectRefusal(.promote, .init(topicId: id))
+    try self.standby.alter(.alter, [.paused: nil])
+    try self.forward.settle([self.name]) { _ in [.recordsDeleted] }
   }
 
   private func lagBehindGroups() throws {

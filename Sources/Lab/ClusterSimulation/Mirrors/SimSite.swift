@@ -129,6 +129,12 @@ struct SimSite {
     if operation == .alter { self.world.run(for: .milliseconds(600)) }
   }
 
+  func expectRefusal(_ operation: MirrorOperation, _ topic: AlterMirrorRequest.Topic) throws {
+    let request: AlterMirrorRequest = AlterMirrorRequest(operation, Self.name, topics: [topic])
+    let response: AlterMirrorResponse = try self.ask(request, expecting: [.none, .policyViolation]) { $0.errorCode }
+    try require(response.errorCode != .none, "the controller agreed to \(operation) a topic that the command had not prepared")
+  }
+
   func mirror(_ source: SimSite, topics: [String], copiesAcls: Bool = false) throws {
     let addresses: String = source.cluster.brokers.map { "\($0.host):\(NodeSettings.clientPort)" }.joined(separator: ",")
     try self.alter(

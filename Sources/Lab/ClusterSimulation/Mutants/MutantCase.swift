@@ -105,6 +105,7 @@
       MutantCase("reusesProducerIDs", 1..<5, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
       MutantCase("dropsHistoryOnReversal", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
       MutantCase("reversesNewerTopic", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
+      MutantCase("promotesUncheckedGroups", 1..<9, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
       MutantCase("mirrorsOverOwnOffsets", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.mirror])),
       // Restores, failovers and the schema registry.
       MutantCase("forgetsMovedProducers", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
@@ -119,6 +120,7 @@
       MutantCase("comparesOnlyLocalRecords", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("hidesMissingValues", 15..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("truncatesCompactedCopy", 15..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),
+      MutantCase("resyncsUnsavedTable", 15..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("skipsAddedPartitions", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("dropsSourceDefaults", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("promotesOverOldMembers", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),

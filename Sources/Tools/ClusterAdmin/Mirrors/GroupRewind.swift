@@ -16,36 +16,59 @@ package struct GroupRewind {
 
   private let admin: KafkaAdmin
   private var cuts: Cuts
+  /// For a promotion: the topics whose ends were all known.
+  package private(set) var checkedTopics: Set<String> = []
   /// Their present positions beyond the cuts.
   private var groups: [ExactName: [TopicPartition: Int64]] = [:]
   private var queues: [ExactName: [TopicPartition: QueueProgress]] = [:]
 
   package init(_ mirror: MirrorAdmin, _ status: MirrorStatus) async throws {
     let cuts: Cuts = Self.cuts(status) { $0.fault == MirrorFault.Kind.diverged.rawValue ? max($0.resyncOffset, $0.sourceStart) : nil }
-    try await self.init(mirror.admin, cuts: cuts)
+    try await self.init(mirror, cuts: cuts)
   }
 
   /// For a forced promotion, which can come before a resync has copied everything again.
   package init(toEndsOf topics: [String], _ mirror: MirrorAdmin) async throws {
+    var checked: Set<String>?
     func ends() async throws -> Cuts {
-      Self.cuts(try await mirror.status(of: topics)) { $0.leaderId >= 0 && $0.highWatermark != $0.sourceEnd ? $0.highWatermark : nil }
+      let status: MirrorStatus = try await mirror.status(of: topics)
+      let led: [String] = status.topics.filter { $0.partitions.allSatisfy { $0.leaderId >= 0 } }.map { $0.name }
+      checked = checked?.intersection(led) ?? Set(led)
+      return Self.cuts(status) { $0.leaderId >= 0 && $0.highWatermark != $0.sourceEnd ? $0.highWatermark : nil }
     }
-    try await self.init(mirror.admin, cuts: ends())
-    if self.names.isEmpty { return }
+    try await self.init(mirror, cuts: ends())
     // The copy and its readers can both have gone on.
-    self.cuts = try await ends()
+    if !self.names.isEmpty { self.cuts = try await ends() }
+    self.checkedTopics = checked ?? []
     (self.groups, self.queues) = (self.groups.compactMapValues(self.beyondCuts), self.queues.compactMapValues(self.beyondCuts))
   }
 
-  private init(_ admin: KafkaAdmin, cuts: Cuts) async throws {
+  private init(_ mirror: MirrorAdmin, cuts: Cuts) async throws {
+    let admin: KafkaAdmin = mirror.admin
     (self.admin, self.cuts) = (admin, cuts)
     if cuts.isEmpty { return }
-    for group in try await admin.listGroups() {
+    let listed: [GroupListing] = try await admin.listGroups()
+    try await Self.requireCoordinators(mirror)
+    // OffsetFetch leaves out the topics that may not be described.
+    if !listed.isEmpty { for topic in try await admin.describeTopics(Set(cuts.keys.map { $0.topic }).sorted()) { _ = try topic.get() } }
+    for group in listed {
       if group.protocolType == "share" {
         self.queues[ExactName(group.name)] = self.beyondCuts(try await self.progress(of: group.name))
       } else {
         self.groups[ExactName(group.name)] = self.beyondCuts(try await admin.groupOffsets(group.name).mapValues { $0.offset })
       }
+    }
+  }
+
+  /// ListGroups leaves out the groups that have no coordinator.
+  private static func requireCoordinators(_ mirror: MirrorAdmin) async throws {
+    switch try await mirror.admin.describeTopics(["__consumer_offsets"])[0] {
+    case .success(let topic):
+      guard let offline = topic.partitions.first(where: { $0.leader == nil }) else { return }
+      throw CommandFailure("some groups cannot be read, because \(topic.name)-\(offline.partition) has no leader")
+    case .failure(let error):
+      // A whole round of the mirror also shows that every coordinator is there.
+      if error.code != .unknownTopicOrPartition, try await mirror.status().rounds.age == nil { throw error }
     }
   }
 

@@ -68,8 +68,11 @@ package struct MirrorPromotion: TableReport {
   }
 
   /// Ends copying, and waits until the topics of `status` accept writes.
-  package init(_ mirror: MirrorAdmin, _ status: MirrorStatus, isForced: Bool, timeout: Duration) async throws {
-    try await mirror.send(.promote, topics: status.topics(in: .copying).map { .init(topicId: $0.topicId) })
+  ///
+  /// - Parameter checked: the topics whose groups are not past the end. Nil stands for all.
+  package init(_ mirror: MirrorAdmin, _ status: MirrorStatus, isForced: Bool, checked: Set<String>?, timeout: Duration) async throws {
+    try await mirror.send(
+      .promote, topics: status.topics(in: .copying).map { .init(topicId: $0.topicId, isPrepared: checked?.contains($0.name) ?? true) })
     // A repeated command prints the report again. Otherwise earlier promotions are left out.
     var topics: [MirrorStatus.Topic] = status.topics.filter { $0.promotions.isEmpty }
     let repeated: [String] = topics.isEmpty ? ["These topics were already promoted. This is the report of that promotion."] : []

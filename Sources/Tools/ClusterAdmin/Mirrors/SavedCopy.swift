@@ -5,8 +5,8 @@ import Mirrors
 import Synchronization
 import Wire
 
-/// A topic that keeps the records of partitions which a resync empties in order to copy them again. Until that is done, the source would
-/// have the only copy.
+/// A topic that keeps the records of partitions which a resync may empty and copy again. Until that is done, the source would have the only
+/// copy.
 package struct SavedCopy {
   private final class Outcome: Sendable {
     let failure: Mutex<KafkaError?> = Mutex(nil)
@@ -20,39 +20,48 @@ package struct SavedCopy {
   private let admin: KafkaAdmin
   private var readers: [CommittedReader]
   private var isCreated: Bool = false
+  private var hasBackup: Bool = false
   package private(set) var recordCount: Int = 0
 
-  /// Nil if no partition is copied again.
-  package init?(of topic: MirrorStatus.Topic, _ mirror: MirrorAdmin) {
-    guard topic.partitions.contains(where: { $0.resyncEmptiesLog || $0.fault == MirrorFault.Kind.tombstonesMissed.rawValue }) else {
-      return nil
+  /// Nil if no partition can be copied again. Any cut of a compacted one counts, because the status shows only the leader's log, and a
+  /// replica that has compacted further can take over.
+  package init?(of topic: MirrorStatus.Topic, isCompacted: Bool, _ mirror: MirrorAdmin) {
+    func isAtRisk(_ row: MirrorStatus.Partition) -> Bool {
+      row.resyncEmptiesLog || row.fault == MirrorFault.Kind.tombstonesMissed.rawValue || isCompacted && row.resyncOffset > 0
     }
-    let end: Int64 = topic.partitions.reduce(0) { $0 &+ max(0, $1.sourceEnd) }
+    guard topic.partitions.contains(where: isAtRisk) else { return nil }
+    let isEmptied: Bool = topic.partitions.contains { isAtRisk($0) && Self.isEmptied($0) }
+    let end: Int64 = topic.partitions.reduce(0) {
+      $0 &+ max(0, isEmptied ? $1.sourceEnd : $1.resyncOffset < 0 ? $1.highWatermark : $1.resyncOffset)
+    }
     (self.name, self.topic, self.admin) = (
       SavedCopyName(topic: topic.name, time: WallClock.milliseconds(), end: end).text, topic, mirror.admin
     )
-    self.readers = topic.partitions.filter(Self.isEmptied).map { CommittedReader(topic.name, $0, mirror.admin) }
+    self.readers = topic.partitions.filter { $0.resyncOffset >= 0 }.map { CommittedReader(topic.name, $0, mirror.admin) }
   }
 
   package static func isEmptied(_ row: MirrorStatus.Partition) -> Bool { row.resyncEmptiesLog || row.resyncOffset == 0 }
 
   package var partitions: [String] { self.readers.map { "\($0.partition)" } }
 
-  /// Saves the records below the last stable offset. If the topic has a backup, it waits until they have one too.
+  /// Saves the records below the last stable offset.
   package mutating func begin(progress: (String) -> Void) async throws {
     let described: TopicDescription = try await self.describe(self.topic.name)
-    let hasBackup: Bool = try await PartitionMeasures.take(of: [described], self.admin).values.contains { $0.tiering != nil }
+    let measures: [TopicPartition: PartitionMeasures] = try await PartitionMeasures.take(of: [described], self.admin)
+    if let unknown = self.readers.first(where: { measures[$0.partition]?.byteCount == nil }) {
+      throw CommandFailure("the leader of \(unknown.partition) did not say whether it has a backup. Try again")
+    }
+    self.hasBackup = measures.values.contains { $0.tiering != nil }
     let durability: [String] = ["min.insync.replicas", "flush.policy"]
     var configs: [String: String] = try await self.admin.topicConfigs([self.topic.name], names: durability)[self.topic.name] ?? [:]
     configs.merge(Self.keepingAll) { $1 }
-    if hasBackup { (configs["remote.storage.enable"], configs["remote.log.upload.interval.ms"]) = ("true", "0") }
+    if self.hasBackup { (configs["remote.storage.enable"], configs["remote.log.upload.interval.ms"]) = ("true", "0") }
     // The same brokers, because a replication factor would be rejected while one of them is down.
     let size: Int = described.partitions.map { $0.replicas.count }.min() ?? 1
     let replicas: [Int32: [Int32]] = Dictionary(described.partitions.map { ($0.partition, Array($0.replicas.prefix(size))) }) { $1 }
     _ = try await self.admin.createTopics([NewTopic(self.name, assignments: replicas, configs: configs)]).first?.get()
     self.isCreated = true
     try await self.copy(isLast: false, progress)
-    if hasBackup { try await self.waitForUpload(progress) }
   }
 
   /// Adds what was copied meanwhile, and what lies behind an open transaction.
@@ -62,7 +71,9 @@ package struct SavedCopy {
   }
 
   /// Only while the resync is not requested yet.
-  package func discard() async { if self.isCreated { _ = try? await self.admin.deleteTopics([self.name]) } }
+  package func discard() async throws {
+    if self.isCreated, let error = try await self.admin.deleteTopics([self.name]).compactMap({ $0 }).first { throw error }
+  }
 
   /// Whatever the brokers' defaults are, every record is accepted as it is, and stays.
   private static let keepingAll: [String: String] = [
@@ -103,11 +114,12 @@ package struct SavedCopy {
     self.recordCount = count
   }
 
-  private func waitForUpload(_ progress: (String) -> Void) async throws {
+  /// If the topic has a backup, waits until the saved records have one too.
+  package func waitForUpload(_ progress: (String) -> Void) async throws {
     // Uploads begin at the next task interval, and pause after a broker's start.
     let patience: Duration = self.admin.cluster.configuration.operationTimeout * 5
     var (uploaded, deadline): (Int64, ContinuousClock.Instant) = (0, .now + patience)
-    while uploaded < self.recordCount {
+    while self.hasBackup, uploaded < self.recordCount {
       progress("Waiting for the upload of \(self.name)")
       try await Task.sleep(for: .milliseconds(250))
       let logs: [TieredPartition] = try await PartitionMeasures.take(of: [self.describe(self.name)], self.admin).values.compactMap {

@@ -1,3 +1,4 @@
+import CommandSupport
 import KafkaClient
 import Mirrors
 import Wire
@@ -6,7 +7,7 @@ import Wire
 package struct SavedCopyName {
   let text: String
   private let time: Int64
-  /// The sum of the source's end offsets. A copy with less has never caught up.
+  /// The sum of the source's end offsets, or of the cuts if no partition was expected to be emptied. A copy with less lacks records.
   private let end: Int64
 
   init(topic: String, time: Int64, end: Int64) {
@@ -21,8 +22,11 @@ package struct SavedCopyName {
 
   /// What to do with each saved copy of `topics`.
   package static func advice(on topics: [MirrorStatus.Topic], _ admin: KafkaAdmin) async -> [String] {
-    guard !topics.isEmpty, let all = try? await admin.describeTopics() else { return [] }
-    let names: [Self] = all.compactMap { try? Self($0.get().name) }
+    if topics.isEmpty { return [] }
+    let names: [Self]
+    do { names = try await admin.describeTopics().compactMap { try? Self($0.get().name) } } catch {
+      return [TerminalText.escaped("Warning: cannot look for topics that a resync has saved: \(error)")]
+    }
     let configs: [String: [String: String]]? = try? await admin.topicConfigs(names.map { $0.text }, names: [SavedCopy.sealKey])
     return names.compactMap { saved in
       guard let topic = topics.first(where: { Self(topic: $0.name, time: saved.time, end: saved.end).text == saved.text }) else {
@@ -31,7 +35,7 @@ package struct SavedCopyName {
       guard configs?[saved.text]?[SavedCopy.sealKey] == "0" else {
         return "\(saved.text) is not known to be complete, so do not replay it. If its resync was interrupted, delete it."
       }
-      return "\(saved.text) has what a resync emptied in \(topic.name). \(saved.advice(on: topic))"
+      return "\(saved.text) has records of \(topic.name) from before a resync. \(saved.advice(on: topic))"
     }
   }
 

@@ -14,8 +14,8 @@ struct MirrorResync: AsyncParsableCommand {
     discussion: """
       Without --execute, it only lists the offsets. This may be the last copy of those records: save them with `apus consume`.
 
-      A compacted partition that must be copied again is first saved in a new topic, named __resync-..., which stays until you delete \
-      it. A partition is not emptied, and a tiered one is not cut, while the mirror is paused or the source does not respond.
+      A compacted partition is first saved in a new topic, named __resync-..., which stays until you delete it. A partition is not \
+      emptied, and a tiered one is not cut, while the mirror is paused or the source does not respond.
 
       \(MirrorCommand.exitCodes)
       """)
@@ -29,7 +29,7 @@ struct MirrorResync: AsyncParsableCommand {
 
   /// An emptied partition would stay so without its source. A tiered one also gives up a transaction that is open at the cut.
   private static func requireSource(_ mirror: MirrorAdmin, for status: MirrorStatus) async throws {
-    let (topics, key): ([String], String) = (status.resyncs.map { $0.name }, "remote.storage.enable")
+    let (topics, key): ([String], String) = (status.resyncs().map { $0.name }, "remote.storage.enable")
     let configs: [String: [String: String]]? = try? await mirror.admin.topicConfigs(topics, names: [key])
     var waiting: [(topic: String, index: Int32)] = status.topics(in: .copying).flatMap { topic in
       let isTiered: Bool = configs?[topic.name]?[key] != "false"
@@ -64,29 +64,32 @@ struct MirrorResync: AsyncParsableCommand {
   /// Everything before the deletion. Returns the latest status. After a failure, no saved copy remains.
   private static func prepare(_ mirror: MirrorAdmin, _ status: MirrorStatus, _ copies: inout [SavedCopy]) async throws -> MirrorStatus {
     var progress: MirrorProgress = MirrorProgress()
-    func save(isLast: Bool) async throws {
+    func save(_ step: (inout SavedCopy, (String) -> Void) async throws -> Void) async throws {
       defer { progress.line.clear() }
       for index in copies.indices {
-        do {
-          if isLast { try await copies[index].finish { progress.show($0) } } else { try await copies[index].begin { progress.show($0) } }
-        } catch {
+        do { try await step(&copies[index]) { progress.show($0) } } catch {
           throw CommandFailure("nothing was deleted, because the records of \(copies[index].topic.name) cannot be saved: \(error)")
         }
       }
     }
     do {
       try await Self.requireSource(mirror, for: status)
-      try await save(isLast: false)
+      try await save { try await $0.begin(progress: $1) }
+      try await save { try await $0.waitForUpload($1) }
       if !copies.isEmpty { try await Self.requireSource(mirror, for: status) }
-      try await save(isLast: true)
+      try await save { try await $0.finish(progress: $1) }
       // Groups can have read on since the preview.
       try await GroupRewind(mirror, status).apply { throw CommandFailure("no record was deleted, because \($1)") }
       if copies.isEmpty { return status }
-      let latest: MirrorStatus = try await mirror.status(of: status.resyncs.map { $0.name })
+      let latest: MirrorStatus = try await mirror.status(of: status.resyncs().map { $0.name })
       if Self.cuts(latest) == Self.cuts(status) { return latest }
       throw CommandFailure("nothing was deleted, because the partitions have changed meanwhile. Try again")
     } catch {
-      for copy in copies { await copy.discard() }
+      for copy in copies {
+        do { try await copy.discard() } catch {
+          StandardError.line(TerminalText.escaped("Warning: delete the unneeded topic \(copy.name). That failed here: \(error)"))
+        }
+      }
       throw error
     }
   }
@@ -112,10 +115,14 @@ struct MirrorResync: AsyncParsableCommand {
           MirrorCommand.print(TerminalText.escaped("\(topic.name)-\(row.partitionIndex) is emptied first: \(row.faultMessage)."))
         }
       }
-      var copies: [SavedCopy] = self.noSave ? [] : status.topics(in: .copying).compactMap { SavedCopy(of: $0, mirror) }
+      // Other topics need no right to read their configs. If this fails, the controller refuses for a compacted one.
+      let key: String = "cleanup.policy"
+      let policies: [String: [String: String]]? = try? await mirror.admin.topicConfigs(status.resyncs().map { $0.name }, names: [key])
+      var copies: [SavedCopy] = status.topics(in: .copying).compactMap {
+        self.noSave ? nil : SavedCopy(of: $0, isCompacted: policies?[$0.name]?[key]?.contains("compact") ?? (policies != nil), mirror)
+      }
       if !copies.isEmpty {
-        MirrorCommand.print(
-          "Partitions that are copied again are first saved in a new topic: \(TopicPlan.list(copies.flatMap { $0.partitions }))")
+        MirrorCommand.print("Compacted partitions are first saved in a new topic: \(TopicPlan.list(copies.flatMap { $0.partitions }))")
       }
       let groups: [String] = try await GroupRewind(mirror, status).names
       let summary: String = "Groups that have read records which the source lacks go back before them: \(TopicPlan.list(groups))"
@@ -126,7 +133,7 @@ struct MirrorResync: AsyncParsableCommand {
       for copy in copies {
         MirrorCommand.print("Saved \(copy.recordCount) record(s) in \(copy.name). Keep it until \(copy.topic.name) has caught up.")
       }
-      try await mirror.send(.resync, topics: latest.resyncs)
+      try await mirror.send(.resync, topics: latest.resyncs(isPrepared: self.noSave || policies != nil))
       MirrorCommand.print("Resyncing \(rows.count) partition(s).")
     }
   }

@@ -40,7 +40,7 @@ struct MirrorPromote: AsyncParsableCommand {
       is open and the groups' offsets are copied. Interrupting it until then changes nothing.
 
       It stops for state that is not carried, such as missing users, until you add that here or pass --accept. Even --force \
-      stops for a group that is past the end of the copy and cannot be moved back.
+      stops if a resync may have left a group past the end of the copy, and it cannot be moved back.
 
       \(MirrorCommand.exitCodes)
       """)
@@ -71,19 +71,23 @@ struct MirrorPromote: AsyncParsableCommand {
   }
 
   /// A group that stayed past the end would skip new records. A preview only names them.
-  private func rewindGroups(_ mirror: MirrorAdmin) async throws {
+  /// Returns the topics that it could check. The controller refuses to promote any other during a resync.
+  @discardableResult
+  private func rewindGroups(_ mirror: MirrorAdmin) async throws -> Set<String> {
     let advice: String = "A group that is past the end skips new records, until `apus group reset-offsets` moves it"
     let rewind: GroupRewind
     do { rewind = try await GroupRewind(toEndsOf: self.selection.topics, mirror) } catch {
-      return StandardError.line(TerminalText.escaped("Warning: cannot check the groups' offsets: \(error). \(advice)."))
+      StandardError.line(TerminalText.escaped("Warning: cannot check the groups' offsets: \(error). \(advice)."))
+      return []
     }
-    if rewind.names.isEmpty { return }
+    if rewind.names.isEmpty { return rewind.checkedTopics }
     StandardError.line(TerminalText.escaped("Groups that are past the end of the copy go back to it: \(TopicPlan.list(rewind.names))"))
-    if self.preview { return }
+    if self.preview { return [] }
     try await rewind.apply { kind, cause in
       if self.accepted.contains(kind.rawValue) { return StandardError.line(TerminalText.escaped("Warning: \(cause). \(advice).")) }
       throw CommandFailure("nothing was promoted, because \(cause). With --accept \(kind.rawValue), it would skip new records")
     }
+    return rewind.checkedTopics
   }
 
   func run() async throws {
@@ -94,6 +98,7 @@ struct MirrorPromote: AsyncParsableCommand {
         try await self.rewindGroups(mirror)
         return Listing.print(MirrorPromotion(previewing: status), json: self.json)
       }
+      var checked: Set<String>?
       if self.force {
         for note in MirrorReport.notes(on: status) { StandardError.line(TerminalText.escaped("Warning: \(note)")) }
         let isLive: Bool = status.topics.contains { $0.partitions.contains { $0.isCopying && $0.sourceEndAgeMs < 2_000 } }
@@ -101,7 +106,8 @@ struct MirrorPromote: AsyncParsableCommand {
         if status.link.roundAgeMs < 0 { StandardError.line("Warning: it is not known whether groups, ACLs and users are complete.") }
         try self.check(status.gaps)
         try self.confirmation.ask("Promote \(status.topics.count) topic(s), although records may be missing?")
-        try await self.rewindGroups(mirror)
+        checked = try await self.rewindGroups(mirror)
+        if self.accepted.contains(ApplicationState.consumerOffsets.rawValue) { checked = nil }
       } else {
         var progress: MirrorProgress = MirrorProgress()
         func ready() async throws -> MirrorStatus {
@@ -121,7 +127,7 @@ struct MirrorPromote: AsyncParsableCommand {
         try self.check(status.gaps)
       }
       let timeout: Duration = self.selection.target.client.timeout.duration
-      Listing.print(try await MirrorPromotion(mirror, status, isForced: self.force, timeout: timeout), json: self.json)
+      Listing.print(try await MirrorPromotion(mirror, status, isForced: self.force, checked: checked, timeout: timeout), json: self.json)
     }
   }
 }
@@ -186,7 +192,7 @@ struct MirrorReverse: AsyncParsableCommand {
       let rows: [[String]] = try await mirror.uncopiedOffsets(of: topics)
       if !rows.isEmpty {
         Listing.print(["TOPIC", "PARTITION", "ONLY-HERE-FROM", "OFFSETS"], rows)
-        MirrorCommand.print("Unless these are only abort markers, their partitions stop until you run `apus mirror resync`.")
+        MirrorCommand.print("Their partitions stop until you run `apus mirror resync`, except for abort markers in an uncompacted topic.")
         MirrorCommand.print("If compaction has used them, that copies the whole partition again.")
       }
       if self.preview {

@@ -66,7 +66,7 @@ import Testing
     var partition = MirroredPartition(
       divergingOffset: .zero,
       promotion: .init(copiedEnd: Offset(5), sourceEnd: Offset(6), completeTime: Timestamp(7), abortedCount: 8, isSealed: true))
-    (partition.isTruncating, partition.truncationEpoch) = (true, LeaderEpoch(9))
+    (partition.isTruncating, partition.truncationEpoch, partition.isCatchingUp) = (true, LeaderEpoch(9), true)
     (topic.state, topic.sourceConfigs) = (.promoting, ["a": "b"])
     topic[PartitionID(1)] = partition
     for change in [MirrorChange.link(link), .topic(topic), .removeLink(ids[0])] { #expect(try MirrorChange(change.record) == change) }

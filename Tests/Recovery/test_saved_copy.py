@@ -3,9 +3,10 @@
 import os
 import re
 import subprocess
+from unittest.mock import ANY
 
 import pytest
-from confluent_kafka import ShareConsumer
+from confluent_kafka import Producer, ShareConsumer
 
 from Harness.frame_relay import FrameRelay
 from Harness.mirror import Mirror
@@ -54,16 +55,67 @@ def test_a_table_survives_the_loss_of_its_source_during_a_resync(back, site):
     back.source.end()
     copy.end()
     restored = site("c")
-    assert "replay it" in str(restored.restore(copy, "--pattern", "__resync-.*"))
-    assert [restored.table(name) for name in saved_topics(restored)] == [before]
+    assert "apus mirror recover" in str(restored.restore(copy))
+    restored.apus("mirror", "recover", "t", "--execute")
+    assert restored.table("t") == before
+    assert "Nothing is left" in restored.apus("mirror", "recover", "t").stdout
 
     copy.restart()
     wait_until(lambda: "has not caught up" in back.run("status", check=False).stderr, "the advice", 30)
-    consume, produce = re.search(r"apus (consume .*) \| apus (.*)", back.run("promote", "--force").stderr).groups()
+    assert "promote it first" in copy.apus("mirror", "recover", "t", check=False).stderr
+    assert "run `apus mirror recover t`" in back.run("promote", "--force").stderr
+    assert "Saved topics: __resync-" in copy.apus("mirror", "recover", "back", check=False).stderr
+    assert "Nothing was changed" in copy.apus("mirror", "recover", "t").stdout
     assert "3" not in copy.table("t") and committed(copy, "readers", "t").offset == ranges(copy, "t")[0][1] < 5
-    copy.apus(*produce.split(), input=copy.apus(*consume.split()).stdout)
-    assert copy.table("t") == before
-    assert "A replay could overwrite newer values" in back.run("status", check=False).stderr
+    copy.put("t", {"2": "newer", "1": None})
+    copy.configure("t", "max.message.bytes=1000")
+    assert "MESSAGE_TOO_LARGE" in copy.apus("mirror", "recover", "t", "--execute", check=False).stderr
+    copy.configure("t", "max.message.bytes=300000")
+    copy.apus("mirror", "recover", "t", "--execute")
+    del before["1"]
+    assert copy.table("t") == before | {"2": "newer"} and not any(record[-2] for record in read(copy, "t"))
+    assert "t-0: 0 key(s) written" in copy.apus("mirror", "recover", "t", "--execute").stdout
+
+
+def put(cluster, topic, partition, *records):
+    writer = Producer(client(cluster))
+    for key, value, *origin in records:
+        writer.produce(topic, value, key, partition, headers=[("apus.resync", each) for each in origin])
+    assert writer.flush(60) == 0
+
+
+@pytest.fixture
+def promoted(site):
+    """Partition 0 was promoted at offset 4 of 20, after a resync that found the logs equal up to 3 or 10. Partition 1 had caught up."""
+    mirror = Mirror(site("a"), site("b"))
+    create(mirror.source, "t", COMPACTED, partitions=2)
+    put(mirror.source, "t", 0, ("older", "copied"), ("deleted", "copied"), ("same", "copied"), ("newer", "copied"))
+    put(mirror.source, "t", 1, ("whole", "copied"))
+    caught_up(mirror.create("t"), "t")
+    mirror.run("promote", "--force")
+    for name in "__resync-1-t", "__resync-2-t":
+        create(mirror.copy, name, partitions=2)
+    put(mirror.copy, "__resync-1-t", 0, ("missing", "first", "4,3,20"), ("newer", "saved", "5,3,20"))
+    records = ("same", "copied", "2,2,20"), ("missing", "saved", "6,6,20"), ("older", "saved", "7,7,20"), ("deleted", None, "8,8,20")
+    put(mirror.copy, "__resync-2-t", 0, *records)
+    put(mirror.copy, "__resync-2-t", 1, ("whole", "saved", "1,1,1"), ("diverged", "saved", "2,1,1"))
+    return mirror.copy
+
+
+def test_a_recovery_keeps_the_newest_value_of_each_key(promoted):
+    assert "t-0: 3 key(s) written\nt-1: 0 key(s)" in promoted.apus("mirror", "recover", "t", "--execute").stdout
+    assert promoted.table("t") == {"older": "saved", "missing": "saved", "same": "copied", "newer": "copied", "whole": "copied"}
+
+
+def test_a_recovery_does_not_overtake_a_client(promoted):
+    producer = transactional(promoted, "shop")
+    producer.begin_transaction()
+    producer.produce("t", "client", "missing", 0)
+    producer.flush(60)
+    assert "Stop its producers" in promoted.apus("mirror", "recover", "t", "--execute", check=False).stderr
+    producer.commit_transaction(60)
+    wait_until(lambda: promoted.apus("mirror", "recover", "t", "--execute", check=False).returncode == 0, "the recovery", 60)
+    assert promoted.table("t").items() >= {("missing", "client"), ("older", "saved")}
 
 
 def test_a_forced_promotion_does_not_leave_a_queue_past_the_end(back):
@@ -91,14 +143,12 @@ def test_a_forced_promotion_does_not_leave_a_queue_past_the_end(back):
         assert [job.key() for job in take(last, 1)] == [b"new"]
 
 
-def test_no_replay_is_advised_for_a_partial_or_outdated_save(back):
-    create(back.copy, "__resync-1-999-t")
+def test_a_recovery_changes_nothing_after_the_copy_has_caught_up(back):
+    back.source.put("t", {"key": "newer"})
     back.run("resync", "--execute")
     assert_copied(back, "t")
-    back.source.end()
-    back.copy.restart()
-    advice = back.run("promote", "--force").stderr
-    assert "__resync-1-999-t is not known to be complete" in advice and "could overwrite" in advice and "apus consume" not in advice
+    back.run("promote", "--force")
+    assert "t-0: 0 key(s) written" in back.copy.apus("mirror", "recover", "t", "--execute").stdout
 
 
 def test_a_refused_resync_deletes_nothing_and_leaves_no_topic(back):
@@ -222,7 +272,7 @@ def test_committed_records_are_saved_even_behind_an_open_transaction(site):
     mirror.run("resync", "--execute")
     (saved,) = saved_topics(copy)
     assert copy.table(saved).keys() == {"deleted", "filler", "commit-1", "commit-4"}
-    assert read(copy, saved)[-2][2:] == ((1, 1_004), b"commit-4", [("h", b"\xff")], b"x")
+    assert read(copy, saved)[-2][2:] == ((1, 1_004), b"commit-4", [("h", b"\xff"), ("apus.resync", ANY)], b"x")
     slow.abort_transaction(60)
     caught_up(mirror, "t")
     wait_until(lambda: "has caught up, so you can delete it" in mirror.run("status", check=False).stderr, "the advice", 30)

@@ -14,12 +14,17 @@ struct CommittedReader {
   let partition: KafkaClient.TopicPartition
   private let admin: KafkaAdmin
   private let pool: DecompressorPool = DecompressorPool()
-  private var position: Int64
+  private(set) var position: Int64
   private var highWatermark: Int64 = 0
 
-  init(_ topic: String, _ row: MirrorStatus.Partition, _ admin: KafkaAdmin) {
-    self.partition = .init(topic: topic, partition: row.partitionIndex)
-    (self.admin, self.position) = (admin, row.logStartOffset)
+  init(_ partition: KafkaClient.TopicPartition, from start: Int64, _ admin: KafkaAdmin) {
+    (self.partition, self.position, self.admin) = (partition, start, admin)
+  }
+
+  static func leader(of partition: KafkaClient.TopicPartition, _ admin: KafkaAdmin) async throws(KafkaError) -> Int32 {
+    let topic: TopicDescription = try await admin.describeTopics([partition.topic])[0].get()
+    if let leader = topic.partitions.first(where: { $0.partition == partition.partition })?.leader { return leader }
+    throw KafkaError(.leaderNotAvailable)
   }
 
   /// Continues to the last stable offset.
@@ -81,10 +86,7 @@ struct CommittedReader {
     var request: FetchRequest = FetchRequest(maxWaitMs: 50, minBytes: 1, topics: [.init(topic: self.partition.topic, partitions: [wanted])])
     request.isolationLevel = isStable ? 1 : 0
     return try await self.admin.cluster.retrying("read \(self.partition)") { () async throws(KafkaError) -> Page in
-      let topic: TopicDescription = try await self.admin.describeTopics([self.partition.topic])[0].get()
-      guard let leader = topic.partitions.first(where: { $0.partition == wanted.partition })?.leader else {
-        throw KafkaError(.leaderNotAvailable)
-      }
+      let leader: Int32 = try await Self.leader(of: self.partition, self.admin)
       let response: FetchResponse = try await self.admin.cluster.send(request, to: .node(leader), notAbove: 12)
       // A throttled response has no partitions.
       guard let data = response.responses.first?.partitions.first else { throw KafkaError(.throttlingQuotaExceeded) }

@@ -16,6 +16,7 @@ package struct GroupRewind {
 
   private let admin: KafkaAdmin
   private var cuts: Cuts
+  private var running: Set<ExactName> = []
   /// For a promotion: the topics whose ends were all known.
   package private(set) var checkedTopics: Set<String> = []
   /// Their present positions beyond the cuts.
@@ -52,6 +53,7 @@ package struct GroupRewind {
     // OffsetFetch leaves out the topics that may not be described.
     if !listed.isEmpty { for topic in try await admin.describeTopics(Set(cuts.keys.map { $0.topic }).sorted()) { _ = try topic.get() } }
     for group in listed {
+      if group.state == "Stable" { self.running.insert(ExactName(group.name)) }
       if group.protocolType == "share" {
         self.queues[ExactName(group.name)] = self.beyondCuts(try await self.progress(of: group.name))
       } else {
@@ -105,14 +107,20 @@ package struct GroupRewind {
 
   package var names: [String] { self.groups.keys.map { $0.text }.sorted() + self.queues.keys.map { $0.text }.sorted() }
 
+  /// Why `apply` would fail now, if the list of groups shows that.
+  package var obstacle: String? {
+    self.names.first { self.running.contains(ExactName($0)) }.map { "group '\($0)' cannot be moved back. \(Self.advice)" }
+  }
+
+  private static let advice: String = "Stop its consumers here. Those that crashed count until their session ends, after 45 s by default"
+
   /// `failed` gets the kind of each group that cannot be moved, and a sentence with the cause.
   package func apply(failed: (ApplicationState, String) throws -> Void) async rethrows {
     for name in self.names {
       guard let error = await self.move(name) else { continue }
       let hasMembers: Bool = error.code == .unknownMemberId || error.code == .nonEmptyGroup
-      let advice: String = "Stop its consumers here. Those that crashed count until their session ends, after 45 s by default"
       let kind: ApplicationState = self.groups[ExactName(name)] == nil ? .shareState : .consumerOffsets
-      try failed(kind, "group '\(name)' cannot be moved back. \(hasMembers ? advice : error.description)")
+      try failed(kind, "group '\(name)' cannot be moved back. \(hasMembers ? Self.advice : error.description)")
     }
   }
 

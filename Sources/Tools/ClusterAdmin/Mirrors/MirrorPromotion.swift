@@ -9,7 +9,7 @@ import Wire
 
 /// Promotes topics, and reports what each may lack.
 package struct MirrorPromotion: TableReport {
-  private let topics: [MirrorStatus.Topic]
+  package let topics: [MirrorStatus.Topic]
   private let isForced: Bool
   private var isPreview: Bool = false
   package let warnings: [String]

@@ -12,9 +12,6 @@ package struct SavedCopy {
     let failure: Mutex<KafkaError?> = Mutex(nil)
   }
 
-  /// Set to 0 at the end, which rejects further writes and tells a whole copy from an interrupted one.
-  static let sealKey: String = "max.message.bytes"
-
   package let name: String
   package let topic: MirrorStatus.Topic
   private let admin: KafkaAdmin
@@ -27,17 +24,13 @@ package struct SavedCopy {
   /// replica that has compacted further can take over.
   package init?(of topic: MirrorStatus.Topic, isCompacted: Bool, _ mirror: MirrorAdmin) {
     func isAtRisk(_ row: MirrorStatus.Partition) -> Bool {
-      row.resyncEmptiesLog || row.fault == MirrorFault.Kind.tombstonesMissed.rawValue || isCompacted && row.resyncOffset > 0
+      row.resyncEmptiesLog || row.fault == MirrorFault.Kind.tombstonesMissed.rawValue || isCompacted && row.resyncOffset >= 0
     }
     guard topic.partitions.contains(where: isAtRisk) else { return nil }
-    let isEmptied: Bool = topic.partitions.contains { isAtRisk($0) && Self.isEmptied($0) }
-    let end: Int64 = topic.partitions.reduce(0) {
-      $0 &+ max(0, isEmptied ? $1.sourceEnd : $1.resyncOffset < 0 ? $1.highWatermark : $1.resyncOffset)
+    (self.name, self.topic, self.admin) = (SavedCopyName(topic: topic.name, time: WallClock.milliseconds()).text, topic, mirror.admin)
+    self.readers = topic.partitions.filter(isAtRisk).map {
+      CommittedReader(.init(topic: topic.name, partition: $0.partitionIndex), from: $0.logStartOffset, mirror.admin)
     }
-    (self.name, self.topic, self.admin) = (
-      SavedCopyName(topic: topic.name, time: WallClock.milliseconds(), end: end).text, topic, mirror.admin
-    )
-    self.readers = topic.partitions.filter { $0.resyncOffset >= 0 }.map { CommittedReader(topic.name, $0, mirror.admin) }
   }
 
   package static func isEmptied(_ row: MirrorStatus.Partition) -> Bool { row.resyncEmptiesLog || row.resyncOffset == 0 }
@@ -67,7 +60,8 @@ package struct SavedCopy {
   /// Adds what was copied meanwhile, and what lies behind an open transaction.
   package mutating func finish(progress: (String) -> Void) async throws {
     try await self.copy(isLast: true, progress)
-    try await self.admin.alterConfigs(.topic(self.name), [Self.sealKey: .set("0")])
+    // Nobody else may write to it.
+    try await self.admin.alterConfigs(.topic(self.name), ["max.message.bytes": .set("0")])
   }
 
   /// Only while the resync is not requested yet.
@@ -94,13 +88,15 @@ package struct SavedCopy {
     // A write after `discard` must not bring the topic back.
     producer.cluster.allowsTopicCreation = false
     var count: Int = self.recordCount
+    let rows: [MirrorStatus.Partition] = self.topic.partitions
     func write(_ records: [ConsumerRecord]) async throws {
       if let error = outcome.failure.withLock({ $0 }) { throw error }
       for record in records {
+        let origin: SavedOrigin = SavedOrigin(record.offset, in: rows[Int(record.partition.partition)])
         try await producer.enqueue(
           ProducerRecord(
             topic: name, partition: record.partition.partition, key: record.key.map { Array($0) }, value: record.value.map { Array($0) },
-            headers: record.headers, timestamp: record.timestamp < 0 ? nil : record.timestamp))
+            headers: record.headers + [origin.header], timestamp: record.timestamp < 0 ? nil : record.timestamp))
       }
       if (count + records.count) / 1_000 > count / 1_000 { progress("Saving in \(name): \(Readable.count(count)) records") }
       count += records.count
@@ -120,7 +116,7 @@ package struct SavedCopy {
     let patience: Duration = self.admin.cluster.configuration.operationTimeout * 5
     var (uploaded, deadline): (Int64, ContinuousClock.Instant) = (0, .now + patience)
     while self.hasBackup, uploaded < self.recordCount {
-      progress("Waiting for the upload of \(self.name)")
+      progress("Waiting for the brokers' next upload, by default within 30 s: \(self.name)")
       try await Task.sleep(for: .milliseconds(250))
       let logs: [TieredPartition] = try await PartitionMeasures.take(of: [self.describe(self.name)], self.admin).values.compactMap {
         $0.tiering

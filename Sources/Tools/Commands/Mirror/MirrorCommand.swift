@@ -12,8 +12,8 @@ struct MirrorCommand: AsyncParsableCommand {
     commandName: "mirror", abstract: "Copy topics from another cluster, with the same offsets.",
     discussion: "Run these commands against the cluster that gets the copy.\n\n" + Self.exitCodes,
     subcommands: [
-      MirrorCreate.self, MirrorShow.self, MirrorVerify.self, MirrorPromote.self, MirrorReverse.self, MirrorResync.self, MirrorAlter.self,
-      MirrorPause.self, MirrorResume.self, MirrorDelete.self,
+      MirrorCreate.self, MirrorShow.self, MirrorVerify.self, MirrorPromote.self, MirrorReverse.self, MirrorResync.self, MirrorRecover.self,
+      MirrorAlter.self, MirrorPause.self, MirrorResume.self, MirrorDelete.self,
     ])
 
   static func print(_ line: String) {

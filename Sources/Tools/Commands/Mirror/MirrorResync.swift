@@ -124,10 +124,12 @@ struct MirrorResync: AsyncParsableCommand {
       if !copies.isEmpty {
         MirrorCommand.print("Compacted partitions are first saved in a new topic: \(TopicPlan.list(copies.flatMap { $0.partitions }))")
       }
-      let groups: [String] = try await GroupRewind(mirror, status).names
+      let rewind: GroupRewind = try await GroupRewind(mirror, status)
+      let groups: [String] = rewind.names
       let summary: String = "Groups that have read records which the source lacks go back before them: \(TopicPlan.list(groups))"
       if !groups.isEmpty { MirrorCommand.print(TerminalText.escaped(summary)) }
       guard self.execute else { return MirrorCommand.print("Nothing was changed. Save the records that you need, then add --execute.") }
+      if let obstacle = rewind.obstacle { throw CommandFailure("no record was deleted, because \(obstacle)") }
       try self.confirmation.ask("Delete these records?")
       let latest: MirrorStatus = try await Self.prepare(mirror, status, &copies)
       for copy in copies {

@@ -93,8 +93,8 @@ struct MirrorPromote: AsyncParsableCommand {
   func run() async throws {
     try await self.selection.target.run { mirror in
       var status: MirrorStatus = try await self.selection.status(mirror)
-      for line in await SavedCopyName.advice(on: status.topics, mirror.admin) { StandardError.line(line) }
       if self.preview {
+        for line in await SavedCopyName.advice(on: status.topics, mirror.admin) { StandardError.line(line) }
         try await self.rewindGroups(mirror)
         return Listing.print(MirrorPromotion(previewing: status), json: self.json)
       }
@@ -127,7 +127,9 @@ struct MirrorPromote: AsyncParsableCommand {
         try self.check(status.gaps)
       }
       let timeout: Duration = self.selection.target.client.timeout.duration
-      Listing.print(try await MirrorPromotion(mirror, status, isForced: self.force, checked: checked, timeout: timeout), json: self.json)
+      let report: MirrorPromotion = try await MirrorPromotion(mirror, status, isForced: self.force, checked: checked, timeout: timeout)
+      Listing.print(report, json: self.json)
+      for line in await SavedCopyName.advice(on: report.topics, mirror.admin) { StandardError.line(line) }
     }
   }
 }

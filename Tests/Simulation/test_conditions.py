@@ -48,6 +48,8 @@ REGRESSIONS = [
     (9307328, "--roles separate --seconds 30 --load varied --faults all --conditions adopted,log-dirs,slow-sync,telemetry"),
     # A new replica skipped to the start of an empty log, and joined the ISR before the name of its directory was durable.
     (9307589, "--nodes 5 --seconds 36 --load varied --faults all --conditions retention,share-groups,tiered-storage"),
+    # A crash lost the producer snapshot of a roll, and retention then deleted the segment without one.
+    (9311724, "--nodes 1 --seconds 45 --load varied --faults all --conditions tiered-storage"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = []

@@ -43,10 +43,15 @@ public struct RetentionTicket: Sendable {
   var remote: (summary: RemoteLogSummary, file: RemoteSummaryFile, gate: SnapshotGate)?
   /// Only the segments say which leader epochs their records have, so not even a full disk deletes them without the summary.
   var needsSummary: Bool = false
+  var rebuild: SnapshotRebuild?
+
+  /// It removes nothing, and only makes a producer snapshot that the next ticket needs.
+  public var isPreparation: Bool { self.rebuild != nil }
 
   /// Writes the producers of what goes. Blocks: on the background lane. False if the disk is full: space counts for more, and
   /// without the snapshot a restart merely knows fewer producers of long ago.
   public func run() throws(DiskError) -> Bool {
+    try self.rebuild?.run()
     var mayDelete = !self.needsSummary
     do throws(DiskError) {
       if let (summary, file, gate) = self.remote {
@@ -133,6 +138,10 @@ extension PartitionLog {
     guard !decision.reasons.isEmpty else { return nil }
     if decision.rollsActiveSegment { try self.rollActive(now: now) }
     // The producers of what goes are known from the snapshot at the first segment that stays, so that should be there first.
+    if !self.producers.snapshots.has(self.segments[decision.reasons.count].baseOffset), (try? self.producerTable().isEmpty) != true {
+      let rebuild: SnapshotRebuild = SnapshotRebuild(before: decision.reasons.count, self.producers, self.segments)
+      return RetentionTicket(generation: self.gate.generation, segments: [], checkpoint: nil, rebuild: rebuild)
+    }
     var checkpoint: CheckpointTicket?
     if !self.producers.snapshots.pending.isEmpty {
       do throws(StorageError) { checkpoint = try self.beginCheckpoint(snapshotAtEnd: false) } catch {
@@ -158,6 +167,11 @@ extension PartitionLog {
     _ ticket: RetentionTicket, isCheckpointed: Bool
   ) throws(StorageError) -> SegmentRemoval? {
     guard case .online = self.state, ticket.generation == self.gate.generation else { return nil }
+    if let rebuild = ticket.rebuild {
+      guard let snapshot = rebuild.snapshot(for: &self.segments), !self.producers.snapshots.has(snapshot.offset) else { return nil }
+      self.producers.snapshots.add(snapshot)
+      return nil
+    }
     if let checkpoint = ticket.checkpoint { self.completeCheckpoint(checkpoint, failed: !isCheckpointed) }
     let count = ticket.segments.count
     guard count < self.segments.count, zip(self.segments.all, ticket.segments).allSatisfy({ $0.baseOffset == $1.baseOffset }) else {

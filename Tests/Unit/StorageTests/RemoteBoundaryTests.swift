@@ -26,10 +26,25 @@ struct RemoteBoundaryTests {
   private func release(_ faulty: inout FaultyLog, upTo end: Int64) throws {
     guard let ticket = try faulty.log.beginRetention(highWatermark: Offset(6), uploadedEnd: Offset(end), now: Timestamp(0)) else { return }
     try faulty.log.completeRetention(ticket, isCheckpointed: try ticket.run())?.mark()
+    if ticket.isPreparation { try self.release(&faulty, upTo: end) }
   }
 
   private func bounds(_ faulty: FaultyLog) -> [Int64] {
     [faulty.log.logStartOffset, faulty.log.localLogStartOffset, faulty.log.logEndOffset].map(\.rawValue)
+  }
+
+  @Test(arguments: [false, true]) func aSnapshotThatACrashLostIsMadeAgainBeforeItsSegmentGoes(checkpoints: Bool) throws {
+    var faulty = try self.tiered()
+    faulty.disk.killProcess()
+    try faulty.reopen()
+    if checkpoints { try faulty.log.checkpoint() }
+    try self.release(&faulty, upTo: 4)
+    faulty.disk.killProcess()
+    try faulty.reopen()
+    #expect(self.bounds(faulty) == [0, 4, 6])
+    #expect(try faulty.log.append(self.batch(2), leaderEpoch: 2).isDuplicate)
+    let forFollowers = try ProducerSnapshot.decode(try faulty.log.stateAtLocalStart().producers, endOffset: Offset(4))
+    #expect(forFollowers.sortedEntries.count == 2)
   }
 
   @Test func onlyUploadedOrDeletedSegmentsGo() throws {

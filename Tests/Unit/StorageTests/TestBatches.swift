@@ -71,7 +71,8 @@ extension PartitionLog {
   /// One pass of retention, up to the files that are to be marked.
   mutating func removeOld(below highWatermark: Offset, now: Timestamp = Timestamp(0)) throws -> SegmentRemoval? {
     guard let ticket = try self.beginRetention(highWatermark: highWatermark, now: now) else { return nil }
-    return try self.completeRetention(ticket, isCheckpointed: try ticket.run())
+    let removal = try self.completeRetention(ticket, isCheckpointed: try ticket.run())
+    return ticket.isPreparation ? try self.removeOld(below: highWatermark, now: now) : removal
   }
 }
 

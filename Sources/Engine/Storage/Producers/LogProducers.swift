@@ -128,6 +128,19 @@ struct LogProducers: Sendable {
     return ProducerSnapshot.encode(try self.storedTable(upTo: segments.baseOffset, of: &segments))
   }
 
+  /// The table at the start of a segment, from an earlier snapshot and the batches since. Damaged ones are left out, because they must not
+  /// hold up retention. Blocks.
+  mutating func snapshot(before index: Int, of segments: inout LocalSegments) throws(DiskError) -> ProducerSnapshots.Pending {
+    let offset: Offset = segments[index].baseOffset
+    var table: ProducerTable = ProducerTable(endOffset: segments.baseOffset)
+    do throws(StorageError) {
+      table = try self.storedTable(upTo: offset, of: &segments)
+      _ = try self.replay(segments.index(for: table.endOffset)..<index, of: &segments, into: &table, passesDamage: true)
+    } catch { if case .disk(let cause) = error, !cause.isUnreadable { throw cause } }
+    table.advance(to: offset)
+    return .init(offset: offset, bytes: ProducerSnapshot.encode(table))
+  }
+
   // MARK: Rebuilding
 
   /// Rebuilds the table, and the indexes of the transactions that were aborted since the snapshot that it starts from. Blocks.

@@ -28,13 +28,14 @@ struct ProducerSnapshots: Sendable {
   /// Stored or pending; `.unknown` if there is none.
   var newest: Offset { max(self.stored.last ?? .unknown, self.pending.last?.offset ?? .unknown) }
   func hasStored(above offset: Offset) -> Bool { self.stored.contains { $0 > offset } }
+  func has(_ offset: Offset) -> Bool { self.stored.contains(offset) || self.pending.contains { $0.offset == offset } }
 
   private var disk: any DiskPort { self.store.disk }
   private func path(_ offset: Offset) -> String { self.directory + "/" + LogFileName.name(offset, .producerSnapshot) }
 
   // MARK: Writing
 
-  mutating func add(_ snapshot: Pending) { self.pending.append(snapshot) }
+  mutating func add(_ snapshot: Pending) { self.pending.insert(snapshot, at: self.pending.count { $0.offset < snapshot.offset }) }
 
   /// Writes the first snapshot of an empty log. Blocks. The caller syncs the directory.
   mutating func install(_ snapshot: Pending) throws(DiskError) {

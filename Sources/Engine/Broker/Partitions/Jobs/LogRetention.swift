@@ -59,7 +59,7 @@ struct LogRetention: Sendable {
   }
 
   /// Takes segments that retention no longer keeps out of the log. Blocks, without the partition's lock: on the background lane.
-  func applyRetention(now: Timestamp) throws(StorageError) -> SegmentRemoval? {
+  func applyRetention(now: Timestamp, isPrepared: Bool = false) throws(StorageError) -> SegmentRemoval? {
     let now = self.partition.environment.makes(.expiresRecordsEarly) ? Timestamp(now.rawValue + 1_000) : now
     let ticket = try self.partition.withAttachedLog { state throws(StorageError) in
       let uploadedEnd: Offset = state.tiering.remote?.uploadedEnd(of: state.log.lineage) ?? .zero
@@ -93,7 +93,8 @@ struct LogRetention: Sendable {
     }
     // Consumers see the new log start offset even if the files could not be removed.
     if let start { self.partition.events.record(.recordsDeleted(self.partition.topicPartition, logStartOffset: start, cause: .retention)) }
-    return try outcome.get()
+    let removal: SegmentRemoval? = try outcome.get()
+    return ticket.isPreparation && !isPrepared ? try self.applyRetention(now: now, isPrepared: true) : removal
   }
 
   private func noteLogStart(_ state: inout Partition.State, _ effects: inout Partition.Effects) {

@@ -3,6 +3,7 @@
 import os
 import re
 import subprocess
+import time
 from unittest.mock import ANY
 
 import pytest
@@ -93,18 +94,40 @@ def promoted(site):
     put(mirror.source, "t", 1, ("whole", "copied"))
     caught_up(mirror.create("t"), "t")
     mirror.run("promote", "--force")
-    for name in "__resync-1-t", "__resync-2-t":
+    first, second = (f"__resync-{int(time.time() - age)}000-t" for age in (120, 60))
+    for name in first, second:
         create(mirror.copy, name, partitions=2)
-    put(mirror.copy, "__resync-1-t", 0, ("missing", "first", "4,3,20"), ("newer", "saved", "5,3,20"))
+    put(mirror.copy, first, 0, ("missing", "first", "4,3,20"), ("newer", "saved", "5,3,20"))
     records = ("same", "copied", "2,2,20"), ("missing", "saved", "6,6,20"), ("older", "saved", "7,7,20"), ("deleted", None, "8,8,20")
-    put(mirror.copy, "__resync-2-t", 0, *records)
-    put(mirror.copy, "__resync-2-t", 1, ("whole", "saved", "1,1,1"), ("diverged", "saved", "2,1,1"))
+    put(mirror.copy, second, 0, *records)
+    put(mirror.copy, second, 1, ("whole", "saved", "1,1,1"), ("diverged", "saved", "2,1,1"))
     return mirror.copy
 
 
 def test_a_recovery_keeps_the_newest_value_of_each_key(promoted):
-    assert "t-0: 3 key(s) written\nt-1: 0 key(s)" in promoted.apus("mirror", "recover", "t", "--execute").stdout
+    assert promoted.apus("mirror", "recover", "t", "--partition", 1).stdout == "t-1: 0 key(s) to write: 0 added, 0 replaced, 0 deleted\n"
+    assert "no records of t-2" in promoted.apus("mirror", "recover", "t", "--partition", 2, check=False).stderr
+    report = promoted.apus("mirror", "recover", "t", "--execute").stdout
+    assert "t-0: 3 key(s) written: 1 added, 1 replaced, 1 deleted\nt-1: 0 key(s)" in report
     assert promoted.table("t") == {"older": "saved", "missing": "saved", "same": "copied", "newer": "copied", "whole": "copied"}
+
+
+def test_a_late_recovery_asks_before_it_can_bring_deleted_keys_back(promoted):
+    promoted.apus("topic", "delete", min(saved_topics(promoted)), "--yes")
+    promoted.configure("t", "delete.retention.ms=1000")
+    assert "3 key(s) written" in promoted.apus("mirror", "recover", "t", "--execute").stdout
+    assert "would come back" in promoted.apus("mirror", "recover", "t", "--execute", check=False).stderr
+    assert "Nothing is left" in promoted.apus("mirror", "recover", "t", "--execute", "--force").stdout
+
+
+def test_a_restart_does_not_make_a_recovery_replace_a_complete_copy(back):
+    back.run("resync", "--execute")
+    assert_copied(back, "t")
+    back.source.end()
+    back.copy.restart()
+    back.run("promote", "--force", "--accept", "consumer-offsets")
+    back.copy.apus("mirror", "recover", "t", "--execute")
+    assert back.copy.table("t")["key"] == "kept"
 
 
 def test_a_recovery_does_not_overtake_a_client(promoted):

@@ -6,6 +6,14 @@ import Wire
 
 /// Writes back the saved value of each key that a topic lacks, or of which it has only an older one.
 package struct KeyRecovery {
+  package struct Counts {
+    package var added: Int = 0
+    package var replaced: Int = 0
+    package var deleted: Int = 0
+
+    package var total: Int { self.added + self.replaced + self.deleted }
+  }
+
   /// The newest saved record of a key.
   private struct Choice {
     let save: Int
@@ -14,7 +22,10 @@ package struct KeyRecovery {
     let timestamp: Int64
     /// Nil for a tombstone.
     let valueHash: Int?
+    /// The copy has reached the end that the source had at the resync, so whatever it has of this key counts.
+    let onlyFillsGap: Bool
     var isNeeded: Bool
+    var isPresent: Bool = false
   }
 
   /// A partition with more saved records is read several times, each for a share of its keys.
@@ -32,7 +43,7 @@ package struct KeyRecovery {
     let saves: [SavedCopyName] = all.filter { $0.belongs(to: topic) }
     if saves.isEmpty {
       let others: String = all.isEmpty ? "none that you may describe" : TopicPlan.list(all.map { $0.text })
-      throw CommandFailure("no resync has saved a topic named '\(topic)'. Saved topics: \(others)")
+      throw CommandFailure("no resync has saved a topic named '\(topic)'. Pass the TOPIC of __resync-TIME-TOPIC. Saved topics: \(others)")
     }
     let copy: MirrorStatus.Topic? = try await MirrorReport(admin).mirrors.flatMap { $0.topics }.first { $0.name == topic }
     if copy?.promotions.isEmpty == true {
@@ -50,21 +61,35 @@ package struct KeyRecovery {
   package var savedTopics: [String] { self.saves.map { $0.text } }
   package var partitions: [Int32] { Set(self.savedRanges.keys.map { $0.partition }).sorted() }
 
-  /// Returns the number of keys.
-  package func run(_ partition: Int32, writes: Bool) async throws -> Int {
+  /// Whether a client can have deleted keys so long ago that their tombstones are gone. Such keys would pass for missing.
+  package func mayReviveKeys(in partitions: [Int32]) async throws -> Bool {
+    let key: String = "delete.retention.ms"
+    let retention: String? = try await self.admin.topicConfigs([self.topic], names: [key])[self.topic]?[key]
+    if WallClock.milliseconds() - self.saves[0].time < retention.flatMap({ Int64($0) }) ?? 0 { return false }
+    for partition in partitions {
+      guard self.saves.count == 1, let report = self.promotion(of: partition) else { return true }
+      let end: Int64 = try await self.range(of: TopicPartition(topic: self.topic, partition: partition)).upperBound
+      if end > report.copiedEnd + Int64(report.abortedCount) { return true }
+    }
+    return false
+  }
+
+  package func run(_ partition: Int32, writes: Bool) async throws -> Counts {
     let id: TopicPartition = TopicPartition(topic: self.topic, partition: partition)
     let recordCount: Int64 = self.savedRanges.reduce(0) { $0 + ($1.key.partition == partition ? Int64($1.value.count) : 0) }
     let shareCount: UInt = UInt(recordCount / Self.keyCountMax + 1)
-    var total: Int = 0
+    var counts: Counts = Counts()
     for share in 0..<shareCount {
       var choices: [[UInt8]: Choice] = try await self.newestSaved(in: partition) { UInt(bitPattern: $0.hashValue) % shareCount == share }
       if choices.isEmpty { continue }
       let end: Int64 = try await self.compare(&choices, with: id)
-      let count: Int = choices.values.count { $0.isNeeded }
-      if writes, count > 0 { try await self.write(choices, to: id, at: end) }
-      total += count
+      choices = choices.filter { $0.value.isNeeded }
+      if writes, !choices.isEmpty { try await self.write(choices, to: id, at: end) }
+      for choice in choices.values {
+        if choice.valueHash == nil { counts.deleted += 1 } else if choice.isPresent { counts.replaced += 1 } else { counts.added += 1 }
+      }
     }
-    return total
+    return counts
   }
 
   private func promotion(of partition: Int32) -> DescribeMirrorsResponse.Promotion? { self.promotions.dropFirst(Int(partition)).first }
@@ -81,7 +106,7 @@ package struct KeyRecovery {
       guard isIncluded(key), origin.offset >= choices[key]?.rank ?? 0 else { return }
       choices[key] = Choice(
         save: save, position: record.offset, rank: origin.rank, timestamp: record.timestamp, valueHash: Self.valueHash(record),
-        isNeeded: record.value != nil)
+        onlyFillsGap: self.promotion(of: partition).map { $0.copiedEnd >= origin.sourceEnd } ?? false, isNeeded: record.value != nil)
     }
     return choices
   }
@@ -95,7 +120,8 @@ package struct KeyRecovery {
         guard let key = record.key.map({ Array($0) }), let saved = choices[key] else { continue }
         // What a client has written here stays. Without the end of the copy, only the timestamp shows that.
         let isCopied: Bool = copiedEnd.map { record.offset < $0 } ?? (record.timestamp <= saved.timestamp)
-        choices[key]?.isNeeded = isCopied && record.offset < saved.rank && Self.valueHash(record) != saved.valueHash
+        choices[key]?.isPresent = record.value != nil
+        choices[key]?.isNeeded = isCopied && !saved.onlyFillsGap && record.offset < saved.rank && Self.valueHash(record) != saved.valueHash
       }
     }
     return reader.position
@@ -104,7 +130,7 @@ package struct KeyRecovery {
   private func write(_ choices: [[UInt8]: Choice], to id: TopicPartition, at end: Int64) async throws {
     var writer: ConditionalWriter = ConditionalWriter(id, at: end, self.admin)
     try await self.readSaved(id.partition) { save, key, record in
-      guard let choice = choices[key], choice.isNeeded, choice.save == save, choice.position == record.offset else { return }
+      guard let choice = choices[key], choice.save == save, choice.position == record.offset else { return }
       try await writer.write(record, headers: record.headers.dropLast())
     }
     try await writer.flush()

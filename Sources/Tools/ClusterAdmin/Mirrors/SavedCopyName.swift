@@ -44,7 +44,7 @@ package struct SavedCopyName {
     }
     let command: String = "`apus mirror recover \(topic.name)`"
     if topic.promotions.isEmpty { return "Keep it: the new copy has not caught up. If the source is lost, promote, and run \(command)." }
-    return "Keys may be missing. Before clients start, run \(command), which also says when to delete it."
+    return "Keys may be missing until you run \(command), before clients start. If that is done, delete it."
   }
 
   /// Negative if it is not known.

@@ -50,6 +50,8 @@ REGRESSIONS = [
     (9307589, "--nodes 5 --seconds 36 --load varied --faults all --conditions retention,share-groups,tiered-storage"),
     # A crash lost the producer snapshot of a roll, and retention then deleted the segment without one.
     (9311724, "--nodes 1 --seconds 45 --load varied --faults all --conditions tiered-storage"),
+    # A broker that was stopped while it loaded began to answer clients, and checked a config against empty metadata.
+    (9312569, "--nodes 3 --seconds 45 --load varied --faults all --conditions adopted,retention"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = []

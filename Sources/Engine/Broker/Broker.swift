@@ -154,7 +154,6 @@ public final class Broker: RequestHandler {
   /// unfenced and serves. `done` is called once, from any thread; a node that finds no quorum waits for one.
   public func start(_ done: @escaping @Sendable (Result<Void, BrokerStartError>) -> Void) {
     let (began, cache, metadata) = (self.environment.now(), self.shared.cache, self.shared.metadata)
-    self.node.beginLoading()
     metadata.listen(
       observe: { image in
         self.node.quotas.apply(image, now: self.environment.now())

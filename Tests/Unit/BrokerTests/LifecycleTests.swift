@@ -194,6 +194,20 @@ struct LifecycleTests {
     }
   }
 
+  @Test("A broker that is stopped before it has loaded does not answer from empty metadata")
+  func silentWhenStoppedEarly() throws {
+    let environment = VirtualEnvironment(disk: FaultyDisk(seed: 1), seed: 1, wallClock: Timestamp(1_700_000_000_000))
+    var config = StaticConfig()
+    try config.set("log.dirs", "/data")
+    let broker = try Broker.open(environment: environment, staticConfig: config, events: EventList())
+    broker.start { _ in }
+    broker.shutDown {}
+    let client = TestClient(connectionID: 1)
+    broker.handle(TestNode.frame(MetadataRequest()), from: client.context, reply: Reply(sink: client.sink, slot: client.sink.open()))
+    #expect(client.sink.closeReason?.contains("the broker is starting") == true)
+    environment.advance(by: .seconds(120))
+  }
+
   @Test("Answers keep the order of what was asked, whoever waits")
   func manyPartitions() throws {
     let node = try TestNode()

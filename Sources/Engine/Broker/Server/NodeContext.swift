@@ -7,7 +7,7 @@ import Synchronization
 
 /// What every part of a node may use: its environment, configuration, identity, event log and phase. It refers to no other part.
 final class NodeContext: Sendable {
-  private enum Phase: Int, Sendable, AtomicRepresentable { case opened, loading, serving, shuttingDown }
+  private enum Phase: Int, Sendable, AtomicRepresentable { case loading, serving, shuttingDown, shuttingDownUnloaded }
 
   let environment: any Environment
   /// As the process was started; what topics inherit may be changed while it runs.
@@ -22,7 +22,7 @@ final class NodeContext: Sendable {
   let deadlines: DeadlineQueue
   /// Why the built-in schema registry cannot read its topic; empty if it can, or is off.
   let registryProblem: Mutex<String> = Mutex("")
-  private let phase = Atomic(Phase.opened)
+  private let phase = Atomic(Phase.loading)
   /// It was admitted to the cluster once, and could serve.
   private let hasStarted = Atomic(false)
   private let stalled: Atomic<Bool> = Atomic(false)
@@ -41,10 +41,15 @@ final class NodeContext: Sendable {
 
   /// This broker's registration; `unknown` before it has one.
   var brokerEpoch: BrokerEpoch { BrokerEpoch(self.epoch.load(ordering: .acquiring)) }
-  /// Until its partitions are loaded it has nothing to say to clients.
-  var isLoading: Bool { self.phase.load(ordering: .acquiring) == .loading }
+  /// Until its partitions are loaded it has nothing to say to clients, even if it is told to stop meanwhile.
+  var isLoading: Bool { self.isIn(.loading, or: .shuttingDownUnloaded) }
   var hasServed: Bool { self.hasStarted.load(ordering: .acquiring) }
-  var isShuttingDown: Bool { self.phase.load(ordering: .acquiring) == .shuttingDown }
+  var isShuttingDown: Bool { self.isIn(.shuttingDown, or: .shuttingDownUnloaded) }
+
+  private func isIn(_ first: Phase, or second: Phase) -> Bool {
+    let phase: Phase = self.phase.load(ordering: .acquiring)
+    return phase == first || phase == second
+  }
 
   /// The broker has lost leaderships and cannot apply the metadata that says which, for example because its disk hangs.
   var isMetadataStalled: Bool {
@@ -55,12 +60,14 @@ final class NodeContext: Sendable {
   /// After a failover, all groups and transactions of the lost broker wait for these.
   var coordinatorLoadingThreads: Int { max(self.config.recoveryThreads, min(self.environment.processorCount / 2, 16)) }
 
-  func beginLoading() { self.phase.store(.loading, ordering: .releasing) }
   func noteRegistration(_ epoch: BrokerEpoch) { self.epoch.store(epoch.rawValue, ordering: .releasing) }
   /// Unless a shutdown was asked for meanwhile.
   func beginServing() { _ = self.phase.compareExchange(expected: .loading, desired: .serving, ordering: .acquiringAndReleasing) }
   func noteServing() { self.hasStarted.store(true, ordering: .releasing) }
-  func beginShutdown() { self.phase.store(.shuttingDown, ordering: .releasing) }
+  func beginShutdown() {
+    _ = self.phase.compareExchange(expected: .loading, desired: .shuttingDownUnloaded, ordering: .acquiringAndReleasing)
+    _ = self.phase.compareExchange(expected: .serving, desired: .shuttingDown, ordering: .acquiringAndReleasing)
+  }
 
   /// The configuration of this broker with what was set dynamically.
   func configLayers(_ image: MetadataImage) -> BrokerConfigLayers { self.dynamicConfig.layers(image) }

@@ -19,7 +19,11 @@ extension Broker {
   var verificationPeers: BrokerClient { self.server.coordinators.verificationPeers }
 
   func noteRegistration(_ epoch: BrokerEpoch) { self.server.noteRegistration(epoch) }
-  func connect(to controller: any ControllerChannel) { self.server.replicator.connect(to: controller) }
+  /// Stands in for `start`.
+  func connect(to controller: any ControllerChannel) {
+    self.server.replicator.connect(to: controller)
+    self.shared.node.beginServing()
+  }
   func apply(_ image: MetadataImage, _ delta: MetadataDelta) { self.server.publisher.publish(image, delta) }
   func finishLogWork() { while self.server.replicas.runLogWork() {} }
   func leaseRenewed() { self.server.replicator.leaseRenewed() }

@@ -13,7 +13,7 @@ from Harness.frame_relay import FrameRelay
 from Harness.mirror import Mirror
 from Harness.share_groups import EARLIEST
 from Harness.waiting import wait_until
-from recovery_site import AUTHORIZER, COMPACTED, numbers
+from recovery_site import AUTHORIZER, COMPACTED, TIERED, numbers
 from test_standby import EAGER, compact, reverse
 from Tests.Mirrors.sites import assert_copied, caught_up, client, commit, committed, consumer, create, ranges, read, transactional
 from Tests.Shares.share_queue import take
@@ -57,7 +57,7 @@ def test_a_table_survives_the_loss_of_its_source_during_a_resync(back, site):
     copy.end()
     restored = site("c")
     assert "apus mirror recover" in str(restored.restore(copy))
-    restored.apus("mirror", "recover", "t", "--execute")
+    restored.apus("mirror", "recover", "t", "--execute", "--prefer", "saved")
     assert restored.table("t") == before
     assert "Nothing is left" in restored.apus("mirror", "recover", "t").stdout
 
@@ -81,7 +81,7 @@ def test_a_table_survives_the_loss_of_its_source_during_a_resync(back, site):
 def put(cluster, topic, partition, *records):
     writer = Producer(client(cluster))
     for key, value, *origin in records:
-        writer.produce(topic, value, key, partition, headers=[("apus.resync", each) for each in origin])
+        writer.produce(topic, value, key, partition, headers=[("apus.resync", each) for each in origin], timestamp=1_000)
     assert writer.flush(60) == 0
 
 
@@ -96,7 +96,7 @@ def promoted(site):
     mirror.run("promote", "--force")
     first, second = (f"__resync-{int(time.time() - age)}000-t" for age in (120, 60))
     for name in first, second:
-        create(mirror.copy, name, partitions=2)
+        create(mirror.copy, name, "retention.ms=-1", partitions=2)
     put(mirror.copy, first, 0, ("missing", "first", "4,3,20"), ("newer", "saved", "5,3,20"))
     records = ("same", "copied", "2,2,20"), ("missing", "saved", "6,6,20"), ("older", "saved", "7,7,20"), ("deleted", None, "8,8,20")
     put(mirror.copy, second, 0, *records)
@@ -104,11 +104,78 @@ def promoted(site):
     return mirror.copy
 
 
+def recover(cluster, *options):
+    return cluster.apus("mirror", "recover", "t", *options, check=False)
+
+
+def save_again(cluster, *records):
+    name = f"__resync-{int(time.time())}000-t"
+    create(cluster, name, "retention.ms=-1", partitions=2)
+    put(cluster, name, 0, *records)
+
+
+def test_a_recovery_after_a_restore_keeps_a_later_write_with_an_old_timestamp(promoted, site):
+    for name in saved_topics(promoted):
+        promoted.configure(name, TIERED)
+    promoted.wait_for_upload("t", *saved_topics(promoted))
+    promoted.end()
+    restored = site("c")
+    restored.restore(promoted)
+    put(restored, "t", 0, ("older", "client"))
+    before, result = restored.table("t"), recover(restored, "--execute")
+    assert restored.table("t") == before | {"missing": "saved", "diverged": "saved"}
+    assert result.returncode == 1 and "undecided 'older': current at offset 4" in result.stdout and "can delete" not in result.stdout
+
+
+@pytest.mark.parametrize(
+    ("record", "current", "saved"),
+    [
+        pytest.param(("same", "saved", "9,0,20"), "copied", "saved", id="no common history is known"),
+        pytest.param(("same", None, "9,0,20"), "copied", None, id="tombstone"),
+        pytest.param(("missing", "stale", "5,5,20"), None, "saved", id="two resyncs disagree"),
+    ],
+)
+def test_a_recovery_asks_if_it_cannot_tell_which_value_is_newer(promoted, record, current, saved):
+    save_again(promoted, record)
+    result = recover(promoted, "--execute")
+    assert result.returncode == 1 and f"undecided '{record[0]}'" in result.stdout and "can delete" not in result.stdout
+    assert "Warning: it is not known" in recover(promoted).stderr
+    for preference, expected in ("current", current), ("saved", saved):
+        assert recover(promoted, "--execute", "--prefer", preference).returncode == 0
+        assert promoted.table("t").get(record[0]) == expected
+    assert "Nothing is left" in recover(promoted).stdout
+
+
+def test_the_saved_topic_stays_until_the_recovered_keys_have_a_backup(promoted):
+    promoted.wait_for_upload("t")
+    promoted.configure("t", "remote.log.upload.interval.ms=600000")
+    assert "until t is backed up" in recover(promoted, "--execute", "--prefer", "saved").stdout
+    promoted.restart({"remote.log.manager.task.interval.ms": 600_000})
+    assert "until t is backed up" in recover(promoted).stdout
+    promoted.restart({"remote.log.manager.task.interval.ms": 100})
+    promoted.configure("t", "remote.log.upload.interval.ms=0")
+    wait_until(lambda: "You can delete __resync-" in recover(promoted).stdout, "the upload", 60)
+
+
+def test_a_resync_right_after_a_start_waits_for_the_backup(back):
+    back.copy.restart({"remote.log.manager.task.interval.ms": 600_000})
+    back.wait("t", "cause", ["diverged"])
+    assert "they are not uploaded" in back.run("resync", "--execute", "--timeout", "2s", check=False, timeout=120).stderr
+
+
+def test_more_keys_than_fit_in_memory_are_each_written_once(promoted):
+    table = {f"\x1b{number:>1000}": number for number in numbers(4_000)}
+    save_again(promoted, *((key, value, "9,9,20") for key, value in table.items()))
+    report = recover(promoted, "--execute", "--key-memory", 1, "--list-keys").stdout
+    assert report.count("t-0: add '") == 4_001 and "\x1b" not in report
+    assert promoted.table("t").items() >= table.items() and ranges(promoted, "t")[0][1] == 4_007
+
+
 def test_a_recovery_keeps_the_newest_value_of_each_key(promoted):
     assert promoted.apus("mirror", "recover", "t", "--partition", 1).stdout == "t-1: 0 key(s) to write: 0 added, 0 replaced, 0 deleted\n"
     assert "no records of t-2" in promoted.apus("mirror", "recover", "t", "--partition", 2, check=False).stderr
-    report = promoted.apus("mirror", "recover", "t", "--execute").stdout
-    assert "t-0: 3 key(s) written: 1 added, 1 replaced, 1 deleted\nt-1: 0 key(s)" in report
+    report = recover(promoted, "--execute", "--prefer", "current").stdout
+    assert "t-0: 3 key(s) written: 1 added, 1 replaced, 1 deleted; 1 undecided, left unchanged\nt-1: 0 key(s)" in report
     assert promoted.table("t") == {"older": "saved", "missing": "saved", "same": "copied", "newer": "copied", "whole": "copied"}
 
 
@@ -126,7 +193,7 @@ def test_a_restart_does_not_make_a_recovery_replace_a_complete_copy(back):
     back.source.end()
     back.copy.restart()
     back.run("promote", "--force", "--accept", "consumer-offsets")
-    back.copy.apus("mirror", "recover", "t", "--execute")
+    assert "0 replaced" in recover(back.copy, "--execute").stdout
     assert back.copy.table("t")["key"] == "kept"
 
 
@@ -137,7 +204,7 @@ def test_a_recovery_does_not_overtake_a_client(promoted):
     producer.flush(60)
     assert "Stop its producers" in promoted.apus("mirror", "recover", "t", "--execute", check=False).stderr
     producer.commit_transaction(60)
-    wait_until(lambda: promoted.apus("mirror", "recover", "t", "--execute", check=False).returncode == 0, "the recovery", 60)
+    wait_until(lambda: recover(promoted, "--execute", "--prefer", "saved").returncode == 0, "the recovery", 60)
     assert promoted.table("t").items() >= {("missing", "client"), ("older", "saved")}
 
 
@@ -298,4 +365,4 @@ def test_committed_records_are_saved_even_behind_an_open_transaction(site):
     assert read(copy, saved)[-2][2:] == ((1, 1_004), b"commit-4", [("h", b"\xff"), ("apus.resync", ANY)], b"x")
     slow.abort_transaction(60)
     caught_up(mirror, "t")
-    wait_until(lambda: "has caught up, so you can delete it" in mirror.run("status", check=False).stderr, "the advice", 30)
+    wait_until(lambda: "has caught up. You can delete it" in mirror.run("status", check=False).stderr, "the advice", 30)

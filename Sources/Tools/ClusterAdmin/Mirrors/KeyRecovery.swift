@@ -6,30 +6,25 @@ import Wire
 
 /// Writes back the saved value of each key that a topic lacks, or of which it has only an older one.
 package struct KeyRecovery {
-  package struct Counts {
-    package var added: Int = 0
-    package var replaced: Int = 0
-    package var deleted: Int = 0
-
-    package var total: Int { self.added + self.replaced + self.deleted }
+  /// A key that may need its saved record.
+  package struct Finding {
+    package let action: SavedKey.Action
+    /// The key, and where its records are. Not escaped.
+    package let describe: () -> String
   }
 
   /// The newest saved record of a key.
   private struct Choice {
     let save: Int
     let position: Int64
-    let rank: Int64
-    let timestamp: Int64
-    /// Nil for a tombstone.
-    let valueHash: Int?
-    /// The copy has reached the end that the source had at the resync, so whatever it has of this key counts.
-    let onlyFillsGap: Bool
-    var isNeeded: Bool
-    var isPresent: Bool = false
+    var key: SavedKey
   }
 
-  /// A partition with more saved records is read several times, each for a share of its keys.
-  private static let keyCountMax: Int64 = 2_000_000
+  private struct TooManyKeys: Error {}
+
+  /// A partition with more is read several times, each for a share of its keys.
+  package var keyByteCountMax: Int = 256 << 20
+  package var prefersSaved: Bool = false
 
   private let topic: String
   private let admin: KafkaAdmin
@@ -74,63 +69,75 @@ package struct KeyRecovery {
     return false
   }
 
-  package func run(_ partition: Int32, writes: Bool) async throws -> Counts {
+  package func run(_ partition: Int32, writes: Bool, report: (Finding) -> Void) async throws {
     let id: TopicPartition = TopicPartition(topic: self.topic, partition: partition)
-    let recordCount: Int64 = self.savedRanges.reduce(0) { $0 + ($1.key.partition == partition ? Int64($1.value.count) : 0) }
-    let shareCount: UInt = UInt(recordCount / Self.keyCountMax + 1)
-    var counts: Counts = Counts()
-    for share in 0..<shareCount {
-      var choices: [[UInt8]: Choice] = try await self.newestSaved(in: partition) { UInt(bitPattern: $0.hashValue) % shareCount == share }
+    let copiedEnd: Int64? = self.promotion(of: partition)?.copiedEnd
+    func action(_ choice: Choice) -> SavedKey.Action {
+      let action: SavedKey.Action = choice.key.action(copiedEnd: copiedEnd)
+      return action == .undecided && self.prefersSaved ? choice.key.change : action
+    }
+    var shares: [(index: Int, count: Int)] = [(0, 1)]
+    while let (index, count) = shares.popLast() {
+      var choices: [[UInt8]: Choice]
+      do { choices = try await self.newestSaved(in: partition) { $0.hashValue & (count - 1) == index } } catch is TooManyKeys {
+        shares += [(index, count * 2), (index + count, count * 2)]
+        continue
+      }
       if choices.isEmpty { continue }
       let end: Int64 = try await self.compare(&choices, with: id)
-      choices = choices.filter { $0.value.isNeeded }
-      if writes, !choices.isEmpty { try await self.write(choices, to: id, at: end) }
-      for choice in choices.values {
-        if choice.valueHash == nil { counts.deleted += 1 } else if choice.isPresent { counts.replaced += 1 } else { counts.added += 1 }
+      if writes { try await self.write(choices, to: id, at: end) { action($0) == $0.key.change } }
+      for (key, choice) in choices where action(choice) != .keep {
+        report(Finding(action: action(choice)) { self.describe(key, choice) })
       }
     }
-    return counts
+  }
+
+  private func describe(_ key: [UInt8], _ choice: Choice) -> String {
+    let name: String = String(decoding: key.prefix(200), as: UTF8.self) + (key.count > 200 ? "..." : "")
+    let current: String = choice.key.current.map { "current at offset \($0.offset)" } ?? "missing"
+    return "'\(name)': \(current), saved at offset \(choice.position) of \(self.saves[choice.save].text)"
+      + (choice.key.isContested ? "; a later resync has saved another value" : "")
   }
 
   private func promotion(of partition: Int32) -> DescribeMirrorsResponse.Promotion? { self.promotions.dropFirst(Int(partition)).first }
   private static func valueHash(_ record: ConsumerRecord) -> Int? { record.value.map { Array($0).hashValue } }
 
   private func newestSaved(in partition: Int32, where isIncluded: ([UInt8]) -> Bool) async throws -> [[UInt8]: Choice] {
-    var choices: [[UInt8]: Choice] = [:]
+    var (choices, byteCount): ([[UInt8]: Choice], Int) = ([:], 0)
     try await self.readSaved(partition) { save, key, record in
       let origin: SavedOrigin = try SavedOrigin(of: record)
       // A partition that has caught up lacks only keys that its source had deleted, or never got.
       if let report = self.promotion(of: partition), report.copiedEnd >= origin.sourceEnd {
         if report.completeTimeMs > self.saves[save].time || report.sourceEnd >= 0 && report.copiedEnd >= report.sourceEnd { return }
       }
-      guard isIncluded(key), origin.offset >= choices[key]?.rank ?? 0 else { return }
-      choices[key] = Choice(
-        save: save, position: record.offset, rank: origin.rank, timestamp: record.timestamp, valueHash: Self.valueHash(record),
-        onlyFillsGap: self.promotion(of: partition).map { $0.copiedEnd >= origin.sourceEnd } ?? false, isNeeded: record.value != nil)
+      guard isIncluded(key) else { return }
+      let version: SavedKey.Version = SavedKey.Version(offset: origin.offset, valueHash: Self.valueHash(record))
+      let saved: SavedKey = SavedKey(version, commonEnd: origin.commonEnd, sourceEnd: origin.sourceEnd)
+      if choices[key]?.key.yields(to: saved) == false { return }
+      // The dictionary has spare room, and each key an allocation.
+      if choices.updateValue(Choice(save: save, position: record.offset, key: saved), forKey: key) == nil { byteCount += key.count + 256 }
+      if byteCount > self.keyByteCountMax, choices.count > 1 { throw TooManyKeys() }
     }
     return choices
   }
 
   /// Returns how far it has read.
   private func compare(_ choices: inout [[UInt8]: Choice], with id: TopicPartition) async throws -> Int64 {
-    let copiedEnd: Int64? = self.promotion(of: id.partition)?.copiedEnd
     var reader: CommittedReader = CommittedReader(id, from: try await self.range(of: id).lowerBound, self.admin)
     try await reader.readStable { records in
       for record in records {
-        guard let key = record.key.map({ Array($0) }), let saved = choices[key] else { continue }
-        // What a client has written here stays. Without the end of the copy, only the timestamp shows that.
-        let isCopied: Bool = copiedEnd.map { record.offset < $0 } ?? (record.timestamp <= saved.timestamp)
-        choices[key]?.isPresent = record.value != nil
-        choices[key]?.isNeeded = isCopied && !saved.onlyFillsGap && record.offset < saved.rank && Self.valueHash(record) != saved.valueHash
+        guard let key = record.key else { continue }
+        choices[Array(key)]?.key.current = SavedKey.Version(offset: record.offset, valueHash: Self.valueHash(record))
       }
     }
     return reader.position
   }
 
-  private func write(_ choices: [[UInt8]: Choice], to id: TopicPartition, at end: Int64) async throws {
+  private func write(_ choices: [[UInt8]: Choice], to id: TopicPartition, at end: Int64, where isNeeded: (Choice) -> Bool) async throws {
+    guard choices.values.contains(where: isNeeded) else { return }
     var writer: ConditionalWriter = ConditionalWriter(id, at: end, self.admin)
     try await self.readSaved(id.partition) { save, key, record in
-      guard let choice = choices[key], choice.save == save, choice.position == record.offset else { return }
+      guard let choice = choices[key], choice.save == save, choice.position == record.offset, isNeeded(choice) else { return }
       try await writer.write(record, headers: record.headers.dropLast())
     }
     try await writer.flush()

@@ -40,11 +40,11 @@ package struct SavedCopy {
   /// Saves the records below the last stable offset.
   package mutating func begin(progress: (String) -> Void) async throws {
     let described: TopicDescription = try await self.describe(self.topic.name)
-    let measures: [TopicPartition: PartitionMeasures] = try await PartitionMeasures.take(of: [described], self.admin)
-    if let unknown = self.readers.first(where: { measures[$0.partition]?.byteCount == nil }) {
+    let backups: [TopicPartition: BackupState] = try await BackupState.take(of: described, self.admin)
+    if let unknown = self.readers.first(where: { backups[$0.partition] == nil }) {
       throw CommandFailure("the leader of \(unknown.partition) did not say whether it has a backup. Try again")
     }
-    self.hasBackup = measures.values.contains { $0.tiering != nil }
+    self.hasBackup = backups.values.contains { $0 != .off }
     let durability: [String] = ["min.insync.replicas", "flush.policy"]
     var configs: [String: String] = try await self.admin.topicConfigs([self.topic.name], names: durability)[self.topic.name] ?? [:]
     configs.merge(Self.keepingAll) { $1 }

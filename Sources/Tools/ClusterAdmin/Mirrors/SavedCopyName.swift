@@ -32,19 +32,36 @@ package struct SavedCopyName {
   package static func advice(on topics: [MirrorStatus.Topic], _ admin: KafkaAdmin) async -> [String] {
     if topics.isEmpty { return [] }
     do {
-      return try await Self.all(admin).compactMap { saved in
-        topics.first { saved.belongs(to: $0.name) }.map { "\(saved.text) has records from before a resync. \(saved.advice(on: $0))" }
+      var lines: [String] = []
+      for saved in try await Self.all(admin) {
+        guard let topic = topics.first(where: { saved.belongs(to: $0.name) }) else { continue }
+        lines.append("\(saved.text) has records from before a resync. \(try await saved.advice(on: topic, admin))")
       }
-    } catch { return [TerminalText.escaped("Warning: cannot look for topics that a resync has saved: \(error)")] }
+      return lines
+    } catch { return [TerminalText.escaped("Warning: cannot check the topics that a resync has saved: \(error)")] }
   }
 
-  private func advice(on topic: MirrorStatus.Topic) -> String {
+  /// For when `topic` has all its keys. Deleting a saved copy also deletes its backup, so the topic's own must have them first.
+  package static func deletionAdvice(for saved: String, of topic: String, _ admin: KafkaAdmin) async throws -> String {
+    let described: TopicDescription = try await admin.describeTopics([topic])[0].get()
+    let backups: [TopicPartition: BackupState] = try await BackupState.take(of: described, admin)
+    if backups.count < described.partitions.count {
+      return "Keep \(saved): not every leader of \(topic) has said whether it has a backup. That needs DESCRIBE on the cluster."
+    }
+    if backups.values.contains(.behind) {
+      return "Keep \(saved) until \(topic) is backed up: in `apus topic describe \(topic)`, UPLOADED END must reach the present end "
+        + "offset of each partition. By default, that takes up to 11 minutes."
+    }
+    return "You can delete \(saved), with any records that \(topic) has not taken over."
+  }
+
+  private func advice(on topic: MirrorStatus.Topic, _ admin: KafkaAdmin) async throws -> String {
     if Self.completeTime(of: topic) > self.time {
-      return "The new copy has caught up, so you can delete it, with any records that the source lacked."
+      return "The new copy has caught up. \(try await Self.deletionAdvice(for: "it", of: topic.name, admin))"
     }
     let command: String = "`apus mirror recover \(topic.name)`"
     if topic.promotions.isEmpty { return "Keep it: the new copy has not caught up. If the source is lost, promote, and run \(command)." }
-    return "Keys may be missing until you run \(command), before clients start. If that is done, delete it."
+    return "Keys may be missing until you run \(command), before clients start. That command says when you can delete it."
   }
 
   /// Negative if it is not known.

@@ -4,18 +4,18 @@ import Mirroring
 import Mirrors
 import Wire
 
-/// Where a saved record was. It is the record's last header: `apus.resync=OFFSET,RANK,SOURCE-END`.
+/// Where a saved record was. It is the record's last header: `apus.resync=OFFSET,COMMON-END,SOURCE-END`.
 struct SavedOrigin {
   private static let name: String = "apus.resync"
 
   let offset: Int64
-  /// The source's records from this offset on are newer. For a record that the source lacks, it is where the logs diverged.
-  let rank: Int64
+  /// Both sites had the same records below this offset, and possibly further. At most `offset`.
+  let commonEnd: Int64
   let sourceEnd: Int64
 
   init(_ offset: Int64, in row: MirrorStatus.Partition) {
     (self.offset, self.sourceEnd) = (offset, row.sourceEnd)
-    self.rank = row.fault == MirrorFault.Kind.diverged.rawValue ? min(offset, row.resyncOffset) : offset
+    self.commonEnd = row.fault == MirrorFault.Kind.diverged.rawValue ? min(offset, row.resyncOffset) : offset
   }
 
   init(of record: ConsumerRecord) throws {
@@ -24,8 +24,8 @@ struct SavedOrigin {
     guard header?.name == Self.name, numbers.count == 3 else {
       throw CommandFailure("offset \(record.offset) of \(record.partition) was not written by a resync")
     }
-    (self.offset, self.rank, self.sourceEnd) = (numbers[0], numbers[1], numbers[2])
+    (self.offset, self.commonEnd, self.sourceEnd) = (numbers[0], numbers[1], numbers[2])
   }
 
-  var header: RecordHeader { RecordHeader(Self.name, text: "\(self.offset),\(self.rank),\(self.sourceEnd)") }
+  var header: RecordHeader { RecordHeader(Self.name, text: "\(self.offset),\(self.commonEnd),\(self.sourceEnd)") }
 }

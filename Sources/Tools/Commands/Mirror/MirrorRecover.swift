@@ -1,29 +1,56 @@
 import ArgumentParser
 import ClusterAdmin
 import CommandSupport
+import Mirroring
 
 /// `apus mirror recover`
 struct MirrorRecover: AsyncParsableCommand {
+  enum Preference: String, CaseIterable, ExpressibleByArgument { case saved, current }
+
   static let configuration: CommandConfiguration = CommandConfiguration(
     commandName: "recover", abstract: "Write back the keys that a compacted topic lacks because its source was lost during a resync.",
     discussion: """
       Run it after the promotion or the restore. It compares the topic with what the resync has saved, and writes each key that is \
-      missing or older. It keeps newer values, so you can interrupt and repeat it. Without --execute, it only counts the keys.
+      missing or certainly older. You can interrupt and repeat it. Without --execute, it changes nothing.
 
-      \(MirrorCommand.exitCodes)
+      If it cannot tell which value of a key is newer, it names the key as undecided, and leaves it as it is until you pass --prefer.
+
+      Exit codes: 0 success; 1 keys are undecided after --execute, request rejected or cluster unreachable; 64 usage error.
       """)
 
   @Argument(help: "The compacted topic.") var topic: String
   @Flag(help: "Write the keys.") var execute: Bool = false
   @Option(help: "Only this partition. Can be repeated.") var partition: [Int32] = []
   @Flag(help: "Write even if keys that were deleted more than delete.retention.ms ago can come back.") var force: Bool = false
+  @Option(help: "The value that undecided keys get. `saved` can undo what clients have written.") var prefer: Preference?
+  @Flag(help: "Name every key, instead of the first ten undecided ones of each partition.") var listKeys: Bool = false
+  @Option(help: "Memory for keys, in MiB. A partition that needs more is read several times.") var keyMemory: Int = 256
   @OptionGroup var client: ClientOptions
 
-  func validate() throws { try NameCheck.validate([self.topic]) }
+  func validate() throws {
+    try NameCheck.validate([self.topic])
+    guard (1...1_000_000).contains(self.keyMemory) else { throw ValidationError("--key-memory must be from 1 to 1000000") }
+  }
+
+  private func recover(_ partition: Int32, _ recovery: KeyRecovery) async throws -> (changed: Int, undecided: Int) {
+    var counts: [SavedKey.Action: Int] = [:]
+    func count(_ action: SavedKey.Action) -> Int { counts[action] ?? 0 }
+    try await recovery.run(partition, writes: self.execute) { finding in
+      counts[finding.action, default: 0] += 1
+      guard self.listKeys || finding.action == .undecided && count(.undecided) <= 10 else { return }
+      MirrorCommand.print(TerminalText.escaped("\(self.topic)-\(partition): \(finding.action.rawValue) \(finding.describe())"))
+    }
+    let changed: Int = count(.add) + count(.replace) + count(.delete)
+    let kinds: String = "\(count(.add)) added, \(count(.replace)) replaced, \(count(.delete)) deleted"
+    let rest: String = count(.undecided) > 0 ? "; \(count(.undecided)) undecided, left unchanged" : ""
+    MirrorCommand.print("\(self.topic)-\(partition): \(changed) key(s) \(self.execute ? "written" : "to write"): \(kinds)\(rest)")
+    return (changed, count(.undecided))
+  }
 
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
-      let recovery: KeyRecovery = try await KeyRecovery(self.topic, admin)
+      var recovery: KeyRecovery = try await KeyRecovery(self.topic, admin)
+      (recovery.keyByteCountMax, recovery.prefersSaved) = (self.keyMemory << 20, self.prefer == .saved)
       let partitions: [Int32] = recovery.partitions.filter { self.partition.isEmpty || self.partition.contains($0) }
       if let unknown = self.partition.first(where: { !partitions.contains($0) }) {
         throw CommandFailure("no records of \(self.topic)-\(unknown) are saved")
@@ -33,17 +60,22 @@ struct MirrorRecover: AsyncParsableCommand {
         if self.execute { throw CommandFailure("nothing was changed: \(risk). --force accepts that") }
         StandardError.line("Warning: \(risk).")
       }
-      var total: Int = 0
+      var (changed, undecided): (Int, Int) = (0, 0)
       for partition in partitions {
-        let keys: KeyRecovery.Counts = try await recovery.run(partition, writes: self.execute)
-        let verb: String = self.execute ? "written" : "to write"
-        let kinds: String = "\(keys.added) added, \(keys.replaced) replaced, \(keys.deleted) deleted"
-        MirrorCommand.print("\(self.topic)-\(partition): \(keys.total) key(s) \(verb): \(kinds)")
-        total += keys.total
+        let counts: (changed: Int, undecided: Int) = try await self.recover(partition, recovery)
+        (changed, undecided) = (changed + counts.changed, undecided + counts.undecided)
       }
-      if total > 0, !self.execute { return MirrorCommand.print("Nothing was changed. Add --execute to write them.") }
-      guard partitions == recovery.partitions else { return }
-      MirrorCommand.print("Nothing is left to recover. You can delete \(recovery.savedTopics.joined(separator: ", ")).")
+      let saved: String = recovery.savedTopics.joined(separator: ", ")
+      if changed > 0, !self.execute { MirrorCommand.print("Nothing was changed. Add --execute to write them.") }
+      if undecided > 0, self.prefer == nil {
+        let question: String =
+          "it is not known which value of \(undecided) key(s) is newer. Keep \(saved). --list-keys names them all: read both values with "
+          + "`apus consume`, then pass --prefer saved or --prefer current"
+        if self.execute { throw CommandFailure(question) }
+        return StandardError.line("Warning: \(question).")
+      }
+      guard self.execute || changed == 0, partitions == recovery.partitions else { return }
+      MirrorCommand.print("Nothing is left to recover. \(try await SavedCopyName.deletionAdvice(for: saved, of: self.topic, admin))")
     }
   }
 }

@@ -133,7 +133,7 @@ struct MirrorResync: AsyncParsableCommand {
       try self.confirmation.ask("Delete these records?")
       let latest: MirrorStatus = try await Self.prepare(mirror, status, &copies)
       for copy in copies {
-        MirrorCommand.print("Saved \(copy.recordCount) record(s) in \(copy.name). Keep it until \(copy.topic.name) has caught up.")
+        MirrorCommand.print("Saved \(copy.recordCount) record(s) in \(copy.name). `apus mirror status` says when you can delete it.")
       }
       try await mirror.send(.resync, topics: latest.resyncs(isPrepared: self.noSave || policies != nil))
       MirrorCommand.print("Resyncing \(rows.count) partition(s).")

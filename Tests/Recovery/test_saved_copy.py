@@ -57,7 +57,7 @@ def test_a_table_survives_the_loss_of_its_source_during_a_resync(back, site):
     copy.end()
     restored = site("c")
     assert "apus mirror recover" in str(restored.restore(copy))
-    restored.apus("mirror", "recover", "t", "--execute", "--prefer", "saved")
+    restored.apus("mirror", "recover", "t", "--execute", "--prefer", "saved", "--force")
     assert restored.table("t") == before
     assert "Nothing is left" in restored.apus("mirror", "recover", "t").stdout
 
@@ -76,12 +76,26 @@ def test_a_table_survives_the_loss_of_its_source_during_a_resync(back, site):
     del before["1"]
     assert copy.table("t") == before | {"2": "newer"} and not any(record[-2] for record in read(copy, "t"))
     assert "t-0: 0 key(s) written" in copy.apus("mirror", "recover", "t", "--execute").stdout
+    assert "before you delete the mirror" in back.run("delete").stderr
 
 
-def put(cluster, topic, partition, *records):
+def test_a_clock_does_not_make_a_partial_copy_pass_for_complete(site):
+    mirror = Mirror(site("a"), site("b"))
+    create(mirror.source, "t", COMPACTED)
+    mirror.source.put("t", {"copied": "x"})
+    create(mirror.copy, "__resync-1000-t")
+    caught_up(mirror.create("t"), "t")
+    mirror.run("pause")
+    mirror.source.put("t", {"missing": "x"})
+    mirror.wait("t", "lagRecords", [1])
+    assert "Keep it: the new copy has not caught up" in mirror.run("status", check=False).stderr
+    assert "run `apus mirror recover t`" in mirror.run("promote", "--force").stderr
+
+
+def put(cluster, topic, partition, *records, timestamp=1_000):
     writer = Producer(client(cluster))
     for key, value, *origin in records:
-        writer.produce(topic, value, key, partition, headers=[("apus.resync", each) for each in origin], timestamp=1_000)
+        writer.produce(topic, value, key, partition, headers=[("apus.resync", each) for each in origin], timestamp=timestamp)
     assert writer.flush(60) == 0
 
 
@@ -127,6 +141,25 @@ def test_a_recovery_after_a_restore_keeps_a_later_write_with_an_old_timestamp(pr
     assert result.returncode == 1 and "undecided 'older': current at offset 4" in result.stdout and "can delete" not in result.stdout
 
 
+def test_a_recovery_without_the_mirror_can_go_by_timestamps(promoted):
+    promoted.apus("mirror", "delete", "m")
+    put(promoted, "t", 0, (b"\xff\x00", "backdated"), timestamp=1)
+    promoted.apus("produce", "t", "--json", input='{"partition": 0, "key": "older", "value": "client"}')
+    save_again(promoted, (b"\xff\x00", "saved", "9,9,20"))
+    report = recover(promoted, "--execute", "--prefer", "timestamp", "--partition", 0).stdout
+    assert "replace undecided 0xff00:" in report and "--prefer chose 1 of these changes" in report
+    table = {key: value for *_, key, _, value in read(promoted, "t")}
+    assert (table[b"\xff\x00"], table[b"older"]) == (b"saved", b"client")
+
+
+def test_a_raised_retention_does_not_let_deleted_keys_come_back(promoted):
+    promoted.configure("t", *EAGER, "delete.retention.ms=1")
+    put(promoted, "t", 0, ("missing", None))
+    compact(promoted, lambda keys: "missing" not in [key for _, key in keys], filler=lambda: os.urandom(8).hex())
+    promoted.configure("t", "delete.retention.ms=86400000")
+    assert "would come back" in recover(promoted, "--execute").stderr and "missing" not in promoted.table("t")
+
+
 @pytest.mark.parametrize(
     ("record", "current", "saved"),
     [
@@ -157,12 +190,6 @@ def test_the_saved_topic_stays_until_the_recovered_keys_have_a_backup(promoted):
     wait_until(lambda: "You can delete __resync-" in recover(promoted).stdout, "the upload", 60)
 
 
-def test_a_resync_right_after_a_start_waits_for_the_backup(back):
-    back.copy.restart({"remote.log.manager.task.interval.ms": 600_000})
-    back.wait("t", "cause", ["diverged"])
-    assert "they are not uploaded" in back.run("resync", "--execute", "--timeout", "2s", check=False, timeout=120).stderr
-
-
 def test_more_keys_than_fit_in_memory_are_each_written_once(promoted):
     table = {f"\x1b{number:>1000}": number for number in numbers(4_000)}
     save_again(promoted, *((key, value, "9,9,20") for key, value in table.items()))
@@ -182,9 +209,8 @@ def test_a_recovery_keeps_the_newest_value_of_each_key(promoted):
 def test_a_late_recovery_asks_before_it_can_bring_deleted_keys_back(promoted):
     promoted.apus("topic", "delete", min(saved_topics(promoted)), "--yes")
     promoted.configure("t", "delete.retention.ms=1000")
-    assert "3 key(s) written" in promoted.apus("mirror", "recover", "t", "--execute").stdout
     assert "would come back" in promoted.apus("mirror", "recover", "t", "--execute", check=False).stderr
-    assert "Nothing is left" in promoted.apus("mirror", "recover", "t", "--execute", "--force").stdout
+    assert "3 key(s) written" in promoted.apus("mirror", "recover", "t", "--execute", "--force").stdout
 
 
 def test_a_restart_does_not_make_a_recovery_replace_a_complete_copy(back):

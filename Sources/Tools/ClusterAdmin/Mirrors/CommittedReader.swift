@@ -15,6 +15,8 @@ struct CommittedReader {
   private let admin: KafkaAdmin
   private let pool: DecompressorPool = DecompressorPool()
   private(set) var position: Int64
+  /// Compaction has removed some of the records up to `position`.
+  private(set) var hasGaps: Bool = false
   private var highWatermark: Int64 = 0
 
   init(_ partition: KafkaClient.TopicPartition, from start: Int64, _ admin: KafkaAdmin) {
@@ -65,6 +67,7 @@ struct CommittedReader {
   private mutating func pass(_ batches: [RecordBatchView], _ filter: inout AbortedTransactionFilter, _ body: Body) async throws {
     for batch in batches {
       if try !filter.hides(batch, isActive: true) { try await body(self.records(in: batch)) }
+      if batch.header.nextOffset.rawValue - self.position > batch.header.recordCount { self.hasGaps = true }
       self.position = batch.header.nextOffset.rawValue
     }
   }

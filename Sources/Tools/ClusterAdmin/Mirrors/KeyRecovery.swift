@@ -6,9 +6,14 @@ import Wire
 
 /// Writes back the saved value of each key that a topic lacks, or of which it has only an older one.
 package struct KeyRecovery {
+  /// What happens to undecided keys.
+  package enum Preference: String, CaseIterable, Sendable { case saved, current, timestamp }
+
   /// A key that may need its saved record.
   package struct Finding {
     package let action: SavedKey.Action
+    /// Then `action` follows the preference.
+    package let isUndecided: Bool
     /// The key, and where its records are. Not escaped.
     package let describe: () -> String
   }
@@ -17,14 +22,16 @@ package struct KeyRecovery {
   private struct Choice {
     let save: Int
     let position: Int64
+    let timestamp: Int64
     var key: SavedKey
+    var currentTimestamp: Int64 = .min
   }
 
   private struct TooManyKeys: Error {}
 
   /// A partition with more is read several times, each for a share of its keys.
   package var keyByteCountMax: Int = 256 << 20
-  package var prefersSaved: Bool = false
+  package var preference: Preference?
 
   private let topic: String
   private let admin: KafkaAdmin
@@ -56,15 +63,22 @@ package struct KeyRecovery {
   package var savedTopics: [String] { self.saves.map { $0.text } }
   package var partitions: [Int32] { Set(self.savedRanges.keys.map { $0.partition }).sorted() }
 
-  /// Whether a client can have deleted keys so long ago that their tombstones are gone. Such keys would pass for missing.
+  /// Whether keys can have been deleted, at either site, so long ago that their tombstones are gone. Such keys would pass for missing.
   package func mayReviveKeys(in partitions: [Int32]) async throws -> Bool {
     let key: String = "delete.retention.ms"
     let retention: String? = try await self.admin.topicConfigs([self.topic], names: [key])[self.topic]?[key]
-    if WallClock.milliseconds() - self.saves[0].time < retention.flatMap({ Int64($0) }) ?? 0 { return false }
+    if WallClock.milliseconds() - self.saves[0].time >= retention.flatMap({ Int64($0) }) ?? 0 { return true }
     for partition in partitions {
-      guard self.saves.count == 1, let report = self.promotion(of: partition) else { return true }
-      let end: Int64 = try await self.range(of: TopicPartition(topic: self.topic, partition: partition)).upperBound
-      if end > report.copiedEnd + Int64(report.abortedCount) { return true }
+      let id: TopicPartition = TopicPartition(topic: self.topic, partition: partition)
+      let range: Range<Int64> = try await self.range(of: id)
+      let report: DescribeMirrorsResponse.Promotion? = self.promotion(of: partition)
+      if self.saves.count == 1, let report, range.upperBound <= report.copiedEnd + Int64(report.abortedCount) { continue }
+      // The retention may have been shorter, so only a log without gaps shows that every tombstone is still there.
+      let start: Int64 = report?.copiedEnd ?? 0
+      if range.lowerBound > start { return true }
+      var reader: CommittedReader = CommittedReader(id, from: start, self.admin)
+      try await reader.readStable { _ in }
+      if reader.hasGaps { return true }
     }
     return false
   }
@@ -74,7 +88,8 @@ package struct KeyRecovery {
     let copiedEnd: Int64? = self.promotion(of: partition)?.copiedEnd
     func action(_ choice: Choice) -> SavedKey.Action {
       let action: SavedKey.Action = choice.key.action(copiedEnd: copiedEnd)
-      return action == .undecided && self.prefersSaved ? choice.key.change : action
+      let prefersSaved: Bool = self.preference == .saved || self.preference == .timestamp && choice.timestamp > choice.currentTimestamp
+      return action == .undecided && prefersSaved ? choice.key.change : action
     }
     var shares: [(index: Int, count: Int)] = [(0, 1)]
     while let (index, count) = shares.popLast() {
@@ -87,15 +102,19 @@ package struct KeyRecovery {
       let end: Int64 = try await self.compare(&choices, with: id)
       if writes { try await self.write(choices, to: id, at: end) { action($0) == $0.key.change } }
       for (key, choice) in choices where action(choice) != .keep {
-        report(Finding(action: action(choice)) { self.describe(key, choice) })
+        let isUndecided: Bool = choice.key.action(copiedEnd: copiedEnd) == .undecided
+        report(Finding(action: action(choice), isUndecided: isUndecided) { self.describe(key, choice) })
       }
     }
   }
 
   private func describe(_ key: [UInt8], _ choice: Choice) -> String {
-    let name: String = String(decoding: key.prefix(200), as: UTF8.self) + (key.count > 200 ? "..." : "")
+    let shown: ArraySlice<UInt8> = key.prefix(200)
+    let isText: Bool = String(decoding: key, as: UTF8.self).utf8.elementsEqual(key)
+    let hex: [String] = isText ? [] : shown.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
+    let name: String = (isText ? "'\(String(decoding: shown, as: UTF8.self))'" : "0x\(hex.joined())") + (key.count > 200 ? "..." : "")
     let current: String = choice.key.current.map { "current at offset \($0.offset)" } ?? "missing"
-    return "'\(name)': \(current), saved at offset \(choice.position) of \(self.saves[choice.save].text)"
+    return "\(name): \(current), saved at offset \(choice.position) of \(self.saves[choice.save].text)"
       + (choice.key.isContested ? "; a later resync has saved another value" : "")
   }
 
@@ -107,15 +126,16 @@ package struct KeyRecovery {
     try await self.readSaved(partition) { save, key, record in
       let origin: SavedOrigin = try SavedOrigin(of: record)
       // A partition that has caught up lacks only keys that its source had deleted, or never got.
-      if let report = self.promotion(of: partition), report.copiedEnd >= origin.sourceEnd {
-        if report.completeTimeMs > self.saves[save].time || report.sourceEnd >= 0 && report.copiedEnd >= report.sourceEnd { return }
+      if let report = self.promotion(of: partition), report.sourceEnd >= 0, report.copiedEnd >= max(origin.sourceEnd, report.sourceEnd) {
+        return
       }
       guard isIncluded(key) else { return }
       let version: SavedKey.Version = SavedKey.Version(offset: origin.offset, valueHash: Self.valueHash(record))
       let saved: SavedKey = SavedKey(version, commonEnd: origin.commonEnd, sourceEnd: origin.sourceEnd)
       if choices[key]?.key.yields(to: saved) == false { return }
+      let choice: Choice = Choice(save: save, position: record.offset, timestamp: record.timestamp, key: saved)
       // The dictionary has spare room, and each key an allocation.
-      if choices.updateValue(Choice(save: save, position: record.offset, key: saved), forKey: key) == nil { byteCount += key.count + 256 }
+      if choices.updateValue(choice, forKey: key) == nil { byteCount += key.count + 256 }
       if byteCount > self.keyByteCountMax, choices.count > 1 { throw TooManyKeys() }
     }
     return choices
@@ -126,8 +146,9 @@ package struct KeyRecovery {
     var reader: CommittedReader = CommittedReader(id, from: try await self.range(of: id).lowerBound, self.admin)
     try await reader.readStable { records in
       for record in records {
-        guard let key = record.key else { continue }
-        choices[Array(key)]?.key.current = SavedKey.Version(offset: record.offset, valueHash: Self.valueHash(record))
+        guard let key = record.key.map({ Array($0) }) else { continue }
+        choices[key]?.currentTimestamp = record.timestamp
+        choices[key]?.key.current = SavedKey.Version(offset: record.offset, valueHash: Self.valueHash(record))
       }
     }
     return reader.position

@@ -50,23 +50,25 @@ package struct SavedCopyName {
     }
     if backups.values.contains(.behind) {
       return "Keep \(saved) until \(topic) is backed up: in `apus topic describe \(topic)`, UPLOADED END must reach the present end "
-        + "offset of each partition. By default, that takes up to 11 minutes."
+        + "offset of each partition. By default, that takes up to 11 minutes, unless uploads are paused or fail."
     }
     return "You can delete \(saved), with any records that \(topic) has not taken over."
   }
 
   private func advice(on topic: MirrorStatus.Topic, _ admin: KafkaAdmin) async throws -> String {
-    if Self.completeTime(of: topic) > self.time {
+    if Self.hasCaughtUp(topic) {
       return "The new copy has caught up. \(try await Self.deletionAdvice(for: "it", of: topic.name, admin))"
     }
     let command: String = "`apus mirror recover \(topic.name)`"
-    if topic.promotions.isEmpty { return "Keep it: the new copy has not caught up. If the source is lost, promote, and run \(command)." }
-    return "Keys may be missing until you run \(command), before clients start. That command says when you can delete it."
+    if topic.promotions.isEmpty {
+      return "Keep it: the new copy has not caught up, or is behind again. If the source is lost, promote, and run \(command)."
+    }
+    return "Before clients start, and before you delete the mirror, run \(command). It says whether keys are still missing."
   }
 
-  /// Negative if it is not known.
-  private static func completeTime(of topic: MirrorStatus.Topic) -> Int64 {
-    if let time = topic.promotions.map({ $0.completeTimeMs }).min() { return time }
-    return topic.partitions.map { $0.lagMs < 0 || $0.resyncOffset >= 0 ? -1 : WallClock.milliseconds() - $0.lagMs }.min() ?? -1
+  /// By offsets, because a time lag can stem from a producer's clock.
+  private static func hasCaughtUp(_ topic: MirrorStatus.Topic) -> Bool {
+    if !topic.promotions.isEmpty { return topic.promotions.allSatisfy { $0.sourceEnd >= 0 && $0.copiedEnd >= $0.sourceEnd } }
+    return topic.partitions.allSatisfy { $0.fault.isEmpty && $0.sourceEnd >= 0 && $0.highWatermark == $0.sourceEnd }
   }
 }

@@ -136,9 +136,10 @@ struct MirrorDelete: AsyncParsableCommand {
 
   func run() async throws {
     try await self.target.run { mirror in
-      let late: [String] = MirrorReport.lateRecords(of: try await mirror.status())
-      for line in late { StandardError.line("Warning: \(line)") }
-      if !late.isEmpty { try self.confirmation.ask("Delete the mirror, and with it this warning?") }
+      let status: MirrorStatus = try await mirror.status()
+      let warnings: [String] = await MirrorReport.lateRecords(of: status) + SavedCopyName.advice(on: status.topics, mirror.admin)
+      for line in warnings { StandardError.line("Warning: \(line)") }
+      if !warnings.isEmpty { try self.confirmation.ask("Delete the mirror, and with it this warning?") }
     }
     try await self.target.send(AlterMirrorRequest(.delete, self.target.name), done: "Deleted")
   }

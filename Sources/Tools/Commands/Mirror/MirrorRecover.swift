@@ -3,10 +3,10 @@ import ClusterAdmin
 import CommandSupport
 import Mirroring
 
+extension KeyRecovery.Preference: ExpressibleByArgument {}
+
 /// `apus mirror recover`
 struct MirrorRecover: AsyncParsableCommand {
-  enum Preference: String, CaseIterable, ExpressibleByArgument { case saved, current }
-
   static let configuration: CommandConfiguration = CommandConfiguration(
     commandName: "recover", abstract: "Write back the keys that a compacted topic lacks because its source was lost during a resync.",
     discussion: """
@@ -22,7 +22,8 @@ struct MirrorRecover: AsyncParsableCommand {
   @Flag(help: "Write the keys.") var execute: Bool = false
   @Option(help: "Only this partition. Can be repeated.") var partition: [Int32] = []
   @Flag(help: "Write even if keys that were deleted more than delete.retention.ms ago can come back.") var force: Bool = false
-  @Option(help: "The value that undecided keys get. `saved` can undo what clients have written.") var prefer: Preference?
+  @Option(help: "The value that undecided keys get; `timestamp` takes the later one. All but `current` can undo what clients have written.")
+  var prefer: KeyRecovery.Preference?
   @Flag(help: "Name every key, instead of the first ten undecided ones of each partition.") var listKeys: Bool = false
   @Option(help: "Memory for keys, in MiB. A partition that needs more is read several times.") var keyMemory: Int = 256
   @OptionGroup var client: ClientOptions
@@ -33,30 +34,37 @@ struct MirrorRecover: AsyncParsableCommand {
   }
 
   private func recover(_ partition: Int32, _ recovery: KeyRecovery) async throws -> (changed: Int, undecided: Int) {
-    var counts: [SavedKey.Action: Int] = [:]
+    var (counts, undecided): ([SavedKey.Action: Int], Int) = ([:], 0)
     func count(_ action: SavedKey.Action) -> Int { counts[action] ?? 0 }
     try await recovery.run(partition, writes: self.execute) { finding in
       counts[finding.action, default: 0] += 1
-      guard self.listKeys || finding.action == .undecided && count(.undecided) <= 10 else { return }
-      MirrorCommand.print(TerminalText.escaped("\(self.topic)-\(partition): \(finding.action.rawValue) \(finding.describe())"))
+      if finding.isUndecided { undecided += 1 }
+      guard self.listKeys || finding.isUndecided && undecided <= 10 else { return }
+      let label: String = finding.action.rawValue + (finding.isUndecided && finding.action != .undecided ? " undecided" : "")
+      MirrorCommand.print(TerminalText.escaped("\(self.topic)-\(partition): \(label) \(finding.describe())"))
     }
     let changed: Int = count(.add) + count(.replace) + count(.delete)
     let kinds: String = "\(count(.add)) added, \(count(.replace)) replaced, \(count(.delete)) deleted"
     let rest: String = count(.undecided) > 0 ? "; \(count(.undecided)) undecided, left unchanged" : ""
     MirrorCommand.print("\(self.topic)-\(partition): \(changed) key(s) \(self.execute ? "written" : "to write"): \(kinds)\(rest)")
+    if undecided > count(.undecided) {
+      let risk: String = "which can undo a client's write or deletion"
+      MirrorCommand.print("\(self.topic)-\(partition): --prefer chose \(undecided - count(.undecided)) of these changes, \(risk)")
+    }
     return (changed, count(.undecided))
   }
 
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
       var recovery: KeyRecovery = try await KeyRecovery(self.topic, admin)
-      (recovery.keyByteCountMax, recovery.prefersSaved) = (self.keyMemory << 20, self.prefer == .saved)
+      (recovery.keyByteCountMax, recovery.preference) = (self.keyMemory << 20, self.prefer)
       let partitions: [Int32] = recovery.partitions.filter { self.partition.isEmpty || self.partition.contains($0) }
       if let unknown = self.partition.first(where: { !partitions.contains($0) }) {
         throw CommandFailure("no records of \(self.topic)-\(unknown) are saved")
       }
       if !self.force, try await recovery.mayReviveKeys(in: partitions) {
-        let risk: String = "the resync is older than delete.retention.ms, so keys that were deleted since would come back"
+        let risk: String =
+          "compaction may have removed tombstones, so keys that clients deleted over delete.retention.ms ago would come back"
         if self.execute { throw CommandFailure("nothing was changed: \(risk). --force accepts that") }
         StandardError.line("Warning: \(risk).")
       }
@@ -70,11 +78,12 @@ struct MirrorRecover: AsyncParsableCommand {
       if undecided > 0, self.prefer == nil {
         let question: String =
           "it is not known which value of \(undecided) key(s) is newer. Keep \(saved). --list-keys names them all: read both values with "
-          + "`apus consume`, then pass --prefer saved or --prefer current"
+          + "`apus consume`, then pass --prefer with saved, current or timestamp"
         if self.execute { throw CommandFailure(question) }
         return StandardError.line("Warning: \(question).")
       }
-      guard self.execute || changed == 0, partitions == recovery.partitions else { return }
+      guard self.execute || changed == 0 else { return }
+      if partitions != recovery.partitions { return StandardError.line("Keep \(saved): the other partitions were not checked.") }
       MirrorCommand.print("Nothing is left to recover. \(try await SavedCopyName.deletionAdvice(for: saved, of: self.topic, admin))")
     }
   }

@@ -43,7 +43,8 @@ struct ConditionalWriter {
         countMax = batch.count / 2
       } catch let error as KafkaError where error.code == .offsetOutOfRange {
         throw CommandFailure(
-          "\(self.partition) has changed meanwhile, or has an open transaction. Stop its producers, and repeat this command")
+          "\(self.partition) has changed meanwhile, or has an open transaction. Stop its producers, end their transactions "
+            + "(`apus txn list`, `apus txn abort`), and repeat this command")
       }
     }
   }

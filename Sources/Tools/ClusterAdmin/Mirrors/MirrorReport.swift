@@ -51,7 +51,7 @@ package struct MirrorReport: TableReport {
       }
     }
     for (_, found) in faults.sorted(by: { $0.key < $1.key }) {
-      let others: String = found.count > 1 ? ". The same cause stops \(TopicPlan.list(found.dropFirst().map { $0.name }))" : ""
+      let others: String = found.count > 1 ? ". The same cause affects \(TopicPlan.list(found.dropFirst().map { $0.name }))" : ""
       let fix: String = found[0].row.resyncOffset >= 0 ? ". See `apus mirror resync \(mirror.link.name)`" : ""
       problems.append("\(found[0].name) (\(found[0].row.fault)): \(found[0].row.faultMessage)\(others)\(fix)")
     }

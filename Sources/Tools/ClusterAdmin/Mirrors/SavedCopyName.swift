@@ -50,7 +50,7 @@ package struct SavedCopyName {
     }
     if backups.values.contains(.behind) {
       return "Keep \(saved) until \(topic) is backed up: in `apus topic describe \(topic)`, UPLOADED END must reach the present end "
-        + "offset of each partition. By default, that takes up to 11 minutes, unless uploads are paused or fail."
+        + "offset of each partition. By default, that takes up to 11 minutes, unless uploads are paused, fail or wait for a transaction."
     }
     return "You can delete \(saved), with any records that \(topic) has not taken over."
   }

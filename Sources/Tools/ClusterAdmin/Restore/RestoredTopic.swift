@@ -76,7 +76,7 @@ final class RestoredTopic {
       self.warnings.append("a mirror's copy, and not known to have caught up: \(loss)")
     }
     if SavedCopyName(topic.name) != nil {
-      self.warnings.append("saved by `apus mirror resync`. Run `apus mirror recover` for the topic that it names")
+      self.warnings.append("saved by `apus mirror resync`. Unless that had finished, run `apus mirror recover` for the topic that it names")
     }
     if topic.isLost { self.warnings.append("lost by the source cluster, for example in a quorum recovery") }
     if options.replicationFactor == nil, factor < topic.replicationFactor {

@@ -64,8 +64,10 @@ struct MirrorRecover: AsyncParsableCommand {
       }
       if !self.force, try await recovery.mayReviveKeys(in: partitions) {
         let risk: String =
-          "compaction may have removed tombstones, so keys that clients deleted over delete.retention.ms ago would come back"
-        if self.execute { throw CommandFailure("nothing was changed: \(risk). --force accepts that") }
+
+          "any deleted key whose tombstone is gone would come back. There are none if the resync was not for tombstones-missed, and "
+          + "delete.retention.ms has always been longer than the time since"
+        if self.execute { throw CommandFailure("nothing was changed: \(risk). Check with --list-keys, then pass --force") }
         StandardError.line("Warning: \(risk).")
       }
       var (changed, undecided): (Int, Int) = (0, 0)

@@ -140,7 +140,7 @@ package struct TimeArgument: Hashable, Sendable {
   /// `2026-11-23T17:46:00.123Z`.
   package static func text(milliseconds: Int64) -> String {
     let days = Int(milliseconds.quotientAndFloor(dividingBy: 86_400_000))
-    let rest = Int(milliseconds - Int64(days) * 86_400_000)
+    let rest = Int((milliseconds % 86_400_000 + 86_400_000) % 86_400_000)
     let (year, month, day): (Int64, Int64, Int64) = CivilTime.date(days: Int64(days))
     func two(_ value: Int) -> String { value < 10 ? "0\(value)" : "\(value)" }
     let milli = rest % 1000

@@ -18,6 +18,12 @@ import Testing
     #expect(try TimeArgument(text, now: Self.noon).warning == nil)
   }
 
+  @Test func everyTimestampCanBePrinted() {
+    #expect(TimeArgument.text(milliseconds: .min) == "-292275055-05-16T16:47:04.192Z")
+    #expect(TimeArgument.text(milliseconds: -1) == "1969-12-31T23:59:59.999Z")
+    #expect(TimeArgument.text(milliseconds: .max) == "292278994-08-17T07:12:55.807Z")
+  }
+
   @Test func smallNumbersAreMilliseconds() throws {
     for number: Int64 in [0, 5, 1000, 2000, 946_684_800_000] { #expect(try TimeArgument.parse("\(number)").milliseconds == number) }
   }

@@ -71,7 +71,7 @@ def test_a_store_that_denies_access_shows_everywhere(start, tmp_path):
         broker = start(SETTINGS | http() | bucket.settings(endpoint=proxy.endpoint), environment=server.environment)
         series = set(metrics(broker))
         topics = [TieredTopic(broker.address) for _ in range(4)]
-        assert f"{bucket.url()}, no upload lag" in output(broker, "doctor")
+        wait_until(lambda: f"{bucket.url()}, no upload lag" in output(broker, "doctor"), "the new partitions have a status", 30)
         proxy.deny()
         for topic in topics:
             topic.write(250)

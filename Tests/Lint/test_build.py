@@ -90,6 +90,11 @@ def test_an_edit_compiles_its_target_and_leaves_other_checkouts_alone(checkout, 
     assert (checkout.build(), checkout.output(), first.output()) == ({"apus"}, "new 1 kept", "old 1 kept")
 
 
+def test_a_compiler_that_outlived_its_build_does_not_block_the_next(checkout):
+    (next(checkout.cache.glob("apus/builds/*")) / "apus/.build").mkdir(parents=True)
+    assert (checkout.build(), checkout.output()) == (set(), "old 1 kept")
+
+
 def test_a_deleted_file(checkout):
     (checkout.path / "Sources/apus/Overload.swift").unlink()
     assert (checkout.build(), checkout.output()) == ({"apus"}, "old 1 deleted")

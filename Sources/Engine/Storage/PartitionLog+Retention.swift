@@ -43,13 +43,14 @@ public struct RetentionTicket: Sendable {
   var remote: (summary: RemoteLogSummary, file: RemoteSummaryFile, gate: SnapshotGate)?
   /// Only the segments say which leader epochs their records have, so not even a full disk deletes them without the summary.
   var needsSummary: Bool = false
+  /// Nor without the producer snapshot: after a crash, a retried batch would be stored twice.
+  var needsSnapshot: Bool = false
   var rebuild: SnapshotRebuild?
 
   /// It removes nothing, and only makes a producer snapshot that the next ticket needs.
   public var isPreparation: Bool { self.rebuild != nil }
 
-  /// Writes the producers of what goes. Blocks: on the background lane. False if the disk is full: space counts for more, and
-  /// without the snapshot a restart merely knows fewer producers of long ago.
+  /// Writes the producers of what goes. Blocks: on the background lane. False if the disk is full, and the segments can go anyway.
   public func run() throws(DiskError) -> Bool {
     try self.rebuild?.run()
     var mayDelete = !self.needsSummary
@@ -62,6 +63,7 @@ public struct RetentionTicket: Sendable {
       try self.checkpoint?.run()
       return true
     } catch {
+      if self.needsSnapshot { throw error }
       guard mayDelete, error.kind == .noSpace, (self.checkpoint?.gate ?? self.remote?.gate)?.hasFailedSync != true else { throw error }
       return false
     }
@@ -125,32 +127,38 @@ extension PartitionLog {
   ///
   /// - Parameter highWatermark: nothing at or above it goes.
   /// - Parameter uploadedEnd: nor does anything of a tiered log at or above this, unless it is below the log start offset.
+  /// - Parameter isDiskFull: nor anything whose producers would have to be written first.
   public mutating func beginRetention(
-    highWatermark: Offset, uploadedEnd: Offset = .zero, now: Timestamp
+    highWatermark: Offset, uploadedEnd: Offset = .zero, now: Timestamp, isDiskFull: Bool = false
   ) throws(StorageError) -> RetentionTicket? {
     try self.requireOnline()
     let summaries = try self.segments.summaries(withTimestamps: self.config.retentionAge != nil || self.isTiered)
     let limit = self.isTiered ? min(highWatermark, max(uploadedEnd, self.logStartOffset)) : highWatermark
-    let decision = RetentionRule.decide(
+    var decision = RetentionRule.decide(
       segments: self.isTiered ? summaries.map { $0.withLocalAge } : summaries, logStartOffset: self.localLogStartOffset,
       logEndOffset: self.logEndOffset, highWatermark: limit,
       config: self.isTiered ? self.config.withLocalRetention : self.config, now: now)
+    if isDiskFull {
+      if exchange(&decision.rollsActiveSegment, with: false) { decision.reasons.removeLast() }
+      while !decision.reasons.isEmpty, self.lacksSnapshot(atSegment: decision.reasons.count) { decision.reasons.removeLast() }
+    }
     guard !decision.reasons.isEmpty else { return nil }
     if decision.rollsActiveSegment { try self.rollActive(now: now) }
     // The producers of what goes are known from the snapshot at the first segment that stays, so that should be there first.
-    if !self.producers.snapshots.has(self.segments[decision.reasons.count].baseOffset), (try? self.producerTable().isEmpty) != true {
+    let needsSnapshot: Bool = self.lacksSnapshot(atSegment: decision.reasons.count)
+    if needsSnapshot, !self.producers.snapshots.has(self.segments[decision.reasons.count].baseOffset) {
       let rebuild: SnapshotRebuild = SnapshotRebuild(before: decision.reasons.count, self.producers, self.segments)
       return RetentionTicket(generation: self.gate.generation, segments: [], checkpoint: nil, rebuild: rebuild)
     }
     var checkpoint: CheckpointTicket?
     if !self.producers.snapshots.pending.isEmpty {
       do throws(StorageError) { checkpoint = try self.beginCheckpoint(snapshotAtEnd: false) } catch {
-        guard case .disk(let cause) = error, cause.kind == .noSpace else { throw error }
+        guard !needsSnapshot, case .disk(let cause) = error, cause.kind == .noSpace else { throw error }
       }
     }
     var ticket = RetentionTicket(
       generation: self.gate.generation, segments: zip(self.segments.all, decision.reasons).map { ($0.baseOffset, $1) },
-      checkpoint: checkpoint)
+      checkpoint: checkpoint, needsSnapshot: needsSnapshot)
     guard self.isTiered || self.start.keepsSummary else { return ticket }
     let end = self.segments[decision.reasons.count].baseOffset
     var summary = self.isTiered ? self.remoteSummary(upTo: end) : RemoteLogSummary(startingAt: end)
@@ -159,6 +167,11 @@ extension PartitionLog {
     ticket.remote = (summary, self.summaryFile, self.gate)
     ticket.needsSummary = self.epochs.isUnwritten
     return ticket
+  }
+
+  private mutating func lacksSnapshot(atSegment index: Int) -> Bool {
+    if self.producers.snapshots.isStored(self.segments[index].baseOffset) { return false }
+    return (try? self.producerTable().isEmpty) != true
   }
 
   /// Takes the segments of a ticket out of the log whose `run` returned `isCheckpointed`. Nil if they are no longer there: the log was

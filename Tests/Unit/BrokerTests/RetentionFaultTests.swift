@@ -28,6 +28,24 @@ struct RetentionFaultTests {
     #expect(try node.produce("t", ["new"]).errorCode == .none)
   }
 
+  @Test("Without room for a producer snapshot, it deletes up to the last stored one, and the rest later")
+  func noRoomForSnapshot() throws {
+    let node = try TestNode()
+    try node.createTopic("t", configs: ["retention.ms": "400000", "segment.ms": "1000"])
+    for sequence in Int32(0)..<2 {
+      node.environment.advance(by: .seconds(70))
+      let records = try batch(["v"], timestamp: node.environment.wallClock().rawValue, producer: 7, epoch: 0, sequence: sequence)
+      #expect(try node.ask(produceRequest("t", records), version: 12).responses[0].partitionResponses[0].errorCode == .none)
+    }
+    for _ in 0..<100 { node.disk.inject(DiskFault(.write, .noSpace, pathSuffix: "2.snapshot.tmp")) }
+    node.environment.advance(by: .seconds(900))
+    let second = "00000000000000000001.log"
+    #expect(node.disk.names(in: "data/t-0").filter { $0.hasSuffix(".log") }.min() == second)
+    node.disk.makeWell()
+    node.environment.advance(by: .seconds(400))
+    #expect(!node.disk.names(in: "data/t-0").contains(second))
+  }
+
   @Test("A log that cannot go on says so, and others may lead", arguments: [
     DiskFault(.rename, .io, pathSuffix: segment), DiskFault(.sync, .noSpace, pathSuffix: "index"),
   ])

@@ -84,6 +84,24 @@ struct RemoteBoundaryTests {
     #expect(self.bounds(faulty) == [0, 5, 6] && faulty.log.leaderEpochs == epochs)
   }
 
+  @Test func aFullDiskFreesOnlySegmentsWhoseProducersAreStored() throws {
+    var faulty = try FaultyLog(LogConfig(segmentBytes: 100, retentionBytes: 1))
+    for offset in Int32(0)..<6 {
+      try faulty.log.append(self.batch(offset))
+      try faulty.log.flush()
+      if offset == 1 { try faulty.log.checkpoint() }
+    }
+    faulty.disk.setCapacity(faulty.disk.usedByteCount)
+    #expect(throws: (any Error).self) { try self.release(&faulty, upTo: 0) }
+    let ticket = try #require(try faulty.log.beginRetention(highWatermark: Offset(6), now: Timestamp(0), isDiskFull: true))
+    try faulty.log.completeRetention(ticket, isCheckpointed: try ticket.run())?.mark()
+    faulty.disk.makeWell()
+    faulty.disk.killProcess()
+    try faulty.reopen()
+    #expect(self.bounds(faulty) == [2, 2, 6])
+    for offset in Int32(0)..<6 { #expect(try faulty.log.append(self.batch(offset)).isDuplicate) }
+  }
+
   @Test func aFullDiskKeepsSegmentsWhoseEpochsAreNowhereElse() throws {
     var faulty = try self.tiered()
     faulty.disk.setCapacity(faulty.disk.usedByteCount)

@@ -28,6 +28,7 @@ struct ProducerSnapshots: Sendable {
   /// Stored or pending; `.unknown` if there is none.
   var newest: Offset { max(self.stored.last ?? .unknown, self.pending.last?.offset ?? .unknown) }
   func hasStored(above offset: Offset) -> Bool { self.stored.contains { $0 > offset } }
+  func isStored(_ offset: Offset) -> Bool { self.stored.contains(offset) }
   func has(_ offset: Offset) -> Bool { self.stored.contains(offset) || self.pending.contains { $0.offset == offset } }
 
   private var disk: any DiskPort { self.store.disk }

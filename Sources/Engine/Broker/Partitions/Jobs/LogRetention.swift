@@ -59,11 +59,22 @@ struct LogRetention: Sendable {
   }
 
   /// Takes segments that retention no longer keeps out of the log. Blocks, without the partition's lock: on the background lane.
-  func applyRetention(now: Timestamp, isPrepared: Bool = false) throws(StorageError) -> SegmentRemoval? {
+  func applyRetention(now: Timestamp) throws(StorageError) -> SegmentRemoval? {
+    do throws(StorageError) { return try self.takeSegments(now: now) } catch {
+      // What can go without a write makes room for the rest.
+      guard case .disk(let cause) = error, cause.kind == .noSpace, let removal = try self.takeSegments(now: now, isDiskFull: true) else {
+        throw error
+      }
+      return removal
+    }
+  }
+
+  private func takeSegments(now: Timestamp, isPrepared: Bool = false, isDiskFull: Bool = false) throws(StorageError) -> SegmentRemoval? {
     let now = self.partition.environment.makes(.expiresRecordsEarly) ? Timestamp(now.rawValue + 1_000) : now
     let ticket = try self.partition.withAttachedLog { state throws(StorageError) in
       let uploadedEnd: Offset = state.tiering.remote?.uploadedEnd(of: state.log.lineage) ?? .zero
-      return state.isInService ? try state.log.beginRetention(highWatermark: state.highWatermark, uploadedEnd: uploadedEnd, now: now) : nil
+      return state.isInService
+        ? try state.log.beginRetention(highWatermark: state.highWatermark, uploadedEnd: uploadedEnd, now: now, isDiskFull: isDiskFull) : nil
     }
     guard let ticket else { return nil }
     let isCheckpointed: Bool
@@ -94,7 +105,7 @@ struct LogRetention: Sendable {
     // Consumers see the new log start offset even if the files could not be removed.
     if let start { self.partition.events.record(.recordsDeleted(self.partition.topicPartition, logStartOffset: start, cause: .retention)) }
     let removal: SegmentRemoval? = try outcome.get()
-    return ticket.isPreparation && !isPrepared ? try self.applyRetention(now: now, isPrepared: true) : removal
+    return ticket.isPreparation && !isPrepared ? try self.takeSegments(now: now, isPrepared: true) : removal
   }
 
   private func noteLogStart(_ state: inout Partition.State, _ effects: inout Partition.Effects) {

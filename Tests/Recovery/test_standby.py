@@ -222,6 +222,30 @@ def test_a_copy_without_local_records_notices_a_rewritten_source(mirror):
     assert_copied(mirror, "t")
 
 
+def test_resynced_records_do_not_count_as_uploaded(mirror):
+    source, copy = mirror.source, mirror.copy
+    create(source, "t", COMPACTED)
+    source.put("t", {"kept": "x"})
+    mirror.create("t")
+    with source.rolled_back():
+        source.put("t", {"old": "x"})
+        caught_up(mirror, "t")
+        copy.wait_for_upload("t")
+        copy.end()
+    source.put("t", {"new": "x"})
+    copy.restart({"remote.log.manager.task.interval.ms": 5_000})
+    copy.configure("t", "remote.log.upload.interval.ms=600000")
+    mirror.wait("t", "cause", ["diverged"])
+    copy.wait_for_upload("t")
+    before = copy.objects()
+    mirror.run("resync", "--execute")
+    caught_up(mirror, "t")
+    (row,) = copy.json("topic", "describe", "t")[0]["partitions"]
+    directories = {path.parent for path in before}
+    has_uploaded = any(path.parent in directories for path in copy.objects().keys() - before.keys())
+    assert row["endOffset"] == 2 and (has_uploaded or row["tiering"]["uploadedEndOffset"] < 2)
+
+
 def test_a_copy_notices_a_rewritten_source_that_has_compacted_since(mirror):
     source, copy = mirror.source, mirror.copy
     create(source, "t", *EAGER)

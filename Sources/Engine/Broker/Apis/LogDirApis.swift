@@ -53,7 +53,7 @@ final class LogDirApis: Sendable {
     }
     response.results = results
     self.tiering.measures?.describe(wanted, into: &response) {
-      try? self.cache.catalog.partition(.name($0.topic), $0.partition).get().logEndOffset
+      try? self.cache.catalog.partition(.name($0.topic), $0.partition).get()
     }
     response.remoteEnds = (wanted ?? []).ordered().compactMap(self.remoteEnd)
     response.registryProblem = self.node.registryProblem.withLock { $0 }

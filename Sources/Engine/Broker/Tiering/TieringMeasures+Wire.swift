@@ -1,19 +1,24 @@
 import Base
 import Model
 import RemoteLog
+import Storage
+import Synchronization
 import Tiering
 import Wire
 
 extension TieringMeasures {
   /// - Parameter wanted: nil for all. Partitions that are resuming, or have a fault or a lag, are described in any case.
-  func describe(_ wanted: Set<TopicPartition>?, into response: inout DescribeLogDirsResponse, logEnd: (TopicPartition) -> Offset?) {
+  func describe(_ wanted: Set<TopicPartition>?, into response: inout DescribeLogDirsResponse, partition: (TopicPartition) -> Partition?) {
     response.remoteStore = .init(url: self.url, faultKind: self.fault?.kind.rawValue ?? "", fault: self.fault?.message ?? "")
     response.remoteStore.disputeId = self.disputeID
     response.remoteStore.unknownTopics = self.unknownTopics.map { .init(name: $0.name, topicId: $0.topicId) }
     response.remoteStore.unknownPartitionCount = Int32(clamping: self.unvisitedCount)
     for (name, var status) in self.partitions {
-      // The status is as old as a task interval.
-      if status.isLeader { status.logEndOffset = logEnd(name) ?? status.logEndOffset }
+      // The status is as old as a task interval. Since then, a resync may have replaced records that were uploaded.
+      if status.isLeader, let (log, remote) = partition(name)?.state.withLock({ ($0.log.lineage, $0.tiering.remote) }) {
+        status.logEndOffset = log.end
+        if status.uploadedEnd != nil { status.uploadedEnd = remote?.uploadedEnd(of: log) }
+      }
       if status.isLeader, status.uploadedEnd == nil { response.remoteStore.unknownPartitionCount += 1 }
       if status.isLeader, let end = status.uploadedEnd { response.remoteStore.pendingCount &+= max(0, status.logEndOffset - end) }
       let diverged: Int64 = status.isLeader ? status.divergedCount : 0

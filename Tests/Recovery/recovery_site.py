@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import subprocess
 from contextlib import contextmanager
 
 from confluent_kafka import ShareConsumer
@@ -53,8 +54,9 @@ class Site(Cluster):
         self.restart()
         yield
         self.end()
-        shutil.rmtree(directory)
-        saved.rename(directory)
+        # In place, as a snapshot is rolled back. A broker would notice new directories.
+        subprocess.run(["rsync", "--archive", "--checksum", "--delete", f"{saved}/", directory], check=True)
+        shutil.rmtree(saved)
         self.restart()
 
     def objects(self):

@@ -55,6 +55,62 @@ def test_two_clusters_from_the_same_disks_stop_until_one_claims_the_prefix(site,
     assert "no copy of this cluster" in real.apus("cluster", "bucket", "claim", check=False).stderr
 
 
+def swap_for_copies(*nodes):
+    """Gives stopped nodes copies of their directories, at the same paths."""
+    for node in nodes:
+        shutil.copytree(node.data.rename(node.data.with_suffix(".real")), node.data)
+
+
+@pytest.mark.parametrize("count", [1, 3])
+def test_a_copy_of_a_stopped_cluster_changes_no_object(site, count):
+    cluster = filled(filled(site("a", count=count)), "u")
+    cluster.end()
+    before = cluster.objects()
+    swap_for_copies(*cluster.nodes.values())
+    cluster.restart()
+    cluster.apus("topic", "delete", "t")
+    cluster.apus("topic", "delete-records", "u", "--before-offset", 100)
+    write(cluster, "u", ["test"])
+    assert cluster.wait_for_report("two clusters from the same disks") == 1
+    cluster.restart()
+    assert cluster.wait_for_report("two clusters from the same disks") == 1
+    cluster.end()
+    assert cluster.objects() == before
+    for node in cluster.nodes.values():
+        shutil.rmtree(node.data)
+        node.data.with_suffix(".real").rename(node.data)
+    cluster.restart()
+    assert cluster.wait_for_report("two clusters from the same disks") == 1
+    cluster.apus("cluster", "bucket", "claim")
+    cluster.wait_healthy()
+    assert values(cluster, "t") == values(cluster, "u") == numbers(100)
+
+
+def test_a_cluster_at_a_new_address_is_claimed_once(site):
+    cluster = filled(site("a"))
+    cluster.restart({"advertised.listeners": f"PLAINTEXT://localhost:{cluster.nodes[1].port}"})
+    cluster.wait_for_report("moved to other hosts")
+    cluster.apus("cluster", "bucket", "claim")
+    filled(cluster, "u").restart()
+    assert values(filled(cluster, "v"), "t") == numbers(100)
+
+
+def test_a_broker_that_stayed_confirms_those_that_moved(site):
+    cluster = site("a", count=3)
+    cluster.apus("topic", "create", "t", "--replica-assignment", "1,2,3", "--config", TIERED)
+    cluster.put("t", dict.fromkeys(numbers(30), "old"))
+    cluster.wait_for_upload("t")
+    cluster.end()
+    swap_for_copies(cluster.nodes[1], cluster.nodes[2])
+    for node in 1, 2:
+        cluster.nodes[node].spawn()
+    cluster.wait_for_report("moved to other hosts")
+    cluster.start(3)
+    cluster.put("t", dict.fromkeys(numbers(30), "new"))
+    cluster.wait_for_upload("t")
+    cluster.wait_healthy()
+
+
 def test_topics_that_an_old_disk_does_not_know_are_restored_or_discarded(site, tmp_path):
     cluster = filled(site("a"))
     cluster.end()

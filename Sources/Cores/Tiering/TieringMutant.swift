@@ -24,6 +24,8 @@ public enum TieringMutant: String, Hashable, Sendable, CaseIterable {
   case deletesUnknownTopics
   /// A copy of a cluster's disks passes for the cluster.
   case ignoresCopiedDisks
+  /// A copy passes for a cluster that is stopped, although it runs elsewhere.
+  case trustsMovedDisks
   /// Compacted topics are not backed up.
   case skipsCompactedBackup
   /// A restored log gets no markers for the transactions that are open at its end.

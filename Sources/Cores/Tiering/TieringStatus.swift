@@ -12,6 +12,8 @@ public struct TieringFault: Error, Hashable, Sendable {
     case conflict
     /// The prefix belongs to another cluster.
     case sharedPrefix = "shared_prefix"
+    /// No broker that has used the prefix has confirmed this new one.
+    case unconfirmed
     /// The local log cannot be read or changed.
     case localDisk = "local_disk"
   }

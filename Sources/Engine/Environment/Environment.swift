@@ -44,6 +44,11 @@ public protocol Environment: AnyObject, Sendable {
   /// The object store at `url`. Does no I/O: a wrong URL or missing credentials fail its requests. Nil if the environment has no stores.
   func objectStore(at url: String) -> (any ObjectStore)?
 
+  /// A text that survives a restart, and differs for a copy of `directory` or on another machine. Nil if the directory is missing. Blocks.
+  ///
+  /// - Parameter host: by which the other brokers reach this one.
+  func place(of directory: String, host: String) -> String?
+
   /// Loads the security properties of a Kafka client, for connections to another cluster. Blocks.
   func remoteLogin(_ properties: [String: [UInt8]]) throws(ApiError) -> RemoteLogin
 
@@ -60,6 +65,7 @@ extension Environment {
   public var loops: EventLoops { .single }
   public var processorCount: Int { 1 }
   public func objectStore(at url: String) -> (any ObjectStore)? { nil }
+  public func place(of directory: String, host: String) -> String? { nil }
   public func remoteLogin(_ properties: [String: [UInt8]]) throws(ApiError) -> RemoteLogin { RemoteLogin(nil) }
 
   public func performAtLowPriority(_ body: @escaping @Sendable () -> Void) { body() }

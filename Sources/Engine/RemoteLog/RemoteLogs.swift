@@ -16,7 +16,7 @@ public struct TieringMeasures: Sendable {
   public var cacheByteCount: Int
   /// For `TieringStatus.lagStart`.
   public var now: Instant
-  /// Zero unless two clusters from the same disks have used the prefix.
+  /// Zero unless the broker waits for `apus cluster bucket claim`.
   public var disputeID: KafkaUUID
   public var unknownTopics: [RemoteCatalogObject.Topic]
   /// Replicas that have no status yet.

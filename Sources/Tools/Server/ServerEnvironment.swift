@@ -7,6 +7,7 @@ import NIOPosix
 import NIOServer
 import ObjectStores
 import PosixDisk
+import Storage
 
 #if canImport(Glibc)
   import Glibc
@@ -86,6 +87,12 @@ final class ServerEnvironment: Environment {
   func performAtLowPriority(_ body: @escaping @Sendable () -> Void) { CLibrary.performAtLowPriority(body) }
 
   func objectStore(at url: String) -> (any ObjectStore)? { self.objectStores?.store(at: url) }
+
+  func place(of directory: String, host: String) -> String? {
+    // Most containers have none. The whole ID is confidential.
+    let machine: Substring = (try? SmallFile.readText("/etc/machine-id", on: self.disk))?.prefix(8) ?? ""
+    return self.disk.identity(of: directory).map { "\(host.lowercased()) \(machine) \($0)" }
+  }
 
   func remoteLogin(_ properties: [String: [UInt8]]) throws(ApiError) -> RemoteLogin { RemoteLogin(try MirrorLogin.security(properties)) }
 

@@ -9,15 +9,23 @@ import NIOCore
 import RemoteLog
 import Replication
 import Shares
+import Synchronization
+import Tiering
 import Wire
 
 /// Describes this broker's metadata and groups in the form in which the object store keeps them.
-struct ClusterBackup: BackupSource {
-  let node: NodeContext
-  let cache: MetadataCache
-  let lease: ServingLease
-  let groups: GroupCoordinators
-  let shares: ShareCoordinators
+final class ClusterBackup: BackupSource {
+  private let node: NodeContext
+  private let cache: MetadataCache
+  private let lease: ServingLease
+  private let groups: GroupCoordinators
+  private let shares: ShareCoordinators
+  /// Read once, so that a disk that hangs later does not stop the backup.
+  private let places: Mutex<[String]> = Mutex([])
+
+  init(node: NodeContext, cache: MetadataCache, lease: ServingLease, groups: GroupCoordinators, shares: ShareCoordinators) {
+    (self.node, self.cache, self.lease, self.groups, self.shares) = (node, cache, lease, groups, shares)
+  }
 
   var purgesDeletedTopics: Bool { self.cache.catalog.image.brokers.first { !$0.isFenced }?.nodeID == self.node.config.nodeID }
 
@@ -30,7 +38,7 @@ struct ClusterBackup: BackupSource {
     guard self.node.hasServed else { return nil }
     let catalog: Catalog = self.cache.catalog
     let decisions: ConfigValues = catalog.image.configs(of: .defaultBroker)
-    var draft: CatalogDraft = CatalogDraft(self.object(catalog))
+    var draft: CatalogDraft = CatalogDraft(self.object(catalog), by: self.member(catalog.image))
     draft.deletedTopics = catalog.image.bucketHistory.deletedTopics
     draft.discardedTopics = configList(decisions[Keys.tiering.discardedTopics.name] ?? "").compactMap { KafkaUUID($0) }
     draft.claim = decisions[Keys.tiering.claim.name].flatMap { KafkaUUID($0) }
@@ -40,6 +48,17 @@ struct ClusterBackup: BackupSource {
     return draft
   }
 
+  private func member(_ image: MetadataImage) -> BucketMember {
+    let (config, incarnation): (BrokerConfig, KafkaUUID) = (self.node.config, self.node.incarnationID)
+    var places: [String] = self.places.withLock { $0 }
+    if places.isEmpty, let own = image.brokers.first(where: { $0.incarnationID == incarnation }) {
+      let host: String = own.endpoints.first { $0.name == config.interBrokerListenerName }?.host ?? ""
+      places = config.logDirectories.compactMap { self.node.environment.place(of: $0, host: host) }
+      self.places.withLock { $0 = places }
+    }
+    return BucketMember(node: config.nodeID, incarnationID: incarnation, places: places)
+  }
+
   private func object(_ catalog: Catalog) -> RemoteCatalogObject {
     let image: MetadataImage = catalog.image
     var object: RemoteCatalogObject = RemoteCatalogObject(
@@ -47,6 +66,7 @@ struct ClusterBackup: BackupSource {
       metadataOffset: image.offset.rawValue)
     // The reserved IDs are the same in every cluster.
     object.directoryIds = image.brokers.flatMap { $0.logDirectories }.filter { $0.high != 0 }
+    object.members = image.brokers.map { .init(brokerId: $0.nodeID.rawValue, incarnationId: $0.incarnationID) }
     object.topics = image.topicsByName.map { topic in
       let config: TopicConfig = catalog.topic(.id(topic.id))?.config ?? self.node.config.topicDefaults
       let replicaCount: Int = topic[PartitionID(0)].map { $0.assignedReplicas.count - $0.removingReplicas.count } ?? 1

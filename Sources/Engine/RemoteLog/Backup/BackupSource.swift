@@ -1,10 +1,13 @@
 import Model
+import Tiering
 import Wire
 
 /// A broker's committed metadata, as far as the catalog depends on it.
 public struct CatalogDraft: Sendable {
   /// With its topics in the order of their names.
   public var catalog: RemoteCatalogObject
+  /// This process.
+  public var member: BucketMember
   /// This process, while its lease is live.
   public var running: BrokerStart?
   public var deletedTopics: [KafkaUUID] = []
@@ -13,7 +16,7 @@ public struct CatalogDraft: Sendable {
   /// The dispute that an operator has decided for this cluster.
   public var claim: KafkaUUID?
 
-  public init(_ catalog: RemoteCatalogObject) { self.catalog = catalog }
+  public init(_ catalog: RemoteCatalogObject, by member: BucketMember) { (self.catalog, self.member) = (catalog, member) }
 }
 
 /// One partition of `__consumer_offsets` or of `__share_group_state`.

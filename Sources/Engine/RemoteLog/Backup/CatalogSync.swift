@@ -20,6 +20,8 @@ final class CatalogSync: Sendable {
     var fault: TieringFault?
     /// Nil until the catalog is read as this cluster's.
     var probation: Probation?
+    /// Runs while this broker waits for another one to admit it.
+    var admission: Probation = Probation(topics: [])
     var disputeID: KafkaUUID = .zero
     var unknownTopics: [RemoteCatalogObject.Topic] = []
     var inventory: ObjectInventory = ObjectInventory()
@@ -106,7 +108,10 @@ final class CatalogSync: Sendable {
           let stored: (message: RemoteCatalogObject, version: ObjectVersion)? = try result.get()
           let (runtime, url): (RemoteRuntime, String) = (self.services.runtime, self.services.bucket.url)
           let update: CatalogUpdate = CatalogUpdate(draft: own, url: url, time: runtime.environment.wallClock(), mutant: runtime.mutant)
-          var next: RemoteCatalogObject = if let stored { try update.successor(of: stored.message) } else { own.catalog }
+          let hasWaited: Bool = self.state.withLock { $0.admission.isOver }
+          let wanted: RemoteCatalogObject? =
+            if let stored { try update.successor(of: stored.message, hasWaited: hasWaited) } else { update.first }
+          guard var next = wanted else { return self.awaitAdmission() }
           if next.disputeId == .zero { self.state.withLock { $0.inventory }.add(to: &next) }
           next.deletedTopics.removeAll { self.purge.isFinal($0) }
           self.state.withLock { $0.probation = $0.probation ?? Probation(topics: stored?.message.topicsWithObjects) }
@@ -114,8 +119,20 @@ final class CatalogSync: Sendable {
           next.writeTime = update.time.rawValue
           if stored == nil { return self.claim(next, attempt: attempt) }
           self.write(next, replacing: stored?.version, attempt: attempt)
-        } catch { self.fail(error) }
+        } catch {
+          if error.kind == .unconfirmed { self.state.withLock { $0.disputeID = own.member.incarnationID } }
+          self.fail(error)
+        }
       }
+    }
+  }
+
+  private func awaitAdmission() {
+    let now: Instant = self.services.runtime.environment.now()
+    self.state.withLock { state in
+      let start: Instant = state.runStart
+      (state.isRunning, state.writableTopics) = (false, nil)
+      state.admission.noteUndisputed(readAt: start, now: now, taskInterval: self.taskInterval)
     }
   }
 
@@ -177,7 +194,7 @@ final class CatalogSync: Sendable {
   private func fail(_ fault: TieringFault) {
     self.state.withLock { state in
       (state.isRunning, state.fault) = (false, fault)
-      if fault.kind == .sharedPrefix { (state.writableTopics, state.probation) = (nil, nil) }
+      if fault.kind == .sharedPrefix || fault.kind == .unconfirmed { (state.writableTopics, state.probation) = (nil, nil) }
     }
     self.services.report(fault, of: nil)
   }

@@ -9,7 +9,14 @@ struct CatalogUpdate {
   let time: Timestamp
   let mutant: TieringMutant?
 
-  func successor(of stored: RemoteCatalogObject) throws(TieringFault) -> RemoteCatalogObject {
+  /// For a prefix without a catalog.
+  var first: RemoteCatalogObject { self.listingMembers(in: self.draft.catalog, after: RemoteCatalogObject(), isCurrent: true) }
+
+  /// Nil while this broker waits for another one to admit it.
+  ///
+  /// - Parameter hasWaited: every running broker has had the time to do that.
+  func successor(of found: RemoteCatalogObject, hasWaited: Bool) throws(TieringFault) -> RemoteCatalogObject? {
+    var stored: RemoteCatalogObject = found
     var own: ClusterOutline = ClusterOutline(self.draft.catalog)
     own.topicIDs += self.draft.deletedTopics
     let verdict: CatalogRule.Verdict = CatalogRule.decide(
@@ -22,24 +29,55 @@ struct CatalogUpdate {
         "\(self.url) belongs to another cluster, with \(mark), so nothing is written there. Give this cluster its own "
           + "remote.storage.url; apus cluster restore --from \(self.url) brings the other's topics")
     }
-    if stored.disputeId != .zero { return stored.disputeId == self.draft.claim ? self.merged(stored) : stored }
-    if verdict != .disputed { return verdict == .replace ? self.merged(stored) : stored }
+    let standing: BucketMember.Standing = self.draft.member.standing(
+      among: stored.bucketMembers, hasObjects: !stored.topicsWithObjects.isEmpty, claim: self.draft.claim, mutant: self.mutant)
+    if stored.disputeId != .zero {
+      if stored.disputeId == self.draft.claim { return self.merged(stored) }
+      // A moved broker of this cluster began it while the others were away.
+      let incarnations: [KafkaUUID] = self.draft.catalog.members.map { $0.incarnationId } + own.starts.map { $0.incarnationID }
+      guard standing == .admitted, verdict != .disputed, incarnations.contains(stored.disputeId) else { return stored }
+      stored.disputeId = .zero
+    }
+    if verdict != .disputed, standing != .admitted { return try self.awaitingAdmission(to: stored, as: standing, hasWaited: hasWaited) }
+    if verdict == .replace { return self.merged(stored) }
+    if verdict == .keep {
+      let isCurrent: Bool = own.recoveryCount == stored.recoveryCount && own.metadataOffset.rawValue == stored.metadataOffset
+      return self.listingMembers(in: stored, after: stored, isCurrent: isCurrent)
+    }
     // A broker that a recovery of the quorum has left behind must not stop the cluster.
     guard let running = self.draft.running else { throw Self.dispute(at: self.url) }
+    stored.disputeId = KafkaUUID(high: running.incarnationID.high, low: UInt64(truncatingIfNeeded: self.time.rawValue))
+    return stored
+  }
+
+  private func awaitingAdmission(
+    to stored: RemoteCatalogObject, as standing: BucketMember.Standing, hasWaited: Bool
+  ) throws(TieringFault) -> RemoteCatalogObject? {
+    guard hasWaited || !self.draft.member.hasPeer(among: stored.bucketMembers) else { return nil }
+    guard standing == .moved, self.draft.running != nil else {
+      throw TieringFault(.unconfirmed, "no broker that has used \(self.url) has confirmed this one, so it writes nothing there")
+    }
     var disputed: RemoteCatalogObject = stored
-    disputed.disputeId = KafkaUUID(high: running.incarnationID.high, low: UInt64(truncatingIfNeeded: self.time.rawValue))
+    disputed.disputeId = self.draft.member.incarnationID
     return disputed
+  }
+
+  private func listingMembers(in catalog: RemoteCatalogObject, after stored: RemoteCatalogObject, isCurrent: Bool) -> RemoteCatalogObject {
+    var next: RemoteCatalogObject = catalog
+    next.members = self.draft.member.members(after: stored.bucketMembers, registered: isCurrent ? self.draft.catalog.bucketMembers : nil)
+      .map { .init(brokerId: $0.node.rawValue, incarnationId: $0.incarnationID, places: $0.places) }
+    return next
   }
 
   static func dispute(at url: String) -> TieringFault {
     TieringFault(
       .sharedPrefix,
-      "two clusters from the same disks have used \(url), so neither writes or deletes there. Stop the copy or give it another prefix, "
-        + "and run apus cluster bucket claim on the cluster with the latest records")
+      "two clusters from the same disks have used \(url), or the brokers have moved to other hosts or directories. Nothing is written or "
+        + "deleted there. Stop any copy or give it another prefix, and run apus cluster bucket claim on the cluster to keep")
   }
 
   private func merged(_ stored: RemoteCatalogObject) -> RemoteCatalogObject {
-    var next: RemoteCatalogObject = self.draft.catalog
+    var next: RemoteCatalogObject = self.listingMembers(in: self.draft.catalog, after: stored, isCurrent: true)
     let (existing, tiered): (Set<KafkaUUID>, Set<KafkaUUID>) = (Set(next.topics.map { $0.topicId }), stored.topicsWithObjects)
     let deleted: Set<KafkaUUID> = Set(self.draft.deletedTopics).union(Set(self.draft.discardedTopics).subtracting(next.restoreSources))
     for index in next.topics.indices where tiered.contains(next.topics[index].topicId) { next.topics[index].hasObjects = true }
@@ -66,6 +104,10 @@ extension RemoteCatalogObject {
   var unknownTopics: [Topic] {
     let used: Set<KafkaUUID> = self.restoreSources
     return self.topics.filter { $0.isLost && !used.contains($0.topicId) }
+  }
+
+  fileprivate var bucketMembers: [BucketMember] {
+    self.members.map { BucketMember(node: NodeID($0.brokerId), incarnationID: $0.incarnationId, places: $0.places) }
   }
 
   fileprivate var restoreSources: Set<KafkaUUID> {

@@ -111,6 +111,7 @@
       MutantCase("forgetsMovedProducers", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("deletesUnknownTopics", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("ignoresCopiedDisks", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
+      MutantCase("trustsMovedDisks", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("skipsCompactedBackup", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("reusesSchemaIDs", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("restoresOpenTransactions", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),

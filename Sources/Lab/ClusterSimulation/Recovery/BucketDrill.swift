@@ -77,15 +77,21 @@ struct BucketDrill {
     try self.awaitUploads()
     let (original, twin): (SimSite, SimSite) = (self.drill.live, self.sites.addTwin(of: self.drill.live))
     try original.start()
+    // Only a running original can notice a copy that looks exactly like it.
+    let isStopped: Bool = self.sites.pick(true, false)
+    let looksAlike: Bool = !isStopped && self.sites.pick(true, true, false)
+    if isStopped { for node in original.cluster.nodes { node.retire() } }
     for (node, copy) in zip(original.cluster.nodes, twin.cluster.nodes) {
+      copy.disk.serialNumber.store(looksAlike ? 0 : 1, ordering: .relaxed)
       try DirectoryImage(of: NodeSettings.dataDirectory, on: node.disk).write(to: NodeSettings.dataDirectory, on: copy.disk)
       (node.sharesPrefix, copy.sharesPrefix) = (true, true)
     }
     // The snapshots are fresh, or the original has moved on.
-    if self.sites.pick(true, false) { _ = try self.drill.consume() }
+    if !isStopped, self.sites.pick(true, false) { _ = try self.drill.consume() }
     try twin.start()
     try twin.deleteRecords(before: -1, of: Application.orders.topic)
     self.sites.pass(3_000...3_000)
+    try original.start()
     try self.drill.audit()
     for site in [twin, original] { try self.awaitReport(at: site) }
     self.sites.switchOff(twin)

@@ -37,6 +37,8 @@ public final class FaultyDisk: DiskPort {
   private static var pageByteCount: Int64 { 4096 }
   private let state: Mutex<State>
   public let probe = DiskProbe()
+  /// Disks with the same one cannot be told apart.
+  public let serialNumber: Atomic<Int> = Atomic(0)
 
   public init(seed: UInt64) { self.state = Mutex(State(generator: SeededGenerator(seed: seed))) }
 

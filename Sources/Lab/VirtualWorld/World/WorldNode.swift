@@ -161,6 +161,9 @@ public final class WorldNode: Environment {
   }
 
   /// A request that was sent arrives even if the process has ended since.
+  /// Without the host, so that a world can also have a copy that looks exactly like its original.
+  public func place(of directory: String, host: String) -> String? { "\(directory) \(self.disk.serialNumber.load(ordering: .relaxed))" }
+
   public func objectStore(at url: String) -> (any ObjectStore)? {
     guard let bucket else { return nil }
     return VirtualObjectStore(

@@ -108,6 +108,7 @@ package struct TieringCheck {
     case .corrupt: "put intact objects back; delete a corrupt catalog or manifest instead. `apus topic describe` has each partition's cause"
     case .conflict: "this is normal around a leader change; if it lasts, look for a copy of this cluster that uses the same prefix"
     case .sharedPrefix: "set remote.storage.url to an unused prefix, and restart the brokers"
+    case .unconfirmed: "start one of the earlier brokers. If they are gone for good and this is no copy, run `apus cluster bucket claim`"
     case .localDisk: "check the broker's disk, and its files with `apus log verify`"
     case nil: "see the broker's log"
     }

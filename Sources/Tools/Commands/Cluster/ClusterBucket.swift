@@ -24,10 +24,10 @@ struct ClusterBucket: AsyncParsableCommand {
 /// `apus cluster bucket claim`
 struct BucketClaim: AsyncParsableCommand {
   static let configuration: CommandConfiguration = CommandConfiguration(
-    commandName: "claim", abstract: "Give a prefix that two clusters from the same disks have used to this one.",
+    commandName: "claim", abstract: "Confirm that this cluster owns its prefix, after its disks were copied or moved.",
     discussion: """
-      Stop the other cluster first, or the dispute returns. Uploaded records that this cluster lacks are no longer served. To keep them, \
-      restore the prefix into a new cluster instead.
+      Never run it on a test copy. Stop the other cluster first, or the dispute returns. Uploaded records that this cluster lacks are no \
+      longer served. To keep them, restore the prefix into a new cluster instead.
 
       \(MirrorCommand.exitCodes)
       """)
@@ -39,7 +39,9 @@ struct BucketClaim: AsyncParsableCommand {
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
       guard let store = try await ClusterBucket.stores(admin).first(where: { $0.disputeId != .zero }) else {
-        throw CommandFailure("no copy of this cluster disputes its prefix; see `apus cluster status`")
+        throw CommandFailure(
+          "no copy of this cluster disputes its prefix. Moved brokers ask for a claim within five task intervals of their start; "
+            + "see `apus cluster status`")
       }
       try self.confirmation.ask("Does this cluster have the latest records of \(store.url)?")
       try await admin.alterConfigs(.allBrokers, [Keys.tiering.claim.name: .set("\(store.disputeId)")])

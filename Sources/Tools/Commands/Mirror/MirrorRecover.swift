@@ -64,7 +64,6 @@ struct MirrorRecover: AsyncParsableCommand {
       }
       if !self.force, try await recovery.mayReviveKeys(in: partitions) {
         let risk: String =
-
           "any deleted key whose tombstone is gone would come back. There are none if the resync was not for tombstones-missed, and "
           + "delete.retention.ms has always been longer than the time since"
         if self.execute { throw CommandFailure("nothing was changed: \(risk). Check with --list-keys, then pass --force") }

@@ -10,7 +10,8 @@ from Harness.tiering import EARLIEST
 from Harness.tiering import offset as list_offset
 from Harness.waiting import wait_until
 from recovery_site import COMPACTED, ONLY_REMOTE, TIERED, Site, numbers
-from Tests.Mirrors.sites import create, values, write
+from Tests.Mirrors.sites import commit, committed, create, values, write
+from Tests.Schemas.serializers import serde
 
 
 def filled(cluster, topic="t"):
@@ -73,6 +74,7 @@ def test_a_copy_of_a_stopped_cluster_changes_no_object(site, count):
     write(cluster, "u", ["test"])
     assert cluster.wait_for_report("two clusters from the same disks") == 1
     cluster.restart()
+    assert values(cluster, "u") == ["test"]
     assert cluster.wait_for_report("two clusters from the same disks") == 1
     cluster.end()
     assert cluster.objects() == before
@@ -80,15 +82,101 @@ def test_a_copy_of_a_stopped_cluster_changes_no_object(site, count):
         shutil.rmtree(node.data)
         node.data.with_suffix(".real").rename(node.data)
     cluster.restart()
+    cluster.wait_for_upload("t", "u")
     assert cluster.wait_for_report("two clusters from the same disks") == 1
     cluster.apus("cluster", "bucket", "claim")
     cluster.wait_healthy()
     assert values(cluster, "t") == values(cluster, "u") == numbers(100)
 
 
+def test_a_claim_on_the_wrong_cluster_deletes_nothing_unasked(site):
+    cluster = filled(site("a"))
+    kept, everything = cluster.objects(), filled(cluster, "u").objects()
+    cluster.end()
+    swap_for_copies(cluster.nodes[1])
+    cluster.restart()
+    cluster.wait_for_report("two clusters from the same disks")
+    cluster.apus("topic", "delete", "t")
+    cluster.apus("topic", "delete-records", "u", "--before-offset", 100)
+    refused = cluster.apus("cluster", "bucket", "claim", check=False)
+    assert refused.returncode == 1 and "u-0: 100 uploaded offsets would be deleted" in refused.stderr and cluster.objects() == everything
+    cluster.apus("cluster", "bucket", "claim", "--force")
+    cluster.wait_for_report("does not know: t")
+    create(cluster, "later")
+    wait_until(lambda: cluster.objects() == kept, "only the named records are deleted", 60)
+    cluster.restore(cluster, "--topic", "t")
+    assert values(cluster, "t") == numbers(100)
+
+
+def register(cluster, revision):
+    """Returns the ID of a new schema."""
+    return int.from_bytes(serde("AVRO", cluster.registry, revision=revision).write(f"subject{revision}", 0)[0][1:5])
+
+
+def test_old_disks_name_what_they_lack_and_reuse_no_schema_id(site, tmp_path):
+    cluster = filled(site("a"))
+    cluster.end()
+    saved = shutil.copytree(cluster.nodes[1].data, tmp_path / "saved")
+    cluster.restart()
+    lost = register(filled(cluster, "late"), 0)
+    write(cluster, "t", numbers(100, 130))
+    cluster.wait_for_upload("t", "_schemas")
+    cluster.end()
+    shutil.rmtree(cluster.nodes[1].data)
+    saved.rename(cluster.nodes[1].data)
+    cluster.restart()
+    cluster.wait_for_report("the disks were rolled back")
+    assert "t-0: 30 uploaded offsets would no longer be served" in cluster.apus("cluster", "bucket", "claim", check=False).stderr
+    cluster.apus("cluster", "bucket", "claim", "--force")
+    cluster.wait_for_report("t-0 that their logs have lost")
+    assert register(cluster, 1) > lost
+    restore = ("cluster", "restore", "--from", cluster.url, "--topic")
+    assert "schemas that this cluster lost" in cluster.apus(*restore, "late").stdout
+    assert "records that the source's log had lost" in site("new").apus(*restore, "t").stdout
+
+
+@pytest.mark.parametrize("restarts_before, restarts_after", [(0, 0), (3, 0), (0, 2)])
+def test_old_disks_keep_new_records_that_repeat_uploaded_offsets_and_epochs(site, tmp_path, restarts_before, restarts_after):
+    def go_on(value, restarts):
+        cluster.restart()
+        write(cluster, "t", [value] * 30)
+        cluster.put("table", {"key": value})
+        for _ in range(restarts):
+            cluster.restart()
+
+    cluster = filled(site("a"))
+    for table in "table", "idle":
+        create(cluster, table, COMPACTED)
+        cluster.put(table, {"first": "value"})
+    commit(cluster, "g", "t", 50)
+    cluster.end()
+    saved = shutil.copytree(cluster.nodes[1].data, tmp_path / "saved")
+    go_on("lost", restarts_before)
+    commit(cluster, "g", "t", 130)
+    filled(cluster, "late")
+    cluster.put("table", {"later": "lost"})
+    cluster.wait_for_upload("t", "table", "idle")
+    cluster.end()
+    shutil.rmtree(cluster.nodes[1].data)
+    saved.rename(cluster.nodes[1].data)
+    go_on("new", restarts_after)
+    cluster.wait_for_report("two clusters from the same disks")
+    time.sleep(1)  # Local retention gets its chance.
+    assert values(cluster, "t") == numbers(100) + ["new"] * 30
+    preview = cluster.apus("cluster", "bucket", "claim", check=False).stderr
+    assert "t-0: 30 uploaded offsets" in preview and (restarts_after or "idle" not in preview)
+    cluster.apus("cluster", "bucket", "claim", "--force")
+    cluster.wait_until_only_remote("t")
+    cluster.wait_for_upload("table", "idle")
+    new = site("new")
+    new.restore(cluster, "--topic", "t", "--topic", "table")
+    assert values(cluster, "t") == values(new, "t") == numbers(100) + ["new"] * 30
+    assert new.table("table") == {"first": "value", "key": "new"} and committed(new, "g", "t").offset == 50
+
+
 def test_a_cluster_at_a_new_address_is_claimed_once(site):
     cluster = filled(site("a"))
-    cluster.restart({"advertised.listeners": f"PLAINTEXT://localhost:{cluster.nodes[1].port}"})
+    cluster.restart({"advertised.listeners": "PLAINTEXT://" + cluster.bootstrap.replace("127.0.0.1", "localhost")})
     cluster.wait_for_report("moved to other hosts")
     cluster.apus("cluster", "bucket", "claim")
     filled(cluster, "u").restart()

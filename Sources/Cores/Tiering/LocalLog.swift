@@ -44,6 +44,9 @@ public struct LocalLog: Hashable, Sendable {
   public var fault: TieringFault?
   /// The records below were there when this process opened the log.
   public var inheritedEnd: Offset = .zero
+  /// Of the last of them.
+  public var inheritedEpoch: LeaderEpoch = LeaderEpoch(.max)
+  public var generation: PrefixGeneration = PrefixGeneration()
   public var restoreSource: String?
   /// A mirror writes it, and will bring the markers of its open transactions.
   public var isCopy: Bool = false

@@ -32,6 +32,10 @@ public struct RemoteManifest: Hashable, Sendable {
   public var producers: ProducerTable?
   /// The records below came from another cluster.
   public var restoredEnd: Offset = .zero
+  /// See `PrefixGeneration`.
+  public var generation: Int64 = 0
+  /// Set if another history may have written it: the local records from here on do not count as uploaded. It is not stored.
+  var trustedEnd: Offset?
 
   public init() {}
 
@@ -63,6 +67,10 @@ public struct RemoteManifest: Hashable, Sendable {
   ///
   /// Two logs that share an epoch are equal up to where the first of them leaves it.
   public func matchingEnd(of log: LogLineage) -> Offset {
+    min(self.endOfSharedEpochs(with: log), max(log.localStart, self.trustedEnd ?? Offset(.max)))
+  }
+
+  private func endOfSharedEpochs(with log: LogLineage) -> Offset {
     var end: Offset = self.endOffset
     for entry in self.epochs.entries.reversed() {
       if let local = log.epochs.endOffset(for: entry.epoch, logEndOffset: log.end), local.epoch == entry.epoch,
@@ -74,6 +82,12 @@ public struct RemoteManifest: Hashable, Sendable {
     }
     // A replica that has lost the epochs of its remote records has nothing to contradict them with.
     return log.epochs.epoch(at: log.start) == nil ? max(log.start, min(self.endOffset, log.localStart)) : log.start
+  }
+
+  /// How many of its offsets a leader with this log deletes, and how many more it does not have.
+  public func losses(to log: LogLineage, deletesAll: Bool) -> (deleted: Int64, unserved: Int64) {
+    let start: Offset = deletesAll ? self.endOffset : min(max(log.start, self.startOffset), self.endOffset)
+    return (start - self.startOffset, max(0, self.endOffset - max(start, self.matchingEnd(of: log))))
   }
 
   // MARK: - Changes

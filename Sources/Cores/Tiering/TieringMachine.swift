@@ -73,6 +73,9 @@ public struct TieringMachine: Sendable {
   /// The leader epoch in which `manifest` is known to be current.
   private var loadedEpoch: LeaderEpoch?
   private var hasClaimed: Bool = false
+  /// Of the last commit that was sent with only this history's records.
+  private var writtenRevision: UploadID?
+  private var generation: Int64 = 0
   private var wantsLoad: Bool = false
   /// With the leader epoch in which it was made.
   private var pending: (request: Request, epoch: LeaderEpoch?)?
@@ -117,6 +120,7 @@ public struct TieringMachine: Sendable {
   /// - Parameter mayWrite: the store's catalog belongs to this cluster and lists the topic.
   public mutating func handle(_ input: Input, _ current: LocalLog, mayWrite: Bool, now: Instant, into effects: inout [Effect]) {
     var log: LocalLog = current
+    self.limitTrust(log)
     switch input {
     case .tick: self.tick(&log, now, &effects)
     case .retry: self.isBackingOff = false
@@ -154,7 +158,16 @@ public struct TieringMachine: Sendable {
       self.schedule?.update(log, uploadedEnd: uploadedEnd, now: now)
     }
     if log.localRetentionEnd > .zero { effects.append(.applyLocalRetention) }
-    if log.role == .follower, log.localRetentionEnd > self.uploadedEnd(log) { self.wantsLoad = true }
+    if log.role == .follower, log.localRetentionEnd > self.uploadedEnd(log) || self.manifest?.trustedEnd != nil { self.wantsLoad = true }
+  }
+
+  private mutating func limitTrust(_ log: LocalLog) {
+    if log.generation.number != PrefixGeneration.unclaimed { self.generation = log.generation.number }
+    guard self.isStored, let stored = self.manifest else { return }
+    // The commit under way was made from this manifest.
+    if case .commit = self.pending?.request { return }
+    guard let end = log.generation.trustedEnd(of: stored, log, written: self.writtenRevision) else { return }
+    self.manifest?.trustedEnd = self.mutant.is(.trustsReusedEpochs) ? Offset(.max) : min(end, stored.trustedEnd ?? end)
   }
 
   private func uploadedEnd(_ log: LocalLog) -> Offset { self.manifest?.matchingEnd(of: log.lineage) ?? log.lineage.localStart }
@@ -176,7 +189,7 @@ public struct TieringMachine: Sendable {
     guard let epoch = log.role.epoch else { return self.wantsLoad ? .load : nil }
     if log.role == .resuming(epoch), self.leadsWithoutStore(log) { return .lead(epoch, truncatingTo: log.truncationOffset) }
     guard self.loadedEpoch == epoch, let stored = self.manifest else { return .load }
-    guard stored.revision.epoch <= epoch else {
+    guard stored.revision.epoch <= epoch || stored.generation < log.generation.number else {
       throw TieringFault(.conflict, "the manifest was written in leader epoch \(stored.revision.epoch), and this leader has epoch \(epoch)")
     }
     if log.role == .resuming(epoch) { return mayWrite ? self.resume(stored, log, epoch) : nil }
@@ -213,6 +226,11 @@ public struct TieringMachine: Sendable {
   /// Nothing is listed or deleted during a pass, because no manifest names its objects yet.
   private mutating func backUp(_ stored: RemoteManifest, _ log: LocalLog, _ epoch: LeaderEpoch) -> Request? {
     guard self.isStored || log.lineage.end > .zero && log.config.backup?.copies == true else { return nil }
+    if stored.trustedEnd != nil, stored.matchingEnd(of: log.lineage) >= stored.endOffset {
+      var trusted: RemoteManifest = stored
+      trusted.trustedEnd = nil
+      return self.commit(trusted, epoch)
+    }
     if !self.hasClaimed { return self.commit(stored, epoch) }
     if self.backup == nil { self.backup = CompactedBackup(epoch: epoch, stored, log, mutant: self.mutant) }
     if !self.holdsCompaction, !self.hasCleanupFailed || self.audit != nil, let cleanup = self.cleanup(of: stored) { return cleanup }
@@ -228,6 +246,7 @@ public struct TieringMachine: Sendable {
   private func reconciled(_ stored: RemoteManifest, _ log: inout LocalLog, _ effects: inout [Effect]) throws(TieringFault) -> RemoteManifest
   {
     var wanted: RemoteManifest = stored
+    wanted.trustedEnd = nil
     if log.config.deletesRemoteLog {
       Self.advanceStart(of: &log, to: log.lineage.localStart, &effects)
       if !stored.isEmpty { wanted.startOffset = log.lineage.start }
@@ -255,6 +274,9 @@ public struct TieringMachine: Sendable {
   private mutating func commit(_ wanted: RemoteManifest, _ epoch: LeaderEpoch) -> Request {
     var next: RemoteManifest = wanted
     next.revision = self.newID(epoch)
+    if next.trustedEnd == nil || next.trustedEnd == Offset(.max) {
+      (next.trustedEnd, next.generation, self.writtenRevision) = (nil, max(next.generation, self.generation), next.revision)
+    }
     next.paginate(segmentCount: self.pageSegmentCount) { self.newID(epoch) }
     // It was made for the manifest before.
     self.audit = nil
@@ -286,7 +308,11 @@ public struct TieringMachine: Sendable {
     case (.load, .loaded(let found)):
       // A leader puts back a manifest that was deleted under it. The audit then finds what else is gone.
       let own: RemoteManifest? = self.manifest?.revision.epoch == epoch ? self.manifest : nil
+      let (trustedEnd, revision): (Offset?, UploadID?) = (self.manifest?.trustedEnd, self.manifest?.revision)
       (self.manifest, self.isStored) = (found ?? own ?? RemoteManifest(), found != nil || own != nil)
+      // A failed commit does not make it more trustworthy.
+      if epoch != nil, epoch == self.writtenRevision?.epoch, found?.revision == revision { self.manifest?.trustedEnd = trustedEnd }
+      self.limitTrust(log)
       (self.loadedEpoch, self.hasClaimed, self.wantsLoad, self.audit, self.backup) = (epoch, false, false, nil, nil)
       if log.localRetentionEnd > .zero { effects.append(.applyLocalRetention) }
     case (.loadSource(let source), .loaded(let found)):

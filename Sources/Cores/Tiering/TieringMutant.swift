@@ -26,6 +26,8 @@ public enum TieringMutant: String, Hashable, Sendable, CaseIterable {
   case ignoresCopiedDisks
   /// A copy passes for a cluster that is stopped, although it runs elsewhere.
   case trustsMovedDisks
+  /// A cluster on old disks takes uploads for its own if they have the same offsets and leader epochs.
+  case trustsReusedEpochs
   /// Compacted topics are not backed up.
   case skipsCompactedBackup
   /// A restored log gets no markers for the transactions that are open at its end.

@@ -67,7 +67,7 @@ public final class RemoteLogs: Sendable {
       self.catalog.note(
         ObjectInventory(manifests: partitions.filter { $0.hasRecords }.map { $0.key }, positionKeys: self.offsets.storedKeys))
       self.catalog.tick()
-      if self.catalog.isOwner { self.offsets.tick(listed: self.catalog.positionKeys) }
+      if self.catalog.isOwner { self.offsets.tick(listed: self.catalog.positionKeys, generation: self.catalog.generation?.number ?? 0) }
       self.visit(partitions[...], .tick) { self.services.runtime.after(interval) { self.start(interval: interval) } }
     }
   }

@@ -18,6 +18,8 @@ public final class RemotePartition: Sendable {
     var holdsCompaction: Bool = false
     var loadedAt: Instant?
     var wasVisited: Bool = false
+    /// By which `manifest` was judged.
+    var generation: PrefixGeneration?
   }
 
   private struct State: Sendable {
@@ -53,10 +55,13 @@ public final class RemotePartition: Sendable {
     self.state = Mutex(State(machine: machine))
   }
 
-  var manifest: RemoteManifest? { self.published.withLock { $0.manifest } }
+  public var manifest: RemoteManifest? { self.published.withLock { $0.manifest } }
   var hasEnded: Bool { self.published.withLock { $0.hasEnded } }
   var hasRecords: Bool { self.published.withLock { $0.manifest?.isEmpty == false } }
-  var wasVisited: Bool { self.published.withLock { $0.wasVisited || $0.hasEnded } }
+  var wasVisited: Bool {
+    let (known, generation): (Published, Int64) = (self.published.withLock { $0 }, self.catalog.generation?.number ?? 0)
+    return known.hasEnded || known.wasVisited && known.generation?.number ?? 0 == generation
+  }
 
   /// A pass of the backup is under way.
   public var holdsCompaction: Bool { self.published.withLock { $0.holdsCompaction } }
@@ -80,13 +85,21 @@ public final class RemotePartition: Sendable {
   public var status: TieringStatus? {
     guard var status = self.published.withLock({ $0.status }) else { return nil }
     let isBlocked: Bool = status.isLeader && !self.catalog.allowsWrites(to: self.key.topicID)
+    // Another cluster's objects explain any other fault, whose advice would do harm.
+    if isBlocked, let fault = self.catalog.fault, fault.kind == .sharedPrefix { status.fault = fault }
     status.fault = status.fault ?? self.readers.fault(logStart: status.logStartOffset) ?? (isBlocked ? self.catalog.fault : nil)
     return status
   }
 
   /// The local records below are in the store.
   public func uploadedEnd(of log: LogLineage) -> Offset {
-    self.services.runtime.mutant.is(.deletesBeforeUpload) ? log.end : self.manifest?.matchingEnd(of: log) ?? log.start
+    if self.services.runtime.mutant.is(.deletesBeforeUpload) { return log.end }
+    let known: Published = self.published.withLock { $0 }
+    // Until the catalog is read, the manifest may have other records under the same offsets and epochs.
+    guard let generation = self.catalog.generation, let manifest = known.manifest, manifest.generation >= generation.number else {
+      return log.start
+    }
+    return manifest.matchingEnd(of: log)
   }
 
   /// The replica was elected, and has to resume. It does not wait for the next task interval.
@@ -99,18 +112,22 @@ public final class RemotePartition: Sendable {
 
   /// On the control lane.
   func step(_ input: TieringMachine.Input) {
-    guard !self.hasEnded, let log = self.replica.localLog() else { return self.published.withLock { $0 = Published(hasEnded: true) } }
+    guard !self.hasEnded, var log = self.replica.localLog() else { return self.published.withLock { $0 = Published(hasEnded: true) } }
     let mayWrite: Bool = self.catalog.allowsWrites(to: self.key.topicID, isUrgent: log.role.epoch.map { .resuming($0) } == log.role)
     let now: Instant = self.services.runtime.environment.now()
+    // After the permission, which must not be newer.
+    let generation: PrefixGeneration? = self.catalog.generation
+    log.generation.number = generation?.number ?? 0
+    if generation?.wasOpenedAtFork != true { log.generation.wasOpenedAtFork = false }
     var effects: [TieringMachine.Effect] = []
     let (manifest, status, holds): (RemoteManifest?, TieringStatus, Bool) = self.state.withLock { state in
-      state.machine.handle(input, log, mayWrite: mayWrite, now: now, into: &effects)
+      state.machine.handle(input, log, mayWrite: mayWrite && generation?.number != PrefixGeneration.unclaimed, now: now, into: &effects)
       return (state.machine.manifest, state.machine.status(log), state.machine.holdsCompaction)
     }
     let isUnused: Bool = log.config.uploads == nil && manifest?.isEmpty != false && log.lineage.start == log.lineage.localStart
     self.published.withLock { published in
       (published.manifest, published.status, published.holdsCompaction) = (manifest, isUnused ? nil : status, holds)
-      published.wasVisited = true
+      (published.wasVisited, published.generation) = (true, generation)
       if case .loaded = input { published.loadedAt = now }
     }
     if let fault = status.fault { self.services.report(fault, of: self.name) }

@@ -14,6 +14,35 @@ private struct Record {
   static func table(_ records: [Record]) -> [Int: Offset] { records.reduce(into: [:]) { $0[$1.key] = $1.isTombstone ? nil : $1.offset } }
 }
 
+@Suite struct OldDiskTests {
+  /// The store has offsets 10 to 30 of epoch 1, and the replica has other records there.
+  private func forked() -> (Replica, Store) {
+    var (lost, store) = (Replica(epochs: [(0, 0), (1, 10)], end: 30), Store())
+    lost.tick(&store)
+    var old = Replica(epochs: [(0, 0), (1, 10)], end: 31)
+    (old.log.inheritedEnd, old.log.inheritedEpoch) = (Offset(10), LeaderEpoch(0))
+    return (old, store)
+  }
+
+  @Test func aLeaderDoubtsUploadsOfItsOwnEpochEvenAfterAFailedCommit() {
+    var (old, store) = self.forked()
+    store.refuses = { if case .commit = $0 { true } else { false } }
+    for _ in 0..<3 { old.tick(&store) }
+    #expect(old.status.uploadedEnd == Offset(10))
+    store.refuses = { _ in false }
+    for _ in 0..<3 { old.tick(&store) }
+    #expect(old.status.uploadedEnd == Offset(30) && old.status.divergedCount == 20)
+  }
+
+  @Test(arguments: [true, false]) func aClaimKeepsOnlyWhatIsSurelyFromBeforeTheFork(isKnown: Bool) {
+    var (old, store) = self.forked()
+    store.manifest?.revision.epoch = LeaderEpoch(9)
+    old.log.generation = PrefixGeneration(number: 5, wasOpenedAtFork: isKnown)
+    for _ in 0..<3 { old.tick(&store) }
+    #expect(store.manifest?.generation == 5 && old.status.uploadedEnd == Offset(30) && old.status.divergedCount == (isKnown ? 20 : 30))
+  }
+}
+
 /// Objects by name.
 private struct Store {
   var manifest: RemoteManifest?

@@ -77,6 +77,9 @@ final class ClusterBackup: BackupSource {
         retentionMs: config.retention?.wholeMilliseconds ?? -1, retentionBytes: config.retentionBytes ?? -1, hasObjects: config.hasObjects,
         isBackedUp: config.isBackedUp, isMirrored: config.mirroring?.mirror != nil)
     }
+    for (topic, listed) in zip(image.topicsByName, object.topics) where listed.hasObjects {
+      for index in 0..<listed.partitionCount { object.leaderEpochSum &+= Int64(topic[PartitionID(index)]?.leaderEpoch.rawValue ?? 0) }
+    }
     object.acls = image.acls.matching(AclFilter()).map { entry in
       let acl: AclBinding = entry.binding
       return .init(

@@ -1,4 +1,5 @@
 import Base
+import LogCore
 import Model
 import RemoteLog
 import Storage
@@ -15,9 +16,18 @@ extension TieringMeasures {
     response.remoteStore.unknownPartitionCount = Int32(clamping: self.unvisitedCount)
     for (name, var status) in self.partitions {
       // The status is as old as a task interval. Since then, a resync may have replaced records that were uploaded.
-      if status.isLeader, let (log, remote) = partition(name)?.state.withLock({ ($0.log.lineage, $0.tiering.remote) }) {
-        status.logEndOffset = log.end
-        if status.uploadedEnd != nil { status.uploadedEnd = remote?.uploadedEnd(of: log) }
+      if status.isLeader, let partition = partition(name) {
+        let (log, deletesAll, remote): (LogLineage, Bool, RemotePartition?) = partition.state.withLock {
+          ($0.log.lineage, $0.log.config.deletesRemoteLog, $0.tiering.remote)
+        }
+        let manifest: RemoteManifest? = remote?.manifest
+        (status.logEndOffset, status.uploadedEnd) = (log.end, manifest?.matchingEnd(of: log))
+        if status.hold != .resuming, let (deleted, unserved) = manifest?.losses(to: log, deletesAll: deletesAll),
+          deleted > 0 || unserved > 0
+        {
+          response.remoteStore.losses.append(
+            .init(topic: name.topic, partitionIndex: name.partition.rawValue, deletedCount: deleted, unservedCount: unserved))
+        }
       }
       if status.isLeader, status.uploadedEnd == nil { response.remoteStore.unknownPartitionCount += 1 }
       if status.isLeader, let end = status.uploadedEnd { response.remoteStore.pendingCount &+= max(0, status.logEndOffset - end) }

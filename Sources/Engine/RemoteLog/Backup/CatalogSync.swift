@@ -23,6 +23,7 @@ final class CatalogSync: Sendable {
     /// Runs while this broker waits for another one to admit it.
     var admission: Probation = Probation(topics: [])
     var disputeID: KafkaUUID = .zero
+    var generation: PrefixGeneration?
     var unknownTopics: [RemoteCatalogObject.Topic] = []
     var inventory: ObjectInventory = ObjectInventory()
     var positionKeys: [String] = []
@@ -53,6 +54,8 @@ final class CatalogSync: Sendable {
   }
 
   var isOwner: Bool { self.state.withLock { $0.writableTopics != nil && $0.probation?.isOver == true } }
+  /// Nil until the catalog is known to be of this cluster's history, or of another.
+  var generation: PrefixGeneration? { self.state.withLock { $0.generation } }
   /// As the catalog lists them.
   var positionKeys: [String] { self.state.withLock { $0.positionKeys } }
   var disputeID: KafkaUUID { self.state.withLock { $0.disputeID } }
@@ -63,7 +66,7 @@ final class CatalogSync: Sendable {
     self.state.withLock { $0.writableTopics?.contains(topic) == true && (isUrgent || $0.probation?.covers(topic) == false) }
   }
 
-  /// `listener` gets the topics that have become writable.
+  /// `listener` gets the topics that have become writable, or turn out to be of another history.
   func onNewTopics(_ listener: @escaping @Sendable (Set<KafkaUUID>) -> Void) { self.state.withLock { $0.listener = listener } }
 
   /// Clients wait for this topic to be listed.
@@ -108,6 +111,9 @@ final class CatalogSync: Sendable {
           let stored: (message: RemoteCatalogObject, version: ObjectVersion)? = try result.get()
           let (runtime, url): (RemoteRuntime, String) = (self.services.runtime, self.services.bucket.url)
           let update: CatalogUpdate = CatalogUpdate(draft: own, url: url, time: runtime.environment.wallClock(), mutant: runtime.mutant)
+          if let found = stored?.message, let count = update.startCountSinceFork(from: found) {
+            self.noteFork(from: found, startCount: count)
+          }
           let hasWaited: Bool = self.state.withLock { $0.admission.isOver }
           let wanted: RemoteCatalogObject? =
             if let stored { try update.successor(of: stored.message, hasWaited: hasWaited) } else { update.first }
@@ -125,6 +131,15 @@ final class CatalogSync: Sendable {
         }
       }
     }
+  }
+
+  private func noteFork(from catalog: RemoteCatalogObject, startCount: Int) {
+    let generation: PrefixGeneration = PrefixGeneration(number: PrefixGeneration.unclaimed, wasOpenedAtFork: startCount <= 1)
+    let old: State = self.state.withLock { state in
+      defer { (state.generation, state.writableTopics) = (generation, nil) }
+      return state
+    }
+    if old.generation != generation { old.listener?(catalog.topicsWithObjects) }
   }
 
   private func awaitAdmission() {
@@ -182,6 +197,7 @@ final class CatalogSync: Sendable {
       let old: State = state
       (state.isRunning, state.isProbed, state.writableTopics, state.fault) = (false, true, topics, nil)
       (state.unknownTopics, state.positionKeys) = (catalog.unknownTopics, catalog.positionKeys)
+      state.generation = PrefixGeneration(number: catalog.generation, wasOpenedAtFork: old.generation?.wasOpenedAtFork == true)
       state.probation?.noteUndisputed(readAt: old.runStart, now: now, taskInterval: self.taskInterval)
       return old
     }

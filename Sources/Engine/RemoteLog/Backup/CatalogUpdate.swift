@@ -12,15 +12,18 @@ struct CatalogUpdate {
   /// For a prefix without a catalog.
   var first: RemoteCatalogObject { self.listingMembers(in: self.draft.catalog, after: RemoteCatalogObject(), isCurrent: true) }
 
+  /// Nil unless the catalog comes from another history. Otherwise, how often this broker has started since the fork.
+  func startCountSinceFork(from stored: RemoteCatalogObject) -> Int? {
+    guard self.verdict(on: stored) == .disputed else { return nil }
+    return self.draft.catalog.starts.count { $0.brokerId == self.draft.member.node.rawValue && !stored.starts.contains($0) }
+  }
+
   /// Nil while this broker waits for another one to admit it.
   ///
   /// - Parameter hasWaited: every running broker has had the time to do that.
   func successor(of found: RemoteCatalogObject, hasWaited: Bool) throws(TieringFault) -> RemoteCatalogObject? {
     var stored: RemoteCatalogObject = found
-    var own: ClusterOutline = ClusterOutline(self.draft.catalog)
-    own.topicIDs += self.draft.deletedTopics
-    let verdict: CatalogRule.Verdict = CatalogRule.decide(
-      stored: ClusterOutline(stored), own: own, running: self.draft.running, mutant: self.mutant)
+    let (own, verdict): (ClusterOutline, CatalogRule.Verdict) = (ClusterOutline(self.draft.catalog), self.verdict(on: stored))
     if verdict == .foreign {
       let mark: String =
         stored.clusterId == own.clusterID ? "the same cluster ID but other disks or metadata" : "the ID \(stored.clusterId)"
@@ -32,7 +35,11 @@ struct CatalogUpdate {
     let standing: BucketMember.Standing = self.draft.member.standing(
       among: stored.bucketMembers, hasObjects: !stored.topicsWithObjects.isEmpty, claim: self.draft.claim, mutant: self.mutant)
     if stored.disputeId != .zero {
-      if stored.disputeId == self.draft.claim { return self.merged(stored) }
+      if stored.disputeId == self.draft.claim {
+        // The time, because a catalog that is written anew starts from 0.
+        if verdict == .disputed { stored.generation = max(stored.generation &+ 1, self.time.rawValue) }
+        return self.merged(stored)
+      }
       // A moved broker of this cluster began it while the others were away.
       let incarnations: [KafkaUUID] = self.draft.catalog.members.map { $0.incarnationId } + own.starts.map { $0.incarnationID }
       guard standing == .admitted, verdict != .disputed, incarnations.contains(stored.disputeId) else { return stored }
@@ -48,6 +55,12 @@ struct CatalogUpdate {
     guard let running = self.draft.running else { throw Self.dispute(at: self.url) }
     stored.disputeId = KafkaUUID(high: running.incarnationID.high, low: UInt64(truncatingIfNeeded: self.time.rawValue))
     return stored
+  }
+
+  private func verdict(on stored: RemoteCatalogObject) -> CatalogRule.Verdict {
+    var own: ClusterOutline = ClusterOutline(self.draft.catalog)
+    own.topicIDs += self.draft.deletedTopics
+    return CatalogRule.decide(stored: ClusterOutline(stored), own: own, running: self.draft.running, mutant: self.mutant)
   }
 
   private func awaitingAdmission(
@@ -72,14 +85,19 @@ struct CatalogUpdate {
   static func dispute(at url: String) -> TieringFault {
     TieringFault(
       .sharedPrefix,
-      "two clusters from the same disks have used \(url), or the brokers have moved to other hosts or directories. Nothing is written or "
-        + "deleted there. Stop any copy or give it another prefix, and run apus cluster bucket claim on the cluster to keep")
+      "two clusters from the same disks have used \(url), or the disks were rolled back, or moved to other hosts or directories. No "
+        + "record is uploaded or deleted there. Stop any copy, and run apus cluster bucket claim on the cluster to keep")
   }
 
   private func merged(_ stored: RemoteCatalogObject) -> RemoteCatalogObject {
     var next: RemoteCatalogObject = self.listingMembers(in: self.draft.catalog, after: stored, isCurrent: true)
     let (existing, tiered): (Set<KafkaUUID>, Set<KafkaUUID>) = (Set(next.topics.map { $0.topicId }), stored.topicsWithObjects)
-    let deleted: Set<KafkaUUID> = Set(self.draft.deletedTopics).union(Set(self.draft.discardedTopics).subtracting(next.restoreSources))
+    // A claim can be made on the wrong cluster, so the topics that were deleted before it stay until they are discarded.
+    let own: KafkaUUID = self.draft.member.incarnationID
+    let isClaim: Bool = stored.disputeId != .zero || self.draft.claim == own && !stored.members.contains { $0.incarnationId == own }
+    let deleted: Set<KafkaUUID> = Set(isClaim ? [] : self.draft.deletedTopics)
+      .subtracting(stored.topics.filter { $0.isLost }.map { $0.topicId })
+      .union(Set(self.draft.discardedTopics).subtracting(next.restoreSources))
     for index in next.topics.indices where tiered.contains(next.topics[index].topicId) { next.topics[index].hasObjects = true }
     next.deletedTopics = stored.deletedTopics.filter { !existing.contains($0.topicId) }
     for var topic in stored.topics where topic.hasObjects && !existing.contains(topic.topicId) {
@@ -91,6 +109,7 @@ struct CatalogUpdate {
       }
     }
     stored.inventory.add(to: &next)
+    next.generation = stored.generation
     var content: RemoteCatalogObject = next
     (content.metadataOffset, content.writeTime) = (stored.metadataOffset, stored.writeTime)
     return content == stored ? stored : next

@@ -30,7 +30,7 @@ final class OffsetBackup: Sendable {
   /// On the control lane.
   ///
   /// - Parameter listed: the objects that a restore expects. Every twentieth call writes those again that are lost.
-  func tick(listed: [String]) {
+  func tick(listed: [String], generation: Int64) {
     let partitions: [CoordinatedPartition] = self.cluster.coordinatedPartitions
     self.state.withLock { state in
       state.faults = state.faults.filter { partitions.contains($0.key) }
@@ -38,10 +38,11 @@ final class OffsetBackup: Sendable {
       if state.tickCount % 20 == 0 { state.written = state.written.filter { !listed.contains($0.key.key) } }
     }
     for partition in partitions {
-      guard let offsets = self.cluster.committedOffsets(in: partition) else { continue }
+      guard var offsets = self.cluster.committedOffsets(in: partition) else { continue }
+      offsets.generation = generation
       let checksum: UInt32 = offsets.encoded(version: 0).buffer.withUnsafeReadableBytes { CRC32C.checksum($0) }
       guard self.state.withLock({ $0.written[partition] != checksum && $0.running.insert(partition).inserted }) else { continue }
-      self.services.upkeep.acquire {
+      self.services.upkeep.acquire { [offsets] in
         self.write(offsets, to: partition.key, isListed: listed.contains(partition.key)) { fault in
           self.services.upkeep.release()
           self.state.withLock { state in
@@ -61,7 +62,9 @@ final class OffsetBackup: Sendable {
       if case .failure(let fault) = result, fault.kind != .missing { return done(fault) }
       let object: StoredObject? = try? result.get()
       let stored: RemoteOffsetsObject? = object.flatMap { try? RemoteFormat.decode($0.bytes, name: key) }
-      if let stored, stored.topicId == offsets.topicId, stored.leaderEpoch > offsets.leaderEpoch { return done(nil) }
+      if let stored, stored.topicId == offsets.topicId, stored.generation == offsets.generation, stored.leaderEpoch > offsets.leaderEpoch {
+        return done(nil)
+      }
       if object == nil, offsets.groups.isEmpty, !isListed { return done(nil) }
       var stamped: RemoteOffsetsObject = offsets
       stamped.writeTime = stored?.writeTime ?? 0

@@ -118,7 +118,7 @@ public struct ManifestObjects: Sendable {
       pages: manifest.pages.map { .init(leaderEpoch: $0.id.epoch.rawValue, nonce: Int64(bitPattern: $0.id.nonce)) },
       segments: manifest.recent.map { entry($0, isDiverged: false) } + manifest.diverged.map { entry($0, isDiverged: true) },
       sources: manifest.sources, producers: ByteBuffer(bytes: manifest.producers.map(ProducerSnapshot.encode) ?? []),
-      restoredEnd: manifest.restoredEnd.rawValue)
+      restoredEnd: manifest.restoredEnd.rawValue, generation: manifest.generation)
   }
 
   /// Its pages have no segments yet.
@@ -136,6 +136,7 @@ public struct ManifestObjects: Sendable {
     manifest.recent.reserveCapacity(object.segments.count)
     manifest.producers = try? ProducerSnapshot.decode(Array(buffer: object.producers), endOffset: .zero)
     manifest.restoredEnd = Offset(object.restoredEnd)
+    manifest.generation = object.generation
     let sizes: Range<Int64> = 0..<1 << 32
     for entry in object.segments {
       guard 0 <= entry.baseOffset, entry.baseOffset < entry.endOffset, entry.endOffset < 1 << 62, 0 <= entry.indexStart,

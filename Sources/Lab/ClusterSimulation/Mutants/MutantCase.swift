@@ -112,6 +112,7 @@
       MutantCase("deletesUnknownTopics", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("ignoresCopiedDisks", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("trustsMovedDisks", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
+      MutantCase("trustsReusedEpochs", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("skipsCompactedBackup", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("reusesSchemaIDs", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("restoresOpenTransactions", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),

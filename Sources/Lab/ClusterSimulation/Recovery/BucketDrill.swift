@@ -3,6 +3,7 @@ import ConfigCore
 import Metadata
 import Model
 import NIOCore
+import Records
 import RemoteLog
 import Synchronization
 import Tiering
@@ -95,11 +96,54 @@ struct BucketDrill {
     try self.drill.audit()
     for site in [twin, original] { try self.awaitReport(at: site) }
     self.sites.switchOff(twin)
-    try original.configure("", as: .broker, [Keys.tiering.claim.name: "\(self.measures(at: original)[0]?.disputeID ?? .zero)"])
-    try original.wait("the claim did not end the dispute") { self.measures(at: original).allSatisfy { $0 != nil && $0?.fault == nil } }
+    try self.claim(at: original)
     for node in original.cluster.nodes { node.sharesPrefix = false }
     try self.awaitUploads()
     self.drill.board.count(.clusterCopied)
+    if self.sites.pick(true, false) { try self.returnToOldDisks() }
+  }
+
+  /// A cluster is put back to a backup of its disks, and writes other records under the offsets and epochs that it has uploaded since.
+  private func returnToOldDisks() throws {
+    let (lost, keys): (SimSite, TopicKeys) = (self.sites.add(), Keys.topic)
+    let old: SimSite = self.sites.addTwin(of: lost)
+    func awaitLocalRetention(at site: SimSite) throws {
+      try site.wait("local retention did not empty the log") {
+        site.cluster.brokers.allSatisfy { $0.logs.read(SimSite.partition, durable: false).batches.isEmpty }
+      }
+    }
+    func times(at site: SimSite) throws -> [Timestamp] { try site.batches(of: SimSite.partition).map { $0.header.maxTimestamp } }
+    try lost.start()
+    try lost.create(SimSite.name, configs: [keys.remoteStorageEnable.name: "true", keys.localRetentionBytes.name: "0"])
+    try lost.write(5)
+    if self.sites.pick(true, false) { try awaitLocalRetention(at: lost) }
+    let saved: [Timestamp] = try times(at: lost)
+    for (node, copy) in zip(lost.cluster.nodes, old.cluster.nodes) {
+      node.retire()
+      try DirectoryImage(of: NodeSettings.dataDirectory, on: node.disk).write(to: NodeSettings.dataDirectory, on: copy.disk)
+      copy.sharesPrefix = true
+    }
+    try lost.start()
+    try lost.write(10)
+    try awaitLocalRetention(at: lost)
+    let forgotten: Set<Timestamp> = Set(try times(at: lost)).subtracting(saved)
+    self.sites.switchOff(lost)
+    try old.start()
+    let end: Int64 = try old.write(self.sites.pick(3, 10, 15))
+    try self.awaitReport(at: old)
+    if self.sites.pick(true, false) { for node in old.cluster.nodes { node.retire() } }
+    try old.start()
+    try self.claim(at: old)
+    try awaitLocalRetention(at: old)
+    let found: [Timestamp] = try times(at: old)
+    try require(found.count >= end && found.starts(with: saved) && forgotten.isDisjoint(with: found), "old uploads replaced new records")
+    self.sites.switchOff(old)
+  }
+
+  private func claim(at site: SimSite) throws {
+    try site.wait("no dispute is reported") { self.measures(at: site).allSatisfy { $0?.disputeID ?? .zero != .zero } }
+    try site.configure("", as: .broker, [Keys.tiering.claim.name: "\(self.measures(at: site)[0]?.disputeID ?? .zero)"])
+    try site.wait("the claim did not end the dispute") { self.measures(at: site).allSatisfy { $0 != nil && $0?.fault == nil } }
   }
 
   /// Turning tiering off deletes the remote records and no others. Then it is turned on again.

@@ -83,7 +83,7 @@ package final class RestorePlan {
       case .producers, .transactions, .topicConfigs: break
       case .consumerOffsets: self.addGroups(offsets, areShareGroups: false)
       case .shareState: self.addGroups(queues, areShareGroups: true)
-      case .schemas: if !target.takesBack { self.checkSchemas() }
+      case .schemas: self.checkSchemas(takesBack: target.takesBack)
       case .acls:
         try self.addAcls(isPartial: isPartial)
         if !target.isSource { try await self.removeExistingAcls(admin) }
@@ -107,11 +107,15 @@ package final class RestorePlan {
     self.warnings.append("users, quotas, group configs and ACLs that an earlier run restored are not created again without --rights-again")
   }
 
-  private func checkSchemas() {
+  private func checkSchemas(takesBack: Bool) {
     guard self.source.topicNames.contains(TopicName.schemas),
       !self.topics.contains(where: { $0.name == TopicName.schemas && $0.error == nil && $0.recordCount > 0 })
     else { return }
-    self.gaps.append(StateGap(.schemas, "\(TopicName.schemas) is not restored, so the records' schema IDs are unknown or wrong here"))
+    let problem: String =
+      takesBack
+      ? "schemas that this cluster lost with these topics do not come back, and their IDs are unknown or wrong here"
+      : "\(TopicName.schemas) is not restored, so the records' schema IDs are unknown or wrong here"
+    self.gaps.append(StateGap(.schemas, problem))
   }
 
   /// A part of a cluster brings the configs of its groups, and the quotas and credentials of the users in its ACLs.
@@ -153,6 +157,11 @@ package final class RestorePlan {
           self.errors.append(
             "\(topic.name)-\(partition): objects are missing at offset \(offsets)"
               + (topic.isDownloaded ? "" : "; consumers stop there until they are back"))
+        }
+        if let lost = manifest?.diverged.first {
+          topic.warnings.append(
+            "partition \(partition) has objects from offset \(lost.baseOffset) on with records that the source's log had lost. They "
+              + "are not restored; `zstd -d` and `apus log dump` read them")
         }
         if checked.laterCount > 0 {
           topic.warnings.append("partition \(partition) has later objects that are not restored: an interrupted upload, or an old manifest")

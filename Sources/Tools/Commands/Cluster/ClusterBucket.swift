@@ -26,12 +26,15 @@ struct BucketClaim: AsyncParsableCommand {
   static let configuration: CommandConfiguration = CommandConfiguration(
     commandName: "claim", abstract: "Confirm that this cluster owns its prefix, after its disks were copied or moved.",
     discussion: """
-      Never run it on a test copy. Stop the other cluster first, or the dispute returns. Uploaded records that this cluster lacks are no \
-      longer served. To keep them, restore the prefix into a new cluster instead.
+      Stop the other cluster first. Give a test cluster its own copy of the prefix before you run this there.
+
+      It refuses, and lists the partitions, if this cluster would delete uploaded records or lacks some. To keep those, restore the \
+      prefix into a new cluster instead. The objects of topics that were deleted meanwhile stay until you discard them.
 
       \(MirrorCommand.exitCodes)
       """)
 
+  @Flag(help: "Claim the prefix although uploaded records would be deleted or no longer served.") var force: Bool = false
   @Flag(help: "Print a JSON object.") var json: Bool = false
   @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
@@ -43,11 +46,35 @@ struct BucketClaim: AsyncParsableCommand {
           "no copy of this cluster disputes its prefix. Moved brokers ask for a claim within five task intervals of their start; "
             + "see `apus cluster status`")
       }
+      let losses: [String] = try await Self.losses(admin)
+      for line in losses { StandardError.line(TerminalText.escaped(line)) }
+      guard losses.isEmpty || self.force else {
+        throw CommandFailure(
+          "\(store.url) was not claimed. To keep those records, claim it on the cluster that has them, or restore it into a new "
+            + "cluster. To give them up, add --force")
+      }
       try self.confirmation.ask("Does this cluster have the latest records of \(store.url)?")
       try await admin.alterConfigs(.allBrokers, [Keys.tiering.claim.name: .set("\(store.disputeId)")])
       if self.json { return ClusterText.print(JSONValue.object([("url", .string(store.url))])) }
       ClusterText.print("Claimed \(store.url). Uploads continue within three task intervals.")
     }
+  }
+
+  private static func losses(_ admin: KafkaAdmin) async throws -> [String] {
+    var lines: [String] = []
+    for broker in try await admin.liveBrokers() {
+      let store: DescribeLogDirsResponse.RemoteStore = try await admin.storage(of: broker).remoteStore
+      if store.unknownPartitionCount > 0 { lines.append("broker \(broker) has not checked all its partitions yet; try again") }
+      for loss in store.losses {
+        for (count, fate) in [(loss.deletedCount, "be deleted"), (loss.unservedCount, "no longer be served")] where count > 0 {
+          lines.append("\(loss.topic)-\(loss.partitionIndex): \(count) uploaded \(count == 1 ? "offset" : "offsets") would \(fate)")
+        }
+      }
+    }
+    for topic in try await admin.describeTopics().map({ try $0.get() }) where topic.partitions.contains(where: { $0.leader == nil }) {
+      lines.append("\(topic.name): partitions without a leader cannot be checked")
+    }
+    return lines.sorted()
   }
 }
 

@@ -56,6 +56,16 @@ def test_two_clusters_from_the_same_disks_stop_until_one_claims_the_prefix(site,
     assert "no copy of this cluster" in real.apus("cluster", "bucket", "claim", check=False).stderr
 
 
+def start_from(saved, cluster):
+    """Restarts a single node on other disks, and waits for the dispute. Returns where its last disks are."""
+    cluster.end()
+    last = cluster.nodes[1].data.rename(saved.with_name(f"after-{saved.name}"))
+    saved.rename(cluster.nodes[1].data)
+    cluster.restart()
+    cluster.wait_for_report("two clusters from the same disks")
+    return last
+
+
 def swap_for_copies(*nodes):
     """Gives stopped nodes copies of their directories, at the same paths."""
     for node in nodes:
@@ -99,13 +109,44 @@ def test_a_claim_on_the_wrong_cluster_deletes_nothing_unasked(site):
     cluster.apus("topic", "delete", "t")
     cluster.apus("topic", "delete-records", "u", "--before-offset", 100)
     refused = cluster.apus("cluster", "bucket", "claim", check=False)
-    assert refused.returncode == 1 and "u-0: 100 uploaded offsets would be deleted" in refused.stderr and cluster.objects() == everything
+    assert refused.returncode == 1 and "u-0: up to 100 uploaded offsets would be deleted" in refused.stderr
+    assert cluster.objects() == everything
     cluster.apus("cluster", "bucket", "claim", "--force")
     cluster.wait_for_report("does not know: t")
     create(cluster, "later")
     wait_until(lambda: cluster.objects() == kept, "only the named records are deleted", 60)
     cluster.restore(cluster, "--topic", "t")
     assert values(cluster, "t") == numbers(100)
+
+
+def test_a_claim_names_a_topic_that_was_tiered_after_the_backup(site, tmp_path):
+    cluster = site("a")
+    create(cluster, "t")
+    cluster.end()
+    saved = shutil.copytree(cluster.nodes[1].data, tmp_path / "saved")
+    cluster.restart()
+    cluster.configure("t", TIERED)
+    write(cluster, "t", numbers(10))
+    cluster.wait_for_upload("t")
+    start_from(saved, cluster)
+    refused = cluster.apus("cluster", "bucket", "claim", check=False)
+    assert refused.returncode == 1 and "t: it is not tiered here" in refused.stderr
+
+
+def test_claiming_back_names_what_a_forced_claim_gave_up(site, tmp_path):
+    cluster = filled(site("a"))
+    cluster.end()
+    saved = shutil.copytree(cluster.nodes[1].data, tmp_path / "saved")
+    cluster.restart()
+    write(cluster, "t", ["real"] * 30)
+    cluster.wait_until_only_remote("t")
+    real = start_from(saved, cluster)
+    cluster.apus("cluster", "bucket", "claim", "--force")
+    write(cluster, "t", ["test"] * 30)
+    cluster.wait_until_only_remote("t")
+    start_from(real, cluster)
+    refused = cluster.apus("cluster", "bucket", "claim", check=False)
+    assert refused.returncode == 1 and "t-0: up to 30 uploaded offsets" in refused.stderr
 
 
 def register(cluster, revision):
@@ -121,12 +162,8 @@ def test_old_disks_name_what_they_lack_and_reuse_no_schema_id(site, tmp_path):
     lost = register(filled(cluster, "late"), 0)
     write(cluster, "t", numbers(100, 130))
     cluster.wait_for_upload("t", "_schemas")
-    cluster.end()
-    shutil.rmtree(cluster.nodes[1].data)
-    saved.rename(cluster.nodes[1].data)
-    cluster.restart()
-    cluster.wait_for_report("the disks were rolled back")
-    assert "t-0: 30 uploaded offsets would no longer be served" in cluster.apus("cluster", "bucket", "claim", check=False).stderr
+    start_from(saved, cluster)
+    assert "t-0: up to 30 uploaded offsets would no longer be served" in cluster.apus("cluster", "bucket", "claim", check=False).stderr
     cluster.apus("cluster", "bucket", "claim", "--force")
     cluster.wait_for_report("t-0 that their logs have lost")
     assert register(cluster, 1) > lost
@@ -164,7 +201,7 @@ def test_old_disks_keep_new_records_that_repeat_uploaded_offsets_and_epochs(site
     time.sleep(1)  # Local retention gets its chance.
     assert values(cluster, "t") == numbers(100) + ["new"] * 30
     preview = cluster.apus("cluster", "bucket", "claim", check=False).stderr
-    assert "t-0: 30 uploaded offsets" in preview and (restarts_after or "idle" not in preview)
+    assert "t-0: up to 30 uploaded offsets" in preview and (restarts_after or "idle" not in preview)
     cluster.apus("cluster", "bucket", "claim", "--force")
     cluster.wait_until_only_remote("t")
     cluster.wait_for_upload("table", "idle")
@@ -206,11 +243,7 @@ def test_topics_that_an_old_disk_does_not_know_are_restored_or_discarded(site, t
     cluster.restart()
     kept = filled(cluster, "wanted").objects()
     everything = filled(cluster, "unwanted").objects()
-    cluster.end()
-    shutil.rmtree(cluster.nodes[1].data)
-    saved.rename(cluster.nodes[1].data)
-    cluster.restart()
-    cluster.wait_for_report("two clusters from the same disks")
+    start_from(saved, cluster)
     cluster.apus("cluster", "bucket", "claim")
     cluster.wait_for_report("does not know: unwanted, wanted")
     assert "nothing was deleted" in cluster.apus("cluster", "bucket", "discard", "t", "--execute", check=False).stderr

@@ -21,6 +21,10 @@ public struct TieringMeasures: Sendable {
   public var unknownTopics: [RemoteCatalogObject.Topic]
   /// Replicas that have no status yet.
   public var unvisitedCount: Int
+  /// The store has another history, which a claim would end.
+  public var isForked: Bool
+  /// The topics that have objects only in that history.
+  public var untieredTopics: [String]
 }
 
 /// The tiered storage of one broker: its partitions, and the task that visits them and backs up the cluster's metadata.
@@ -86,7 +90,8 @@ public final class RemoteLogs: Sendable {
       partitions: self.partitions.withLock { $0 }.compactMap { partition in partition.status.map { (partition.name, $0) } },
       traffic: self.services.traffic.counts.withLock { $0 }, cacheByteCount: self.downloads.byteCount,
       now: self.services.runtime.environment.now(), disputeID: self.catalog.disputeID, unknownTopics: self.catalog.unknownTopics,
-      unvisitedCount: self.partitions.withLock { $0 }.count { !$0.wasVisited })
+      unvisitedCount: self.partitions.withLock { $0 }.count { !$0.wasVisited },
+      isForked: self.catalog.generation?.number == PrefixGeneration.unclaimed, untieredTopics: self.catalog.untieredTopics)
   }
 
   private func visit(_ partitions: ArraySlice<RemotePartition>, _ input: TieringMachine.Input, _ done: @escaping RemoteRuntime.Work) {

@@ -14,6 +14,8 @@ extension TieringMeasures {
     response.remoteStore.disputeId = self.disputeID
     response.remoteStore.unknownTopics = self.unknownTopics.map { .init(name: $0.name, topicId: $0.topicId) }
     response.remoteStore.unknownPartitionCount = Int32(clamping: self.unvisitedCount)
+    // Without a partition, because their sizes are not known.
+    if self.isForked { response.remoteStore.losses = self.untieredTopics.map { .init(topic: $0, partitionIndex: -1) } }
     for (name, var status) in self.partitions {
       // The status is as old as a task interval. Since then, a resync may have replaced records that were uploaded.
       if status.isLeader, let partition = partition(name) {
@@ -22,11 +24,8 @@ extension TieringMeasures {
         }
         let manifest: RemoteManifest? = remote?.manifest
         (status.logEndOffset, status.uploadedEnd) = (log.end, manifest?.matchingEnd(of: log))
-        if status.hold != .resuming, let (deleted, unserved) = manifest?.losses(to: log, deletesAll: deletesAll),
-          deleted > 0 || unserved > 0
-        {
-          response.remoteStore.losses.append(
-            .init(topic: name.topic, partitionIndex: name.partition.rawValue, deletedCount: deleted, unservedCount: unserved))
+        if status.hold != .resuming, let manifest, let loss = self.loss(of: name, manifest, log, deletesAll: deletesAll) {
+          response.remoteStore.losses.append(loss)
         }
       }
       if status.isLeader, status.uploadedEnd == nil { response.remoteStore.unknownPartitionCount += 1 }
@@ -43,5 +42,18 @@ extension TieringMeasures {
           lagBytes: status.lagByteCount, lagMs: status.lagStart.map { (self.now - $0).wholeMilliseconds } ?? 0, hold: status.hold.rawValue,
           faultKind: status.fault?.kind.rawValue ?? "", fault: status.fault?.message ?? "", divergedCount: diverged))
     }
+  }
+
+  private func loss(
+    of name: TopicPartition, _ manifest: RemoteManifest, _ log: LogLineage, deletesAll: Bool
+  ) -> DescribeLogDirsResponse.Loss? {
+    let (deleted, later): (Int64, Int64) = manifest.losses(to: log, deletesAll: deletesAll)
+    var unserved: Int64 = later
+    // A forced claim of the other cluster may have set aside records that this one no longer has locally.
+    for segment in manifest.diverged where self.isForked {
+      unserved &+= max(0, min(segment.endOffset, log.localStart) - max(segment.baseOffset, log.start))
+    }
+    if deleted == 0, unserved == 0 { return nil }
+    return .init(topic: name.topic, partitionIndex: name.partition.rawValue, deletedCount: deleted, unservedCount: unserved)
   }
 }

@@ -24,6 +24,7 @@ final class CatalogSync: Sendable {
     var admission: Probation = Probation(topics: [])
     var disputeID: KafkaUUID = .zero
     var generation: PrefixGeneration?
+    var untieredTopics: [String] = []
     var unknownTopics: [RemoteCatalogObject.Topic] = []
     var inventory: ObjectInventory = ObjectInventory()
     var positionKeys: [String] = []
@@ -56,6 +57,8 @@ final class CatalogSync: Sendable {
   var isOwner: Bool { self.state.withLock { $0.writableTopics != nil && $0.probation?.isOver == true } }
   /// Nil until the catalog is known to be of this cluster's history, or of another.
   var generation: PrefixGeneration? { self.state.withLock { $0.generation } }
+  /// As of the last fork.
+  var untieredTopics: [String] { self.state.withLock { $0.untieredTopics } }
   /// As the catalog lists them.
   var positionKeys: [String] { self.state.withLock { $0.positionKeys } }
   var disputeID: KafkaUUID { self.state.withLock { $0.disputeID } }
@@ -112,6 +115,7 @@ final class CatalogSync: Sendable {
           let (runtime, url): (RemoteRuntime, String) = (self.services.runtime, self.services.bucket.url)
           let update: CatalogUpdate = CatalogUpdate(draft: own, url: url, time: runtime.environment.wallClock(), mutant: runtime.mutant)
           if let found = stored?.message, let count = update.startCountSinceFork(from: found) {
+            self.state.withLock { $0.untieredTopics = update.untieredTopics(in: found) }
             self.noteFork(from: found, startCount: count)
           }
           let hasWaited: Bool = self.state.withLock { $0.admission.isOver }

@@ -18,6 +18,12 @@ struct CatalogUpdate {
     return self.draft.catalog.starts.count { $0.brokerId == self.draft.member.node.rawValue && !stored.starts.contains($0) }
   }
 
+  /// Topics of this cluster that only the catalog knows to have objects. No leader reads their manifests.
+  func untieredTopics(in stored: RemoteCatalogObject) -> [String] {
+    let tiered: Set<KafkaUUID> = stored.topicsWithObjects
+    return self.draft.catalog.topics.filter { !$0.hasObjects && tiered.contains($0.topicId) }.map { $0.name }
+  }
+
   /// Nil while this broker waits for another one to admit it.
   ///
   /// - Parameter hasWaited: every running broker has had the time to do that.

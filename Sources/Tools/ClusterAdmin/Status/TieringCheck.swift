@@ -85,7 +85,7 @@ package struct TieringCheck {
     self.warnings.append(
       Diagnosis(
         kind: .unknownObjects, problem: "the object store has records of \(ClusterText.some(diverged)) that their logs have lost",
-        advice: "they stay until retention ends; `zstd -d` and `apus log dump` read them"))
+        advice: "they stay until retention ends, or a compacted topic is deleted; `zstd -d` and `apus log dump` read them"))
   }
 
   /// Some brokers have no URL while a rolling restart turns tiered storage on.

@@ -34,14 +34,17 @@ struct BucketClaim: AsyncParsableCommand {
       \(MirrorCommand.exitCodes)
       """)
 
-  @Flag(help: "Claim the prefix although uploaded records would be deleted or no longer served.") var force: Bool = false
+  @Flag(help: "Claim the prefix although uploaded records would be deleted or no longer served. Claiming back does not undo it.") var force:
+    Bool = false
   @Flag(help: "Print a JSON object.") var json: Bool = false
   @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
 
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
-      guard let store = try await ClusterBucket.stores(admin).first(where: { $0.disputeId != .zero }) else {
+      let stores: [DescribeLogDirsResponse.RemoteStore] = try await ClusterBucket.stores(admin)
+      guard let store = stores.first(where: { $0.disputeId != .zero }) else {
+        if let failing = stores.first(where: { !$0.fault.isEmpty }) { throw CommandFailure("nothing was claimed: \(failing.fault)") }
         throw CommandFailure(
           "no copy of this cluster disputes its prefix. Moved brokers ask for a claim within five task intervals of their start; "
             + "see `apus cluster status`")
@@ -51,7 +54,7 @@ struct BucketClaim: AsyncParsableCommand {
       guard losses.isEmpty || self.force else {
         throw CommandFailure(
           "\(store.url) was not claimed. To keep those records, claim it on the cluster that has them, or restore it into a new "
-            + "cluster. To give them up, add --force")
+            + "cluster. To give them up for good, add --force")
       }
       try self.confirmation.ask("Does this cluster have the latest records of \(store.url)?")
       try await admin.alterConfigs(.allBrokers, [Keys.tiering.claim.name: .set("\(store.disputeId)")])
@@ -66,15 +69,18 @@ struct BucketClaim: AsyncParsableCommand {
       let store: DescribeLogDirsResponse.RemoteStore = try await admin.storage(of: broker).remoteStore
       if store.unknownPartitionCount > 0 { lines.append("broker \(broker) has not checked all its partitions yet; try again") }
       for loss in store.losses {
+        if loss.partitionIndex < 0 {
+          lines.append("\(loss.topic): it is not tiered here, so its uploads would be neither served nor restored")
+        }
         for (count, fate) in [(loss.deletedCount, "be deleted"), (loss.unservedCount, "no longer be served")] where count > 0 {
-          lines.append("\(loss.topic)-\(loss.partitionIndex): \(count) uploaded \(count == 1 ? "offset" : "offsets") would \(fate)")
+          lines.append("\(loss.topic)-\(loss.partitionIndex): up to \(count) uploaded \(count == 1 ? "offset" : "offsets") would \(fate)")
         }
       }
     }
     for topic in try await admin.describeTopics().map({ try $0.get() }) where topic.partitions.contains(where: { $0.leader == nil }) {
       lines.append("\(topic.name): partitions without a leader cannot be checked")
     }
-    return lines.sorted()
+    return Set(lines).sorted()
   }
 }
 

@@ -52,6 +52,8 @@ REGRESSIONS = [
     (9311724, "--nodes 1 --seconds 45 --load varied --faults all --conditions tiered-storage"),
     # A broker that was stopped while it loaded began to answer clients, and checked a config against empty metadata.
     (9312569, "--nodes 3 --seconds 45 --load varied --faults all --conditions adopted,retention"),
+    # The checker did not expect the stray that a canceled growth of the share state topic leaves.
+    (1022, "--seconds 20 --load recovery --faults all"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = []

@@ -137,9 +137,7 @@ struct NodeEvents: BrokerEvents {
       return nil
     case .strayPartition(_, "this broker is not one of its replicas") where self.node.settings.plan.movesPartitions: return nil
     case .strayPartition(let path, let reason) where self.isOfDeletedTopic(path, reason): return nil
-    // A standby creates this topic amid faults, and the controller cancels its growth to a fenced broker.
-    case .strayPartition(let path, "this broker is not one of its replicas")
-    where self.node.settings.plan.site != nil && path.contains(InternalTopic.offsets.rawValue): return nil
+    case .strayPartition(let path, "this broker is not one of its replicas") where self.isOfCancelledGrowth(path): return nil
     // A move between log directories was interrupted.
     case .strayPartition(_, let reason) where LogDirectoryPlan.isDuplicate(strayReason: reason): return nil
     // Of a log that was never synced a loss of power may leave records, and not the file that says whose they are.
@@ -172,6 +170,16 @@ struct NodeEvents: BrokerEvents {
     let kept: [String] = plan.clientTopics.map(\.name) + InternalTopic.allCases.map(\.rawValue)
     return plan.movesPartitions && !kept.contains { path.contains("/\($0)-") }
       && (reason == "the partition is not in the cluster metadata" || reason.hasPrefix("it belongs to another topic"))
+  }
+
+  /// A site creates its internal topics amid faults, and the controller cancels their growth to a fenced broker.
+  private func isOfCancelledGrowth(_ path: String) -> Bool {
+    guard self.node.settings.plan.site != nil, let image = self.node.life?.broker?.controller.image else { return false }
+    return InternalTopic.allCases.compactMap { image.topic($0.rawValue) }.contains { topic in
+      (0..<Int32(topic.partitions.count)).contains { index in
+        path.contains("/\(topic.name)-\(index).") && topic[PartitionID(index)]?.isReplica(self.node.id) == false
+      }
+    }
   }
 
   /// What does not come back without an operator.

@@ -154,6 +154,22 @@ def register(cluster, revision):
     return int.from_bytes(serde("AVRO", cluster.registry, revision=revision).write(f"subject{revision}", 0)[0][1:5])
 
 
+@pytest.mark.parametrize("has_catalog", [True, False])
+def test_old_disks_reuse_no_schema_id_before_their_claim(site, tmp_path, has_catalog):
+    cluster = filled(site("a"))
+    cluster.end()
+    saved = shutil.copytree(cluster.nodes[1].data, tmp_path / "saved")
+    cluster.restart()
+    lost = register(cluster, 0)
+    cluster.wait_for_upload("_schemas")
+    cluster.end()
+    if not has_catalog:
+        (cluster.store / "catalog").unlink()
+    cluster.nodes[1].settings["remote.log.manager.task.interval.ms"] = 3_600_000
+    start_from(saved, cluster)
+    assert register(cluster, 1) > lost
+
+
 def test_old_disks_name_what_they_lack_and_reuse_no_schema_id(site, tmp_path):
     cluster = filled(site("a"))
     cluster.end()
@@ -201,7 +217,7 @@ def test_old_disks_keep_new_records_that_repeat_uploaded_offsets_and_epochs(site
     time.sleep(1)  # Local retention gets its chance.
     assert values(cluster, "t") == numbers(100) + ["new"] * 30
     preview = cluster.apus("cluster", "bucket", "claim", check=False).stderr
-    assert "t-0: up to 30 uploaded offsets" in preview and (restarts_after or "idle" not in preview)
+    assert "t-0: up to 30 uploaded offsets" in preview and "idle" not in preview
     cluster.apus("cluster", "bucket", "claim", "--force")
     cluster.wait_until_only_remote("t")
     cluster.wait_for_upload("table", "idle")

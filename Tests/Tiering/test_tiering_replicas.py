@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from Harness.apus_process import Apus
+from Harness.apus_process import Apus, apus
 from Harness.cluster import Cluster
 from Harness.ports import free_ports
 from Harness.tiering import EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED, list_offset, offset, reassign
@@ -112,6 +112,8 @@ def test_a_manifest_is_rebuilt_from_the_objects(broker, topic, tmp_path, fate):
     if fate == "outdated":
         manifest.write_bytes(old)
     broker.start()
+    claim = ("cluster", "bucket", "claim", "--bootstrap-server", broker.address)
+    wait_until(lambda: apus(*claim, check=False).returncode == 0, "the prefix is claimed", 60)
     topic.write(200)
     topic.wait_until_remote(broker)
     assert topic.read() == topic.written and "manifest was rebuilt" in broker.log_text()

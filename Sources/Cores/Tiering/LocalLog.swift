@@ -44,9 +44,8 @@ public struct LocalLog: Hashable, Sendable {
   public var fault: TieringFault?
   /// The records below were there when this process opened the log.
   public var inheritedEnd: Offset = .zero
-  /// Of the last of them.
-  public var inheritedEpoch: LeaderEpoch = LeaderEpoch(.max)
-  public var generation: PrefixGeneration = PrefixGeneration()
+  /// See `PrefixGeneration`.
+  public var generation: Int64 = 0
   public var restoreSource: String?
   /// A mirror writes it, and will bring the markers of its open transactions.
   public var isCopy: Bool = false

@@ -34,11 +34,13 @@ public struct RemoteManifest: Hashable, Sendable {
   public var restoredEnd: Offset = .zero
   /// See `PrefixGeneration`.
   public var generation: Int64 = 0
-  /// Set if another history may have written it: the local records from here on do not count as uploaded. It is not stored.
+  /// Set if `UploadCheck` has found other records than the local ones from here on. It is not stored.
   var trustedEnd: Offset?
 
   public init() {}
 
+  /// No leader has committed it. If it has segments, it was rebuilt from the objects.
+  public var isUnwritten: Bool { self.revision.epoch == .unknown }
   public var isEmpty: Bool { self.recent.isEmpty && self.pages.isEmpty }
   public var endOffset: Offset { (self.recent.last ?? self.pages.last?.segments.last)?.endOffset ?? self.startOffset }
   public var segments: FlattenSequence<[[RemoteSegment]]> { (self.pages.map { $0.segments } + [self.recent]).joined() }
@@ -87,7 +89,8 @@ public struct RemoteManifest: Hashable, Sendable {
   /// How many of its offsets a leader with this log deletes, and how many more it does not have.
   public func losses(to log: LogLineage, deletesAll: Bool) -> (deleted: Int64, unserved: Int64) {
     let start: Offset = deletesAll ? self.endOffset : min(max(log.start, self.startOffset), self.endOffset)
-    return (start - self.startOffset, max(0, self.endOffset - max(start, self.matchingEnd(of: log))))
+    let unplaced: Int64 = self.isUnwritten ? self.diverged.reduce(0) { $0 &+ ($1.endOffset - $1.baseOffset) } : 0
+    return (start - self.startOffset, unplaced &+ max(0, self.endOffset - max(start, self.matchingEnd(of: log))))
   }
 
   // MARK: - Changes
@@ -130,6 +133,7 @@ public struct RemoteManifest: Hashable, Sendable {
     var added: LeaderEpochCache = epochs
     added.truncate(toStart: self.endOffset)
     self.recent += segments
+    if !segments.isEmpty { self.trustedEnd = nil }
     added.truncate(toEnd: self.endOffset)
     for entry in added.entries { self.epochs.assign(entry.epoch, startOffset: entry.startOffset) }
   }

@@ -22,7 +22,9 @@ struct Resumption: Sendable {
   func next(_ stored: RemoteManifest, _ log: LocalLog, markerID: () -> UploadID, mutant: TieringMutant?) -> Step {
     if let offset = log.truncationOffset { return self.truncation(at: offset, stored, log) }
     let isEmpty: Bool = log.lineage.start == log.lineage.end
-    guard Self.isAhead(stored, of: log.lineage), isEmpty || !mutant.is(.ignoresUploadedRecords) else {
+    // The disks were rolled back. The uploads are set aside, so that the records of both histories stay.
+    let isForked: Bool = stored.trustedEnd != nil || stored.epochs.latestEpoch ?? .unknown > self.epoch
+    guard Self.isAhead(stored, of: log.lineage), isEmpty || !isForked && !mutant.is(.ignoresUploadedRecords) else {
       return .request(.lead(self.epoch, truncatingTo: nil))
     }
     if !stored.isEmpty {

@@ -5,8 +5,8 @@ import Model
 /// Keeps one replica's remote log: what to upload, what to delete, and what the manifest says. It has one request open at a time.
 ///
 /// ```
-/// leader:   load -> commit (claim) -> { upload -> commit | commit -> delete | list -> delete }
-/// follower: load, when a reader or local retention needs more than it knows
+/// leader:   load -> compare -> commit (claim) -> { upload -> commit | commit -> delete | list -> delete }
+/// follower: load, when a reader or local retention needs more than it knows; compare, before local retention
 /// ```
 /// - **Objects are written before the manifest names them, and deleted after it has stopped to.**
 /// - **Each commit replaces exactly the version that this replica read or wrote.** A leader commits once before anything else, and again
@@ -28,6 +28,7 @@ public struct TieringMachine: Sendable {
     /// The first of the requested segments, at least one. The last may end early.
     case uploaded([RemoteSegment], producers: ProducerTable? = nil)
     case foundProducers(ProducerTable)
+    case compared(UploadCheck.Finding)
     /// Answers `auditSources`: the restored segments that lack an object.
     case audited([RemoteSegment])
     case listed([String], nextToken: String?)
@@ -39,6 +40,8 @@ public struct TieringMachine: Sendable {
   public enum Request: Equatable, Sendable {
     case load
     case loadSource(String)
+    /// Compare the last batches of these offsets with the local ones.
+    case compare(RemoteManifest, Range<Offset>)
     /// Write the pages, and then the manifest.
     case commit(RemoteManifest, newPages: [RemoteManifest.Page])
     case upload([RemoteSegment], epochs: LeaderEpochCache)
@@ -67,14 +70,14 @@ public struct TieringMachine: Sendable {
 
   /// As last read or written. Empty if the store has none.
   public private(set) var manifest: RemoteManifest?
+  public private(set) var check: UploadCheck = UploadCheck()
   public var mutant: TieringMutant?
 
   private var isStored: Bool = false
   /// The leader epoch in which `manifest` is known to be current.
   private var loadedEpoch: LeaderEpoch?
   private var hasClaimed: Bool = false
-  /// Of the last commit that was sent with only this history's records.
-  private var writtenRevision: UploadID?
+  private var localStartAtLoad: Offset = .zero
   private var generation: Int64 = 0
   private var wantsLoad: Bool = false
   /// With the leader epoch in which it was made.
@@ -120,13 +123,13 @@ public struct TieringMachine: Sendable {
   /// - Parameter mayWrite: the store's catalog belongs to this cluster and lists the topic.
   public mutating func handle(_ input: Input, _ current: LocalLog, mayWrite: Bool, now: Instant, into effects: inout [Effect]) {
     var log: LocalLog = current
-    self.limitTrust(log)
+    if log.generation != PrefixGeneration.unclaimed { self.generation = log.generation }
     switch input {
     case .tick: self.tick(&log, now, &effects)
     case .retry: self.isBackingOff = false
     case .changed: break
     case .manifestWanted: self.wantsLoad = true
-    case .loaded, .uploaded, .foundProducers, .audited, .listed, .done, .failed: self.conclude(input, log, &effects)
+    case .loaded, .compared, .uploaded, .foundProducers, .audited, .listed, .done, .failed: self.conclude(input, log, &effects)
     }
     let uploadedEnd: Offset = self.uploadedEnd(log)
     self.schedule?.noteUploaded(upTo: uploadedEnd, log)
@@ -148,7 +151,7 @@ public struct TieringMachine: Sendable {
     self.sweeps.tick()
     if log.config.deletesRemoteLog {
       // A follower must not rely on it if tiering is enabled again.
-      if log.role == .follower { (self.manifest, self.loadedEpoch) = (nil, nil) }
+      if log.role == .follower { (self.manifest, self.loadedEpoch, self.check) = (nil, nil, UploadCheck()) }
       return Self.advanceStart(of: &log, to: log.lineage.localStart, &effects)
     }
     if case .leader(let epoch) = log.role {
@@ -158,17 +161,17 @@ public struct TieringMachine: Sendable {
       self.schedule?.update(log, uploadedEnd: uploadedEnd, now: now)
     }
     if log.localRetentionEnd > .zero { effects.append(.applyLocalRetention) }
-    if log.role == .follower, log.localRetentionEnd > self.uploadedEnd(log) || self.manifest?.trustedEnd != nil { self.wantsLoad = true }
+    if log.role == .follower, log.localRetentionEnd > self.deletableEnd(log) || self.mayBeOfAnotherHistory(log) { self.wantsLoad = true }
   }
 
-  private mutating func limitTrust(_ log: LocalLog) {
-    if log.generation.number != PrefixGeneration.unclaimed { self.generation = log.generation.number }
-    guard self.isStored, let stored = self.manifest else { return }
-    // The commit under way was made from this manifest.
-    if case .commit = self.pending?.request { return }
-    guard let end = log.generation.trustedEnd(of: stored, log, written: self.writtenRevision) else { return }
-    self.manifest?.trustedEnd = self.mutant.is(.trustsReusedEpochs) ? Offset(.max) : min(end, stored.trustedEnd ?? end)
+  /// A follower that has skipped records cannot compare them.
+  private func mayBeOfAnotherHistory(_ log: LocalLog) -> Bool {
+    guard self.isStored, let stored = self.manifest else { return false }
+    let hasSkipped: Bool = log.lineage.localStart > max(log.lineage.start, self.localStartAtLoad, self.check.confirmedEnd)
+    return hasSkipped || stored.trustedEnd != nil || stored.generation < log.generation
   }
+
+  private func deletableEnd(_ log: LocalLog) -> Offset { min(self.uploadedEnd(log), max(log.lineage.localStart, self.check.confirmedEnd)) }
 
   private func uploadedEnd(_ log: LocalLog) -> Offset { self.manifest?.matchingEnd(of: log.lineage) ?? log.lineage.localStart }
 
@@ -186,10 +189,15 @@ public struct TieringMachine: Sendable {
   }
 
   private mutating func nextRequest(_ log: inout LocalLog, mayWrite: Bool, _ effects: inout [Effect]) throws(TieringFault) -> Request? {
-    guard let epoch = log.role.epoch else { return self.wantsLoad ? .load : nil }
+    guard let epoch = log.role.epoch else {
+      return self.wantsLoad ? .load : log.localRetentionEnd > self.deletableEnd(log) ? self.comparison(log, &effects) : nil
+    }
     if log.role == .resuming(epoch), self.leadsWithoutStore(log) { return .lead(epoch, truncatingTo: log.truncationOffset) }
+    // A resuming replica does not compare what it downloads.
+    if self.loadedEpoch == epoch, log.role == .leader(epoch) || !self.hasClaimed, let next = self.comparison(log, &effects) { return next }
     guard self.loadedEpoch == epoch, let stored = self.manifest else { return .load }
-    guard stored.revision.epoch <= epoch || stored.generation < log.generation.number else {
+    if stored.generation < self.generation { self.hasClaimed = false }
+    guard stored.revision.epoch <= epoch || stored.generation < log.generation else {
       throw TieringFault(.conflict, "the manifest was written in leader epoch \(stored.revision.epoch), and this leader has epoch \(epoch)")
     }
     if log.role == .resuming(epoch) { return mayWrite ? self.resume(stored, log, epoch) : nil }
@@ -203,6 +211,14 @@ public struct TieringMachine: Sendable {
     if !self.hasClaimed || wanted != stored { return self.commit(wanted, epoch) }
     if due.isEmpty || !self.hasCleanupFailed || self.audit != nil, let cleanup = self.cleanup(of: stored) { return cleanup }
     return due.isEmpty ? nil : .upload(due.map { RemoteSegment(id: self.newID(epoch), offsets: $0) }, epochs: log.lineage.epochs)
+  }
+
+  private mutating func comparison(_ log: LocalLog, _ effects: inout [Effect]) -> Request? {
+    guard let stored = self.manifest, !log.config.deletesRemoteLog, self.check.isDue(stored, log.lineage) else { return nil }
+    if let offsets = self.check.next(stored, log.lineage) { return .compare(stored, offsets) }
+    self.manifest?.trustedEnd = self.check.trustedEnd
+    if log.localRetentionEnd > .zero { effects.append(.applyLocalRetention) }
+    return nil
   }
 
   /// `remote.log.copy.disable` is the operator's way out when an unclean election waits for a store that is down.
@@ -226,13 +242,11 @@ public struct TieringMachine: Sendable {
   /// Nothing is listed or deleted during a pass, because no manifest names its objects yet.
   private mutating func backUp(_ stored: RemoteManifest, _ log: LocalLog, _ epoch: LeaderEpoch) -> Request? {
     guard self.isStored || log.lineage.end > .zero && log.config.backup?.copies == true else { return nil }
-    if stored.trustedEnd != nil, stored.matchingEnd(of: log.lineage) >= stored.endOffset {
-      var trusted: RemoteManifest = stored
-      trusted.trustedEnd = nil
-      return self.commit(trusted, epoch)
-    }
     if !self.hasClaimed { return self.commit(stored, epoch) }
-    if self.backup == nil { self.backup = CompactedBackup(epoch: epoch, stored, log, mutant: self.mutant) }
+    if self.backup == nil {
+      self.backup = CompactedBackup(epoch: epoch, stored, log, mutant: self.mutant)
+      if self.check.hasDoubt { self.backup?.noteMissingObjects() }
+    }
     if !self.holdsCompaction, !self.hasCleanupFailed || self.audit != nil, let cleanup = self.cleanup(of: stored) { return cleanup }
     let dueEnd: Offset = self.schedule.flatMap { $0.epoch == epoch ? $0.dueEnd(log) : nil } ?? .zero
     switch self.backup?.next(stored, log, dueEnd: dueEnd) {
@@ -274,9 +288,7 @@ public struct TieringMachine: Sendable {
   private mutating func commit(_ wanted: RemoteManifest, _ epoch: LeaderEpoch) -> Request {
     var next: RemoteManifest = wanted
     next.revision = self.newID(epoch)
-    if next.trustedEnd == nil || next.trustedEnd == Offset(.max) {
-      (next.trustedEnd, next.generation, self.writtenRevision) = (nil, max(next.generation, self.generation), next.revision)
-    }
+    next.generation = max(next.generation, self.generation)
     next.paginate(segmentCount: self.pageSegmentCount) { self.newID(epoch) }
     // It was made for the manifest before.
     self.audit = nil
@@ -304,15 +316,20 @@ public struct TieringMachine: Sendable {
     // Nil if the replica has lost the role in which it asked.
     let leading: LeaderEpoch? = epoch == log.role.epoch && epoch == self.loadedEpoch ? epoch : nil
     switch (request, input) {
+    case (.compare(_, let offsets), .compared(let finding)):
+      self.check.note(
+        self.mutant.is(.trustsReusedEpochs) ? .init(start: offsets.upperBound, hasMatch: true, hasDifference: false) : finding)
+    case (.compare(_, let offsets), .failed(let fault)):
+      let isResuming: Bool = log.role.epoch.map { .resuming($0) } == log.role
+      if !self.check.skips(offsets, after: fault, isResuming: isResuming) { self.fail(request, fault, &effects) }
     case (_, .failed(let fault)): self.fail(request, fault, &effects)
     case (.load, .loaded(let found)):
       // A leader puts back a manifest that was deleted under it. The audit then finds what else is gone.
       let own: RemoteManifest? = self.manifest?.revision.epoch == epoch ? self.manifest : nil
-      let (trustedEnd, revision): (Offset?, UploadID?) = (self.manifest?.trustedEnd, self.manifest?.revision)
-      (self.manifest, self.isStored) = (found ?? own ?? RemoteManifest(), found != nil || own != nil)
-      // A failed commit does not make it more trustworthy.
-      if epoch != nil, epoch == self.writtenRevision?.epoch, found?.revision == revision { self.manifest?.trustedEnd = trustedEnd }
-      self.limitTrust(log)
+      var loaded: RemoteManifest = found ?? own ?? RemoteManifest()
+      self.check.noteLoad(of: loaded, after: self.manifest)
+      loaded.trustedEnd = self.check.trustedEnd
+      (self.manifest, self.isStored, self.localStartAtLoad) = (loaded, found != nil || own != nil, log.lineage.localStart)
       (self.loadedEpoch, self.hasClaimed, self.wantsLoad, self.audit, self.backup) = (epoch, false, false, nil, nil)
       if log.localRetentionEnd > .zero { effects.append(.applyLocalRetention) }
     case (.loadSource(let source), .loaded(let found)):
@@ -381,6 +398,7 @@ public struct TieringMachine: Sendable {
       effects.append(.diverged(next.endOffset..<old.endOffset))
     }
     if !self.hasClaimed || self.garbage.count >= Self.garbageCountMax { self.sweeps = SweepSchedule() }
+    self.check.noteCommit(of: next, after: old)
     (self.manifest, self.isStored, self.hasClaimed) = (next, true, true)
   }
 
@@ -417,7 +435,7 @@ public struct TieringMachine: Sendable {
       self.hasCleanupFailed = false
       if self.backoff > .seconds(5) { self.backup?.abandonPass() }
     case .download: self.resumption?.noteDownload(upTo: nil)
-    case .load, .loadSource, .findProducers, .uploadMarkers, .resume, .lead: break
+    case .load, .loadSource, .compare, .findProducers, .uploadMarkers, .resume, .lead: break
     }
     self.sweeps = SweepSchedule()
     self.backOff(fault, &effects)

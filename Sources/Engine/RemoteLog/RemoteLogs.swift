@@ -62,6 +62,11 @@ public final class RemoteLogs: Sendable {
 
   /// Runs the task now, and `interval` after each run.
   public func start(interval: Duration) {
+    self.run(interval: interval)
+    if interval > .seconds(1), !self.services.bucket.url.isEmpty { self.catalog.tickOnceServing() }
+  }
+
+  private func run(interval: Duration) {
     self.services.onControlLane {
       self.downloads.removeIdle()
       let partitions: [RemotePartition] = self.partitions.withLock { all in
@@ -71,8 +76,8 @@ public final class RemoteLogs: Sendable {
       self.catalog.note(
         ObjectInventory(manifests: partitions.filter { $0.hasRecords }.map { $0.key }, positionKeys: self.offsets.storedKeys))
       self.catalog.tick()
-      if self.catalog.isOwner { self.offsets.tick(listed: self.catalog.positionKeys, generation: self.catalog.generation?.number ?? 0) }
-      self.visit(partitions[...], .tick) { self.services.runtime.after(interval) { self.start(interval: interval) } }
+      if self.catalog.isOwner { self.offsets.tick(listed: self.catalog.positionKeys, generation: self.catalog.generation ?? 0) }
+      self.visit(partitions[...], .tick) { self.services.runtime.after(interval) { self.run(interval: interval) } }
     }
   }
 
@@ -91,7 +96,7 @@ public final class RemoteLogs: Sendable {
       traffic: self.services.traffic.counts.withLock { $0 }, cacheByteCount: self.downloads.byteCount,
       now: self.services.runtime.environment.now(), disputeID: self.catalog.disputeID, unknownTopics: self.catalog.unknownTopics,
       unvisitedCount: self.partitions.withLock { $0 }.count { !$0.wasVisited },
-      isForked: self.catalog.generation?.number == PrefixGeneration.unclaimed, untieredTopics: self.catalog.untieredTopics)
+      isForked: self.catalog.generation == PrefixGeneration.unclaimed, untieredTopics: self.catalog.untieredTopics)
   }
 
   private func visit(_ partitions: ArraySlice<RemotePartition>, _ input: TieringMachine.Input, _ done: @escaping RemoteRuntime.Work) {

@@ -18,16 +18,7 @@ public final class RemotePartition: Sendable {
     var holdsCompaction: Bool = false
     var loadedAt: Instant?
     var wasVisited: Bool = false
-    /// By which `manifest` was judged.
-    var generation: PrefixGeneration?
-  }
-
-  private struct State: Sendable {
-    var machine: TieringMachine
-    /// Of the stored manifest that the machine has.
-    var version: ObjectVersion?
-    /// The log start offset from which the objects did not close a gap in the manifest, and when.
-    var failedRebuild: (start: Offset, time: Instant)?
+    var check: UploadCheck = UploadCheck()
   }
 
   public let name: TopicPartition
@@ -38,7 +29,8 @@ public final class RemotePartition: Sendable {
   let readers: WaitingReaders
   private let replica: any TieredReplica
   private let catalog: CatalogSync
-  private let state: Mutex<State>
+  private let access: ManifestAccess
+  private let machine: Mutex<TieringMachine>
   private let published: Mutex<Published> = Mutex(Published())
 
   init(
@@ -52,15 +44,19 @@ public final class RemotePartition: Sendable {
     var machine: TieringMachine = TieringMachine(
       seed: services.runtime.environment.entropy(), pageSegmentCount: services.sizes.pageSegmentCount)
     machine.mutant = services.runtime.mutant
-    self.state = Mutex(State(machine: machine))
+    self.machine = Mutex(machine)
+    self.access = ManifestAccess(name, objects: self.objects, services: services)
   }
 
   public var manifest: RemoteManifest? { self.published.withLock { $0.manifest } }
   var hasEnded: Bool { self.published.withLock { $0.hasEnded } }
   var hasRecords: Bool { self.published.withLock { $0.manifest?.isEmpty == false } }
-  var wasVisited: Bool {
-    let (known, generation): (Published, Int64) = (self.published.withLock { $0 }, self.catalog.generation?.number ?? 0)
-    return known.hasEnded || known.wasVisited && known.generation?.number ?? 0 == generation
+  var wasVisited: Bool { self.published.withLock { $0.hasEnded || $0.wasVisited } }
+
+  /// Nil until the uploads that seem to have this log's records were compared with it.
+  public func checkedManifest(for log: LogLineage) -> RemoteManifest? {
+    let known: Published = self.published.withLock { $0 }
+    return known.manifest.flatMap { known.check.isDue($0, log) ? nil : $0 }
   }
 
   /// A pass of the backup is under way.
@@ -95,11 +91,11 @@ public final class RemotePartition: Sendable {
   public func uploadedEnd(of log: LogLineage) -> Offset {
     if self.services.runtime.mutant.is(.deletesBeforeUpload) { return log.end }
     let known: Published = self.published.withLock { $0 }
-    // Until the catalog is read, the manifest may have other records under the same offsets and epochs.
-    guard let generation = self.catalog.generation, let manifest = known.manifest, manifest.generation >= generation.number else {
+    // The prefix may yet go to another cluster from the same disks.
+    guard let generation = self.catalog.generation, let manifest = known.manifest, manifest.generation >= generation else {
       return log.start
     }
-    return manifest.matchingEnd(of: log)
+    return min(manifest.matchingEnd(of: log), max(log.localStart, known.check.confirmedEnd))
   }
 
   /// The replica was elected, and has to resume. It does not wait for the next task interval.
@@ -116,18 +112,16 @@ public final class RemotePartition: Sendable {
     let mayWrite: Bool = self.catalog.allowsWrites(to: self.key.topicID, isUrgent: log.role.epoch.map { .resuming($0) } == log.role)
     let now: Instant = self.services.runtime.environment.now()
     // After the permission, which must not be newer.
-    let generation: PrefixGeneration? = self.catalog.generation
-    log.generation.number = generation?.number ?? 0
-    if generation?.wasOpenedAtFork != true { log.generation.wasOpenedAtFork = false }
+    log.generation = self.catalog.generation ?? 0
     var effects: [TieringMachine.Effect] = []
-    let (manifest, status, holds): (RemoteManifest?, TieringStatus, Bool) = self.state.withLock { state in
-      state.machine.handle(input, log, mayWrite: mayWrite && generation?.number != PrefixGeneration.unclaimed, now: now, into: &effects)
-      return (state.machine.manifest, state.machine.status(log), state.machine.holdsCompaction)
+    let (manifest, status, holds, check): (RemoteManifest?, TieringStatus, Bool, UploadCheck) = self.machine.withLock { machine in
+      machine.handle(input, log, mayWrite: mayWrite && log.generation != PrefixGeneration.unclaimed, now: now, into: &effects)
+      return (machine.manifest, machine.status(log), machine.holdsCompaction, machine.check)
     }
     let isUnused: Bool = log.config.uploads == nil && manifest?.isEmpty != false && log.lineage.start == log.lineage.localStart
     self.published.withLock { published in
       (published.manifest, published.status, published.holdsCompaction) = (manifest, isUnused ? nil : status, holds)
-      (published.wasVisited, published.generation) = (true, generation)
+      (published.wasVisited, published.check) = (true, check)
       if case .loaded = input { published.loadedAt = now }
     }
     if let fault = status.fault { self.services.report(fault, of: self.name) }
@@ -156,18 +150,17 @@ public final class RemotePartition: Sendable {
   private func start(_ request: TieringMachine.Request, _ log: LocalLog) {
     let (bucket, directory, upkeep): (Bucket, String, TransferLimit) = (self.objects.bucket, self.objects.directory, self.services.upkeep)
     switch request {
-    case .load: self.run(within: self.services.manifestLoads) { self.load(for: log, $0) }
+    case .load: self.run(within: self.services.manifestLoads) { self.access.load(for: log, last: self.manifest, $0) }
     case .loadSource(let source): self.run(within: self.services.manifestLoads) { self.load(source: source, $0) }
-    case .commit(let manifest, let pages):
-      let condition: WriteCondition =
-        self.services.runtime.mutant.is(.overwritesManifest) ? .always : WriteCondition(replacing: self.state.withLock { $0.version })
-      self.run(within: upkeep) { done in
-        self.objects.commit(manifest, pages: pages[...], if: condition) { done($0.map { self.noting($0, .done) }) }
-      }
+    case .compare(let manifest, let offsets):
+      let comparison: UploadComparison = UploadComparison(stream: SegmentStream(manifest: manifest, partition: self), replica: self.replica)
+      if case .resuming = log.role { return comparison.start(offsets, self.conclude) }
+      self.run(within: self.services.comparisons) { comparison.start(offsets, $0) }
+    case .commit(let manifest, let pages): self.run(within: upkeep) { self.access.commit(manifest, pages: pages, $0) }
     case .upload(let segments, _):
       let upload: SegmentUpload = SegmentUpload(
         from: self.replica, to: directory, level: log.config.sealing?.level, services: self.services, done: self.conclude)
-      upload.start(segments, after: self.state.withLock { $0.machine.uploadedProducers })
+      upload.start(segments, after: self.machine.withLock { $0.uploadedProducers })
     case .list(let token):
       self.run(within: upkeep) { done in
         self.objects.list(token: token) { done($0.map { .listed($0.keys, nextToken: $0.nextToken) }) }
@@ -219,43 +212,6 @@ public final class RemotePartition: Sendable {
 
   private func conclude(_ result: Result<TieringMachine.Input, TieringFault>) {
     do throws(TieringFault) { self.send(try result.get()) } catch { self.send(.failed(error)) }
-  }
-
-  private func noting(_ version: ObjectVersion?, _ input: TieringMachine.Input) -> TieringMachine.Input {
-    self.state.withLock { $0.version = version }
-    return input
-  }
-
-  private func load(for log: LocalLog, _ done: @escaping Bucket.Completion<TieringMachine.Input>) {
-    self.objects.load(known: self.manifest) { result in
-      let stored: ManifestObjects.Loaded?
-      do throws(TieringFault) { stored = try result.get() } catch { return done(.failure(error)) }
-      let now: Instant = self.services.runtime.environment.now()
-      let hasJustFailed: Bool =
-        self.state.withLock { $0.failedRebuild }.map { $0.start == log.lineage.start && now - $0.time < .seconds(600) } ?? false
-      // The machine puts back a manifest that it wrote itself.
-      let known: RemoteManifest? = stored?.manifest ?? (self.manifest?.revision.epoch == log.role.epoch ? self.manifest : nil)
-      if known == nil, case .resuming = log.role, log.lineage.end == .zero { return self.requireNoRecords(done) }
-      guard case .leader = log.role, !hasJustFailed, let rebuild = ManifestRebuild(known, log.lineage) else {
-        return done(.success(self.noting(stored?.version, .loaded(stored?.manifest))))
-      }
-      let scan: ObjectScan = ObjectScan(objects: self.objects, runtime: self.services.runtime) { result in
-        if case .success(nil) = result { self.state.withLock { $0.failedRebuild = (log.lineage.start, now) } }
-        if case .success(_?) = result { self.services.report(.manifestRebuilt(self.name)) }
-        done(result.map { self.noting(stored?.version, .loaded($0 ?? stored?.manifest)) })
-      }
-      scan.list(rebuild)
-    }
-  }
-
-  /// With neither a log nor a manifest, the leader would take the only copy of the records for abandoned uploads.
-  private func requireNoRecords(_ done: @escaping Bucket.Completion<TieringMachine.Input>) {
-    let problem: String = "has records but no manifest. Put the manifest back, or delete the objects to start empty"
-    let fault: TieringFault = TieringFault(.missing, "\(self.objects.bucket.url(of: self.objects.directory)) \(problem)")
-    self.objects.list(token: nil) { result in
-      let hasRecords: Result<Bool, TieringFault> = result.map { $0.keys.contains { RemoteSegment.baseOffset(objectName: $0) != nil } }
-      done(hasRecords.flatMap { $0 ? .failure(fault) : .success(self.noting(nil, .loaded(nil))) })
-    }
   }
 
   /// A partition that never uploaded has no manifest. Neither has a wrong URL, which must not pass for an empty partition.

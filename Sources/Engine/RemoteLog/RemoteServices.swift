@@ -29,6 +29,8 @@ final class RemoteServices: Sendable {
   let manifestLoads: TransferLimit
   /// Commits, listings and deletions.
   let upkeep: TransferLimit
+  /// After a failover there is one for each partition. They leave most downloads to readers.
+  let comparisons: TransferLimit
   let report: @Sendable (TieringEvent) -> Void
   private let lastReports: Mutex<[TieringFault.Kind: Instant]> = Mutex([:])
   private let stopped: Atomic<Bool> = Atomic(false)
@@ -39,6 +41,7 @@ final class RemoteServices: Sendable {
     self.uploads = TransferLimit(countMax: 3 * runtime.workerCount, runtime: runtime)
     self.manifestLoads = TransferLimit(countMax: 8, runtime: runtime)
     self.upkeep = TransferLimit(countMax: 8, runtime: runtime)
+    self.comparisons = TransferLimit(countMax: 8, runtime: runtime)
   }
 
   var isStopped: Bool { self.stopped.load(ordering: .relaxed) }

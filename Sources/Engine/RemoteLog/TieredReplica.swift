@@ -1,6 +1,7 @@
 import LogCore
 import Model
 import NIOCore
+import Records
 import Tiering
 
 /// A replica's local side, as its `RemotePartition` uses it. The calls take the partition lock and may block.
@@ -9,6 +10,8 @@ public protocol TieredReplica: Sendable {
   func localLog() -> LocalLog?
   /// Verified batches from the start of `offsets` on, about `byteCount` of them. Throws unless the replica still leads in `epoch`.
   func batches(_ offsets: Range<Offset>, byteCount: Int, epoch: LeaderEpoch) throws(TieringFault) -> LocalBatches
+  /// The first batch that ends after `offset`. Nil if it is deleted or damaged.
+  func batch(from offset: Offset) throws(TieringFault) -> RecordBatchView?
   func advanceLogStart(to offset: Offset)
   /// Does not wait for it.
   func applyLocalRetention(_ done: @escaping @Sendable () -> Void)

@@ -20,7 +20,7 @@ private struct Record {
     var (lost, store) = (Replica(epochs: [(0, 0), (1, 10)], end: 30), Store())
     lost.tick(&store)
     var old = Replica(epochs: [(0, 0), (1, 10)], end: 31)
-    (old.log.inheritedEnd, old.log.inheritedEpoch) = (Offset(10), LeaderEpoch(0))
+    old.foreignUploads = Set(store.manifest?.segments.dropFirst().map(\.id) ?? [])
     return (old, store)
   }
 
@@ -34,12 +34,41 @@ private struct Record {
     #expect(old.status.uploadedEnd == Offset(30) && old.status.divergedCount == 20)
   }
 
-  @Test(arguments: [true, false]) func aClaimKeepsOnlyWhatIsSurelyFromBeforeTheFork(isKnown: Bool) {
+  @Test func aClaimKeepsWhatIsFromBeforeTheFork() {
     var (old, store) = self.forked()
     store.manifest?.revision.epoch = LeaderEpoch(9)
-    old.log.generation = PrefixGeneration(number: 5, wasOpenedAtFork: isKnown)
+    old.log.generation = 5
     for _ in 0..<3 { old.tick(&store) }
-    #expect(store.manifest?.generation == 5 && old.status.uploadedEnd == Offset(30) && old.status.divergedCount == (isKnown ? 20 : 30))
+    #expect(store.manifest?.generation == 5 && old.status.uploadedEnd == Offset(30) && old.status.divergedCount == 20)
+  }
+
+  @Test func aFollowerKeepsItsRecordsUntilTheyAreUploaded() {
+    var (leader, store) = self.forked()
+    var follower = leader
+    follower.log.role = .follower
+    follower.log.config.tiering?.localBytes = 1
+    for _ in 0..<3 { follower.tick(&store) }
+    #expect(follower.machine.check.confirmedEnd == Offset(10) && follower.requests.count { $0 != .load } == 3)
+    leader.tick(&store)
+    follower.tick(&store)
+    #expect(follower.machine.check.confirmedEnd == Offset(30))
+  }
+
+  @Test func anUncleanLeaderDoesNotTakeOverAnotherHistory() {
+    var (old, store) = self.forked()
+    old.grow(to: 15)
+    old.log.role = .resuming(LeaderEpoch(2))
+    old.tick(&store)
+    #expect(old.requests.last == .lead(LeaderEpoch(2), truncatingTo: nil))
+  }
+
+  @Test(arguments: [TieringFault.Kind.missing, .corrupt, .denied]) func anUnreadableUploadConfirmsNothing(kind: TieringFault.Kind) {
+    var (follower, store) = self.forked()
+    (follower.log.role, follower.foreignUploads, store.faultKind) = (.follower, [], kind)
+    follower.log.config.tiering?.localBytes = 1
+    store.refuses = { if case .compare(_, let offsets) = $0 { offsets.lowerBound == Offset(20) } else { false } }
+    for _ in 0..<20 { follower.tick(&store) }
+    #expect(follower.machine.check.confirmedEnd == Offset(kind == .denied ? 0 : 20))
   }
 }
 
@@ -48,6 +77,7 @@ private struct Store {
   var manifest: RemoteManifest?
   var names: Set<String> = []
   var records: [UploadID: [Record]] = [:]
+  var faultKind = TieringFault.Kind.denied
   var refuses: (TieringMachine.Request) -> Bool = { _ in false }
 }
 
@@ -57,6 +87,8 @@ private struct Replica {
   var log: LocalLog
   var now = Instant.origin
   var seen: UploadID?
+  /// They have other records than this replica.
+  var foreignUploads: Set<UploadID> = []
   var requests: [TieringMachine.Request] = []
   /// Only of a compacted log.
   var records: [Record] = []
@@ -113,11 +145,14 @@ private struct Replica {
 
   private mutating func serve(_ request: TieringMachine.Request, _ store: inout Store) -> TieringMachine.Input {
     self.requests.append(request)
-    if store.refuses(request) { return .failed(TieringFault(.denied, "no")) }
+    if store.refuses(request) { return .failed(TieringFault(store.faultKind, "no")) }
     switch request {
     case .load, .loadSource:
       self.seen = store.manifest?.revision
       return .loaded(store.manifest)
+    case .compare(let manifest, let offsets):
+      let differs = manifest.segment(holding: offsets.lowerBound).map { self.foreignUploads.contains($0.id) } == true
+      return .compared(.init(start: differs ? offsets.lowerBound : offsets.upperBound, hasMatch: !differs, hasDifference: differs))
     case .commit(let manifest, let pages):
       store.names.formUnion(pages.map(\.id.pageName))
       guard self.seen == store.manifest?.revision else { return .failed(TieringFault(.conflict, "late")) }
@@ -315,7 +350,8 @@ private struct Replica {
     #expect(follower.requests.isEmpty && follower.status.hold == .localRetention)
     follower.log.config.tiering?.localBytes = 1
     for _ in 0..<3 { follower.tick(&store) }
-    #expect(follower.requests == [.load] && follower.status.hold == .deletionPending)
+    #expect(follower.requests == store.manifest.map { [.load, .compare($0, Offset(90)..<Offset(100))] })
+    #expect(follower.status.hold == .deletionPending)
   }
 
   @Test func anUnreadableLocalFileIsReported() {

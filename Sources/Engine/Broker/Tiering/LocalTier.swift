@@ -44,6 +44,17 @@ struct LocalTier: TieredReplica {
     throw overtaken
   }
 
+  func batch(from offset: Offset) throws(TieringFault) -> RecordBatchView? {
+    let end: Offset = self.partition.withAttachedLog { $0.log.logEndOffset }
+    guard offset < end else { throw TieringFault(.conflict, "the log was truncated while it was compared with the uploads") }
+    do throws(StorageError) {
+      return try Self.read(offset..<end, byteCount: 1, of: self.partition).flatMap { try? RecordBatchView(frontOf: $0.bytes) }
+    } catch {
+      if error.damagedFile == nil { throw TieringFault(.localDisk, "cannot compare offset \(offset) with its upload: \(error)") }
+      return nil
+    }
+  }
+
   /// Nil if the records were deleted.
   private static func read(
     _ offsets: Range<Offset>, byteCount: Int, of partition: Partition, mayBlock: Bool = false

@@ -25,8 +25,6 @@ final class TieredStorage: Sendable {
     (self.node, self.cluster, self.background, self.remover) = (node, cluster, background, remover)
   }
 
-  var hasServed: Bool { self.node.hasServed }
-
   var measures: TieringMeasures? {
     guard let measures = self.state.withLock({ $0.logs })?.measures else { return nil }
     return self.node.config.tiering == nil && measures.partitions.isEmpty ? nil : measures

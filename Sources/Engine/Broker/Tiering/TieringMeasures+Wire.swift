@@ -22,7 +22,7 @@ extension TieringMeasures {
         let (log, deletesAll, remote): (LogLineage, Bool, RemotePartition?) = partition.state.withLock {
           ($0.log.lineage, $0.log.config.deletesRemoteLog, $0.tiering.remote)
         }
-        let manifest: RemoteManifest? = remote?.manifest
+        let manifest: RemoteManifest? = deletesAll || status.hold == .resuming ? remote?.manifest : remote?.checkedManifest(for: log)
         (status.logEndOffset, status.uploadedEnd) = (log.end, manifest?.matchingEnd(of: log))
         if status.hold != .resuming, let manifest, let loss = self.loss(of: name, manifest, log, deletesAll: deletesAll) {
           response.remoteStore.losses.append(loss)

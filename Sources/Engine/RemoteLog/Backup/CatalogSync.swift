@@ -23,7 +23,7 @@ final class CatalogSync: Sendable {
     /// Runs while this broker waits for another one to admit it.
     var admission: Probation = Probation(topics: [])
     var disputeID: KafkaUUID = .zero
-    var generation: PrefixGeneration?
+    var generation: Int64?
     var untieredTopics: [String] = []
     var unknownTopics: [RemoteCatalogObject.Topic] = []
     var inventory: ObjectInventory = ObjectInventory()
@@ -56,7 +56,7 @@ final class CatalogSync: Sendable {
 
   var isOwner: Bool { self.state.withLock { $0.writableTopics != nil && $0.probation?.isOver == true } }
   /// Nil until the catalog is known to be of this cluster's history, or of another.
-  var generation: PrefixGeneration? { self.state.withLock { $0.generation } }
+  var generation: Int64? { self.state.withLock { $0.generation } }
   /// As of the last fork.
   var untieredTopics: [String] { self.state.withLock { $0.untieredTopics } }
   /// As the catalog lists them.
@@ -106,6 +106,13 @@ final class CatalogSync: Sendable {
     if begins { self.read(attempt: 1) }
   }
 
+  /// Old disks must be noticed before clients register schemas, and not a task interval later.
+  func tickOnceServing() {
+    self.services.onControlLane {
+      if self.cluster.catalog() != nil { self.tick() } else { self.services.runtime.after(.milliseconds(50)) { self.tickOnceServing() } }
+    }
+  }
+
   private func read(attempt: Int) {
     self.services.bucket.read(RemoteCatalogObject.self, at: RemoteFormat.catalogKey) { result in
       self.services.onControlLane {
@@ -114,9 +121,9 @@ final class CatalogSync: Sendable {
           let stored: (message: RemoteCatalogObject, version: ObjectVersion)? = try result.get()
           let (runtime, url): (RemoteRuntime, String) = (self.services.runtime, self.services.bucket.url)
           let update: CatalogUpdate = CatalogUpdate(draft: own, url: url, time: runtime.environment.wallClock(), mutant: runtime.mutant)
-          if let found = stored?.message, let count = update.startCountSinceFork(from: found) {
+          if let found = stored?.message, update.isFork(of: found) {
             self.state.withLock { $0.untieredTopics = update.untieredTopics(in: found) }
-            self.noteFork(from: found, startCount: count)
+            self.noteFork(from: found)
           }
           let hasWaited: Bool = self.state.withLock { $0.admission.isOver }
           let wanted: RemoteCatalogObject? =
@@ -137,8 +144,8 @@ final class CatalogSync: Sendable {
     }
   }
 
-  private func noteFork(from catalog: RemoteCatalogObject, startCount: Int) {
-    let generation: PrefixGeneration = PrefixGeneration(number: PrefixGeneration.unclaimed, wasOpenedAtFork: startCount <= 1)
+  private func noteFork(from catalog: RemoteCatalogObject) {
+    let generation: Int64 = PrefixGeneration.unclaimed
     let old: State = self.state.withLock { state in
       defer { (state.generation, state.writableTopics) = (generation, nil) }
       return state
@@ -166,6 +173,10 @@ final class CatalogSync: Sendable {
       catalog.addTopics(of: page.keys)
       if page.nextToken != nil { return self.claim(catalog, attempt: attempt, token: page.nextToken, seen: topics) }
       if topics.isEmpty || self.isOwner || catalog.topics.contains(where: { !$0.isLost && topics.contains($0.topicId) }) {
+        // Nothing tells that cluster from a copy of it, unless this process has seen the catalog.
+        if !topics.isEmpty, self.state.withLock({ $0.writableTopics == nil }) {
+          catalog.disputeId = KafkaUUID(high: self.services.runtime.environment.entropy(), low: self.services.runtime.environment.entropy())
+        }
         return self.write(catalog, replacing: nil, attempt: attempt)
       }
       let problem: String = "has no catalog, and its topics are not this cluster's, so nothing is written there"
@@ -201,7 +212,7 @@ final class CatalogSync: Sendable {
       let old: State = state
       (state.isRunning, state.isProbed, state.writableTopics, state.fault) = (false, true, topics, nil)
       (state.unknownTopics, state.positionKeys) = (catalog.unknownTopics, catalog.positionKeys)
-      state.generation = PrefixGeneration(number: catalog.generation, wasOpenedAtFork: old.generation?.wasOpenedAtFork == true)
+      state.generation = catalog.generation
       state.probation?.noteUndisputed(readAt: old.runStart, now: now, taskInterval: self.taskInterval)
       return old
     }

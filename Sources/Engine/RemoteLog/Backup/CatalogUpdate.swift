@@ -12,11 +12,8 @@ struct CatalogUpdate {
   /// For a prefix without a catalog.
   var first: RemoteCatalogObject { self.listingMembers(in: self.draft.catalog, after: RemoteCatalogObject(), isCurrent: true) }
 
-  /// Nil unless the catalog comes from another history. Otherwise, how often this broker has started since the fork.
-  func startCountSinceFork(from stored: RemoteCatalogObject) -> Int? {
-    guard self.verdict(on: stored) == .disputed else { return nil }
-    return self.draft.catalog.starts.count { $0.brokerId == self.draft.member.node.rawValue && !stored.starts.contains($0) }
-  }
+  /// Whether the catalog comes from another history.
+  func isFork(of stored: RemoteCatalogObject) -> Bool { self.verdict(on: stored) == .disputed }
 
   /// Topics of this cluster that only the catalog knows to have objects. No leader reads their manifests.
   func untieredTopics(in stored: RemoteCatalogObject) -> [String] {
@@ -91,8 +88,9 @@ struct CatalogUpdate {
   static func dispute(at url: String) -> TieringFault {
     TieringFault(
       .sharedPrefix,
-      "two clusters from the same disks have used \(url), or the disks were rolled back, or moved to other hosts or directories. No "
-        + "record is uploaded or deleted there. Stop any copy, and run apus cluster bucket claim on the cluster to keep")
+      "two clusters from the same disks have used \(url), or the disks were rolled back, or moved to other hosts or directories, or "
+        + "its catalog was deleted. No record is uploaded or deleted there. Stop any copy, and run apus cluster bucket claim on the "
+        + "cluster to keep")
   }
 
   private func merged(_ stored: RemoteCatalogObject) -> RemoteCatalogObject {

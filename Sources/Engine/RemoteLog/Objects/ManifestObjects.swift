@@ -35,6 +35,22 @@ public struct ManifestObjects: Sendable {
     }
   }
 
+  func loadSetAsideList(_ done: @escaping Bucket.Completion<SetAsideList>) {
+    self.bucket.read(RemoteManifestObject.self, at: self.directory + SetAsideList.objectName) { result in
+      do throws(TieringFault) {
+        guard let object = try result.get()?.message else { return done(.success(SetAsideList())) }
+        done(.success(SetAsideList(of: try self.manifest(object, name: SetAsideList.objectName))))
+      } catch {
+        // That is S3's response for a missing object, without the permission to list.
+        done(error.kind == .denied ? .success(SetAsideList()) : .failure(error))
+      }
+    }
+  }
+
+  func write(_ list: SetAsideList, _ done: @escaping Bucket.Completion<ObjectVersion>) {
+    self.bucket.put(self.directory + SetAsideList.objectName, RemoteFormat.encode(self.object(list.content)), if: .always, done)
+  }
+
   /// The keys are relative to the partition.
   public func list(token: String?, _ done: @escaping Bucket.Completion<ObjectPage>) {
     self.bucket.list(self.directory, token: token) { result in

@@ -18,7 +18,10 @@ struct ObjectScan: Sendable {
         let page: ObjectPage = try result.get()
         rebuild.note(page.keys)
         if page.nextToken == nil { self.readNext(&rebuild) } else { self.list(rebuild, token: page.nextToken) }
-      } catch { self.done(.failure(error)) }
+      } catch {
+        // Without the permission to list, no sweep deletes what the manifest lacks.
+        self.done(error.kind == .denied && !before.hasGap ? .success(nil) : .failure(error))
+      }
     }
   }
 

@@ -19,6 +19,22 @@ struct SegmentStream: Sendable {
     }
   }
 
+  /// The batches of one block, and the offset at which it begins. There are none if compaction has left no block there.
+  func block(holding offset: Offset, _ done: @escaping Bucket.Completion<(Offset, ByteBuffer)>) {
+    guard let segment = self.manifest.segment(holding: offset) else { return done(.success((offset, ByteBuffer()))) }
+    self.index(of: segment) { result in
+      let blocks: [RemoteIndexObject.Block]
+      do throws(TieringFault) { blocks = try result.get().blocks } catch { return done(.failure(error)) }
+      let start: Offset = blocks.last { $0.endOffset <= offset.rawValue }.map { Offset($0.endOffset) } ?? segment.baseOffset
+      guard let block = blocks.first(where: { $0.endOffset > offset.rawValue }) else { return done(.success((start, ByteBuffer()))) }
+      self.get(Int(block.position)..<Int(block.position) + Int(block.storedSize), part: block.part, segment) { result, name in
+        do throws(TieringFault) {
+          done(.success((start, try SegmentDecoder.batches(result.get(), of: block, isRestored: segment.isRestored, name: name))))
+        } catch { done(.failure(error)) }
+      }
+    }
+  }
+
   /// Visits the batches that end after `start`.
   func read(_ segment: RemoteSegment, from start: Offset, visit: @escaping Visitor, done: @escaping Bucket.Completion<Void>) {
     @Sendable func next(_ blocks: ArraySlice<RemoteIndexObject.Block>) {

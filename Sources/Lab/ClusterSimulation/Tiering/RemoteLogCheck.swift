@@ -93,6 +93,7 @@ final class RemoteLogCheck: Sendable {
   private func written(_ key: String) {
     let directory: String = Self.directory(of: key)
     if self.state.withLock({ $0.partitions[directory] == nil }) { self.board.violate(.tiering, "the catalog lacks the topic of \(key)") }
+    if key.hasSuffix(SetAsideList.objectName) { return }
     guard key.hasSuffix(RemoteManifest.objectName) else { return self.board.count(key.hasSuffix(".zst") ? .partUploaded : .manifestPage) }
     guard let name = self.livePartition(of: key) else { return }
     var log: StoredLog = self.log(of: name)

@@ -48,6 +48,7 @@ struct StoredLog: Sendable {
     (self.highestEnd, self.hasDiverged) = (
       max(self.highestEnd, self.end), self.hasDiverged || self.manifest.segments.contains { $0.isDiverged }
     )
+    if self.hasDiverged { self.keys.insert(directory + SetAsideList.objectName) }
     return added
   }
 

@@ -8,6 +8,7 @@ import Logging
 import Metadata
 import Model
 import Observability
+import RemoteLog
 import SchemaRegistry
 import Subjects
 import Synchronization
@@ -30,6 +31,8 @@ struct NodeRegistry: Sendable {
       // Conditional appends came with mirrors.
       cluster.outdatedBroker = image.brokers.first { !$0.features.contains { $0.name == MirrorVersion.feature } }?.nodeID.rawValue
       cluster.takeoverCount = image.schemaTakeoverCount
+      // Clients register schemas on old disks before the operator has claimed the prefix.
+      if let id = broker.tieringMeasures?.disputeID, id != .zero { cluster.takeoverCount = -1 - Int32(id.low % 1_000_000_000) }
       return cluster
     } client: {
       guard broker.securityImage != nil, broker.condition.isReady else { return nil }

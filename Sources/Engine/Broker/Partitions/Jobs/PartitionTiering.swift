@@ -18,8 +18,6 @@ struct PartitionTiering: Sendable {
     fileprivate(set) var remote: RemotePartition?
     fileprivate var election: DeferredElection?
     fileprivate var inheritedEnd: Offset = .zero
-    fileprivate var inheritedEpoch: LeaderEpoch = .unknown
-    fileprivate var isAttachedAtStart: Bool = false
   }
 
   private let partition: Partition
@@ -32,8 +30,6 @@ struct PartitionTiering: Sendable {
       return
     }
     state.tiering.inheritedEnd = state.log.logEndOffset
-    state.tiering.inheritedEpoch = state.log.leaderEpochs.epoch(at: state.log.logEndOffset + -1) ?? .unknown
-    state.tiering.isAttachedAtStart = !self.partition.surroundings.tiering.hasServed
     state.tiering.remote = self.partition.surroundings.tiering.attach(self.partition, state.log)
     if state.log.isTiered, !state.attachment.isDetached { state.log.checkpointLogStart() }
   }
@@ -56,7 +52,6 @@ struct PartitionTiering: Sendable {
         role: role, lineage: state.log.lineage, highWatermark: state.highWatermark, lastStableOffset: stableEnd,
         segments: state.log.segmentSummaries(failure: &failure), remoteMaxTimestamp: state.log.remoteMaxTimestamp,
         config: state.log.config, time: environment.wallClock())
-      (log.inheritedEpoch, log.generation.wasOpenedAtFork) = (state.tiering.inheritedEpoch, state.tiering.isAttachedAtStart)
       (log.inheritedEnd, log.isCopy) = (state.tiering.inheritedEnd, state.settings.isReadOnly)
       log.restoreSource = state.log.config.restoreSource(of: self.partition.key.partition)
       log.truncationOffset = state.log.isTiered ? state.settings.mirroring?.truncationOffsets[self.partition.key.partition] : nil

@@ -274,6 +274,24 @@ import Testing
     #expect(story.describe()?.state == "Dead")
   }
 
+  @Test("A lost response with a member ID delays a rebalance only briefly, and the ID stays valid")
+  func lostMemberID() throws {
+    let story = GroupStory()
+    let old = try story.stable(1)[0]
+    let asked = story.send(story.joining())
+    let late = try #require(story.join(asked)).member
+    let new = try story.enter()
+    story.send(story.joining(old))
+    story.pass(.milliseconds(400))
+    #expect(story.join(new.join) == nil)
+    story.pass(.milliseconds(200))
+    #expect(story.join(new.join)?.generation == 2)
+    story.pass(.seconds(8))
+    let joined = story.send(story.joining(late))
+    for member in [old, new.id] { story.send(story.joining(member)) }
+    #expect(story.join(joined)?.generation == 3)
+  }
+
   @Test("A static member that was out and is back is not fenced by the next coordinator")
   func staticMemberThatWasOut() throws {
     let story = GroupStory()

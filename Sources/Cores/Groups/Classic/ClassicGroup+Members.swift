@@ -30,11 +30,8 @@ extension ClassicGroup {
 
   mutating func sessionTimerFired(_ id: String, _ desk: inout GroupDesk<Token>) {
     if let isOver = self.isPendingOver(id, &desk) {
-      if isOver {
-        self.dropPending(id, &desk)
-        self.completeIfAllJoined(&desk)
-      }
-      return
+      if isOver { self.dropPending(id, &desk) }
+      return self.completeIfAllJoined(&desk)
     }
     let timer = GroupTimer.session(group: self.id, member: id)
     guard let member = self.members[id] else { return }

@@ -58,6 +58,8 @@ struct ClassicGroup<Token: Sendable>: Sendable {
   private(set) var staticMembers: [String: String] = [:]
   /// Ids that were given out and have not joined yet.
   private(set) var pendingMembers: [String: GroupSession] = [:]
+  /// The pending members that a rebalance still waits for, and how long each ID stays valid after that.
+  private var awaitedMembers: [String: Duration] = [:]
   private(set) var joiningCount = 0
   /// Who has not asked for its assignment yet.
   var pendingSyncs: Set<String> = []
@@ -78,7 +80,7 @@ struct ClassicGroup<Token: Sendable>: Sendable {
 
   // MARK: Members
 
-  var haveAllJoined: Bool { self.joiningCount == self.members.count && self.pendingMembers.isEmpty }
+  var haveAllJoined: Bool { self.joiningCount == self.members.count && self.awaitedMembers.isEmpty }
   /// The longest that a member takes to join again.
   var rebalanceTimeout: Duration { self.members.values.lazy.map(\.rebalanceTimeout).max() ?? .zero }
 
@@ -169,22 +171,30 @@ struct ClassicGroup<Token: Sendable>: Sendable {
 
   // MARK: Ids that were given out
 
+  /// A client joins with its ID within a round trip. If the response was lost, it asks for another ID, and nobody comes for this one.
   mutating func addPending(_ id: String, _ timeout: Duration, _ desk: inout GroupDesk<Token>) {
     var session = GroupSession(now: desk.now)
-    session.extend(.session(group: self.id, member: id), by: timeout, &desk)
+    let wait: Duration = min(timeout, .milliseconds(500))
+    session.extend(.session(group: self.id, member: id), by: wait, &desk)
+    self.awaitedMembers[id] = timeout - wait
     self.pendingMembers[id] = session
   }
 
   @discardableResult
   mutating func dropPending(_ id: String, _ desk: inout GroupDesk<Token>) -> Bool {
     guard var session = self.pendingMembers.removeValue(forKey: id) else { return false }
+    self.awaitedMembers[id] = nil
     session.stop(&desk)
     return true
   }
 
-  /// Whether an id that was given out is not waited for any longer; nil if there is none such.
+  /// Whether an id that was given out has expired; nil if there is none such.
   mutating func isPendingOver(_ id: String, _ desk: inout GroupDesk<Token>) -> Bool? {
-    self.pendingMembers[id]?.isOver(.session(group: self.id, member: id), &desk)
+    let timer: GroupTimer = .session(group: self.id, member: id)
+    let isOver: Bool? = self.pendingMembers[id]?.isOver(timer, &desk)
+    guard isOver == true, let rest = self.awaitedMembers.removeValue(forKey: id), rest > .zero else { return isOver }
+    self.pendingMembers[id]?.extend(timer, by: rest, &desk)
+    return false
   }
 
   // MARK: What they agree on

@@ -25,7 +25,9 @@ struct ShareResponse: Sendable {
     if self.topicIndices.updateValue(topic, forKey: id.topicID) == nil { self.fetchResponse.responses.append(.init(topicId: id.topicID)) }
     let index: Int = self.partitionIndices[id] ?? self.fetchResponse.responses[topic].partitions.count
     if self.partitionIndices.updateValue(index, forKey: id) == nil {
-      self.fetchResponse.responses[topic].partitions.append(.init(partitionIndex: id.partition.rawValue, records: .empty))
+      // The schema's default is broker 0. After an error, franz-go would move the partition there and never read it again.
+      self.fetchResponse.responses[topic].partitions.append(
+        .init(partitionIndex: id.partition.rawValue, currentLeader: .init(leaderId: -1, leaderEpoch: -1), records: .empty))
     }
     change(&self.fetchResponse.responses[topic].partitions[index])
   }

@@ -7,6 +7,14 @@ import NIOTLS
 import TLS
 import Wire
 
+#if canImport(Glibc)
+  import Glibc
+#elseif canImport(Musl)
+  import Musl
+#else
+  import Darwin
+#endif
+
 /// Makes the front of a connection, on the connection's loop.
 public typealias FrontMaker = @Sendable (Connection) -> any ConnectionFront
 
@@ -141,8 +149,8 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   }
 
   public func errorCaught(context: ChannelHandlerContext, error: any Error) {
-    if self.authenticator != nil, error is IOError {
-      // Not a failed login: health checks reset connections, and so does a client that exits with a TLS record unread.
+    if let failure = error as? IOError, self.authenticator != nil || [ECONNRESET, EPIPE].contains(failure.errnoCode) {
+      // Neither a fault nor a failed login: load balancers reset connections, and so does a client that exits with bytes unread.
       self.end(SocketErrorText.reason(error), isError: false)
     } else if self.tls == nil {
       self.end(SocketErrorText.reason(error), isError: true)

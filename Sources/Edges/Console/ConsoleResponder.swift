@@ -47,10 +47,17 @@ struct ConsoleResponder: Sendable {
       let (isReady, report) = self.source.health()
       // Who answers lives.
       return Self.json(report, path == "/healthz" || isReady ? .ok : .serviceUnavailable)
+    case (.GET, "/brokerz"), (.HEAD, "/brokerz"):
+      guard let fencing = self.source.fencing else { break }
+      guard let id = parameter("id").flatMap({ Int32($0) }), id >= 0 else {
+        throw ConsoleRefusal(400, "parameter 'id' must be a broker's node ID, as in /brokerz?id=1")
+      }
+      let check: BrokerCheck = fencing(id)
+      return Self.json(check.report(broker: id), check.status)
     default: break
     }
     guard let answer = self.source.answer else {
-      throw ConsoleRefusal(404, "the console is disabled (console.enable); only /metrics, /healthz and /readyz are served")
+      throw ConsoleRefusal(404, "the console is disabled (console.enable); only /metrics, /healthz, /readyz and /brokerz are served")
     }
     let host = request.headers.first(name: "Host") ?? ""
     guard self.hosts.admits(host) else {

@@ -13,6 +13,8 @@ public struct ConsoleSource: Sendable {
   public var health: @Sendable () -> (isReady: Bool, report: JSONValue)
   /// What the node did last, as `apus explain` reads it; nil: it has no recorder.
   public var flight: (@Sendable () -> String)?
+  /// Nil unless a node serves the console.
+  public var fencing: (@Sendable (_ broker: Int32) -> BrokerCheck)?
   /// Nil: there are no pages.
   public var answer: Answer?
 

@@ -3,9 +3,11 @@ import Broker
 import BuildInfo
 import ConfigCore
 import Console
+import Controller
 import Dispatch
 import JSON
 import Logging
+import Metadata
 import Model
 import NIOCore
 import NIONetwork
@@ -57,10 +59,11 @@ struct NodeConsole {
     let page = MetricsPage(metrics, registry: registry, lag: LocalLagSource(broker: broker).metrics(through: clients.node))
     let interval = config.cluster.isBroker && config.console.hasPages ? config.monitoring.historyInterval : nil
     let sampler = interval.map { ActivitySampler(metrics, backend: clients.node, interval: $0) }
-    let source = ConsoleSource(
+    var source = ConsoleSource(
       metrics: { detail in (PrometheusText.contentType, await page.text(by: detail)) },
       health: { Self.health(of: broker) },
       flight: { flight.text(because: "requested over HTTP") }, answer: config.console.hasPages ? answer : nil)
+    source.fencing = { Self.check(NodeID($0), on: broker) }
     var settings = ConsoleServer.Settings(
       host: address.host, port: address.port, allowsWrites: config.console.allowsWrites, hosts: config.console.hosts,
       about: [("version", .string(BuildInfo.version)), ("node", .integer(Int64(config.nodeID.rawValue)))])
@@ -138,6 +141,12 @@ struct NodeConsole {
       await self.server?.stop()
       for backend in self.backends { await backend.close() }
     }
+  }
+
+  /// A broker with a lease has recent metadata. A dedicated controller has none, and must know the quorum's leader instead.
+  private static func check(_ id: NodeID, on node: Broker) -> BrokerCheck {
+    guard node.condition.isReady, node.controller.quorumLeader.node != nil, let image = node.securityImage else { return .unknown }
+    return image.broker(id).map { $0.isFenced ? .fenced : .unfenced } ?? .unregistered
   }
 
   private static func health(of broker: Broker) -> (isReady: Bool, report: JSONValue) {

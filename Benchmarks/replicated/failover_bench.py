@@ -14,8 +14,9 @@ from Benchmarks import conditions
 from Benchmarks.matrix import processes
 from Benchmarks.replicated.client_failover.faults import FAULTS
 from Benchmarks.replicated.client_failover.history import Sample
+from Benchmarks.replicated.client_failover.idle import allow_many_files
 from Benchmarks.replicated.client_failover.network import Hosts, Loopback
-from Benchmarks.replicated.client_failover.nodes import ApusBrokers, Brokers, KafkaBrokers
+from Benchmarks.replicated.client_failover.nodes import ApusBrokers, BalancedBrokers, Brokers, KafkaBrokers
 from Benchmarks.replicated.client_failover.options import parse
 from Benchmarks.replicated.client_failover.report import Results, write_report
 from Benchmarks.replicated.client_failover.rounds import Round
@@ -44,7 +45,8 @@ def make_brokers(options: argparse.Namespace, system: str, network: Hosts | Loop
     logs.mkdir(parents=True, exist_ok=True)
     if system == "kafka":
         return KafkaBrokers(options.kafka_home, network, data, logs, dict(options.kafka_set))
-    return ApusBrokers(options.binary, network, data, logs, dict(options.set), "nodes" in options.debug)
+    kind = BalancedBrokers if options.haproxy else ApusBrokers
+    return kind(options.binary, network, data, logs, dict(options.set), "nodes" in options.debug)
 
 
 def measure(options: argparse.Namespace, system: str, network: Hosts | Loopback, scratch: Path) -> list[Sample]:
@@ -80,6 +82,8 @@ def measure_all(options: argparse.Namespace) -> list[Sample]:
         print(f"Skipped {name}: {why}")
     if not options.faults:
         sys.exit("none of these faults can run here")
+    if options.idle_connections:
+        allow_many_files()
     scratch = Path(tempfile.mkdtemp(prefix="failover-", dir=options.directory))
     try:
         options.class_path = compile_java(options.kafka_home, scratch) if "java" in options.clients else ""

@@ -12,6 +12,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -54,9 +55,17 @@ public final class Worker {
 
   private void produce() throws InterruptedException {
     var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
+    boolean isTransactional = settings.containsKey("transactional.id");
+    if (isTransactional) {
+      producer.initTransactions();
+    }
     double due = now() + Math.random() * interval;
     for (long next = task.get("first_value").asLong(); ; next++, due = Math.max(due + interval, now())) {
       TimeUnit.MICROSECONDS.sleep((long) ((due - now()) * 1e6));
+      if (isTransactional) {
+        transact(producer, next);
+        continue;
+      }
       for (JsonNode element : task.get("partitions")) {
         int partition = element.asInt();
         long value = next;
@@ -67,6 +76,35 @@ public final class Worker {
         } catch (KafkaException error) {
           finish("produce", partition, value, began, error);
         }
+      }
+    }
+  }
+
+  private void transact(KafkaProducer<String, String> producer, long value) {
+    double began = now();
+    KafkaException failure = null;
+    producer.beginTransaction();
+    try {
+      for (JsonNode partition : task.get("partitions")) {
+        producer.send(new ProducerRecord<>(topic, partition.asInt(), null, Long.toString(value)));
+      }
+      producer.commitTransaction();
+    } catch (KafkaException error) {
+      failure = error;
+      producer.abortTransaction();
+    }
+    for (JsonNode partition : task.get("partitions")) {
+      finish("produce", partition.asInt(), value, began, failure);
+    }
+  }
+
+  private void share() {
+    settings.put("group.id", task.get("group").asText());
+    var consumer = new KafkaShareConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
+    consumer.subscribe(List.of(topic));
+    while (true) {
+      for (ConsumerRecord<String, String> record : consumer.poll(Duration.ofSeconds(1))) {
+        finish("consume", record.partition(), record.offset(), Double.parseDouble(record.value()), null);
       }
     }
   }
@@ -102,6 +140,8 @@ public final class Worker {
     try {
       if (task.get("group").asText().isEmpty()) {
         produce();
+      } else if (task.get("role").asText().equals("share")) {
+        share();
       } else {
         consume();
       }

@@ -7,9 +7,10 @@ from itertools import product
 from Harness.probe import CLIENTS
 
 LIBRARIES = ("librdkafka", "java", "kafka-python", "aiokafka")
-PRODUCER_ROLES = ("idempotent", "non-idempotent")
-# The group protocols, by their values of `group.protocol`.
-CONSUMER_ROLES = ("classic", "consumer")
+PRODUCER_ROLES = ("idempotent", "non-idempotent", "transactional")
+# The group protocols, by their values of `group.protocol`, and share groups.
+CONSUMER_ROLES = ("classic", "consumer", "share")
+DEFAULT_ROLES = ("idempotent", "non-idempotent", "classic", "consumer")
 PROFILES = ("default", "tuned")
 # One partition that the failing node leads; one partition on each node; one partition that another node leads.
 SCOPES = ("one", "all", "other")
@@ -41,7 +42,7 @@ class Client:
     profile: str
     role: str
     scope: str
-    # Empty for a producer.
+    # Empty for a producer without transactions.
     coordinator: str = ""
 
     @property
@@ -57,7 +58,7 @@ class Client:
         settings = dict(TUNED[self.library]) if self.profile == "tuned" else {}
         has_dotted_keys = self.library in ("librdkafka", "java")
         if self.is_producer:
-            settings["enable.idempotence" if has_dotted_keys else "enable_idempotence"] = self.role == "idempotent"
+            settings["enable.idempotence" if has_dotted_keys else "enable_idempotence"] = self.role != "non-idempotent"
         elif self.role == "consumer":
             settings["group.protocol"] = "consumer"
         selectors = ("", self.library, f"{self.library}/{self.role}")
@@ -66,7 +67,7 @@ class Client:
 
 def combinations(libraries: list[str], profile: str, roles: list[str], scopes: list[str], coordinators: list[str]) -> Iterator[Client]:
     for library, role, scope in product(libraries, roles, scopes):
-        if role in PRODUCER_ROLES:
+        if role in ("idempotent", "non-idempotent"):
             yield Client(library, profile, role, scope)
-        elif role == "classic" or library in ("librdkafka", "java"):
+        elif role in ("classic", "transactional") or library in ("librdkafka", "java"):
             yield from (Client(library, profile, role, scope, coordinator) for coordinator in coordinators)

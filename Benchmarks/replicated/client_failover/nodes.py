@@ -6,17 +6,19 @@ import subprocess
 import time
 import uuid
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from confluent_kafka import ElectionType, KafkaException
+from confluent_kafka import ElectionType, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from Benchmarks.matrix import processes
 from Benchmarks.replicated.kafka_nodes import START, kafka_environment, node_settings, storage_tool, write_properties
+from Harness.haproxy import Balancer
 from Harness.metadata_view import metadata_view
 from Harness.raw import Connection, header, string
 
@@ -91,6 +93,7 @@ class Brokers:
         self.nodes: dict[int, Node] = {}
         endpoints = {node: (network.name(node), *network.ports[node]) for node in NODES}
         self.bootstrap = ",".join(f"{host}:{port}" for host, port, _ in endpoints.values())
+        self.client_addresses = dict(zip(NODES, self.bootstrap.split(","), strict=True))
         self.configs = {node: data / f"node-{node}.properties" for node in NODES}
         for node, path in self.configs.items():
             write_properties(path, node_settings(node, endpoints, data) | {"min.insync.replicas": 2} | settings)
@@ -126,11 +129,35 @@ class Brokers:
         error, node = struct.unpack_from(">hi", self.nodes[1].request(header(FIND_COORDINATOR, 0) + string(group)))
         return None if error else int(node)
 
-    def create_group(self, coordinator: int, prefix: str, topic: str, partitions: list[int]) -> str:
-        """Commits offset 0 for a group of this coordinator. Without a commit, a default consumer that rejoins would skip to the end."""
+    def transactional_id(self, coordinator: int, prefix: str) -> str:
+        def find(name: str) -> int | None:
+            response = self.nodes[1].request(header(FIND_COORDINATOR, 1) + string(name) + b"\1")
+            _, error, message_length = struct.unpack_from(">ihh", response)
+            return None if error else int(struct.unpack_from(">i", response, 8 + max(0, message_length))[0])
+
+        wait_until(lambda: find(prefix), "the transaction state topic exists")
+        if not (found := next((name for number in range(1000) if find(name := f"{prefix}-{number}") == coordinator), None)):
+            raise processes.Failed(f"node {coordinator} coordinates no transactions")
+        return found
+
+    def end_transactions(self, ids: list[str]) -> None:
+        """An open transaction would hide later records from the audit."""
+
+        def end(name: str) -> None:
+            Producer({"bootstrap.servers": self.bootstrap, "transactional.id": name, "log_level": 0}).init_transactions(TIMEOUT_SECONDS)
+
+        with ThreadPoolExecutor(16) as pool:
+            list(pool.map(end, ids))
+
+    def group_id(self, coordinator: int, prefix: str) -> str:
         names = (f"{prefix}-{number}" for number in range(1000))
         if not (group := next((name for name in names if self.coordinator(name) == coordinator), None)):
             raise processes.Failed(f"node {coordinator} coordinates no group")
+        return group
+
+    def create_group(self, coordinator: int, prefix: str, topic: str, partitions: list[int]) -> str:
+        """Commits offset 0 for a group of this coordinator. Without a commit, a default consumer that rejoins would skip to the end."""
+        group = self.group_id(coordinator, prefix)
         request = header(OFFSET_COMMIT, 2) + string(group) + struct.pack(">ihqi", -1, 0, -1, 1) + string(topic)
         request += struct.pack(">i", len(partitions)) + b"".join(struct.pack(">iqh", partition, 0, 0) for partition in partitions)
         # The response ends with the last partition's error code.
@@ -186,6 +213,23 @@ class ApusBrokers(Brokers):
     def can_stop(self, node: int) -> bool:
         command = [str(self.binary), "cluster", "can-stop", str(node), "--bootstrap", self.bootstrap, "--wait", "30s"]
         return subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+
+class BalancedBrokers(ApusBrokers):
+    """The measured clients connect through HAProxy."""
+
+    def __enter__(self) -> Brokers:
+        balancer = Balancer({node: self.network.address(node) for node in NODES})
+        for node, config in self.configs.items():
+            settings = dict(line.split("=", 1) for line in config.read_text().splitlines())
+            write_properties(config, {**settings, **balancer.settings(node, settings["listeners"])})
+        self.client_addresses, logs = balancer.front, self.nodes[1].logs
+        self.haproxy = processes.Service(balancer.command(logs), logs / "haproxy.log")
+        return super().__enter__()
+
+    def __exit__(self, *_: object) -> None:
+        self.haproxy.stop()
+        super().__exit__()
 
 
 class KafkaBrokers(Brokers):

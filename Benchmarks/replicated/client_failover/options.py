@@ -9,9 +9,10 @@ from pathlib import Path
 
 from Benchmarks import conditions
 from Benchmarks.replicated.kafka_nodes import START, STORAGE
+from Harness import haproxy
 from Harness.apus_process import BINARY
 
-from .clients import CONSUMER_ROLES, COORDINATORS, LIBRARIES, PRODUCER_ROLES, PROFILES, SCOPES, combinations
+from .clients import CONSUMER_ROLES, COORDINATORS, DEFAULT_ROLES, LIBRARIES, PRODUCER_ROLES, PROFILES, SCOPES, combinations
 from .faults import FAULTS
 
 ROLES = (*PRODUCER_ROLES, *CONSUMER_ROLES)
@@ -55,9 +56,11 @@ def make_parser(description: str | None) -> argparse.ArgumentParser:
     add("--stale-dns", type=float, default=30, metavar="SECONDS", help="how long a name keeps its old address (default: 30)")
     choose("--clients", LIBRARIES, LIBRARIES, "libraries; java needs KAFKA_HOME")
     choose("--profiles", PROFILES, PROFILES, "client settings; beside default clients, tuned ones use only the first scope")
-    choose("--roles", ROLES, ROLES, "two kinds of producer and two group protocols")
+    choose("--roles", ROLES, DEFAULT_ROLES, "kinds of producer, and group protocols")
     choose("--scopes", SCOPES, SCOPES[:2], "a client uses one partition of the failing node, one of each node, or one of another node")
-    choose("--coordinators", COORDINATORS, COORDINATORS, "whether the failing node is a consumer's coordinator")
+    choose("--coordinators", COORDINATORS, COORDINATORS, "whether the failing node coordinates a client's group or transactions")
+    add("--haproxy", action="store_true", help="clients reach Apus through Packaging/haproxy.cfg")
+    add("--idle-connections", type=int, default=0, metavar="COUNT", help="more connections to the failing node (default: 0)")
     add("--copies", type=int, default=1, help="clients of each kind in a round (default: 1)")
     add("--interval", type=float, default=100, metavar="MS", help="time between two records of a partition (default: 100)")
     add("--commit-interval", type=float, default=200, metavar="MS", help="time between timed commits; 0 for none (default: 200)")
@@ -93,7 +96,7 @@ def parse(description: str | None, arguments: list[str]) -> argparse.Namespace:
     if options.debug and not options.logs:
         parser.error("--debug needs --logs")
     options.kafka_home = Path(home).resolve() if (home := os.environ.get("KAFKA_HOME")) else None
-    options.systems = list(dict.fromkeys(options.systems or (SYSTEMS if home and not options.quick else SYSTEMS[:1])))
+    options.systems = list(dict.fromkeys(options.systems or (SYSTEMS if home and not options.quick and not options.haproxy else SYSTEMS[:1])))
     if "kafka" in options.systems and not home:
         parser.error("--systems kafka needs KAFKA_HOME")
     options.binary = options.binary.resolve()
@@ -102,6 +105,11 @@ def parse(description: str | None, arguments: list[str]) -> argparse.Namespace:
             if not (path.is_file() and os.access(path, os.X_OK)):
                 parser.error(f"{path} is not an executable file")
     options.skipped = {}
+    if options.haproxy:
+        if "kafka" in options.systems or not haproxy.PROGRAM:
+            parser.error("--haproxy needs the program haproxy, and works only with --systems apus")
+        moves = (name for name in options.faults if name in ("new-address", "rolling-restart"))
+        options.skipped = dict.fromkeys(moves, "the HAProxy configuration resolves names only once")
     if "java" in options.clients and not (home and shutil.which("javac")):
         options.skipped["java"] = "javac is not installed" if home else "KAFKA_HOME is not set"
         options.clients = [library for library in options.clients if library != "java"]

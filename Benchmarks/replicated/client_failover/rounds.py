@@ -17,6 +17,7 @@ from .clients import Client
 from .faults import FAULTS, Target
 from .feeder import Feeder
 from .history import Anomalies, Event, Sample, has_resumed, longest_gap
+from .idle import open_idle
 from .network import NODES
 from .nodes import Brokers
 from .worker import Task
@@ -39,6 +40,7 @@ class Round:
         self.workers: list[Worker] = []
         self.events: dict[tuple[int, str, int], list[Event]] = defaultdict(list)
         self.has_fault = False
+        self.transactional_ids: list[str] = []
         brokers.settle()
         self.controller = brokers.controller()
         others = [node for node in NODES if node != self.controller]
@@ -59,28 +61,35 @@ class Round:
         client = self.clients[index]
         operation = "produce" if client.is_producer else "consume"
         streams = {operation: [self.events[index, operation, partition] for partition in self.partitions(client)]}
-        if client.coordinator == "lost" and self.options.commit_interval:
+        if client.coordinator == "lost" and client.role in ("classic", "consumer") and self.options.commit_interval:
             streams["commit"] = [self.events[index, "commit", 0]]
         return streams
 
     def task(self, index: int, client: Client) -> Task:
         name, group, interval = f"{client.label}-{index}", "", self.options.interval
-        if not client.is_producer:
-            is_lost = client.coordinator == "lost"
-            coordinator = self.victim if is_lost else random.choice(self.survivors)
+        is_lost, settings = client.coordinator == "lost", client.settings(self.options.client_set)
+        coordinator = self.victim if is_lost else random.choice(self.survivors)
+        if client.role == "transactional":
+            key = "transactional.id" if client.library in ("librdkafka", "java") else "transactional_id"
+            settings[key] = self.brokers.transactional_id(coordinator, f"{self.name}-{name}")
+            self.transactional_ids.append(str(settings[key]))
+        elif client.role == "share":
+            group = self.brokers.group_id(coordinator, f"{self.name}-{name}")
+        elif not client.is_producer:
             group = self.brokers.create_group(coordinator, f"{self.name}-{name}", self.topic(client), self.partitions(client))
             interval = self.options.commit_interval if is_lost else 0
         return Task(
             id=index,
             name=name,
+            role=client.role,
             # Some libraries always try the first address first.
-            bootstrap=",".join(random.sample(self.brokers.bootstrap.split(","), len(NODES))),
+            bootstrap=",".join(random.sample(list(self.brokers.client_addresses.values()), len(NODES))),
             topic=self.topic(client),
             partitions=self.partitions(client),
             group=group,
             interval=interval / 1000,
             first_value=index * VALUES_PER_CLIENT,
-            settings=client.settings(self.options.client_set),
+            settings=settings,
             debug="clients" in self.options.debug,
         )
 
@@ -129,6 +138,7 @@ class Round:
             fed = [(topic, partition) for topic, leaders in self.topics.items() if "-feed-" in topic for partition in range(len(leaders))]
             feeder = Feeder(self.brokers, fed, self.options.interval / 1000)
             running.callback(feeder.stop)
+            open_idle(self.brokers.client_addresses[self.victim], self.options.idle_connections, running)
             self.start_clients(running)
             role = "the active controller" if self.victim == self.controller else "not the controller"
             print(f"{datetime.now(UTC):%H:%M:%S.%f} UTC {self.name}: node {self.victim}, {role}", flush=True)
@@ -143,6 +153,7 @@ class Round:
                 self.collect()
                 running.close()
         self.brokers.settle()
+        self.brokers.end_transactions(self.transactional_ids)
         samples = self.samples(begin, end, stalled)
         feed = list(feeder.events.values())
         pause, resumed = max(longest_gap(events, begin, end) for events in feed), all(has_resumed(events, applied) for events in feed)
@@ -174,6 +185,9 @@ class Round:
                         anomalies.add(numbers, sorted(early.intersection(values)) + [value for value in values if value not in early])
                     elif operation == "produce":
                         anomalies.add(numbers, stored[index, partition])
+                    elif client.role == "share":
+                        # A share group begins at the end.
+                        anomalies.add(range(min(numbers), max(numbers)), numbers)
                     elif operation == "consume":
                         anomalies.add(range(max(numbers)), numbers)
                 pause = max(longest_gap(events, begin, end) for events in streams)

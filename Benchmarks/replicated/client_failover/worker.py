@@ -28,6 +28,7 @@ events: deque[str] = deque()
 class Task:
     id: int
     name: str
+    role: str
     bootstrap: str
     topic: str
     partitions: list[int]
@@ -50,6 +51,10 @@ class Task:
         if error:
             log.warning("%s: %s failed: %r", self.name, operation, error)
         self.record(f"{operation}-failed" if error else operation, partition, number, began)
+
+    def finish_transaction(self, value: int, began: float, error: object) -> None:
+        for partition in self.partitions:
+            self.finish("produce", partition, value, began, error)
 
     def ticks(self) -> Iterator[tuple[int, float]]:
         """Each value and the time to send it. Clients start out of phase, and do not make up for missed ticks."""
@@ -100,6 +105,8 @@ def librdkafka_producer(task: Task) -> None:
         task.finish("produce", partition, value, began, error)
 
     producer = Producer(librdkafka_settings(task))
+    if task.role == "transactional":
+        transact(task, producer, producer.produce, KafkaException)
     for value, due in task.ticks():
         producer.poll(0)
         while (wait := seconds_until(due)) > 0:
@@ -110,6 +117,36 @@ def librdkafka_producer(task: Task) -> None:
                 producer.produce(task.topic, b"%d" % value, partition=partition, on_delivery=callback)
             except (BufferError, KafkaException) as error:
                 callback(error, None)
+
+
+def transact(task: Task, producer: Any, send: Callable[..., object], failure: type[Exception]) -> None:
+    """Each transaction has one record for each partition, which counts when it is committed."""
+    producer.init_transactions()
+    for value, due in task.ticks():
+        time.sleep(seconds_until(due))
+        began = time.monotonic()
+        producer.begin_transaction()
+        try:
+            for partition in task.partitions:
+                send(task.topic, b"%d" % value, partition=partition)
+            producer.commit_transaction()
+            task.finish_transaction(value, began, None)
+        except failure as error:
+            task.finish_transaction(value, began, error)
+            producer.abort_transaction()
+
+
+def librdkafka_share_consumer(task: Task) -> None:
+    from confluent_kafka import ShareConsumer
+
+    consumer = ShareConsumer({"group.id": task.group, **librdkafka_settings(task)})
+    consumer.subscribe([task.topic])
+    while True:
+        for message in consumer.poll(task.poll_seconds):
+            if message.error():
+                log.warning("%s: %s", task.name, message.error())
+            else:
+                task.record("consume", message.partition(), message.offset(), float(message.value()))
 
 
 def librdkafka_consumer(task: Task) -> None:
@@ -159,6 +196,8 @@ def kafka_python_producer(task: Task) -> None:
         task.finish("produce", partition, value, began, result if isinstance(result, BaseException) else None)
 
     producer = kafka_python_client(KafkaProducer, task)
+    if task.role == "transactional":
+        transact(task, producer, producer.send, KafkaError)
     for value, due in task.ticks():
         time.sleep(seconds_until(due))
         for partition in task.partitions:
@@ -188,6 +227,18 @@ def kafka_python_consumer(task: Task) -> None:
             consumer.commit_async(offsets, lambda _, result: commits.finish(result if isinstance(result, BaseException) else None))
 
 
+async def aiokafka_transaction(task: Task, producer: Any, value: int) -> None:
+    from aiokafka.errors import KafkaError
+
+    began = time.monotonic()
+    try:
+        async with producer.transaction():
+            await asyncio.gather(*[await producer.send(task.topic, b"%d" % value, partition=each) for each in task.partitions])
+        task.finish_transaction(value, began, None)
+    except KafkaError as error:
+        task.finish_transaction(value, began, error)
+
+
 async def aiokafka_producer(task: Task) -> None:
     from aiokafka import AIOKafkaProducer
     from aiokafka.errors import KafkaError
@@ -199,6 +250,9 @@ async def aiokafka_producer(task: Task) -> None:
     await producer.start()
     for value, due in task.ticks():
         await asyncio.sleep(seconds_until(due))
+        if task.role == "transactional":
+            await aiokafka_transaction(task, producer, value)
+            continue
         for partition in task.partitions:
             began = time.monotonic()
             try:
@@ -259,7 +313,7 @@ def main() -> None:
         # Threads that import one package at the same time can see it half initialized.
         __import__("confluent_kafka" if library == "librdkafka" else "kafka")
         for task in tasks:
-            work = reporting_crash(task)(roles[library][bool(task.group)])
+            work = reporting_crash(task)(librdkafka_share_consumer if task.role == "share" else roles[library][bool(task.group)])
             threading.Thread(target=work, args=[task], name=task.name, daemon=True).start()
     with open(output, "a") as file:
         while True:

@@ -59,11 +59,12 @@ struct NodeConsole {
     let page = MetricsPage(metrics, registry: registry, lag: LocalLagSource(broker: broker).metrics(through: clients.node))
     let interval = config.cluster.isBroker && config.console.hasPages ? config.monitoring.historyInterval : nil
     let sampler = interval.map { ActivitySampler(metrics, backend: clients.node, interval: $0) }
-    var source = ConsoleSource(
+    var routes = ConsoleSource(
       metrics: { detail in (PrometheusText.contentType, await page.text(by: detail)) },
       health: { Self.health(of: broker) },
       flight: { flight.text(because: "requested over HTTP") }, answer: config.console.hasPages ? answer : nil)
-    source.fencing = { Self.check(NodeID($0), on: broker) }
+    routes.fencing = { Self.check(NodeID($0), on: broker) }
+    let source: ConsoleSource = routes
     var settings = ConsoleServer.Settings(
       host: address.host, port: address.port, allowsWrites: config.console.allowsWrites, hosts: config.console.hosts,
       about: [("version", .string(BuildInfo.version)), ("node", .integer(Int64(config.nodeID.rawValue)))])

@@ -5,6 +5,7 @@ import shutil
 from pathlib import Path
 
 from Harness.apus_process import ROOT
+from Harness.client_listener import client_listener
 from Harness.ports import free_ports
 
 PROGRAM = shutil.which("haproxy") or shutil.which("/usr/sbin/haproxy")
@@ -20,14 +21,7 @@ class Balancer:
         self.bootstrap = ",".join(self.front.values())
 
     def settings(self, node: int, listeners: str, protocol: str = "PLAINTEXT") -> dict[str, str]:
-        """Adds a listener for clients to the node's `listeners`, which are PLAINTEXT and CONTROLLER."""
-        return {
-            "listeners": f"{listeners},CLIENT://{self.back[node]}",
-            "advertised.listeners": f"{listeners.split(',', maxsplit=1)[0]},CLIENT://{self.front[node]}",
-            "listener.security.protocol.map": f"PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENT:{protocol}",
-            "inter.broker.listener.name": "PLAINTEXT",
-            "http.listener": self.http[node],
-        }
+        return client_listener(listeners, self.back[node], self.front[node], protocol) | {"http.listener": self.http[node]}
 
     def command(self, directory: Path) -> list[str]:
         """Changes only the addresses."""

@@ -7,12 +7,12 @@ enum ImportTable {
   private static let formats = ["Compression", "JSON", "Protobuf", "Records", "Wire"]
   private static let cores = [
     "Election", "Raft", "ElectionVariants", "AccessControl", "ConfigCore", "Metadata", "Replication", "Groups", "Transactions",
-    "Shares", "LogCore", "Tiering", "Telemetry", "Mirroring", "Schemas", "Subjects",
+    "Shares", "LogCore", "Tiering", "Telemetry", "Mirroring", "Schemas", "Subjects", "Takeover",
   ]
   private static let engine = ["Environment", "Storage", "Peers", "RemoteLog", "Mirrors", "MetadataRecords", "Controller", "Broker"]
   private static let edges = [
     "TLS", "HTTPRequests", "SASL", "NIOServer", "NIONetwork", "PosixDisk", "Observability", "KafkaClient", "Console", "ObjectStores",
-    "SchemaRegistry",
+    "SchemaRegistry", "HostAddresses",
   ]
   private static let production: [String] = [Self.ground, Self.formats, Self.cores, Self.engine, Self.edges].flatMap { $0 }
 
@@ -36,6 +36,7 @@ enum ImportTable {
     "Tiering": ["Base", "Model", "LogCore"],
     "Telemetry": ["Base", "Model", "Protobuf", "AccessControl", "ConfigCore"],
     "Mirroring": ["Base", "Model", "AccessControl", "ConfigCore", "Metadata"],
+    "Takeover": ["Base", "Model", "ConfigCore", "Metadata"],
     "Schemas": ["Base", "JSON", "Protobuf"],
     "Subjects": ["Base", "Model", "JSON", "AccessControl", "Schemas"],
     "Election": ["Base", "Model"],
@@ -56,6 +57,7 @@ enum ImportTable {
     "Broker": Set(
       Self.ground + Self.formats + Self.cores + Self.engine.dropLast() + ["NIOCore", "Collections"]),
     "PosixDisk": ["Base", "Environment", "CPosix", "NIOCore"],
+    "HostAddresses": ["Base", "Model", "ConfigCore", "Metadata", "Takeover", "CAddresses", "Logging"],
     "TLS": [
       "Base", "Model", "NIOCore", "NIOSSL", "NIOTLS", "Crypto", "CryptoExtras", "CCryptoBoringSSL", "SwiftASN1", "AccessControl",
       "NIOEmbedded",

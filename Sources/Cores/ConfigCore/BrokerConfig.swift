@@ -87,6 +87,7 @@ public struct BrokerConfig: Sendable, Hashable {
   public var transactions: TransactionConfig
   /// Nil if tiered storage is off.
   public var tiering: TieringConfig?
+  public var floating: FloatingConfig?
 
   /// What a topic without overrides gets.
   public var topicDefaults: TopicConfig
@@ -105,6 +106,7 @@ public struct BrokerConfig: Sendable, Hashable {
     (self.listeners, self.advertisedListeners) = (listeners.bound, listeners.advertised)
     self.interBrokerListenerName = listeners.interBrokerName
     self.interBrokerFallbackName = listeners.interBrokerFallbackName
+    self.floating = try FloatingConfig(reader, listeners: listeners)
     self.cluster = try ClusterConfig(reader, nodeID: self.nodeID, listeners: listeners)
     self.networkThreads = reader.isSet(Keys.network.numNetworkThreads) ? try reader.read(Keys.network.numNetworkThreads) : nil
     self.security = try SecurityConfig(reader, listeners: listeners, cluster: self.cluster)

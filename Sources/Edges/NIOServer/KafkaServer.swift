@@ -123,7 +123,8 @@ public final class KafkaServer: Sendable {
   ///
   /// - Parameter sharesPort: another listener has this port on an IPv6 address, so 0.0.0.0 must stand for IPv4 alone.
   public func bind(
-    _ address: ListenerAddress, backlog: Int = 4096, credentials: ListenerCredentials = ListenerCredentials(), sharesPort: Bool = false
+    _ address: ListenerAddress, backlog: Int = 4096, credentials: ListenerCredentials = ListenerCredentials(), sharesPort: Bool = false,
+    isFloating: Bool = false
   ) throws(BindError) -> ListenerAddress {
     let isSecured = credentials.securityProtocol != .plaintext
     let acceptor = Acceptor(
@@ -143,6 +144,8 @@ public final class KafkaServer: Sendable {
         }
       }
       .childChannelInitializer { self.prepare($0, acceptor) }
+    // IP_FREEBIND, which IPv6 sockets have too: the address is added later.
+    if isFloating { _ = bootstrap.serverChannelOption(.ipOption(.init(rawValue: 15)), value: 1) }
     do {
       var bound = address
       let channel: any Channel
@@ -186,6 +189,11 @@ public final class KafkaServer: Sendable {
     let removed = self.channels.withLock { all in all.firstIndex { $0.listener == listener }.map { all.remove(at: $0) } }
     guard let removed else { return }
     try? removed.channel.close().wait()
+    self.abortConnections(of: listener)
+  }
+
+  /// Blocks.
+  public func abortConnections(of listener: String) {
     for loop in self.loops { try? loop.eventLoop.submit { loop.abortConnections(of: listener) }.wait() }
   }
 

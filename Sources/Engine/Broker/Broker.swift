@@ -13,6 +13,7 @@ import RemoteLog
 import Replication
 import Storage
 import Synchronization
+import Takeover
 import Telemetry
 import Wire
 
@@ -57,7 +58,7 @@ public final class Broker: RequestHandler {
     environment: any Environment, staticConfig: StaticConfig, endpoints: [Listener]? = nil, controllerEndpoints: [Listener]? = nil,
     clusterID: String? = nil, isFirst: Bool = false, leadership: Leadership = .votes, events: any BrokerEvents,
     logLevels: (any LogLevels)? = nil, openFilesMax: OpenFileLimit = OpenFileLimit(),
-    securityAdmin: SecurityAdminSetup = SecurityAdminSetup(), nodePrincipals: [Principal] = []
+    securityAdmin: SecurityAdminSetup = SecurityAdminSetup(), nodePrincipals: [Principal] = [], addressHost: (any AddressHost)? = nil
   ) throws(BrokerStartError) -> Broker {
     let config: BrokerConfig
     do { config = try BrokerConfig(BrokerConfigLayers(staticConfig: staticConfig)) } catch { throw .config(error) }
@@ -109,12 +110,12 @@ public final class Broker: RequestHandler {
         node: node, controller: controller, metadata: metadata, directories: directories, logLevels: logLevels,
         tokenSigner: securityAdmin.tokenSigner),
       endpoints: endpoints ?? config.advertisedListeners, controllerEndpoints: controllerEndpoints ?? cluster.advertisedControllerListeners,
-      controllerListener: setup.raft.listener, security: securityAdmin, seed: environment.entropy())
+      controllerListener: setup.raft.listener, security: securityAdmin, addressHost: addressHost, seed: environment.entropy())
   }
 
   private init(
     _ shared: SharedServer, endpoints: [Listener], controllerEndpoints: [Listener], controllerListener: String,
-    security: SecurityAdminSetup, seed: UInt64
+    security: SecurityAdminSetup, addressHost: (any AddressHost)?, seed: UInt64
   ) {
     let (node, controller, roles) = (shared.node, shared.controller, shared.node.config.cluster)
     let controllerApis =
@@ -132,7 +133,8 @@ public final class Broker: RequestHandler {
     (self.shared, self.channel) = (shared, channel)
     self.controllerServer = controllerApis.map { ControllerServer(node: node, apis: $0, channel: channel, endpoints: controllerEndpoints) }
     self.brokerServer =
-      roles.isBroker ? BrokerServer(shared: shared, channel: channel, lease: self.lease, endpoints: endpoints, seed: seed) : nil
+      roles.isBroker
+      ? BrokerServer(shared: shared, channel: channel, lease: self.lease, endpoints: endpoints, addressHost: addressHost, seed: seed) : nil
   }
 
   private static func address(of node: NodeID, in machine: RaftMachine, listener: String) -> NodeAddress? {
@@ -239,7 +241,7 @@ public final class Broker: RequestHandler {
 
   // MARK: - Requests
 
-  public func connected(_ client: ClientContext) {}
+  public func connected(_ client: ClientContext) { self.brokerServer?.services.addresses?.connections.connected(client) }
 
   public func handle(_ frame: ByteBuffer, from client: ClientContext, reply: Reply) {
     if client.role == .broker, let broker = self.brokerServer { return broker.apis.handle(frame, from: client, reply: reply) }

@@ -121,6 +121,8 @@ extension ControllerDriver {
   /// Where other brokers reach this one.
   private func address(of id: NodeID, _ image: MetadataImage) -> NodeAddress? {
     guard let broker = image.broker(id) else { return nil }
+    // An heir refuses connections to a floating address, which says nothing about its owner. The first endpoint is a fixed one.
+    if broker.floating != nil { return broker.endpoints.first.map { NodeAddress(broker: $0) } }
     let endpoint = broker.endpoints.first { $0.name == self.setup.interBrokerListener } ?? broker.endpoints.first
     // An address that several brokers advertise, such as localhost:9092, does not identify this one.
     if let endpoint, let fallback = self.fallbackAddress(of: id, image),
@@ -133,6 +135,7 @@ extension ControllerDriver {
 
   /// See `BrokerConfig.interBrokerFallbackName`.
   private func fallbackAddress(of id: NodeID, _ image: MetadataImage) -> NodeAddress? {
+    if image.broker(id)?.floating != nil { return nil }
     guard let name = self.setup.broker.interBrokerFallbackName, let endpoint = image.broker(id)?.endpoint(name) else { return nil }
     return NodeAddress(broker: endpoint)
   }

@@ -18,6 +18,9 @@ extension RegisterBrokerRecord {
       rack: registration.rack, fenced: registration.isFenced, inControlledShutdown: registration.isInControlledShutdown,
       logDirs: registration.logDirectories, cordonedLogDirs: registration.cordonedDirectories,
       logDirGenerations: registration.directoryGenerations.map { .init(id: $0.directory, generation: $0.generation) })
+    if let own = registration.floating {
+      self.floating = [.init(address: "\(own.address)", holderId: own.holder.rawValue, number: own.version, phase: own.phase.rawValue)]
+    }
   }
 }
 
@@ -39,8 +42,17 @@ extension BrokerRegistration {
       nodeID: NodeID(record.brokerId), incarnationID: record.incarnationId, epoch: BrokerEpoch(record.brokerEpoch), endpoints: endpoints,
       features: features, rack: record.rack, isFenced: record.fenced, isInControlledShutdown: record.inControlledShutdown,
       logDirectories: record.logDirs)
+    self.floating = record.floating.first.flatMap { AddressPlacement(stored: $0.address, $0.holderId, $0.number, $0.phase) }
     self.cordonedDirectories = record.cordonedLogDirs
     self.directoryGenerations = record.logDirGenerations.map { DirectoryGeneration($0.id, $0.generation) }
+  }
+}
+
+extension AddressPlacement {
+  /// Nil for the values of a later release.
+  fileprivate init?(stored address: String, _ holder: Int32, _ version: Int64, _ phase: Int8) {
+    guard let address = FloatingAddress(address), let phase = Phase(rawValue: phase) else { return nil }
+    self.init(address, holder: NodeID(holder), version: version, phase: phase)
   }
 }
 
@@ -59,6 +71,9 @@ extension BrokerRegistrationChangeRecord {
       inControlledShutdown: change.beginsControlledShutdown ? 1 : 0, logDirs: change.logDirectories ?? [],
       cordonedLogDirs: change.cordonedDirectories, cause: change.cause?.rawValue ?? 0,
       logDirGenerations: change.directoryGenerations?.map { .init(id: $0.directory, generation: $0.generation) } ?? [])
+    if let new = change.floating {
+      self.floating = [.init(address: "\(new.address)", holderId: new.holder.rawValue, number: new.version, phase: new.phase.rawValue)]
+    }
   }
 }
 
@@ -78,6 +93,7 @@ extension BrokerRegistrationChange {
     }
     // A number of a later version is read as none.
     self.cause = FencingCause(rawValue: record.cause)
+    self.floating = record.floating.first.flatMap { AddressPlacement(stored: $0.address, $0.holderId, $0.number, $0.phase) }
     self.cordonedDirectories = record.cordonedLogDirs
     if !record.logDirs.isEmpty { self.logDirectories = record.logDirs }
     if !record.logDirGenerations.isEmpty {

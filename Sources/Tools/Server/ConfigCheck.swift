@@ -32,7 +32,8 @@ package struct ConfigCheck {
     self.checkDirectories(config)
     let collector = WarningCollector()
     defer { self.warnings += collector.store.lines.withLock { $0 } }
-    _ = try NodeSecurity(config, log: Logger(label: "apus") { _ in collector })
+    let security: NodeSecurity = try NodeSecurity(config, log: Logger(label: "apus") { _ in collector })
+    do throws(StartError) { try FloatingAddressCheck.run(config.broker, security: security) } catch { self.errors.append(error.message) }
     self.errors += MisspelledListenerKeys(config.settings, config.broker.security).problems
     if testsStore, config.broker.cluster.isBroker, let tiering = config.broker.tiering { self.testStore(tiering, config.settings) }
   }

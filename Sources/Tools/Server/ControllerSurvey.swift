@@ -2,7 +2,7 @@ import ConfigCore
 import KafkaClient
 import Model
 
-/// Asks the other controllers of a node's configuration for their cluster ID.
+/// Asks the other controllers of a node's configuration about their cluster.
 struct ControllerSurvey: Sendable {
   typealias Report = ClusterIDDiscovery.Report
 
@@ -27,7 +27,20 @@ struct ControllerSurvey: Sendable {
     }
   }
 
+  /// From the first controller that knows a leader.
+  func floatingAddresses() async -> [FloatingAddressDescription] {
+    for address in self.addresses {
+      if let cluster = await self.describe(address), cluster.controllerID != nil { return cluster.floatingAddresses }
+    }
+    return []
+  }
+
   private func report(of address: BrokerAddress) async -> Report? {
+    let cluster: ClusterDescription? = await self.describe(address)
+    return cluster?.id.map { Report(address: address, clusterID: $0, hasLeader: cluster?.controllerID != nil) }
+  }
+
+  private func describe(_ address: BrokerAddress) async -> ClusterDescription? {
     var client = ClientConfiguration(bootstrap: [address], clientID: "apus-start")
     client.asksControllers = true
     self.security.secure(&client, listener: nil)
@@ -35,6 +48,6 @@ struct ControllerSurvey: Sendable {
     let admin = KafkaAdmin(client, pinnedTo: address)
     let cluster = try? await admin.describeCluster()
     await admin.close()
-    return cluster?.id.map { Report(address: address, clusterID: $0, hasLeader: cluster?.controllerID != nil) }
+    return cluster
   }
 }

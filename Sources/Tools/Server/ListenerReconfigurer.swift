@@ -93,7 +93,7 @@ final class ListenerReconfigurer: ListenerReconfiguring {
       if isNew || config.changesSetup(of: security) { _ = try loader.credentials(of: security) }
       guard isNew else { continue }
       // It accepts nothing before `accept(on:)`.
-      _ = try self.server.bind(Self.address(listener))
+      _ = try self.server.bind(Self.address(listener), isFloating: self.isFloating(listener.name))
       self.server.unbind(listener.name)
     }
     let closing = applied.listeners.filter { !config.broker.listeners.contains($0) }.map { $0.name }
@@ -207,10 +207,12 @@ final class ListenerReconfigurer: ListenerReconfiguring {
   }
 
   private func listen(_ address: ListenerAddress, _ credentials: ListenerCredentials) throws {
-    let bound = try self.server.bind(address, credentials: credentials)
+    let bound = try self.server.bind(address, credentials: credentials, isFloating: self.isFloating(address.name))
     self.server.accept(on: address.name)
     self.log.info("listener opened", metadata: ["listener": "\(bound)"])
   }
+
+  private func isFloating(_ name: String) -> Bool { self.started.broker.floating?.listeners.contains { $0.name == name } == true }
 
   private func close(_ name: String, _ applied: inout Applied) {
     self.server.unbind(name)

@@ -5,6 +5,7 @@ import CommandSupport
 import ConfigCore
 import Controller
 import Environment
+import HostAddresses
 import Logging
 import Model
 import NIOCore
@@ -16,6 +17,7 @@ import Observability
 import PosixDisk
 import Replication
 import Storage
+import Takeover
 
 /// One node: its listeners, its broker, and the threads of both.
 struct Node {
@@ -109,7 +111,8 @@ struct Node {
       let sharesPort = listener.port != 0 && all.count { $0.0.port == listener.port } > 1
       do throws(BindError) {
         let backlog = max(config.broker.listenBacklog, Self.backlogMin)
-        bound.append(try server.bind(address, backlog: backlog, credentials: credentials, sharesPort: sharesPort))
+        let isFloating: Bool = config.broker.floating?.listeners.contains(listener) == true
+        bound.append(try server.bind(address, backlog: backlog, credentials: credentials, sharesPort: sharesPort, isFloating: isFloating))
       } catch {
         throw StartError(.address, "\(error); choose another address with --listen, or stop the process that uses this one")
       }
@@ -131,13 +134,16 @@ struct Node {
     // Files stop short of where clients are turned away, so that there is room for some more of these.
     let openFilesMax = OpenFileLimit(share) { server.connectionCount + PosixFile.openCount < descriptorsMax - descriptorsMax / 8 }
     try StartupCheck.run(config.broker, clusterID: identity.clusterID, log: log)
+    let addressHost: LinuxAddressHost? = config.broker.floating.map { floating in
+      LinuxAddressHost(floating, log: log) { for listener in floating.listeners { server.abortConnections(of: listener.name) } }
+    }
     let broker: Broker
     do throws(BrokerStartError) {
       broker = try Broker.open(
         environment: environment, staticConfig: config.settings,
         endpoints: endpoints.listeners, controllerEndpoints: endpoints.controllers, clusterID: identity.clusterID,
         isFirst: identity.isFirst, events: events, logLevels: logLevels, openFilesMax: openFilesMax, securityAdmin: security.admin,
-        nodePrincipals: security.nodePrincipals)
+        nodePrincipals: security.nodePrincipals, addressHost: addressHost)
     } catch {
       throw StartError(error)
     }

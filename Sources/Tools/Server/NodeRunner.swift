@@ -46,6 +46,7 @@ package struct NodeRunner {
     }
     let security = try NodeSecurity(config, log: log)
     try StartupCheck.checkClusterID(config.broker, security: security)
+    try FloatingAddressCheck.run(config.broker, security: security)
     let status = NodeStatus()
     let existing = standalone ? ExistingQuorum.clusterID(toJoinInsteadOf: givenID, config.broker, security, log) : nil
     let discovery = standalone && !config.broker.cluster.isStatic ? nil : ClusterIDDiscovery(config.broker, security: security)

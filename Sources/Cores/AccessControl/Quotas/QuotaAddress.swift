@@ -1,7 +1,7 @@
 /// Gives each IP address one spelling, so that a quota matches however the operator and the socket write the address.
-enum QuotaAddress {
+package enum QuotaAddress {
   /// Dotted decimal for IPv4 and IPv4-mapped addresses, eight hexadecimal groups for IPv6. Nil if `text` is not an address.
-  static func canonical(_ text: String) -> String? {
+  package static func canonical(_ text: String) -> String? {
     guard text.contains(":") else { return Self.ipv4(text[...]).map(Self.dotted) }
     let bare = text.first == "[" && text.last == "]" ? text.dropFirst().dropLast() : text[...]
     let halves = bare.prefix { $0 != "%" }.split(separator: "::", omittingEmptySubsequences: false)

@@ -64,6 +64,9 @@ public struct DynamicListenerConfig: Sendable {
       throw ConfigError(
         Keys.network.listeners.name, "Listener \(listener.name) is advertised, so it cannot be removed or change its address or protocol.")
     }
+    guard self.broker.floating?.listeners == started.floating?.listeners else {
+      throw ConfigError(Keys.network.listeners.name, "The listeners on floating.address cannot be changed while the broker runs.")
+    }
     guard self.broker.interBrokerListenerName == started.interBrokerListenerName,
       self.broker.cluster.controllerListeners.count == started.cluster.controllerListeners.count
     else {

@@ -86,6 +86,18 @@ public final class ClusterKeys: KeyGroup {
     Which Java producers a prompt sends back to their bootstrap servers. With safe, only those that bootstrapped through a surviving \
     broker. Use always only if every producer has several bootstrap servers or a load balancer. Specific to Apus.
     """)
+  public let floatingAddress: BrokerKey<String> = .init(
+    "floating.address", .string, nil, kafka: .lacks, traits: [.emptyMeansNone],
+    """
+    The IP/PREFIX of this broker's client listeners, which Apus adds to the interface of that subnet. When the broker is lost, another one \
+    takes the address and resets its connections. Requires CAP_NET_ADMIN and CAP_NET_RAW. Off if unset.
+    """)
+  public let floatingAddressCommand: BrokerKey<String> = .init(
+    "floating.address.command", .string, nil, kafka: .lacks, traits: [.emptyMeansNone],
+    "A program that routes a floating address to this host, on networks that ignore ARP. Its arguments are the address and the interface.")
+  public let floatingAddressCommandTimeoutMs: BrokerKey<Duration> = .init(
+    "floating.address.command.timeout.ms", .int, "10000", .atLeast(1), kafka: .lacks,
+    "How long floating.address.command may run before it is killed and tried again, in milliseconds.")
   public let controlledShutdownEnable: BrokerKey<Bool> = .init(
     "controlled.shutdown.enable", .boolean, "true", kafka: .has,
     "Whether a broker transfers partition leadership before it shuts down.")

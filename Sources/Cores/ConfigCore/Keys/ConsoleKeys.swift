@@ -14,7 +14,7 @@ public final class ConsoleKeys: KeyGroup {
     "Another schema registry, from which the console reads schemas for all its users. The URL may include user:password@.")
   public let enable: BrokerKey<Bool> = .init(
     "console.enable", .boolean, "true", kafka: .lacks, traits: [.safeValue("false")],
-    "Whether http.listener serves the web console. /metrics, /healthz and /readyz are served either way.")
+    "Whether http.listener serves the web console. /metrics, /healthz, /readyz and /brokerz are served either way.")
   public let writesEnable: BrokerKey<Bool> = .init(
     "console.writes.enable", .boolean, "false", kafka: .lacks, traits: [.safeValue("false")],
     """

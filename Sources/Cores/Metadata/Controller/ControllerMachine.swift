@@ -45,6 +45,12 @@ public struct ControllerMachine: Sendable {
   public mutating func replay(_ change: MetadataChange, at offset: Offset, into delta: inout MetadataDelta) throws(ReplayError) {
     let transitionCount = delta.transitions.count
     let removed: TopicImage? = if case .removeTopic(let id) = change { self.image.topic(id) } else { nil }
+    // A broker that loses an address gets no lease before it has read that.
+    if case .brokerRegistrationChange(let move) = change, let new = move.floating?.holder,
+      let old = self.image.broker(move.nodeID)?.floating?.holder, old != new, self.catchUpOffsets[old] != nil
+    {
+      self.catchUpOffsets[old] = offset
+    }
     try self.image.apply(change, at: offset, into: &delta)
     if let removed {
       self.index.remove(removed)

@@ -37,6 +37,9 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case followsPromotedAcls
   case resyncsUnsavedTable
   case promotesUncheckedGroups
+  case unfencesWithoutAddress
+  case keepsLostHeir
+  case returnsUnreleasedAddress
 }
 
 /// Whether this build makes the mistake.

@@ -24,6 +24,7 @@ public struct RegisterBroker: ControllerRequest {
   public var syncedEpoch: BrokerEpoch
   /// Empty if the broker keeps none, as Kafka and earlier releases do.
   public var directoryGenerations: [DirectoryGeneration] = []
+  public var floatingAddress: FloatingAddress?
 
   public init(
     clusterID: String, nodeID: NodeID, incarnationID: KafkaUUID, endpoints: [Listener],
@@ -54,6 +55,11 @@ public struct RegisterBroker: ControllerRequest {
     if let existing, !self.directoryGenerations.isEmpty {
       registration.logDirectories = self.logDirectories.map { self.registeredID(of: $0, after: existing) }
       registration.directoryGenerations = existing.directoryGenerations
+    }
+    if let address = self.floatingAddress {
+      // An heir keeps it while this broker loads its logs.
+      let isKept: Bool = existing?.floating?.address == address && (isSameIncarnation || existing?.floating?.holder != self.nodeID)
+      registration.floating = isKept ? existing?.floating : AddressPlacement(address, holder: self.nodeID, version: nextOffset.rawValue)
     }
     if registration.isKafka { try state.image.checkKafkaMayRegister() }
     if let existing, isSameIncarnation {
@@ -98,6 +104,11 @@ public struct RegisterBroker: ControllerRequest {
     }
     if self.nodeID < NodeID(0) { throw ApiError(.invalidRegistration, "Broker id \(self.nodeID) must not be negative.") }
     if self.endpoints.isEmpty { throw ApiError(.invalidRegistration, "A broker needs at least one listener.") }
+    if let ip = self.floatingAddress?.ip, let owner = state.image.brokers.first(where: { $0.floating?.address.ip == ip }),
+      owner.nodeID != self.nodeID
+    {
+      throw ApiError(.invalidRegistration, "Floating address \(ip) belongs to broker \(owner.nodeID).")
+    }
     if self.logDirectories.isEmpty { throw ApiError(.invalidRegistration, "A broker needs at least one log directory.") }
     for (index, directory) in self.logDirectories.enumerated() {
       if directory.isReservedDirectory { throw ApiError(.invalidRegistration, "Log directory id \(directory) is reserved.") }

@@ -25,6 +25,8 @@ public struct BrokerRegistration: Sendable, Hashable {
   public var directoryGenerations: [DirectoryGeneration] = []
   /// Nil until this incarnation reports some, and below `MetadataVersion.cordonedDirectories`.
   public var cordonedDirectories: [KafkaUUID]?
+  /// Nil without `floating.address`.
+  public var floating: AddressPlacement?
 
   public init(
     nodeID: NodeID, incarnationID: KafkaUUID, epoch: BrokerEpoch, endpoints: [Listener], features: [FeatureRange] = [],

@@ -72,6 +72,7 @@ public struct BrokerRegistrationChange: Sendable, Hashable {
   public var logDirectories: [KafkaUUID]?
   public var directoryGenerations: [DirectoryGeneration]?
   public var cordonedDirectories: [KafkaUUID]?
+  public var floating: AddressPlacement?
   /// Why it is fenced: explains the change and is no part of what is.
   public var cause: FencingCause?
   public init(_ nodeID: NodeID, epoch: BrokerEpoch) { (self.nodeID, self.epoch) = (nodeID, epoch) }

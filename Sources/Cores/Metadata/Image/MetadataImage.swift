@@ -119,6 +119,7 @@ public struct MetadataImage: Sendable, Hashable {
       if change.isFenced == true { delta.fencingCauses[change.nodeID] = change.cause }
       if let generations = change.directoryGenerations { self.brokers[place].directoryGenerations = generations }
       if let cordoned = change.cordonedDirectories { self.brokers[place].cordonedDirectories = cordoned }
+      if let floating = change.floating { self.brokers[place].floating = floating }
       if let isFenced = change.isFenced { self.brokers[place].isFenced = isFenced }
       if change.beginsControlledShutdown { self.brokers[place].isInControlledShutdown = true }
       if let directories = change.logDirectories { self.brokers[place].logDirectories = directories }

@@ -30,6 +30,7 @@ public struct ClusterDescription: Hashable, Sendable {
   package var replicationFailures: [ReplicationFailure] = []
   /// The brokers that the responding broker has not reached yet. Only Apus brokers report them.
   package var unverifiedBrokers: [Int32] = []
+  package var floatingAddresses: [FloatingAddressDescription] = []
 
   public init(id: String?, controllerID: Int32?, brokers: [BrokerDescription]) {
     (self.id, self.controllerID, self.brokers) = (id, controllerID, brokers)

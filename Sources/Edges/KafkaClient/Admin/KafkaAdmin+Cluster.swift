@@ -30,6 +30,9 @@ extension KafkaAdmin {
         id: response.clusterId.isEmpty ? nil : response.clusterId, controllerID: response.controllerId < 0 ? nil : response.controllerId,
         brokers: brokers)
       description.unverifiedBrokers = response.unverifiedBrokers
+      description.floatingAddresses = response.floatingAddresses.map {
+        FloatingAddressDescription(owner: $0.ownerId, address: $0.address, holder: $0.holderId, phase: $0.phase)
+      }
       description.replicationFailures = response.replicationFailures.map {
         ReplicationFailure(follower: $0.followerId, leader: $0.leaderId, reason: $0.reason)
       }

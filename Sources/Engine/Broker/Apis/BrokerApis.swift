@@ -10,6 +10,7 @@ final class BrokerApis: Sendable {
   let common: CommonApis
   let telemetry: ClientTelemetry
   let activity: ActivityApi
+  private let floating: FloatingConnections?
   let forwarding: ForwardingManager
   let topicCreator: TopicCreator
   let produce: ProduceApi
@@ -48,6 +49,7 @@ final class BrokerApis: Sendable {
     (self.forwarding, self.topicCreator) = (services.forwarding, services.topicCreator)
     let (producerIDs, fetchSessions): (ProducerIDBlock, FetchSessions) = (services.producerIDs, services.fetchSessions)
     self.activity = ActivityApi(node: node, cache: cache, telemetry: self.telemetry, coordinators: coordinators, latest: services.activity)
+    self.floating = services.addresses?.connections
     self.produce = ProduceApi(
       appender: services.appender, transactionalAppender: services.transactionalAppender, relay: services.relay, prompts: self.prompts)
 
@@ -103,6 +105,7 @@ final class BrokerApis: Sendable {
   }
 
   func handleDescribeCluster(_ context: RequestContext, _ request: DescribeClusterRequest) {
+    if request.connectionsVersion >= 0, let floating = self.floating { return floating.handle(context, request) }
     guard let query = ActivityQuery(rawValue: request.activity) else { return self.cluster.handleDescribeCluster(context, request) }
     self.activity.handle(query, context, request)
   }

@@ -40,6 +40,11 @@ final class DescribeClusterApi: Sendable {
     var response = DescribeClusterResponse(endpointType: served.rawValue)
     if request.includeClusterAuthorizedOperations { response.clusterAuthorizedOperations = context.authorizedClusterOperations }
     if request.includeClock { response.clockMs = self.node.environment.wallClock().rawValue }
+    response.floatingAddresses = (served == .broker ? self.cache.catalog.image : self.controller.image).brokers.compactMap { broker in
+      broker.floating.map {
+        .init(ownerId: broker.nodeID.rawValue, address: "\($0.address.ip)", holderId: $0.holder.rawValue, phase: $0.phase.rawValue)
+      }
+    }
     switch served {
     case .broker: self.describeBrokers(request, context, &response)
     case .controller: self.describeControllers(context, &response)

@@ -23,6 +23,7 @@ final class BrokerHeartbeatApi: Sendable {
       fullDirectories: request.fullLogDirs)
     heartbeat.cordonedDirectories = context.version >= 2 ? request.cordonedLogDirs : request.earlyCordonedLogDirs
     heartbeat.report = request.loadReports.first.map { LoadReport($0) }
+    heartbeat.addressOrders = request.addressOrders.map { AddressOrder(owner: NodeID($0.ownerId), version: $0.number) }
     // Before the answer, so that it is known when the connection ends. Who only claims to be that broker is left out.
     if self.controller.image.broker(heartbeat.nodeID)?.epoch == heartbeat.epoch {
       self.heartbeatConnections.heard(heartbeat.nodeID, by: context.client)
@@ -46,6 +47,8 @@ final class BrokerHeartbeatApi: Sendable {
     let report = ReportUnreachableBrokers(
       nodeID: heartbeat.nodeID, epoch: heartbeat.epoch, unreachable: request.unreachableBrokers.map { NodeID($0) })
     if report.mayChange(self.controller.image) { self.controller.submit(report) { _ in } }
+    let placement: PlaceAddresses = PlaceAddresses(after: heartbeat)
+    if placement.mayChange(self.controller.image) { self.controller.submit(placement) { _ in } }
   }
 
   /// If a broker sent its heartbeats on this connection, the controller probes it. This starts a fast failover.

@@ -27,6 +27,7 @@ final class BrokerLifecycleManager: Sendable {
     var cordonedDirectories: @Sendable () -> [KafkaUUID]
     var unreachableBrokers: @Sendable () -> [NodeID]
     var heartbeatSucceeded: @Sendable () -> Void
+    var addresses: FloatingAddresses?
   }
   /// How this broker registers.
   struct Identity: Sendable {
@@ -41,6 +42,7 @@ final class BrokerLifecycleManager: Sendable {
     var previousEpoch: BrokerEpoch
     /// The epoch since which nothing that counted can be missing, however it stopped; `unknown` if that is not sure.
     var syncedEpoch: BrokerEpoch
+    var floatingAddress: FloatingAddress?
   }
   private struct State: Sendable {
     var machine: BrokerLifecycleMachine
@@ -177,6 +179,7 @@ final class BrokerLifecycleManager: Sendable {
       .init(name: $0.name, minSupportedVersion: $0.versions.lowerBound, maxSupportedVersion: $0.versions.upperBound)
     }
     request.rack = identity.rack
+    request.floatingAddress = identity.floatingAddress?.description ?? ""
     request.logDirGenerations = identity.logDirectories().map { .init(id: $0.directory, generation: $0.generation) }
     request.logDirs = request.logDirGenerations.map { $0.id }
     request.previousBrokerEpoch = identity.previousEpoch.rawValue
@@ -218,6 +221,8 @@ final class BrokerLifecycleManager: Sendable {
     let cordoned = (hooks?.cordonedDirectories() ?? []).filter { registered.contains($0) && !heartbeat.offlineDirectories.contains($0) }
     (request.cordonedLogDirs, request.earlyCordonedLogDirs) = (heartbeat.wantsFence ? nil : cordoned, cordoned)
     request.unreachableBrokers = hooks?.unreachableBrokers().map { $0.rawValue } ?? []
+    request.addressOrders = hooks?.addresses?.completedOrders.map { .init(ownerId: $0.owner.rawValue, number: $0.version) } ?? []
+    let sentAt: Instant = self.environment.now()
     self.channel.call(request, timeout: self.state.withLock { $0.machine.heartbeatTimeout }) { result in
       let isAlone = self.state.withLock { $0.isAlone }
       let outcome: BeatOutcome =
@@ -233,6 +238,10 @@ final class BrokerLifecycleManager: Sendable {
         }
       if case .success(let response) = result { self.loadReports.request(level: response.loadReportLevel) }
       if case .answered = outcome { hooks?.heartbeatSucceeded() }
+      if let addresses = hooks?.addresses, case .answered(let answer) = outcome, (try? result.get())?.isCaughtUp == true {
+        let session: Duration = answer.session ?? self.state.withLock { $0.machine.settings.kafkaSession }
+        addresses.grantLease(until: sentAt + LeaseRule(session: session).lease)
+      }
       self.tell(.heartbeatEnded(heartbeat.number, outcome))
     }
   }

@@ -7,6 +7,7 @@ import Raft
 import Replication
 import Storage
 import Synchronization
+import Takeover
 
 /// The broker role: assembles its parts, joins the cluster and leaves it.
 final class BrokerServer: Sendable {
@@ -27,7 +28,9 @@ final class BrokerServer: Sendable {
   private let loadReporter: LoadReporter
   private let controlledShutdown: ControlledShutdown
 
-  init(shared: SharedServer, channel: QuorumChannel, lease: ServingLease, endpoints: [Listener], seed: UInt64) {
+  init(
+    shared: SharedServer, channel: QuorumChannel, lease: ServingLease, endpoints: [Listener], addressHost: (any AddressHost)?, seed: UInt64
+  ) {
     let (node, cache, logs) = (shared.node, shared.cache, shared.logs)
     let membership = Self.membership(node, logs.directories, channel, lease, endpoints)
     let directoryAssignments = DirectoryAssignments(node: node.config.nodeID, environment: node.environment, channel: channel) {
@@ -57,7 +60,7 @@ final class BrokerServer: Sendable {
       node: node, directories: logs.directories, strays: logs.strays, remover: logs.remover, topicSettings: topicSettings, factory: factory,
       missing: missing)
     let services: BrokerServices = BrokerServices(
-      shared: shared, channel: channel, logWork: replicas.logWork, coordinators: coordinators, seed: seed)
+      shared: shared, channel: channel, logWork: replicas.logWork, coordinators: coordinators, addressHost: addressHost, seed: seed)
     self.services = services
     self.apis = BrokerApis(
       shared: shared, services: services, replicas: replicas, replicator: replicator, coordinators: coordinators, doubts: doubts,
@@ -94,7 +97,7 @@ final class BrokerServer: Sendable {
         clusterID: node.clusterID, nodeID: config.nodeID, incarnationID: node.incarnationID,
         endpoints: Self.interBrokerFirst(endpoints, config),
         rack: config.rack, logDirectories: { directories.generations },
-        previousEpoch: directories.previousEpoch, syncedEpoch: directories.syncedEpoch),
+        previousEpoch: directories.previousEpoch, syncedEpoch: directories.syncedEpoch, floatingAddress: config.floating?.address),
       environment: node.environment, channel: channel, lease: lease)
   }
 
@@ -133,6 +136,7 @@ final class BrokerServer: Sendable {
         event: { self.membershipChanged($0) },
         left: { self.controlledShutdown.hasLeft($0) },
         failed: { failure in
+          self.services.addresses?.explainRejection(self.controller.image)
           failed(.membership(failure))
           node.events.record(.failed(.membership(failure)))
           // There is nobody left to let this broker go.
@@ -140,7 +144,8 @@ final class BrokerServer: Sendable {
         },
         cordonedDirectories: { self.logs.directories.forPartitions.filter { $0.isCordoned.load(ordering: .relaxed) }.map { $0.id } },
         unreachableBrokers: { self.replicator.reachability.unreachable },
-        heartbeatSucceeded: { self.replicator.reachability.heartbeatSucceeded() }))
+        heartbeatSucceeded: { self.replicator.reachability.heartbeatSucceeded() }, addresses: self.services.addresses))
+    self.services.addresses?.start()
   }
 
   /// Every incarnation of this broker's has an epoch of its own, which leaders and the controller tell it by.
@@ -196,6 +201,7 @@ final class BrokerServer: Sendable {
   func disconnected(_ client: ClientContext) {
     self.replicator.followerSessions.disconnected(client.connectionID)
     self.services.prompts?.disconnected(client.connectionID)
+    self.services.addresses?.connections.disconnected(client)
     self.services.telemetry.disconnected(client.connectionID)
     self.services.sharePartitions.disconnected(client.connectionID)
   }
@@ -220,6 +226,7 @@ final class BrokerServer: Sendable {
     let isOnlyController = voters.voters.map { $0.key.node } == [self.node.config.nodeID]
     self.replicator.reachability.apply(image)
     self.services.traffic.forgetDeletedTopics(image)
+    self.services.addresses?.apply(image)
     self.membership.applied(image, isOnlyController: isOnlyController)
   }
 
@@ -249,6 +256,7 @@ final class BrokerServer: Sendable {
   func closeConnections() {
     self.directoryAssignments.close()
     self.loadReporter.close()
+    self.services.addresses?.close()
     self.tiering.stop()
     self.services.mirrors.stop()
     self.replicator.reachability.close()

@@ -1,5 +1,6 @@
 import ConfigCore
 import Environment
+import Takeover
 
 /// The services that request handlers use. `BrokerServer` owns, starts and stops them. Each handler receives only the ones that it uses.
 final class BrokerServices: Sendable {
@@ -17,11 +18,16 @@ final class BrokerServices: Sendable {
   let shareStates: ShareStateClient
   let sharePartitions: SharePartitions
   let mirrors: MirrorManager
+  let addresses: FloatingAddresses?
 
-  init(shared: SharedServer, channel: QuorumChannel, logWork: LogWorkQueue, coordinators: CoordinatorManager, seed: UInt64) {
+  init(
+    shared: SharedServer, channel: QuorumChannel, logWork: LogWorkQueue, coordinators: CoordinatorManager, addressHost: (any AddressHost)?,
+    seed: UInt64
+  ) {
     let (node, cache): (NodeContext, MetadataCache) = (shared.node, shared.cache)
     self.traffic = Traffic(loops: node.environment.loops)
     self.telemetry = ClientTelemetry(node: node, cache: cache)
+    self.addresses = FloatingAddresses(node: node, cache: cache, host: addressHost)
 
     let controller: ControllerClient = ControllerClient(node: node, channel: channel, metadata: shared.metadata, logWork: logWork)
     self.producerIDs = ProducerIDBlock(node: node, controllerClient: controller)

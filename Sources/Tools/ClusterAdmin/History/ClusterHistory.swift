@@ -40,6 +40,7 @@ package struct ClusterHistory {
     /// No directories: the whole broker.
     case demoted(MoveCause, directories: [KafkaUUID])
     case restored
+    case address(AddressPlacement)
   }
   package struct Entry: Sendable, Hashable {
     package var place: Place
@@ -213,6 +214,7 @@ package struct ClusterHistory {
       self.brokers[node]?.isFenced = false
       return .broker(node, .unfenced)
     case .brokerRegistrationChange(let change):
+      if let placement = change.floating { return .broker(change.nodeID, .address(placement)) }
       if let isFenced = change.isFenced { self.brokers[change.nodeID]?.isFenced = isFenced }
       if change.beginsControlledShutdown { self.brokers[change.nodeID]?.isInControlledShutdown = true }
       if change.beginsControlledShutdown { return .broker(change.nodeID, .shutdownBegun) }

@@ -1,3 +1,4 @@
+import ConfigCore
 import JSON
 import Metadata
 import Model
@@ -62,9 +63,11 @@ package enum HistoryJSON {
         case .decommission(let isEnabled): isEnabled ? "decommissionBegun" : "decommissionCancelled"
         case .demoted: "demoted"
         case .restored: "restored"
+        case .address: "floatingAddress"
         }
       members += [("event", .string("broker")), ("node", .integer(Int64(node.rawValue))), ("change", .string(name))]
       if case .demoted(let cause, _) = change { members.append(("measurement", Self.measurement(cause))) }
+      if case .address(let placement) = change { members.append(("floatingAddress", AddressStatus(placement, of: node).json)) }
       if case .fenced(let cause) = change { members.append(("cause", cause.map { .string("\($0)") } ?? .null)) }
     }
     members.append(("text", .string(HistoryWords.text(entry, fencing: fencing))))

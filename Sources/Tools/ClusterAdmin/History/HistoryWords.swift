@@ -116,6 +116,7 @@ package enum HistoryWords {
     case .demoted(let cause, let directories):
       "broker \(node) was demoted for log directory \(directories.map { "\($0)" }.joined(separator: ", ")): \(cause)"
     case .restored: "broker \(node) is no longer demoted"
+    case .address(let placement): AddressStatus(placement, of: node).text
     }
   }
 

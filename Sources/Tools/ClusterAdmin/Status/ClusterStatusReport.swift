@@ -66,7 +66,8 @@ package struct ClusterStatusReport {
       ("BROKER", .right), ("STATE", .left), ("RACK", .left), ("ADDRESS", .left), ("LEADS", .right), ("HOLDS", .right),
     ])
     for broker in self.state.cluster.brokers {
-      let standing = self.standing(broker) + (self.state.loads[broker.id]?.restriction.map { ", \($0)" } ?? "")
+      let standing =
+        self.standing(broker) + (self.state.loads[broker.id]?.restriction.map { ", \($0)" } ?? "")
         + (self.state.loads[broker.id]?.placement.ban.map { ", \($0)" } ?? "")
       table.add([
         "\(broker.id)", standing, broker.rack ?? "-", "\(broker.address)", "\(self.health.leaders[broker.id] ?? 0)",
@@ -74,7 +75,8 @@ package struct ClusterStatusReport {
       ])
     }
     let hidden = self.state.cluster.brokers.filter { self.standing($0) == "alive" && self.state.probeFailures[$0.id] != nil }
-    return table.lines + hidden.map { "broker \($0.id) is running, but this machine cannot reach it at \($0.address)" }
+    let addresses: [String] = AddressStatus.all(self.state).map { $0.text }
+    return table.lines + addresses + hidden.map { "broker \($0.id) is running, but this machine cannot reach it at \($0.address)" }
   }
 
   private var loadLines: [String] {
@@ -150,7 +152,7 @@ package struct ClusterStatusReport {
 
   private func json(_ broker: BrokerDescription) -> JSONValue {
     let load = self.state.loads[broker.id]
-    return .object([
+    var members: [(String, JSONValue)] = [
       ("id", .integer(Int64(broker.id))), ("rack", ClusterText.json(broker.rack)), ("address", .string("\(broker.address)")),
       ("fenced", ClusterText.json(broker.isFenced)), ("inControlledShutdown", ClusterText.json(broker.isInControlledShutdown)),
       ("leaders", .integer(Int64(self.health.leaders[broker.id] ?? 0))),
@@ -160,6 +162,8 @@ package struct ClusterStatusReport {
       ("load", load?.json ?? .null),
       ("unreachableFrom", ClusterText.json(load?.unreachableFrom)),
       ("decommissioning", ClusterText.json(load?.placement.isDecommissioning)), ("cordoned", ClusterText.json(load?.placement.isCordoned)),
-    ])
+    ]
+    for address in AddressStatus.all(self.state) where address.owner == broker.id { members.append(("floatingAddress", address.json)) }
+    return .object(members)
   }
 }

@@ -4,7 +4,7 @@ import Mirroring
 import Mirrors
 import Wire
 
-/// The state of the mirrors and the schema registry, from what each broker has described.
+/// The state of the mirrors, the schema registry and floating addresses, from what each broker has described.
 struct FeatureCheck {
   /// A failover on either side takes less.
   private static let lagMillisecondsMax: Int64 = 60_000
@@ -14,6 +14,7 @@ struct FeatureCheck {
   private(set) var warnings: [Diagnosis] = []
 
   init(_ state: ClusterState) {
+    self.faults = AddressStatus.all(state).compactMap { $0.fault }
     for mirror in MirrorStatus.all(state.inspections.values.compactMap { $0.mirrors }) { self.judge(mirror) }
     for broker in state.cluster.brokers where broker.isFenced != true {
       guard let inspection = state.inspections[broker.id] else { continue }

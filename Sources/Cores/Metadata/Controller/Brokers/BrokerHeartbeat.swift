@@ -23,6 +23,8 @@ public struct BrokerHeartbeat: ControllerRequest {
   public var cordonedDirectories: [KafkaUUID]? = []
   /// For `LeaderPolicy`.
   public var report: LoadReport?
+  /// For `PlaceAddresses`.
+  public var addressOrders: [AddressOrder] = []
 
   public init(
     nodeID: NodeID, epoch: BrokerEpoch, metadataOffset: Offset, wantsFence: Bool = false, wantsShutdown: Bool = false,
@@ -64,7 +66,9 @@ public struct BrokerHeartbeat: ControllerRequest {
       } else if !failed.isEmpty && !hasNone {
         // Before it is unfenced: elected for what lies there, it would take the others' places in the ELR away.
         change = self.offline(broker, failed, on: state)
-      } else if !self.wantsFence && !hasNone && isCaughtUp && !state.sessions.hasEnded(self.nodeID, self.epoch) {
+      } else if !self.wantsFence && !hasNone && isCaughtUp && !state.sessions.hasEnded(self.nodeID, self.epoch),
+        self.hasAddress(broker, state.mutant)
+      {
         change = unfencing(broker, on: state)
         answer.isFenced = false
       }

@@ -97,9 +97,10 @@ func fencing(
     }
   }
   let ids = brokers.map(\.broker.nodeID)
-  var sweep = PartitionSweep.removing(ids, reason, closing: records(isFenced: true, hasCause: true), on: state)
+  let moves: [MetadataChange] = PlaceAddresses.records(fencing: ids, isShutdown: reason == .controlledShutdown, on: state)
+  var sweep = PartitionSweep.removing(ids, reason, closing: records(isFenced: true, hasCause: true) + moves, on: state)
   if ids.contains(where: { state.index.ledCount($0) > 0 }) { sweep.afterLeaders = records(isFenced: nil, hasCause: false) }
-  var decision = Decision(sweep, (), atomicTail: ids.count, on: state)
+  var decision = Decision(sweep, (), atomicTail: ids.count + moves.count, on: state)
   if ids.count > 1, !decision.isPlanned || decision.records.count > state.settings.sliceSize {
     decision.records.insert(contentsOf: records(isFenced: nil, hasCause: true), at: 0)
   }

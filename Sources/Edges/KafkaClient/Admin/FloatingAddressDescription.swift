@@ -1,0 +1,8 @@
+/// Where a broker's floating address is.
+package struct FloatingAddressDescription: Hashable, Sendable {
+  package let owner: Int32
+  package let address: String
+  package let holder: Int32
+  /// An `AddressPlacement.Phase`.
+  package let phase: Int8
+}

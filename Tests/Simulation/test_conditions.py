@@ -164,6 +164,11 @@ def test_default_clients_resume_after_a_leader_falls_silent():
     assert coverage["silent-host"] >= 3
 
 
+def test_floating_addresses_outlive_their_owners_and_heirs():
+    coverage = passing("--seed 1 --seeds 4 --nodes 5 --seconds 26 --faults all --conditions floating-addresses")[-1]["coverage"]
+    assert coverage["address-takeover"] >= 4 and coverage["lost-heir"] >= 1
+
+
 def test_an_adopted_cluster_stays_readable_by_kafka_until_it_is_finalized():
     reports = passing("--seed 1 --seeds 4 --seconds 35 --load varied --faults kill,power,power-at-write --conditions adopted")
     assert {"setting-accepted", "setting-rejected", "migration-finalized"} <= set(reports[-1]["coverage"])

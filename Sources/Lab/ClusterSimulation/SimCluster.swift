@@ -63,10 +63,12 @@ final class SimCluster: Sendable {
     let (quorumCheck, leaseCheck) = (QuorumCheck(board: board), LeaseCheck(board: board))
     let remoteCheck = RemoteLogCheck(plan, seed: seed, ledger: ledger, board: board, world: world)
     self.remoteCheck = remoteCheck
+    let floats: Bool = site == nil && options.conditions.kinds.contains(.floatingAddresses)
+    let subnet: SimSubnet? = floats ? SimSubnet(usesCommand: seed % 2 == 0, board: board) : nil
     self.nodes = ids.map { id in
       let settings = NodeSettings(
         id: id, controllers: controllers, isBroker: plan.brokerCount == 0 || !controllers.contains(id), plan: plan,
-        mutant: options.mutantName, elector: options.elector)
+        mutant: options.mutantName, elector: options.elector, subnet: subnet)
       return SimNode(settings, seed: seed, world: world, board: board, ledger: ledger, quorumCheck, leaseCheck, remoteCheck)
     }
     let brokers = self.nodes.filter(\.settings.isBroker)

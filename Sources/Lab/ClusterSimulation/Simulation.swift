@@ -81,6 +81,7 @@ public struct Simulation {
     var addresses = NewAddressCheck(simulation: self)
     addresses.run()
     SilentHostCheck(simulation: self).run()
+    TakeoverDrill(simulation: self)?.run()
     var person = MistakenOperator(simulation: self)
     person.run()
     self.finish()
@@ -104,6 +105,7 @@ public struct Simulation {
     self.cluster.metadataCheck.look()
     self.cluster.queue?.look(at: self.cluster.metadataCheck.newest)
     AdoptionCheck(cluster: self.cluster)?.look()
+    TakeoverDrill(simulation: self)?.look()
     // Reads whole logs.
     guard (self.world.now - .origin).wholeMilliseconds % Self.diskInterval.wholeMilliseconds < Self.step.wholeMilliseconds else { return }
     self.cluster.quorumCheck.look(at: self.cluster.nodes)

@@ -6,7 +6,7 @@ public enum ConditionRules {
 
   private static let exclusions: [Exclusion] = [
     ([.leaderPolicy], Self.delays, "it slows brokers down itself"),
-    ([.mistakes, .shareGroups, .tieredStorage, .mirror], Self.delays, "its steps have fixed times"),
+    ([.mistakes, .shareGroups, .tieredStorage, .mirror, .floatingAddresses], Self.delays, "its steps have fixed times"),
     ([.silentHost], Self.delays + [.leaderPolicy], "its checker would see errors that the silent host did not cause"),
     ([.adopted], [.mistakes], "its checker expects each log directory in its place"),
     ([.shareGroups, .tieredStorage, .mirror], [.adopted], "an adopted cluster does not offer it"),
@@ -27,7 +27,8 @@ public enum ConditionRules {
     if !kinds.isDisjoint(with: Self.delays), options.load != .busy, options.load != .varied {
       return "lasting delays require --load busy or varied: simulated groups and transactions have fixed timeouts."
     }
-    for (kind, count) in [(Conditions.Kind.silentHost, 3), (.leaderPolicy, 2), (.newAddresses, 2)] where kinds.contains(kind) {
+    for (kind, count) in [(Conditions.Kind.silentHost, 3), (.leaderPolicy, 2), (.newAddresses, 2), (.floatingAddresses, 2)]
+    where kinds.contains(kind) {
       // Separate controllers have one broker more than a topic has replicas.
       if options.nodeCount + (options.roles == .separate ? 1 : 0) < count { return "\(kind.rawValue) requires \(count) brokers." }
     }

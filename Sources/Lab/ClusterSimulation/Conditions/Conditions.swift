@@ -32,6 +32,8 @@ public struct Conditions: Sendable, Hashable {
     case telemetry
     /// A second cluster mirrors the first. It is promoted, and the direction is reversed.
     case mirror
+    /// Each broker has a floating address, which moves by announcements or by a slow command. After the faults, a broker is lost.
+    case floatingAddresses = "floating-addresses"
   }
 
   /// All of these apply. The seed chooses their parameters, except for those set below.

@@ -21,7 +21,9 @@ public enum SweepOptions {
     func sum(_ table: KeyValuePairs<Conditions.Kind, Int>) -> Int {
       table.reduce(0) { $0 + (options.conditions.kinds.contains($1.key) ? $1.value : 0) }
     }
-    let afterFaults: Int = sum([.silentHost: 8, .tieredStorage: 12, .mistakes: 15, .mirror: 25, .newAddresses: 40, .leaderPolicy: 60])
+    let afterFaults: Int = sum([
+      .silentHost: 8, .floatingAddresses: 10, .tieredStorage: 12, .mistakes: 15, .mirror: 25, .newAddresses: 40, .leaderPolicy: 60,
+    ])
     let perNode: Int = (options.load == .mixed ? 300 : 170) + sum([.tieredStorage: 100, .shareGroups: 130, .mirror: 170])
     return (Int(options.duration.components.seconds) - 10 + afterFaults) * perNode
       * (options.nodeCount + (options.roles == .separate ? 2 : 0))
@@ -44,7 +46,7 @@ public enum SweepOptions {
   private static func percent(_ kind: Conditions.Kind) -> Int {
     switch kind {
     case .tieredStorage: 45
-    case .logDirectories, .retention, .shareGroups: 30
+    case .logDirectories, .retention, .shareGroups, .floatingAddresses: 30
     case .security, .tokens, .telemetry, .mistakes, .mirror, .slowSync, .slowNetwork: 20
     case .adopted, .silentHost: 15
     case .leaderPolicy, .newAddresses: 8

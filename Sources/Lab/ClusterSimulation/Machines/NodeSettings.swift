@@ -15,6 +15,8 @@ struct NodeSettings: Sendable {
   let mutant: String?
   /// Who elects the controller in the place of its own votes.
   var elector: Contender?
+  /// Nil without the `floating-addresses` condition.
+  var subnet: SimSubnet?
   /// Of a second machine with the node's ID.
   var otherHost: String?
   /// Lines at the end of the file, which take precedence.
@@ -55,7 +57,9 @@ struct NodeSettings: Sendable {
   /// What `server.properties` would hold.
   var text: String {
     let roles = self.parts.map { $0.role }.joined(separator: ",")
-    let listeners = self.parts.map { $0.listener }.joined(separator: ",")
+    var listeners = self.parts.map { $0.listener }.joined(separator: ",")
+    let floating: [String] = self.isBroker ? self.subnet?.settings(of: self.id) ?? [] : []
+    if !floating.isEmpty { listeners += ",\(SimSubnet.listener)://\(SimSubnet.ip(of: self.id)):\(SimSubnet.port)" }
     let lines: [String] = [
       Keys.cluster.processRoles.line(roles),
       Keys.node.id.line(self.id),
@@ -100,7 +104,7 @@ struct NodeSettings: Sendable {
       fetches = [Keys.replication.fetchMaxBytes.line(2048), Keys.replication.fetchReadAheadBytes.line(16_384)]
     }
     if self.plan.nodeWithoutReadAhead == self.id { fetches = [Keys.replication.fetchReadAheadBytes.line(0)] }
-    let conditions: [String] = fetches + security + LeaderPolicyCheck.settings(self.plan)
+    let conditions: [String] = floating + fetches + security + LeaderPolicyCheck.settings(self.plan)
     return (lines + self.quorum + self.plan.upkeep + conditions + self.overrides).joined(separator: "\n") + "\n"
   }
 

@@ -173,7 +173,8 @@ final class SimNode: Sendable {
         environment: environment, staticConfig: staticConfig, clusterID: self.settings.clusterID, isFirst: self.settings.isFirst,
         leadership: self.settings.elector.map { .appointment(commitsAlone: $0.decidesAlone) } ?? .votes,
         events: NodeEvents(node: self, life: number),
-        securityAdmin: SecurityAdminSetup(keyDeriver: SimulatedLogin(), tokenSigner: SimulatedLogin()))
+        securityAdmin: SecurityAdminSetup(keyDeriver: SimulatedLogin(), tokenSigner: SimulatedLogin()),
+        addressHost: self.settings.subnet.map { SimSubnet.Host(subnet: $0, node: self, environment: environment) })
     } catch {
       if case .identity = error {
         self.board.count(.refusedStart)

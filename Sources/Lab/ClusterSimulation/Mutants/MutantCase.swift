@@ -44,6 +44,7 @@
     /// What most of them are run with: everything that there was when their seeds were chosen, but bits that flip.
     private static let most = FaultKind.usual.subtracting([.bitFlip, .upgrade])
     private static let tiered: Conditions = Conditions([.tieredStorage])
+    private static let floating: Conditions = Conditions([.floatingAddresses])
 
     /// Those of Raft and of replication that are not here are found by the simulations of those machines alone, which run a thousand times
     /// as many moments of them. Seeds that miss a bug are left out to save their time.
@@ -118,6 +119,12 @@
       MutantCase("restoresOpenTransactions", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("skipsShareGroups", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("skipsNonASCIIGroups", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
+      MutantCase("unfencesWithoutAddress", 0..<20, faults: [.kill], conditions: Self.floating),
+      MutantCase("keepsLostHeir", 1..<20, nodes: 5, seconds: 20, faults: [], conditions: Self.floating),
+      MutantCase("returnsUnreleasedAddress", 0..<40, faults: [.kill], conditions: Self.floating),
+      MutantCase("releasesAddressDuringMove", 0..<40, faults: [.kill], conditions: Self.floating),
+      MutantCase("holdsAddressWithoutLease", 0..<40, faults: [.isolate], conditions: Self.floating),
+      MutantCase("copiesConnectionsOnce", 1..<20, seconds: 20, faults: [], conditions: Self.floating),
       MutantCase("followsPromotedAcls", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("comparesOnlyLocalRecords", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("hidesMissingValues", 15..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),

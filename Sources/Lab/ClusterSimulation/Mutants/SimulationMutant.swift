@@ -7,6 +7,7 @@
   import Replication
   import Shares
   import Subjects
+  import Takeover
   import Telemetry
   import Tiering
   import Transactions
@@ -27,6 +28,7 @@
     }
     private static let telemetry: [SimulationMutant] = TelemetryMutant.allCases.map { Self($0.rawValue) }
     private static let mirrors: [SimulationMutant] = MirrorMutant.allCases.map { Self($0.rawValue) }
+    private static let takeover: [SimulationMutant] = TakeoverMutant.allCases.map { Self($0.rawValue) }
     private static let registry: [SimulationMutant] = [RegistryMutant.reusesSchemaIDs, .trustsUnconfirmedAppend].map { Self($0.rawValue) }
     private static let leaderPolicy: [SimulationMutant] = LeaderPolicyMutant.allCases.map { Self($0.rawValue) }
 
@@ -64,6 +66,6 @@
     public static let onlyInClusters: [SimulationMutant] =
       (EngineMutant.allCases.map(\.rawValue) + TransactionMutant.allCases.map(\.rawValue) + GroupMutant.allCases.map(\.rawValue))
       .map { Self($0) }.filter { !Self.foundElsewhere.contains($0) } + Self.shares + Self.tiering + Self.telemetry + Self.mirrors
-      + Self.registry
+      + Self.registry + Self.takeover
   }
 #endif

@@ -28,6 +28,7 @@ public struct Coverage: Sendable, Hashable {
     case remoteLogSkipped, remoteLogDiverged, remoteLogResumed, remoteRangeGivenUp
     case demoted, slowBrokerMove, loadMove, controllerHandover
     case newAddress, timedRestart, unreachableVoterNeeded, unreachableLeaderMove
+    case addressTakeover, lostHeir
     // Operators' mistakes, and what came of them.
     case absentVolume, swappedDirectories, oldCopy, clonedDisk, reusedId, movedPartition, refusedStart, heldReplica, oldCopyFound
 

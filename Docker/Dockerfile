@@ -36,13 +36,15 @@ COPY --from=binary /image/apus /usr/local/bin/apus
 COPY --from=binary /image/apus-lab /usr/local/libexec/apus/apus-lab
 # Only what the binary and BusyBox need: Debian's slim image has 75 MB besides. The binary loads the GSS-API library only for Kerberos.
 RUN mkdir -p /image/usr/bin /image/usr/lib /image/usr/lib64 /image/tmp && chmod 1777 /image/tmp \
+  && cp /usr/bin/setpriv /usr/local/libexec/apus/ \
   && ln -s usr/bin usr/lib usr/lib64 /image/ \
   && cp --parents -a /etc/passwd /etc/group /etc/nsswitch.conf /usr/local/bin/apus /usr/local/libexec/apus /var/lib/apus /image/ \
   && cp --parents /etc/ssl/certs/ca-certificates.crt /image/ \
-  && ldd /usr/local/bin/apus /usr/local/libexec/apus/apus-lab /bin/busybox /usr/lib/*/libgssapi_krb5.so.2 \
+  && ldd /usr/local/bin/apus /usr/local/libexec/apus/* /bin/busybox /usr/lib/*/libgssapi_krb5.so.2 \
     | grep -o '/[^ :]*' | sort -u | xargs cp --parents -L -t /image \
   && busybox --install -s /image/usr/bin
 COPY --from=binary /image/doc /image/usr/share/doc/apus
+COPY Docker/apus-floating /image/usr/local/bin/
 # A new volume takes its owner from these, the data directories of Kafka's images.
 RUN cd /image && install -d -o apus -g apus var/lib/apus var/lib/kafka/data bitnami/kafka/data tmp/kafka-logs tmp/kraft-combined-logs
 

@@ -101,7 +101,7 @@ class Containers:
         return cls(found) if found else None
 
     @classmethod
-    def up(cls, keep=False, secure=False):
+    def up(cls, keep=False, secure=False, floating=False):
         """`keep`: with the data in volumes that stay, not on small disks."""
         if run(DOCKER, "info", check=False).returncode != 0:
             raise Refusal("cannot reach a container engine: start Docker, or run without it using `Docker/chaos up --local`")
@@ -111,6 +111,8 @@ class Containers:
         files = [DIRECTORY / "compose.yml", *([] if keep else [DIRECTORY / "small-disks.yml"])]
         if secure:
             files.append(DIRECTORY / "secure.yml")
+        if floating:
+            files.append(DIRECTORY / "floating.yml")
         try:
             compose(project, files, "up", "--detach", "--no-build")
         except Refusal as refusal:

@@ -66,8 +66,10 @@ def check_advertised(bed):
 def up(options):
     if find():
         raise Refusal("a test bed is already running: `Docker/chaos status` shows it, `Docker/chaos down` stops it")
+    if options.floating and (options.local or options.secure):
+        raise Refusal("--floating cannot be combined with --local or --secure")
     began = time.monotonic()
-    bed = Processes.up(options.secure) if options.local else Containers.up(options.keep, options.secure)
+    bed = Processes.up(options.secure) if options.local else Containers.up(options.keep, options.secure, options.floating)
     wait_until_orders_flow(bed)
     check_advertised(bed)
     bootstrap = ",".join(f"{host}:{port}" for host, port in (node.reached_at for node in bed.nodes.values()))
@@ -127,6 +129,7 @@ def parser():
 
     start = add("up", up, "start the test bed in containers: three nodes, each with a small disk, and a sample client")
     start.add_argument("--secure", action="store_true", help="enable TLS, SASL and ACLs, as `apus security init` sets them up")
+    start.add_argument("--floating", action="store_true", help="give each broker a floating address, which the sample client uses")
     start = start.add_mutually_exclusive_group()
     start.add_argument("--local", action="store_true", help="run processes in network namespaces, without Docker; needs root")
     start.add_argument("--keep", action="store_true", help="keep the data in persistent Docker volumes")

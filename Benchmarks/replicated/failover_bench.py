@@ -16,12 +16,13 @@ from Benchmarks.replicated.client_failover.faults import FAULTS
 from Benchmarks.replicated.client_failover.history import Sample
 from Benchmarks.replicated.client_failover.idle import allow_many_files
 from Benchmarks.replicated.client_failover.network import Hosts, Loopback
-from Benchmarks.replicated.client_failover.nodes import ApusBrokers, BalancedBrokers, Brokers, KafkaBrokers
+from Benchmarks.replicated.client_failover.nodes import ApusBrokers, BalancedBrokers, Brokers, FloatingBrokers, KafkaBrokers
 from Benchmarks.replicated.client_failover.options import parse
 from Benchmarks.replicated.client_failover.report import Results, write_report
 from Benchmarks.replicated.client_failover.rounds import Round
 from Benchmarks.replicated.client_failover.summary import DETAIL, KIND, client_lines, shown_pauses, shown_share, summary_lines
 from Benchmarks.replicated.client_failover.workers import compile_java
+from Harness.certificates import Authority
 from Harness.lab import unavailable
 
 INCOMPLETE = "- **Incomplete run.**"
@@ -45,8 +46,10 @@ def make_brokers(options: argparse.Namespace, system: str, network: Hosts | Loop
     logs.mkdir(parents=True, exist_ok=True)
     if system == "kafka":
         return KafkaBrokers(options.kafka_home, network, data, logs, dict(options.kafka_set))
-    kind = BalancedBrokers if options.haproxy else ApusBrokers
-    return kind(options.binary, network, data, logs, dict(options.set), "nodes" in options.debug)
+    kind = BalancedBrokers if options.haproxy else FloatingBrokers if options.floating else ApusBrokers
+    brokers = kind(options.binary, network, data, logs, dict(options.set), "nodes" in options.debug)
+    brokers.authority = Authority(data / "ca") if options.tls else None
+    return brokers
 
 
 def measure(options: argparse.Namespace, system: str, network: Hosts | Loopback, scratch: Path) -> list[Sample]:

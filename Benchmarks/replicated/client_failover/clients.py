@@ -53,6 +53,13 @@ class Client:
     def label(self) -> str:
         return "-".join(filter(None, (self.library, self.profile, self.role, self.scope, self.coordinator)))
 
+    def tls_settings(self, ca: str) -> Settings:
+        if self.library == "java":
+            return {"security.protocol": "SSL", "ssl.truststore.type": "PEM", "ssl.truststore.location": ca}
+        if self.library == "librdkafka":
+            return {"security.protocol": "SSL", "ssl.ca.location": ca}
+        return {"security_protocol": "SSL", "ssl_cafile": ca}
+
     def settings(self, overrides: list[tuple[str, str, object]]) -> Settings:
         """What differs from the library's defaults. An override is a selector, a key and a value."""
         settings = dict(TUNED[self.library]) if self.profile == "tuned" else {}

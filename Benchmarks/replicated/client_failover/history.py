@@ -65,4 +65,4 @@ class Sample:
     def breaks_guarantee(self) -> bool:
         # Without idempotence, aiokafka defaults to acks=1.
         may_lose = (self.library, self.role) == ("aiokafka", "non-idempotent")
-        return bool(self.lost and not may_lose) or bool(self.role in ("idempotent", "transactional") and (self.duplicated or self.reordered))
+        return bool((self.lost and not may_lose) or (self.role in ("idempotent", "transactional") and (self.duplicated or self.reordered)))

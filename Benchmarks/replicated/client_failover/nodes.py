@@ -18,6 +18,8 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from Benchmarks.matrix import processes
 from Benchmarks.replicated.kafka_nodes import START, kafka_environment, node_settings, storage_tool, write_properties
+from Harness.certificates import Authority
+from Harness.client_listener import client_listener
 from Harness.haproxy import Balancer
 from Harness.metadata_view import metadata_view
 from Harness.raw import Connection, header, string
@@ -91,6 +93,8 @@ class Brokers:
     def __init__(self, network: Hosts | Loopback, data: Path, settings: dict[str, str]) -> None:
         self.network = network
         self.nodes: dict[int, Node] = {}
+        # Set if the measured clients use TLS.
+        self.authority: Authority | None = None
         endpoints = {node: (network.name(node), *network.ports[node]) for node in NODES}
         self.bootstrap = ",".join(f"{host}:{port}" for host, port, _ in endpoints.values())
         self.client_addresses = dict(zip(NODES, self.bootstrap.split(","), strict=True))
@@ -215,15 +219,35 @@ class ApusBrokers(Brokers):
         return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 
+    def add_client_listener(self, node: int, bound: str, advertised: str, more: dict[str, str]) -> None:
+        settings = dict(line.split("=", 1) for line in self.configs[node].read_text().splitlines())
+        settings |= client_listener(settings["listeners"], bound, advertised, "SSL" if self.authority else "PLAINTEXT")
+        if self.authority:
+            identity = self.authority.issue(f"node-{node}", hosts=advertised.split(":")[:1])
+            settings |= {"ssl.keystore.type": "PEM", "ssl.keystore.location": str(identity.keystore)}
+        write_properties(self.configs[node], {**settings, **more})
+        self.client_addresses[node] = advertised
+
+
+class FloatingBrokers(ApusBrokers):
+    """The measured clients connect to floating addresses."""
+
+    def __enter__(self) -> Brokers:
+        assert isinstance(self.network, Hosts)
+        for node in NODES:
+            # No node moves to one of these.
+            ip = self.network.lab.address(104 + node)
+            self.add_client_listener(node, f"{ip}:9094", f"{ip}:9094", {"floating.address": f"{ip}/24"})
+        return super().__enter__()
+
+
 class BalancedBrokers(ApusBrokers):
     """The measured clients connect through HAProxy."""
 
     def __enter__(self) -> Brokers:
-        balancer = Balancer({node: self.network.address(node) for node in NODES})
-        for node, config in self.configs.items():
-            settings = dict(line.split("=", 1) for line in config.read_text().splitlines())
-            write_properties(config, {**settings, **balancer.settings(node, settings["listeners"])})
-        self.client_addresses, logs = balancer.front, self.nodes[1].logs
+        balancer, logs = Balancer({node: self.network.address(node) for node in NODES}), self.nodes[1].logs
+        for node in NODES:
+            self.add_client_listener(node, balancer.back[node], balancer.front[node], {"http.listener": balancer.http[node]})
         self.haproxy = processes.Service(balancer.command(logs), logs / "haproxy.log")
         return super().__enter__()
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from Benchmarks import conditions
 from Benchmarks.replicated.kafka_nodes import START, STORAGE
-from Harness import haproxy
+from Harness import haproxy, lab
 from Harness.apus_process import BINARY
 
 from .clients import CONSUMER_ROLES, COORDINATORS, DEFAULT_ROLES, LIBRARIES, PRODUCER_ROLES, PROFILES, SCOPES, combinations
@@ -59,7 +59,10 @@ def make_parser(description: str | None) -> argparse.ArgumentParser:
     choose("--roles", ROLES, DEFAULT_ROLES, "kinds of producer, and group protocols")
     choose("--scopes", SCOPES, SCOPES[:2], "a client uses one partition of the failing node, one of each node, or one of another node")
     choose("--coordinators", COORDINATORS, COORDINATORS, "whether the failing node coordinates a client's group or transactions")
-    add("--haproxy", action="store_true", help="clients reach Apus through Packaging/haproxy.cfg")
+    route = parser.add_mutually_exclusive_group()
+    route.add_argument("--haproxy", action="store_true", help="clients reach Apus through Packaging/haproxy.cfg")
+    route.add_argument("--floating", action="store_true", help="clients reach Apus at floating addresses; needs root")
+    add("--tls", action="store_true", help="clients use TLS; needs --haproxy or --floating")
     add("--idle-connections", type=int, default=0, metavar="COUNT", help="more connections to the failing node (default: 0)")
     add("--copies", type=int, default=1, help="clients of each kind in a round (default: 1)")
     add("--interval", type=float, default=100, metavar="MS", help="time between two records of a partition (default: 100)")
@@ -79,6 +82,18 @@ def make_parser(description: str | None) -> argparse.ArgumentParser:
     return parser
 
 
+def check_route(parser: argparse.ArgumentParser, options: argparse.Namespace) -> dict[str, str]:
+    """Returns the faults that cannot run with it, and why."""
+    if options.tls and not (options.haproxy or options.floating):
+        parser.error("--tls needs --haproxy or --floating")
+    if options.floating and ("kafka" in options.systems or lab.unavailable()):
+        parser.error("--floating needs network namespaces, and works only with --systems apus")
+    if options.haproxy and ("kafka" in options.systems or not haproxy.PROGRAM):
+        parser.error("--haproxy needs the program haproxy, and works only with --systems apus")
+    moves = (name for name in options.faults if options.haproxy and name in ("new-address", "rolling-restart"))
+    return dict.fromkeys(moves, "the HAProxy configuration resolves names only once")
+
+
 def parse(description: str | None, arguments: list[str]) -> argparse.Namespace:
     parser = make_parser(description)
     options = parser.parse_args(arguments)
@@ -96,7 +111,8 @@ def parse(description: str | None, arguments: list[str]) -> argparse.Namespace:
     if options.debug and not options.logs:
         parser.error("--debug needs --logs")
     options.kafka_home = Path(home).resolve() if (home := os.environ.get("KAFKA_HOME")) else None
-    options.systems = list(dict.fromkeys(options.systems or (SYSTEMS if home and not options.quick and not options.haproxy else SYSTEMS[:1])))
+    is_routed = options.haproxy or options.floating
+    options.systems = list(dict.fromkeys(options.systems or (SYSTEMS if home and not options.quick and not is_routed else SYSTEMS[:1])))
     if "kafka" in options.systems and not home:
         parser.error("--systems kafka needs KAFKA_HOME")
     options.binary = options.binary.resolve()
@@ -104,12 +120,7 @@ def parse(description: str | None, arguments: list[str]) -> argparse.Namespace:
         for path in [options.binary] if system == "apus" else [options.kafka_home / script for script in (STORAGE, START)]:
             if not (path.is_file() and os.access(path, os.X_OK)):
                 parser.error(f"{path} is not an executable file")
-    options.skipped = {}
-    if options.haproxy:
-        if "kafka" in options.systems or not haproxy.PROGRAM:
-            parser.error("--haproxy needs the program haproxy, and works only with --systems apus")
-        moves = (name for name in options.faults if name in ("new-address", "rolling-restart"))
-        options.skipped = dict.fromkeys(moves, "the HAProxy configuration resolves names only once")
+    options.skipped = check_route(parser, options)
     if "java" in options.clients and not (home and shutil.which("javac")):
         options.skipped["java"] = "javac is not installed" if home else "KAFKA_HOME is not set"
         options.clients = [library for library in options.clients if library != "java"]

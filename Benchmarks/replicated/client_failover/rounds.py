@@ -69,6 +69,8 @@ class Round:
         name, group, interval = f"{client.label}-{index}", "", self.options.interval
         is_lost, settings = client.coordinator == "lost", client.settings(self.options.client_set)
         coordinator = self.victim if is_lost else random.choice(self.survivors)
+        if self.brokers.authority:
+            settings |= client.tls_settings(str(self.brokers.authority.certificate))
         if client.role == "transactional":
             key = "transactional.id" if client.library in ("librdkafka", "java") else "transactional_id"
             settings[key] = self.brokers.transactional_id(coordinator, f"{self.name}-{name}")
@@ -138,7 +140,7 @@ class Round:
             fed = [(topic, partition) for topic, leaders in self.topics.items() if "-feed-" in topic for partition in range(len(leaders))]
             feeder = Feeder(self.brokers, fed, self.options.interval / 1000)
             running.callback(feeder.stop)
-            open_idle(self.brokers.client_addresses[self.victim], self.options.idle_connections, running)
+            open_idle(self.brokers.client_addresses[self.victim], self.options.idle_connections, self.brokers.authority, running)
             self.start_clients(running)
             role = "the active controller" if self.victim == self.controller else "not the controller"
             print(f"{datetime.now(UTC):%H:%M:%S.%f} UTC {self.name}: node {self.victim}, {role}", flush=True)

@@ -8,6 +8,7 @@ import asyncio
 import json
 import logging
 import random
+import ssl
 import sys
 import threading
 import time
@@ -90,6 +91,13 @@ class Commits:
     def finish(self, error: object) -> None:
         self.is_pending = False
         self.task.finish("commit", 0, 0, self.began, error)
+
+
+def aiokafka_settings(task: Task) -> dict[str, Any]:
+    settings = {"bootstrap_servers": task.bootstrap, "client_id": task.name, **task.settings}
+    if ca := settings.pop("ssl_cafile", None):
+        settings["ssl_context"] = ssl.create_default_context(cafile=ca)
+    return settings
 
 
 def librdkafka_settings(task: Task) -> dict[str, Any]:
@@ -246,7 +254,7 @@ async def aiokafka_producer(task: Task) -> None:
     def delivered(partition: int, value: int, began: float, future: "asyncio.Future[object]") -> None:
         task.finish("produce", partition, value, began, future.exception())
 
-    producer = AIOKafkaProducer(bootstrap_servers=task.bootstrap, client_id=task.name, **task.settings)
+    producer = AIOKafkaProducer(**aiokafka_settings(task))
     await producer.start()
     for value, due in task.ticks():
         await asyncio.sleep(seconds_until(due))
@@ -267,7 +275,7 @@ async def aiokafka_consumer(task: Task) -> None:
     from aiokafka.errors import KafkaError
 
     commits = Commits(task)
-    consumer = AIOKafkaConsumer(task.topic, bootstrap_servers=task.bootstrap, client_id=task.name, group_id=task.group, **task.settings)
+    consumer = AIOKafkaConsumer(task.topic, group_id=task.group, **aiokafka_settings(task))
     await consumer.start()
     while True:
         try:

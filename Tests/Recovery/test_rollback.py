@@ -4,10 +4,11 @@ import shutil
 import subprocess
 
 import pytest
+from confluent_kafka import TopicPartition
 
 from Harness.waiting import wait_until
 from recovery_site import COMPACTED, ONLY_REMOTE, TIERED, numbers
-from Tests.Mirrors.sites import create, values, write
+from Tests.Mirrors.sites import consumer, create, transactional, values, write
 
 INTERVAL = "remote.log.manager.task.interval.ms"
 
@@ -90,6 +91,8 @@ def test_uploads_that_were_set_aside_do_not_return_with_a_manifest(site, fate):
     manifest.unlink()
     if fate == "outdated":
         manifest.write_bytes(old)
+        new = site("new")
+        assert "has later objects that are not restored" in str(new.restore(cluster)) and values(new, "t") == numbers(100)
     cluster.restart()
     write(cluster, "t", ["last"])
     cluster.wait_until_only_remote("t")
@@ -114,12 +117,37 @@ def test_later_uploads_stay_although_the_manifest_is_gone_too(site, configs):
     assert later and later < set(cluster.objects()) and values(cluster, "t") == [*numbers(100), "new"]
 
 
-def test_undoing_a_rollback_keeps_the_local_records(site, tmp_path):
-    cluster = with_snapshot(site("a"), TIERED)
-    write(cluster, "t", ["real"] * 30)
-    cluster.wait_for_upload("t")
+@pytest.mark.parametrize("commits", [False, True])
+def test_a_transaction_that_was_open_in_the_snapshot_has_its_new_outcome(site, commits):
+    cluster = site("a")
+    create(cluster, "t", *ONLY_REMOTE)
+    write(cluster, "t", numbers(100))
+    cluster.wait_until_only_remote("t")
+    producer = transactional(cluster, "x")
+    producer.begin_transaction()
+    producer.produce("t", "open")
+    assert producer.flush(60) == 0
+    write(cluster, "t", ["plain"])
+    snapshot(cluster)
+    # A second producer aborts it.
+    first, second = (lambda: transactional(cluster, "x"), lambda: producer.commit_transaction(60))[:: 1 if commits else -1]
+    first()
+    cluster.wait_until_only_remote("t")
+    roll_back(cluster)
+    cluster.restart()
+    cluster.wait_for_report("that their logs have lost")
+    second()
+    write(cluster, "t", ["last"])
+    cluster.wait_until_only_remote("t")
+    new = site("new")
+    new.restore(cluster)
+    assert values(cluster, "t") == values(new, "t") == numbers(100) + ["open"] * commits + ["plain", "last"]
+
+
+def roll_back_and_forth(cluster, directory):
+    """Returns the objects that were uploaded in between."""
     cluster.end()
-    real = shutil.copytree(cluster.nodes[1].data, tmp_path / "real")
+    real, before = shutil.copytree(cluster.nodes[1].data, directory / "real"), set(cluster.store.rglob("*.zst"))
     roll_back(cluster)
     cluster.restart()
     write(cluster, "t", ["other"] * 30)
@@ -128,6 +156,30 @@ def test_undoing_a_rollback_keeps_the_local_records(site, tmp_path):
     shutil.rmtree(cluster.nodes[1].data)
     real.rename(cluster.nodes[1].data)
     cluster.restart()
+    return set(cluster.store.rglob("*.zst")) - before
+
+
+def test_undoing_a_rollback_serves_no_other_records_and_the_manual_brings_the_own_back(site, tmp_path):
+    cluster = with_snapshot(site("a"), *ONLY_REMOTE)
+    write(cluster, "t", ["real"] * 30)
+    cluster.wait_until_only_remote("t")
+    later = roll_back_and_forth(cluster, tmp_path)
+    with consumer(cluster) as reader:
+        reader.assign([TopicPartition("t", 0, 100)])
+        assert not [record for record in reader.consume(1, 3) if not record.error()]
+    cluster.end()
+    (set_aside,) = cluster.store.rglob("set-aside")
+    for path in set_aside, set_aside.with_name("manifest"), *later:
+        path.unlink()
+    cluster.restart()
+    assert values(cluster, "t") == numbers(100) + ["real"] * 30 and "no longer be served" not in claim(cluster)
+
+
+def test_undoing_a_rollback_keeps_the_local_records(site, tmp_path):
+    cluster = with_snapshot(site("a"), TIERED)
+    write(cluster, "t", ["real"] * 30)
+    cluster.wait_for_upload("t")
+    roll_back_and_forth(cluster, tmp_path)
     claim(cluster)
     cluster.configure("t", *ONLY_REMOTE)
     cluster.wait_until_only_remote("t")

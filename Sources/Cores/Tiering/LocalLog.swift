@@ -60,6 +60,9 @@ public struct LocalLog: Hashable, Sendable {
     (self.segments, self.remoteMaxTimestamp, self.config, self.time) = (segments, remoteMaxTimestamp, config, time)
   }
 
+  /// The transactions below have their final outcome. A resuming replica may yet take the store's.
+  public var decidedEnd: Offset { if case .resuming = self.role { .zero } else { self.lastStableOffset } }
+
   /// Up to where `local.retention.*` would delete segments if they were all uploaded.
   var localRetentionEnd: Offset { self.retentionEnd(of: self.segments.map { $0.withLocalAge }, self.config.withLocalRetention) }
 

@@ -65,6 +65,12 @@ public struct RemoteManifest: Hashable, Sendable {
     return segments[segments.partitionPoint { $0.endOffset > offset }]
   }
 
+  /// Whether it has the offsets of an upload that was set aside.
+  public func isReplacement(_ segment: RemoteSegment) -> Bool {
+    !self.diverged.contains { $0.id == segment.id }
+      && self.diverged.contains { $0.baseOffset < segment.endOffset && segment.baseOffset < $0.endOffset }
+  }
+
   /// Up to where the remote log has the records of a replica with these epochs. At least `log.start`.
   ///
   /// Two logs that share an epoch are equal up to where the first of them leaves it.

@@ -214,6 +214,7 @@ public struct TieringMachine: Sendable {
   }
 
   private mutating func comparison(_ log: LocalLog, _ effects: inout [Effect]) -> Request? {
+    self.check.noteStable(upTo: log.decidedEnd)
     guard let stored = self.manifest, !log.config.deletesRemoteLog, self.check.isDue(stored, log.lineage) else { return nil }
     if let offsets = self.check.next(stored, log.lineage) { return .compare(stored, offsets) }
     self.manifest?.trustedEnd = self.check.trustedEnd

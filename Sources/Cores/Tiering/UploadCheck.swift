@@ -5,6 +5,7 @@ import Model
 ///
 /// Disks that were rolled back use offsets and leader epochs again, for other records, and that can look like any crash. So the replica
 /// compares batches, from the last one that both logs seem to have, back to the first that is equal. That is normally the last one.
+/// An upload also says how its transactions end. Those that are open after the equal batch must therefore end alike in both logs.
 public struct UploadCheck: Sendable {
   /// Of comparing the last batches of a range.
   public struct Finding: Sendable {
@@ -13,9 +14,22 @@ public struct UploadCheck: Sendable {
     /// The batch that ends at `start` is equal.
     public var hasMatch: Bool
     public var hasDifference: Bool
+    /// The local log does not know yet how all transactions below `start` end.
+    public var isUndecided: Bool = false
 
     public init(start: Offset, hasMatch: Bool, hasDifference: Bool) {
       (self.start, self.hasMatch, self.hasDifference) = (start, hasMatch, hasDifference)
+    }
+
+    /// Moves `start` back to the first transaction that is open there, and that only one log aborts.
+    ///
+    /// - Parameter known: both logs have the records from here on.
+    public mutating func compareAborts(local: [AbortedTransaction], remote: [AbortedTransaction], from known: Offset) {
+      let open: [AbortedTransaction] = (local + remote).filter { $0.firstOffset < self.start && $0.lastOffset >= self.start }
+      let counts: [ProducerID: Int] = Dictionary(open.map { ($0.producerID, 1) }, uniquingKeysWith: +)
+      for abort in open where counts[abort.producerID] == 1 && abort.firstOffset >= known {
+        (self.start, self.hasDifference) = (min(self.start, abort.firstOffset), true)
+      }
     }
   }
 
@@ -33,6 +47,8 @@ public struct UploadCheck: Sendable {
   private(set) var hasDoubt: Bool = false
   private var checkedEnd: Offset = .zero
   private var search: Search?
+  /// The check is repeated when the last stable offset gets here.
+  private var undecidedEnd: Offset?
   private var corruptReadCount: Int = 0
 
   public init() {}
@@ -56,6 +72,8 @@ public struct UploadCheck: Sendable {
     }
     (self.checkedEnd, self.hasDoubt) = (search.end, found.start < search.end || manifest.isUnwritten)
     self.confirmedEnd = !found.hasDifference && !search.lacksObjects ? search.end : found.hasMatch ? found.start : .zero
+    self.undecidedEnd = found.isUndecided ? found.start : nil
+    if found.isUndecided { self.confirmedEnd = .zero }
     // The log may have grown meanwhile.
     guard found.hasDifference else { return self.next(manifest, log) }
     self.trustedEnd = found.start
@@ -64,8 +82,13 @@ public struct UploadCheck: Sendable {
 
   mutating func note(_ finding: Finding) {
     let differs: Bool = finding.hasDifference || self.search?.finding.hasDifference == true
-    self.search?.finding = Finding(start: finding.start, hasMatch: finding.hasMatch, hasDifference: differs)
+    self.search?.finding = finding
+    self.search?.finding.hasDifference = differs
     self.corruptReadCount = 0
+  }
+
+  mutating func noteStable(upTo offset: Offset) {
+    if let end = self.undecidedEnd, end <= offset { (self.checkedEnd, self.undecidedEnd) = (.zero, nil) }
   }
 
   /// Returns whether the check goes on without these offsets. The audit replaces missing objects, and corrupt ones count as different.

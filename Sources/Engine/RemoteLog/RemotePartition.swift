@@ -52,6 +52,7 @@ public final class RemotePartition: Sendable {
   var hasEnded: Bool { self.published.withLock { $0.hasEnded } }
   var hasRecords: Bool { self.published.withLock { $0.manifest?.isEmpty == false } }
   var wasVisited: Bool { self.published.withLock { $0.hasEnded || $0.wasVisited } }
+  var mayBeForked: Bool { self.catalog.generation.map { $0 == PrefixGeneration.unclaimed } ?? (self.catalog.fault == nil) }
 
   /// Nil until the uploads that seem to have this log's records were compared with it.
   public func checkedManifest(for log: LogLineage) -> RemoteManifest? {
@@ -153,7 +154,8 @@ public final class RemotePartition: Sendable {
     case .load: self.run(within: self.services.manifestLoads) { self.access.load(for: log, last: self.manifest, $0) }
     case .loadSource(let source): self.run(within: self.services.manifestLoads) { self.load(source: source, $0) }
     case .compare(let manifest, let offsets):
-      let comparison: UploadComparison = UploadComparison(stream: SegmentStream(manifest: manifest, partition: self), replica: self.replica)
+      let stream: SegmentStream = SegmentStream(manifest: manifest, partition: self)
+      let comparison: UploadComparison = UploadComparison(stream: stream, replica: self.replica, log: log)
       if case .resuming = log.role { return comparison.start(offsets, self.conclude) }
       self.run(within: self.services.comparisons) { comparison.start(offsets, $0) }
     case .commit(let manifest, let pages): self.run(within: upkeep) { self.access.commit(manifest, pages: pages, $0) }
@@ -220,8 +222,8 @@ public final class RemotePartition: Sendable {
     do throws(TieringFault) { objects = try self.services.objects(source: source, self.key.partition) } catch {
       return done(.failure(error))
     }
-    objects.load { result in
-      guard case .success(nil) = result else { return done(result.map { .loaded($0?.manifest) }) }
+    objects.loadForRestore { result in
+      guard case .success(nil) = result else { return done(result.map { .loaded($0) }) }
       objects.bucket.read(RemoteCatalogObject.self, at: RemoteFormat.catalogKey) { result in
         let outcome: Result<TieringMachine.Input, TieringFault> = result.flatMap { catalog in
           catalog?.message.topics.contains { objects.directory.hasPrefix(RemoteFormat.directory(of: $0.topicId)) } == true

@@ -12,6 +12,8 @@ public protocol TieredReplica: Sendable {
   func batches(_ offsets: Range<Offset>, byteCount: Int, epoch: LeaderEpoch) throws(TieringFault) -> LocalBatches
   /// The first batch that ends after `offset`. Nil if it is deleted or damaged.
   func batch(from offset: Offset) throws(TieringFault) -> RecordBatchView?
+  /// Those that begin at or before `offset`, and end at or after it.
+  func abortedTransactions(at offset: Offset) throws(TieringFault) -> [AbortedTransaction]
   func advanceLogStart(to offset: Offset)
   /// Does not wait for it.
   func applyLocalRetention(_ done: @escaping @Sendable () -> Void)

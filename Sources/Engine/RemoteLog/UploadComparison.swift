@@ -1,21 +1,35 @@
 import Compression
+import LogCore
 import Model
 import NIOCore
 import Records
 import Tiering
+import Wire
 
 /// Compares one block of an upload with the local log, for `UploadCheck`.
 struct UploadComparison: Sendable {
   let stream: SegmentStream
   let replica: any TieredReplica
+  let log: LocalLog
 
   func start(_ offsets: Range<Offset>, _ done: @escaping Bucket.Completion<TieringMachine.Input>) {
     self.stream.block(holding: offsets.upperBound + -1) { result in
       do throws(TieringFault) {
-        let (start, batches): (Offset, ByteBuffer) = try result.get()
-        done(.success(.compared(try self.compare(batches, in: max(start, offsets.lowerBound)..<offsets.upperBound))))
+        let block: SegmentStream.Block = try result.get()
+        var finding: UploadCheck.Finding = try self.compare(block.batches, in: max(block.start, offsets.lowerBound)..<offsets.upperBound)
+        // Nobody reads a compacted log by these indexes, and each replica's cleaner forgets aborts at another time.
+        if finding.hasMatch, self.log.config.backup == nil { try self.compareAborts(block.index, &finding) }
+        done(.success(.compared(finding)))
       } catch { done(.failure(error)) }
     }
+  }
+
+  private func compareAborts(_ index: RemoteIndexObject, _ finding: inout UploadCheck.Finding) throws(TieringFault) {
+    finding.isUndecided = self.log.decidedEnd < finding.start
+    if finding.isUndecided { return }
+    let local: [AbortedTransaction] = try self.replica.abortedTransactions(at: finding.start + -1)
+    let known: Offset = max(self.log.lineage.localStart, self.stream.manifest.startOffset)
+    finding.compareAborts(local: local, remote: index.abortedTransactions.map { AbortedTransaction($0) }, from: known)
   }
 
   private func compare(_ bytes: ByteBuffer, in offsets: Range<Offset>) throws(TieringFault) -> UploadCheck.Finding {

@@ -55,6 +55,17 @@ struct LocalTier: TieredReplica {
     }
   }
 
+  func abortedTransactions(at offset: Offset) throws(TieringFault) -> [AbortedTransaction] {
+    do throws(StorageError) {
+      let found: [AbortedTransaction]? = try self.partition.withAttachedLog { state throws(StorageError) in
+        guard state.log.localLogStartOffset <= offset, offset < state.log.logEndOffset else { return nil }
+        return try state.log.abortedTransactions(from: offset, upTo: offset + 1)
+      }
+      if let found { return found }
+    } catch { throw TieringFault(.localDisk, "cannot compare the transactions at offset \(offset) with their upload: \(error)") }
+    throw TieringFault(.conflict, "the log was truncated while it was compared with the uploads")
+  }
+
   /// Nil if the records were deleted.
   private static func read(
     _ offsets: Range<Offset>, byteCount: Int, of partition: Partition, mayBlock: Bool = false

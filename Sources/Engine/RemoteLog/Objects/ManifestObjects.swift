@@ -35,6 +35,14 @@ public struct ManifestObjects: Sendable {
     }
   }
 
+  /// Without the uploads that were set aside after it was written.
+  public func loadForRestore(_ done: @escaping Bucket.Completion<RemoteManifest?>) {
+    self.load { result in
+      guard case .success(let stored?) = result else { return done(result.map { _ in nil }) }
+      self.loadSetAsideList { list in done(list.map { $0.applied(to: stored.manifest) }) }
+    }
+  }
+
   func loadSetAsideList(_ done: @escaping Bucket.Completion<SetAsideList>) {
     self.bucket.read(RemoteManifestObject.self, at: self.directory + SetAsideList.objectName) { result in
       do throws(TieringFault) {

@@ -14,6 +14,13 @@ public struct RemoteRecords: Sendable {
   public var abortedTransactions: [AbortedTransaction] = []
 }
 
+extension AbortedTransaction {
+  init(_ entry: RemoteIndexObject.Transaction) {
+    let (first, last): (Offset, Offset) = (Offset(entry.firstOffset), Offset(entry.lastOffset))
+    self.init(producerID: ProducerID(entry.producerId), firstOffset: first, lastOffset: last, lastStableOffset: last)
+  }
+}
+
 /// Reads a replica's remote records from the cache, and has what is missing downloaded. It may run under the partition lock.
 public struct RemoteReader: Sendable {
   let partition: RemotePartition
@@ -39,9 +46,7 @@ public struct RemoteReader: Sendable {
       if isFull || records.byteCount > 0 || limit == end {
         for entry in index.abortedTransactions where entry.lastOffset >= offset.rawValue && entry.firstOffset < records.nextOffset.rawValue
         {
-          let (first, last): (Offset, Offset) = (Offset(entry.firstOffset), Offset(entry.lastOffset))
-          records.abortedTransactions.append(
-            .init(producerID: ProducerID(entry.producerId), firstOffset: first, lastOffset: last, lastStableOffset: last))
+          records.abortedTransactions.append(AbortedTransaction(entry))
         }
         return records
       }
@@ -51,7 +56,10 @@ public struct RemoteReader: Sendable {
   }
 
   func target(holding offset: Offset) throws(RemoteWait) -> Downloads.Target {
-    guard offset < self.uploadedEnd, let segment = self.manifest.segment(holding: offset) else {
+    // Until the operator has decided, a replacement may be another history's, and this log's records the ones that were set aside.
+    guard offset < self.uploadedEnd, let segment = self.manifest.segment(holding: offset),
+      !self.manifest.isReplacement(segment) || !self.partition.mayBeForked
+    else {
       throw Self.awaitManifest(of: self.partition)
     }
     return self.target(segment)

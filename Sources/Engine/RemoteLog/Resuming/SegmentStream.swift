@@ -19,17 +19,25 @@ struct SegmentStream: Sendable {
     }
   }
 
-  /// The batches of one block, and the offset at which it begins. There are none if compaction has left no block there.
-  func block(holding offset: Offset, _ done: @escaping Bucket.Completion<(Offset, ByteBuffer)>) {
-    guard let segment = self.manifest.segment(holding: offset) else { return done(.success((offset, ByteBuffer()))) }
+  /// The batches of one block. There are none if compaction has left no block there.
+  struct Block: Sendable {
+    var start: Offset
+    var batches: ByteBuffer = ByteBuffer()
+    /// Of its segment.
+    var index: RemoteIndexObject = RemoteIndexObject()
+  }
+
+  func block(holding offset: Offset, _ done: @escaping Bucket.Completion<Block>) {
+    guard let segment = self.manifest.segment(holding: offset) else { return done(.success(Block(start: offset))) }
     self.index(of: segment) { result in
-      let blocks: [RemoteIndexObject.Block]
-      do throws(TieringFault) { blocks = try result.get().blocks } catch { return done(.failure(error)) }
-      let start: Offset = blocks.last { $0.endOffset <= offset.rawValue }.map { Offset($0.endOffset) } ?? segment.baseOffset
-      guard let block = blocks.first(where: { $0.endOffset > offset.rawValue }) else { return done(.success((start, ByteBuffer()))) }
+      let index: RemoteIndexObject
+      do throws(TieringFault) { index = try result.get() } catch { return done(.failure(error)) }
+      let start: Offset = index.blocks.last { $0.endOffset <= offset.rawValue }.map { Offset($0.endOffset) } ?? segment.baseOffset
+      guard let block = index.blocks.first(where: { $0.endOffset > offset.rawValue }) else { return done(.success(Block(start: start))) }
       self.get(Int(block.position)..<Int(block.position) + Int(block.storedSize), part: block.part, segment) { result, name in
         do throws(TieringFault) {
-          done(.success((start, try SegmentDecoder.batches(result.get(), of: block, isRestored: segment.isRestored, name: name))))
+          let batches: ByteBuffer = try SegmentDecoder.batches(result.get(), of: block, isRestored: segment.isRestored, name: name)
+          done(.success(Block(start: start, batches: batches, index: index)))
         } catch { done(.failure(error)) }
       }
     }

@@ -81,7 +81,7 @@ package struct RestoreSource: Sendable {
   private func check(_ key: TopicIDPartition) async -> Manifest {
     let objects = ManifestObjects(of: key, in: self.bucket)
     do throws(TieringFault) {
-      var checked = CheckedManifest(manifest: try await Self.wait { objects.load($0) }.get()?.manifest)
+      var checked = CheckedManifest(manifest: try await Self.wait { objects.loadForRestore($0) }.get())
       let manifest = checked.manifest ?? RemoteManifest()
       var (audit, token): (ObjectAudit, String?) = (ObjectAudit(manifest), nil)
       repeat {

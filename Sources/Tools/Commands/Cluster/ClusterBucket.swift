@@ -54,7 +54,7 @@ struct BucketClaim: AsyncParsableCommand {
       guard losses.isEmpty || self.force else {
         throw CommandFailure(
           "\(store.url) was not claimed. To keep those records, claim it on the cluster that has them, or restore it into a new "
-            + "cluster. To give them up for good, add --force")
+            + "cluster. If you are undoing a rollback, follow Docs/tiered-storage.md. To give them up for good, add --force")
       }
       try self.confirmation.ask("Does this cluster have the latest records of \(store.url)?")
       try await admin.alterConfigs(.allBrokers, [Keys.tiering.claim.name: .set("\(store.disputeId)")])

@@ -151,6 +151,13 @@ def test_a_setting_that_cannot_work_is_refused(tmp_path, lab):
     ]:
         node.settings = {key: str(value).replace(old, new) for key, value in good.items()}
         expect_refusal(node, cause)
+    for key, value, cause in [
+        ("advertised.listeners", good["advertised.listeners"].replace(".101", ".102"), "sends its clients to 198.18.7.102"),
+        ("http.listener", "198.18.7.101:9644", "give it a fixed address"),
+        ("schema.registry.listener", "198.18.7.101:8081", "give it a fixed address"),
+    ]:
+        node.settings = good | {key: value}
+        expect_refusal(node, cause)
     node.settings = good
     run("ip", "-n", lab.name(1), "addr", "add", "198.18.7.101/32", "dev", "eth0")
     expect_refusal(node, "a fixed address of this host")
@@ -158,6 +165,13 @@ def test_a_setting_that_cannot_work_is_refused(tmp_path, lab):
         node.wrapper = lab.inside(1) + only_with(present)
         expect_refusal(node, f"lacks {missing}")
     assert not node.data.exists()
+
+
+def test_a_missing_heir_is_reported_and_a_listener_needs_its_setting(tmp_path):
+    with hosts(1) as lab, FloatingCluster(tmp_path, lab) as cluster:
+        assert "198.18.7.101 of broker 1 has no heir" in cluster.apus("cluster", "status").stdout
+        del cluster.nodes[1].settings["floating.address"]
+        expect_refusal(cluster.nodes[1], "or set floating.address again")
 
 
 @pytest.mark.parametrize("ipv6", [False, pytest.param(True, marks=pytest.mark.long)])

@@ -42,6 +42,12 @@ public struct SubnetInterface: Sendable {
     self.name = withUnsafeBytes(of: subnet.name) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
   }
 
+  /// Whether one of this host's addresses is there only while a broker renews it.
+  public static func isFloating(local ip: IPAddress) -> Bool {
+    var subnet: apus_subnet = apus_subnet()
+    return apus_find_subnet(apus_ip(high: ip.high, low: ip.low), 0, &subnet) == 0 && !subnet.is_fixed
+  }
+
   /// Whether another host has the address.
   public func isInUse() throws(AddressError) -> Bool {
     let result: Int32 = apus_probe(self.index, self.ip)

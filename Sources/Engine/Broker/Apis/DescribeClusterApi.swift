@@ -42,7 +42,7 @@ final class DescribeClusterApi: Sendable {
     if request.includeClock { response.clockMs = self.node.environment.wallClock().rawValue }
     response.floatingAddresses = (served == .broker ? self.cache.catalog.image : self.controller.image).brokers.compactMap { broker in
       broker.floating.map {
-        .init(ownerId: broker.nodeID.rawValue, address: "\($0.address.ip)", holderId: $0.holder.rawValue, phase: $0.phase.rawValue)
+        .init(ownerId: broker.nodeID.rawValue, address: "\($0.address)", holderId: $0.holder.rawValue, phase: $0.phase.rawValue)
       }
     }
     switch served {

@@ -14,7 +14,8 @@ struct FeatureCheck {
   private(set) var warnings: [Diagnosis] = []
 
   init(_ state: ClusterState) {
-    self.faults = AddressStatus.all(state).compactMap { $0.fault }
+    let addresses: [AddressStatus] = AddressStatus.all(state)
+    (self.faults, self.warnings) = (addresses.compactMap { $0.fault }, addresses.compactMap { $0.warning(among: addresses) })
     for mirror in MirrorStatus.all(state.inspections.values.compactMap { $0.mirrors }) { self.judge(mirror) }
     for broker in state.cluster.brokers where broker.isFenced != true {
       guard let inspection = state.inspections[broker.id] else { continue }

@@ -37,7 +37,8 @@ class Feeder:
                     began = time.monotonic()
                     records = batch([(b"", b"%.4f" % began)], timestamp=int(time.time() * 1000))
                     connection.send(produce_v3(topic, records, partition=partition))
-                    if produce_error(connection.receive()[1]) == 0:
+                    # A node that is back can still deliver a response from before its fault.
+                    if produce_error(connection.receive()[1]) == 0 and not self.stopped.is_set():
                         events.append(Event(node.id, began, time.monotonic()))
                     else:
                         time.sleep(RETRY_SECONDS)

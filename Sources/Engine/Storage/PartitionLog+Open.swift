@@ -88,6 +88,7 @@ extension PartitionLog {
     if files.hasRemoteSummary || config.tiering != nil {
       try log.openRemotePart(hasFile: files.hasRemoteSummary, storedEpochs: epochs ?? LeaderEpochCache(), report: &report)
     }
+    if files.isBeingEmptied { try log.finishEmptying(at: log.logStartOffset, now: now) }
     if log.logStartOffset > log.logEndOffset {
       // The records up to there were deleted, and some of them lost besides: their offsets are not given again.
       try log.truncateFully(to: log.logStartOffset, now: now)
@@ -130,6 +131,7 @@ struct DirectoryContents {
   /// Offsets of the producer snapshots, ascending.
   var snapshots: [Offset] = []
   var hasRemoteSummary: Bool = false
+  var isBeingEmptied: Bool = false
 
   /// Lists the directory, and removes what an interrupted deletion or replacement left.
   init(of directory: String, on disk: any DiskPort, report: inout RecoveryReport) throws(StorageError) {
@@ -152,7 +154,9 @@ struct DirectoryContents {
         }
       } else if entry.name == RemoteLogSummary.fileName {
         self.hasRemoteSummary = true
-      } else if !LogFileName.isBrokerFile(entry.name) {
+      } else if entry.name == PartitionLog.emptyingMarker {
+        self.isBeingEmptied = true
+      } else if !LogFileName.isBrokerFile(entry.name), entry.name != PartitionLog.emptyingMarker + LogFileName.temporarySuffix {
         if MigrationFile.isMarker(entry.name) { continue }
         report.notices.append(.strangeEntry(path: directory + "/" + entry.name, reason: "not a partition log file"))
       } else if entry.name.hasSuffix(LogFileName.deletedSuffix) || entry.name.hasSuffix(LogFileName.temporarySuffix) {

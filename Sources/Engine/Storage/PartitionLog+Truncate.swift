@@ -40,7 +40,31 @@ extension PartitionLog {
   /// missing here. Then the log is emptied, for its owner to copy it anew. Blocks.
   public mutating func giveUpRecords(from offset: Offset, now: Timestamp) throws(StorageError) {
     if offset > self.logStartOffset, offset >= self.compactedEnd { return try self.truncate(to: offset, now: now) }
-    try self.truncateFully(to: min(offset, self.logStartOffset), now: now)
+    let start: Offset = min(offset, self.logStartOffset)
+    if self.compactedEnd == .zero { return try self.truncateFully(to: start, now: now) }
+    try self.requireOnline()
+    do throws(StorageError) {
+      try onDisk { () throws(DiskError) in
+        try SmallFile.replace(self.directory + "/" + Self.emptyingMarker, with: [], on: self.store.disk)
+        try self.store.disk.syncDirectory(self.directory)
+      }
+      try self.finishEmptying(at: start, now: now)
+    } catch {
+      // Nothing may be appended while the marker can exist.
+      if self.state == .online { self.takeOffline("full truncation failed: \(error)") }
+      throw error
+    }
+  }
+
+  /// Makes the next opening empty the log. What a crash leaves of a compacted log would otherwise pass for its intact beginning.
+  static var emptyingMarker: String { "apus-emptying" }
+
+  mutating func finishEmptying(at offset: Offset, now: Timestamp) throws(StorageError) {
+    try self.truncateFully(to: offset, now: now)
+    try onDisk { () throws(DiskError) in
+      try self.store.disk.removeFile(self.directory + "/" + Self.emptyingMarker)
+      try self.store.disk.syncDirectory(self.directory)
+    }
   }
 
   /// Empties the log; the next batch gets `offset`. Also moves an empty or shorter log forward, as a follower does whose leader's

@@ -50,7 +50,7 @@ import VirtualWorld
     #expect(try self.highWatermarkAfterNewRecords(&faulty) == Offset(1))
   }
 
-  @Test(arguments: [(2, 0), (3, 3)]) func aLogIsEmptiedOnlyIfCompactionHasUsedTheRecords(offset: Int64, end: Int64) throws {
+  private func compactedLog() throws -> FaultyLog {
     var faulty = try self.committedLog(keys: "abac", config: LogConfig(compaction: CompactionConfig()))
     try faulty.log.checkpoint()
     let candidate = try #require(try faulty.log.compactionCandidate(highWatermark: Offset(4), now: Timestamp(9)))
@@ -58,7 +58,29 @@ import VirtualWorld
     _ = try faulty.log.complete(rewrite)
     faulty.disk.losePower(modes: [.all])
     try faulty.reopen()
+    return faulty
+  }
+
+  @Test(arguments: [(2, 0), (3, 3)]) func aLogIsEmptiedOnlyIfCompactionHasUsedTheRecords(offset: Int64, end: Int64) throws {
+    var faulty = try self.compactedLog()
     try faulty.log.giveUpRecords(from: Offset(offset), now: Timestamp(9))
     #expect(faulty.log.logEndOffset == Offset(end))
+  }
+
+  @Test(arguments: [false, true]) func aCrashWhileItIsEmptiedLeavesNoPartOfIt(losesPower: Bool) throws {
+    for changeCount in 0..<200 {
+      var faulty = try self.compactedLog()
+      faulty.disk.failPower(afterChanges: changeCount)
+      if (try? faulty.log.giveUpRecords(from: Offset(2), now: Timestamp(9))) != nil { return #expect(changeCount > 5) }
+      if losesPower { faulty.disk.losePower(modes: [.all]) } else { faulty.disk.killProcess() }
+      try faulty.reopen()
+      if faulty.log.logEndOffset > Offset(2) { try faulty.log.giveUpRecords(from: Offset(2), now: Timestamp(9)) }
+      #expect(faulty.log.logEndOffset == .zero, "after \(changeCount) changes")
+      try faulty.log.append(makeBatch(values: [[1]]))
+      faulty.disk.killProcess()
+      try faulty.reopen()
+      #expect(faulty.log.logEndOffset == Offset(1), "after \(changeCount) changes")
+    }
+    Issue.record("it was never emptied")
   }
 }

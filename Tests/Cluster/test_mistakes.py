@@ -182,9 +182,13 @@ def test_giving_up_an_only_copy_takes_a_command(single):
     assert single.read(1) == ["after"] and len(list(single.b.glob("orders-1.*-stray"))) == 1
 
 
-def test_a_partition_directory_that_was_moved_away_is_not_recreated(single, tmp_path):
+@pytest.mark.parametrize("leftover_in", [None, "a", "b"])
+def test_a_partition_directory_that_was_moved_away_is_not_recreated(single, tmp_path, leftover_in):
     single.node.stop()
     kept = (single.b / "orders-1").rename(tmp_path / "kept")
+    if leftover_in:
+        # As after a move between log directories.
+        shutil.copytree(kept, getattr(single, leftover_in) / f"orders-1.{'0' * 32}-delete")
     for _ in range(2):
         single.start()
         single.assert_waits_for_partition_1(f"{single.b}/orders-1 is missing")

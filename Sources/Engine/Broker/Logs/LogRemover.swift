@@ -115,9 +115,9 @@ final class LogRemover: Sendable {
 
   /// Drops the checkpoints of logs that an earlier process deleted. Without the renamed directories, which `removeLeftovers` removes next,
   /// they would look like those of lost logs.
-  func forgetDeleted(_ listing: LogDirectory.Listing, in directory: ServedDirectory) {
+  func forgetDeleted(_ listing: LogDirectory.Listing, in directory: ServedDirectory, except lost: [TopicPartition]) {
     if listing.deleted.isEmpty { return }
-    let present = Set(listing.partitions)
+    let present = Set(listing.partitions + lost)
     let names = listing.deleted.compactMap { LogFileName.partition(ofDeletedDirectory: $0) }.filter { !present.contains($0) }
     for name in names { directory.store.forgetCheckpoints(of: name) }
     self.background.soon {

@@ -33,7 +33,7 @@ final class MissingReplicas: Sendable {
     if self.node.environment.makes(.recreatesMissingReplicas) { return [:] }
     var held: [TopicPartition: HeldReplica] = [:]
     let (nodeID, ids, absent) = (self.node.config.nodeID, self.directories.ids, self.directories.replaced.first)
-    let removed = Set(deleted.map { Self.partitionName(inLeftover: $0) })
+    let removed: [String: [String]] = Dictionary(grouping: deleted, by: Self.partitionName)
     var strays: [String: [String]]?
     for topic in image.topicsByName {
       for (index, partition) in topic.partitions.enumerated() where partition.isReplica(nodeID) {
@@ -43,7 +43,7 @@ final class MissingReplicas: Sendable {
         if self.directories.loss(of: name, assigned: assigned) != nil { continue }
         var (log, former): (MissingReplicaRule.Log, ServedDirectory?) = (.found, nil)
         if !found.contains(name) {
-          former = removed.contains("\(name)") ? nil : self.formerHome(of: name, topic.id, &strays)
+          former = self.formerHome(of: name, topic.id, deleted: removed["\(name)"] ?? [], &strays)
           // It may have moved to a directory that is missing now, before the controller learned of it.
           log = former != nil || absent != nil ? .lost : .new
         }
@@ -98,16 +98,22 @@ final class MissingReplicas: Sendable {
   }
 
   /// The directory whose checkpoints show records of the partition. They have no topic IDs, so a stray of another topic explains them.
-  private func formerHome(of name: TopicPartition, _ topicID: KafkaUUID, _ strays: inout [String: [String]]?) -> ServedDirectory? {
-    guard let home = self.directories.forPartitions.first(where: { $0.store.checkpointedHighWatermark(of: name) ?? .zero > .zero }) else {
-      return nil
-    }
-    if strays == nil { strays = self.strayPaths() }
-    for path in strays?["\(name)"] ?? [] {
+  /// After a crash, so does a deleted log of another topic. What a move between log directories leaves behind explains nothing.
+  private func formerHome(
+    of name: TopicPartition, _ topicID: KafkaUUID, deleted: [String], _ strays: inout [String: [String]]?
+  ) -> ServedDirectory? {
+    func isOfAnotherTopic(_ path: String) -> Bool {
       let text = try? SmallFile.readText("\(path)/\(LogFileName.partitionMetadata)", on: self.node.environment.disk)
-      if text.flatMap({ PartitionMetadataFile.topicID(of: $0) }) != topicID { return nil }
+      return text.flatMap { PartitionMetadataFile.topicID(of: $0) } != topicID
     }
-    return home
+    let home: ServedDirectory? = self.directories.forPartitions.first { directory in
+      guard directory.store.checkpointedHighWatermark(of: name) ?? .zero > .zero else { return false }
+      let own: [String] = deleted.filter { $0.hasPrefix(directory.store.directory(of: name)) }
+      return directory.store.wasClosedCleanly || !own.contains(where: isOfAnotherTopic)
+    }
+    if home == nil { return nil }
+    if strays == nil { strays = self.strayPaths() }
+    return strays?["\(name)"]?.contains(where: isOfAnotherTopic) == true ? nil : home
   }
 
   /// By partition name.

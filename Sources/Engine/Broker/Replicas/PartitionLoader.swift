@@ -71,6 +71,7 @@ final class PartitionLoader: Sendable {
     guard mayBegin else { return }
     var (present, unreadable): (Set<TopicPartition>, [TopicPartition: StorageError]) = ([], [:])
     var deleted: [String] = []
+    var listings: [(LogDirectory.Listing, ServedDirectory)] = []
     for directory in self.directories.forPartitions {
       let found: LogDirectory.Listing
       do throws(StorageError) { found = try directory.store.list() } catch {
@@ -79,7 +80,7 @@ final class PartitionLoader: Sendable {
       }
       for notice in found.notices { self.node.events.record(.storageNotice(notice)) }
       deleted += found.deleted
-      self.remover.forgetDeleted(found, in: directory)
+      listings.append((found, directory))
       let (own, others) = self.strays.setStraysAside(found.partitions, in: directory, present, image)
       present.formUnion(own)
       // Only what is wrong in a partition's home keeps it out of service.
@@ -90,6 +91,8 @@ final class PartitionLoader: Sendable {
         .logDirectoryOpened(path: directory.path, partitionCount: own.count, wasClosedCleanly: directory.store.wasClosedCleanly))
     }
     let held = self.missing.survey(image, found: present.union(unreadable.keys), deleted: deleted)
+    let lost: [TopicPartition] = held.keys.filter { !present.contains($0) }
+    for (listing, directory) in listings { self.remover.forgetDeleted(listing, in: directory, except: lost) }
     if held.isEmpty { self.directories.forgetReplaced() }
     self.remover.removeLeftovers(deleted)
     prepare()

@@ -58,6 +58,8 @@ struct LeaderLogWriter: Sendable {
     let result: Result<Appended, ApiError> = self.partition.step { state, effects in
       let (now, lease) = (self.environment.now(), self.partition.surroundings.lease.current)
       if let mirror = state.settings.mirroring?.mirror {
+        // Another broker may know of a promotion, and no client retries the error below.
+        guard state.replica.isActiveLeader, lease.isLive(at: now) else { return .failure(ApiError(.notLeaderOrFollower)) }
         return .failure(TopicMirroring.readOnlyError(topic: self.partition.topicPartition.topic, mirror: mirror))
       }
       if let refusal = state.replica.leader.refusalOfProduce(needsAll: needsAll, now: now, lease: lease) {

@@ -33,6 +33,12 @@ REGRESSIONS = [
     # A replica that had missed a DeleteRecords request became the leader.
     (seed, "--seconds 25 --load varied --faults all --conditions tiered-storage") for seed in (7300030, 7300073)
 ] + [
+    # The checker missed a move of an address, because the next one was committed with it.
+    (9319338, "--seconds 75 --load varied --faults all --conditions adopted,floating-addresses,retention"),
+    # What a move between log directories had left behind made a missing log look deleted.
+    (9319446, "--nodes 1 --seconds 30 --load mixed --faults all --conditions log-dirs,mistakes,share-groups"),
+    # A fenced broker that had missed a promotion told producers that the topic was read-only.
+    (9319717, "--seconds 21 --load recovery --faults all"),
     # A resync left the checkpointed high watermark as it was.
     (9304797, "--seconds 30 --load mixed --faults all --conditions mirror,telemetry,tiered-storage"),
     # The file that keeps Kafka out was not synced again after a failure.

@@ -29,6 +29,9 @@ final class SimSubnet: Sendable {
     var expiries: [NodeID: Instant] = [:]
     /// When each broker was last its holder in the metadata.
     var entitled: [NodeID: Instant] = [:]
+    var version: Int64 = -1
+    /// The versions that came and went between two looks, and when they were found to be over.
+    var missed: [(versions: Range<Int64>, end: Instant)] = []
     /// The commands that are running, of brokers that have stayed unfenced.
     var moving: Set<NodeID> = []
     var accepted: Set<AcceptedConnection> = []
@@ -65,9 +68,10 @@ final class SimSubnet: Sendable {
     guard self.newest.withLock({ exchange(&$0, with: max($0, image.offset)) }) <= image.offset else { return }
     let now: Instant = self.board.world.now
     for owner in image.brokers {
-      guard let holder = owner.floating?.holder else { continue }
+      guard let holder = owner.floating?.holder, let version = owner.floating?.version else { continue }
       var address: Address = self.address(of: owner.nodeID)
-      address.entitled[holder] = now
+      if address.version + 1 < version { address.missed.append((address.version + 1..<version, now)) }
+      (address.entitled[holder], address.version) = (now, version)
       address.moving = address.moving.filter { image.broker($0)?.isFenced == false }
       self.addresses.withLock { $0[owner.nodeID] = address }
       if !owner.isFenced, holder != owner.nodeID { self.violate("is with broker \(holder), but its owner is unfenced", owner.nodeID) }
@@ -86,6 +90,9 @@ final class SimSubnet: Sendable {
     self.look(at: broker.controller.image, session: broker.config.cluster.session)
     var address: Address = self.address(of: owner)
     defer { self.addresses.withLock { $0[owner] = address } }
+    for (versions, end) in address.missed where versions.contains(effect.order.version) {
+      address.entitled[node] = max(end, address.entitled[node] ?? end)
+    }
     if effect.action != .renew { self.board.record(.note("\(effect.action) \(effect.address.ip)"), host.node.subject) }
     if effect.action == .take || effect.action == .renew { address.expiries[node] = world.now + AddressKeeper.lifetime }
     if effect.action == .remove { address.expiries[node] = nil }

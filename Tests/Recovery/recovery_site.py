@@ -5,7 +5,7 @@ import shutil
 import subprocess
 from contextlib import contextmanager
 
-from confluent_kafka import ShareConsumer
+from confluent_kafka import KafkaException, ShareConsumer
 
 from Harness.cluster import STEADY, Cluster
 from Harness.registry import with_registry
@@ -68,6 +68,15 @@ class Site(Cluster):
             return all(row.get("tiering", {}).get(key, -1) == row["endOffset"] for row in rows)
 
         wait_until(is_done, f"the {key} of {topics} is the end offset", 60)
+
+    def wait_for_leaders(self, topic):
+        def respond():
+            try:
+                return sites.ranges(self, topic)
+            except KafkaException:
+                return None
+
+        wait_until(respond, f"the leaders of {topic} report their offsets", 60)
 
     def wait_until_only_remote(self, topic):
         self.wait_for_upload(topic, key="localStartOffset")

@@ -84,6 +84,7 @@ def test_a_copy_of_a_stopped_cluster_changes_no_object(site, count):
     write(cluster, "u", ["test"])
     assert cluster.wait_for_report("two clusters from the same disks") == 1
     cluster.restart()
+    cluster.wait_for_leaders("u")
     assert values(cluster, "u") == ["test"]
     assert cluster.wait_for_report("two clusters from the same disks") == 1
     cluster.end()

@@ -63,6 +63,9 @@ def test_a_table_survives_the_loss_of_its_source_during_a_resync(back, site):
 
     copy.restart()
     wait_until(lambda: "has not caught up" in back.run("status", check=False).stderr, "the advice", 30)
+    # A promotion needs the leader and the group's coordinator.
+    copy.wait_for_leaders("t")
+    committed(copy, "readers", "t")
     assert "promote it first" in copy.apus("mirror", "recover", "t", check=False).stderr
     assert "run `apus mirror recover t`" in back.run("promote", "--force").stderr
     assert "Saved topics: __resync-" in copy.apus("mirror", "recover", "back", check=False).stderr

@@ -32,7 +32,8 @@ struct TieringRaceTests {
   /// Loads and claims the manifest, and returns the effects of `input` while the first listing is under way.
   private func effects(of input: TieringMachine.Input) -> [TieringMachine.Effect] {
     var (machine, effects): (TieringMachine, [TieringMachine.Effect]) = (self.machine, [])
-    for step in [.changed, .loaded(self.manifest), .done, input] {
+    let equal: UploadCheck.Finding = .init(start: Offset(100), hasMatch: true, hasDifference: false)
+    for step in [.changed, .loaded(self.manifest), .compared(equal), .done, input] {
       effects = []
       machine.handle(step, self.log, mayWrite: true, now: .origin, into: &effects)
     }

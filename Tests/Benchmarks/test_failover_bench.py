@@ -162,7 +162,7 @@ def test_default_clients_resume_after_a_kill(tmp_path):
 
 def test_transactions_and_share_consumers_resume_behind_haproxy(tmp_path):
     clients = "--profiles=default", "--scopes=one", "--coordinators=lost", "--roles", "transactional", "share"
-    run(tmp_path, "--haproxy", "--faults=freeze", "--idle-connections=20", *clients)
+    run(tmp_path, "--haproxy", "--faults=freeze", "--idle-connections=20", "--patch-kafka-python", *clients)
     samples = Results.load(tmp_path, "apus").samples
     assert sorted(sample.role for sample in samples) == ["feeder", "share", *3 * ["transactional"]]
     assert all(sample.resumed and sample.succeeded for sample in samples)

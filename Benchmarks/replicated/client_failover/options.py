@@ -72,6 +72,7 @@ def make_parser(description: str | None) -> argparse.ArgumentParser:
     add("--kafka-set", action="append", type=setting, default=[], metavar="KEY=VALUE", help="a setting of every Kafka node")
     add("--client-set", action="append", type=client_setting, default=[], metavar="[LIBRARY[/ROLE]:]KEY=VALUE", help="a client setting")
     add("--logs", type=Path, metavar="DIRECTORY", help="keep the logs of nodes and clients here")
+    add("--patch-kafka-python", action="store_true", help="fix the bug that hangs its transactional producer; see Docs/client-failover.md")
     add("--debug", nargs="+", choices=("nodes", "clients"), default=[], help="log at debug level; needs --logs")
     add("--each", action="store_true", help="print each client's pause after each round")
     add("--detail", action="store_true", help="split the printed summary by role, scope and coordinator")

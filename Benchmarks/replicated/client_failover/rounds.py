@@ -93,6 +93,7 @@ class Round:
             first_value=index * VALUES_PER_CLIENT,
             settings=settings,
             debug="clients" in self.options.debug,
+            is_patched=self.options.patch_kafka_python,
         )
 
     def collect(self) -> None:

@@ -40,6 +40,7 @@ class Task:
     first_value: int
     settings: dict[str, Any]
     debug: bool
+    is_patched: bool
 
     @property
     def poll_seconds(self) -> float:
@@ -196,6 +197,22 @@ def kafka_python_client(make: Callable[..., Any], task: Task) -> Any:
             KafkaConnectionManager.DEFAULT_CONFIG = defaults
 
 
+def patch_kafka_python() -> None:
+    """Its producer retries a transactional request if `await_ready` returns false, and drops it if that raises, as it does in 3.0."""
+    from kafka.errors import KafkaConnectionError
+    from kafka.net.compat import KafkaNetClient
+
+    original = KafkaNetClient.await_ready
+
+    def await_ready(*arguments: object, **keywords: object) -> bool:
+        try:
+            return bool(original(*arguments, **keywords))
+        except KafkaConnectionError:
+            return False
+
+    KafkaNetClient.await_ready = await_ready
+
+
 def kafka_python_producer(task: Task) -> None:
     from kafka import KafkaProducer
     from kafka.errors import KafkaError
@@ -320,6 +337,8 @@ def main() -> None:
         roles = {"librdkafka": (librdkafka_producer, librdkafka_consumer), "kafka-python": (kafka_python_producer, kafka_python_consumer)}
         # Threads that import one package at the same time can see it half initialized.
         __import__("confluent_kafka" if library == "librdkafka" else "kafka")
+        if library == "kafka-python" and tasks[0].is_patched:
+            patch_kafka_python()
         for task in tasks:
             work = reporting_crash(task)(librdkafka_share_consumer if task.role == "share" else roles[library][bool(task.group)])
             threading.Thread(target=work, args=[task], name=task.name, daemon=True).start()

@@ -60,6 +60,10 @@ REGRESSIONS = [
     (9312569, "--nodes 3 --seconds 45 --load varied --faults all --conditions adopted,retention"),
     # The checker did not expect the stray that a canceled growth of the share state topic leaves.
     (1022, "--seconds 20 --load recovery --faults all"),
+    # A broker that had asked to be fenced moved an address under the rest of its lease.
+    (9320474, "--seconds 36 --load varied --faults all --conditions floating-addresses,log-dirs,tiered-storage"),
+    # After loading its partitions, a broker went back to older metadata, and took an address that it had lost.
+    (9320730, "--seconds 75 --load varied --faults all --conditions floating-addresses,retention,security,tiered-storage"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = []

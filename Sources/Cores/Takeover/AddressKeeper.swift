@@ -57,6 +57,9 @@ public struct AddressKeeper: Sendable {
   private var orders: [(order: AddressOrder, address: FloatingAddress, isRelease: Bool)] = []
   private var holdings: [Holding] = []
   private var leaseEnd: Instant?
+  private var metadataOffset: Offset = .unknown
+  private var hasAskedToServe: Bool = false
+  private var surrenderedAt: Instant?
 
   public init(node: NodeID, incarnationID: KafkaUUID, config: FloatingConfig, mutant: TakeoverMutant? = nil) {
     (self.node, self.incarnationID, self.config, self.mutant) = (node, incarnationID, config, mutant)
@@ -71,7 +74,10 @@ public struct AddressKeeper: Sendable {
     }
   }
 
-  public mutating func apply(_ brokers: [BrokerRegistration]) {
+  /// Ignores older metadata. A broker that has loaded its partitions goes through the changes of that time once more.
+  public mutating func apply(_ brokers: [BrokerRegistration], at offset: Offset) {
+    guard offset >= self.metadataOffset else { return }
+    self.metadataOffset = offset
     self.orders = []
     guard let own = brokers.first(where: { $0.incarnationID == self.incarnationID }) else { return }
     // The controllers of Kafka and of earlier releases place no address.
@@ -84,7 +90,21 @@ public struct AddressKeeper: Sendable {
     }
   }
 
-  public mutating func grantLease(until end: Instant) { self.leaseEnd = max(self.leaseEnd ?? end, end) }
+  /// The controller does not wait for the lease of a broker that asks to be fenced. While that one starts, it is fenced anyway.
+  public mutating func noteHeartbeat(wantsFence: Bool, now: Instant) {
+    if !wantsFence { self.hasAskedToServe = true } else if self.hasAskedToServe { self.endLease(now: now) }
+  }
+
+  /// Responses to earlier heartbeats do not renew it.
+  public mutating func endLease(now: Instant) {
+    (self.leaseEnd, self.surrenderedAt) = (self.leaseEnd.map { min($0, now) }, now)
+  }
+
+  /// - Parameter start: when the heartbeat was sent.
+  public mutating func grantLease(from start: Instant, until end: Instant) {
+    if let time = self.surrenderedAt, start <= time { return }
+    self.leaseEnd = max(self.leaseEnd ?? end, end)
+  }
 
   /// A failed renewal may be ended too. A failed removal is left to the address's lifetime.
   public mutating func end(_ effect: Effect, hasSucceeded: Bool, now: Instant) {

@@ -223,6 +223,7 @@ final class BrokerLifecycleManager: Sendable {
     request.unreachableBrokers = hooks?.unreachableBrokers().map { $0.rawValue } ?? []
     request.addressOrders = hooks?.addresses?.completedOrders.map { .init(ownerId: $0.owner.rawValue, number: $0.version) } ?? []
     let sentAt: Instant = self.environment.now()
+    hooks?.addresses?.noteHeartbeat(wantsFence: heartbeat.wantsFence, now: sentAt)
     self.channel.call(request, timeout: self.state.withLock { $0.machine.heartbeatTimeout }) { result in
       let isAlone = self.state.withLock { $0.isAlone }
       let outcome: BeatOutcome =
@@ -238,9 +239,10 @@ final class BrokerLifecycleManager: Sendable {
         }
       if case .success(let response) = result { self.loadReports.request(level: response.loadReportLevel) }
       if case .answered = outcome { hooks?.heartbeatSucceeded() }
+      if case .answered(let answer) = outcome, answer.shouldShutDown { hooks?.addresses?.endLease(now: self.environment.now()) }
       if let addresses = hooks?.addresses, case .answered(let answer) = outcome, (try? result.get())?.isCaughtUp == true {
         let session: Duration = answer.session ?? self.state.withLock { $0.machine.settings.kafkaSession }
-        addresses.grantLease(until: sentAt + LeaseRule(session: session).lease)
+        addresses.grantLease(from: sentAt, until: sentAt + LeaseRule(session: session).lease)
       }
       self.tell(.heartbeatEnded(heartbeat.number, outcome))
     }

@@ -52,11 +52,14 @@ final class FloatingAddresses: Sendable {
       self.node.events.record(.configWarning("the controller does not support floating.address, so the address will not move: \(advice)"))
     }
     self.connections.apply(image.brokers)
-    self.step { $0.apply(image.brokers) }
+    self.step { $0.apply(image.brokers, at: image.offset) }
   }
 
   /// The next step acts on it, so that the control thread does no more than this.
-  func grantLease(until end: Instant) { self.keeper.withLock { $0.grantLease(until: end) } }
+  func grantLease(from start: Instant, until end: Instant) { self.keeper.withLock { $0.grantLease(from: start, until: end) } }
+
+  func noteHeartbeat(wantsFence: Bool, now: Instant) { self.keeper.withLock { $0.noteHeartbeat(wantsFence: wantsFence, now: now) } }
+  func endLease(now: Instant) { self.keeper.withLock { $0.endLease(now: now) } }
 
   /// The response to a rejected registration has no message.
   func explainRejection(_ image: MetadataImage) {

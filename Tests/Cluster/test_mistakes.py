@@ -197,6 +197,24 @@ def test_a_partition_directory_that_was_moved_away_is_not_recreated(single, tmp_
     single.assert_whole()
 
 
+@pytest.mark.parametrize("kind", ["delete", "stray"])
+def test_an_earlier_topic_of_its_name_does_not_explain_a_missing_log(single, tmp_path, kind):
+    single.apus("topic", "delete", "orders")
+    wait_until(lambda: list(single.b.glob("orders-1.*-delete")), "the log is deleted")
+    if kind == "stray":
+        shutil.copytree(next(single.b.glob("orders-1.*-delete")), single.b / f"orders-1.{'0' * 16}-stray")
+        single.start()
+    single.apus("topic", "create", "orders", "--partitions", 2)
+    single.produce(0, RECORDS[:20])
+    single.produce(1, ["new"])
+    checkpoint = single.b / "replication-offset-checkpoint"
+    wait_until(lambda: checkpoint.exists() and checkpoint.read_text().split()[2:] == ["orders", "1", "1"], "the new log has a checkpoint")
+    single.node.kill()
+    (single.b / "orders-1").rename(tmp_path / "kept")
+    single.node.spawn().wait_until_ready()
+    single.assert_waits_for_partition_1(f"{single.b}/orders-1 is missing")
+
+
 @pytest.mark.parametrize("slip", ["no segments", "empty directory", "old copy"])
 def test_a_log_that_lacks_records_is_not_served_unasked(single, tmp_path, slip):
     directory = single.b / "orders-1"

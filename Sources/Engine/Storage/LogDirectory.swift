@@ -414,6 +414,7 @@ public final class LogDirectory: Sendable {
     public var partitions: [TopicPartition] = []
     /// Directories of deleted partitions whose removal a stop of the process interrupted, and of moves that it did: full paths.
     public var deleted: [String] = []
+    public var strays: [String] = []
     public var notices: [StorageNotice] = []
   }
 
@@ -435,6 +436,7 @@ public final class LogDirectory: Sendable {
             listing.partitions.append(partition)
           }
         } else if LogFileName.isStrayDirectory(entry.name) {
+          listing.strays.append("\(self.path)/\(entry.name)")
           listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: StorageNotice.strayAdvice))
         } else if entry.name != "lost+found", entry.name != MigrationFile.remoteIndexCache {
           listing.notices.append(.strangeEntry(path: "\(self.path)/\(entry.name)", reason: "its name is not <topic>-<partition>"))

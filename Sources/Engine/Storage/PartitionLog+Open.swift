@@ -154,9 +154,9 @@ struct DirectoryContents {
         }
       } else if entry.name == RemoteLogSummary.fileName {
         self.hasRemoteSummary = true
-      } else if entry.name == PartitionLog.emptyingMarker {
+      } else if entry.name == LogFileName.emptyingMarker {
         self.isBeingEmptied = true
-      } else if !LogFileName.isBrokerFile(entry.name), entry.name != PartitionLog.emptyingMarker + LogFileName.temporarySuffix {
+      } else if !LogFileName.isBrokerFile(entry.name), entry.name != LogFileName.emptyingMarker + LogFileName.temporarySuffix {
         if MigrationFile.isMarker(entry.name) { continue }
         report.notices.append(.strangeEntry(path: directory + "/" + entry.name, reason: "not a partition log file"))
       } else if entry.name.hasSuffix(LogFileName.deletedSuffix) || entry.name.hasSuffix(LogFileName.temporarySuffix) {

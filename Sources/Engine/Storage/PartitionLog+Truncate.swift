@@ -45,7 +45,7 @@ extension PartitionLog {
     try self.requireOnline()
     do throws(StorageError) {
       try onDisk { () throws(DiskError) in
-        try SmallFile.replace(self.directory + "/" + Self.emptyingMarker, with: [], on: self.store.disk)
+        try SmallFile.replace(self.directory + "/" + LogFileName.emptyingMarker, with: [], on: self.store.disk)
         try self.store.disk.syncDirectory(self.directory)
       }
       try self.finishEmptying(at: start, now: now)
@@ -56,13 +56,10 @@ extension PartitionLog {
     }
   }
 
-  /// Makes the next opening empty the log. What a crash leaves of a compacted log would otherwise pass for its intact beginning.
-  static var emptyingMarker: String { "apus-emptying" }
-
   mutating func finishEmptying(at offset: Offset, now: Timestamp) throws(StorageError) {
     try self.truncateFully(to: offset, now: now)
     try onDisk { () throws(DiskError) in
-      try self.store.disk.removeFile(self.directory + "/" + Self.emptyingMarker)
+      try self.store.disk.removeFile(self.directory + "/" + LogFileName.emptyingMarker)
       try self.store.disk.syncDirectory(self.directory)
     }
   }

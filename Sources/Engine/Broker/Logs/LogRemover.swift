@@ -51,6 +51,7 @@ final class LogRemover: Sendable {
       self.directories.forget(name)
       guard let removal else { return }
       home.noteRename()
+      home.leftovers.add(removal.path)
       self.node.events.record(.partitionDeleted(name, topicID: topicID))
       self.renamed.withLock { $0.append((name, home, removal)) }
     } catch {
@@ -101,6 +102,7 @@ final class LogRemover: Sendable {
     self.background.after(removal.delay) {
       self.removeCheckpoints(of: removal.path) { () throws(StorageError) in try removal.writeCheckpoints() }
       self.reportLink(removal.path)
+      for directory in self.directories.forPartitions { directory.leftovers.remove(removal.path) }
       do throws(DiskError) { try removal.run() } catch {
         self.node.events.record(.backgroundWorkFailed(what: "removing \(removal.path)", cause: .disk(error)))
       }
@@ -130,6 +132,7 @@ final class LogRemover: Sendable {
   /// Directories of deleted partitions that an earlier process did not get to remove.
   func removeLeftovers(_ paths: [String]) {
     for path in paths {
+      for directory in self.directories.forPartitions { directory.leftovers.remove(path) }
       self.background.soon {
         self.reportLink(path)
         do throws(DiskError) { try self.node.environment.disk.removeTree(path) } catch {

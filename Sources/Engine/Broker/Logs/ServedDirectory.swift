@@ -19,6 +19,7 @@ final class ServedDirectory: Sendable {
   let reserve = DiskReserve()
   let changed: ChangedPartitions = ChangedPartitions()
   let commitLatencies: CommitLatencies
+  let leftovers: LeftoverLogs
   /// It is in `cordoned.log.dirs`, and gets no new replicas.
   let isCordoned: Atomic<Bool> = Atomic(false)
   private let isCheckpointQueued: Atomic<Bool> = Atomic(false)
@@ -31,6 +32,7 @@ final class ServedDirectory: Sendable {
     self.lackedRoster = roster?.isDamaged ?? true
     (self.store, self.index, self.holdsPartitions) = (store, index, holdsPartitions)
     self.commitLatencies = CommitLatencies(loops: environment.loops)
+    self.leftovers = LeftoverLogs(disk: environment.disk)
     self.syncer = LogDirectorySyncer(environment: environment, store, directory: index, health: self.health)
   }
 

@@ -132,6 +132,7 @@ final class StrayLogs: Sendable {
     let aside = directory.store.path + "/" + LogFileName.strayDirectory(partition, id: self.node.environment.entropy())
     try self.node.environment.disk.rename(path, to: aside)
     self.node.events.record(.strayPartition(path: aside, reason: reason))
+    directory.leftovers.add(aside)
     directory.noteRename()
     try directory.syncRenames()
   }

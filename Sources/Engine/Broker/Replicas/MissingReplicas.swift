@@ -26,15 +26,11 @@ final class MissingReplicas: Sendable {
 
   /// The replicas to keep offline. Blocks.
   ///
-  /// - Parameters:
-  ///   - found: the replicas that have a log.
-  ///   - deleted: the paths of partition directories that await removal.
-  func survey(_ image: MetadataImage, found: Set<TopicPartition>, deleted: [String]) -> [TopicPartition: HeldReplica] {
+  /// - Parameter found: the replicas that have a log.
+  func survey(_ image: MetadataImage, found: Set<TopicPartition>) -> [TopicPartition: HeldReplica] {
     if self.node.environment.makes(.recreatesMissingReplicas) { return [:] }
     var held: [TopicPartition: HeldReplica] = [:]
     let (nodeID, ids, absent) = (self.node.config.nodeID, self.directories.ids, self.directories.replaced.first)
-    let removed: [String: [String]] = Dictionary(grouping: deleted, by: Self.partitionName)
-    var strays: [String: [String]]?
     for topic in image.topicsByName {
       for (index, partition) in topic.partitions.enumerated() where partition.isReplica(nodeID) {
         let name = TopicPartition(topic.name, PartitionID(Int32(index)))
@@ -43,7 +39,7 @@ final class MissingReplicas: Sendable {
         if self.directories.loss(of: name, assigned: assigned) != nil { continue }
         var (log, former): (MissingReplicaRule.Log, ServedDirectory?) = (.found, nil)
         if !found.contains(name) {
-          former = self.formerHome(of: name, topic.id, deleted: removed["\(name)"] ?? [], &strays)
+          former = self.formerHome(of: name, topic.id)
           // It may have moved to a directory that is missing now, before the controller learned of it.
           log = former != nil || absent != nil ? .lost : .new
         }
@@ -97,39 +93,10 @@ final class MissingReplicas: Sendable {
     return "its log directory \(path) \(isOldCopy ? "is an old copy" : "was found empty or replaced")"
   }
 
-  /// The directory whose checkpoints show records of the partition. They have no topic IDs, so a stray of another topic explains them.
-  /// After a crash, so does a deleted log of another topic. What a move between log directories leaves behind explains nothing.
-  private func formerHome(
-    of name: TopicPartition, _ topicID: KafkaUUID, deleted: [String], _ strays: inout [String: [String]]?
-  ) -> ServedDirectory? {
-    func isOfAnotherTopic(_ path: String) -> Bool {
-      let text = try? SmallFile.readText("\(path)/\(LogFileName.partitionMetadata)", on: self.node.environment.disk)
-      return text.flatMap { PartitionMetadataFile.topicID(of: $0) } != topicID
+  /// The directory whose checkpoints show records of the partition.
+  private func formerHome(of name: TopicPartition, _ topicID: KafkaUUID) -> ServedDirectory? {
+    self.directories.forPartitions.first { directory in
+      directory.store.checkpointedHighWatermark(of: name) ?? .zero > .zero && directory.leftovers.predecessors(of: name, topicID).isEmpty
     }
-    let home: ServedDirectory? = self.directories.forPartitions.first { directory in
-      guard directory.store.checkpointedHighWatermark(of: name) ?? .zero > .zero else { return false }
-      let own: [String] = deleted.filter { $0.hasPrefix(directory.store.directory(of: name)) }
-      return directory.store.wasClosedCleanly || !own.contains(where: isOfAnotherTopic)
-    }
-    if home == nil { return nil }
-    if strays == nil { strays = self.strayPaths() }
-    return strays?["\(name)"]?.contains(where: isOfAnotherTopic) == true ? nil : home
-  }
-
-  /// By partition name.
-  private func strayPaths() -> [String: [String]] {
-    var paths: [String: [String]] = [:]
-    for directory in self.directories.forPartitions {
-      for entry in (try? self.node.environment.disk.list(directory.path)) ?? [] where LogFileName.isStrayDirectory(entry.name) {
-        paths[Self.partitionName(inLeftover: entry.name), default: []].append("\(directory.path)/\(entry.name)")
-      }
-    }
-    return paths
-  }
-
-  /// `orders-0` for `/data/orders-0.<id>-delete`.
-  private static func partitionName(inLeftover path: String) -> String {
-    let name = path.split(separator: "/").last ?? ""
-    return String(name[..<(name.lastIndex(of: ".") ?? name.endIndex)])
   }
 }

@@ -101,6 +101,7 @@ final class PartitionFactory: Sendable {
     of log: PartitionLog, in directory: ServedDirectory, _ topicID: KafkaUUID, _ image: PartitionImage,
     _ settings: PartitionSettings, highWatermark: Offset?
   ) -> Partition {
+    directory.leftovers.markPredecessors(of: log.topicPartition, topicID)
     // Loaded here, on a lane, so that no produce or fetch has to. If it fails, the first request that needs it tries again and reports why.
     var log = log
     _ = try? log.producerTable()

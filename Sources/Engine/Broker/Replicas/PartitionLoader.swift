@@ -80,6 +80,8 @@ final class PartitionLoader: Sendable {
       }
       for notice in found.notices { self.node.events.record(.storageNotice(notice)) }
       deleted += found.deleted
+      // After a clean shutdown, the checkpoints list no deleted log.
+      for path in found.strays + (directory.store.wasClosedCleanly ? [] : found.deleted) { directory.leftovers.add(path) }
       listings.append((found, directory))
       let (own, others) = self.strays.setStraysAside(found.partitions, in: directory, present, image)
       present.formUnion(own)
@@ -90,7 +92,7 @@ final class PartitionLoader: Sendable {
       self.node.events.record(
         .logDirectoryOpened(path: directory.path, partitionCount: own.count, wasClosedCleanly: directory.store.wasClosedCleanly))
     }
-    let held = self.missing.survey(image, found: present.union(unreadable.keys), deleted: deleted)
+    let held = self.missing.survey(image, found: present.union(unreadable.keys))
     let lost: [TopicPartition] = held.keys.filter { !present.contains($0) }
     for (listing, directory) in listings { self.remover.forgetDeleted(listing, in: directory, except: lost) }
     if held.isEmpty { self.directories.forgetReplaced() }

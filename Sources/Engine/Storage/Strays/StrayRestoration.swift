@@ -136,6 +136,8 @@ public struct StrayRestoration {
     store.checkpoints.expectGaps(below: CheckpointStore.unknownGapsEnd, in: partition)
     try store.checkpoints.write()
     try onDisk { () throws(DiskError) in
+      let marker: String = "\(source)/\(LogFileName.replacedMarker)"
+      if try self.disk.kind(of: marker) != nil { try self.disk.removeFile(marker) }
       try self.disk.rename(source, to: store.directory(of: partition))
       try store.syncNames()
     }

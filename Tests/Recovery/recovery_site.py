@@ -12,6 +12,7 @@ from Harness.registry import with_registry
 from Harness.share_groups import ShareAdmin
 from Harness.waiting import wait_until
 from Tests.Mirrors import sites
+from Tests.Schemas.serializers import serde
 from Tests.Shares.share_queue import ACCEPT, EXPLICIT, RELEASE, take
 from Tests.Tiering.tiered_topic import SETTINGS
 
@@ -23,6 +24,11 @@ QUICK = {"remote.log.upload.interval.ms": 0, "group.initial.rebalance.delay.ms":
 
 def numbers(*bounds):
     return [str(number) for number in range(*bounds)]
+
+
+def register(cluster, revision):
+    """Returns the ID of a new schema."""
+    return int.from_bytes(serde("AVRO", cluster.registry, revision=revision).write(f"subject{revision}", 0)[0][1:5])
 
 
 class Site(Cluster):

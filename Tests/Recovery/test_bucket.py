@@ -9,9 +9,8 @@ from Harness.apus_process import apus
 from Harness.tiering import EARLIEST
 from Harness.tiering import offset as list_offset
 from Harness.waiting import wait_until
-from recovery_site import COMPACTED, ONLY_REMOTE, TIERED, Site, numbers
+from recovery_site import COMPACTED, ONLY_REMOTE, TIERED, Site, numbers, register
 from Tests.Mirrors.sites import commit, committed, create, values, write
-from Tests.Schemas.serializers import serde
 
 
 def filled(cluster, topic="t"):
@@ -148,11 +147,6 @@ def test_claiming_back_names_what_a_forced_claim_gave_up(site, tmp_path):
     start_from(real, cluster)
     refused = cluster.apus("cluster", "bucket", "claim", check=False)
     assert refused.returncode == 1 and "t-0: up to 30 uploaded offsets" in refused.stderr
-
-
-def register(cluster, revision):
-    """Returns the ID of a new schema."""
-    return int.from_bytes(serde("AVRO", cluster.registry, revision=revision).write(f"subject{revision}", 0)[0][1:5])
 
 
 @pytest.mark.parametrize("has_catalog", [True, False])

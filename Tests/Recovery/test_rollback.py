@@ -7,7 +7,7 @@ import pytest
 from confluent_kafka import TopicPartition
 
 from Harness.waiting import wait_until
-from recovery_site import COMPACTED, ONLY_REMOTE, TIERED, numbers
+from recovery_site import COMPACTED, ONLY_REMOTE, TIERED, numbers, register
 from Tests.Mirrors.sites import consumer, create, transactional, values, write
 
 INTERVAL = "remote.log.manager.task.interval.ms"
@@ -57,6 +57,30 @@ def test_a_rollback_that_the_catalog_does_not_show_loses_no_new_record(site, tmp
     new = site("new")
     new.restore(cluster)
     assert values(new, "t") == values(cluster, "t") and new.table("table") == {"first": "value", "new": "value"}
+
+
+@pytest.mark.parametrize("is_set_aside", [False, True])
+def test_a_rollback_that_looks_like_a_crash_reuses_no_schema_id(site, is_set_aside):
+    cluster = site("a")
+    first = register(cluster, 0)
+    cluster.wait_for_upload("_schemas")
+    cluster.restart()
+    assert register(cluster, 1) == first + 1
+    cluster.wait_for_upload("_schemas")
+    catalog = (cluster.store / "catalog").read_bytes()
+    snapshot(cluster)
+    lost = register(cluster, 2)
+    cluster.wait_for_upload("_schemas")
+    roll_back(cluster)
+    (cluster.store / "catalog").write_bytes(catalog)
+    cluster.restart({} if is_set_aside else {INTERVAL: 3_600_000})
+    if is_set_aside:
+        cluster.wait_for_report("that their logs have lost")
+    new = register(cluster, 3)
+    assert new > lost
+    cluster.restart({INTERVAL: 100})
+    cluster.wait_for_report("that their logs have lost")
+    assert register(cluster, 4) == new + 1
 
 
 def claim(cluster):

@@ -20,6 +20,16 @@ public struct RegistryReplica: Sendable {
     public init() {}
   }
 
+  /// What the object store has of `_schemas`. It shows a rollback of the disks that otherwise looks like a crash.
+  public struct Backup: Sendable {
+    public var end: Int64 = 0
+    public var lastUpload: UInt64?
+    /// Among the uploads whose records the log is known to have lost.
+    public var lastLostUpload: UInt64?
+
+    public init() {}
+  }
+
   public enum Response: Sendable {
     case ready(RegistryDecision)
     /// If the last read has failed, that is the response.
@@ -37,6 +47,8 @@ public struct RegistryReplica: Sendable {
   }
 
   public var log: RegistryLog
+  /// Must be older than the last read of the log.
+  public var backup: Backup?
 
   public init(_ empty: RegistryMachine) { self.log = RegistryLog(empty) }
 
@@ -58,7 +70,9 @@ public struct RegistryReplica: Sendable {
   public mutating func nextWrite(for request: RegistryRequest, in cluster: Cluster, hasReadFailed: Bool, allows: Authorizer) -> Write {
     if let attempt = self.log.attempt, attempt.isFound { return .done(attempt.decision) }
     if hasReadFailed || self.log.readAt == nil { return .readAgain }
-    self.log.machine.takeover = cluster.takeoverCount.map { "\(self.log.head?.id ?? .zero)-\($0)" }
+    if let known = self.backup, self.log.offset < known.end { self.backup?.lastLostUpload = known.lastUpload }
+    let causes: [String] = [cluster.takeoverCount?.description, self.backup?.lastLostUpload?.description].compactMap { $0 }
+    self.log.machine.takeover = causes.isEmpty ? nil : "\(self.log.head?.id ?? .zero)-\(causes.joined(separator: "-"))"
     let decision: RegistryDecision = self.log.machine.decide(request, allows: allows)
     if decision.records.isEmpty { return .done(decision) }
     if let node = cluster.outdatedBroker {

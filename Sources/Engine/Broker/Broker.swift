@@ -15,6 +15,7 @@ import Storage
 import Synchronization
 import Takeover
 import Telemetry
+import Tiering
 import Wire
 
 /// One node: it assembles the roles of `process.roles`, starts and stops them, and passes each request to the role of its listener.
@@ -311,6 +312,11 @@ public final class Broker: RequestHandler {
 
   /// Nil if tiered storage is off and no partition needs it.
   public var tieringMeasures: TieringMeasures? { self.brokerServer?.tiering.measures }
+  /// Reads it from the object store, also without a replica. Empty if there is none, and nil after a failure.
+  public func readManifest(of key: TopicIDPartition, timeout: Duration, _ done: @escaping @Sendable (RemoteManifest?) -> Void) {
+    guard let tiering = self.brokerServer?.tiering else { return done(nil) }
+    tiering.readManifest(of: key, timeout: timeout, done)
+  }
   /// For `apus cluster status`. Empty if the schema registry works.
   public func noteRegistryProblem(_ problem: String) { self.node.registryProblem.withLock { $0 = problem } }
 

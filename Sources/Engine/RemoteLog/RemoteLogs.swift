@@ -87,6 +87,13 @@ public final class RemoteLogs: Sendable {
     self.downloads.limit.bytesPerSecond = Int64(exactly: fetchRate.rounded())
   }
 
+  /// Empty if there is none, and nil after a failure.
+  public func readManifest(of key: TopicIDPartition, _ done: @escaping @Sendable (RemoteManifest?) -> Void) {
+    self.services.onControlLane {
+      ManifestObjects(of: key, in: self.services.bucket).loadForRestore { result in done(try? result.map { $0 ?? RemoteManifest() }.get()) }
+    }
+  }
+
   public func stop() { self.services.stop() }
 
   public var measures: TieringMeasures {

@@ -21,6 +21,9 @@ package actor BuiltInRegistry {
   private let cluster: @Sendable () -> RegistryReplica.Cluster
   /// Nil until the broker serves.
   private let client: @Sendable () -> ClientConfiguration?
+  /// Nil if the object store does not respond soon.
+  private let readBackup: @Sendable () async -> RegistryReplica.Backup?
+  private var nextBackupRead: ContinuousClock.Instant = .now
   private let origin: ContinuousClock.Instant = .now
   private let log: Logger
   private var topic: SchemaTopic?
@@ -32,9 +35,10 @@ package actor BuiltInRegistry {
   private var lastWrite: Task<RegistryDecision, Never>?
 
   package init(
-    log: Logger, cluster: @escaping @Sendable () -> RegistryReplica.Cluster, client: @escaping @Sendable () -> ClientConfiguration?
+    log: Logger, cluster: @escaping @Sendable () -> RegistryReplica.Cluster, client: @escaping @Sendable () -> ClientConfiguration?,
+    readBackup: @escaping @Sendable () async -> RegistryReplica.Backup?
   ) {
-    (self.log, self.cluster, self.client) = (log, cluster, client)
+    (self.log, self.cluster, self.client, self.readBackup) = (log, cluster, client, readBackup)
   }
 
   package nonisolated var unownedExecutor: UnownedSerialExecutor { self.executor.asUnownedSerialExecutor() }
@@ -81,6 +85,10 @@ package actor BuiltInRegistry {
 
   private func write(_ request: RegistryRequest, _ allows: Authorizer, deadline: ContinuousClock.Instant) async -> RegistryDecision {
     defer { self.replica.endWrite() }
+    if self.replica.backup == nil, self.nextBackupRead <= .now {
+      self.nextBackupRead = .now + .seconds(10)
+      self.replica.backup = await self.readBackup()
+    }
     var cause: KafkaError = KafkaError(.timeout, "too many concurrent changes")
     while .now < deadline {
       await self.catchUp()

@@ -5,6 +5,7 @@ import Model
 import RemoteLog
 import Storage
 import Synchronization
+import Tiering
 
 /// Connects a broker to `RemoteLogs`, which exist only if tiered storage is enabled or a partition needs them.
 ///
@@ -47,6 +48,13 @@ final class TieredStorage: Sendable {
   func attach(_ partition: Partition, _ log: borrowing PartitionLog) -> RemotePartition? {
     guard log.isTiered || log.config.backup != nil || self.node.config.tiering != nil else { return nil }
     return self.state.withLock { self.logs(&$0) }.attach(LocalTier(partition), name: partition.topicPartition, key: partition.key)
+  }
+
+  func readManifest(of key: TopicIDPartition, timeout: Duration, _ done: @escaping @Sendable (RemoteManifest?) -> Void) {
+    let isDone: Mutex<Bool> = Mutex(false)
+    let finish: @Sendable (RemoteManifest?) -> Void = { manifest in if !isDone.withLock({ exchange(&$0, with: true) }) { done(manifest) } }
+    _ = self.node.environment.schedule(after: timeout) { finish(nil) }
+    self.state.withLock { $0.logs }?.readManifest(of: key, finish)
   }
 
   func applyRetention(to partition: Partition, _ done: @escaping @Sendable () -> Void) {

@@ -12,6 +12,7 @@ import RemoteLog
 import SchemaRegistry
 import Subjects
 import Synchronization
+import Tiering
 
 /// The built-in schema registry of a broker, under the cluster's ACLs.
 struct NodeRegistry: Sendable {
@@ -40,7 +41,23 @@ struct NodeRegistry: Sendable {
       (client.connectTimeout, client.requestTimeout) = (.seconds(1), .seconds(5))
       (client.operationTimeout, client.unreachableTimeout) = (.seconds(5), .seconds(5))
       return client
+    } readBackup: {
+      await Self.readBackup(of: broker)
     }
+  }
+
+  private static func readBackup(of broker: Broker) async -> RegistryReplica.Backup? {
+    var backup: RegistryReplica.Backup = .init()
+    guard broker.config.tiering != nil, let id = broker.securityImage?.topicID(TopicName.schemas) else { return backup }
+    let found: RemoteManifest? = await withCheckedContinuation { continuation in
+      broker.readManifest(of: TopicIDPartition(id, PartitionID(0)), timeout: .seconds(3)) { continuation.resume(returning: $0) }
+    }
+    guard let manifest = found else { return nil }
+    backup.end = manifest.endOffset.rawValue
+    (backup.lastUpload, backup.lastLostUpload) = (
+      manifest.segment(holding: manifest.endOffset + -1)?.id.nonce, manifest.diverged.last?.id.nonce
+    )
+    return backup
   }
 
   func start() -> Task<Void, Never> { Task { await self.registry.run(report: self.broker.noteRegistryProblem) } }

@@ -175,14 +175,13 @@ struct VotersRemove: AsyncParsableCommand {
     let remaining = first.voters.filter { $0.id != self.node || $0.directoryID != directory }
     if remaining.isEmpty || remaining.count == first.voters.count { return }
     var silent = remaining
-    var fetchTimes: [Int32: Set<Int64>] = [:]
+    // The last fetch of a voter that has just died may still be served. Its time also varies between responses, as two clocks make it.
+    let proof: Int64 = (first.voters.compactMap { $0.lastFetch }.max() ?? 0) &+ 1_000
     for _ in 0..<50 {
       let now = try await admin.describeQuorum()
-      for voter in first.voters + now.voters where remaining.contains(where: { ($0.id, $0.directoryID) == (voter.id, voter.directoryID) }) {
-        if let time = voter.lastFetch { fetchTimes[voter.id, default: []].insert(time) }
+      for voter in now.voters where voter.id == now.leader || voter.lastFetch ?? 0 > proof {
+        silent.removeAll { ($0.id, $0.directoryID) == (voter.id, voter.directoryID) }
       }
-      // The last fetch of a voter that has just died may still be served, so one more proves nothing.
-      silent.removeAll { $0.id == now.leader || fetchTimes[$0.id, default: []].count > 2 }
       if silent.count * 2 < remaining.count { return }
       try await Task.sleep(for: .milliseconds(100))
     }

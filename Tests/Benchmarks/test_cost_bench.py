@@ -41,6 +41,7 @@ def test_bad_input(on_disk, capsys, arguments, message):
 
 
 @pytest.mark.long
+@pytest.mark.serial
 @pytest.mark.parametrize("name", CASES)
 def test_each_case_fills_its_rows(name, tmp_path):
     report = tmp_path / "report.md"

@@ -23,8 +23,8 @@ EXPECTED = [
     "ConcurrentReadable", "libswiftCore",
     # Taken at a partition's first change after each periodic job. Traced requests are so slow that each is the first.
     "ChangedPartitions",
-    # A request in single steps is reported as slow.
-    "MetricsRegistry", "MetricCell", "FlightRecorder",
+    # A request in single steps is reported as slow. The last name is the flight recorder's lock where it is inlined.
+    "MetricsRegistry", "MetricCell", "FlightRecorder", "NodeFlightC6recordyy9NIOServer",
 ]
 # The writes to one log directory meet in its group commit. The C library has the semaphore of the thread that runs it.
 GROUP_COMMIT = ["LogDirectorySyncer", "WorkLanes", "LaneThread", "Semaphore", "semaphore", "libc.so"]

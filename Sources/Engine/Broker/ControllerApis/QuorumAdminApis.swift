@@ -33,13 +33,12 @@ final class QuorumAdminApis: Sendable {
       }
       return context.respond(response)
     }
-    let now = self.node.environment.now()
+    let (now, wall): (Instant, Timestamp) = self.readClocks()
     let machine = self.quorum.machine
     guard let quorum = machine.describe(at: now) else {
       context.noteNotController(ApiError(.notController))
       return context.respond(self.describeQuorum(.notLeaderOrFollower))
     }
-    let wall = self.node.environment.wallClock()
     func state(_ progress: ReplicaProgress) -> DescribeQuorumResponse.ReplicaState {
       func timestamp(_ instant: Instant?) -> Int64 { instant.map { wall.rawValue - (now - $0).wholeMilliseconds } ?? -1 }
       let isCurrent = progress.hasFetched || progress.replica.node == quorum.leader
@@ -60,6 +59,12 @@ final class QuorumAdminApis: Sendable {
         listeners: voter.endpoints.map { .init(name: $0.listener, host: $0.address.host, port: $0.address.port) })
     }
     context.respond(response)
+  }
+
+  /// A pause between the two would shift a dead voter's last fetch, which commands would take for a new one.
+  private func readClocks(attempt: Int = 1) -> (Instant, Timestamp) {
+    let (now, wall): (Instant, Timestamp) = (self.node.environment.now(), self.node.environment.wallClock())
+    return self.node.environment.now() - now < .microseconds(50) || attempt == 10 ? (now, wall) : self.readClocks(attempt: attempt + 1)
   }
 
   private func describeQuorum(_ error: ErrorCode) -> DescribeQuorumResponse {

@@ -1,5 +1,6 @@
 """Disks that were rolled back repeat offsets and leader epochs. Earlier uploads never pass for the new records."""
 
+import re
 import shutil
 import subprocess
 
@@ -81,6 +82,17 @@ def test_a_rollback_that_looks_like_a_crash_reuses_no_schema_id(site, is_set_asi
     cluster.restart({INTERVAL: 100})
     cluster.wait_for_report("that their logs have lost")
     assert register(cluster, 4) == new + 1
+
+
+def test_a_rollback_to_before_the_first_schema_reuses_no_id(site):
+    cluster = with_snapshot(site("a", count=3), TIERED)
+    lost = register(cluster, 0)
+    cluster.wait_for_upload("_schemas")
+    roll_back(cluster)
+    cluster.restart()
+    status = ("cluster", "status")
+    wait_until(lambda: re.search("does not know: _schemas|two clusters", cluster.apus(*status, check=False).stdout), "it is reported", 60)
+    assert register(cluster, 1) > lost
 
 
 def claim(cluster):

@@ -13,6 +13,7 @@ import SchemaRegistry
 import Subjects
 import Synchronization
 import Tiering
+import Wire
 
 /// The built-in schema registry of a broker, under the cluster's ACLs.
 struct NodeRegistry: Sendable {
@@ -32,8 +33,12 @@ struct NodeRegistry: Sendable {
       // Conditional appends came with mirrors.
       cluster.outdatedBroker = image.brokers.first { !$0.features.contains { $0.name == MirrorVersion.feature } }?.nodeID.rawValue
       cluster.takeoverCount = image.schemaTakeoverCount
-      // Clients register schemas on old disks before the operator has claimed the prefix.
-      if let id = broker.tieringMeasures?.disputeID, id != .zero { cluster.takeoverCount = -1 - Int32(id.low % 1_000_000_000) }
+      // Clients register schemas on old disks before the operator has claimed the prefix, or restored the topic that they lack.
+      let store: TieringMeasures? = broker.tieringMeasures
+      let lost: [KafkaUUID] = store?.unknownTopics.filter { $0.name == TopicName.schemas }.map { $0.topicId } ?? []
+      for id in lost + [store?.disputeID ?? .zero] where id != .zero {
+        cluster.takeoverCount = (cluster.takeoverCount ?? 0) &- 1 &- Int32(id.low % 1_000_000_000)
+      }
       return cluster
     } client: {
       guard broker.securityImage != nil, broker.condition.isReady else { return nil }

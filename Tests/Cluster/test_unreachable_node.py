@@ -91,6 +91,9 @@ def test_writes_go_on_without_a_second_node(nodes, lab, role, how):
     restart_unreachable(nodes, lab, 1)
     elections = nodes.nodes[1].log_text().count("became the active controller")
     nodes.wait_until(lambda: is_named(nodes, 1), "status names the node")
+    # Docs/leaders.md: there is no quorum if the controller crashes while only the unreachable voter has its last record.
+    nodes.wait_until(lambda: nodes.status()["brokers"][0]["unreachableFrom"] == [2, 3], "both others have reported the node")
+    nodes.wait_until(lambda: all(voter["lag"] == 0 for voter in nodes.status()["quorum"]["voters"]), "all voters have the reports")
     controller = nodes.controller()
     victim = controller if role == "active controller" else 5 - controller
     survivor = 5 - victim

@@ -1,4 +1,5 @@
 import Model
+import OrderedCollections
 
 /// How a group's partitions are given to its members by the coordinator (KIP-848's server-side assignors).
 public enum Assignor: String, CaseIterable, Sendable {
@@ -27,6 +28,31 @@ public enum Assignor: String, CaseIterable, Sendable {
         ? Self.even(topics.filter { members[0].reads.contains($0.id) }, members) : Self.uneven(topics, members)
     case .range: Self.range(topics, members)
     }
+  }
+
+  /// The same, with as many partitions as possible in their members' racks.
+  func assign(_ topics: [GroupTopic], to members: [Member], near locality: RackLocality?) -> [Set<TopicIDPartition>] {
+    var result = self.assign(topics, to: members)
+    guard let locality else { return result }
+    // Topics with the same readers trade together. For `range`, those of one size trade as one, so that equal numbers stay together.
+    var pools: OrderedDictionary<[Int], [KafkaUUID]> = [:]
+    let order = members.indices.sorted { (members[$0].instance ?? members[$0].id) < (members[$1].instance ?? members[$1].id) }
+    for topic in topics {
+      pools[[self == .range ? Int(topic.partitionCount) : 0] + order.filter { members[$0].reads.contains(topic.id) }, default: []]
+        .append(topic.id)
+    }
+    for (key, ids) in pools {
+      let (readers, traded) = (Array(key.dropFirst()), Set(self == .range ? [ids[0]] : ids))
+      func unit(_ id: TopicIDPartition) -> [TopicIDPartition] { self == .range ? ids.map { TopicIDPartition($0, id.partition) } : [id] }
+      let before = readers.map { result[$0].filter { traded.contains($0.topicID) } }
+      var after = before
+      locality.improve(&after, of: readers) { unit($0).reduce(.max) { $0 & locality.racks(of: $1) } }
+      for (place, reader) in readers.enumerated() {
+        result[reader].subtract(before[place].flatMap(unit))
+        result[reader].formUnion(after[place].flatMap(unit))
+      }
+    }
+    return result
   }
 
   private static func range(_ topics: [GroupTopic], _ members: [Member]) -> [Set<TopicIDPartition>] {

@@ -21,6 +21,8 @@ struct ConsumerGroup: Sendable {
   private var topicsEdition: Int64?
   /// The assignment that was found in the log is not one of `readTopics`.
   private var isAssignmentStale = false
+  /// `RackLocality.topics` as last seen, to notice replicas that move to other racks.
+  private var partitionRacks: [KafkaUUID: [UInt64]]?
   /// When the last member left. The group's epoch is written then, and nothing after that.
   private(set) var emptySince: Timestamp?
 
@@ -173,7 +175,9 @@ struct ConsumerGroup: Sendable {
     (self.members[id]!.subscription, self.members[id]!.isNew) = (new, false)
     desk.write(.consumerMember(group: self.id, id, new))
     // A further member without topics changes no assignment.
-    if (isNew && self.members.count == 1) || new.topics != old.topics || new.pattern != old.pattern || new.assignor != old.assignor {
+    if (isNew && self.members.count == 1) || new.topics != old.topics || new.pattern != old.pattern || new.assignor != old.assignor
+      || (!isNew && new.rack != old.rack)
+    {
       self.bump(&desk)
       return true
     }
@@ -215,6 +219,15 @@ struct ConsumerGroup: Sendable {
     self.readTopics = [:]
     for name in subscribed.sorted() { self.readTopics[name] = topics[name] }
     self.topicsEdition = topics.edition
+    let racks = self.locality(topics)?.topics
+    if let known = self.partitionRacks, known != racks { self.isAssignmentStale = true }
+    self.partitionRacks = racks
+  }
+
+  private func locality(_ topics: any GroupTopics) -> RackLocality? {
+    RackLocality(members: self.members.values.map(\.subscription.rack), topics: self.readTopics.values.map(\.id).sorted()) {
+      topics.racks(of: $0, leadersOnly: false)
+    }
   }
 
   /// Limits the pattern of each member to the topics that it may describe, and returns the topics that remain for any member.
@@ -260,7 +273,9 @@ struct ConsumerGroup: Sendable {
       }
       return Assignor.Member(id: id, instance: member.subscription.instance, reads: reads, partitions: member.target)
     }
-    var shares = self.assignor(of: desk.settings.assignors).assign(self.readTopics.values.sorted { $0.id < $1.id }, to: members)
+    let (topics, locality) = (self.readTopics.values.sorted { $0.id < $1.id }, self.locality(desk.topics))
+    self.partitionRacks = locality?.topics
+    var shares = self.assignor(of: desk.settings.assignors).assign(topics, to: members, near: locality)
     if desk.mutant == .assignsToAll {
       let all = Set(shares.joined())
       shares = shares.map { _ in all }

@@ -20,6 +20,8 @@ public protocol GroupTopics: Sendable {
   func sessionTimeout(ofShareGroup name: String) -> Duration?
   /// 0 unless a mirror copies the topic.
   func copyEpoch(of topicID: KafkaUUID) -> Int32
+  /// For each partition, the racks of its replicas or only that of its leader.
+  func racks(of topicID: KafkaUUID, leadersOnly: Bool) -> [[String]]
   var hasAuthorizer: Bool { get }
   /// Whether a pattern subscription of `subject` may include the topic. A change needs a new `edition`.
   func isVisible(_ name: String, to subject: AclSubject) -> Bool
@@ -29,6 +31,7 @@ extension GroupTopics {
   public func sessionTimeout(ofGroup name: String) -> Duration? { nil }
   public func sessionTimeout(ofShareGroup name: String) -> Duration? { nil }
   public func copyEpoch(of topicID: KafkaUUID) -> Int32 { 0 }
+  public func racks(of topicID: KafkaUUID, leadersOnly: Bool) -> [[String]] { [] }
   public var hasAuthorizer: Bool { false }
   public func isVisible(_ name: String, to subject: AclSubject) -> Bool { true }
 }

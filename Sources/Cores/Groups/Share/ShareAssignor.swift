@@ -8,16 +8,16 @@ enum ShareAssignor {
   ///   - topics: the partitions of each topic, and the indices of its subscribers.
   ///   - current: by member index, as is the result.
   static func assign(
-    _ topics: [(partitions: [TopicIDPartition], subscribers: [Int])], current: [Set<TopicIDPartition>]
+    _ topics: [(partitions: [TopicIDPartition], subscribers: [Int])], current: [Set<TopicIDPartition>], near locality: RackLocality? = nil
   ) -> [Set<TopicIDPartition>] {
     // Topics with the same subscribers are balanced together.
     var pools: OrderedDictionary<[Int], [TopicIDPartition]> = [:]
     for topic in topics where !topic.partitions.isEmpty { pools[topic.subscribers, default: []] += topic.partitions }
     var result: [Set<TopicIDPartition>] = Array(repeating: [], count: current.count)
     for (members, partitions) in pools {
-      for (member, share) in zip(members, Self.balance(partitions, current: members.map { current[$0] })) {
-        result[member].formUnion(share)
-      }
+      var shares: [Set<TopicIDPartition>] = Self.balance(partitions, current: members.map { current[$0] })
+      if let locality { locality.improve(&shares, of: members, racks: locality.racks) }
+      for (member, share) in zip(members, shares) { result[member].formUnion(share) }
     }
     return result
   }

@@ -76,7 +76,9 @@ struct ShareGroup: Sendable {
       rack: request.rack ?? known?.subscription.rack, clientID: request.clientID, clientHost: request.clientHost,
       topics: request.topics.map { Set($0).sorted() } ?? known?.subscription.topics ?? [])
     if subscription != known?.subscription { self.write(.subscription(member: request.member, subscription), &desk) }
-    if subscription.topics != known?.subscription.topics { self.write(.epoch(self.epoch + 1), &desk) }
+    if subscription.topics != known?.subscription.topics || subscription.rack != known?.subscription.rack {
+      self.write(.epoch(self.epoch + 1), &desk)
+    }
     if self.assignedEdition != desk.topics.edition { self.assign(&desk) }
     self.extendSession(of: request.member, &desk)
 
@@ -143,7 +145,11 @@ struct ShareGroup: Sendable {
       if !missing.isEmpty { self.uninitialized.append((name, missing)) }
       assignable.append((all.filter { self.partitions.initialized.contains($0) }, indices))
     }
-    let targets: [Set<TopicIDPartition>] = ShareAssignor.assign(assignable, current: ordered.map { $0.value.target ?? [] })
+    // Only a leader serves a share group.
+    let locality: RackLocality? = RackLocality(
+      members: ordered.map { $0.value.subscription.rack }, topics: assignable.compactMap { $0.partitions.first?.topicID },
+      racks: { desk.topics.racks(of: $0, leadersOnly: true) })
+    let targets: [Set<TopicIDPartition>] = ShareAssignor.assign(assignable, current: ordered.map { $0.value.target ?? [] }, near: locality)
     for (member, target) in zip(ordered, targets) where member.value.target != target {
       if self.epoch == self.assignmentEpoch { self.write(.epoch(self.epoch + 1), &desk) }
       self.write(.target(member: member.key.text, target), &desk)

@@ -7,6 +7,8 @@ public struct ClientConfiguration: Hashable, Sendable {
   public var asksControllers = false
   /// Told to the broker with every request, for its logs and quotas (`client.id`).
   public var clientID: String
+  /// The rack or zone of this client (`client.rack`). A consumer then reads from a replica there, if the brokers offer one.
+  public var rack: String?
   /// How long one request may wait for its answer (`request.timeout.ms`).
   public var requestTimeout: Duration = .seconds(30)
   /// How long one attempt to connect may take (`socket.connection.setup.timeout.ms`).

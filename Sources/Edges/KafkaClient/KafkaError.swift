@@ -131,8 +131,8 @@ extension ErrorCode {
     case .invalidTopicException: "invalid topic name: use 1 to 249 characters from a-z A-Z 0-9 . _ - and not . or .."
     case .messageTooLarge: "the batch exceeds the broker's size limit; raise message.max.bytes (or the topic's max.message.bytes)"
     case .recordListTooLarge: "the batch is larger than a segment of the topic; raise segment.bytes"
-    case .notEnoughReplicas: "the ISR size is below min.insync.replicas"
-    case .notEnoughReplicasAfterAppend: "written, but to fewer replicas than min.insync.replicas requires"
+    case .notEnoughReplicas: "the ISR size is below min.insync.replicas, or its racks are below min.insync.racks"
+    case .notEnoughReplicasAfterAppend: "written, but to fewer replicas than min.insync.replicas or min.insync.racks requires"
     case .offsetOutOfRange: "the offset is before the partition's first record or after its end"
     case .topicAuthorizationFailed, .clusterAuthorizationFailed, .groupAuthorizationFailed, .transactionalIdAuthorizationFailed:
       "not authorized"

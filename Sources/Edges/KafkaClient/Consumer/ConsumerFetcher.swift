@@ -23,6 +23,7 @@ final class ConsumerFetcher: @unchecked Sendable {
   private let cluster: ClusterClient
   private let pool = DecompressorPool()
   private var fetching: Set<Int32> = []
+  private var readReplicas: ReadReplicas = ReadReplicas()
   private let links: LeaderLinks
   private var generator: SeededGenerator
   /// `next` was told of the outage that goes on.
@@ -53,6 +54,7 @@ final class ConsumerFetcher: @unchecked Sendable {
     self.links.disarm()
     let now = MonotonicClock.now()
     self.checkOutage(now: now)
+    self.readReplicas.check(now: now) { self.cluster.openConnection(to: $0) != nil }
     var lookups: [Lookup] = []
     var fetches: [Order] = []
     var wantsMetadata = self.cluster.metadataIsStale
@@ -64,11 +66,11 @@ final class ConsumerFetcher: @unchecked Sendable {
       }
       var stalled: [(TopicPartition, KafkaError)] = []
       defer { for (partition, reason) in stalled { state.stalled(partition, reason, now: now) } }
-      func accepts(_ partition: TopicPartition) -> Bool {
-        switch self.readiness(of: partition) {
+      func accepts(_ partition: TopicPartition, isFetch: Bool) -> Bool {
+        switch self.readiness(of: partition, isFetch: isFetch) {
         case .ready, .failed: return true
         case .notYet:
-          if let leader = self.leader(of: partition) {
+          if let leader = self.source(of: partition, isFetch: isFetch) {
             missing.insert(leader)
             stalled.append((partition, KafkaError(.connection, "its leader is unreachable")))
           } else {
@@ -78,10 +80,10 @@ final class ConsumerFetcher: @unchecked Sendable {
           return false
         }
       }
-      lookups = state.takeLookups(now: now, accepts: accepts)
+      lookups = state.takeLookups(now: now) { accepts($0, isFetch: false) }
       fetches = state.takeFetches(now: now) { partition in
-        if let leader = self.leader(of: partition), self.fetching.contains(leader) { return false }
-        return accepts(partition)
+        if let leader = self.source(of: partition, isFetch: true), self.fetching.contains(leader) { return false }
+        return accepts(partition, isFetch: true)
       }
     }
     self.look(up: lookups, now: now)
@@ -95,6 +97,7 @@ final class ConsumerFetcher: @unchecked Sendable {
     var deadline: Instant?
     self.access { deadline = $0.nextDeadline }
     if let end = self.endOfPatience(), !self.hasToldOutage { deadline = min(deadline ?? end, end) }
+    if let end = self.readReplicas.deadline { deadline = min(deadline ?? end, end) }
     self.links.arm(deadline)
   }
 
@@ -106,7 +109,10 @@ final class ConsumerFetcher: @unchecked Sendable {
 
   /// Lets `next` throw, once, if there has been no broker for too long.
   private func checkOutage(now: Instant) {
-    guard let end = self.endOfPatience() else { return self.hasToldOutage = false }
+    guard let end = self.endOfPatience() else {
+      self.hasToldOutage = false
+      return
+    }
     guard now >= end, !self.hasToldOutage else { return }
     self.hasToldOutage = true
     let reason = self.links.lastFailure.map { ": \($0)" } ?? ""
@@ -123,14 +129,18 @@ final class ConsumerFetcher: @unchecked Sendable {
     return leader
   }
 
-  private func readiness(of partition: TopicPartition) -> Readiness {
+  private func source(of partition: TopicPartition, isFetch: Bool) -> Int32? {
+    if isFetch, let follower = self.readReplicas[partition], self.links.knows(follower) { return follower }
+    return self.leader(of: partition)
+  }
+
+  private func readiness(of partition: TopicPartition, isFetch: Bool) -> Readiness {
     guard let topic = self.cluster.metadata.topics[partition.topic] else { return .notYet }
     if topic.errorCode != .none { return .failed(KafkaError(topic.errorCode, about: "topic \(partition.topic)", needs: .read)) }
     guard self.cluster.metadata.partition(partition.partition, of: partition.topic) != nil else {
       return .failed(KafkaError(.unknownTopicOrPartition, "topic \(partition.topic) has no partition \(partition.partition)"))
     }
-    guard let leader = self.leader(of: partition), let connection = self.cluster.openConnection(to: leader) else { return .notYet }
-    return .ready(connection)
+    return self.source(of: partition, isFetch: isFetch).flatMap { self.cluster.openConnection(to: $0) }.map { .ready($0) } ?? .notYet
   }
 
   private func fail(_ orders: [(Order, KafkaError, promptly: Bool)]) {
@@ -145,14 +155,16 @@ final class ConsumerFetcher: @unchecked Sendable {
   }
 
   /// Groups by leader what can be asked, and fails the rest.
-  private func grouped<Work>(_ work: [Work], _ order: (Work) -> Order) -> [(leader: Int32, connection: BrokerConnection, work: [Work])] {
+  private func grouped<Work>(
+    _ work: [Work], isFetch: Bool = false, _ order: (Work) -> Order
+  ) -> [(leader: Int32, connection: BrokerConnection, work: [Work])] {
     var groups: [(leader: Int32, connection: BrokerConnection, work: [Work])] = []
     var failures: [(Order, KafkaError, promptly: Bool)] = []
     for item in work {
       let partition = order(item).partition
-      switch self.readiness(of: partition) {
+      switch self.readiness(of: partition, isFetch: isFetch) {
       case .ready(let connection):
-        let leader = self.leader(of: partition) ?? -1
+        let leader = self.source(of: partition, isFetch: isFetch) ?? -1
         if let index = groups.firstIndex(where: { $0.leader == leader }) {
           groups[index].work.append(item)
         } else {
@@ -240,7 +252,8 @@ final class ConsumerFetcher: @unchecked Sendable {
   // MARK: Fetching
 
   private func fetch(_ orders: [Order], now: Instant) {
-    for group in self.grouped(orders, { $0 }) {
+    for group in self.grouped(orders, isFetch: true, { $0 }) {
+      let asksFollower = group.work.contains { self.readReplicas[$0.partition] != nil }
       self.fetching.insert(group.leader)
       let (request, hasIDs) = self.request(for: group.work)
       let wait = self.configuration.client.requestTimeout + self.configuration.waitMax
@@ -249,9 +262,10 @@ final class ConsumerFetcher: @unchecked Sendable {
         self.fetching.remove(group.leader)
         switch result {
         case .failure(let error):
+          if asksFollower { self.readReplicas.fail(now: MonotonicClock.now()) }
           self.links.requestFailed(KafkaError(wrapping: error))
           self.fail(group.work.map { ($0, KafkaError(wrapping: error), false) })
-        case .success(let response): self.fetched(group.work, response)
+        case .success(let response): self.fetched(group.work, response, asksFollower: asksFollower)
         }
         self.pump()
       }
@@ -263,6 +277,7 @@ final class ConsumerFetcher: @unchecked Sendable {
       maxWaitMs: Int32(clamping: self.configuration.waitMax.wholeMilliseconds),
       minBytes: Int32(clamping: self.configuration.byteCountMin), maxBytes: Int32(clamping: self.configuration.byteCountMax),
       isolationLevel: self.configuration.readCommitted ? 1 : 0)
+    if let rack = self.configuration.client.rack, !self.readReplicas.isPaused(now: MonotonicClock.now()) { request.rackId = rack }
     var hasIDs = true
     // The order is kept as far as a topic's partitions stand together: the broker fills its answer in it.
     for order in orders {
@@ -284,7 +299,7 @@ final class ConsumerFetcher: @unchecked Sendable {
     return (request, hasIDs)
   }
 
-  private func fetched(_ orders: [Order], _ response: FetchResponse) {
+  private func fetched(_ orders: [Order], _ response: FetchResponse, asksFollower: Bool) {
     if response.errorCode != .none {
       return self.fail(orders.map { ($0, KafkaError(response.errorCode, about: "fetch"), false) })
     }
@@ -303,7 +318,14 @@ final class ConsumerFetcher: @unchecked Sendable {
         failures.append((order, KafkaError(.connection, "the broker's response has no entry for \(order.partition)"), false))
         continue
       }
-      if answer.errorCode == .none {
+      if asksFollower, answer.errorCode != .none || answer.divergingEpoch.endOffset >= 0 {
+        self.readReplicas.fail(now: MonotonicClock.now())
+        failures.append((order, KafkaError(.notLeaderOrFollower, about: "\(order.partition)"), true))
+      } else if answer.errorCode == .none, answer.preferredReadReplica >= 0 {
+        self.readReplicas.redirect(order.partition, to: answer.preferredReadReplica, now: MonotonicClock.now())
+        failures.append(
+          (order, KafkaError(.notLeaderOrFollower, about: "\(order.partition)"), self.links.knows(answer.preferredReadReplica)))
+      } else if answer.errorCode == .none {
         good.append((order, answer))
       } else {
         failures.append((order, Self.refusal(answer, of: order), self.follow(answer, of: order.partition)))

@@ -1,5 +1,6 @@
 import AccessControl
 import CommandSupport
+import ConfigCore
 import KafkaClient
 import SASL
 import TLS
@@ -130,6 +131,7 @@ struct ClientProfile {
     let clientID = self.file.values["client.id"] ?? "apus-cli"
     guard clientID.utf8.count <= Int16.max else { throw CommandFailure("client.id is longer than \(Int16.max) bytes") }
     var configuration = try ClientConfiguration(bootstrap: self.address, clientID: clientID)
+    try configuration.setRack(self.file.values["client.rack"])
     configuration.tls = try self.tlsSettings().map { ClientTLS(try TLSContext($0, role: .client)) }
     let sasl = try self.saslSettings()
     if sasl?.mechanism == .gssapi, let path = JavaOptions.property("java.security.krb5.conf", in: self.environment["KAFKA_OPTS"] ?? "") {
@@ -137,5 +139,14 @@ struct ClientProfile {
     }
     configuration.sasl = try sasl.map { ClientSASL(try $0.checked()) }
     return configuration
+  }
+}
+
+extension ClientConfiguration {
+  /// Without a name, the rack stays as it is.
+  mutating func setRack(_ text: String?) throws(CommandFailure) {
+    guard let name = text.map({ trimmed($0) }), !name.isEmpty else { return }
+    guard name.utf8.count <= Int16.max else { throw CommandFailure("the rack is longer than \(Int16.max) bytes") }
+    self.rack = name
   }
 }

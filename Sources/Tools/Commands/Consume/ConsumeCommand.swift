@@ -67,6 +67,8 @@ struct ConsumeCommand: AsyncParsableCommand {
     name: .long,
     help: ArgumentHelp("Group protocol: consumer (server-side assignment, default) or classic (client-side).", valueName: "protocol"))
   var groupProtocol: GroupConfiguration.Assignment?
+  @Option(name: .long, help: ArgumentHelp("Prefer replicas and partitions in this rack (client.rack).", valueName: "name")) var rack:
+    String?
   @OptionGroup var search: SearchOptions
   @OptionGroup var share: ShareOptions
   @OptionGroup(title: "Schemas") var schemas: DecodingOptions
@@ -108,14 +110,16 @@ struct ConsumeCommand: AsyncParsableCommand {
 
   func run() async throws {
     if self.count == 0 { return }
+    var client = try self.client.configuration()
+    try client.setRack(self.rack)
     if self.share.isEnabled, let group {
       let format: RecordFormat? = self.json ? nil : try RecordFormat(self.format ?? "%s\\n")
       let worker: ShareWorker = ShareWorker(
         topics: self.topics, format: format, count: self.count, type: self.share.acknowledgeType,
         decoder: try self.schemas.decoder(self.client, failsInOutage: true))
-      return try await worker.run(try self.client.configuration(), group: group, fromBeginning: self.fromBeginning)
+      return try await worker.run(client, group: group, fromBeginning: self.fromBeginning)
     }
-    var configuration = ConsumerConfiguration(try self.client.configuration())
+    var configuration = ConsumerConfiguration(client)
     configuration.readCommitted = self.readCommitted
     // Who waits for an end is told that it will not come; who follows a topic waits for the broker.
     if self.count != nil || self.exitAtEnd { configuration.outageTimeout = self.client.timeout.duration }

@@ -202,6 +202,7 @@ struct GroupSession: Sendable {
       // Who tells everything is told everything.
       if self.hasNews {
         request.rebalanceTimeoutMs = Int32(clamping: self.group.rebalanceTimeout.wholeMilliseconds)
+        request.rackId = self.cluster.configuration.rack
         request.subscribedTopicNames = self.topics
       }
       // Until there is an answer: Kafka tells only once what it has newly assigned, unless it is told everything again.

@@ -46,7 +46,8 @@ final class ShareMembership: Sendable {
   private func heartbeat(epoch: Int32) async throws(KafkaError) -> ShareGroupHeartbeatResponse {
     try await self.cluster.withCoordinator(of: self.group, "heartbeat to group", needs: .read) { node throws(KafkaError) in
       let request: ShareGroupHeartbeatRequest = ShareGroupHeartbeatRequest(
-        groupId: self.group, memberId: self.member, memberEpoch: epoch, subscribedTopicNames: epoch < 0 ? nil : self.topics)
+        groupId: self.group, memberId: self.member, memberEpoch: epoch, rackId: self.cluster.configuration.rack,
+        subscribedTopicNames: epoch < 0 ? nil : self.topics)
       let response: ShareGroupHeartbeatResponse = try await self.cluster.send(request, to: .node(node))
       if response.errorCode == .none { return response }
       throw KafkaError(response.errorCode, response.errorMessage, about: "share group \(self.group)", needs: .read)

@@ -31,7 +31,7 @@ public struct ConfigDescription: Sendable, Hashable {
       }
       let brokerNames = ConfigRegistry.synonyms(ofTopicConfig: definition.name)
       for synonym in brokerNames {
-        for setting in broker.settings(of: synonym.name) {
+        for setting in broker.settings(of: synonym.name) where setting.source != .staticBroker || !definition.has(.initialValueOnly) {
           synonyms.append(Synonym(name: synonym.name, value: setting.value, source: setting.source))
         }
       }

@@ -46,7 +46,9 @@ public struct BrokerConfigLayers: Sendable, Hashable {
   /// What a topic without an override gets for a topic config, and which layer says so.
   func topicDefault(_ definition: ConfigDefinition) throws(ConfigError) -> (value: String?, source: ConfigSource) {
     for synonym in ConfigRegistry.synonyms(ofTopicConfig: definition.name) {
-      if let setting = self.settings(of: synonym.name).first { return (try scaled(setting.value, synonym), setting.source) }
+      guard let setting = self.settings(of: synonym.name).first, setting.source != .staticBroker || !definition.has(.initialValueOnly)
+      else { continue }
+      return (try scaled(setting.value, synonym), setting.source)
     }
     return (definition.defaultValue, .defaultConfig)
   }

@@ -44,6 +44,7 @@ public struct TopicConfig: Sendable, Hashable {
   public var minCleanableDirtyRatio: Double = Keys.topic.minCleanableDirtyRatio.defaultValue
   public var minCompactionLag: Duration = Keys.topic.minCompactionLagMs.defaultValue
   public var minInSyncReplicas: Int = Keys.topic.minInSyncReplicas.defaultValue
+  public var minInSyncRacks: Int = Keys.topic.minInSyncRacks.defaultValue
   public var preallocate: Bool = Keys.topic.preallocate.defaultValue
   public var recordsValidation: RecordsValidation = Keys.topic.recordsValidation.defaultValue
   /// Nil: no limit.
@@ -207,6 +208,9 @@ public final class TopicKeys: KeyGroup {
     "index.interval.bytes", .int, "4096", .atLeast(0), broker: .named("log.index.interval.bytes"), kafka: .has,
     "Bytes of log between two entries of the offset index."
   ) { $0.indexIntervalBytes = $1 }
+  public let leaderRacks: TopicKey<[String]> = .init(
+    "leader.racks", .list, "", broker: .sameName, kafka: .lacks, traits: [.controllerOnly, .sameOnAllBrokers],
+    "The racks in which leaders should be, best first. A replica elsewhere leads only if none of theirs can.")
   public let leaderReplicationThrottledReplicas: TopicKey<ThrottledReplicas> = .init(
     "leader.replication.throttled.replicas", .throttledReplicas, "", .throttledReplicas, broker: .none, kafka: .has,
     "Replicas whose replication is throttled on the leader's side: partition:broker pairs, or *."
@@ -252,6 +256,14 @@ public final class TopicKeys: KeyGroup {
     "min.compaction.lag.ms", .long, "0", .atLeast(0), broker: .named("log.cleaner.min.compaction.lag.ms"), kafka: .has,
     "The minimum time a record remains uncompacted, in milliseconds."
   ) { $0.minCompactionLag = $1 }
+  public let minInSyncRacks: TopicKey<Int> = .init(
+    "min.insync.racks", .int, "1", .atLeast(1), broker: .sameName, kafka: .lacks,
+    traits: [.replicaCount, .sameOnAllBrokers, .initialValueOnly],
+    """
+    The minimum number of racks in the ISR. Below it, produce requests with acks=all are rejected. A controller's file gives the default \
+    of a new cluster; change it later with `apus broker config`.
+    """
+  ) { $0.minInSyncRacks = $1 }
   public let minInSyncReplicas: TopicKey<Int> = .init(
     "min.insync.replicas", .int, "1", .atLeast(1), broker: .sameName, kafka: .has, traits: [.replicaCount, .controllerDurability],
     "The minimum ISR size. Below it, produce requests with acks=all are rejected."

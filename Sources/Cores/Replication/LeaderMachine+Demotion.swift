@@ -8,18 +8,21 @@ extension LeaderMachine {
   private static var demotedRetryInterval: Duration { .seconds(15) }
   private static var demotedWaitMax: Duration { .seconds(5) }
 
-  private var needsDemoted: Bool { self.inSyncCount < max(self.minInSyncReplicas, self.replicaCount / 2 + 1) }
+  private func needsDemoted(_ index: Int) -> Bool {
+    if self.inSyncCount < max(self.minInSyncReplicas, self.replicaCount / 2 + 1) { return true }
+    return self.followers[index].standing?.rack.map { !self.racks(where: { $0.isInSync }).contains($0) } ?? false
+  }
 
   mutating func holdBackIfDemoted(_ index: Int, _ now: Instant) {
     guard self.followers[index].standing?.isDemoted == true else { return }
-    if !self.needsDemoted { self.followers[index].refusedUntil = now + Self.demotedRetryInterval }
+    if !self.needsDemoted(index) { self.followers[index].refusedUntil = now + Self.demotedRetryInterval }
   }
 
   /// Holds the high watermark for a demoted follower that is needed and close behind. With `min.insync.replicas=1` and steady writes, it
   /// would otherwise never reach the high watermark, and the leader would keep acknowledging single copies.
   mutating func awaitIfDemoted(_ index: Int, _ now: Instant) {
     let follower = self.followers[index]
-    guard follower.standing?.isDemoted == true, self.needsDemoted, !follower.wasAwaited, follower.isEligible,
+    guard follower.standing?.isDemoted == true, self.needsDemoted(index), !follower.wasAwaited, follower.isEligible,
       follower.lag(leaderEnd: self.log.logEndOffset, now: now) < Self.demotedWaitMax
     else { return }
     (self.followers[index].awaitedUntil, self.followers[index].wasAwaited) = (now + Self.demotedWaitMax, true)
@@ -43,12 +46,13 @@ extension LeaderMachine {
 
   /// Ends the wait of demoted followers if the ISR has become too small.
   mutating func recallDemoted(_ now: Instant) {
-    for index in self.followers.indices where self.followers[index].wasAwaited && (self.followers[index].isInSync || !self.needsDemoted) {
+    for index in self.followers.indices where self.followers[index].wasAwaited {
+      guard self.followers[index].isInSync || !self.needsDemoted(index) else { continue }
       (self.followers[index].awaitedUntil, self.followers[index].wasAwaited) = (nil, false)
     }
     for index in self.followers.indices where !self.followers[index].isInSync && self.followers[index].standing?.isDemoted == true {
       // An expired deadline makes the timer propose a follower that has nothing left to fetch.
-      if self.needsDemoted { (self.followers[index].refusedUntil, self.followers[index].heldBackUntil) = (now, nil) }
+      if self.needsDemoted(index) { (self.followers[index].refusedUntil, self.followers[index].heldBackUntil) = (now, nil) }
     }
   }
 }

@@ -21,6 +21,7 @@ extension LeaderMachine {
   }
 
   mutating func change(_ standing: BrokerStanding, _ now: Instant, _ lease: BrokerLease, into effects: inout [Effect]) {
+    if standing.node == self.node { self.rack = standing.rack }
     guard let index = self.index(of: standing.node), self.followers[index].standing != standing else { return }
     self.followers[index].standing = standing
     (self.followers[index].refusedUntil, self.followers[index].heldBackUntil) = (nil, nil)
@@ -76,11 +77,12 @@ extension LeaderMachine {
   }
 
   /// Whether whoever waits for a commit can do without the followers that say nothing: a majority of the replicas has to be left, so that
-  /// no record is held by fewer than in a system that counts votes.
+  /// no record is held by fewer than in a system that counts votes. Nor may the ISR shrink into one rack that soon.
   private var sparesSilent: Bool {
     var left = 1
     for follower in self.followers where follower.isInSync && follower.silentSince == nil { left += 1 }
-    return left >= max(self.minInSyncReplicas, self.replicaCount / 2 + 1)
+    guard left >= max(self.minInSyncReplicas, self.replicaCount / 2 + 1) else { return false }
+    return self.racks { $0.isInSync && $0.silentSince == nil }.count >= min(max(self.settings.minInSyncRacks, 2), self.inSyncRackCount)
   }
 
   /// Until when a follower that lacks records keeps its place.

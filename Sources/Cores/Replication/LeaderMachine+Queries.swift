@@ -49,7 +49,18 @@ extension LeaderMachine {
   /// Whether somebody waits for a commit.
   public var isAwaitingCommit: Bool { !self.commits.isEmpty }
 
-  public var isUnderMinInSync: Bool { self.inSyncCount < self.minInSyncReplicas }
+  public var isUnderMinInSync: Bool { self.inSyncCount < self.minInSyncReplicas || self.lacksRacks }
+
+  public var inSyncRackCount: Int { self.racks { $0.isInSync }.count }
+
+  /// The distinct racks of this broker and of the selected followers.
+  func racks(where isSelected: (FollowerProgress) -> Bool) -> [String] {
+    var racks: [String] = self.rack.map { [$0] } ?? []
+    for follower in self.followers where isSelected(follower) {
+      if let rack = follower.standing?.rack, !racks.contains(rack) { racks.append(rack) }
+    }
+    return racks
+  }
 
   /// Whether `count` replicas are in sync.
   public func hasInSyncReplicas(_ count: Int) -> Bool { self.inSyncCount >= count }

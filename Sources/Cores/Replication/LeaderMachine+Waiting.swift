@@ -72,11 +72,21 @@ extension LeaderMachine {
     if ready == self.commits.count { self.commits.removeAll(keepingCapacity: true) } else { self.commits.removeFirst(ready) }
   }
 
+  mutating func countRacks() {
+    let minimum: Int = self.settings.minInSyncRacks
+    self.lacksRacks = minimum > 1 && self.inSyncRackCount < minimum && self.mutant != .ignoresMinInSyncRacks
+  }
+
   /// Called when the ISR may have changed. Kafka lets a produce that was appended wait for its timeout; here it hears at once.
   mutating func noteMinInSync(into effects: inout [Effect]) {
+    self.countRacks()
     let isUnder = self.isUnderMinInSync
     if isUnder, !self.wasUnderMinInSync {
-      effects.append(.trace(.underMinInSync(count: self.inSyncCount, min: self.minInSyncReplicas)))
+      if self.inSyncCount < self.minInSyncReplicas {
+        effects.append(.trace(.underMinInSync(count: self.inSyncCount, min: self.minInSyncReplicas)))
+      } else {
+        effects.append(.trace(.underMinInSyncRacks(count: self.inSyncRackCount, min: self.settings.minInSyncRacks)))
+      }
       if self.mutant != .ignoresMinInSync {
         for waiting in self.commits { effects.append(.fail(waiting.token, .notEnoughReplicasAfterAppend)) }
         self.commits.removeAll()

@@ -6,6 +6,8 @@ public struct LeaderSettings: Hashable, Sendable {
   public var flushPolicy: FlushPolicy
   /// `min.insync.replicas`; at most as many as there are replicas are ever asked for.
   public var minInSyncReplicas: Int
+  /// `min.insync.racks`. Above 1, a broker without a rack counts for none.
+  public var minInSyncRacks: Int
   /// `replica.lag.time.max.ms`.
   public var lagTimeMax: Duration
   /// `replica.silence.time.max.ms`.
@@ -17,11 +19,12 @@ public struct LeaderSettings: Hashable, Sendable {
   public var proposalLifetime: Duration
 
   public init(
-    flushPolicy: FlushPolicy, minInSyncReplicas: Int = 1, lagTimeMax: Duration = .seconds(30),
+    flushPolicy: FlushPolicy, minInSyncReplicas: Int = 1, minInSyncRacks: Int = 1, lagTimeMax: Duration = .seconds(30),
     silenceTimeMax: Duration = .seconds(1), proposalBackoff: Duration = .milliseconds(50), proposalLifetime: Duration = .seconds(2)
   ) {
     self.flushPolicy = flushPolicy
     self.minInSyncReplicas = minInSyncReplicas
+    self.minInSyncRacks = minInSyncRacks
     self.lagTimeMax = lagTimeMax
     self.silenceTimeMax = silenceTimeMax
     self.proposalBackoff = proposalBackoff
@@ -136,6 +139,9 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
   /// Whether `awaitLease` was asked for.
   var isAwaitingLease = false
   var wasUnderMinInSync = false
+  var rack: String?
+  /// Whether the ISR is below `min.insync.racks`. A new standing alone does not change it: a broker leaves the ISR before it changes racks.
+  public internal(set) var lacksRacks: Bool = false
   var hasBegun = false
   var isRecovering: Bool
   /// In the order of their offsets, since offsets are handed out in order.
@@ -172,6 +178,8 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
         node: follower, isInSync: registration.inSyncReplicas.contains(follower), standing: standings.first { $0.node == follower },
         now: now)
     }
+    self.rack = standings.first { $0.node == node }?.rack
+    self.countRacks()
   }
 
   public mutating func handle(_ input: Input, now: Instant, lease: BrokerLease, into effects: inout [Effect]) {

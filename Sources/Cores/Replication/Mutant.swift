@@ -23,6 +23,8 @@ public enum Mutant: String, CaseIterable, Sendable {
   case dropsUncertainProposal
   /// The watermark advances with fewer replicas than `min.insync.replicas`.
   case ignoresMinInSync
+  /// The watermark advances with fewer racks than `min.insync.racks`.
+  case ignoresMinInSyncRacks
   /// A new follower truncates to its own watermark.
   case truncatesToHighWatermark
   /// A follower takes the leader's end for its own where epochs differ, without asking again.

@@ -33,6 +33,8 @@ public enum ReplicationEvent: Hashable, Sendable {
   case staleAnswer(basis: PartitionEpoch)
   /// Nothing is committed while fewer replicas are in sync than `min.insync.replicas`.
   case underMinInSync(count: Int, min: Int)
+  /// The same for racks and `min.insync.racks`.
+  case underMinInSyncRacks(count: Int, min: Int)
   /// Records are there to be committed, but our session with the controller may have ended.
   case leaseEnded(highWatermark: Offset)
   /// The timer came this much too late: the process did not run, and knows nothing of its followers meanwhile.

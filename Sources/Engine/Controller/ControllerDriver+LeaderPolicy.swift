@@ -1,4 +1,5 @@
 import Base
+import ConfigCore
 import Environment
 import Metadata
 import Model
@@ -11,6 +12,10 @@ extension ControllerDriver {
   public func latestReport(of node: NodeID) -> (report: LoadReport, age: Duration)? {
     self.state.withLock { $0.active?.policy.latestReport(of: node, now: self.environment.now()) }
   }
+
+  /// Why a repair that is due does not start. Only the active controller knows.
+  public var repairObstacle: String? { self.state.withLock { $0.active?.policy.repairObstacle } }
+  public var runsRepairs: Bool { self.state.withLock { $0.active?.policy.settings.repair.delay != nil } }
 
   func configurePolicy(_ active: inout Active) {
     active.policy.configure(self.policySettings(active.machine), on: active.machine, now: self.environment.now())

@@ -14,7 +14,7 @@ extension RegisterControllerRecord {
       },
       features: registration.features.map {
         ControllerFeature(name: $0.name, minSupportedVersion: $0.versions.lowerBound, maxSupportedVersion: $0.versions.upperBound)
-      })
+      }, rack: registration.rack)
   }
 }
 
@@ -32,6 +32,7 @@ extension ControllerRegistration {
       }
       return BrokerRegistration.FeatureRange(name: feature.name, versions: feature.minSupportedVersion...feature.maxSupportedVersion)
     }
-    self.init(nodeID: NodeID(record.controllerId), incarnationID: record.incarnationId, endpoints: endpoints, features: features)
+    self.init(
+      nodeID: NodeID(record.controllerId), incarnationID: record.incarnationId, endpoints: endpoints, features: features, rack: record.rack)
   }
 }

@@ -30,7 +30,8 @@ extension PartitionRecord {
       lastKnownElr: image.lastKnownEligibleLeaderReplicas.isEmpty ? nil : numbers(image.lastKnownEligibleLeaderReplicas),
       reason: image.reason.rawValue, uncleanLeaderEpoch: image.uncleanLeaderEpoch.rawValue,
       unconfirmedReplicas: image.unconfirmedReplicas.isEmpty ? nil : numbers(image.unconfirmedReplicas),
-      targetReplicationFactor: image.targetReplicationFactor, adoptedLeaderEpoch: image.adoptedLeaderEpoch.rawValue)
+      targetReplicationFactor: image.targetReplicationFactor, adoptedLeaderEpoch: image.adoptedLeaderEpoch.rawValue,
+      repairReason: image.repairReason?.rawValue ?? 0)
   }
 }
 
@@ -51,6 +52,7 @@ extension PartitionImage {
     // Only Kafka's snapshots have the default reason after an election.
     if self.reason == .created, record.leaderEpoch > 0 { (self.reason, self.adoptedLeaderEpoch) = (.unspecified, self.leaderEpoch) }
     self.unconfirmedReplicas = nodes(record.unconfirmedReplicas ?? [])
+    self.repairReason = record.repairReason == 0 ? nil : changeReason(record.repairReason)
     self.targetReplicationFactor = record.targetReplicationFactor
   }
 }

@@ -188,7 +188,7 @@ extension StartError {
         .storage(.wrongCluster(path: _, found: _, expected: _)), .storage(.unusableDirectory):
         .configuration
       case .storage, .controller, .membership(.directoriesFailed): .storage
-      case .membership(.registrationRefused(.inconsistentClusterId)): .configuration
+      case .membership(.registrationRefused(.inconsistentClusterId)), .membership(.registrationRefused(.policyViolation)): .configuration
       case .membership: .other
       }
     self.init(cause, error.description)

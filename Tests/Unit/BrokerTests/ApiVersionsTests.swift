@@ -43,8 +43,9 @@ struct ApiVersionsTests {
     // The level 0 of a feature was not foreseen before version 4.
     let features = ["eligible.leader.replicas.version", "group.version", "metadata.version", "share.version", "transaction.version"]
     let supported = [
-      "apus.migration.version", "apus.mirror.version", "apus.security.version", "apus.tiering.version", "eligible.leader.replicas.version",
-      "group.version", "metadata.version", "share.version", "streams.version", "transaction.version", "kraft.version",
+      "apus.migration.version", "apus.mirror.version", "apus.racks.version", "apus.security.version", "apus.tiering.version",
+      "eligible.leader.replicas.version", "group.version", "metadata.version", "share.version", "streams.version", "transaction.version",
+      "kraft.version",
     ]
     #expect(response.supportedFeatures.map(\.name) == (version >= 4 ? supported : version == 3 ? ["metadata.version"] : []))
     #expect(response.finalizedFeatures.map(\.name) == (version >= 3 ? features : []))

@@ -128,7 +128,7 @@ extension ClusterWorld {
         self.fail("\(before.leader) held its lease and was replaced: \(transition)")
       }
     case .unspecified, .created, .brokerUnfenced, .controlledShutdown, .logDirectoryFailed, .isrShrink, .isrExpand, .leaderRecovered,
-      .mirrorResync,
+      .mirrorResync, .deadBrokerRepair, .fullDiskRepair, .rackSpreadRepair, .repairAbandoned,
       .preferredElection, .election, .lastKnownLeaderElection, .uncleanElection, .reassignmentStarted, .reassignmentCompleted,
       .reassignmentCancelled, .minInSyncReplicasChanged, .eligibleLeaderReplicasDisabled, .directoryAssigned, .diskFull, .logsCompared,
       .reassignmentReplanned, .internalTopicGrowth, .slowBroker, .maintenance, .loadBalance, .unreachableLeader:

@@ -48,6 +48,7 @@ import Testing
       if mutant == .snapshotForgetsKafkaOrigin { return #expect(!MigrationTests.staysAdoptedThroughSnapshot(mutant: mutant)) }
       if DelegationTokenTests.mutants.contains(mutant) { return #expect(try !DelegationTokenTests.keepsExactlyValidTokens(mutant)) }
       if AddressPlacementTests.mutants.contains(mutant) { return #expect(try AddressPlacementTests.finds(mutant)) }
+      if let holds = RackWorld.promises[mutant] { return #expect(try !holds(mutant)) }
       if mutant == .followsPromotedAcls { return #expect(try MirrorScopeTests.copiesAcl(onTopicIn: .promoted, mutant: mutant)) }
       if mutant == .resyncsUnsavedTable { return #expect(try MirrorResyncTests.accepts([.resync], policy: "compact", mutant: mutant)) }
       if mutant == .promotesUncheckedGroups { return #expect(try MirrorResyncTests.accepts([.resync, .promote], mutant: mutant)) }

@@ -42,7 +42,7 @@ struct SimulationTests {
 
     @Test("Every deliberate bug has its case")
     func mutantsAreCovered() {
-      #expect(Set(MutantCase.all.map(\.mutant) + ReadAheadModel.mutants) == Set(Mutant.allCases))
+      #expect(Set(MutantCase.all.map(\.mutant) + ReadAheadModel.mutants + [InSyncRackTests.mutant]) == Set(Mutant.allCases))
     }
   #endif
 }

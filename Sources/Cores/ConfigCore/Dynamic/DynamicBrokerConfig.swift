@@ -68,6 +68,7 @@ public enum DynamicBrokerConfig {
     if self.isUnprefixedStore(name) {
       throw ConfigError(name, "\(name) can be changed only for one listener; use listener.name.<listener>.\(name).")
     }
+    if isPerBroker, definition.has(.sameOnAllBrokers) { throw ConfigError(name, "\(name) cannot be set for one broker, only for all.") }
     if !isPerBroker, self.needsBrokerID(name) { throw ConfigError(name, "\(name) cannot be a cluster default; specify a broker id.") }
     return definition
   }

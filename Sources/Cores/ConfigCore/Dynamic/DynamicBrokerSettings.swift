@@ -9,6 +9,7 @@ public struct DynamicBrokerSettings: Sendable, Hashable {
   public var remoteCopyRate: Double
   public var remoteFetchRate: Double
   public var remoteListOffsetsTimeout: Duration
+  public var repair: RepairSettings
 
   /// `config` is the static configuration, which applies where `layers` has no valid dynamic value.
   public init(_ layers: BrokerConfigLayers, over config: BrokerConfig) {
@@ -28,5 +29,6 @@ public struct DynamicBrokerSettings: Sendable, Hashable {
     self.remoteFetchRate = remoteRate(Keys.tiering.fetchMaxBytesPerSecond)
     let timeout = Keys.tiering.listOffsetsRequestTimeoutMs
     self.remoteListOffsetsTimeout = (try? reader.read(timeout)) ?? timeout.defaultValue
+    self.repair = RepairSettings(layers)
   }
 }

@@ -49,6 +49,10 @@ public enum KeyTrait: Sendable, Hashable {
   case staticValueOnly
   /// A value in the file has no effect.
   case dynamicValueOnly
+  /// A new cluster stores the value in the file. After that, topics inherit only the stored one.
+  case initialValueOnly
+  /// It cannot be set dynamically for one broker.
+  case sameOnAllBrokers
   /// Only the controller's value counts.
   case controllerOnly
   /// A durability setting that the active controller takes from its own configuration, and reports.

@@ -3,6 +3,7 @@ public enum Keys {
   public static let node: NodeKeys = NodeKeys()
   public static let cluster: ClusterKeys = ClusterKeys()
   public static let leaderPolicy: LeaderPolicyKeys = LeaderPolicyKeys()
+  public static let repair: RepairKeys = RepairKeys()
   public static let network: NetworkKeys = NetworkKeys()
   public static let console: ConsoleKeys = ConsoleKeys()
   public static let monitoring: MonitoringKeys = MonitoringKeys()
@@ -26,7 +27,7 @@ public enum Keys {
   static var brokerGroups: [any KeyGroup] {
     [
       self.node, self.cluster, self.leaderPolicy, self.network, self.console, self.requests, self.log, self.replication, self.groups,
-      self.monitoring,
+      self.monitoring, self.repair,
       self.shares, self.transactions, self.ssl, self.sasl, self.access, self.tokens, self.tiering, self.unused,
     ]
   }

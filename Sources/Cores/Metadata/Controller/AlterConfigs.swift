@@ -144,6 +144,7 @@ private func decideResources<Changes>(
   var records = BoundedRecords()
   var results: [AlterConfigsResult] = []
   var minChanges = MinInSyncReplicasChange()
+  var rackCheck = RackConfigCheck(state)
   for (resource, changes) in resources {
     if applied.contains(resource.receiptItem) {
       results.append(AlterConfigsResult(resource: resource, error: nil))
@@ -160,6 +161,7 @@ private func decideResources<Changes>(
       if resource.kind == .topic {
         try records.append(contentsOf: try state.tieringRecords(topic: resource.name, proposed: proposed, current: current))
       }
+      try records.append(contentsOf: try rackCheck.accept(proposed, of: resource))
       minChanges.note(resource, current, proposed)
       for pair in current.pairs where proposed[pair.name] == nil {
         try records.append(.config(resource, name: pair.name, value: nil))
@@ -182,17 +184,17 @@ private func decideResources<Changes>(
 }
 
 /// The partitions whose ELR must change with `min.insync.replicas` (KIP-966): where the ISR is no longer too small, records are committed
-/// that the replicas of the ELR do not have.
+/// that the replicas of the ELR do not have. The same holds for `min.insync.racks`.
 private struct MinInSyncReplicasChange {
   private static let name = ControllerConfig.minInSyncReplicas
-  /// By topic; a nil value: the topic has none of its own any more.
-  private var topics: [String: String?] = [:]
-  private var cluster: String??
+  /// The new configs, by topic.
+  private var topics: [String: ConfigValues] = [:]
+  private var cluster: ConfigValues?
 
   mutating func note(_ resource: ConfigResource, _ current: ConfigValues, _ proposed: ConfigValues) {
-    if current[Self.name] == proposed[Self.name] { return }
-    if resource.kind == .topic { self.topics[resource.name] = .some(proposed[Self.name]) }
-    if resource == .defaultBroker { self.cluster = .some(proposed[Self.name]) }
+    if [Self.name, RackRules.minimumKey].allSatisfy({ current[$0] == proposed[$0] }) { return }
+    if resource.kind == .topic { self.topics[resource.name] = proposed }
+    if resource == .defaultBroker { self.cluster = proposed }
   }
 
   func candidates(on state: ControllerMachine) -> [PartitionSet] {
@@ -203,9 +205,10 @@ private struct MinInSyncReplicasChange {
     var planner = PartitionPlanner(state)
     planner.minOverride = { topic in
       var layers = state.layers
-      if let cluster = self.cluster { layers.dynamicDefault[Self.name] = cluster }
-      let own = self.topics[topic.name] ?? state.image.configs(of: .topic(topic.name))[Self.name]
-      return max(1, (own ?? layers.value(Self.name)).flatMap { Int(trimmed($0)) } ?? 1)
+      if let cluster = self.cluster { layers.dynamicDefault = cluster }
+      let own = self.topics[topic.name] ?? state.image.configs(of: .topic(topic.name))
+      let racks = RackRules.minimum(own[RackRules.minimumKey] ?? layers.dynamicDefault[RackRules.minimumKey])
+      return (max(1, (own[Self.name] ?? layers.value(Self.name)).flatMap { Int(trimmed($0)) } ?? 1), racks)
     }
     return partitions.compactMap { id in
       guard let topic = state.image.topic(id.topicID), self.cluster != nil || self.topics[topic.name] != nil else { return nil }

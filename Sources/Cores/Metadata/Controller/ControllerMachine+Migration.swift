@@ -12,7 +12,15 @@ extension ControllerMachine {
     }
     if self.image.metadataVersion > 0 { return records + (self.image.isAdopted ? [.kafkaOrigin] : []) }
     let (formatted, minimum) = (self.settings.formattedRecords, self.settings.minInSyncReplicas)
-    if formatted.isEmpty { return records + Self.bootstrapRecords(minInSyncReplicas: minimum) }
+    if formatted.isEmpty {
+      records += Self.bootstrapRecords(minInSyncReplicas: minimum)
+      let racks: Int = RackRules.minimum(self.settings.staticConfig[RackRules.minimumKey])
+      if racks > 1 {
+        records.append(.featureLevel(name: RacksVersion.feature, level: RacksVersion.latest))
+        records.append(.config(.defaultBroker, name: RackRules.minimumKey, value: "\(racks)"))
+      }
+      return records
+    }
     records += formatted
     if formatted.contains(.featureLevel(name: EligibleLeaderReplicasVersion.feature, level: 1)) {
       records.append(.config(.defaultBroker, name: ControllerConfig.minInSyncReplicas, value: minimum))

@@ -40,6 +40,12 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case unfencesWithoutAddress
   case keepsLostHeir
   case returnsUnreleasedAddress
+  case eligibleIgnoresRacks
+  case failoverIgnoresRacks
+  case demotionGivesUpRack
+  case repairDropsCopyFirst
+  case repairsDuringOutage
+  case repairsWithoutLimit
 }
 
 /// Whether this build makes the mistake.

@@ -44,6 +44,7 @@ public struct ControllerUpkeep: Sendable {
 
   public var settings: Settings
   private var balanceAt: Instant?
+  private var leaderReturn: LeaderReturn = LeaderReturn()
   private var uncleanAt: Instant?
   /// Where the next round goes on that asks about partitions without a leader; nil: at the first.
   private var askedUpTo: TopicIDPartition?
@@ -94,6 +95,7 @@ public struct ControllerUpkeep: Sendable {
 
   /// Schedules the next round of growth if the change may allow one, and the first check of new delegation tokens.
   public mutating func changed(_ delta: MetadataDelta, on state: ControllerMachine, now: Instant) {
+    self.leaderReturn.changed(delta)
     if self.tokensAt == nil, !delta.changedTokens.isEmpty { self.tokensAt = now + state.settings.delegationTokens.expiryCheckInterval }
     guard self.growthAt == nil, !delta.changedBrokers.isEmpty || !delta.transitions.isEmpty, !state.growingTopics.isEmpty else { return }
     self.growthAt = now + Self.growthDelay
@@ -115,7 +117,15 @@ public struct ControllerUpkeep: Sendable {
     let visitsMax = state.settings.sliceSize * Self.slicesPerRound
     if let due = self.balanceAt, due <= now, let interval = self.settings.balanceInterval {
       self.balanceAt = now + interval
-      if state.index.imbalancedCount > 0 { tasks.append(.balance(self.settings.balance)) }
+      if LeaderReturn.isNeeded(on: state) {
+        var balance: BalanceLeaders = self.settings.balance
+        let found: [TopicIDPartition] = self.leaderReturn.next(min(visitsMax, BalanceLeaders.countMax / 2), balance, on: state)
+        balance.partitions = found
+        if !found.isEmpty { tasks.append(.balance(balance)) }
+        if self.leaderReturn.isScanning { self.balanceAt = now + self.settings.balancePause * (found.count + 10) / BalanceLeaders.countMax }
+      } else if state.index.imbalancedCount > 0 {
+        tasks.append(.balance(self.settings.balance))
+      }
     }
     if let due = self.uncleanAt, due <= now {
       let visited = Array(state.index.leaderless.suffix(after: self.askedUpTo).prefix(visitsMax))

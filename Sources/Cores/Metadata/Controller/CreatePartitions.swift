@@ -66,11 +66,17 @@ public struct CreatePartitions: RetriableRequest {
         let first = image.partitions[0]
         // While that is being moved it has its old replicas besides.
         let factor = first.assignedReplicas.count { !first.removingReplicas.contains($0) }
-        let added: [PartitionImage]
+        let racks = RackDefaults(state).rules(of: topic.name, state.image.configs(of: .topic(topic.name)))
+        var added: [PartitionImage]
         if let assignments = topic.assignments {
           added = try self.assigned(assignments, from: existing, factor, state)
         } else {
-          added = try newPartitions(try state.place(count: additional, replicationFactor: factor, using: &generator), in: state.image)
+          let placed = try state.place(count: additional, replicationFactor: factor, racks, using: &generator)
+          added = try newPartitions(placed, in: state.image)
+        }
+        for index in added.indices {
+          let name = TopicPartition(topic.name, PartitionID(Int32(existing + index)))
+          try racks.admit(&added[index], as: name, isPlaced: topic.assignments == nil, state.image.restrictions)
         }
         // New partitions of a restored topic start empty.
         let (configs, limit) = (state.image.configs(of: .topic(topic.name)), Keys.topic.remoteRestorePartitions.name)

@@ -139,9 +139,17 @@ public struct CreateTopics: RetriableRequest {
     let (topic, target) = try InternalTopic(rawValue: topic.name)?.resolve(topic, on: state) ?? (topic, 0)
     let configs = try self.configs(of: topic, state)
     var records = try state.tieringRecords(topic: topic.name, proposed: configs, current: nil)
-    var partitions = topic.assignments.isEmpty
-      ? try self.placed(topic, state, &generator) : try self.assigned(topic, state)
-    for index in partitions.indices { partitions[index].targetReplicationFactor = target }
+    var rackCheck = RackConfigCheck(state)
+    records += try rackCheck.accept(configs, of: .topic(topic.name))
+    let racks = RackDefaults(state).rules(of: topic.name, configs)
+    var partitions =
+      topic.assignments.isEmpty
+      ? try self.placed(topic, racks, state, &generator) : try self.assigned(topic, state)
+    for index in partitions.indices {
+      partitions[index].targetReplicationFactor = target
+      let name = TopicPartition(topic.name, PartitionID(Int32(index)))
+      try racks.admit(&partitions[index], as: name, isPlaced: topic.assignments.isEmpty, state.image.restrictions)
+    }
     var id = KafkaUUID.random(using: &generator)
     while state.image.topic(id) != nil { id = KafkaUUID.random(using: &generator) }
 
@@ -172,7 +180,7 @@ public struct CreateTopics: RetriableRequest {
   }
 
   private func placed(
-    _ topic: Topic, _ state: ControllerMachine, _ generator: inout SeededGenerator
+    _ topic: Topic, _ racks: RackRules, _ state: ControllerMachine, _ generator: inout SeededGenerator
   ) throws(ApiError) -> [PartitionImage] {
     if topic.replicationFactor < -1 || topic.replicationFactor == 0 {
       throw ApiError(.invalidReplicationFactor, "The replication factor must be at least 1, or -1 for the default.")
@@ -182,7 +190,7 @@ public struct CreateTopics: RetriableRequest {
     }
     let count = topic.numPartitions == -1 ? state.settings.numPartitions : topic.numPartitions
     let factor = Int(topic.replicationFactor == -1 ? state.settings.defaultReplicationFactor : topic.replicationFactor)
-    return try newPartitions(try state.place(count: Int(count), replicationFactor: factor, using: &generator), in: state.image)
+    return try newPartitions(try state.place(count: Int(count), replicationFactor: factor, racks, using: &generator), in: state.image)
   }
 
   private func assigned(_ topic: Topic, _ state: ControllerMachine) throws(ApiError) -> [PartitionImage] {

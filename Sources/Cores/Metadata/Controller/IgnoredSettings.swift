@@ -22,6 +22,10 @@ public enum IgnoredSettings {
         "\(key)=\(own) has no effect: the cluster-wide value \(cluster) overrides it. "
           + "Run `apus cluster durability` to see how to raise it safely")
     }
+    let racks: Int = RackRules.minimum(config[RackRules.minimumKey])
+    if racks > RackRules.minimum(image.configs(of: .defaultBroker)[RackRules.minimumKey]) {
+      warnings.append("\(RackRules.minimumKey)=\(racks) in a file applies only to a new cluster. `apus cluster status` shows how to set it")
+    }
     return warnings
   }
 }

@@ -109,6 +109,12 @@ public struct RegisterBroker: ControllerRequest {
     {
       throw ApiError(.invalidRegistration, "Floating address \(ip) belongs to broker \(owner.nodeID).")
     }
+    // With a misspelled rack, one zone would count as two.
+    if let rack = state.image.brokers.rack(of: self.nodeID), rack != self.rack, state.image.featureLevel(RacksVersion.feature) != nil,
+      state.index.assignedCount(self.nodeID) > 0
+    {
+      throw ApiError(.policyViolation, "Broker \(self.nodeID) has replicas in rack \(rack).")
+    }
     if self.logDirectories.isEmpty { throw ApiError(.invalidRegistration, "A broker needs at least one log directory.") }
     for (index, directory) in self.logDirectories.enumerated() {
       if directory.isReservedDirectory { throw ApiError(.invalidRegistration, "Log directory id \(directory) is reserved.") }

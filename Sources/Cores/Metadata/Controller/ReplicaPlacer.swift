@@ -7,6 +7,7 @@ import Model
 /// - A partition's replicas are in as many racks as there are, before any rack gets a second one.
 /// - Fenced brokers get replicas only when the others do not suffice for that, and never lead.
 /// - The partitions of one leader have different second replicas, so that its load is shared when it fails.
+/// - With `leader.racks`, every partition has replicas in those racks first.
 struct ReplicaPlacer {
   private struct Rack {
     var name: String?
@@ -17,9 +18,12 @@ struct ReplicaPlacer {
   private var racks: [Rack] = []
   private let start: Int
   private let brokerCount: Int
+  /// How many of the first `racks` are in `leader.racks`.
+  private var preferredCount: Int = 0
 
-  init(_ brokers: [BrokerRegistration], using generator: inout SeededGenerator) {
-    let usable = Self.usable(brokers)
+  init(_ brokers: [BrokerRegistration], rules: RackRules = RackRules(), using generator: inout SeededGenerator) {
+    // Brokers without a rack would take the place of one that `min.insync.racks` needs.
+    let usable = Self.usable(brokers).filter { rules.minimum == 1 || $0.rack != nil }
     for broker in usable {
       let place: Int
       if let known = self.racks.firstIndex(where: { $0.name == broker.rack }) {
@@ -34,6 +38,10 @@ struct ReplicaPlacer {
     for place in self.racks.indices {
       self.racks[place].active.shuffle(using: &generator)
       self.racks[place].fenced.shuffle(using: &generator)
+    }
+    if let preference = rules.preference {
+      self.racks.sort { preference.rank(of: $0.name) < preference.rank(of: $1.name) }
+      self.preferredCount = self.racks.count { !$0.active.isEmpty && preference.rank(of: $0.name) < preference.racks.count }
     }
     // Racks without an active broker cannot hold a leader, so they come after those that the stripes run over.
     self.racks = self.racks.filter { !$0.active.isEmpty } + self.racks.filter { $0.active.isEmpty }
@@ -66,11 +74,15 @@ struct ReplicaPlacer {
   private func replicas(ofPartition partition: Int, leading: Int, count: Int) -> [NodeID] {
     let first = (self.start + partition) % leading
     // Where the stripe has come round to the same rack, it goes on with the rack's next broker.
-    let turn = partition / leading
+    let turn = self.preferredCount > 0 ? partition : partition / leading
     // And where it has come round to the same broker, with other followers.
-    let lap = partition / self.racks.reduce(0) { $0 + $1.active.count }
-    let racks = Self.stripe(Array(self.racks[..<leading]), from: first, lap) + self.racks[leading...]
-    let active = racks.enumerated().map { Self.stripe($1.active, from: $0 == 0 ? turn : turn + lap, lap) }
+    let lap = partition / (self.preferredCount > 0 ? self.racks[0].active.count : self.racks.reduce(0) { $0 + $1.active.count })
+    let striped = Self.stripe(
+      Array(self.racks[self.preferredCount..<leading]), from: self.preferredCount > 0 ? self.start + lap : first, lap)
+    let racks: [Rack] = Array(self.racks[..<self.preferredCount]) + striped + self.racks[leading...]
+    // Where the leaders stay in one rack, the turns alone must go through the brokers of the others.
+    let shift = self.preferredCount > 0 ? partition / self.brokerCount : lap
+    let active = racks.enumerated().map { Self.stripe($1.active, from: $0 == 0 ? turn : turn + shift, lap) }
     let fenced = racks.map { Self.stripe($0.fenced, from: turn, lap) }
     var replicas = zip(active, fenced).prefix(count).compactMap { $0.first ?? $1.first }
     for lists in [active, fenced] {

@@ -99,7 +99,8 @@ public struct UpdateFeatures: RetriableRequest {
       }
     }
     if update.level < current {
-      if [KRaftVersion.feature, MirrorVersion.feature, SecurityVersion.feature, TieringVersion.feature].contains(update.name) {
+      let lasting = [KRaftVersion.feature, MirrorVersion.feature, RacksVersion.feature, SecurityVersion.feature, TieringVersion.feature]
+      if lasting.contains(update.name) {
         throw Self.refusal(update, "This feature cannot be downgraded.")
       }
       if type == .upgrade {

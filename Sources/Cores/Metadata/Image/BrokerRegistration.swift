@@ -63,6 +63,15 @@ extension [BrokerRegistration] {
 
   func isActive(_ id: NodeID) -> Bool { self.place(of: id).map { self[$0].isActive } ?? false }
   func logDirectories(of id: NodeID) -> [KafkaUUID] { self.place(of: id).map { self[$0].logDirectories } ?? [] }
+  public func rack(of id: NodeID) -> String? { self.place(of: id).flatMap { self[$0].rack } }
+
+  /// A broker without a rack counts for none.
+  func rackCount(of nodes: [NodeID]) -> Int {
+    nodes.indices.count { index in
+      guard let rack = self.rack(of: nodes[index]) else { return false }
+      return !nodes[..<index].contains { self.rack(of: $0) == rack }
+    }
+  }
 
   /// The directory of a new replica. A broker with several chooses one itself and reports it.
   func onlyDirectory(of id: NodeID) -> KafkaUUID {

@@ -18,6 +18,10 @@ public struct MetadataImage: Sendable, Hashable {
   /// The keys of `configs` that are client metrics subscriptions.
   private var subscriptions: Set<ConfigResource> = []
   public private(set) var partitionCount = 0
+  /// How many topics have `leader.racks` of their own.
+  private(set) var leaderRacksCount: Int = 0
+  /// The partitions whose `repairReason` is set, in order.
+  public private(set) var repairs: [TopicIDPartition] = []
   /// In the order of their ids.
   public private(set) var brokers: [BrokerRegistration] = []
   /// In the order of their ids.
@@ -157,10 +161,16 @@ public struct MetadataImage: Sendable, Hashable {
   private mutating func changePartition(_ partition: TopicIDPartition, _ change: PartitionChange, _ delta: inout MetadataDelta) -> Bool {
     // One lookup, which changes the topic in place.
     guard let (before, after) = self.topics[partition.topicID]?.apply(change, to: partition.partition) else { return false }
+    if before.repairReason != after.repairReason { self.noteRepair(of: partition, after) }
     delta.changedPartitions.insert(partition)
     delta.transitions.append(
       PartitionTransition(partition: partition, reason: change.reason, before: before, after: after, cause: change.cause))
     return true
+  }
+
+  private mutating func noteRepair(of id: TopicIDPartition, _ partition: PartitionImage) {
+    self.repairs.removeAll { $0 == id }
+    if partition.repairReason != nil { self.repairs.insert(id, at: self.repairs.firstIndex { $0 > id } ?? self.repairs.endIndex) }
   }
 
   private mutating func clearEligibleLeaderReplicas(_ name: String?, _ delta: inout MetadataDelta) throws(ReplayError) {
@@ -204,6 +214,7 @@ public struct MetadataImage: Sendable, Hashable {
     guard Int(partition.partition.rawValue) == count else { throw .partitionOutOfOrder(partition, expected: count) }
     self.topics[partition.topicID]!.partitions.append(image)
     self.partitionCount += 1
+    if image.repairReason != nil { self.noteRepair(of: partition, image) }
     delta.changedPartitions.insert(partition)
     delta.transitions.append(PartitionTransition(partition: partition, reason: image.reason, before: nil, after: image))
   }
@@ -211,7 +222,8 @@ public struct MetadataImage: Sendable, Hashable {
   private mutating func removeTopic(_ id: KafkaUUID, _ delta: inout MetadataDelta) throws(ReplayError) {
     guard let topic = self.topics.removeValue(forKey: id) else { throw .unknownTopic(id) }
     self.topicIDs[topic.name] = nil
-    self.configs[.topic(topic.name)] = nil
+    if self.configs.removeValue(forKey: .topic(topic.name))?[RackRules.leadersKey] != nil { self.leaderRacksCount -= 1 }
+    self.repairs.removeAll { $0.topicID == id }
     self.mirrors.removeTopic(id)
     self.partitionCount -= topic.partitions.count
     if TopicName.canCollide(topic.name) {
@@ -223,6 +235,9 @@ public struct MetadataImage: Sendable, Hashable {
   }
 
   private mutating func setConfig(_ resource: ConfigResource, _ name: String, _ value: String?, _ delta: inout MetadataDelta) {
+    if resource.kind == .topic, name == RackRules.leadersKey {
+      self.leaderRacksCount += (value == nil ? 0 : 1) - (self.configs[resource]?[name] == nil ? 0 : 1)
+    }
     self.configs[resource, default: [:]][name] = value
     if self.configs[resource] == [:] { self.configs[resource] = nil }
     if resource.kind == .clientMetrics {

@@ -66,7 +66,7 @@ extension KRaftVersion {
 public enum SupportedFeatures {
   /// In the order of their names.
   public static let all = [
-    MigrationVersion.supported, MirrorVersion.supported, SecurityVersion.supported, TieringVersion.supported,
+    MigrationVersion.supported, MirrorVersion.supported, RacksVersion.supported, SecurityVersion.supported, TieringVersion.supported,
     EligibleLeaderReplicasVersion.supported,
     GroupFeatures.consumer, MetadataVersion.supported, GroupFeatures.share, GroupFeatures.streams, TransactionVersion.supported,
   ]

@@ -8,6 +8,8 @@ public struct MoveCause: Sendable, Hashable, CustomStringConvertible {
     case request = 2
     case replication = 3
     case load = 4
+    /// The new leader's rack is number `measured` of the `reference` racks in `leader.racks`.
+    case rack = 5
   }
 
   public var nodeID: NodeID
@@ -29,6 +31,7 @@ public struct MoveCause: Sendable, Hashable, CustomStringConvertible {
 
   public var description: String {
     func tenths(_ value: Int64) -> String { "\(value / 10).\(value.magnitude % 10)" }
+    if self.signal == .rack { return "the rack of broker \(self.nodeID) is choice \(self.measured) of leader.racks" }
     if self.signal == .load {
       return "load \(tenths(self.measured / 100_000)) MB/s on broker \(self.nodeID), "
         + "\(tenths(self.reference / 100_000)) MB/s on the new leader"

@@ -37,7 +37,7 @@ public enum PartitionChangeReason: Int8, Sendable, Hashable, CaseIterable {
   case reassignmentStarted = 16
   case reassignmentCompleted = 17
   case reassignmentCancelled = 18
-  /// `min.insync.replicas` changed, and with it who counts as eligible.
+  /// `min.insync.replicas` or `min.insync.racks` changed, and with it who counts as eligible.
   case minInSyncReplicasChanged = 19
   /// The feature `eligible.leader.replicas.version` was turned off.
   case eligibleLeaderReplicasDisabled = 20
@@ -60,6 +60,14 @@ public enum PartitionChangeReason: Int8, Sendable, Hashable, CaseIterable {
   case unreachableLeader = 29
   /// An operator had a mirrored partition truncated to what its source has.
   case mirrorResync = 30
+  /// `ReplicaRepairer` began a reassignment.
+  case deadBrokerRepair = 31
+  case fullDiskRepair = 32
+  case rackSpreadRepair = 33
+  /// It took one back, because the dead broker returned or the disk of the new replica became nearly full.
+  case repairAbandoned = 34
+
+  public var beginsRepair: Bool { self == .deadBrokerRepair || self == .fullDiskRepair || self == .rackSpreadRepair }
 }
 
 /// A change of one partition as it was replayed: what an operator is told when asking why a leader or an ISR is what it is.

@@ -30,6 +30,8 @@ public struct PartitionImage: Sendable, Hashable {
   public var directories: [KafkaUUID]
   /// The controller adds replicas until there are this many (`GrowInternalTopics`). 0 means that it adds none.
   public var targetReplicationFactor: Int16 = 0
+  /// Why `ReplicaRepairer` began the ongoing reassignment; nil if it did not.
+  public var repairReason: PartitionChangeReason?
   /// Of the last change.
   public var reason: PartitionChangeReason = .created
 
@@ -82,6 +84,8 @@ public struct PartitionImage: Sendable, Hashable {
     }
     self.partitionEpoch = PartitionEpoch(self.partitionEpoch.rawValue + 1)
     self.reason = change.reason
+    if change.reason.beginsRepair { self.repairReason = change.reason }
+    if isManual || !self.isReassigning { self.repairReason = nil }
   }
 }
 

@@ -231,7 +231,7 @@ public struct BrokerLifecycleMachine: Sendable {
 
   /// What asking again does not change.
   private static func isFinal(_ error: ErrorCode) -> Bool {
-    error == .inconsistentClusterId || error == .unsupportedVersion || error == .invalidRegistration
+    error == .inconsistentClusterId || error == .unsupportedVersion || error == .invalidRegistration || error == .policyViolation
   }
 
   private func backoff(_ failures: Int) -> Duration {

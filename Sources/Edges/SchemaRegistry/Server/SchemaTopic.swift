@@ -78,6 +78,8 @@ struct SchemaTopic: Sendable {
       _ = try await self.admin.createTopics([NewTopic(Self.name, partitions: 1, replicationFactor: 1)], validateOnly: true)[0].get()
     } catch {
       if error.code == .topicAlreadyExists { return true }
+      // The name is checked first. One replica is too few for min.insync.racks.
+      if error.code == .invalidReplicationFactor { return false }
       throw error
     }
     return false

@@ -130,12 +130,23 @@ final class PartitionAdminApis: Sendable {
           load.replicaCount = Int32(clamping: replicaCounts[broker.nodeID] ?? -1)
           response.brokerLoads.append(load)
         }
-        if request.includeLoad > 0 { self.describeControllers(image, context, &response) }
+        if request.includeLoad > 0 {
+          self.describeControllers(image, context, &response)
+          self.describeRepairs(image, &response)
+        }
         context.respond(response)
       }
     }
     self.controller.read(
       { (query.answer(from: $0), $0.replicaCounts) }, size: { $0.index.reassigning.count }, completion: { call.complete($0) })
+  }
+
+  private func describeRepairs(_ image: MetadataImage, _ response: inout ListPartitionReassignmentsResponse) {
+    response.repairObstacle = self.controller.repairObstacle ?? ""
+    for id in image.repairs {
+      guard let topic = image.topic(id.topicID), let reason = topic[id.partition]?.repairReason else { continue }
+      response.repairs.append(.init(topic: topic.name, partition: id.partition.rawValue, reason: reason.rawValue))
+    }
   }
 
   private func describeControllers(
@@ -144,7 +155,9 @@ final class PartitionAdminApis: Sendable {
     for controller in image.controllers {
       for listener in controller.endpoints {
         response.controllerListeners.append(
-          .init(nodeId: controller.nodeID.rawValue, name: listener.name, host: listener.host, port: Int32(listener.port)))
+          .init(
+            nodeId: controller.nodeID.rawValue, name: listener.name, host: listener.host, port: Int32(listener.port), rack: controller.rack)
+        )
       }
     }
     guard context.access?.allowsCluster(.describeConfigs, logsDenial: false) != false else { return }

@@ -84,7 +84,7 @@ final class RegistrationApis: Sendable {
       endpoints: try self.endpoints(
         request.listeners.map { (name: $0.name, host: $0.host, port: $0.port, securityProtocol: $0.securityProtocol) }),
       features: try self.features(
-        request.features.map { (name: $0.name, lowest: $0.minSupportedVersion, highest: $0.maxSupportedVersion) }))
+        request.features.map { (name: $0.name, lowest: $0.minSupportedVersion, highest: $0.maxSupportedVersion) }), rack: request.rack)
   }
 
   private static func endpoints(

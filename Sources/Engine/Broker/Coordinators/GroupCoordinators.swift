@@ -41,7 +41,7 @@ final class GroupCoordinators: Sendable {
 
   /// Reassigns subscriptions whose topics changed, and drops the committed offsets of deleted topics.
   func applyTopicChanges(_ update: MetadataUpdate) {
-    if update.changesSubscriptions || update.delta.mirrorsChanged { self.topicsChanged(update.image) }
+    if update.changesSubscriptions || update.delta.mirrorsChanged || update.movesBetweenRacks { self.topicsChanged(update.image) }
     let deleted = update.delta.removedTopics.map { $0.name }
     if !deleted.isEmpty { for coordinator in self.all { coordinator.topicsDeleted(deleted) } }
   }
@@ -118,6 +118,12 @@ private struct ImageTopics: GroupTopics {
     self.image.topic(name).map { GroupTopic(id: $0.id, partitionCount: Int32($0.partitions.count)) }
   }
   func copyEpoch(of topicID: KafkaUUID) -> Int32 { self.image.mirrors[topicID].map { $0.state == .copying ? $0.copyEpoch : 0 } ?? 0 }
+  func racks(of topicID: KafkaUUID, leadersOnly: Bool) -> [[String]] {
+    self.image.topic(topicID)?.partitions.map { partition in
+      (leadersOnly ? [partition.leader] : partition.assignedReplicas.filter { !partition.addingReplicas.contains($0) })
+        .compactMap { self.image.brokers.rack(of: $0) }
+    } ?? []
+  }
   var names: [String] { self.image.topicsByName.map { $0.name } }
   func sessionTimeout(ofGroup name: String) -> Duration? {
     GroupOverrides(self.image.configs(of: ConfigResource(.group, name))).sessionTimeout

@@ -110,6 +110,7 @@ final class FetchApi: Sendable {
     var consumer = FetchingConsumer(isReadCommitted: request.isolationLevel == 1)
     guard context.version >= 11 else { return consumer }
     consumer.mayReadFollower = true
+    if !request.rackId.isEmpty, let own = self.node.config.rack { consumer.isInOtherRack = own != request.rackId }
     if self.node.config.readsByRack, !request.rackId.isEmpty {
       consumer.rack = .init(name: request.rackId, leader: self.node.config.rack, spread: context.client.connectionID)
     }

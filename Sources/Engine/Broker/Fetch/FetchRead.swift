@@ -87,6 +87,7 @@ struct FetchingConsumer: Equatable, Sendable {
   var isReadCommitted = false
   /// It knows that replicas differ in what they have (v11).
   var mayReadFollower = false
+  var isInOtherRack: Bool = false
   /// Nil unless the leader is to send consumers to their racks.
   var rack: Rack?
 }

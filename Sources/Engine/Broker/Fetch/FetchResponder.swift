@@ -68,7 +68,10 @@ final class FetchResponder: Sendable {
       isIncluded = news
     }
 
-    self.respond(context, response, targets, reads.reads, isReadCommitted: limits.consumer.isReadCommitted, toReplica: false) {
+    self.respond(
+      context, response, targets, reads.reads, isReadCommitted: limits.consumer.isReadCommitted, toReplica: false,
+      crossesRacks: limits.consumer.isInOtherRack
+    ) {
       isIncluded?[$0] ?? true
     }
   }
@@ -76,7 +79,7 @@ final class FetchResponder: Sendable {
   /// Sends what was read.
   func respond(
     _ context: RequestContext, _ base: FetchResponse, _ targets: [FetchTarget], _ reads: [FetchRead],
-    isReadCommitted: Bool, toReplica: Bool, where isIncluded: (Int) -> Bool
+    isReadCommitted: Bool, toReplica: Bool, crossesRacks: Bool, where isIncluded: (Int) -> Bool
   ) {
     var response = base
     var bufferByteCount = 0
@@ -92,7 +95,8 @@ final class FetchResponder: Sendable {
       let byteCount: Int = reads[index].copy?.readableBytes ?? reads[index].byteCount
       if byteCount > 0 || reads[index].error != .none, case .success(let partition) = target.partition {
         self.traffic.noteFetched(
-          bytes: byteCount, error: reads[index].error, topic: partition.key.topicID, toReplica: toReplica, by: context.client.connectionID)
+          bytes: byteCount, error: reads[index].error, topic: partition.key.topicID, toReplica: toReplica, crossesRacks: crossesRacks,
+          by: context.client.connectionID)
       }
       bufferByteCount += Self.partitionHeaderByteCount + (reads[index].copy?.readableBytes ?? 0)
       let (name, id): (String, KafkaUUID) =

@@ -534,6 +534,9 @@ final class FollowerSession: Expirable {
     let targets = looks.map { $0.target }
     self.responder.copySmall(&reads, targets)
     if self.id == 0 { self.end(answers: false) }
-    self.responder.respond(request.context, response, targets, reads, isReadCommitted: false, toReplica: true) { _ in true }
+    let crossesRacks = self.node.config.rack.map { $0 != self.cache.catalog.image.brokers.rack(of: self.replica.node) ?? $0 } ?? false
+    self.responder.respond(
+      request.context, response, targets, reads, isReadCommitted: false, toReplica: true, crossesRacks: crossesRacks
+    ) { _ in true }
   }
 }

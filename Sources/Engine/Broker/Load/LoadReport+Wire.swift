@@ -9,6 +9,11 @@ extension LoadReport {
     self.requestMicros = wire.requestMicros == -1 ? nil : wire.requestMicros
     self.replicationMicros = wire.replicationMicros == -1 ? nil : wire.replicationMicros
     self.syncs = wire.syncs.map { Sync(directory: $0.directory, micros: $0.micros) }
+    self.disks = wire.disks.map { disk in
+      DiskUsage(
+        directory: disk.directory, totalByteCount: disk.totalBytes, usableByteCount: disk.usableBytes,
+        replicas: disk.replicas.map { .init(TopicIDPartition($0.topicId, PartitionID($0.partition)), byteCount: $0.size) })
+    }
     self.total = Rates(bytesIn: wire.bytesInPerSec, bytesOut: wire.bytesOutPerSec, requests: wire.requestsPerSec)
     self.partitions = wire.partitions.map {
       Partition(
@@ -26,6 +31,11 @@ extension LoadReport {
         .init(
           topicId: $0.id.topicID, partition: $0.id.partition.rawValue, bytesInPerSec: $0.rates.bytesIn, bytesOutPerSec: $0.rates.bytesOut,
           requestsPerSec: $0.rates.requests)
+      },
+      disks: self.disks.map { disk in
+        .init(
+          directory: disk.directory, totalBytes: disk.totalByteCount, usableBytes: disk.usableByteCount,
+          replicas: disk.replicas.map { .init(topicId: $0.id.topicID, partition: $0.id.partition.rawValue, size: $0.byteCount) })
       })
   }
 }

@@ -23,11 +23,13 @@ final class LoadReporter: Sendable {
   private let traffic: Traffic
   private let slot: LoadReportSlot
   private let links: LinkProber
+  private let disks: DiskUsageMeter
   private let state: Mutex<State> = Mutex(State())
 
   init(node: NodeContext, cache: MetadataCache, directories: ServedDirectories, traffic: Traffic, slot: LoadReportSlot) {
     (self.node, self.cache, self.directories, self.traffic, self.slot) = (node, cache, directories, traffic, slot)
     self.links = LinkProber(node: node)
+    self.disks = DiskUsageMeter(node: node, cache: cache, directories: directories)
   }
 
   func start() {
@@ -71,6 +73,7 @@ final class LoadReporter: Sendable {
       report.syncs.append(.init(directory: directory.id, micros: micros))
     }
     report.replicationMicros = self.links.takeMicros(self.cache.catalog.image, now: now)
+    report.disks = self.disks.latest(now: now)
     let measures = self.traffic.measures
     let byteCount = measures.producedByteCount &+ measures.consumedByteCount
     let readsPartitions = self.state.withLock { state in

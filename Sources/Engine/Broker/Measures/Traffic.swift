@@ -10,6 +10,7 @@ final class Traffic: Sendable {
   private struct Counts: Sendable {
     var total: TopicTraffic = TopicTraffic()
     var replicatedBytes: Int = 0
+    var crossRackBytes: (consumers: Int, replicas: Int) = (0, 0)
     /// Partitions of Produce requests that were refused, by the code that clients got.
     var refusals: [ErrorCode: Int] = [:]
     var topics: [KafkaUUID: TopicTraffic] = [:]
@@ -32,11 +33,14 @@ final class Traffic: Sendable {
   /// Counts one partition of a response.
   ///
   /// - Parameter toReplica: the records went to another broker.
-  func noteFetched(bytes: Int, error: ErrorCode = .none, topic: KafkaUUID, toReplica: Bool, by connectionID: UInt64) {
+  func noteFetched(
+    bytes: Int, error: ErrorCode = .none, topic: KafkaUUID, toReplica: Bool, crossesRacks: Bool = false, by connectionID: UInt64
+  ) {
     var added: TopicTraffic = TopicTraffic()
     (added.bytesOut, added.fetchCount, added.failedFetchCount) = (toReplica ? 0 : bytes, 1, Self.isFailure(error) ? 1 : 0)
     self.counts.part(of: connectionID).state.withLock { counts in
       if toReplica { counts.replicatedBytes += bytes }
+      if crossesRacks { if toReplica { counts.crossRackBytes.replicas += bytes } else { counts.crossRackBytes.consumers += bytes } }
       counts.add(added, to: topic)
     }
   }
@@ -83,6 +87,8 @@ final class Traffic: Sendable {
       let counts = part.state.withLock { $0 }
       sum.allTopics += counts.total
       sum.replicatedByteCount += counts.replicatedBytes
+      sum.crossRackBytes.consumers += counts.crossRackBytes.consumers
+      sum.crossRackBytes.replicas += counts.crossRackBytes.replicas
       for (code, count) in counts.refusals { refusals[code, default: 0] += count }
     }
     sum.refusals = refusals.ordered { $0.key.rawValue < $1.key.rawValue }.map { ($0.key, $0.value) }
@@ -99,5 +105,7 @@ public struct TrafficMeasures: Sendable {
   /// Records that went to consumers, and to other brokers.
   public var consumedByteCount: Int { self.allTopics.bytesOut }
   public var replicatedByteCount = 0
+  /// The parts of those that went to another rack.
+  public var crossRackBytes: (consumers: Int, replicas: Int) = (0, 0)
   public var refusals: [(code: ErrorCode, count: Int)] = []
 }

@@ -38,7 +38,7 @@ final class ControllerRegistrar: Sendable {
     self.tell(
       .metadataApplied(
         isPossible: image.metadataVersion >= MetadataVersion.controllerRegistration,
-        isRegistered: image.controller(self.registration.nodeID) == self.registration))
+        isRegistered: self.registration.isStored(in: image)))
   }
 
   func tell(_ input: ControllerRegistrationMachine.Input) { self.tell(input) { _ in } }
@@ -77,6 +77,7 @@ final class ControllerRegistrar: Sendable {
   private func register(_ number: UInt64) {
     var request = ControllerRegistrationRequest(
       controllerId: self.registration.nodeID.rawValue, incarnationId: self.registration.incarnationID)
+    request.rack = self.registration.rack
     request.listeners = self.registration.endpoints.map {
       .init(name: $0.name, host: $0.host, port: $0.port, securityProtocol: $0.securityProtocol.rawValue)
     }

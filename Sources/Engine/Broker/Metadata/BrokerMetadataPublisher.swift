@@ -23,7 +23,7 @@ final class BrokerMetadataPublisher: Sendable {
     self.lockedPublishers = [
       // A new follower needs its leader's address and the throttle before its first fetch.
       { if !$0.delta.changedBrokers.isEmpty { replicator.updateEndpoints($0.image) } },
-      { if $0.changesBrokerConfig { replicator.limitReplication($0.image) } },
+      { if $0.changesBrokerConfig || $0.beginsOrEndsRepairs { replicator.limitReplication($0.image) } },
       { if $0.changesBrokerConfig { logs.configure($0.image) } },
       // From here on, requests and the other publishers see the new image in the cache.
       { replicas.applyLeaderChanges($0) },

@@ -34,6 +34,14 @@ struct MetadataUpdate: Sendable {
 
   var changesBrokerConfig: Bool { self.delta.changedConfigs.contains { self.concernsThisBroker($0) } }
 
+  var beginsOrEndsRepairs: Bool { self.previous.repairs.isEmpty != self.image.repairs.isEmpty }
+
+  /// Whether partitions may have settled in other racks. A failover does not count: its leaders return.
+  var movesBetweenRacks: Bool {
+    self.image.brokers.contains { $0.rack != nil }
+      && self.delta.transitions.contains { $0.reason == .reassignmentCompleted || $0.reason == .preferredElection }
+  }
+
   /// Whether topics, partition counts or group configurations changed.
   var changesSubscriptions: Bool {
     !self.delta.createdTopics.isEmpty || !self.delta.removedTopics.isEmpty || self.delta.changedConfigs.contains { $0.kind == .group }

@@ -17,6 +17,7 @@ extension Partition {
     func change(_ state: inout State, _ effects: inout Effects) -> BrokerEvent? {
       // A new replica may be in a consumer's rack.
       state.watchers.invalidate()
+      state.repairTargets = image.repairReason == nil ? [] : image.addingReplicas
       state.replica.noteReplicas(areAllInSync: image.assignedReplicas.allSatisfy { image.inSyncReplicas.contains($0) })
       // A log whose disk failed neither leads nor follows, but knows who leads instead.
       if state.hasFailed {

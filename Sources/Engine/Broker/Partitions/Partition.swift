@@ -28,10 +28,10 @@ struct PartitionSettings: Sendable {
 
   var isReadOnly: Bool { self.mirroring?.mirror != nil }
 
-  func quotas(of partition: PartitionID, on node: NodeID) -> ReplicaQuotas {
+  func quotas(of partition: PartitionID, on node: NodeID, repairTargets: [NodeID] = []) -> ReplicaQuotas {
     ReplicaQuotas(
       throttlesLeader: self.throttledLeaders.contains(partition, on: node),
-      throttlesFollower: self.throttledFollowers.contains(partition, on: node))
+      throttlesFollower: repairTargets.contains(node) || self.throttledFollowers.contains(partition, on: node))
   }
 }
 
@@ -62,6 +62,8 @@ final class Partition: Sendable {
     var appendFailures: FailureStreak = FailureStreak()
     private(set) var settings: PartitionSettings
     private(set) var quotas: ReplicaQuotas
+    /// The replicas that a repair adds. They are under the quotas.
+    var repairTargets: [NodeID] = [] { didSet { if self.repairTargets != oldValue { self.updateQuotas() } } }
 
     var reader: PartitionReader.State = .init()
     var watchers: FetchWatchers = FetchWatchers()
@@ -109,7 +111,12 @@ final class Partition: Sendable {
     mutating func configure(_ settings: PartitionSettings) {
       self.settings = settings
       self.log.config = settings.log
-      self.quotas = settings.quotas(of: self.log.topicPartition.partition, on: self.replica.leader.node)
+      self.updateQuotas()
+    }
+
+    private mutating func updateQuotas() {
+      self.quotas = self.settings.quotas(
+        of: self.log.topicPartition.partition, on: self.replica.leader.node, repairTargets: self.repairTargets)
     }
   }
 

@@ -61,7 +61,7 @@ final class TopicSettings: Sendable {
   /// What leaders take from the configuration.
   private func leaderSettings(_ config: TopicConfig) -> LeaderSettings {
     LeaderSettings(
-      flushPolicy: config.replicationFlushPolicy, minInSyncReplicas: config.minInSyncReplicas,
+      flushPolicy: config.replicationFlushPolicy, minInSyncReplicas: config.minInSyncReplicas, minInSyncRacks: config.minInSyncRacks,
       lagTimeMax: self.node.config.replicaLagTimeMax,
       silenceTimeMax: self.node.config.replicaSilenceTimeMax)
   }

@@ -53,8 +53,9 @@ final class Replicator: Sendable {
   /// The rates as they are set now. What waits for a quota that was raised goes on at once.
   func limitReplication(_ image: MetadataImage) {
     let layers = self.node.configLayers(image)
-    _ = self.leaderThrottle.limit(to: layers.throttledRate(Keys.replication.leaderReplicationThrottledRate))
-    self.fetchers.limit(to: layers.throttledRate(Keys.replication.followerReplicationThrottledRate))
+    let repairRate: Int64? = image.repairs.isEmpty ? nil : RepairSettings(layers).bytesPerSecond
+    _ = self.leaderThrottle.limit(to: layers.throttledRate(Keys.replication.leaderReplicationThrottledRate) ?? repairRate)
+    self.fetchers.limit(to: layers.throttledRate(Keys.replication.followerReplicationThrottledRate) ?? repairRate)
     self.fetchers.resize(to: self.node.dynamicConfig.settings.replicaFetchers)
   }
 

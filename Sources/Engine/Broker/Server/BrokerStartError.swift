@@ -1,5 +1,6 @@
 import ConfigCore
 import Controller
+import Model
 import Replication
 import Storage
 
@@ -19,6 +20,9 @@ public enum BrokerStartError: Error, Sendable, CustomStringConvertible {
     case .storage(let error): error.description
     case .controller(let error): error.description
     case .identity(let reason): reason
+    case .membership(.registrationRefused(.policyViolation)):
+      "broker.rack is not the rack that `apus cluster status` shows for this broker, and min.insync.racks relies on that. Correct it. "
+        + "If the broker has really moved, run `apus cluster unregister` for it first"
     case .membership(.registrationRefused(let error)): "the controller rejected this broker's registration: \(error)"
     case .membership(.directoriesFailed): "a log directory failed, and the broker cannot run without it"
     case .membership(.registrationTimedOut(.noAnswer)):

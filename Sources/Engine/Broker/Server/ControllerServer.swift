@@ -15,7 +15,7 @@ final class ControllerServer: Sendable {
     self.apis = apis
     let registration = ControllerRegistration(
       nodeID: node.config.nodeID, incarnationID: node.incarnationID, endpoints: endpoints,
-      features: SupportedFeatures.all + [KRaftVersion.supported])
+      features: SupportedFeatures.all + [KRaftVersion.supported], rack: node.config.rack)
     let registrar = ControllerRegistrar(registration, environment: node.environment, channel: channel) {
       node.events.record(.controllerRegistration($0))
     }

@@ -20,7 +20,8 @@ package enum HistoryJSON {
   static func measurement(_ cause: MoveCause) -> JSONValue {
     .object([
       ("broker", .integer(Int64(cause.nodeID.rawValue))), ("signal", .string("\(cause.signal)")), ("measured", .integer(cause.measured)),
-      ("reference", .integer(cause.reference)), ("unit", .string(cause.signal == .load ? "bytesPerSecond" : "microseconds")),
+      ("reference", .integer(cause.reference)),
+      ("unit", .string(cause.signal == .load ? "bytesPerSecond" : cause.signal == .rack ? "rank" : "microseconds")),
     ])
   }
 

@@ -17,6 +17,11 @@ package enum HistoryWords {
   ///
   /// - Parameter fencing: why the broker that it is about was fenced, where that is known.
   static func cause(_ transition: PartitionTransition, fencing: FencingCause? = nil) -> String? {
+    guard let rack = transition.cause, rack.signal == .rack else { return Self.reason(transition, fencing) }
+    return Self.reason(transition, fencing).map { "\($0); \(rack)" }
+  }
+
+  private static func reason(_ transition: PartitionTransition, _ fencing: FencingCause?) -> String? {
     let before = transition.before
     // Who the change is about: whoever left the ISR, or led before and does not any more.
     var gone = (before?.inSyncReplicas ?? []).filter { !transition.after.inSyncReplicas.contains($0) }
@@ -51,12 +56,16 @@ package enum HistoryWords {
     case .reassignmentCancelled: return "the reassignment was cancelled"
     case .internalTopicGrowth: return "the internal topic grows to its default replication factor"
     case .reassignmentReplanned: return "an unavailable reassignment target was replaced by another broker"
-    case .minInSyncReplicasChanged: return "min.insync.replicas changed"
+    case .minInSyncReplicasChanged: return "min.insync.replicas or min.insync.racks changed"
     case .eligibleLeaderReplicasDisabled: return "eligible leader replicas were disabled"
     case .directoryAssigned: return "a replica was assigned to a log directory"
     case .slowBroker: return "\(left) \(were) slow\(measured)"
     case .maintenance: return "\(left) \(were) in maintenance"
     case .mirrorResync: return "an operator resynced the mirror"
+    case .deadBrokerRepair: return "self-repair began to rebuild what was on the dead \(Self.brokers(transition.after.removingReplicas))"
+    case .fullDiskRepair: return "self-repair began to relieve a nearly full disk of \(Self.brokers(transition.after.removingReplicas))"
+    case .rackSpreadRepair: return "self-repair began to spread the replicas over the racks"
+    case .repairAbandoned: return "the repair was abandoned: the broker is back, or the disk of the new replica is nearly full"
     case .loadBalance: return "leader load was uneven\(measured)"
     case .unreachableLeader: return "other brokers could not connect to the leader"
     }

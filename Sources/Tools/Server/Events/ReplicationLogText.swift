@@ -16,6 +16,7 @@ enum ReplicationLogText {
     case .proposalFailed(let error, let epoch): "AlterPartition for partition epoch \(epoch) failed with \(error)"
     case .staleAnswer(let epoch): "ignored a stale AlterPartition response for partition epoch \(epoch)"
     case .underMinInSync(let count, let minimum): "ISR size \(count) is below min.insync.replicas=\(minimum)"
+    case .underMinInSyncRacks(let count, let minimum): "the ISR is in \(count) rack(s), below min.insync.racks=\(minimum)"
     case .leaseEnded(let highWatermark):
       "no valid leader lease; the high watermark stays at \(highWatermark) until the controller responds to a heartbeat"
     case .slept(let delay): "the process stalled; the ISR check ran \(delay.wholeMilliseconds) ms late"

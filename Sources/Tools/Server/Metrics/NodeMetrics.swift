@@ -5,13 +5,14 @@ import BuildInfo
 import CommandSupport
 import Console
 import Controller
-import enum KafkaClient.WallClock
 import Metadata
 import Model
 import NIOServer
 import Observability
 import Raft
 import Wire
+
+import enum KafkaClient.WallClock
 
 /// Everything a node says to Prometheus. The names, units and meanings are the table of `Docs/metrics.md`, which a test holds against this.
 struct NodeMetrics: Sendable {
@@ -49,6 +50,7 @@ struct NodeMetrics: Sendable {
       MetricFamily(
         "apus_unreachable_leaders", .gauge, "Brokers that this broker follows but cannot connect to.", self.broker.unreachableLeaderCount))
     families += self.events.registry.families + self.certificates.metrics + self.throttles()
+    families += RackMetrics.families(self.broker, measures.traffic)
     if let tiering = self.broker.tieringMeasures { families += TieringMetrics.families(tiering) }
     if let (status, bytes) = self.broker.mirrorMeasures { families += MirrorMetrics.families(status, copiedBytes: bytes) }
     switch detail {
@@ -118,7 +120,7 @@ struct NodeMetrics: Sendable {
         "apus_under_replicated_partitions", .gauge, "Partitions led by this broker with a replica outside the ISR.",
         all.count(where: \.isUnderReplicated)),
       MetricFamily(
-        "apus_under_min_isr_partitions", .gauge, "Partitions led by this broker whose ISR size is below min.insync.replicas.",
+        "apus_under_min_isr_partitions", .gauge, "Partitions led by this broker below min.insync.replicas or min.insync.racks.",
         all.count(where: \.isUnderMinInSync)),
       MetricFamily("apus_offline_replicas", .gauge, "Replicas that could not be opened.", measures.offlineCount),
     ]

@@ -153,6 +153,7 @@ public struct BrokerHeartbeat: ControllerRequest {
         other != self.nodeID && state.image.isActive(other) && state.hasRoom(partition, on: other)
       }
       if state.image.restrictions.wouldLoseReachability(from: partition.leader, to: others) { return false }
+      if planner.rules(id.topicID)?.racks.isMet(by: others) == false { return false }
       return others.count >= max(planner.rules(id.topicID)?.minInSyncReplicas ?? 1, (partition.assignedReplicas.count + 1) / 2)
     }
     return Decision(sweep, (), on: state)

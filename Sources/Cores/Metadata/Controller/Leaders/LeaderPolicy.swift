@@ -1,19 +1,23 @@
 import Base
+import ConfigCore
 import Model
 
-/// Decides where leaders should be, from the brokers' load reports and the restrictions in the metadata image.
+/// Decides where leaders should be, and which replicas to repair, from the brokers' load reports and the metadata image.
 ///
 /// Only the active controller has one. What must outlast it is in `LeaderRestriction`. Each `step` handles at most one broker and a bounded
 /// number of partitions, so that heartbeats are served in between.
 public struct LeaderPolicy: Sendable {
   public private(set) var settings: Settings
-  /// When `step` is due. Nil until there is a report or a restriction.
+  /// When `step` is due. Nil until there is a report or a restriction, unless repairs are on.
   public private(set) var nextDeadline: Instant?
   /// What brokers are asked to measure.
   public private(set) var reportLevel: LoadReport.Level
   private var detector: SlowBrokerDetector = SlowBrokerDetector()
   private var enforcer: RestrictionEnforcer = RestrictionEnforcer()
   private var balancer: LoadBalancer = LoadBalancer()
+  private var repairer: ReplicaRepairer = ReplicaRepairer()
+  /// Why a repair that is due does not start.
+  public var repairObstacle: String? { self.repairer.obstacle }
 
   private static var stepInterval: Duration { .milliseconds(250) }
   private static var slicePause: Duration { .milliseconds(10) }
@@ -26,9 +30,10 @@ public struct LeaderPolicy: Sendable {
   /// Call it on activation and when a dynamic setting may have changed.
   public mutating func configure(_ settings: Settings, on state: ControllerMachine, now: Instant) {
     if settings.balancesLoad != self.settings.balancesLoad { self.balancer = LoadBalancer() }
+    self.repairer.configure(settings.repair)
     self.settings = settings
     self.updateReportLevel(state.image, now: now)
-    if !state.image.restrictions.all.isEmpty { self.nextDeadline = now }
+    if !state.image.restrictions.all.isEmpty || settings.repair.delay != nil { self.nextDeadline = now }
   }
 
   /// Nil if the broker has no recent report.
@@ -54,6 +59,7 @@ public struct LeaderPolicy: Sendable {
   public mutating func changed(_ delta: MetadataDelta, on state: ControllerMachine, now: Instant) {
     for node in delta.changedBrokers where state.image.broker(node) == nil { self.detector.forget(node) }
     self.enforcer.changed(delta, state.image.restrictions)
+    self.repairer.changed(delta, on: state, now: now)
     if self.settings.balancesLoad { self.balancer.changed(delta, now: now) }
     if !delta.changedBrokers.isEmpty, !state.image.restrictions.all.isEmpty { self.nextDeadline = now }
   }
@@ -63,10 +69,18 @@ public struct LeaderPolicy: Sendable {
 
   /// The records to append. Every prefix of them is a valid state.
   public mutating func step(on state: ControllerMachine, now: Instant) -> [MetadataChange] {
-    defer { self.nextDeadline = now + (self.enforcer.isScanning || self.balancer.isPlanning ? Self.slicePause : Self.stepInterval) }
+    defer {
+      let isBusy: Bool = self.enforcer.isScanning || self.balancer.isPlanning || self.repairer.isScanning
+      self.nextDeadline = now + (isBusy ? Self.slicePause : Self.stepInterval)
+    }
     self.updateReportLevel(state.image, now: now)
     if let restriction = self.detector.decide(on: state, self.settings, now: now) { return [.leaderRestriction(restriction)] }
-    let records = self.enforcer.step(on: state, self.settings, now: now)
+    var records = self.enforcer.step(on: state, self.settings, now: now)
+    if records.isEmpty, self.settings.repair.delay != nil {
+      var disks: [NodeID: [DiskUsage]] = [:]
+      for broker in state.image.brokers { disks[broker.nodeID] = self.latestReport(of: broker.nodeID, now: now)?.report.disks }
+      records = self.repairer.step(on: state, disks: disks, now: now)
+    }
     guard records.isEmpty, !self.enforcer.isScanning, self.settings.balancesLoad else { return records }
     return self.balancer.step(on: state, self.settings, now: now)
   }

@@ -12,6 +12,7 @@ extension LeaderPolicy {
     public var movesPerMinute: Int = Keys.leaderPolicy.balanceMaxMovesPerMinute.defaultValue
     /// See `ControllerUpkeep.Settings.balanceInterval`.
     public var balanceInterval: Duration? = .seconds(5)
+    public var repair: RepairSettings = RepairSettings()
     public var mutant: LeaderPolicyMutant?
 
     public init() {}
@@ -27,6 +28,7 @@ extension LeaderPolicy {
       self.balancesLoad = read(keys.balanceMode).lowercased() == "load"
       self.movesPerMinute = read(keys.balanceMaxMovesPerMinute)
       self.balanceInterval = balanceInterval
+      self.repair = RepairSettings(layers)
     }
   }
 }

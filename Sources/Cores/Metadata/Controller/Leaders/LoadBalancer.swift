@@ -91,7 +91,7 @@ struct LoadBalancer: Sendable {
       var (target, targetLoad) = (source, load)
       for node in plan.inSyncReplicas {
         guard let other = self.loads[node], other < targetLoad, plan.penalty(node) == 0, plan.mayLead(node),
-          state.hasRoom(plan.partition, on: node)
+          state.hasRoom(plan.partition, on: node), plan.racks.rank(of: node) <= plan.racks.rank(of: source)
         else { continue }
         (target, targetLoad) = (node, other)
       }

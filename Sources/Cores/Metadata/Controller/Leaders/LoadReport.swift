@@ -60,6 +60,8 @@ public struct LoadReport: Sendable, Hashable {
   public var total: Rates = Rates()
   /// The busiest partitions.
   public var partitions: [Partition] = []
+  /// Empty unless repairs are on.
+  public var disks: [DiskUsage] = []
 
   public init() {}
 
@@ -69,7 +71,7 @@ public struct LoadReport: Sendable, Hashable {
     case .sync: self.syncs.reduce(nil) { max($0 ?? 0, $1.micros) }
     case .request: self.requestMicros
     case .replication: self.replicationMicros
-    case .load: nil
+    case .load, .rack: nil
     }
   }
 
@@ -79,7 +81,8 @@ public struct LoadReport: Sendable, Hashable {
     guard self.syncs.count <= Self.directoriesMax, self.partitions.count <= Self.partitionsMax, self.total.isPlausible,
       valid.contains(self.requestMicros ?? 0), valid.contains(self.replicationMicros ?? 0),
       self.syncs.allSatisfy({ valid.contains($0.micros) && broker.logDirectories.contains($0.directory) }),
-      self.partitions.allSatisfy({ $0.rates.isPlausible })
+      self.partitions.allSatisfy({ $0.rates.isPlausible }), self.disks.count <= Self.directoriesMax,
+      self.disks.allSatisfy({ $0.isPlausible })
     else { return false }
     return self.partitions.reduce(0) { $0 + $1.rates.cost } <= self.total.cost
   }

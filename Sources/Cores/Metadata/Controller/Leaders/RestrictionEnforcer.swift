@@ -61,15 +61,16 @@ struct RestrictionEnforcer: Sendable {
     if settings.mutates(.movesLeaderOutOfISR) { plan.inSyncReplicas = partition.assignedReplicas }
     // In the order of the assignment, where `apus cluster drain --leaders-only` puts a broker last.
     var leader = partition.leader
-    for node in partition.assignedReplicas
+    for node in plan.leaderOrder
     where plan.penalty(node) < plan.penalty(leader) && plan.inSyncReplicas.contains(node) && plan.mayLead(node)
       && state.hasRoom(partition, on: node)
     {
       leader = node
     }
-    let mayEvict = state.canSpareDemoted(partition, members: partition.inSyncReplicas, plan.minInSyncReplicas)
     let evicted = partition.inSyncReplicas.filter {
-      (mayEvict || settings.mutates(.evictsNeededReplica)) && $0 != leader && restrictions[$0].demotes(partition)
+      $0 != leader && restrictions[$0].demotes(partition)
+        && (state.canSpareDemoted($0, of: partition, members: partition.inSyncReplicas, plan.minInSyncReplicas)
+          || settings.mutates(.evictsNeededReplica))
     }
     if leader == partition.leader, evicted.isEmpty { return nil }
     plan.election = .chosen(leader)
@@ -87,15 +88,18 @@ struct RestrictionEnforcer: Sendable {
 }
 
 extension ControllerMachine {
-  /// Whether the unrestricted `members` satisfy `min.insync.replicas` and are a majority of the replicas.
+  /// Whether the unrestricted `members` satisfy `min.insync.replicas`, are a majority of the replicas, and keep the rack of `node`.
   ///
   /// Never during a reassignment, which may be waiting for the demoted replica. A broker in maintenance does not count: it may stop.
-  func canSpareDemoted(_ partition: PartitionImage, members: [NodeID], _ minInSyncReplicas: Int) -> Bool {
+  func canSpareDemoted(_ node: NodeID, of partition: PartitionImage, members: [NodeID], _ minInSyncReplicas: Int) -> Bool {
     // As the leader, Kafka would repeat the rejected AlterPartition request after every fetch.
     if members.contains(where: { self.image.broker($0)?.isKafka == true }) { return false }
-    let count = members.count {
+    let healthy: [NodeID] = members.filter {
       self.image.restrictions.penalty(of: $0, for: partition) == 0 && self.image.isActive($0) && self.hasRoom(partition, on: $0)
     }
-    return !partition.isReassigning && count >= max(minInSyncReplicas, partition.assignedReplicas.count / 2 + 1)
+    if let rack = self.image.brokers.rack(of: node), !mutates(self.mutant, .demotionGivesUpRack) {
+      guard healthy.contains(where: { self.image.brokers.rack(of: $0) == rack }) else { return false }
+    }
+    return !partition.isReassigning && healthy.count >= max(minInSyncReplicas, partition.assignedReplicas.count / 2 + 1)
   }
 }

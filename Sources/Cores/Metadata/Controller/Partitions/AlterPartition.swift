@@ -82,7 +82,7 @@ public struct AlterPartition: ControllerRequest {
     guard var plan = planner.plan(request.id, reason) else { throw ApiError(.unknownTopicOrPartition) }
     for node in members where !partition.inSyncReplicas.contains(node) && state.image.restrictions[node].demotes(partition) {
       let remaining = members.filter(partition.inSyncReplicas.contains)
-      guard state.canSpareDemoted(partition, members: remaining, plan.minInSyncReplicas) else { break }
+      guard state.canSpareDemoted(node, of: partition, members: remaining, plan.minInSyncReplicas) else { continue }
       throw ApiError(.ineligibleReplica, "Broker \(node) cannot be in the ISR: it is demoted for being slow.")
     }
     plan.inSyncReplicas = members

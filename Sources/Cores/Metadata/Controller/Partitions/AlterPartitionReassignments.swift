@@ -60,6 +60,9 @@ public struct AlterPartitionReassignments: RetriableRequest {
         if let replicas = request.replicas {
           try state.checkAcceptsReplicas(replicas.filter { !plan.partition.isReplica($0) })
           try self.begin(replicas, state.image, &plan)
+          if plan.racks.span(replicas) < plan.racks.span(plan.partition.assignedReplicas) {
+            try plan.racks.require(replicas, of: "the new assignment", else: .invalidReplicaAssignment)
+          }
         } else {
           if !plan.partition.isReassigning { throw ApiError(.noReassignmentInProgress) }
           try self.cancel(&plan, allowsUnclean: planner.rules(topicID)?.allowsUnclean ?? false)
@@ -78,6 +81,11 @@ public struct AlterPartitionReassignments: RetriableRequest {
   private func cancel(_ plan: inout PartitionPlan, allowsUnclean: Bool) throws(ApiError) {
     if plan.partition.assignedReplicas.allSatisfy({ plan.partition.addingReplicas.contains($0) }) {
       throw ApiError(.invalidReplicaAssignment, "The reassignment cannot be cancelled: no original replica remains.")
+    }
+    if plan.revertLosesRack {
+      throw ApiError(
+        .invalidReplicaAssignment,
+        "The reassignment cannot be cancelled: without its new replicas, committed records would be in fewer racks than min.insync.racks.")
     }
     // A replica that leads now would go: somebody has to be there whose log can be the longest.
     let leavesNobody = plan.partition.hasLeader && !plan.original.contains(where: plan.mayLead)
@@ -148,6 +156,11 @@ extension PartitionPlan {
   /// The replicas from before the reassignment.
   var original: [NodeID] { self.partition.assignedReplicas.filter { !self.partition.addingReplicas.contains($0) } }
 
+  var revertLosesRack: Bool {
+    let holders: [NodeID] = self.inSyncReplicas + self.partition.eligibleLeaderReplicas.filter { $0 != self.uncleanReplica }
+    return self.racks.span(holders.filter(self.original.contains)) < self.racks.span(holders)
+  }
+
   /// Takes the reassignment back: what was to be added goes, what was to be removed stays.
   ///
   /// - Returns: false if none of the replicas that stay is in sync or eligible, or none such is there to take over from a leader that goes:
@@ -163,7 +176,7 @@ extension PartitionPlan {
     // Where nobody leads, it is whoever of these comes back first.
     let heirs = (self.inSyncReplicas + self.partition.eligibleLeaderReplicas).filter { $0 != self.uncleanReplica }
     let leaderGoes = (self.partition.hasLeader ? [self.partition.leader] : heirs).contains { !original.contains($0) }
-    let isClean = (inSync + eligible).contains { !leaderGoes || self.mayLead($0) }
+    let isClean = !self.revertLosesRack && (inSync + eligible).contains { !leaderGoes || self.mayLead($0) }
     self.assignedReplicas = original
     self.addingReplicas = []
     self.removingReplicas = []

@@ -80,14 +80,15 @@ public struct ElectLeaders: RetriableRequest {
     if elected.contains(id) { throw ApiError(.electionNotNeeded, "Duplicate partition in the request: a leader was already elected.") }
     switch type {
     case .preferred:
-      if partition.hasPreferredLeader { throw ApiError(.electionNotNeeded) }
-      if partition.hasLeader, state.image.restrictions[partition.preferredLeader].isInMaintenance {
-        throw ApiError(.preferredLeaderNotAvailable, "Broker \(partition.preferredLeader) is in maintenance.")
-      }
-      if state.image.restrictions.wouldLoseReachability(from: partition.leader, to: [partition.preferredLeader]) {
-        throw ApiError(.preferredLeaderNotAvailable, "Other brokers cannot connect to broker \(partition.preferredLeader).")
-      }
       var plan = planner.plan(id, .preferredElection)
+      let preferred: NodeID = plan?.leaderOrder.first ?? .none
+      if partition.leader == preferred { throw ApiError(.electionNotNeeded) }
+      if partition.hasLeader, state.image.restrictions[preferred].isInMaintenance {
+        throw ApiError(.preferredLeaderNotAvailable, "Broker \(preferred) is in maintenance.")
+      }
+      if state.image.restrictions.wouldLoseReachability(from: partition.leader, to: [preferred]) {
+        throw ApiError(.preferredLeaderNotAvailable, "Other brokers cannot connect to broker \(preferred).")
+      }
       plan?.election = .preferred
       guard let change = plan?.change() else { throw ApiError(.preferredLeaderNotAvailable) }
       records.append(.partitionChange(id, change))
@@ -131,6 +132,8 @@ public struct BalanceLeaders: ControllerRequest {
   public var warmUpMax: Duration
   /// Leaves the leaders that `LoadBalancer` chose where they are.
   public var keepsLoadPlacement: Bool = false
+  /// What `LeaderReturn` found. Nil: the index knows them.
+  var partitions: [TopicIDPartition]?
   public init(count: Int = Self.countMax, warmUp: Duration = .seconds(10), warmUpMax: Duration = .seconds(20)) {
     (self.count, self.warmUp, self.warmUpMax) = (count, warmUp, warmUpMax)
   }
@@ -145,17 +148,33 @@ public struct BalanceLeaders: ControllerRequest {
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Answer> {
     var planner = PartitionPlanner(state)
     var records: [MetadataChange] = []
-    for id in self.candidates(state) {
-      guard let partition = state.image.partition(id) else { continue }
-      var plan = planner.plan(id, .preferredElection)
-      plan?.election = .preferred
-      guard let change = plan?.change(), change.leader == partition.preferredLeader else { continue }
+    for id in self.partitions ?? self.candidates(state) {
+      guard var plan = planner.plan(id, .preferredElection),
+        let target = self.claimants(id, plan, state).first(where: { self.isReady($0, plan, state) })
+      else { continue }
+      plan.election = .chosen(target)
+      guard let change = plan.change(), change.leader == target else { continue }
       if records.count == min(max(self.count, 0), Self.countMax) {
         return Decision(records, Answer(moved: records.count, hasMore: true), isDivisible: true)
       }
       records.append(.partitionChange(id, change))
     }
     return Decision(records, Answer(moved: records.count, hasMore: false), isDivisible: true)
+  }
+
+  /// The unrestricted members of the ISR that should lead instead, best first: the preferred leader, and those in a better rack.
+  func claimants(_ id: TopicIDPartition, _ plan: PartitionPlan, _ state: ControllerMachine) -> [NodeID] {
+    let (order, leader): ([NodeID], NodeID) = (plan.leaderOrder, plan.partition.leader)
+    guard leader != .none, leader != order.first else { return [] }
+    let isPlaced: Bool = self.keepsLoadPlacement && state.placedByLoad.contains(id)
+    return order.filter { node in
+      (plan.racks.rank(of: node) < plan.racks.rank(of: leader) || node == order.first && !isPlaced) && plan.inSyncReplicas.contains(node)
+        && plan.penalty(node) == 0
+    }
+  }
+
+  func isReady(_ node: NodeID, _ plan: PartitionPlan, _ state: ControllerMachine) -> Bool {
+    state.image.broker(node).map { self.isWarm($0, state) } == true && state.hasRoom(plan.partition, on: node)
   }
 
   /// Goes broker by broker and stops once a round is full, so the cost does not grow with the cluster.

@@ -7,14 +7,14 @@ import Model
 /// - The leader is one of the ISR; where the ISR is empty, one of the ELR, which then is the ISR; where both are, the last known
 ///   leader; and only for `Election.unclean` the replica that the caller chose by its log.
 /// - The ELR holds those that left an ISR smaller than `min.insync.replicas`: while it is smaller nothing more is committed, so that they
-///   have every committed record. A replica whose log may have lost its end is not among them.
+///   have every committed record. The same holds below `min.insync.racks`. A replica whose log may have lost its end is not among them.
 /// - Naming a leader begins a leader epoch. That happens when the leader is another, and when a replica leaves the assignment, since
 ///   what it still fetches must be refused.
 struct PartitionPlan {
   enum Election: Equatable {
     /// Keep a leader that may lead, else elect one.
     case online
-    /// The first of the assignment, if it may lead.
+    /// The first of `leaderOrder`, if it may lead.
     case preferred
     /// This member of the ISR, if it may lead.
     case chosen(NodeID)
@@ -35,6 +35,8 @@ struct PartitionPlan {
   let newDirectory: (NodeID) -> KafkaUUID
   var mutant: ControllerMutant?
   var restrictions: LeaderRestrictions = LeaderRestrictions()
+  var racks: RackRules = RackRules()
+  var number: PartitionID = PartitionID(0)
 
   var election = Election.online
   var inSyncReplicas: [NodeID]
@@ -118,7 +120,9 @@ struct PartitionPlan {
     let inSync = self.inSyncReplicas.filter { !self.removingReplicas.contains($0) }
     let awaited = self.removingReplicas.count > self.addingReplicas.count ? target : self.addingReplicas
     let known = Set(self.inSyncReplicas + alsoCurrent)
-    let isEnough = inSync.count >= min(self.minInSyncReplicas, target.count, known.count)
+    let isEnough =
+      inSync.count >= min(self.minInSyncReplicas, target.count, known.count)
+      && self.racks.span(inSync) >= min(self.racks.span(target), self.racks.span(self.inSyncReplicas + alsoCurrent))
     let isDone = self.isMutated(.reassignmentEndsEarly) || (isEnough && awaited.allSatisfy { inSync.contains($0) })
     guard !target.isEmpty, !inSync.isEmpty, isDone else { return false }
     // A leader that the reassignment removes stays until a reachable replica can succeed it.
@@ -152,7 +156,7 @@ struct PartitionPlan {
 
   private mutating func planEligible() {
     self.lastKnown = self.keepsEligible ? self.partition.lastKnownEligibleLeaderReplicas : []
-    if !self.keepsEligible || self.inSyncReplicas.count >= self.effectiveMin {
+    if !self.keepsEligible || self.canCommit {
       self.eligible = []
       return
     }
@@ -168,11 +172,16 @@ struct PartitionPlan {
   /// No more is asked for than there are replicas, as at the leader.
   private var effectiveMin: Int { min(self.minInSyncReplicas, self.assignedReplicas.count) }
 
+  /// Whether a leader commits records with the planned ISR.
+  var canCommit: Bool {
+    self.inSyncReplicas.count >= self.effectiveMin && (self.racks.isMet(by: self.inSyncReplicas) || self.isMutated(.eligibleIgnoresRacks))
+  }
+
   /// After the election. Without a leader the one who led last is remembered, with a leader it is no longer of interest.
   private mutating func settleEligible(_ leader: NodeID) {
     if !self.keepsEligible { return }
     // A new leader alone may satisfy the minimum: then it can commit without the others.
-    if self.inSyncReplicas.count >= self.effectiveMin && !self.isMutated(.eligibleSurvivesTheMinimum) { self.eligible = [] }
+    if self.canCommit && !self.isMutated(.eligibleSurvivesTheMinimum) { self.eligible = [] }
     if leader != .none {
       self.lastKnown = []
     } else if self.inSyncReplicas.isEmpty && self.partition.hasLeader {
@@ -189,6 +198,7 @@ struct PartitionPlan {
   /// Who leads after the change; `.none` if nobody may.
   private mutating func elect(_ change: inout PartitionChange) -> NodeID {
     if let leader = self.cleanLeader() {
+      if leader != self.partition.leader { change.cause = self.racks.cause(ofLeader: leader) }
       if !self.inSyncReplicas.contains(leader) {
         self.inSyncReplicas = [leader]
         self.eligible.removeAll { $0 == leader }
@@ -228,12 +238,16 @@ struct PartitionPlan {
   }
 
   private func cleanLeader() -> NodeID? {
-    if self.election == .preferred, let preferred = self.assignedReplicas.first, self.isClean(preferred) { return preferred }
+    if self.election == .preferred, let preferred = self.leaderOrder.first, self.isClean(preferred) { return preferred }
     if case .chosen(let node) = self.election, self.isClean(node) { return node }
     if self.isClean(self.partition.leader) && !self.isMutated(.leaderIsNotKept) { return self.partition.leader }
-    if self.restrictions.all.isEmpty { return self.assignedReplicas.first { self.isClean($0) } }
-    return self.assignedReplicas.filter { self.isClean($0) }.min { self.penalty($0) < self.penalty($1) }
+    let order: [NodeID] = self.isMutated(.failoverIgnoresRacks) ? self.assignedReplicas : self.leaderOrder
+    if self.restrictions.all.isEmpty { return order.first { self.isClean($0) } }
+    return order.filter { self.isClean($0) }.min { self.penalty($0) < self.penalty($1) }
   }
+
+  /// The assignment, in the order of `leader.racks` if the topic has that.
+  var leaderOrder: [NodeID] { self.racks.leaderOrder(self.assignedReplicas, of: self.number) }
 
   func penalty(_ node: NodeID) -> Int { self.restrictions.penalty(of: node, for: self.partition) }
 

@@ -7,8 +7,9 @@ struct PartitionPlanner {
   private let keepsEligible: Bool
   /// Which brokers may lead; `init` takes the registrations for it.
   var mayLead: (NodeID) -> Bool
-  /// A topic's `min.insync.replicas` where it is about to change.
-  var minOverride: ((TopicImage) -> Int)?
+  /// A topic's `min.insync.replicas` and `min.insync.racks` where they are about to change.
+  var minOverride: ((TopicImage) -> (replicas: Int, racks: Int))?
+  private let rackDefaults: RackDefaults
   private let newDirectory: (NodeID) -> KafkaUUID
   /// Partitions come topic by topic.
   private var lastRules: TopicRules?
@@ -19,11 +20,13 @@ struct PartitionPlanner {
     var topic: TopicImage
     var minInSyncReplicas: Int
     var allowsUnclean: Bool
+    var racks: RackRules = RackRules()
   }
 
   init(_ state: ControllerMachine) {
     self.state = state
     self.keepsEligible = state.keepsEligible
+    self.rackDefaults = RackDefaults(state)
     let brokers = state.image.brokers
     self.mayLead = { brokers.isActive($0) }
     self.newDirectory = { brokers.onlyDirectory(of: $0) }
@@ -41,7 +44,8 @@ struct PartitionPlanner {
         allowsUnclean: self.state.allowsUncleanElection(of: topic))
     if isDefault { self.defaultRules = rules }
     rules.topic = topic
-    if let minimum = self.minOverride?(topic) { rules.minInSyncReplicas = minimum }
+    rules.racks = self.rackDefaults.rules(of: topic.name, configs)
+    if let minimum = self.minOverride?(topic) { (rules.minInSyncReplicas, rules.racks.minimum) = minimum }
     self.lastRules = rules
     return rules
   }
@@ -64,6 +68,7 @@ struct PartitionPlanner {
       },
       newDirectory: self.newDirectory)
     plan.mutant = self.state.mutant
+    (plan.racks, plan.number) = (rules.racks, id.partition)
     plan.restrictions = self.state.image.restrictions
     return plan
   }

@@ -6,11 +6,12 @@ struct PartitionScan: Sendable {
   private static var lookupsPerVisit: Int { 32 }
 
   private let sets: [PartitionSet]
+  private let areDisjoint: Bool
   private var position: PartitionSet.Index
   private(set) var finishedSetCount: Int = 0
 
-  init(_ sets: [PartitionSet] = []) {
-    self.sets = sets
+  init(_ sets: [PartitionSet] = [], areDisjoint: Bool = false) {
+    (self.sets, self.areDisjoint) = (sets, areDisjoint)
     self.position = PartitionSet().startIndex
     self.skipFinishedSets()
   }
@@ -23,9 +24,10 @@ struct PartitionScan: Sendable {
     var lookups = 0
     while !self.isFinished, found.count < limit, lookups < limit * Self.lookupsPerVisit {
       let id = self.sets[self.finishedSetCount][self.position]
-      let earlier = (0..<self.finishedSetCount).first { self.sets[$0].contains(id) }
+      let earlierCount: Int = self.areDisjoint ? 0 : self.finishedSetCount
+      let earlier = (0..<earlierCount).first { self.sets[$0].contains(id) }
       if earlier == nil { found.append(id) }
-      lookups += (earlier ?? self.finishedSetCount) + 1
+      lookups += (earlier ?? earlierCount) + 1
       self.position = self.sets[self.finishedSetCount].index(after: self.position)
       self.skipFinishedSets()
     }

@@ -39,6 +39,11 @@ public struct ReplicaIndex: Sendable, Equatable {
   /// Those of `imbalanced` whose preferred leader is this broker and is in the ISR.
   func reclaimable(_ broker: NodeID) -> PartitionSet { self.reclaimable[broker] }
   func led(_ broker: NodeID) -> PartitionSet { self.led[broker] }
+  func scanOfLed(by brokers: [BrokerRegistration]) -> PartitionScan {
+    PartitionScan(brokers.map { self.led[$0.nodeID] }, areDisjoint: true)
+  }
+  /// The brokers with replicas, registered or not, in order.
+  var hosts: [NodeID] { self.assigned.brokers }
   /// Whether a reassignment takes replicas from the broker.
   func losesReplicas(_ broker: NodeID) -> Bool { self.removing[broker].count > 0 }
 
@@ -118,6 +123,7 @@ private struct PartitionsByBroker: Sendable, Equatable {
   private var sets: [NodeID: PartitionSet] = [:]
 
   var brokerCount: Int { self.sets.count }
+  var brokers: [NodeID] { self.sets.keys.sorted() }
   subscript(broker: NodeID) -> PartitionSet { self.sets[broker] ?? [] }
 
   mutating func move(_ id: TopicIDPartition, from old: [NodeID], to new: [NodeID]) {

@@ -58,10 +58,14 @@ extension ControllerMachine {
   }
 
   /// The replicas of `count` new partitions, the leader first.
-  func place(count: Int, replicationFactor: Int, using generator: inout SeededGenerator) throws(ApiError) -> [[NodeID]] {
-    let placer = ReplicaPlacer(self.placementCandidates, using: &generator)
+  func place(
+    count: Int, replicationFactor: Int, _ rules: RackRules, using generator: inout SeededGenerator
+  ) throws(ApiError) -> [[NodeID]] {
+    let placer = ReplicaPlacer(self.placementCandidates, rules: rules, using: &generator)
     do throws(ApiError) { return try placer.place(count: count, replicationFactor: replicationFactor) } catch {
-      throw ApiError(error.code, (error.message ?? "") + self.placementBanNotes)
+      let skipsBrokers: Bool = rules.minimum > 1 && self.image.brokers.contains { $0.rack == nil }
+      let note: String = skipsBrokers ? " With \(RackRules.minimumKey)=\(rules.minimum), only brokers with broker.rack count." : ""
+      throw ApiError(error.code, (error.message ?? "") + self.placementBanNotes + note)
     }
   }
 }

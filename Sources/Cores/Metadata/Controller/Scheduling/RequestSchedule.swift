@@ -107,12 +107,19 @@ extension DeleteTopics {
 
 extension AlterConfigs {
   public func schedule(on state: ControllerMachine) -> RequestSchedule {
-    RequestSchedule(size: self.resources.count * RequestSchedule.resourceWeight)
+    let checked: Int = self.resources.prefix(state.settings.sliceSize).reduce(0) {
+      $0 + RackConfigCheck.size(of: $1.resource, in: state.image)
+    }
+    return RequestSchedule(size: self.resources.count * RequestSchedule.resourceWeight + checked)
   }
 }
 
 extension IncrementalAlterConfigs {
   public func schedule(on state: ControllerMachine) -> RequestSchedule {
-    RequestSchedule(size: self.resources.count * RequestSchedule.resourceWeight)
+    var size: Int = self.resources.count * RequestSchedule.resourceWeight
+    for each in self.resources.prefix(state.settings.sliceSize) where each.changes.contains(where: { $0.name == RackRules.minimumKey }) {
+      size += RackConfigCheck.size(of: each.resource, in: state.image)
+    }
+    return RequestSchedule(size: size)
   }
 }

@@ -134,7 +134,10 @@ struct LeaderLogWriter: Sendable {
   }
 
   private static func tooFewReplicas(_ leader: Partition.Machine) -> String {
-    "ISR size \(leader.inSyncReplicas.count) is below min.insync.replicas=\(leader.minInSyncReplicas)."
+    if leader.lacksRacks, leader.inSyncCount >= leader.minInSyncReplicas {
+      return "The ISR is in \(leader.inSyncRackCount) rack(s), below min.insync.racks=\(leader.settings.minInSyncRacks)."
+    }
+    return "ISR size \(leader.inSyncReplicas.count) is below min.insync.replicas=\(leader.minInSyncReplicas)."
   }
 
   // MARK: - Coordinators

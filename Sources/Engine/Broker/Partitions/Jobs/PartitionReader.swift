@@ -171,7 +171,8 @@ struct PartitionReader: Sendable {
       if interest.fetchOffset > state.log.logEndOffset { return FetchRead(.offsetOutOfRange) }
       if interest.fetchOffset < state.log.localLogStartOffset { return FetchRead(.offsetMovedToTieredStorage) }
       if isPosition { self.partition.handle(Partition.Machine.Input.followerFetched(fetch), &state, &effects) }
-      let isThrottled = state.quotas.throttlesLeader && !state.replica.leader.waits(for: replica.node)
+      let hasQuota = state.quotas.throttlesLeader || state.repairTargets.contains(replica.node)
+      let isThrottled = hasQuota && !state.replica.leader.waits(for: replica.node)
       read.isHeldBack = isThrottled && start < state.log.logEndOffset && self.partition.surroundings.leaderThrottle.isExceeded
       let end = read.isHeldBack ? start : state.log.logEndOffset
       do throws(StorageError) {

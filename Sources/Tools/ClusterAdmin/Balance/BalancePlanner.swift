@@ -5,7 +5,7 @@
 struct BalancePlanner {
   struct Broker {
     var id: Int32
-    /// Brokers without a rack count as one rack.
+    /// Brokers without a rack count as one rack, which takes no replica from another.
     var rack: String?
     /// False: it neither gains nor loses replicas.
     var isEligible: Bool = true
@@ -161,6 +161,7 @@ struct BalancePlanner {
     for broker in self.eligible {
       let level = self.level(self.loads[broker], for: partition)
       guard level < best.level, !self.replicas[partition].contains(broker) else { continue }
+      if self.brokers[broker].rack == nil, self.brokers[source].rack != nil { continue }
       let surplus = self.rackCount(partition, source) - self.rackCount(partition, broker)
       let fitsRacks = mustSpread ? surplus > 1 : surplus > 0 || self.racks[broker] == self.racks[source] || self.mutates(.ignoresRacks)
       let fitsDisk = self.copiedBytes(partition, to: broker) <= self.spareBytes[broker] || self.mutates(.ignoresFreeSpace)

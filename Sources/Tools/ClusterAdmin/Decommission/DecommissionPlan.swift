@@ -57,7 +57,7 @@ struct DecommissionPlan {
     if fitting.count < gone.count { return Self.full(free.filter { broker in !fitting.contains { $0.id == broker.id } }) }
 
     let keptRacks = self.survey.brokers.filter { $0.id != node && replicas.contains($0.id) }.compactMap(\.rack)
-    func addsRack(_ broker: DecommissionSurvey.Broker) -> Bool { broker.rack.map { !keptRacks.contains($0) } ?? true }
+    func addsRack(_ broker: DecommissionSurvey.Broker) -> Bool { broker.rack.map { !keptRacks.contains($0) } ?? false }
     if !self.allowsFewerRacks, let rack = self.survey.own?.rack, !keptRacks.contains(rack), !fitting.contains(where: addsRack) {
       if free.contains(where: addsRack) { return Self.full(free.filter(addsRack)) }
       return Obstacle(

@@ -126,15 +126,18 @@ package struct ReassignmentPlanner {
 
   // MARK: Racks
 
-  /// A broker without a rack is one of its own.
-  private func rack(_ broker: Int32) -> String { self.racks[broker] ?? "\u{0}\(broker)" }
-  private func rackCount(_ replicas: [Int32]) -> Int { Set(replicas.map(self.rack)).count }
+  /// A broker without a rack may be in any, so it adds none.
+  private func rackCount(_ replicas: [Int32]) -> Int { Set(replicas.compactMap { self.racks[$0] }).count }
+
+  /// How many of `others` share the broker's rack.
+  private func crowd(_ broker: Int32, beside others: [Int32]) -> Int {
+    self.racks[broker].map { rack in others.count { self.racks[$0] == rack } } ?? others.count
+  }
 
   /// The target that is to hold one more replica beside `others`; nil if all do.
   private func best(beside others: [Int32], where allowed: (Int32) -> Bool = { _ in true }) -> Int32? {
-    let used = Set(others.map(self.rack))
-    return self.targets.filter { !others.contains($0) && !self.cordoned.contains($0) && allowed($0) }.min { a, b in
-      (used.contains(self.rack(a)) ? 1 : 0, self.loads[a]!, a) < (used.contains(self.rack(b)) ? 1 : 0, self.loads[b]!, b)
+    self.targets.filter { !others.contains($0) && !self.cordoned.contains($0) && allowed($0) }.min { a, b in
+      (self.crowd(a, beside: others), self.loads[a]!, a) < (self.crowd(b, beside: others), self.loads[b]!, b)
     }
   }
 
@@ -161,9 +164,9 @@ package struct ReassignmentPlanner {
       let replicas = self.assignments[id]!
       var others = replicas
       others.remove(at: place)
-      let used = Set(others.map(self.rack))
-      guard used.contains(self.rack(replicas[place])) else { continue }
-      if let broker = self.best(beside: others, where: { !used.contains(self.rack($0)) }) { self.move(id, at: place, to: broker) }
+      let crowd = self.crowd(replicas[place], beside: others)
+      guard crowd > 0, let broker = self.best(beside: others, where: { self.crowd($0, beside: others) < crowd }) else { continue }
+      self.move(id, at: place, to: broker)
     }
   }
 
@@ -178,7 +181,8 @@ package struct ReassignmentPlanner {
           guard let place = replicas.firstIndex(of: full), !replicas.contains(empty) else { return false }
           var moved = replicas
           moved[place] = empty
-          return self.rackCount(moved) >= self.rackCount(replicas)
+          let others = replicas.filter { $0 != full }
+          return self.rackCount(moved) >= self.rackCount(replicas) && self.crowd(empty, beside: others) <= self.crowd(full, beside: others)
         }
         guard let smallest else { continue }
         self.move(smallest, at: self.assignments[smallest]!.firstIndex(of: full)!, to: empty)

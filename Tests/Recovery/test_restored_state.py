@@ -44,6 +44,16 @@ def test_a_restored_log_ends_on_decided_transactions(site):
     assert values(mirror.copy, "t") == ["committed", "later"]
 
 
+def test_a_topic_is_restored_into_other_racks(site):
+    old, new = site("old", {"broker.rack": "a"}), site("new", {"broker.rack": "b"})
+    create(old, "t", TIERED, "leader.racks=a")
+    write(old, "t", "abc")
+    old.wait_for_upload("t")
+    old.end()
+    assert "leader.racks=a is left out" in str(new.restore(old))
+    assert values(new, "t") == list("abc")
+
+
 def test_the_defaults_of_the_lost_cluster_stay_in_force(site):
     old, new = site("old", {"log.cleanup.policy": "compact", "log.message.timestamp.after.max.ms": 200_000_000}), site("new")
     create(old, "t")

@@ -17,7 +17,7 @@ import Testing
       topics: [TopicDescription(name: "orders", id: nil, isInternal: false, partitions: [partition])], minInSyncReplicas: ["orders": 2],
       now: 0, source: brokers[0].address)
     change(&state)
-    return StopCheck(node, state, current: Set([1, 2, 3, 7, 8, 9]).subtracting(down), hosted: hosted, observers: observers)
+    return StopCheck(.node(node), state, current: Set([1, 2, 3, 7, 8, 9]).subtracting(down), hosted: hosted, observers: observers)
   }
 
   @Test(arguments: [1, 3, 7, 9] as [Int32]) func anyNodeOfAHealthyClusterCanStop(node: Int32) { #expect(self.check(node).canStop) }

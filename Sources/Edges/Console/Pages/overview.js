@@ -17,7 +17,7 @@ const LOOKED_AT = 500;
 const concerned = [
   [/without a leader/, 'leaderless', (partition) => partition.leader === null],
   [/under-replicated/, 'short', isShort],
-  [/below min\.insync\.replicas/, 'short', null],
+  [/below min\.insync\./, 'short', null],
 ];
 
 /** Stands for the events if the user may not read the metadata log. */
@@ -46,6 +46,8 @@ export default {
           diagnoses('Causes', status.causes),
           diagnoses('Warnings', status.warnings),
           status.partitions && counts(status.partitions),
+          sentences('Racks', status.racks?.map(({ summary }) => sentence(summary))),
+          sentences('Self-repair', status.selfRepair?.moves.slice(0, 10).map((move) => `${move.topic}-${move.partition}: ${move.cause}`)),
           status.tiering && tiering(status.tiering)),
         h('section', { 'aria-labelledby': 'last' },
           h('h2', { id: 'last' }, 'Last elections'),
@@ -87,6 +89,8 @@ const diagnoses = (title, list = []) => list.length > 0 && [
     advice && h('p', null, sentence(advice).split('`').map((part, index) => (index % 2 ? h('code', null, part) : part))),
     command && h('p', null, 'Fix: ', h('code', null, command))))),
 ];
+
+const sentences = (title, lines = []) => lines.length > 0 && [h('h2', null, title), lines.map((line) => h('p', null, line))];
 
 function pending(records) {
   if (records === null) return 'The upload lag is not known for all partitions.';

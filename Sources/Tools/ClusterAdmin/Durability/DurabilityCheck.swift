@@ -33,6 +33,7 @@ struct DurabilityCheck {
     for key in Settings.keys { self.checkAgreement(of: key) }
     self.checkReplicationFactors()
     self.checkMinISR()
+    if let unused = RackCheck.unusedMinimum(state) { self.findings.append(unused) }
     for key in [Settings.flush, Settings.unclean] { self.checkBrokerOverrides(of: key) }
     for key in Settings.dynamicKeys { self.checkTopicOverrides(of: key) }
   }

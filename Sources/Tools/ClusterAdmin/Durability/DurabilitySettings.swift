@@ -18,7 +18,7 @@ struct DurabilitySettings {
   ]
   /// Those that can be set for the cluster and for a topic.
   static let dynamicKeys: [String] = [Self.minISR, Self.flush, Self.unclean]
-  static let brokerKeys: [String] = Self.keys + [Self.voters, Keys.cluster.processRoles.name]
+  static let brokerKeys: [String] = Self.keys + [Self.voters, Keys.cluster.processRoles.name, RackLayout.minimumKey]
 
   /// By broker.
   let brokers: [Int32: [String: LayeredConfig]]

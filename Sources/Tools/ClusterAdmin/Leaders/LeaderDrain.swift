@@ -10,7 +10,7 @@ package struct LeaderDrain {
   package private(set) var stuck: [(TopicPartition, String)] = []
 
   /// - Parameter moving: partitions that are being reassigned: what they are to have is what counts.
-  package init(_ node: Int32, _ topics: [TopicDescription], moving: [TopicPartition: Reassignment] = [:]) {
+  package init(_ node: Int32, _ topics: [TopicDescription], moving: [TopicPartition: Reassignment] = [:], layout: RackLayout = .init()) {
     var led: [Int32: Int] = [:]
     for topic in topics { for partition in topic.partitions { if let leader = partition.leader { led[leader, default: 0] += 1 } } }
     for topic in topics {
@@ -36,6 +36,11 @@ package struct LeaderDrain {
         let next =
           isLed ? inSync.min { (led[$0] ?? 0, $0) < (led[$1] ?? 0, $1) } : partition.leader.flatMap { others.contains($0) ? $0 : nil }
         let first = next ?? others[0]
+        let order = layout.leaderOrder([first] + others.filter { $0 != first } + [node], topic: topic.name, partition: id.partition)
+        if order.first == node {
+          if isLed { self.stuck.append((id, "leader.racks prefers this broker; use `apus cluster maintenance`")) }
+          continue
+        }
         if isLed {
           self.elections.append(id)
           led[first, default: 0] += 1

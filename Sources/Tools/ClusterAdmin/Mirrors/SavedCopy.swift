@@ -45,7 +45,7 @@ package struct SavedCopy {
       throw CommandFailure("the leader of \(unknown.partition) did not say whether it has a backup. Try again")
     }
     self.hasBackup = backups.values.contains { $0 != .off }
-    let durability: [String] = ["min.insync.replicas", "flush.policy"]
+    let durability: [String] = ["min.insync.replicas", "min.insync.racks", "flush.policy"]
     var configs: [String: String] = try await self.admin.topicConfigs([self.topic.name], names: durability)[self.topic.name] ?? [:]
     configs.merge(Self.keepingAll) { $1 }
     if self.hasBackup { (configs["remote.storage.enable"], configs["remote.log.upload.interval.ms"]) = ("true", "0") }

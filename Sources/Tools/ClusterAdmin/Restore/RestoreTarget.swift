@@ -8,6 +8,7 @@ import Wire
 package struct RestoreTarget {
   /// The brokers that accept new replicas.
   let brokerCount: Int
+  let racks: [String]
   /// The cluster previews its own backup.
   private(set) var isSource: Bool = false
   /// The cluster takes topics that it does not know back from its own prefix.
@@ -40,6 +41,7 @@ package struct RestoreTarget {
     }
     let placements = try await BrokerPlacement.byBroker(admin)
     self.brokerCount = max(1, brokers.count { placements[$0]?.ban == nil })
+    self.racks = try await RackLayout(admin).names
     for entry in try await admin.describeConfigs(.broker(first)) where entry.value != "" { self.configs[entry.name] = entry.value }
     var layers: BrokerConfigLayers = BrokerConfigLayers(staticConfig: StaticConfig())
     for (name, value) in self.configs { layers.dynamicBroker[name] = value }
@@ -60,6 +62,7 @@ package struct RestoreTarget {
 
   var finishedRestore: String? { self.configs[Keys.tiering.finishedRestore.name] }
   var minInSyncReplicas: Int64 { self.number(Keys.topic.minInSyncReplicas.name) ?? 1 }
+  var minInSyncRacks: Int64? { self.number(RackLayout.minimumKey) }
   var retentionBytes: Int64? { self.topicDefaults[Keys.topic.retentionBytes.name].flatMap { Int64($0) } }
   var retentionMs: Int64? { self.topicDefaults[Keys.topic.retentionMs.name].flatMap { Int64($0) } }
 

@@ -67,6 +67,7 @@ final class RestoredTopic {
     let factor = options.replicationFactor ?? min(topic.replicationFactor, Int16(clamping: target.brokerCount))
     self.request = NewTopic(topic.name, partitions: topic.partitionCount, replicationFactor: factor, configs: configs)
 
+    self.fitRacks(to: target, factor: Int(factor), keeping: options.configs.map { $0.0 })
     if !self.hasRecords { self.warnings.append("not tiered, so the store has none of the records: created empty") }
     if self.hasRecords, configs[keys.remoteLogCopyDisable.name]?.lowercased().contains("true") == true {
       self.warnings.append("remote.log.copy.disable=true: its later records were not uploaded, and new ones will not be")
@@ -84,6 +85,22 @@ final class RestoredTopic {
     }
     let minimum = self.number(keys.minInSyncReplicas.name) ?? target.minInSyncReplicas
     if minimum > factor { self.warnings.append("min.insync.replicas=\(minimum) acts as \(factor) until there are more replicas") }
+  }
+
+  /// The controller would refuse the topic for rack configs that only the lost cluster could meet.
+  private func fitRacks(to target: RestoreTarget, factor: Int, keeping given: [String]) {
+    let racks: [String] = target.racks
+    let (minimum, leaders): (String, String) = (RackLayout.minimumKey, RackLayout.leadersKey)
+    let possible: Int = max(1, min(factor, racks.count))
+    if !given.contains(minimum), let wanted = self.number(minimum) ?? target.minInSyncRacks, wanted > possible {
+      self.request.configs[minimum] = "\(possible)"
+      self.warnings.append("\(minimum)=\(possible) instead of \(wanted), because the replicas cannot be in more racks")
+    }
+    if !given.contains(leaders), let text = self.request.configs[leaders], !configList(text).allSatisfy(racks.contains) {
+      let kept: String = configList(text).filter(racks.contains).joined(separator: ",")
+      self.request.configs[leaders] = kept.isEmpty ? nil : kept
+      self.warnings.append("\(leaders)=\(text) \(kept.isEmpty ? "is left out" : "becomes \(kept)"), because this cluster has other racks")
+    }
   }
 
   func fail(_ error: String, as outcome: Outcome = .failed) { if self.error == nil { (self.outcome, self.error) = (outcome, error) } }

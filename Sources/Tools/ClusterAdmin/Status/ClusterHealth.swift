@@ -28,10 +28,13 @@ package struct ClusterState {
   /// The nodes that responded, or fetched from the active controller during the check.
   var liveNodes: Set<Int32> = []
   package var inspections: [Int32: BrokerInspection] = [:]
-  /// By topic: the values of `DurabilitySettings.dynamicKeys`.
+  /// By topic: the values of `DurabilitySettings.dynamicKeys`, and of the keys for racks.
   var topicConfigs: [String: [String: String]] = [:]
   /// Of the registered controllers, voters or not.
   var controllerEndpoints: [QuorumEndpoint] = []
+  /// By voter.
+  var controllerRacks: [Int32: String] = [:]
+  var selfRepair: RepairStatus?
   /// The active controller's static durability settings; nil where one is not set.
   var controllerConfigs: [String: String?] = [:]
   /// `gather` leaves this empty, because it costs a request for each share group.
@@ -74,6 +77,8 @@ package struct ClusterHealth {
     var underMinInSync = 0
     var notPreferred = 0
     var reassigning = 0
+    /// Enough replicas in sync, but in fewer racks than `min.insync.racks`.
+    var underMinRacks = 0
   }
 
   package private(set) var verdict = Verdict.healthy
@@ -90,7 +95,9 @@ package struct ClusterHealth {
   package private(set) var warnings: [Diagnosis] = []
   /// Nil if tiered storage is off.
   package let tiering: TieringCheck?
+  package let racks: RackCheck
   private(set) var counts = Counts()
+  private var topicUnderMinRacks: String = ""
   /// By broker: partitions that it leads, and that it holds.
   private(set) var leaders: [Int32: Int] = [:]
   private(set) var replicas: [Int32: Int] = [:]
@@ -99,8 +106,9 @@ package struct ClusterHealth {
   package init(_ state: ClusterState, lagMax: Int64) {
     let faults = FaultCheck(state)
     self.tiering = TieringCheck(state)
+    self.racks = RackCheck(state, lagMax: lagMax)
     (self.storage, self.causes, self.warnings) = (faults.storage, faults.causes, faults.warnings + DurabilityCheck(state).findings)
-    self.warnings += state.shareGroupWarnings
+    self.warnings += state.shareGroupWarnings + self.racks.warnings + (state.selfRepair?.warnings ?? [])
     let features: FeatureCheck = FeatureCheck(state)
     self.storage += (self.tiering?.faults ?? []) + features.faults
     self.warnings += (self.tiering?.warnings ?? []) + features.warnings
@@ -192,8 +200,12 @@ package struct ClusterHealth {
     // More than there are replicas cannot be asked for.
     if let minimum = state.minInSyncReplicas[topic], partition.inSyncReplicas.count < min(minimum, wanted) {
       self.counts.underMinInSync += 1
+    } else if !self.racks.layout.meetsMinimum(of: topic, partition.inSyncReplicas) {
+      self.counts.underMinRacks += 1
+      self.topicUnderMinRacks = topic
     }
-    if let leader = partition.leader, let preferred = partition.replicas.first, leader != preferred { self.counts.notPreferred += 1 }
+    let preferred = self.racks.layout.leaderOrder(partition.replicas, topic: topic, partition: partition.partition).first
+    if let leader = partition.leader, let preferred, leader != preferred { self.counts.notPreferred += 1 }
   }
 
   private mutating func judgePartitions() {
@@ -204,6 +216,12 @@ package struct ClusterHealth {
     }
     if self.counts.underMinInSync > 0 {
       self.note(.degraded, "\(partitions(self.counts.underMinInSync)) below min.insync.replicas: acks=all writes are rejected")
+    }
+    if self.counts.underMinRacks > 0 {
+      self.note(
+        .degraded, "\(partitions(self.counts.underMinRacks)) below min.insync.racks: acks=all writes are rejected",
+        fix: "bring back a broker in another rack, or accept the risk and lower min.insync.racks; "
+          + "`apus topic describe \(self.topicUnderMinRacks)` shows whether that topic has its own")
     }
     if self.counts.underReplicated > 0 { self.note(.degraded, "\(partitions(self.counts.underReplicated)) under-replicated") }
   }

@@ -38,7 +38,8 @@ extension ClusterState {
     state.add(liveness)
     // The rest is optional: a broker may deny these requests.
     if inspectsBrokers { state.inspections = await BrokerInspection.take(cluster.brokers, topics: topics, liveness, configuration) }
-    if let configs = try? await admin.topicConfigs(topics.map(\.name), names: DurabilitySettings.dynamicKeys) {
+    let keys: [String] = DurabilitySettings.dynamicKeys + [RackLayout.minimumKey, RackLayout.leadersKey]
+    if let configs = try? await admin.topicConfigs(topics.map(\.name), names: keys) {
       state.topicConfigs = configs
       state.minInSyncReplicas = configs.compactMapValues { $0[Keys.topic.minInSyncReplicas.name].flatMap { Int($0) } }
     }
@@ -58,6 +59,11 @@ extension ClusterState {
   private mutating func add(_ report: ListPartitionReassignmentsResponse) {
     for load in report.brokerLoads { self.loads[load.brokerId] = BrokerLoadStatus(report: load) }
     for config in report.controllerConfigs { self.controllerConfigs.updateValue(config.value, forKey: config.name) }
+    let voters: [Int32] = (try? self.quorum.get())?.voters.map(\.id) ?? []
+    for listener in report.controllerListeners where voters.contains(listener.nodeId) {
+      self.controllerRacks[listener.nodeId] = listener.rack
+    }
+    self.selfRepair = RepairStatus(report)
     self.controllerEndpoints = report.controllerListeners.map {
       QuorumEndpoint(node: $0.nodeId, listener: $0.name, address: BrokerAddress(host: $0.host, port: Int($0.port)))
     }

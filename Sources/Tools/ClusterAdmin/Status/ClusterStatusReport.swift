@@ -29,6 +29,8 @@ package struct ClusterStatusReport {
     }
     lines += [""] + self.quorumLines + [""] + self.brokerLines + [""]
     lines += self.loadLines + self.partitionLines
+    if !self.health.racks.losses.isEmpty { lines += ["", "racks:"] + self.health.racks.losses.map { "  " + $0.summary } }
+    lines += self.state.selfRepair?.lines ?? []
     if let tiering = self.health.tiering { lines += ["", "tiered storage: " + tiering.summary] }
     return lines
   }
@@ -70,7 +72,7 @@ package struct ClusterStatusReport {
         self.standing(broker) + (self.state.loads[broker.id]?.restriction.map { ", \($0)" } ?? "")
         + (self.state.loads[broker.id]?.placement.ban.map { ", \($0)" } ?? "")
       table.add([
-        "\(broker.id)", standing, broker.rack ?? "-", "\(broker.address)", "\(self.health.leaders[broker.id] ?? 0)",
+        "\(broker.id)", standing, TerminalText.escaped(broker.rack ?? "-"), "\(broker.address)", "\(self.health.leaders[broker.id] ?? 0)",
         "\(self.health.replicas[broker.id] ?? 0)",
       ])
     }
@@ -121,13 +123,16 @@ package struct ClusterStatusReport {
         "partitions",
         .object([
           ("total", .integer(Int64(counts.total))), ("offline", .integer(Int64(counts.offline))),
-          ("underReplicated", .integer(Int64(counts.underReplicated))), ("underMinIsr", .integer(Int64(counts.underMinInSync))),
+          ("underReplicated", .integer(Int64(counts.underReplicated))),
+          ("underMinIsr", .integer(Int64(counts.underMinInSync + counts.underMinRacks))),
           ("notPreferred", .integer(Int64(counts.notPreferred))), ("reassigning", .integer(Int64(counts.reassigning))),
         ])
       ),
       ("stale", .bool(self.state.isStale)), ("repairs", .array(self.health.repairs.map(\.json))),
       ("causes", .array((self.health.storage + self.health.causes).map(\.json))), ("warnings", .array(self.health.warnings.map(\.json))),
     ]
+    if !self.health.racks.losses.isEmpty { members.append(("racks", .array(self.health.racks.losses.map(\.json)))) }
+    if let repair = self.state.selfRepair { members.append(("selfRepair", repair.json)) }
     if let tiering = self.health.tiering { members.append(("tiering", tiering.json)) }
     return .object(members)
   }

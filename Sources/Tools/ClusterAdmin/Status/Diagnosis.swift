@@ -8,7 +8,7 @@ package struct Diagnosis: Equatable {
     case diskFull, diskAlmostFull, directoryOffline, replicasOffline
     case slowDisk, slowNetwork, slowCPU, clockSkew, shareGroup
     case notVoter, singleVoter, configMismatch, configOverridden, replicationFactor, minInSyncReplicas, topicOverride, internalTopic
-    case tieringFault, storeMismatch, uploadLag, unknownObjects, mirror, schemaRegistry, notInspected, floatingAddress
+    case tieringFault, storeMismatch, uploadLag, unknownObjects, mirror, schemaRegistry, notInspected, floatingAddress, rack, selfRepair
   }
 
   package var kind: Kind

@@ -70,6 +70,7 @@ struct ClusterDrain: AsyncParsableCommand {
     } catch { throw CommandFailure("\(error)") }
     let leaving = survey.moving.filter { $0.value.removing.contains(self.node) }
     let moves = survey.moves(to: plan.filter { concerned[$0.key] != nil || leaving[$0.key] != nil })
+    if let warning = RackLayout(cluster.brokers).spreadWarning(moves) { StandardError.line(warning) }
     guard try self.begin(moves, isResumed: concerned.isEmpty) else {
       self.tell(moves, "planned")
       return true
@@ -105,7 +106,8 @@ struct ClusterDrain: AsyncParsableCommand {
 
   private func moveLeaders(_ admin: KafkaAdmin) async throws -> Bool {
     let topics = try await admin.describePartitions().map { try $0.get() }
-    let plan = LeaderDrain(self.node, topics, moving: try await admin.listReassignments())
+    let layout = try await RackLayout(admin, topics: topics.map(\.name)) { StandardError.line($0) }
+    let plan = LeaderDrain(self.node, topics, moving: try await admin.listReassignments(), layout: layout)
     for (id, reason) in plan.stuck { StandardError.line("Error: cannot move the leader of \(id): \(reason)") }
     let moves = ReassignmentMoves(from: plan.current, to: plan.target, byteCounts: [:])
     guard try self.begin(moves) || (!self.preview && !plan.elections.isEmpty) else {

@@ -67,6 +67,13 @@ struct ClusterElect: AsyncParsableCommand {
   // MARK: Preview
 
   private func show(_ partitions: [TopicPartition: PartitionDescription], _ admin: KafkaAdmin) async throws -> Bool {
+    var partitions = partitions
+    if self.kind == .preferred {
+      let layout = try await RackLayout(admin, topics: Set(partitions.keys.map(\.topic)).sorted()) { StandardError.line($0) }
+      for (id, each) in partitions {
+        partitions[id]?.replicas = layout.leaderOrder(each.replicas, topic: id.topic, partition: id.partition)
+      }
+    }
     // With --all, those where something would happen.
     let concerned = partitions.filter { _, partition in
       !self.all || (self.kind == .preferred ? partition.leader != partition.replicas.first : partition.leader == nil)

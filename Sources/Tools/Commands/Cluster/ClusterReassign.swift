@@ -78,6 +78,7 @@ struct ReassignPlan: AsyncParsableCommand {
         }
       } catch { throw CommandFailure("\(error)") }
       let moves = ReassignmentMoves(from: survey.assignments, to: plan, byteCounts: survey.byteCountsByPartition)
+      if let warning = RackLayout(cluster.brokers).spreadWarning(moves) { StandardError.line(warning) }
       try self.write(moves, survey)
     }
   }
@@ -159,7 +160,8 @@ struct ReassignApply: AsyncParsableCommand {
   func run() async throws {
     let plan = try ReassignmentFile.read(self.file)
     let isDone = try await ClusterCommand.withAdmin(try ClusterCommand.configuration(self.client)) { admin in
-      let known = Set(try await admin.describeCluster(includingFenced: true).brokers.map(\.id))
+      let brokers = try await admin.describeCluster(includingFenced: true).brokers
+      let known = Set(brokers.map(\.id))
       for (id, replicas) in plan.assignments.sorted(by: { $0.key < $1.key }) {
         for replica in replicas where !known.contains(replica) {
           throw CommandFailure("the plan assigns \(id) to unknown broker \(replica)")
@@ -170,6 +172,7 @@ struct ReassignApply: AsyncParsableCommand {
         throw CommandFailure("\(id) is in the plan but does not exist")
       }
       let moves = survey.moves(to: plan.assignments)
+      if let warning = RackLayout(brokers).spreadWarning(moves) { StandardError.line(warning) }
       for line in moves.summary { StandardError.line(line) }
       let run = ReassignmentRun(admin: admin)
       var refused = moves.moves.isEmpty ? [:] : try await run.start(moves, throttle: self.throttle?.byteCount)
@@ -254,7 +257,11 @@ struct ReassignStatus: AsyncParsableCommand {
 struct ReassignCancel: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "cancel", abstract: "Cancel all ongoing reassignments, or those in a plan.",
-    discussion: "Also removes the throttle.\n\nExit codes: 0 success; 1 a request was rejected; 64 usage error.")
+    discussion: """
+      Also removes the throttle. Cancelling a move of self-repair pauses self-repair for an hour.
+
+      Exit codes: 0 success; 1 a request was rejected; 64 usage error.
+      """)
 
   @Argument(help: ArgumentHelp("The plan file, or - for stdin.", valueName: "file")) var file: String?
   @Flag(name: .long, help: "Cancel all ongoing reassignments.") var all = false

@@ -52,6 +52,9 @@ enum ClusterCheck {
     }
     problems += health.causes.map { .doubtful("cause", $0.problem, fix: $0.remedy) }
     problems += health.warnings.map { .doubtful("warning", $0.problem, fix: $0.remedy) }
+    for loss in health.racks.losses where !health.warnings.contains(where: { $0.problem == loss.summary }) {
+      problems.append(loss.isHarmless ? .good("racks", loss.summary) : .doubtful("racks", loss.summary, fix: "see `apus cluster status`"))
+    }
     if let tiering = health.tiering, tiering.isWorking { problems.append(.good("tiered storage", tiering.summary)) }
     guard state.isStale else { return problems }
     return problems + [.doubtful("metadata", "stale: leaders and ISRs are the last known ones", fix: "restore the controller quorum")]

@@ -32,6 +32,10 @@ PHASES = {
     "demote": "Demote a slow broker",
     "maintenance": "Begin maintenance",
     "preferred": "Restore preferred leaders",
+    "zones": "Set min.insync.racks and leader.racks",
+    "pin": "Move all leaders to their racks",
+    "repair": "Begin 1,000 repairs",
+    "zone": "Lose the preferred rack",
     "heartbeats": "Heartbeats and load reports, for 100 s",
 }
 

@@ -174,6 +174,11 @@ def test_default_clients_resume_after_a_leader_falls_silent():
     assert coverage["silent-host"] >= 3
 
 
+def test_records_outlive_a_rack_and_replicas_are_repaired():
+    coverage = passing("--seed 1 --seeds 4 --roles separate --seconds 26 --faults all --conditions racks")[-1]["coverage"]
+    assert all(coverage[name] for name in ["rack-lost", "under-min-racks", "leader-by-rack", "replica-rebuilt", "rack-spread-repaired"])
+
+
 def test_floating_addresses_outlive_their_owners_and_heirs():
     coverage = passing("--seed 1 --seeds 4 --nodes 5 --seconds 26 --faults all --conditions floating-addresses")[-1]["coverage"]
     assert coverage["address-takeover"] >= 4 and coverage["lost-heir"] >= 1

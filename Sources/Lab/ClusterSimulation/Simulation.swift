@@ -82,6 +82,7 @@ public struct Simulation {
     addresses.run()
     SilentHostCheck(simulation: self).run()
     TakeoverDrill(simulation: self)?.run()
+    RackDrill(simulation: self)?.run()
     var person = MistakenOperator(simulation: self)
     person.run()
     self.finish()
@@ -106,6 +107,7 @@ public struct Simulation {
     self.cluster.queue?.look(at: self.cluster.metadataCheck.newest)
     AdoptionCheck(cluster: self.cluster)?.look()
     TakeoverDrill(simulation: self)?.look()
+    RackDrill(simulation: self)?.look()
     // Reads whole logs.
     guard (self.world.now - .origin).wholeMilliseconds % Self.diskInterval.wholeMilliseconds < Self.step.wholeMilliseconds else { return }
     self.cluster.quorumCheck.look(at: self.cluster.nodes)

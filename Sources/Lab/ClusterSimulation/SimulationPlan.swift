@@ -20,6 +20,8 @@ struct SimulationPlan: Sendable {
     /// It is created with the configs that Kafka accepts.
     var isAdopted: Bool = false
     var tiering: TieringPlan.Topic?
+    /// It overrides the cluster's `min.insync.racks` with 1.
+    var ignoresRacks: Bool = false
 
     var hasRetention: Bool { self.retentionMilliseconds != nil || self.retentionBytes != nil }
     var partitions: [TopicPartition] { (0..<self.partitionCount).map { TopicPartition(self.name, PartitionID($0)) } }
@@ -79,6 +81,7 @@ struct SimulationPlan: Sendable {
   var hasMirror: Bool = false
   var site: SitePlan?
   var hasSilentHost: Bool = false
+  var racks: RackPlan?
   var adoption: AdoptionPlan?
   var tiering: TieringPlan?
   var runsLeaderPolicy: Bool = false
@@ -268,7 +271,9 @@ struct SimulationPlan: Sendable {
   var losesPower: Bool { !Set(self.faults.kinds).isDisjoint(with: [.power, .powerAtWrite, .blackout, .bitFlip]) }
 
   /// Whether partitions may leave nodes that do not run.
-  var movesPartitions: Bool { self.tiering != nil || !Set(self.faults.kinds).isDisjoint(with: [.reassign, .reassignKill, .topics]) }
+  var movesPartitions: Bool {
+    self.tiering != nil || self.racks != nil || !Set(self.faults.kinds).isDisjoint(with: [.reassign, .reassignKill, .topics])
+  }
 
   /// One line for a report.
   var summary: String {

@@ -85,13 +85,18 @@ struct LeaderPolicyCheck {
     self.restrictions.contains { $0.nodeID == node && $0.demotion != nil }
       && self.partitions.allSatisfy { partition in
         let count = partition.assignedReplicas.count
-        return (partition.leader != node || count == 1) && (!partition.inSyncReplicas.contains(node) || self.isNeeded(partition))
+        return (partition.leader != node || count == 1) && (!partition.inSyncReplicas.contains(node) || self.isNeeded(node, partition))
       }
   }
 
-  /// Whether a majority or `min.insync.replicas` may require all replicas.
-  private func isNeeded(_ partition: PartitionImage) -> Bool {
-    partition.assignedReplicas.count <= max(2, self.cluster.plan.topics.map { $0.minInSyncReplicas }.max() ?? 0)
+  /// Whether a majority or `min.insync.replicas` may require all replicas, or the node is alone in its rack.
+  private func isNeeded(_ node: NodeID, _ partition: PartitionImage) -> Bool {
+    if self.cluster.plan.racks != nil,
+      RackPlan.span(partition.inSyncReplicas.filter { $0 != node }) < RackPlan.span(partition.inSyncReplicas)
+    {
+      return true
+    }
+    return partition.assignedReplicas.count <= max(2, self.cluster.plan.topics.map { $0.minInSyncReplicas }.max() ?? 0)
   }
 
   /// A node that handed over during the faults may still be backing off.
@@ -105,7 +110,8 @@ struct LeaderPolicyCheck {
     self.simulation.wait(limit, "the leaders did not return") {
       !self.hasDemoted
         && self.partitions.allSatisfy {
-          $0.inSyncReplicas.count == $0.assignedReplicas.count && ($0.hasPreferredLeader || self.cluster.plan.balancesLoad)
+          $0.inSyncReplicas.count == $0.assignedReplicas.count
+            && (self.cluster.plan.racks?.hasBestLeader($0) ?? ($0.hasPreferredLeader || self.cluster.plan.balancesLoad))
         }
     }
   }

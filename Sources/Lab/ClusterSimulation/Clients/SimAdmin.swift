@@ -50,6 +50,7 @@ final class SimAdmin: Sendable {
           ])
         if let limit = topic.retentionBytes { created.configs.append(.init(name: Keys.topic.retentionBytes.name, value: "\(limit)")) }
         created.configs += topic.tiering?.configs ?? []
+        if topic.ignoresRacks { created.configs.append(.init(name: Keys.topic.minInSyncRacks.name, value: "1")) }
         if topic.isAdopted { created.configs = AdoptionPlan.topicConfigs(created.configs) }
         return created
       }, timeoutMs: 1_000 + Int32(self.client.extraTimeout.wholeMilliseconds))

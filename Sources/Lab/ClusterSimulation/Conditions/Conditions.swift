@@ -34,6 +34,8 @@ public struct Conditions: Sendable, Hashable {
     case mirror
     /// Each broker has a floating address, which moves by announcements or by a slow command. After the faults, a broker is lost.
     case floatingAddresses = "floating-addresses"
+    /// Three racks, with `min.insync.racks=2`, `leader.racks` and self-repair. After the faults, a rack is lost with its disks.
+    case racks
   }
 
   /// All of these apply. The seed chooses their parameters, except for those set below.

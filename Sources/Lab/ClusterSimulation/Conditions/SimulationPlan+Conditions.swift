@@ -15,6 +15,14 @@ extension SimulationPlan {
     if options.conditions.kinds.contains(.adopted) { self.adopt(seed: seed) }
     if options.conditions.kinds.contains(.shareGroups) { self.addQueue(nodeCount: options.nodeCount) }
     if options.conditions.kinds.contains(.tieredStorage) { self.addTiering(seed: seed) }
+    if options.conditions.kinds.contains(.racks) {
+      self.racks = RackPlan(seed: seed)
+      // So that the racks alone protect it.
+      if seed % 2 == 1 { self.topics[0].minInSyncReplicas = 1 }
+      for index in self.topics.indices where self.topics[index].replicationFactor == 1 || self.topics[index].isUnclean {
+        self.topics[index].ignoresRacks = true
+      }
+    }
     self.isSecured = options.conditions.kinds.contains(.security)
     self.hasTokens = options.conditions.kinds.contains(.tokens)
     self.hasTelemetry = options.conditions.kinds.contains(.telemetry)
@@ -48,6 +56,7 @@ extension SimulationPlan {
     }
     if self.runsLeaderPolicy { parts.append("leader policy on, by \(self.balancesLoad ? "load" : "count")") }
     if let adoption = self.adoption { parts.append(adoption.finalizesAfter == nil ? "adopted" : "adopted, then finalized") }
+    if let racks = self.racks { parts.append("leader.racks=\(racks.preferred.joined(separator: ","))") }
     if self.changesAddresses { parts.append("new addresses") }
     if self.isSecured { parts.append("authorizer on") }
     if self.deadLetters != nil { parts.append("a share group") }

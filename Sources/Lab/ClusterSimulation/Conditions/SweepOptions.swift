@@ -22,7 +22,8 @@ public enum SweepOptions {
       table.reduce(0) { $0 + (options.conditions.kinds.contains($1.key) ? $1.value : 0) }
     }
     let afterFaults: Int = sum([
-      .silentHost: 8, .floatingAddresses: 10, .tieredStorage: 12, .mistakes: 15, .mirror: 25, .newAddresses: 40, .leaderPolicy: 60,
+      .silentHost: 8, .floatingAddresses: 10, .racks: 20, .tieredStorage: 12, .mistakes: 15, .mirror: 25, .newAddresses: 40,
+      .leaderPolicy: 60,
     ])
     let perNode: Int = (options.load == .mixed ? 300 : 170) + sum([.tieredStorage: 100, .shareGroups: 130, .mirror: 170])
     return (Int(options.duration.components.seconds) - 10 + afterFaults) * perNode
@@ -40,13 +41,15 @@ public enum SweepOptions {
       options.conditions.kinds.insert(kind)
       if ConditionRules.objection(to: options) != nil { options.conditions.kinds.remove(kind) }
     }
+    // Only then has a rack two brokers, and a repair somewhere to go.
+    if options.conditions.kinds.contains(.racks), cluster >= 10 { options.roles = .separate }
     return options
   }
 
   private static func percent(_ kind: Conditions.Kind) -> Int {
     switch kind {
     case .tieredStorage: 45
-    case .logDirectories, .retention, .shareGroups, .floatingAddresses: 30
+    case .logDirectories, .retention, .shareGroups, .floatingAddresses, .racks: 30
     case .security, .tokens, .telemetry, .mistakes, .mirror, .slowSync, .slowNetwork: 20
     case .adopted, .silentHost: 15
     case .leaderPolicy, .newAddresses: 8

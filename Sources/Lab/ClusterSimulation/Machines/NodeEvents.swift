@@ -74,6 +74,7 @@ struct NodeEvents: BrokerEvents {
     case .replica(_, .truncated): self.node.board.count(.truncation)
     case .replica(_, .leaseEnded): self.node.board.count(.leaseEnded)
     case .replica(_, .underMinInSync): self.node.board.count(.underMinInSync)
+    case .replica(_, .underMinInSyncRacks): self.node.board.count(.underMinRacks)
     default: break
     }
   }
@@ -95,6 +96,7 @@ struct NodeEvents: BrokerEvents {
     case .partitionChanged(let partition, let change):
       self.node.ledger.isInSync(partition, in: change.after.partitionEpoch, change.after.inSyncReplicas)
       guard let before = change.before else { return }
+      self.node.settings.plan.racks?.check(change, of: partition, on: self.node)
       if !Set(before.inSyncReplicas).isSubset(of: change.after.inSyncReplicas) { self.node.board.count(.inSyncShrank) }
       if !Set(change.after.inSyncReplicas).isSubset(of: before.inSyncReplicas) { self.node.board.count(.inSyncGrew) }
       if Self.relievesTheLiving(change.reason) {

@@ -104,7 +104,8 @@ struct NodeSettings: Sendable {
       fetches = [Keys.replication.fetchMaxBytes.line(2048), Keys.replication.fetchReadAheadBytes.line(16_384)]
     }
     if self.plan.nodeWithoutReadAhead == self.id { fetches = [Keys.replication.fetchReadAheadBytes.line(0)] }
-    let conditions: [String] = floating + fetches + security + LeaderPolicyCheck.settings(self.plan)
+    let racks: [String] = self.plan.racks?.settings(of: self.id) ?? []
+    let conditions: [String] = floating + fetches + security + LeaderPolicyCheck.settings(self.plan) + racks
     return (lines + self.quorum + self.plan.upkeep + conditions + self.overrides).joined(separator: "\n") + "\n"
   }
 

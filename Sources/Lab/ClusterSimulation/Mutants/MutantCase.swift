@@ -8,6 +8,7 @@
     var faults: Set<FaultKind>?
     var load: ClientLoad
     var conditions: Conditions
+    var hasSeparateRoles: Bool = false
     /// Found by one of its first seeds, so that every run of the tests can look for it.
     public var isQuick: Bool
 
@@ -25,6 +26,7 @@
     public var options: SimulationOptions? {
       var options = SimulationOptions(nodeCount: self.nodeCount, duration: .seconds(self.seconds), faults: self.faults, load: self.load)
       options.conditions = self.conditions
+      if self.hasSeparateRoles { options.roles = .separate }
       return options.setMutant(self.mutant) ? options : nil
     }
 
@@ -39,6 +41,12 @@
         if !report.isGood, Simulation.run(seed: seed, options: unmutated).isGood { return report }
       }
       return nil
+    }
+
+    private static func racks(_ mutant: String, faults: Set<FaultKind> = [], with others: Set<Conditions.Kind> = []) -> MutantCase {
+      var made: MutantCase = MutantCase(mutant, 0..<20, seconds: 26, faults: faults, conditions: Conditions(others.union([.racks])))
+      made.hasSeparateRoles = true
+      return made
     }
 
     /// What most of them are run with: everything that there was when their seeds were chosen, but bits that flip.
@@ -125,6 +133,9 @@
       MutantCase("releasesAddressDuringMove", 0..<40, faults: [.kill], conditions: Self.floating),
       MutantCase("holdsAddressWithoutLease", 0..<40, faults: [.isolate], conditions: Self.floating),
       MutantCase("copiesConnectionsOnce", 1..<20, seconds: 20, faults: [], conditions: Self.floating),
+      Self.racks("ignoresMinInSyncRacks"), Self.racks("eligibleIgnoresRacks"),
+      Self.racks("failoverIgnoresRacks", faults: [.reassign, .kill]),
+      Self.racks("repairDropsCopyFirst"), Self.racks("repairsWithoutLimit"), Self.racks("demotionGivesUpRack", with: [.leaderPolicy]),
       MutantCase("followsPromotedAcls", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("comparesOnlyLocalRecords", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("hidesMissingValues", 15..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),

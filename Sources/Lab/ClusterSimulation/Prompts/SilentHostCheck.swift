@@ -1,5 +1,6 @@
 import Base
 import Broker
+import ConfigCore
 import Controller
 import Metadata
 import Model
@@ -66,6 +67,8 @@ struct SilentHostCheck {
   private func create(_ name: String, _ replicas: [[Int32]]) -> Bool {
     var topic = CreateTopicsRequest.CreatableTopic(name: name, numPartitions: -1, replicationFactor: -1)
     topic.assignments = replicas.enumerated().map { .init(partitionIndex: Int32($0), brokerIds: $1) }
+    // Only a survivor that leads one of a client's partitions can prompt it.
+    if self.cluster.plan.racks != nil { topic.configs = [.init(name: Keys.topic.leaderRacks.name, value: "")] }
     let client: SimClient = self.cluster.client("creator", topic: name)
     return self.simulation.wait(self.cluster.plan.healing, "topic \(name) was not created") {
       if self.cluster.nodes.allSatisfy({ $0.servingBroker?.controller.image.topic(name) != nil }) { return true }

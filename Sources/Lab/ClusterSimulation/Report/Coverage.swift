@@ -29,6 +29,7 @@ public struct Coverage: Sendable, Hashable {
     case demoted, slowBrokerMove, loadMove, controllerHandover
     case newAddress, timedRestart, unreachableVoterNeeded, unreachableLeaderMove
     case addressTakeover, lostHeir
+    case rackLost, underMinRacks, leaderByRack, replicaRebuilt, rackSpreadRepaired
     // Operators' mistakes, and what came of them.
     case absentVolume, swappedDirectories, oldCopy, clonedDisk, reusedId, movedPartition, refusedStart, heldReplica, oldCopyFound
 

@@ -97,6 +97,9 @@ public struct Scenario: Sendable {
       ]
     },
     Self.slowDisk("slow-disk", percent: 20), Self.slowDisk("very-slow-disk", percent: 80),
+    Scenario("zone-lost", "the leader's zone, a third of the nodes, loses power") { memberCount, _, _ in
+      [FaultStep(.after(.zero), [.powerOff(.leaderAndOthers(max(1, (memberCount + 1) / 3)))], isMeasured: true)]
+    },
   ]
 
   /// The disks stay slow until the end.

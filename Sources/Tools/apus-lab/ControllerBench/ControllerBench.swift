@@ -35,7 +35,10 @@ struct ControllerBench {
     try self.runBrokerFailures()
     try self.runAdminRequests()
     try self.runRackFailure()
-    return self.results + [("heartbeats", self.heartbeats.json)]
+    let heartbeats: JSONValue = self.heartbeats.json
+    self.controller = try ControllerBench().controller
+    try self.runZones(partitions)
+    return self.results + [("heartbeats", heartbeats)]
   }
 
   // MARK: Operations
@@ -115,6 +118,36 @@ struct ControllerBench {
     try self.time("minimum", IncrementalAlterConfigs([.init(.defaultBroker, [change])]))
   }
 
+  /// On a new cluster in three racks.
+  private mutating func runZones(_ partitions: Int) throws {
+    try self.time(nil) { $0.populate(partitions, inRacks: true, &$1) }
+    try self.time(nil) { try $0.controller.failOver(&$1) }
+    self.traffic = []
+    try self.time(nil) { try $0.advance(seconds: 25, &$1) }
+    let changes: [IncrementalAlterConfigs.Change] = [
+      .init(Keys.topic.minInSyncRacks.name, .set, "2"), .init(Keys.topic.leaderRacks.name, .set, "zone-0,zone-1"),
+    ]
+    try self.time("zones", IncrementalAlterConfigs([.init(.defaultBroker, changes)]))
+    try self.time("pin") { bench, timing in
+      var upkeep = ControllerUpkeep()
+      upkeep.activate(now: bench.controller.now)
+      while let due = upkeep.nextDeadline, due < bench.controller.now + .seconds(1_200) {
+        let start = ContinuousClock.now
+        let work: [ControllerUpkeep.Work] = upkeep.due(on: bench.controller.machine, now: due)
+        timing.add(since: start)
+        for case .balance(let request) in work { try bench.controller.run(request, &timing) }
+      }
+    }
+    var settings = LeaderPolicy.Settings()
+    (settings.repair.delay, settings.repair.partitionsMax) = (.seconds(1), 1_000)
+    self.endSessions(of: 99...99)
+    try self.time(nil, Self.fencing(99))
+    self.controller.policy.configure(settings, on: self.controller.machine, now: self.controller.now)
+    try self.time("repair") { try $0.advance(seconds: 5, &$1) }
+    self.endSessions(of: 0...33)
+    try self.time("zone", Self.fencing(0))
+  }
+
   /// Without a name, the operation only prepares another and is not reported.
   private mutating func time(_ name: String?, _ operation: (inout ControllerBench, inout StepTiming) throws -> Void) throws {
     var timing = StepTiming()
@@ -137,13 +170,13 @@ struct ControllerBench {
     BrokerHeartbeat(nodeID: node, epoch: BrokerEpoch(1), metadataOffset: self.image.offset)
   }
 
-  private mutating func populate(_ count: Int, _ timing: inout StepTiming) {
+  private mutating func populate(_ count: Int, inRacks: Bool = false, _ timing: inout StepTiming) {
     let nodes = (0..<Self.brokerCount).map { NodeID(Int32($0)) }
     let registrations = nodes.map {
       MetadataChange.registerBroker(
         BrokerRegistration(
-          nodeID: $0, incarnationID: Self.directories($0)[0], epoch: BrokerEpoch(1), endpoints: [], isFenced: false,
-          logDirectories: Self.directories($0)))
+          nodeID: $0, incarnationID: Self.directories($0)[0], epoch: BrokerEpoch(1), endpoints: [], features: SupportedFeatures.all,
+          rack: inRacks ? "zone-\($0.rawValue / 34)" : nil, isFenced: false, logDirectories: Self.directories($0)))
     }
     self.controller.append(ControllerMachine.bootstrapRecords(minInSyncReplicas: "2") + registrations)
     var random = SeededGenerator(seed: 1)
@@ -152,7 +185,7 @@ struct ControllerBench {
       var records: [MetadataChange] = [.topic(name: "topic-\(first)", id: topic)]
       for number in first..<min(first + Self.partitionsPerTopic, count) {
         let id = TopicIDPartition(topic, PartitionID(Int32(number - first)))
-        let distance = Int.random(in: 1..<nodes.count / 2, using: &random)
+        let distance = Int.random(in: (inRacks ? 17 : 1)..<nodes.count / 2, using: &random)
         let replicas = (0..<3).map { nodes[(number + $0 * distance) % nodes.count] }
         let image = PartitionImage(
           assignedReplicas: replicas, inSyncReplicas: replicas, leader: replicas[0], directories: replicas.map { Self.directories($0)[0] })

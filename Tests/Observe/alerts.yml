@@ -109,6 +109,20 @@ tests:
               summary: '3 partition(s) of apus are below min.insync.replicas and reject acks=all writes.'
               runbook_url: Docs/runbooks.md#apusunderminisr
 
+  - name: self-repair that stays blocked
+    interval: 1m
+    input_series:
+      - {series: 'apus_replica_repair_blocked{job="apus", instance="one"}', values: '0 1x30'}
+    alert_rule_test:
+      - {alertname: ApusRepairBlocked, eval_time: 10m}
+      - alertname: ApusRepairBlocked
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {job: apus, severity: ticket}
+            exp_annotations:
+              summary: 'Self-repair of apus is blocked.'
+              runbook_url: Docs/runbooks.md#apusrepairblocked
+
   - name: refusals that go on, and neither one by itself nor what clients do wrong
     interval: 15s
     input_series:

@@ -62,9 +62,9 @@ def watched(tools, tmp_path_factory):
 
 @pytest.fixture
 def standby_scrape(tmp_path):
-    """The default scrape of a node with a mirror, a registry, and a queue whose dead-letter topic is missing."""
+    """The default scrape of a node with a mirror, a registry, self-repair, and a queue whose dead-letter topic is missing."""
     address = f"127.0.0.1:{free_ports(1)[0]}"
-    standby = with_registry(sites.site(tmp_path / "b", **FEW_PARTITIONS, **{"http.listener": address}))
+    standby = with_registry(sites.site(tmp_path / "b", **FEW_PARTITIONS, **{"http.listener": address, "replica.repair.delay.ms": 60_000}))
     with sites.site(tmp_path / "a") as source, standby, Queue(standby, "jobs", {"errors.deadletterqueue.topic.name": "dlq.jobs"}) as queue:
         sites.create(source, "t")
         sites.write(source, "t", "a")

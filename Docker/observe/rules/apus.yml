@@ -31,6 +31,14 @@ groups:
           summary: '{{ $value }} partition(s) of {{ $labels.job }} are below min.insync.replicas and reject acks=all writes.'
           runbook_url: Docs/runbooks.md#apusunderminisr
 
+      - alert: ApusRepairBlocked
+        expr: max by (job) (apus_replica_repair_blocked) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Self-repair of {{ $labels.job }} is blocked.'
+          runbook_url: Docs/runbooks.md#apusrepairblocked
+
       # Only what the brokers are to blame for; too few replicas have the alert above. Longer than the window: one refusal is not enough.
       - alert: ApusProduceRefused
         expr: >-

@@ -52,6 +52,7 @@ services:
     environment:
       <<: *controllers
       APUS_NODE_ID: 101
+      APUS_BROKER_RACK: a
       APUS_ADVERTISED_LISTENERS: CONTROLLER://controller-1:9093
     volumes:
       - controller-1:/var/lib/apus
@@ -62,6 +63,7 @@ services:
     environment:
       <<: *controllers
       APUS_NODE_ID: 102
+      APUS_BROKER_RACK: b
       APUS_ADVERTISED_LISTENERS: CONTROLLER://controller-2:9093
     volumes:
       - controller-2:/var/lib/apus
@@ -72,6 +74,7 @@ services:
     environment:
       <<: *controllers
       APUS_NODE_ID: 103
+      APUS_BROKER_RACK: c
       APUS_ADVERTISED_LISTENERS: CONTROLLER://controller-3:9093
     volumes:
       - controller-3:/var/lib/apus

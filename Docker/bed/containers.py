@@ -101,7 +101,7 @@ class Containers:
         return cls(found) if found else None
 
     @classmethod
-    def up(cls, keep=False, secure=False, floating=False):
+    def up(cls, keep=False, secure=False, floating=False, zones=False):
         """`keep`: with the data in volumes that stay, not on small disks."""
         if run(DOCKER, "info", check=False).returncode != 0:
             raise Refusal("cannot reach a container engine: start Docker, or run without it using `Docker/chaos up --local`")
@@ -113,6 +113,8 @@ class Containers:
             files.append(DIRECTORY / "secure.yml")
         if floating:
             files.append(DIRECTORY / "floating.yml")
+        if zones:
+            files.append(DIRECTORY / "zones.yml")
         try:
             compose(project, files, "up", "--detach", "--no-build")
         except Refusal as refusal:

@@ -1,7 +1,7 @@
-"""Holds back every packet that iptables gives to queue 0, without changing their order: a slow network for any kernel, also one without
+"""Holds back every packet that iptables gives to a queue, without changing their order: a slow network for any kernel, also one without
 netem. Runs where the node is, and needs nothing but Python.
 
-  python3 delay.py MILLISECONDS JITTER PID_FILE      returns once it works; whoever ends the process ends the delay
+  python3 delay.py QUEUE MILLISECONDS JITTER PID_FILE     returns once it works; whoever ends the process ends the delay
 """
 
 import collections
@@ -42,7 +42,8 @@ def messages(data):
 
 
 class Queue:
-    def __init__(self):
+    def __init__(self, number):
+        self.number = number
         self.socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER)
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 << 20)
         self.configure(attribute(CONFIG_COMMAND, struct.pack(">BxH", BIND, 0)))
@@ -53,7 +54,7 @@ class Queue:
             + attribute(CONFIG_MASK, flags) + attribute(CONFIG_FLAGS, flags))
 
     def send(self, kind, body, flags=REQUEST):
-        self.socket.send(struct.pack("=IHHIIBBH", HEADER + 4 + len(body), kind, flags, 0, 0, 0, 0, 0) + body)
+        self.socket.send(struct.pack("=IHHIIBBH", HEADER + 4 + len(body), kind, flags, 0, 0, 0, 0, socket.htons(self.number)) + body)
 
     def configure(self, body):
         self.send(CONFIG, body, REQUEST | ACKNOWLEDGE)
@@ -94,9 +95,9 @@ def hold(queue, seconds, jitter):
 
 
 def main():
-    milliseconds, jitter, pid_file = sys.argv[1:]
+    number, milliseconds, jitter, pid_file = sys.argv[1:]
     try:
-        queue = Queue()
+        queue = Queue(int(number))
     except OSError as error:
         sys.exit(f"this kernel cannot delay packets (NFQUEUE): {error.strerror}")
     if pid := os.fork():

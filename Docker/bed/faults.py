@@ -80,8 +80,17 @@ def unreachable(nodes, _):
 def delay(nodes, amount):
     program = Path(__file__).with_name("delay.py").read_text()
     for node in nodes:
-        node.shell('python3 -c "$@" "$FAULTS.delay"', program, str(amount), str(amount / 10))
+        node.shell('python3 -c "$@" "$FAULTS.delay"', program, "0", str(amount), str(amount / 10))
         filter_packets(node, f"delay {amount} ms", "INPUT", "-i", "eth0", "-j", "NFQUEUE", "--queue-num", "0", "--queue-bypass")
+
+
+def separate_zone(node):
+    """With `up --zones`, packets take 2 ms to reach a node. That is no fault, so it has a queue and a table that `heal` leaves alone."""
+    if "BED_ZONES" in node.environment:
+        script = """[ ! -e "$FAULTS.zones" ] || exit 0
+        python3 -c "$1" 1 2 0 "$FAULTS.zones"
+        iptables -w -t mangle -A INPUT -i eth0 -j NFQUEUE --queue-num 1 --queue-bypass"""
+        node.shell(script, Path(__file__).with_name("delay.py").read_text())
 
 
 def loss(nodes, amount):
@@ -171,3 +180,4 @@ def heal(node):
     elif state != "running":
         node.start()
     node.shell(UNDO)
+    separate_zone(node)

@@ -23,7 +23,7 @@ SECURITY = DIRECTORY.absolute() / "security"
 class Node:
     has_own_disk = True
 
-    def __init__(self, number, network, secure=False):
+    def __init__(self, number, network, secure=False, zones=False):
         self.name, self.network = f"apus-{number}", network
         self.address = network.address(number)
         self.inside = network.inside(number)
@@ -37,6 +37,9 @@ class Node:
             "APUS_DEFAULT_REPLICATION_FACTOR": "3", "APUS_MIN_INSYNC_REPLICAS": "2",
             "APUS_LOG_DIRS": str(self.disk), "FAULTS": str(DIRECTORY / f"{self.name}.faults"),
         }
+        if zones:
+            self.environment |= {
+                "BED_ZONES": "1", "APUS_BROKER_RACK": "abc"[number - 1], "APUS_MIN_INSYNC_RACKS": "2", "APUS_LEADER_RACKS": "a,b"}
         self.arguments = ["--config", str(SECURITY / f"node-{number}/server.properties")] if secure else []
         if secure:
             del self.environment["APUS_LISTENERS"]
@@ -99,7 +102,7 @@ class Processes:
     def __init__(self, about):
         self.network = lab.Lab(3, about["prefix"], about["network"])
         self.secure = about.get("secure", False)
-        self.nodes = {node.name: node for node in (Node(number, self.network, self.secure) for number in (1, 2, 3))}
+        self.nodes = {node.name: node for node in (Node(number, self.network, self.secure, about.get("zones")) for number in (1, 2, 3))}
 
     @classmethod
     def find(cls):
@@ -114,7 +117,7 @@ class Processes:
         return ["env", f"APUS_BOOTSTRAP={bootstrap}", *login, f"PATH={BINARY.parent}:{os.environ['PATH']}", *command]
 
     @classmethod
-    def up(cls, secure=False):
+    def up(cls, secure=False, zones=False):
         if reason := lab.unavailable():
             raise Refusal(f"cannot start a test bed without Docker on this machine: {reason}")
         if not BINARY.exists():
@@ -123,7 +126,7 @@ class Processes:
         if DIRECTORY.exists():
             raise Refusal(f"{DIRECTORY} exists but is not a test bed: remove it, or set another path in BED_DIRECTORY")
         DIRECTORY.mkdir(parents=True)
-        about = {"prefix": f"apusbed{os.getpid()}-", "network": lab.free_network(), "secure": secure}
+        about = {"prefix": f"apusbed{os.getpid()}-", "network": lab.free_network(), "secure": secure, "zones": zones}
         (DIRECTORY / "bed.json").write_text(json.dumps(about))
         bed = cls(about)
         try:

@@ -11,7 +11,7 @@ import time
 from bed import campaign
 from bed.commands import Refusal, run
 from bed.containers import Containers
-from bed.faults import FAULTS, faults_of, heal, make
+from bed.faults import FAULTS, faults_of, heal, make, separate_zone
 from bed.local import Processes
 
 DESCRIPTION = """Inject faults into a three-node test cluster, running in containers or, without Docker, in network namespaces.
@@ -69,8 +69,13 @@ def up(options):
     if options.floating and (options.local or options.secure):
         raise Refusal("--floating cannot be combined with --local or --secure")
     began = time.monotonic()
-    bed = Processes.up(options.secure) if options.local else Containers.up(options.keep, options.secure, options.floating)
+    if options.local:
+        bed = Processes.up(options.secure, options.zones)
+    else:
+        bed = Containers.up(options.keep, options.secure, options.floating, options.zones)
     wait_until_orders_flow(bed)
+    for node in bed.nodes.values():
+        separate_zone(node)
     check_advertised(bed)
     bootstrap = ",".join(f"{host}:{port}" for host, port in (node.reached_at for node in bed.nodes.values()))
     login = f"\n  {bed.login}" if options.secure else ""
@@ -130,6 +135,7 @@ def parser():
     start = add("up", up, "start the test bed in containers: three nodes, each with a small disk, and a sample client")
     start.add_argument("--secure", action="store_true", help="enable TLS, SASL and ACLs, as `apus security init` sets them up")
     start.add_argument("--floating", action="store_true", help="give each broker a floating address, which the sample client uses")
+    start.add_argument("--zones", action="store_true", help="put the nodes into zones a, b and c, 2 ms apart, with all leaders in a")
     start = start.add_mutually_exclusive_group()
     start.add_argument("--local", action="store_true", help="run processes in network namespaces, without Docker; needs root")
     start.add_argument("--keep", action="store_true", help="keep the data in persistent Docker volumes")

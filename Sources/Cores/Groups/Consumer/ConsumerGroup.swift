@@ -174,9 +174,9 @@ struct ConsumerGroup: Sendable {
     if new == old, !isNew { return false }
     (self.members[id]!.subscription, self.members[id]!.isNew) = (new, false)
     desk.write(.consumerMember(group: self.id, id, new))
-    // A further member without topics changes no assignment.
+    // A further member without topics changes no assignment. Nor does a new rack, unless some partition is in a member's rack.
     if (isNew && self.members.count == 1) || new.topics != old.topics || new.pattern != old.pattern || new.assignor != old.assignor
-      || (!isNew && new.rack != old.rack)
+      || (!isNew && new.rack != old.rack && self.locality(desk.topics)?.topics.values.joined().max() ?? 0 > 0)
     {
       self.bump(&desk)
       return true

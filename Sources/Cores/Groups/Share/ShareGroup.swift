@@ -76,9 +76,8 @@ struct ShareGroup: Sendable {
       rack: request.rack ?? known?.subscription.rack, clientID: request.clientID, clientHost: request.clientHost,
       topics: request.topics.map { Set($0).sorted() } ?? known?.subscription.topics ?? [])
     if subscription != known?.subscription { self.write(.subscription(member: request.member, subscription), &desk) }
-    if subscription.topics != known?.subscription.topics || subscription.rack != known?.subscription.rack {
-      self.write(.epoch(self.epoch + 1), &desk)
-    }
+    if subscription.topics != known?.subscription.topics { self.write(.epoch(self.epoch + 1), &desk) }
+    if subscription.rack != known?.subscription.rack { self.assignedEdition = nil }
     if self.assignedEdition != desk.topics.edition { self.assign(&desk) }
     self.extendSession(of: request.member, &desk)
 

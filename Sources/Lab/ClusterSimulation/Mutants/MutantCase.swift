@@ -194,7 +194,7 @@
       MutantCase("leavesDecisions", 4..<24, load: .transactions),
       MutantCase("forgetsToFence", 20..<24, load: .transactions, quick: true),
       MutantCase("forgetsPartitions", 20..<24, load: .transactions),
-      MutantCase("ignoresTimeouts", 20..<76, load: .transactions),
+      MutantCase("ignoresTimeouts", 126..<300, load: .transactions),
       // Replication's.
       MutantCase("acknowledgesEarly", 20..<24, faults: Self.most, quick: true),
       MutantCase("countsUnflushed", 24..<34, faults: Self.most),

@@ -64,6 +64,8 @@ REGRESSIONS = [
     (9320474, "--seconds 36 --load varied --faults all --conditions floating-addresses,log-dirs,tiered-storage"),
     # After loading its partitions, a broker went back to older metadata, and took an address that it had lost.
     (9320730, "--seconds 75 --load varied --faults all --conditions floating-addresses,retention,security,tiered-storage"),
+    # The checker held a topic with its own leader.racks to the cluster's.
+    (9321006, "--seconds 75 --load varied --faults all --conditions racks,security,silent-host,tiered-storage"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = []

@@ -40,9 +40,10 @@ struct RackPlan: Sendable {
     if change.reason == .slowBroker, Self.span(after.inSyncReplicas) < Self.span(before.inSyncReplicas) {
       board.violate(.durability, "a demotion took a rack from the ISR of \(name)")
     }
-    // A restriction outranks the preference.
+    // A restriction outranks the cluster's preference, and so does a topic's own.
     if change.reason == .brokerFenced, change.leaderChanged, after.hasLeader, !self.hasBestLeader(after),
-      node.life?.broker?.controller.image.restrictions.all.contains(where: { $0.isInEffect }) == false
+      let image = node.life?.broker?.controller.image, !image.restrictions.all.contains(where: { $0.isInEffect }),
+      image.configs(of: .topic(name.topic))[Keys.topic.leaderRacks.name] == nil
     {
       board.violate(.progress, "\(name) failed over to broker \(after.leader), though its ISR \(after.inSyncReplicas) has a better rack")
     }

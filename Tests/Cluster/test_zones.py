@@ -107,6 +107,10 @@ def test_a_changed_rack_must_be_confirmed(tmp_path):
         assert node.process.wait(60) != 0
         cluster.wait_until(lambda: "apus cluster unregister" in node.log_text(), "the advice")
         cluster.apus("cluster", "unregister", 2)
+        node.spawn()
+        assert node.process.wait(60) == 78, "a new rack needs its own confirmation"
+        assert "must list 'a'" in cluster.refusal("broker", "config", "--default", "--set", "cluster.racks=A")
+        cluster.configure("cluster.racks=a,A")
         cluster.start(2)
         assert "the racks A and a count as different zones" in str(cluster.status()["warnings"])
 

@@ -50,6 +50,14 @@ struct RackWorld {
       world.pass(30)
       return world.harness.image.repairs.isEmpty && world.repairer.obstacle?.hasPrefix("brokers 2, 3 are down") == true
     },
+    .admitsAnyRack: { mutant in
+      var world = try RackWorld("ab", ["min.insync.racks": "2"], mutant)
+      func admits(_ id: Int32, _ rack: String) -> Bool { (try? world.harness.addBroker(id, rack: rack)) != nil }
+      guard !admits(3, "A"), admits(3, "c") else { return false }
+      _ = try world.add([1, 2])
+      guard !admits(4, "aa"), admits(4, "a"), try world.set("cluster.racks", "a,b,d") != nil else { return false }
+      return try world.set("cluster.racks", "a, b,c,d") == nil && !admits(5, "e") && admits(5, "d")
+    },
     .repairsWithoutLimit: { mutant in
       var world = try RackWorld("abca", [:], mutant)
       for _ in 0..<30 { _ = try world.add([1, 2, 3]) }

@@ -116,8 +116,14 @@ public final class ClusterKeys: KeyGroup {
     How long a reassignment waits for an unavailable target broker, in milliseconds. The controller then picks another broker in the same \
     rack or cancels the reassignment. Specific to Apus; Kafka waits indefinitely.
     """)
+  public let racks: BrokerKey<[String]> = .init(
+    "cluster.racks", .list, "", dynamic: .cluster, kafka: .lacks, traits: [.sameOnAllBrokers],
+    """
+    The racks that a new broker may name in broker.rack. If it is empty, a cluster that has topics and uses min.insync.racks admits \
+    only the racks that it has. Specific to Apus.
+    """)
   public let maxRecordsPerStep: BrokerKey<Int> = .init(
-    "controller.max.records.per.step", .int, "1000", .range(1...10_000), kafka: .lacks,
+    "controller.max.records.per.step", .int, "500", .range(1...10_000), kafka: .lacks,
     "How many partitions or metadata records the controller processes before it serves heartbeats and Raft again. Specific to Apus.")
   public let metadataLogMaxRecordBytesBetweenSnapshots: BrokerKey<Int> = .init(
     "metadata.log.max.record.bytes.between.snapshots", .long, "20971520", .atLeast(1), kafka: .has,

@@ -45,6 +45,7 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case demotionGivesUpRack
   case repairDropsCopyFirst
   case repairsDuringOutage
+  case admitsAnyRack
   case repairsWithoutLimit
 }
 

@@ -109,12 +109,7 @@ public struct RegisterBroker: ControllerRequest {
     {
       throw ApiError(.invalidRegistration, "Floating address \(ip) belongs to broker \(owner.nodeID).")
     }
-    // With a misspelled rack, one zone would count as two.
-    if let rack = state.image.brokers.rack(of: self.nodeID), rack != self.rack, state.image.featureLevel(RacksVersion.feature) != nil,
-      state.index.assignedCount(self.nodeID) > 0
-    {
-      throw ApiError(.policyViolation, "Broker \(self.nodeID) has replicas in rack \(rack).")
-    }
+    try RackAdmission.check(self.rack, of: self.nodeID, on: state)
     if self.logDirectories.isEmpty { throw ApiError(.invalidRegistration, "A broker needs at least one log directory.") }
     for (index, directory) in self.logDirectories.enumerated() {
       if directory.isReservedDirectory { throw ApiError(.invalidRegistration, "Log directory id \(directory) is reserved.") }

@@ -19,6 +19,7 @@ struct RackConfigCheck {
     guard resource.kind == .topic || resource == .defaultBroker else { return [] }
     let (current, key): (ConfigValues, String) = (self.configs(of: resource), RackRules.minimumKey)
     try self.checkNames(proposed[RackRules.leadersKey], replacing: current[RackRules.leadersKey])
+    if proposed[RackAdmission.key] != current[RackAdmission.key] { try self.checkList(RackAdmission.names(proposed[RackAdmission.key])) }
     if proposed[key] == current[key] { return [] }
     let inherited: String? = resource.kind == .topic ? self.configs(of: .defaultBroker)[key] : nil
     let rules: RackRules = RackRules(minimum: RackRules.minimum(proposed[key] ?? inherited), brokers: self.state.image.brokers)
@@ -36,6 +37,11 @@ struct RackConfigCheck {
   private var racks: [String] { Set(self.state.image.brokers.compactMap { $0.rack }).sorted() }
   private var racksText: String {
     self.racks.isEmpty ? "No broker sets broker.rack." : "The racks are: \(self.racks.joined(separator: ", "))."
+  }
+
+  private func checkList(_ names: [String]) throws(ApiError) {
+    guard !names.isEmpty, let missing = self.racks.first(where: { !names.contains($0) }) else { return }
+    throw ApiError(.invalidConfig, "\(RackAdmission.key) must list '\(missing)', because a broker is in that rack. \(self.racksText)")
   }
 
   private func checkNames(_ text: String?, replacing old: String?) throws(ApiError) {

@@ -90,7 +90,8 @@ struct RepairPlanner {
     return true
   }
 
-  /// The index of the best target: in the source's rack, else in the rack with the fewest other replicas, and with the fewest replicas.
+  /// The index of the best target: in the source's rack, else in the rack with the fewest other replicas. Among those, one whose
+  /// free space is known, and then the one with the fewest replicas.
   private func target(
     for source: NodeID, in replicas: [NodeID], excluding excluded: [NodeID], _ reason: PartitionChangeReason, byteCount: Int64?
   ) -> Int? {
@@ -98,11 +99,11 @@ struct RepairPlanner {
     let others: [String?] = replicas.filter { $0 != source }.map { self.state.image.brokers.rack(of: $0) }
     // Only a dead replica is worth less than one in a more crowded rack.
     let crowdMax: Int = reason == .deadBrokerRepair ? .max : others.count { $0 == own } - (reason == .rackSpreadRepair ? 1 : 0)
-    var best: (index: Int, cost: (Int, Int))?
+    var best: (index: Int, cost: (Int, Int, Int))?
     for (index, target) in self.targets.enumerated() {
       let crowd: Int = target.rack == nil && own != nil ? replicas.count : others.count { $0 == target.rack }
       guard crowd <= crowdMax, !excluded.contains(target.node), byteCount.map({ $0 <= target.room ?? -1 }) ?? true else { continue }
-      let cost: (Int, Int) = (target.rack == own ? -1 : crowd, target.replicaCount)
+      let cost: (Int, Int, Int) = (target.rack == own ? -1 : crowd, target.room == nil ? 1 : 0, target.replicaCount)
       if best.map({ cost < $0.cost }) ?? true { best = (index, cost) }
     }
     return best?.index

@@ -21,8 +21,9 @@ public enum BrokerStartError: Error, Sendable, CustomStringConvertible {
     case .controller(let error): error.description
     case .identity(let reason): reason
     case .membership(.registrationRefused(.policyViolation)):
-      "broker.rack is not the rack that `apus cluster status` shows for this broker, and min.insync.racks relies on that. Correct it. "
-        + "If the broker has really moved, run `apus cluster unregister` for it first"
+      "the controller refuses this broker.rack, because a misspelled rack would count as another zone. Compare it with "
+        + "`apus cluster status`. If the rack is new, list all racks: `apus broker config --default --set cluster.racks=a,b,c`. "
+        + "If the broker has moved, run `apus cluster unregister` for it first"
     case .membership(.registrationRefused(let error)): "the controller rejected this broker's registration: \(error)"
     case .membership(.directoriesFailed): "a log directory failed, and the broker cannot run without it"
     case .membership(.registrationTimedOut(.noAnswer)):

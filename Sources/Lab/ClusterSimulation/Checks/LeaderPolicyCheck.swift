@@ -111,7 +111,8 @@ struct LeaderPolicyCheck {
       !self.hasDemoted
         && self.partitions.allSatisfy {
           $0.inSyncReplicas.count == $0.assignedReplicas.count
-            && (self.cluster.plan.racks?.hasBestLeader($0) ?? ($0.hasPreferredLeader || self.cluster.plan.balancesLoad))
+            && self.cluster.plan.racks?.hasBestLeader($0) != false
+            && ($0.hasPreferredLeader || self.cluster.plan.balancesLoad || self.cluster.plan.racks?.outranksFirstReplica($0) == true)
         }
     }
   }

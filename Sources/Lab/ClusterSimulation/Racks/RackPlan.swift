@@ -25,13 +25,17 @@ struct RackPlan: Sendable {
       Keys.node.brokerRack.line(Self.rack(of: node)), Keys.topic.minInSyncRacks.brokerLine(2),
       Keys.topic.leaderRacks.brokerLine(self.preferred.joined(separator: ",")), Keys.repair.delayMs.line(self.repairDelayMilliseconds),
       Keys.repair.maxPartitions.line(Self.repairsMax), Keys.cluster.leaderImbalanceCheckIntervalSeconds.line(1),
+      Keys.cluster.racks.line(Self.names.joined(separator: ",")),
     ]
   }
 
+  private func rank(_ node: NodeID) -> Int { self.preferred.firstIndex(of: Self.rack(of: node)) ?? self.preferred.count }
+
   func hasBestLeader(_ partition: PartitionImage) -> Bool {
-    func rank(_ node: NodeID) -> Int { self.preferred.firstIndex(of: Self.rack(of: node)) ?? self.preferred.count }
-    return partition.hasLeader && partition.inSyncReplicas.allSatisfy { rank($0) >= rank(partition.leader) }
+    partition.hasLeader && partition.inSyncReplicas.allSatisfy { self.rank($0) >= self.rank(partition.leader) }
   }
+
+  func outranksFirstReplica(_ partition: PartitionImage) -> Bool { self.rank(partition.leader) < self.rank(partition.assignedReplicas[0]) }
 
   func check(_ change: PartitionTransition, of name: TopicPartition, on node: SimNode) {
     guard let before = change.before else { return }

@@ -29,7 +29,8 @@ public struct StartupConfig: Sendable {
   /// Set if a ZooKeeper broker's file starts a cluster of one node.
   public private(set) var zooKeeper: ZooKeeperBroker?
 
-  public init(_ settings: StaticConfig, directories: any ConfigDirectories) throws(StaticConfigError) {
+  /// - Parameter memoryLimit: that of the process's cgroup, in bytes.
+  public init(_ settings: StaticConfig, directories: any ConfigDirectories, memoryLimit: Int? = nil) throws(StaticConfigError) {
     self.settings = settings
     self.broker = try Self.read(settings)
     if !self.hasNodeID, let stored = directories.nodeID(in: self.broker.logDirectories[0]) {
@@ -44,6 +45,10 @@ public struct StartupConfig: Sendable {
       self.settings.notes.append("\(Keys.tiering.url.name) has no effect without \(Keys.tiering.systemEnable.name)=true")
     }
     self.settings.notes += self.broker.security.warnings
+    guard let memoryLimit else { return }
+    let plan: MemoryPlan = MemoryPlan(limit: memoryLimit, self.settings, isTiered: self.broker.tiering != nil)
+    for (key, byteCount) in plan.loweredDefaults { try self.set(key, "\(byteCount)", source: "memory limit of \(memoryLimit >> 20) MiB") }
+    if let warning = plan.warning { self.settings.notes.append(warning) }
   }
 
   private var hasNodeID: Bool { self.settings[Keys.node.id] != nil || Int(self.settings[Keys.node.brokerID] ?? "") ?? -1 >= 0 }

@@ -1,9 +1,11 @@
 import NIOCore
+import PosixDisk
 
 /// How many event loops a node runs.
 public struct ThreadCounts: Hashable, Sendable {
   /// The CPUs that the process may use: the least of what its cgroup and its affinity mask allow.
-  public static let processorCount: Int = max(1, min(System.coreCount, CLibrary.affinityCount ?? .max))
+  public static let processorCount: Int = max(
+    1, min(System.coreCount, CLibrary.affinityCount ?? .max, ControlGroup.own.processorCount ?? .max))
 
   public let clientLoops: Int
   /// With 0, replication runs on the clients' loops.

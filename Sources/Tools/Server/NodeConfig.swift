@@ -44,7 +44,7 @@ struct NodeConfig {
         arguments: arguments, files: Files(), base: container.base)
       if let data { try settings.set(Keys.node.logDirs.name, data, origin: .derived("--data")) }
       if let listen { try settings.listen(on: listen) }
-      let config = try StartupConfig(settings, directories: Directories(disk: disk))
+      let config = try StartupConfig(settings, directories: Directories(disk: disk), memoryLimit: ControlGroup.own.memoryByteCount)
       (self.settings, self.broker, self.zooKeeper) = (config.settings, config.broker, config.zooKeeper)
     } catch {
       throw StartError(.configuration, error.problems.map(TerminalText.escaped).joined(separator: "\n"))
@@ -58,7 +58,7 @@ struct NodeConfig {
     func hasMetadataLog(in directory: String) -> Bool { (try? self.disk.kind(of: "\(directory)/\(TopicName.clusterMetadata)-0")) != nil }
   }
 
-  private struct Files: ConfigFiles {
+  struct Files: ConfigFiles {
     func text(at path: String) throws(ConfigError) -> String {
       do { return try TextFile.read(path) } catch { throw ConfigError(path, "\(error)") }
     }

@@ -135,11 +135,7 @@ enum MachineCheck {
       lines.first { $0.hasPrefix(name + ":") }?.split(separator: " ").dropFirst().first.flatMap { Int64($0) }.map { $0 * 1024 }
     }
     let (total, available) = (field("MemTotal"), field("MemAvailable"))
-    func number(_ path: String) -> Int64? { text(path).flatMap { Int64($0.prefix { $0.isNumber }) } }
-    guard let max = number("/sys/fs/cgroup/memory.max"), let all = total, max < all else { return (total, available) }
-    // What it has read of files is given back when somebody needs the room.
-    let files = text("/sys/fs/cgroup/memory.stat")?.split(separator: "\n").first { $0.hasPrefix("file ") }
-      .flatMap { Int64($0.dropFirst(5)) }
-    return (max, min(available ?? max, max - (number("/sys/fs/cgroup/memory.current") ?? 0) + (files ?? 0)))
+    guard let max = ControlGroup.own.memoryByteCount.map({ Int64($0) }), let all = total, max < all else { return (total, available) }
+    return (max, min(available ?? max, max - Int64(ControlGroup.own.usedByteCount)))
   }
 }

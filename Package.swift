@@ -32,7 +32,7 @@ let nioHTTP1: Target.Dependency = .product(name: "NIOHTTP1", package: "swift-nio
 let nioSSL: Target.Dependency = .product(name: "NIOSSL", package: "swift-nio-ssl")
 let nioEmbedded: Target.Dependency = .product(name: "NIOEmbedded", package: "swift-nio")
 let nioTLS: Target.Dependency = .product(name: "NIOTLS", package: "swift-nio")
-let httpClient: Target.Dependency = .product(name: "AsyncHTTPClient", package: "async-http-client")
+let nioSOCKS: Target.Dependency = .product(name: "NIOSOCKS", package: "swift-nio-extras")
 let httpCompression: Target.Dependency = .product(name: "NIOHTTPCompression", package: "swift-nio-extras")
 let crypto: Target.Dependency = .product(name: "Crypto", package: "swift-crypto")
 let cryptoExtras: Target.Dependency = .product(name: "CryptoExtras", package: "swift-crypto")
@@ -46,6 +46,16 @@ let logging: Target.Dependency = .product(name: "Logging", package: "swift-log")
 let metrics: Target.Dependency = .product(name: "CoreMetrics", package: "swift-metrics")
 let histogram: Target.Dependency = .product(name: "Histogram", package: "hdrhistogram-swift")
 
+/// A release build takes exactly this version. Any other, and a package that uses KafkaClient, takes this minor version or a later one.
+func library(_ repository: String, _ version: Version) -> Package.Dependency {
+  let url: String = "https://github.com/" + repository
+  let isRelease: Bool = Context.environment["APUS_BUILD"] == "release"
+  return isRelease ? .package(url: url, exact: version) : .package(url: url, from: Version(version.major, version.minor, 0))
+}
+/// The other libraries link these into the executables.
+let indirect: [Package.Dependency] =
+  buildKind == "release" ? [library("apple/swift-atomics", "1.3.0"), library("apple/swift-numerics", "1.1.1")] : []
+
 let package = Package(
   name: "apus",
   platforms: [.macOS("26.0")],
@@ -55,18 +65,17 @@ let package = Package(
     .library(name: "KafkaClient", targets: ["KafkaClient"]),
   ],
   dependencies: [
-    .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
-    .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.0"),
-    .package(url: "https://github.com/apple/swift-nio-extras", from: "1.35.0"),
-    .package(url: "https://github.com/swift-server/async-http-client", from: "1.37.0"),
-    .package(url: "https://github.com/apple/swift-crypto", from: "4.5.0"),
-    .package(url: "https://github.com/apple/swift-asn1", from: "1.7.0"),
-    .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
-    .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.0"),
-    .package(url: "https://github.com/apple/swift-log", from: "1.16.0"),
-    .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
-    .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
-  ],
+    library("apple/swift-nio", "2.101.2"),
+    library("apple/swift-nio-ssl", "2.37.6"),
+    library("apple/swift-nio-extras", "1.35.2"),
+    library("apple/swift-crypto", "4.5.2"),
+    library("apple/swift-asn1", "1.7.4"),
+    library("apple/swift-collections", "1.6.0"),
+    library("apple/swift-argument-parser", "1.8.2"),
+    library("apple/swift-log", "1.16.2"),
+    library("apple/swift-metrics", "2.13.0"),
+    library("HdrHistogram/hdrhistogram-swift", "0.2.0"),
+  ] + indirect,
   targets: [
     // Ground: values and the few algorithms everything stands on.
     .systemLibrary(name: "CISAL", path: "Sources/Ground/System/CISAL", pkgConfig: "libisal",
@@ -155,11 +164,11 @@ let package = Package(
     .target(name: "TLS",
       dependencies: ["Base", "Model", "AccessControl", nioCore, nioEmbedded, nioSSL, nioTLS, crypto, cryptoExtras, asn1],
       path: "Sources/Edges/TLS", swiftSettings: common),
-    .target(name: "HTTPRequests", dependencies: ["AccessControl", "TLS", nioCore, nioPosix, nioHTTP1, nioSSL, httpClient, httpCompression],
+    .target(name: "HTTPRequests", dependencies: ["AccessControl", "TLS", nioCore, nioPosix, nioHTTP1, nioSSL, nioSOCKS, httpCompression],
       path: "Sources/Edges/HTTPRequests", swiftSettings: common),
     .target(name: "ObjectStores",
       dependencies: ["JSON", "AccessControl", "ConfigCore", "Environment", "PosixDisk", "TLS", "HTTPRequests", nioCore, nioPosix, nioHTTP1,
-        crypto],
+        "Base", "SASL", crypto],
       path: "Sources/Edges/ObjectStores", swiftSettings: common),
     .target(name: "CGSSAPI", path: "Sources/Edges/System/CGSSAPI"),
     .target(name: "SASL",
@@ -167,7 +176,7 @@ let package = Package(
       path: "Sources/Edges/SASL", swiftSettings: common),
     .target(name: "NIOServer",
       dependencies: ["Base", "Model", "Wire", "Environment", "Broker", "NIONetwork", "AccessControl", "TLS", "SASL", "ConfigCore",
-        nioCore, nioPosix, nioTLS],
+        "PosixDisk", nioCore, nioPosix, nioTLS],
       path: "Sources/Edges/NIOServer", swiftSettings: common),
     .target(name: "NIONetwork", dependencies: ["Base", "Wire", "Environment", "TLS", "SASL", nioCore, nioPosix, nioTLS],
       path: "Sources/Edges/NIONetwork", swiftSettings: common),
@@ -225,7 +234,8 @@ let package = Package(
     .target(name: "Commands",
       dependencies: ["Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "Environment", "NIONetwork",
         "PosixDisk", "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport", "ClusterAdmin", "LoadGenerator",
-        "AccessControl", "TLS", "SASL", "Mirroring", "Mirrors", "Schemas", "SchemaRegistry", argumentParser, logging, nioCore],
+        "AccessControl", "TLS", "SASL", "Mirroring", "Mirrors", "Schemas", "SchemaRegistry", "ObjectStores", argumentParser, logging,
+        nioCore],
       path: "Sources/Tools/Commands", swiftSettings: common),
     .target(name: "DiskCommands",
       dependencies: ["Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Environment",

@@ -62,12 +62,14 @@ enum ImportTable {
       "Base", "Model", "NIOCore", "NIOSSL", "NIOTLS", "Crypto", "CryptoExtras", "CCryptoBoringSSL", "SwiftASN1", "AccessControl",
       "NIOEmbedded",
     ],
-    "HTTPRequests": ["AccessControl", "TLS", "NIOCore", "NIOPosix", "NIOHTTP1", "NIOSSL", "AsyncHTTPClient", "NIOHTTPCompression"],
+    "HTTPRequests": ["AccessControl", "TLS", "NIOCore", "NIOPosix", "NIOHTTP1", "NIOSSL", "NIOSOCKS", "NIOHTTPCompression"],
     "ObjectStores": [
+      "Base", "SASL",
       "JSON", "AccessControl", "ConfigCore", "Environment", "PosixDisk", "TLS", "HTTPRequests", "NIOCore", "NIOPosix", "NIOHTTP1", "Crypto",
     ],
     "SASL": ["Base", "Model", "JSON", "Wire", "NIOCore", "Crypto", "CryptoExtras", "AccessControl", "TLS", "HTTPRequests", "CGSSAPI"],
     "NIOServer": [
+      "PosixDisk",
       "Base", "Model", "Wire", "Environment", "Broker", "NIONetwork", "NIOCore", "NIOPosix", "AccessControl", "TLS", "SASL", "NIOTLS",
       "ConfigCore",
     ],
@@ -103,7 +105,7 @@ enum ImportTable {
     "Commands": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "Environment", "NIONetwork", "PosixDisk",
       "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport", "ClusterAdmin", "LoadGenerator", "ArgumentParser",
-      "Logging", "NIOCore", "AccessControl", "TLS", "SASL", "Mirroring", "Mirrors", "Schemas", "SchemaRegistry",
+      "Logging", "NIOCore", "AccessControl", "TLS", "SASL", "Mirroring", "Mirrors", "Schemas", "SchemaRegistry", "ObjectStores",
     ],
     "DiskCommands": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Environment", "Storage",

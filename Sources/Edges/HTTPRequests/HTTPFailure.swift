@@ -1,4 +1,3 @@
-import AsyncHTTPClient
 import NIOCore
 import NIOHTTP1
 import NIOHTTPCompression
@@ -31,21 +30,25 @@ package struct HTTPFailure: Error, Hashable, CustomStringConvertible {
 
   package init(_ kind: Kind, _ description: String) { (self.kind, self.description) = (kind, description) }
 
-  /// Explains an error of the library.
+  static let proxyLogin: HTTPFailure = HTTPFailure(.connection, "the proxy requires a valid user name and password (HTTP status 407)")
+
+  static func tooLarge(_ limits: HTTPRequester.Limits) -> HTTPFailure {
+    HTTPFailure(.refused, "the response is larger than \(limits.responseMebibytes) MiB")
+  }
+
+  /// Explains an error of NIO.
   init(_ error: any Error, limits: HTTPRequester.Limits) {
-    let tooLarge = HTTPFailure(.refused, "the response is larger than \(limits.responseMebibytes) MiB")
     switch error {
     case let error as HTTPFailure: self = error
-    case let error as HTTPClientError: self = Self.explain(error, limits: limits)
     case let error as NIOConnectionError:
       let cause = error.connectionErrors.first.map { HTTPFailure($0.error, limits: limits).description }
       self = HTTPFailure(.connection, cause ?? "the host name cannot be resolved")
     case let error as IOError:
       let isConnected = [ECONNRESET, EPIPE].contains(error.errnoCode)
       self = HTTPFailure(isConnected ? .brokenResponse : .connection, String(cString: strerror(error.errnoCode)))
-    case ChannelError.connectTimeout: self = Self.explain(.connectTimeout, limits: limits)
-    case ChannelError.ioOnClosedChannel: self = Self.explain(.remoteConnectionClosed, limits: limits)
-    case is ResponseAccumulator.ResponseTooBigError, NIOHTTPDecompression.DecompressionError.limit: self = tooLarge
+    case ChannelError.connectTimeout: self = HTTPFailure(.connection, "the connection timed out")
+    case ChannelError.ioOnClosedChannel: self = HTTPFailure(.brokenResponse, "the server closed the connection")
+    case NIOHTTPDecompression.DecompressionError.limit: self = .tooLarge(limits)
     case is NIOHTTPDecompression.DecompressionError, is NIOHTTPDecompression.ExtraDecompressionError:
       self = HTTPFailure(.brokenResponse, "the compressed response is corrupt")
     case is HTTPParserError, is NIOHTTPDecoderError: self = HTTPFailure(.brokenResponse, "the response is incomplete, or is not HTTP")
@@ -53,19 +56,6 @@ package struct HTTPFailure: Error, Hashable, CustomStringConvertible {
       let text = "\(error)".unicodeScalars.prefix(256).map { $0.escaped(asASCII: true) }.joined()
       let cause: String? = TLSFailure.cause(of: error)?.replacing("security.protocol", with: "the URL's scheme")
       self = cause.map { HTTPFailure(.tls, $0) } ?? HTTPFailure(.connection, text)
-    }
-  }
-
-  private static func explain(_ error: HTTPClientError, limits: HTTPRequester.Limits) -> HTTPFailure {
-    switch error {
-    case .connectTimeout, .getConnectionFromPoolTimeout: HTTPFailure(.connection, "the connection timed out")
-    case .httpProxyHandshakeTimeout, .socksHandshakeTimeout: HTTPFailure(.connection, "the proxy did not open a tunnel in time")
-    case .proxyAuthenticationRequired: HTTPFailure(.connection, "the proxy requires a valid user name and password (HTTP status 407)")
-    case .invalidProxyResponse: HTTPFailure(.connection, "the proxy refused CONNECT: it forbids that host and port, or cannot reach them")
-    case .readTimeout: HTTPFailure(.timeout, "no response within \(limits.readMs) ms")
-    case .deadlineExceeded: HTTPFailure(.timeout, "no complete response within \(limits.totalMs) ms")
-    case .remoteConnectionClosed: HTTPFailure(.brokenResponse, "the server closed the connection")
-    default: HTTPFailure(.brokenResponse, error.shortDescription)
     }
   }
 }

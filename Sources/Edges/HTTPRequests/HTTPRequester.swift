@@ -1,11 +1,9 @@
 import AccessControl
-import AsyncHTTPClient
 import NIOCore
 import NIOHTTP1
-import NIOHTTPCompression
 import NIOPosix
 
-/// The project's HTTP client, on async-http-client. It adds Apus's TLS, the choice of a proxy, safe redirects and plain error messages.
+/// The project's HTTP client, on NIO's handlers. It adds Apus's TLS, the choice of a proxy, safe redirects and plain error messages.
 ///
 /// It is meant for rare requests with small responses: each gets its own connection, and the body is returned whole and decompressed.
 package struct HTTPRequester: Sendable {
@@ -18,25 +16,13 @@ package struct HTTPRequester: Sendable {
     package var readMs: Int
     /// Applies after decompression.
     package var responseMebibytes: Int
-    /// Additional time for large bodies.
-    var transferMs: Int = 0
 
     package init(connectMs: Int, readMs: Int, responseMebibytes: Int) {
       (self.connectMs, self.readMs, self.responseMebibytes) = (connectMs, readMs, responseMebibytes)
     }
 
     /// For a request with all its redirects.
-    var totalMs: Int { self.connectMs + self.readMs + self.transferMs }
-
-    var configuration: HTTPClient.Configuration {
-      var configuration = HTTPClient.Configuration()
-      configuration.redirectConfiguration = .disallow
-      configuration.timeout.connect = .milliseconds(Int64(self.connectMs))
-      configuration.timeout.read = .milliseconds(Int64(self.readMs))
-      // The callers have their own backoff, and need the cause at once.
-      configuration.connectionPool.retryConnectionEstablishment = false
-      return configuration
-    }
+    var totalMs: Int { self.connectMs + self.readMs }
   }
 
   package struct Response: Sendable {
@@ -85,30 +71,28 @@ package struct HTTPRequester: Sendable {
   }
 
   private func exchange(_ request: HTTPRequest, through proxy: Proxy?, deadline: NIODeadline) throws -> Response {
-    let route = HTTPRoute(to: request.url, proxy: proxy, tls: request.url.usesTLS ? try self.loadTLS() : nil)
-    let byteCountMax = self.limits.responseMebibytes << 20
-    var configuration = self.limits.configuration
-    configuration.decompression = .enabled(limit: .size(byteCountMax))
-    route.apply(to: &configuration)
-    let client = HTTPClient(eventLoopGroup: Self.loops, configuration: configuration)
-    defer { client.shutdown { _ in } }
-
+    let route = HTTPRoute(to: request.url, proxy: proxy, tls: request.url.usesTLS ? try self.loadTLS() : nil, limits: self.limits)
     let method: HTTPMethod = request.rest.map { HTTPMethod(rawValue: $0.method) } ?? (request.form == nil ? .GET : .POST)
-    var message = try route.request(for: request.url.target, method: method)
-    message.headers.add(contentsOf: [("Accept", request.accept), ("User-Agent", "apus"), ("Connection", "close")])
-    if let authorization = request.authorization { message.headers.add(name: "Authorization", value: authorization.revealedText) }
+    var (headers, body): (HTTPHeaders, ByteBuffer?) = (["Accept": request.accept, "Connection": "close"], nil)
+    if let authorization = request.authorization { headers.add(name: "Authorization", value: authorization.revealedText) }
     if let form = request.form {
-      message.headers.add(name: "Content-Type", value: "application/x-www-form-urlencoded")
-      message.body = .string(form)
+      headers.add(name: "Content-Type", value: "application/x-www-form-urlencoded")
+      body = ByteBuffer(string: form)
     } else if let rest = request.rest, !rest.body.isEmpty {
-      message.headers.add(name: "Content-Type", value: rest.contentType)
-      message.body = .bytes(rest.body)
+      headers.add(name: "Content-Type", value: rest.contentType)
+      body = ByteBuffer(bytes: rest.body)
     }
-    let accumulator = ResponseAccumulator(request: message, maxBodySize: byteCountMax)
-    let response = try client.execute(request: message, delegate: accumulator, deadline: deadline).futureResult.wait()
-    if proxy != nil, response.status.code == 407 { throw HTTPClientError.proxyAuthenticationRequired }
+    let head: HTTPRequestHead = route.head(method, request.url.target, headers: headers, body: body)
+    let loop: any EventLoop = Self.loops.next()
+    // All on the loop, so that no event comes between the connection and its handlers.
+    let response: HTTPPool.Response = try loop.flatSubmit { [body] in
+      route.connect(on: loop, decompresses: true).flatMap { connection in
+        connection.exchange(head, body: body, deadline: deadline).always { _ in connection.close() }
+      }
+    }.wait()
+    if proxy != nil, response.status == 407 { throw HTTPFailure.proxyLogin }
     return Response(
-      status: Int(response.status.code), body: response.body.map { Array($0.readableBytesView) } ?? [],
+      status: response.status, body: Array(buffer: response.body),
       location: response.headers.first(name: "Location"), challenge: response.headers.first(name: "WWW-Authenticate"))
   }
 }

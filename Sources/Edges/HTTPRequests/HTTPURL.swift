@@ -17,7 +17,8 @@ package struct HTTPURL: Sendable, Hashable, CustomStringConvertible {
     self.host = (url.encodedHost ?? "").lowercased().filter { $0 != "[" && $0 != "]" }
     self.port = url.port ?? defaultPort ?? (scheme == "https" ? 443 : 80)
     self.target = (url.percentEncodedPath.isEmpty ? "/" : url.percentEncodedPath) + (url.percentEncodedQuery.map { "?" + $0 } ?? "")
-    guard !self.host.isEmpty, self.host.allSatisfy({ $0.isLetter || $0.isNumber || "-._:".contains($0) }), (1...65_535).contains(self.port)
+    guard (1...255).contains(self.host.utf8.count), self.host.allSatisfy({ $0.isLetter || $0.isNumber || "-._:".contains($0) }),
+      (1...65_535).contains(self.port)
     else { return nil }
   }
 

@@ -18,7 +18,8 @@ ARG SOURCE_COMMIT
 RUN make build
 COPY Docker Docker
 COPY LICENSE ./
-COPY Packaging/copy-notices Packaging/
+COPY Docs Docs
+COPY Packaging/copy-notices Packaging/copy-manual Packaging/
 RUN Docker/stage && mv .build/image /image
 
 FROM scratch AS prebuilt

@@ -16,5 +16,8 @@ declare -A installed=(
   [fish]=$destination/share/fish/vendor_completions.d/apus.fish
 )
 
+# Messages cite its pages as Docs/NAME.md.
+manual=$destination/share/doc/apus/Docs
+
 # Lists the directories that `install` created, so that `uninstall` removes those and keeps, say, an empty /usr/local/bin.
 directory_list=$destination/libexec/apus/created-directories

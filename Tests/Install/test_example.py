@@ -22,6 +22,8 @@ def test_the_manual_shows_the_example_program(name):
 def test_the_example_builds_and_prints_what_the_manual_shows(tmp_path, start):
     package = shutil.copytree(EXAMPLE, tmp_path / "example", ignore=shutil.ignore_patterns(".build", "Package.resolved"))
     run("swift", "build", cwd=package, env={**build_environment(), "APUS_GIT_URL": publish(tmp_path)}, timeout=1700)
+    compiled = {path.parent.stem for path in package.glob(".build/debug/*.build/*.o")}
+    assert "KafkaClient" in compiled and not compiled & {"Broker", "Storage", "Metadata", "Raft", "ConfigCore"}
     program = package / ".build/debug/ProduceConsume"
     broker = start({"http.listener": ""})
     [documented] = [block for block in code_blocks("swift-client.md", "console") if block.startswith("$ swift run")]

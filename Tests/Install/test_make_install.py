@@ -1,5 +1,6 @@
 """`make install` and `make uninstall`."""
 
+import re
 import shutil
 
 import pytest
@@ -14,6 +15,8 @@ MODES = {
     "share/bash-completion/completions/apus": 0o644,
     "share/zsh/site-functions/_apus": 0o644,
     "share/fish/vendor_completions.d/apus.fish": 0o644,
+} | {
+    f"share/doc/apus/{path.relative_to(ROOT)}": 0o644 for path in ROOT.glob("Docs/**/*") if path.is_file() and "generate" not in path.parts
 }
 
 # Copying the executables delays the fsync calls of other clusters.
@@ -45,6 +48,11 @@ def test_the_installed_binary_is_at_most_64_mb(prefix):
     assert (prefix / "bin/apus").stat().st_size <= 64_000_000
 
 
+def test_every_page_that_a_message_cites_is_installed(prefix):
+    pages = {page.decode() for page in re.findall(rb"Docs/[\w/-]+\.md", (prefix / "bin/apus").read_bytes())}
+    assert pages and [page for page in pages if not (prefix / "share/doc/apus" / page).exists()] == []
+
+
 def test_completions_are_registered(prefix):
     share = prefix / "share"
     assert "-F _apus apus" in run("bash", "-c", 'source "$0" && complete -p apus', share / "bash-completion/completions/apus").stdout
@@ -69,6 +77,7 @@ def test_uninstall_leaves_only_what_was_there_also_after_an_upgrade(tmp_path):
 def test_install_to_destdir_without_swift_uses_the_existing_build(tmp_path):
     checkout, tools, staged = tmp_path / "checkout", tmp_path / "tools", tmp_path / "staged"
     shutil.copytree(ROOT / "Packaging", checkout / "Packaging")
+    shutil.copytree(ROOT / "Docs", checkout / "Docs")
     shutil.copy(ROOT / "Makefile", checkout)
     tools.mkdir()
     for name in ("bash", "cp", "dirname", "install", "make", "mktemp", "mv", "realpath", "rm", "sed", "strip"):

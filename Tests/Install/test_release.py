@@ -1,12 +1,13 @@
 """The steps of a release that need no build. Scripts that record their arguments replace the programs that publish."""
 
+import json
 import shutil
 from pathlib import Path
 
 import pytest
 
 from Harness.apus_process import ROOT
-from installation import PLAIN_ENVIRONMENT, VERSION, make, run
+from installation import PLAIN_ENVIRONMENT, VERSION, build_environment, make, run
 
 HELM = shutil.which(ROOT / ".build/helm/bin/helm") or shutil.which("helm")
 REGISTRY = "registry.invalid/team"
@@ -49,6 +50,13 @@ def release(tmp_path):
     return Release(tmp_path)
 
 
+def test_a_release_build_has_exact_versions(tmp_path):
+    shutil.copy(ROOT / "Package.swift", tmp_path)
+    done = run("swift", "package", "dump-package", cwd=tmp_path, env=build_environment() | {"APUS_BUILD": "release"}, timeout=280)
+    kinds = [list(each["sourceControl"][0]["requirement"]) for each in json.loads(done.stdout)["dependencies"]]
+    assert len(kinds) >= 12 and all(kind == ["exact"] for kind in kinds)
+
+
 def test_the_tag_of_the_version_passes():
     make("release-tag", f"TAG=v{VERSION}")
 
@@ -87,7 +95,7 @@ def test_each_image_is_pushed_for_both_architectures(release):
                 f"docker tag {image}:{VERSION} {name}-{architecture}",
                 f"docker push --quiet {name}-{architecture}",
             ]
-        expected += [f"docker manifest create --amend {name} {name}-amd64 {name}-arm64", f"docker manifest push --purge {name}"]
+        expected += [f"docker buildx imagetools create --tag {name} {name}-amd64 {name}-arm64"]
         assert [call for call in release.calls() if call in expected] == expected
     assert release.calls()[-1] == f"helm push .build/dist/apus-chart-{VERSION}.tgz oci://{REGISTRY}/charts"
 

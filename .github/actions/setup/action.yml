@@ -4,11 +4,12 @@ description: Prepares the Swift container for the make targets. Runs after the c
 runs:
   using: composite
   steps:
+    # The compressor is part of a cache's version, so zstd must be there before the restore, as it is at the save.
     - name: Install base tools
       shell: bash
       run: |
         apt-get update -qq
-        apt-get install -y -qq --no-install-recommends bsdextrautils bzip2 curl make procps python3 python3-venv
+        apt-get install -y -qq --no-install-recommends bsdextrautils bzip2 curl make procps python3 python3-venv zstd
     - name: Trust the checkout, which the runner's user owns
       shell: bash
       run: |

@@ -24,6 +24,10 @@ HELM = shutil.which(ROOT / ".build/helm/bin/helm") or shutil.which("helm")
 SECURED = {"tls": {"secretName": "certificate"}, "auth": {"secretName": "logins", "acls": True}}
 EXTERNAL = {"enabled": True, "type": "NodePort", "brokers": [{"host": f"b{n}.example.com", "port": 31090 + n} for n in range(4)]}
 EVERYTHING = {**SECURED, "replicas": 4, "external": EXTERNAL, "serviceMonitor": {"enabled": True}, "antiAffinity": "preferred"}
+PRODUCTION = {name: {"enabled": True} for name in ("rack", "dedicatedControllers", "selfRepair", "schemaRegistry")} | {
+    "controllers": 5, "tieredStorage": {"url": "s3://b/p", "region": "eu-west-1", "secretName": "keys"},
+    "serviceAccount": {"annotations": {"role": "r"}},
+}
 pytestmark = pytest.mark.skipif(not HELM, reason="helm is not installed; `.ci/setup test` installs it where micromamba exists")
 
 
@@ -41,7 +45,7 @@ def pod_template(objects):
     return objects["StatefulSet", "apus"]["spec"]["template"]
 
 
-@pytest.mark.parametrize("values", [{}, EVERYTHING], ids=["defaults", "everything"])
+@pytest.mark.parametrize("values", [{}, EVERYTHING | PRODUCTION], ids=["defaults", "everything"])
 def test_lint(values):
     done = helm("lint", "--strict", values=values)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -56,6 +60,10 @@ def test_lint(values):
     ({"auth": {"acls": True}}, "needs auth.secretName"),
     ({"tls": {"clientAuth": "required"}}, "needs tls.secretName"),
     ({"ports": {"client": 9093}}, "must all differ"),
+    ({"schemaRegistry": {"enabled": True, "port": 9092}}, "must all differ"),
+    ({"rack": {"enabled": True}, "config": {"broker.rack": "a"}}, "cannot set broker.rack"),
+    ({"config": {"min.insync.racks": 2}}, "needs rack.enabled"),
+    ({"tieredStorage": {"secretName": "keys"}}, "needs its url"),
     ({"config": {"listeners": "PLAINTEXT://:9092"}}, "cannot set listeners"),
 ])
 def test_bad_values_are_rejected(values, cause):
@@ -92,6 +100,25 @@ def test_each_external_service_leads_to_the_broker_that_advertises_it():
     assert [name for name, item in objects.items() if wanted <= item["metadata"]["labels"].items()] == [("Service", "apus-headless")]
 
 
+def test_production_values():
+    objects = render(PRODUCTION)
+    brokers, controllers = (objects["StatefulSet", name]["spec"]["template"] for name in ("apus", "apus-controller"))
+    for name, expected in {"apus": [True, False], "apus-headless": [True, True]}.items():
+        selector = objects["Service", name]["spec"]["selector"].items()
+        assert [selector <= pod["metadata"]["labels"].items() for pod in (brokers, controllers)] == expected
+    assert objects["ServiceAccount", brokers["spec"]["serviceAccountName"]]["metadata"]["annotations"] == {"role": "r"}
+    assert brokers["spec"]["containers"][0]["envFrom"] == [{"secretRef": {"name": "keys"}}]
+    for file, roles in {"apus-2.properties": "broker", "apus-controller-4.conf": "controller"}.items():
+        report = apus("config", "check", "--config", "/dev/stdin", "--json", "--no-store-test", input=objects["ConfigMap", "apus"]["data"][file])
+        values = {each["key"]: each["value"] for each in json.loads(report.stdout)["values"]}
+        assert [values[key] for key in ("process.roles", "replica.repair.delay.ms", "remote.storage.s3.region")] == [roles, "900000", "eu-west-1"]
+
+
+def test_the_values_of_the_last_release_need_no_new_defaults():
+    new = ["dedicatedControllers", "rack", "serviceAccount", "tieredStorage", "schemaRegistry", "selfRepair", "envFrom", "podLabels"]
+    assert render(dict.fromkeys(new)) == render({})
+
+
 def test_an_added_external_broker_restarts_no_pod():
     three = render({"external": {**EXTERNAL, "brokers": EXTERNAL["brokers"][:3]}})
     four = render({"replicas": 4, "external": {**EXTERNAL, "externalTrafficPolicy": "Local"}})
@@ -116,7 +143,7 @@ def test_the_wait_before_a_stop_extends_the_grace_period(values, wait, missing_w
 
 
 def test_the_longest_release_name_gives_valid_names():
-    assert max(len(name) for _, name in render(EVERYTHING, "a" * 53)) <= 63
+    assert max(len(name) for _, name in render(EVERYTHING | PRODUCTION, "a" * 53)) <= 63
 
 
 class Pod:
@@ -257,6 +284,11 @@ def test_a_pod_outlasts_its_wait_only_while_another_node_is_missing(pods, tmp_pa
     def stop(pod):
         pod.process.terminate()
         assert pod.process.wait(120) == 0
+
+    stop(pods[2])
+    assert pods[3].pre_stop().wait(120) == 0, "nothing depends on a decommissioned broker"
+    pods[2].start()
+    wait_until(lambda: pods[2].passes("readinessProbe"), "the pod is back")
 
     # Node 3 has no vote and no replica, so `can-stop` alone would let a second node go.
     stop(pods[3])

@@ -1,7 +1,14 @@
-# The number of nodes. Every node is a broker.
+# The number of brokers.
 replicas: 3
-# The first nodes are also the voters of the controller quorum. This cannot change after the installation.
+# The number of voters in the controller quorum: the first brokers, or dedicated pods. Neither can change after the installation.
 controllers: 3
+dedicatedControllers:
+  enabled: false
+  volumeSize: 5Gi
+  resources:
+    requests:
+      cpu: 250m
+      memory: 512Mi
 # Empty: derived from the voters' addresses.
 clusterId: ""
 clusterDomain: cluster.local
@@ -17,6 +24,46 @@ image:
 config: {}
 # More environment variables, in the form of a container's `env`.
 env: []
+# In the form of a container's `envFrom` and `volumeMounts`, and of a pod's `volumes`.
+envFrom: []
+extraVolumeMounts: []
+extraVolumes: []
+
+# Sets broker.rack from a label of the pod's machine, and spreads the pods evenly over its values.
+rack:
+  enabled: false
+  nodeLabel: topology.kubernetes.io/zone
+  # required or preferred.
+  spread: required
+  # Lets the service account get nodes, with a ClusterRole. Turn it off if the account has that right.
+  createRole: true
+
+# Without a name, the chart creates an account if `create`, `annotations` or `rack.enabled` is set.
+serviceAccount:
+  create: false
+  name: ""
+  annotations: {}
+
+tieredStorage:
+  # Such as s3://my-bucket/production. Empty: off.
+  url: ""
+  region: ""
+  # Empty: AWS.
+  endpoint: ""
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  secretName: ""
+  # Use the role of the EKS pod identity or of the instance.
+  instanceCredentials: false
+
+# Served by the bootstrap Service.
+schemaRegistry:
+  enabled: false
+  port: 8081
+
+# Rebuilds the replicas of a broker that has been down this long.
+selfRepair:
+  enabled: false
+  delaySeconds: 900
 
 ports:
   client: 9092
@@ -62,6 +109,8 @@ topologyKey: kubernetes.io/hostname
 nodeSelector: {}
 tolerations: []
 podAnnotations: {}
+podLabels: {}
+priorityClassName: ""
 
 podDisruptionBudget:
   enabled: true

@@ -11,7 +11,7 @@ package enum CommandList {
       ContextCommand.self, VerifyCommand.self, ExplainCommand.self, DoctorCommand.self, DebugCommand.self, ConsoleCommand.self,
       TelemetryCommand.self, BenchCommand.self,
     ]
-    let after: [any ParsableCommand.Type] = [MirrorCommand.self, SchemaCommand.self, ConfigReferenceCommand.self]
+    let after: [any ParsableCommand.Type] = [MirrorCommand.self, SchemaCommand.self, ConfigReferenceCommand.self, NodeLabelCommand.self]
     return before + diskCommands + after
   }
 

@@ -1,4 +1,4 @@
-{{/* One node's server.properties. Takes (list ROOT ORDINAL). */}}
+{{/* One node's server.properties. Takes (list ROOT NODE_ID). */}}
 {{- define "apus.properties" -}}
 {{- $root := first . }}
 {{- $id := last . }}
@@ -6,15 +6,19 @@
 {{- $ports := $values.ports }}
 {{- $name := include "apus.name" $root }}
 {{- $domain := include "apus.domain" $root }}
-{{- $isVoter := lt $id (int $values.controllers) }}
+{{- $quorum := include "apus.pools" $root | fromYamlArray | last }}
+{{- $place := sub $id $quorum.firstID }}
+{{- $isVoter := and (ge $place 0) (lt $place (int $values.controllers)) }}
+{{- $isBroker := not (and $isVoter $quorum.firstID) }}
+{{- $pod := ternary (printf "%s-%d" $name $id) (printf "%s-%d" $quorum.name $place) $isBroker }}
 
 {{- $listeners := list }}
 {{- $advertised := list }}
-{{- range list "client" "internal" (ternary "controller" "" $isVoter) | compact }}
+{{- range append (ternary (list "client" "internal") (list) $isBroker) (ternary "controller" "" $isVoter) | compact }}
   {{- $listeners = append $listeners (printf "%s://:%v" (upper .) (get $ports .)) }}
-  {{- $advertised = append $advertised (printf "%s://%s-%d.%s:%v" (upper .) $name $id $domain (get $ports .)) }}
+  {{- $advertised = append $advertised (printf "%s://%s.%s:%v" (upper .) $pod $domain (get $ports .)) }}
 {{- end }}
-{{- if $values.external.enabled }}
+{{- if and $values.external.enabled $isBroker }}
   {{- $broker := index $values.external.brokers $id }}
   {{- $listeners = append $listeners (printf "EXTERNAL://:%v" $ports.external) }}
   {{- $advertised = append $advertised (printf "EXTERNAL://%s:%v" $broker.host $broker.port) }}
@@ -22,12 +26,12 @@
 
 {{- $voters := list }}
 {{- range until (int $values.controllers) }}
-  {{- $voters = append $voters (printf "%d@%s-%d.%s:%v" . $name . $domain $ports.controller) }}
+  {{- $voters = append $voters (printf "%d@%s-%d.%s:%v" (add $quorum.firstID .) $quorum.name . $domain $ports.controller) }}
 {{- end }}
 
 {{- $protocol := print (empty $values.auth.secretName | ternary "" "SASL_") (empty $values.tls.secretName | ternary "PLAINTEXT" "SSL") -}}
 node.id={{ $id }}
-process.roles={{ ternary "broker,controller" "broker" $isVoter }}
+process.roles={{ list (ternary "broker" "" $isBroker) (ternary "controller" "" $isVoter) | compact | join "," }}
 controller.quorum.voters={{ join "," $voters }}
 listeners={{ join "," $listeners }}
 advertised.listeners={{ join "," $advertised }}
@@ -66,6 +70,18 @@ listener.name.{{ . }}.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.sec
 {{- if $values.auth.acls }}
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:apus-node{{ range $values.auth.superUsers }};User:{{ . }}{{ end }}
+{{- end }}
+
+{{- if ($values.tieredStorage).url }}
+  {{- $_ := set $defaults "remote.log.storage.system.enable" true }}
+  {{- $keys := dict "url" "url" "region" "s3.region" "endpoint" "s3.endpoint" "instanceCredentials" "s3.instance.credentials.enable" }}
+  {{- range $value, $key := $keys }}
+    {{- with get $values.tieredStorage $value }}{{ $_ := set $defaults (print "remote.storage." $key) . }}{{ end }}
+  {{- end }}
+{{- end }}
+{{- with and $isBroker (include "apus.registryPort" $root) }}{{ $_ := set $defaults "schema.registry.listener" (print ":" .) }}{{ end }}
+{{- if ($values.selfRepair).enabled }}
+  {{- $_ := set $defaults "replica.repair.delay.ms" ($values.selfRepair.delaySeconds | default 900 | mul 1000) }}
 {{- end }}
 
 {{- /* Helm reads numbers as floats. toJson prints 604800000 where toString prints 6.048e+08. */}}

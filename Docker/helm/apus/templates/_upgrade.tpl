@@ -9,7 +9,7 @@
 {{- end }}
 
 {{- define "apus.validateUpgrade" -}}
-{{- $name := include "apus.name" . }}
+{{- $name := .Pool.name }}
 {{- $kubectl := printf "kubectl --namespace %s" .Release.Namespace }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
   {{- $claim := (first .spec.volumeClaimTemplates).spec }}
@@ -18,17 +18,17 @@
     {{- fail (printf "persistence.storageClass must stay %q: Kubernetes cannot move a volume to another class" $class) }}
   {{- end }}
   {{- $old := toString $claim.resources.requests.storage }}
-  {{- $new := $.Values.persistence.size }}
+  {{- $new := $.Pool.size }}
   {{- $growth := subf (include "apus.bytes" $new) (include "apus.bytes" $old) }}
   {{- if lt $growth 0.0 }}
-    {{- fail (printf "persistence.size must be at least %s: Kubernetes cannot shrink a volume" $old) }}
+    {{- fail (printf "%s must be at least %s: Kubernetes cannot shrink a volume" $.Pool.sizeKey $old) }}
   {{- else if gt $growth 0.0 }}
     {{- $claims := list }}
     {{- range until (int .spec.replicas) }}{{ $claims = append $claims (printf "data-%s-%d" $name .) }}{{ end }}
     {{- $patch := dict "spec" (dict "resources" (dict "requests" (dict "storage" $new))) | toJson }}
     {{- $steps := printf "%s patch pvc %s --patch '%s'" $kubectl (join " " $claims) $patch }}
     {{- $steps = printf "%s\n  %s delete statefulset %s --cascade=orphan" $steps $kubectl $name }}
-    {{- $cause := printf "persistence.size: Kubernetes cannot change a StatefulSet's volume size from %s to %s" $old $new }}
+    {{- $cause := printf "%s: Kubernetes cannot change a StatefulSet's volume size from %s to %s" $.Pool.sizeKey $old $new }}
     {{- fail (printf "%s. Run these commands, which stop no pod, and upgrade again:\n  %s" $cause $steps) }}
   {{- end }}
   {{- /* The installed pods stop under the hook that they started with. */}}
@@ -46,7 +46,7 @@
 {{- $name := include "apus.name" . }}
 {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" dict }}
 {{- $step := 0 }}
-{{- range untilStep (int .Values.controllers) (int .Values.replicas) 1 }}
+{{- range untilStep (include "apus.replicasMin" . | int) (int .Values.replicas) 1 }}
   {{- $old := get $installed (printf "%s-%d.properties" $name .) }}
   {{- $pattern := "(?m)^advertised.listeners=.*$" }}
   {{- if and $old (ne (regexFind $pattern $old) (include "apus.properties" (list $ .) | regexFind $pattern)) }}{{ $step = 1 }}{{ end }}

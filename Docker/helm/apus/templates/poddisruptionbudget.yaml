@@ -1,12 +1,15 @@
-{{- if .Values.podDisruptionBudget.enabled -}}
+{{- if .Values.podDisruptionBudget.enabled }}
+{{- range include "apus.pools" . | fromYamlArray }}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "apus.name" . }}
-  namespace: {{ .Release.Namespace | quote }}
-  labels: {{- include "apus.labels" . | nindent 4 }}
+  name: {{ .name }}
+  namespace: {{ $.Release.Namespace | quote }}
+  labels: {{- include "apus.labels" $ | nindent 4 }}
 spec:
-  maxUnavailable: {{ .Values.podDisruptionBudget.maxUnavailable }}
+  maxUnavailable: {{ min $.Values.podDisruptionBudget.maxUnavailable (empty .firstID | ternary 1000 1) }}
   selector:
-    matchLabels: {{- include "apus.selector" . | nindent 6 }}
+    matchLabels: {{- toYaml .selector | nindent 6 }}
+{{- end }}
 {{- end }}

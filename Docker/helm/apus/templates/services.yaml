@@ -10,7 +10,7 @@ spec:
   clusterIP: None
   # The voters must resolve each other's names before any of them is ready.
   publishNotReadyAddresses: true
-  selector: {{- include "apus.selector" . | nindent 4 }}
+  selector: {{- include "apus.nodeSelector" . | nindent 4 }}
   ports:
     {{- range $listener, $port := omit .Values.ports "external" }}
     - {name: {{ $listener }}, port: {{ $port }}, targetPort: {{ $listener }}}
@@ -27,6 +27,9 @@ spec:
   selector: {{- include "apus.selector" . | nindent 4 }}
   ports:
     - {name: client, port: {{ .Values.ports.client }}, targetPort: client}
+    {{- with include "apus.registryPort" . }}
+    - {name: registry, port: {{ . }}, targetPort: registry}
+    {{- end }}
 {{- $external := .Values.external }}
 {{- range $id, $broker := $external.brokers }}
 {{- if and $external.enabled (lt $id (int $.Values.replicas)) }}

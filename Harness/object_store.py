@@ -27,6 +27,8 @@ from Harness.waiting import wait_until
 
 # None if it is not installed; `.ci/setup test` installs it.
 MINIO = shutil.which(Path(__file__).resolve().parents[1] / ".build/minio/bin/minio") or shutil.which("minio")
+# `.ci/setup long` installs this one.
+SEAWEEDFS = shutil.which(Path(__file__).resolve().parents[1] / ".build/seaweedfs/bin/weed") or shutil.which("weed")
 ACCESS_KEY, SECRET_KEY = "apus-test", "apus/test+secret"
 
 
@@ -48,9 +50,9 @@ class S3Server:
         }
         self.numbers = itertools.count(1)
 
-    def start(self) -> Self:
+    def command(self) -> tuple[list[str], dict[str, str]]:
+        """With its variables."""
         assert MINIO, "minio is not installed: run `.ci/setup test`"
-        self.directory.mkdir(parents=True, exist_ok=True)
         environment = {
             "HOME": str(self.directory),
             "MINIO_ROOT_USER": ACCESS_KEY,
@@ -64,7 +66,11 @@ class S3Server:
             # Allows the root disk, and preallocates less memory.
             "MINIO_CI_CD": "on",
         }
-        command = [MINIO, "server", "--quiet", "--address", f"127.0.0.1:{self.port}", str(self.directory / "data")]
+        return [MINIO, "server", "--quiet", "--address", f"127.0.0.1:{self.port}", str(self.directory / "data")], environment
+
+    def start(self) -> Self:
+        self.directory.mkdir(parents=True, exist_ok=True)
+        command, environment = self.command()
         with (self.directory / "log").open("ab") as log:
             self.process = subprocess.Popen(command, env=environment, stdout=log, stderr=log)
         try:
@@ -116,6 +122,16 @@ class S3Server:
             return Response(response.status, response.read(), kept)
         finally:
             connection.close()
+
+
+class SeaweedFS(S3Server):
+    def command(self) -> tuple[list[str], dict[str, str]]:
+        assert SEAWEEDFS, "SeaweedFS is not installed: run `.ci/setup long`"
+        names = [f"{part}.port{kind}" for part in ("s3", "master", "volume", "filer") for kind in ("", ".grpc")]
+        ports = [f"-{name}={port}" for name, port in zip(names, [self.port, *free_ports(7)], strict=True)]
+        flags = "-s3 -ip=127.0.0.1 -ip.bind=127.0.0.1 -s3.port.iceberg=0 -master.telemetry=false -master.volumeSizeLimitMB=64 -volume.max=64"
+        keys = {"HOME": str(self.directory), "AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
+        return [SEAWEEDFS, "server", f"-dir={self.directory}", *flags.split(), *ports], keys
 
 
 class Bucket:

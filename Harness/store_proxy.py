@@ -9,7 +9,7 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Self
+from typing import BinaryIO, Self
 
 from Harness.ports import free_ports
 
@@ -50,6 +50,9 @@ class StoreProxy:
         self.server_port, self.tls = server_port, tls
         # Seconds added to each request.
         self.latency = latency
+        # Bytes per second, for all request bodies together.
+        self.uplink: float | None = None
+        self._uplink_free_at = 0.0
         # Requests by method.
         self.counts: Counter[str] = Counter()
         self.connection_count = 0
@@ -115,7 +118,7 @@ class StoreProxy:
             while self._listener and (line := reader.readline()).endswith(b" HTTP/1.1\r\n"):
                 method, target, _ = line.decode().split()
                 headers = http.client.parse_headers(reader)
-                request = Request(method, target, headers, reader.read(int(headers.get("Content-Length", 0))))
+                request = Request(method, target, headers, self._receive(reader, int(headers.get("Content-Length", 0))))
                 with self._lock:
                     self.counts[method] += 1
                 time.sleep(self.latency)
@@ -125,6 +128,15 @@ class StoreProxy:
                 else:
                     server.sendall(line + "".join(f"{name}: {value}\r\n" for name, value in headers.items()).encode() + b"\r\n")
                     server.sendall(request.body)
+
+    def _receive(self, reader: BinaryIO, count: int) -> bytes:
+        body = bytearray()
+        while (rate := self.uplink) and (chunk := reader.read(min(count - len(body), 16_384))):
+            body += chunk
+            with self._lock:
+                due = self._uplink_free_at = max(self._uplink_free_at, time.monotonic() - 0.01) + len(chunk) / rate
+            time.sleep(max(0, due - time.monotonic()))
+        return bytes(body) + reader.read(count - len(body))
 
     @staticmethod
     def _copy(server: socket.socket, client: socket.socket) -> None:

@@ -2,6 +2,7 @@
 
 import json
 import ssl
+import threading
 import time
 from urllib.parse import parse_qs
 
@@ -11,6 +12,7 @@ from Harness.apus_process import apus
 from Harness.certificates import Authority
 from Harness.object_store import ACCESS_KEY, MINIO, SECRET_KEY, S3Server
 from Harness.store_proxy import Response, StoreProxy
+from store_habits import CONFLICT, forward
 
 NO_KEYS = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
 INSTANCE = {"remote.storage.s3.instance.credentials.enable": "true"}
@@ -56,23 +58,17 @@ def report(settings, *arguments, environment=None):
 
 @pytest.fixture
 def check(minio, bucket, proxy, issuer):
-    """Returns the errors as text."""
+    """Returns the errors as text, and keeps the warnings."""
 
     def run(settings=None, **variables):
         mocks = {"AWS_ENDPOINT_URL_STS": issuer.endpoint, "AWS_EC2_METADATA_SERVICE_ENDPOINT": issuer.endpoint}
         environment = minio.environment | mocks | {name: str(value) for name, value in variables.items()}
         result = report(bucket.settings(endpoint=proxy.endpoint) | (settings or {}), environment=environment)
         assert bool(result["testedStore"]) != bool(result["errors"])
+        run.warnings = "\n".join(result["warnings"])
         return "\n".join(result["errors"])
 
     return run
-
-
-def forward(minio, request, without=None):
-    """Signs the request again, with the server's own key."""
-    names = {"Range", "If-Match", "If-None-Match", "Content-MD5"} - {without}
-    headers = {name: request.headers[name] for name in names if name in request.headers}
-    return minio.request(request.method, request.target, request.body, headers)
 
 
 def temporary(seconds=3600, **more):
@@ -88,8 +84,8 @@ def profile(name="default", secret=SECRET_KEY):
 def test_a_bucket_passes_over_pooled_connections_and_stays_empty(check, bucket, proxy, prefix):
     assert check({"remote.storage.url": bucket.url(prefix)}) == ""
     assert bucket.list() == {}
-    # MinIO closes the connection after each of the two rejected writes.
-    assert proxy.connection_count <= 3 and proxy.counts.total() > 10
+    # MinIO closes the connection after each of the two rejected writes, and the race takes two more.
+    assert proxy.connection_count <= 5 and proxy.counts.total() > 10
 
 
 def test_a_directory(tmp_path):
@@ -182,8 +178,44 @@ def test_a_write_on_a_closed_connection_is_repeated_but_never_a_conflict(check, 
             raise ConnectionError
 
     proxy.intercept = close_once
-    errors = check()
-    assert "the connection broke" in errors if is_applied else errors == ""
+    assert check() == ""
+    assert ("the connection broke" in check.warnings) == is_applied
+
+
+@pytest.mark.parametrize("failing", [1, 2, 4, 7, 9])
+def test_a_passing_error_is_retried(check, proxy, failing):
+    proxy.intercept = lambda _: Response.error(503, "ServiceUnavailable") if proxy.counts.total() == failing else None
+    assert check() == "" and "503" in check.warnings
+
+
+def test_a_store_that_checks_and_writes_in_two_steps_is_refused(check, proxy, minio):
+    racers = threading.Barrier(3)
+
+    def respond(request):
+        if request.headers["If-Match"] not in (None, minio.request("GET", request.target).headers.get("ETag")):
+            return CONFLICT
+        if request.body.startswith(b"race"):
+            racers.wait(30)
+        return forward(minio, request, without="If-Match")
+
+    proxy.intercept = respond
+    assert "3 concurrent writes passed" in check()
+    proxy.intercept = lambda request: CONFLICT if "If-Match" in request.headers else None
+    assert "rejects If-Match" in check()
+
+
+def test_a_store_without_batch_deletes_works(check, proxy, bucket):
+    proxy.intercept = lambda request: Response.error(501, "NotImplemented") if request.method == "POST" else None
+    assert check() == "" and bucket.list() == {}
+
+
+def test_versions_and_ignored_settings_are_reported(check, bucket, tmp_path):
+    assert check() == "" and "versioned" not in check.warnings and "ignores" not in check.warnings
+    bucket.request("PUT", "?versioning=", b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+    (tmp_path / "config").write_text("[default]\r\noutput = json\r\nServices = mine\r\ns3 =\r\n  use_accelerate_endpoint = true\r\n")
+    assert check(AWS_CONFIG_FILE=tmp_path / "config", AWS_USE_FIPS_ENDPOINT="true") == ""
+    assert "AWS_USE_FIPS_ENDPOINT, the profile's s3.use_accelerate_endpoint, the profile's services." in check.warnings
+    assert "the bucket is versioned" in check.warnings
 
 
 def test_tls(check, minio, tmp_path):

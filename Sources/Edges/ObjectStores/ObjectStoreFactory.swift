@@ -28,6 +28,14 @@ package final class ObjectStoreFactory: Sendable {
     (self.config, self.environment) = (config, environment ?? ProcessInfo.processInfo.environment)
   }
 
+  /// One warning if there are AWS settings that Apus does not honour. Reads the profile's files.
+  package static func ignoredSettings(_ tiering: TieringConfig) -> [String] {
+    guard (try? StoreURL(tiering.url))?.bucket != nil,
+      let names = (try? AWSSettings(tiering.s3, environment: ProcessInfo.processInfo.environment))?.ignored, !names.isEmpty
+    else { return [] }
+    return ["Apus ignores these AWS settings: \(names.joined(separator: ", ")). Docs/object-stores.md lists those that it reads"]
+  }
+
   /// Does no I/O. If `text` is no `StoreURL`, each request fails with the reason.
   package func store(at text: String) -> any ObjectStore {
     let url: StoreURL
@@ -38,7 +46,7 @@ package final class ObjectStoreFactory: Sendable {
       if let name = url.bucket {
         let bucket: S3Bucket = opened.buckets[name] ?? S3Bucket(name, self.config, environment: self.environment)
         opened.buckets[name] = bucket
-        store = S3Store(url, in: bucket)
+        store = FencedStore(S3Store(url, in: bucket))
       } else {
         store = FileStore(url)
       }

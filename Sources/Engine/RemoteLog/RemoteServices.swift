@@ -25,6 +25,7 @@ final class RemoteServices: Sendable {
   let traffic: StoreTraffic = StoreTraffic()
   /// Parts in memory.
   let uploads: TransferLimit
+  let pace: Mutex<UploadPace>
   /// Readers wait for these, so they do not queue behind `upkeep`.
   let manifestLoads: TransferLimit
   /// Commits, listings and deletions.
@@ -39,6 +40,7 @@ final class RemoteServices: Sendable {
     (self.runtime, self.sizes, self.report) = (runtime, sizes, report)
     self.bucket = Self.bucket(at: url, runtime, self.traffic)
     self.uploads = TransferLimit(countMax: 3 * runtime.workerCount, runtime: runtime)
+    self.pace = Mutex(UploadPace(widthMax: 3 * runtime.workerCount))
     self.manifestLoads = TransferLimit(countMax: 8, runtime: runtime)
     self.upkeep = TransferLimit(countMax: 8, runtime: runtime)
     self.comparisons = TransferLimit(countMax: 8, runtime: runtime)

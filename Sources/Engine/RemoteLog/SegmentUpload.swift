@@ -1,3 +1,4 @@
+import Base
 import Environment
 import LogCore
 import Model
@@ -11,6 +12,7 @@ final class SegmentUpload: Sendable {
   private struct Progress: Sendable {
     var planned: ArraySlice<RemoteSegment>
     var producers: ProducerTable
+    let startedAt: Instant
     var encoder: SegmentEncoder?
     var byteCount: Int = 0
   }
@@ -42,7 +44,7 @@ final class SegmentUpload: Sendable {
   }
 
   func start(_ planned: [RemoteSegment], after producers: ProducerTable) {
-    self.queuePart(Progress(planned: planned[...], producers: producers))
+    self.queuePart(Progress(planned: planned[...], producers: producers, startedAt: self.services.runtime.environment.now()))
   }
 
   private func queuePart(_ progress: Progress) {
@@ -62,8 +64,9 @@ final class SegmentUpload: Sendable {
 
   private func read(_ planned: RemoteSegment, from start: Offset) throws(TieringFault) -> [LocalBatches] {
     var (blocks, offset): ([LocalBatches], Offset) = ([], start)
+    let paced: Int = self.services.pace.withLock { $0.partByteCount } / self.services.sizes.blockByteCount
     // A rate limit counts whole parts.
-    let countMax: Int = self.services.uploads.bytesPerSecond == nil ? Self.blocksPerPart : 1
+    let countMax: Int = self.services.uploads.bytesPerSecond == nil ? min(Self.blocksPerPart, max(1, paced)) : 1
     while offset < planned.endOffset, blocks.count < countMax {
       blocks.append(
         try self.replica.batches(offset..<planned.endOffset, byteCount: self.services.sizes.blockByteCount, epoch: planned.id.epoch))
@@ -77,8 +80,10 @@ final class SegmentUpload: Sendable {
     var encoder: SegmentEncoder =
       progress.encoder ?? SegmentEncoder(planned, level: self.level, time: self.services.runtime.environment.wallClock())
     for block in blocks { progress.producers.record(block.bytes) }
-    progress.byteCount += blocks.reduce(0) { $0 + $1.bytes.readableBytes }
-    let isFull: Bool = progress.byteCount >= Self.blocksPerUpload * self.services.sizes.blockByteCount
+    let (byteCount, now): (Int, Instant) = (blocks.reduce(0) { $0 + $1.bytes.readableBytes }, self.services.runtime.environment.now())
+    progress.byteCount += byteCount
+    let isDue: Bool = self.services.pace.withLock { $0.endsUpload(after: now - before.startedAt) }
+    let isFull: Bool = isDue || progress.byteCount >= Self.blocksPerUpload * self.services.sizes.blockByteCount
     let isLast: Bool = isFull || blocks.last?.endOffset == planned.endOffset
     let part: (name: String, bytes: ByteBuffer)
     do throws(TieringFault) { part = try encoder.encodePart(blocks, isLast: isLast) } catch { return self.endPart(error) }
@@ -90,7 +95,12 @@ final class SegmentUpload: Sendable {
     self.services.uploads.record(byteCount: part.bytes.readableBytes)
     self.queuePart(progress)
     self.services.bucket.put(self.directory + part.name, part.bytes, if: .always) { result in
-      if case .failure(let fault) = result { self.endPart(fault) } else { self.endPart(nil) }
+      if case .failure(let fault) = result { return self.endPart(fault) }
+      self.services.pace.withLock { pace in
+        pace.notePart(byteCount: byteCount, took: self.services.runtime.environment.now() - now)
+        self.services.uploads.setCountMax(pace.width)
+      }
+      self.endPart(nil)
     }
   }
 

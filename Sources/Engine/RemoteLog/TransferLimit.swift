@@ -13,6 +13,7 @@ final class TransferLimit: Sendable {
   }
 
   private struct State: Sendable {
+    var countMax: Int
     var waiting: ArraySlice<Job> = []
     var runningCount: Int = 0
     var quota: ReplicationQuota = ReplicationQuota()
@@ -20,10 +21,15 @@ final class TransferLimit: Sendable {
   }
 
   private let runtime: RemoteRuntime
-  private let countMax: Int
-  private let state: Mutex<State> = Mutex(State())
+  private let state: Mutex<State>
 
-  init(countMax: Int, runtime: RemoteRuntime) { (self.countMax, self.runtime) = (countMax, runtime) }
+  init(countMax: Int, runtime: RemoteRuntime) {
+    self.runtime = runtime
+    self.state = Mutex(State(countMax: countMax))
+  }
+
+  /// Takes effect with the next `release`.
+  func setCountMax(_ count: Int) { self.state.withLock { $0.countMax = count } }
 
   /// Whether work waits for the rate limit.
   var isThrottling: Bool { self.state.withLock { $0.isPaused } }
@@ -49,7 +55,7 @@ final class TransferLimit: Sendable {
     let ready: [Job] = self.state.withLock { state in
       change(&state)
       var ready: [Job] = []
-      while !state.isPaused, state.runningCount < self.countMax, let job = state.waiting.first {
+      while !state.isPaused, state.runningCount < state.countMax, let job = state.waiting.first {
         if let end = state.quota.exceededUntil(now) {
           (state.isPaused, pause) = (true, end - now)
           break

@@ -22,6 +22,7 @@ package struct ConfigCheck {
   private var clusterID: (value: String, source: String)?
   /// The URL of the object store, if it has passed its test.
   private var testedStore: String?
+  private var storeDifferences: [String] = []
 
   mutating func run(_ config: NodeConfig, clusterID: String?, testsStore: Bool) throws(StartError) {
     let report = ConfigReport(config.settings, config.broker, processorCount: ThreadCounts.processorCount)
@@ -35,6 +36,7 @@ package struct ConfigCheck {
     let security: NodeSecurity = try NodeSecurity(config, log: Logger(label: "apus") { _ in collector })
     do throws(StartError) { try FloatingAddressCheck.run(config.broker, security: security) } catch { self.errors.append(error.message) }
     self.errors += MisspelledListenerKeys(config.settings, config.broker.security).problems
+    self.warnings += config.broker.tiering.map(ObjectStoreFactory.ignoredSettings) ?? []
     if testsStore, config.broker.cluster.isBroker, let tiering = config.broker.tiering { self.testStore(tiering, config.settings) }
   }
 
@@ -42,10 +44,12 @@ package struct ConfigCheck {
     let url: String = settings.redact(settings[Keys.tiering.url] ?? tiering.url)
     let isNew: Bool = tiering.url.hasPrefix("file://") && (try? PosixDisk().kind(of: String(tiering.url.dropFirst("file://".count)))) == nil
     let factory: ObjectStoreFactory = ObjectStoreFactory(tiering.s3)
-    do { try StoreProbe(factory.store(at: tiering.url)).run() } catch {
+    let probe: StoreProbe = StoreProbe(factory.store(at: tiering.url))
+    do { try probe.run() } catch {
       return self.errors.append("object store \(url): \(settings.redact(error.description))")
     }
-    self.testedStore = url
+    (self.testedStore, self.storeDifferences) = (url, probe.differences)
+    self.warnings += probe.warnings.map { "object store \(url): \(settings.redact($0))" }
     if let owner = Self.owner(of: tiering, factory), owner != self.clusterID?.value {
       let problem: String = "object store \(url) belongs to the cluster \(owner)"
       if self.clusterID == nil { self.warnings.append(problem + ", which this node must join") } else { self.errors.append(problem) }
@@ -88,6 +92,7 @@ package struct ConfigCheck {
     var summary = self.warnings.map { "warning: \($0)" }
     if let clusterID { summary.append("Cluster ID: \(clusterID.value) (\(clusterID.source))") }
     if let testedStore { summary.append("Object store: \(testedStore) (conditional writes, reads, listings and deletions work)") }
+    if !self.storeDifferences.isEmpty { summary.append("For this store, \(self.storeDifferences.joined(separator: ", and ")).") }
     if self.errors.isEmpty { summary.append("The configuration is valid.") }
     let sections = [values.lines, report.ignored.isEmpty ? [] : ignored.lines, summary.map(TerminalText.escaped)]
     return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
@@ -108,6 +113,7 @@ package struct ConfigCheck {
       ("valid", .bool(self.errors.isEmpty)), ("clusterId", clusterID), ("values", .array(values)), ("ignored", .array(ignored)),
       ("warnings", .array(self.warnings.map(JSONValue.string))), ("errors", .array(self.errors.map(JSONValue.string))),
       ("testedStore", self.testedStore.map(JSONValue.string) ?? .null),
+      ("storeDifferences", .array(self.storeDifferences.map(JSONValue.string))),
     ]).text
   }
 }

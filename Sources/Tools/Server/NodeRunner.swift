@@ -4,6 +4,7 @@ import ConfigCore
 import Logging
 import Metadata
 import NIOServer
+import ObjectStores
 import Observability
 import PosixDisk
 
@@ -36,6 +37,7 @@ package struct NodeRunner {
     defer { withExtendedLifetime(claim) {} }
     let (givenID, standalone) = (self.clusterID ?? config.container.clusterID?.value, self.standalone || config.container.isStandalone)
     for note in config.settings.notes { log.warning("\(note)") }
+    for note in config.broker.tiering.map(ObjectStoreFactory.ignoredSettings) ?? [] { log.warning("\(note)") }
     if let fallback = config.broker.interBrokerFallbackName, !config.broker.cluster.isAlone {
       let name = config.broker.interBrokerListenerName
       log.notice("inter.broker.listener.name is not set: replicating over listener \(name), or over \(fallback) if that is unreachable")

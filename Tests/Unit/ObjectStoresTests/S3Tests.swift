@@ -53,6 +53,19 @@ import Testing
     #expect(try AWSCredentials(from: "", keyID: "a", secret: "b", expiry: text).expiry?.timeIntervalSince1970 == 1_369_353_600)
   }
 
+  @Test(arguments: [
+    ("True", "", "b.s3-fips.us-east-2.amazonaws.com", "sts-fips.us-east-2.amazonaws.com"),
+    ("false", "true", "b.s3.dualstack.us-east-2.amazonaws.com", "sts.us-east-2.api.aws"),
+    ("true", "true", "b.s3-fips.dualstack.us-east-2.amazonaws.com", "sts-fips.us-east-2.api.aws"),
+  ])
+  func endpointVariants(_ fips: String, _ dualStack: String, _ s3: String, _ sts: String) throws {
+    let variables = ["AWS_USE_FIPS_ENDPOINT": fips, "AWS_USE_DUALSTACK_ENDPOINT": dualStack, "HOME": "/dev/null"]
+    let settings: AWSSettings = try AWSSettings(S3Config(), environment: variables)
+    #expect(try settings.url(ofBucket: "b", region: "us-east-2").host == s3)
+    #expect(try settings.endpoint(of: "STS", region: "us-east-2").host == sts)
+    #expect(settings.ignored.isEmpty)
+  }
+
   @Test func xml() {
     let text: String = "<R a='1'><KeyCount>2</KeyCount><Key>a&amp;lt;&#xE4;&#34;&x;</Key><Key/><Key>\(XMLText.escaped("<&\r"))</Key></R>"
     #expect(self.response(200, text).xml.all("Key").map { $0.text } == ["a&lt;ä\"&x;", "", "<&\r"])
@@ -92,7 +105,7 @@ import Testing
       key = other
       """
     for bytes in [Array(text.utf8), text.utf16.flatMap { [UInt8(truncatingIfNeeded: $0), UInt8($0 >> 8)] }] {
-      #expect(AWSProfile.values(of: "prod", in: AWSProfile.decode(bytes)) == ["region": "eu", "key": "a#b=c"])
+      #expect(AWSProfile.values(of: "prod", in: AWSProfile.decode(bytes)) == ["region": "eu", "s3.region": "nested", "key": "a#b=c"])
     }
     #expect(AWSProfile.values(of: "test", in: text) == nil)
     #expect(AWSProfile.values(of: "a", in: "[a]\nk=1\n[A]\nk=2") == ["k": "1"])

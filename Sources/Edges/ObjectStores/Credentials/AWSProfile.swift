@@ -3,6 +3,7 @@ import ConfigCore
 /// Reads one profile from AWS's `credentials` or `config` file.
 enum AWSProfile {
   /// The keys are in lower case. Nil if the file lacks the profile. A name in another letter case counts if the exact one is missing.
+  /// The lines below `s3 =` get keys such as `s3.region`.
   static func values(of name: String, in text: String) -> [String: String]? {
     Self.values(in: text) { $0 == name } ?? Self.values(in: text) { $0.lowercased() == name.lowercased() }
   }
@@ -11,7 +12,7 @@ enum AWSProfile {
     var values: [String: String]?
     var isInside: Bool = false
     // The lines that are indented further than `s3 =` belong to that key.
-    var parentIndent: Int = .max
+    var (parent, parentIndent): (String, Int) = ("", .max)
     for whole in text.split(whereSeparator: { $0.isNewline }) {
       let line: String = whole.split { $0.isWhitespace }.prefix { $0.first != "#" && $0.first != ";" }.joined(separator: " ")
       let indent: Int = whole.prefix { $0.isWhitespace }.count
@@ -20,10 +21,11 @@ enum AWSProfile {
         isInside = matches(Self.unquoted(title.lowercased().hasPrefix("profile ") ? String(title.dropFirst(8)) : title) ?? "")
         parentIndent = .max
         if isInside, values == nil { values = [:] }
-      } else if isInside, indent <= parentIndent, let separator = line.firstIndex(where: { $0 == "=" || $0 == ":" }) {
+      } else if isInside, let separator = line.firstIndex(where: { $0 == "=" || $0 == ":" }) {
         let value: String? = Self.unquoted(String(line[separator...].dropFirst()))
-        values?[trimmed(line[..<separator]).lowercased()] = value
-        parentIndent = value == nil ? indent : .max
+        let key: String = trimmed(line[..<separator]).lowercased()
+        values?[indent > parentIndent ? "\(parent).\(key)" : key] = value
+        if indent <= parentIndent { (parent, parentIndent) = (key, value == nil ? indent : .max) }
       }
     }
     return values

@@ -52,14 +52,43 @@ struct AWSSettings {
 
   func endpoint(of service: String, region: String, given: String? = nil) throws(ObjectStoreError) -> HTTPURL {
     let text: String? = given ?? self.value(["AWS_ENDPOINT_URL_" + service, "AWS_ENDPOINT_URL"], "endpoint_url")
-    return try Self.url(text ?? "https://\(service).\(region).amazonaws.com\(region.hasPrefix("cn-") ? ".cn" : "")", of: service)
+    return try Self.url(text ?? "https://" + self.host(of: service, region: region), of: service)
+  }
+
+  private func isOn(_ key: String) -> Bool { self.value(["AWS_" + key.uppercased()], key)?.lowercased() == "true" }
+
+  private func host(of service: String, region: String) -> String {
+    let (isChina, isDual): (Bool, Bool) = (region.hasPrefix("cn-"), self.isOn("use_dualstack_endpoint"))
+    // GovCloud's only STS is a FIPS endpoint.
+    let isFIPS: Bool = self.isOn("use_fips_endpoint") && (service == "S3" || isDual || !region.hasPrefix("us-gov-"))
+    let name: String = service.lowercased() + (isFIPS ? "-fips" : "")
+    if isDual, service != "S3" { return "\(name).\(region).api.\(isChina ? "amazonwebservices.com.cn" : "aws")" }
+    return "\(name)\(isDual ? ".dualstack" : "").\(region).amazonaws.com\(isChina ? ".cn" : "")"
+  }
+
+  /// The variables and profile keys that would change the requests of AWS's own tools, and not ours.
+  var ignored: [String] {
+    let hasEndpoint: Bool = self.config.endpoint ?? self.value(["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"], "endpoint_url") != nil
+    let prefixes: [String] =
+      [
+        "services", "s3.", "s3_", "ignore_configured_endpoint_urls", "max_attempts", "retry_mode", "defaults_mode", "request_checksum_",
+        "response_checksum_", "auth_scheme_preference", "sigv4a_", "ec2_metadata_service_endpoint_mode", "metadata_service_",
+        "duration_seconds", "security_token", "aws_security_token",
+      ] + (hasEndpoint ? ["use_fips_endpoint", "use_dualstack_endpoint"] : [])
+    func isIgnored(_ key: String, _ value: String?) -> Bool {
+      guard let value = value?.lowercased(), value != "false" else { return false }
+      return prefixes.contains(where: key.hasPrefix) || key == "sts_regional_endpoints" && value != "regional"
+    }
+    let variables: [String] = self.environment.keys.filter { $0.hasPrefix("AWS_") && isIgnored($0.dropFirst(4).lowercased(), self[$0]) }
+    return variables.sorted() + (self.profile ?? [:]).filter { isIgnored($0.key, $0.value) }.keys.sorted().map { "the profile's \($0)" }
   }
 
   func url(ofBucket bucket: String, region: String) throws(ObjectStoreError) -> HTTPURL {
     let server: HTTPURL = try self.endpoint(of: "S3", region: region, given: self.config.endpoint)
     let path: String = server.target.prefix { $0 != "?" }.split(separator: "/").map { "/" + $0 }.joined()
     // AWS's certificate does not cover a name with dots.
-    let fitsHost: Bool = server.host.hasPrefix("s3.\(region).amazonaws.") && !bucket.contains { $0 == "." || $0 == "_" || $0.isUppercase }
+    let isAWS: Bool = server.host.hasPrefix("s3.\(region).amazonaws.") || server.host == self.host(of: "S3", region: region)
+    let fitsHost: Bool = isAWS && !bucket.contains { $0 == "." || $0 == "_" || $0.isUppercase }
     let isVirtual: Bool = self.config.addressingStyle == .auto ? fitsHost : self.config.addressingStyle == .virtual
     let scheme: String = server.usesTLS ? "https" : "http"
     return try Self.url(isVirtual ? "\(scheme)://\(bucket).\(server.authority)\(path)" : "\(server.origin)\(path)/\(bucket)", of: "S3")

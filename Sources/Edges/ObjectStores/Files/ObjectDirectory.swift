@@ -25,6 +25,7 @@ final class ObjectDirectory: Sendable {
   /// 1 once the root has been seen, 2 once `work` has. An unmounted volume can leave an empty root behind.
   private let seenDepth: Atomic<Int> = Atomic(0)
   private let lastSweepTime: Atomic<Int> = Atomic(0)
+  private let hasSyncedParents: Atomic<Bool> = Atomic(false)
 
   init(root: String) { (self.root, self.work) = (root, root + "/" + Self.workName) }
 
@@ -132,10 +133,16 @@ final class ObjectDirectory: Sendable {
     let depth: Int = try self.checkRoot()
     if depth < 2 {
       try self.disk.createDirectory(self.work)
-      // These may belong to another user.
+      // It may belong to another user.
       if depth == 0 { try? self.disk.removeAccessForOthers(self.root) }
-      for parent in Self.parents(of: self.root, below: "") { try? self.disk.syncDirectory(parent) }
       try self.checkRoot()
+    }
+    // Also if they exist: whoever created them may have failed here.
+    if !self.hasSyncedParents.load(ordering: .acquiring) {
+      for parent in Self.parents(of: self.root, below: "") {
+        do { try self.disk.syncDirectory(parent) } catch { if error.kind != .permissionDenied, error.kind != .readOnly { throw error } }
+      }
+      self.hasSyncedParents.store(true, ordering: .releasing)
     }
     let now: Int = time(nil)
     guard abs(now - self.lastSweepTime.load(ordering: .relaxed)) > Self.abandonedSeconds else { return }

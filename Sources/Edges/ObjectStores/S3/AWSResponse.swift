@@ -11,9 +11,14 @@ struct AWSResponse: Sendable {
   let origin: String
   /// What the server may echo and no error may show.
   let secrets: [Secret]
+  var isGoogle: Bool = false
 
   var xml: XMLText { XMLText(bytes: Array(buffer: self.http.body)[...]) }
-  var version: ObjectVersion? { self.http.headers.first(name: "ETag").map { ObjectVersion($0) } }
+  /// Cloudflare can mark an ETag as weak, and `If-Match` accepts no weak one.
+  var version: ObjectVersion? {
+    let tag: String? = self.http.headers.first(name: self.isGoogle ? "x-goog-generation" : "ETag")
+    return tag.map { ObjectVersion($0.hasPrefix("W/") ? String($0.dropFirst(2)) : $0) }
+  }
 
   /// The bucket's region, if the request was rejected and the server names it.
   var region: String? {
@@ -50,7 +55,10 @@ struct AWSResponse: Sendable {
     case "AccessDenied", "ExpiredToken", "InvalidToken", "TokenRefreshRequired": return (.denied, nil)
     case "InvalidObjectState": return (.misconfigured, "the object is in an archive storage class")
     case "BadDigest", "XAmzContentSHA256Mismatch": return (.unavailable, "the request was damaged in transit")
-    case "RequestTimeout", "IncompleteBody", "OperationAborted": return (.unavailable, nil)
+    case "RequestTimeout", "IncompleteBody", "OperationAborted", "ClientDisconnect": return (.unavailable, nil)
+    case "KMS.ThrottlingException": return (.throttled, nil)
+    case _ where code.hasPrefix("KMS."): return (.denied, "check the bucket's KMS key; Apus needs kms:GenerateDataKey and kms:Decrypt")
+    case "InvalidRegionName": return (.misconfigured, "for Cloudflare R2, set \(Keys.tiering.s3Region.name)=auto")
     default: break
     }
     switch self.http.status {
@@ -60,7 +68,7 @@ struct AWSResponse: Sendable {
     case 409, 412: return (.conflict, nil)
     case 416: return (.corrupt, "the object is shorter than expected")
     case 429: return (.throttled, nil)
-    case 501: return (.misconfigured, "the server must support conditional writes, ListObjectsV2 and DeleteObjects")
+    case 501: return (.misconfigured, "the server must support conditional writes and ListObjectsV2")
     case 408, 499...: return (.unavailable, nil)
     // A 404 of a gateway must not pass for a missing object.
     default: return (.misconfigured, code.isEmpty ? "check the endpoint" : nil)

@@ -14,6 +14,7 @@ final class S3Bucket: @unchecked Sendable {
     let completion: S3Store.Completion<AWSResponse>
     var hasChangedRegion: Bool = false
     var hasLostConnection: Bool = false
+    var hasWaited: Bool = false
   }
 
   private static let pendingCountMax: Int = 1_024
@@ -23,10 +24,7 @@ final class S3Bucket: @unchecked Sendable {
   private let config: S3Config
   private let environment: [String: String]
   private let loop: any EventLoop = ObjectStoreFactory.loop
-  /// Whether the endpoint is known to be AWS's own.
-  let isAWS: Atomic<Bool> = Atomic(false)
-  /// Whether the server is known to compare a body with its signed SHA-256. SeaweedFS checks only `Content-MD5`, which is slower.
-  let verifiesPayloadHash: Atomic<Bool> = Atomic(false)
+  let dialect: Mutex<S3Dialect> = Mutex(S3Dialect())
 
   private var session: S3Session?
   /// The region that the server has named. The bucket of a restore need not be in the configured one.
@@ -79,7 +77,7 @@ final class S3Bucket: @unchecked Sendable {
         switch result {
         case .success(let session):
           (self.session, self.nextLoadTime) = (session, session.refreshTime)
-          self.isAWS.store(session.pool.url.host.hasSuffix(".amazonaws.com"), ordering: .relaxed)
+          self.dialect.withLock { $0.isAWS = session.pool.url.host.hasSuffix(".amazonaws.com") }
           self.resume(nil)
         case .failure(let error):
           self.nextLoadTime = .now() + Self.reloadBackoff
@@ -97,13 +95,15 @@ final class S3Bucket: @unchecked Sendable {
 
   private func transmit(_ call: Call, _ session: S3Session) {
     let (request, url): (S3Request, HTTPURL) = (call.request, session.pool.url)
-    let signed = request.signed(host: url.authority, basePath: session.basePath, region: session.region, by: session.credentials, at: .now)
-    // A transfer may be as slow as 256 kB/s.
-    session.pool.send(request.method, signed.target, headers: signed.headers, body: request.body, transferMs: request.byteCount >> 8)
+    let isGoogle: Bool = self.dialect.withLock { $0.isGoogle }
+    let signed = request.signed(
+      host: url.authority, basePath: session.basePath, region: session.region, by: session.credentials, at: .now, isGoogle: isGoogle)
+    session.pool.send(request.method, signed.target, headers: signed.headers, body: request.body, isTransfer: true)
       .whenComplete { result in
         switch result {
         case .success(let http):
-          let response = AWSResponse(http: http, origin: url.origin, secrets: session.credentials.secrets + [signed.signature])
+          let response = AWSResponse(
+            http: http, origin: url.origin, secrets: session.credentials.secrets + [signed.signature], isGoogle: isGoogle)
           self.received(response, for: call, region: session.region)
         case .failure(let error): self.failed(call, (error as? HTTPFailure)?.kind, "\(url.origin): \(error)")
         }
@@ -111,7 +111,19 @@ final class S3Bucket: @unchecked Sendable {
   }
 
   private func received(_ response: AWSResponse, for call: Call, region: String) {
-    self.verifiesPayloadHash.store(["AmazonS3", "MinIO"].contains(response.http.headers.first(name: "Server")), ordering: .relaxed)
+    let isGoogle: Bool = self.dialect.withLock { dialect in
+      dialect.note(response.http.headers)
+      return dialect.isGoogle
+    }
+    // No conditional write is among the first requests: `FencedStore` holds those back.
+    if isGoogle != response.isGoogle { return self.start(call) }
+    // Google and Cloudflare allow one write to an object per second.
+    if response.http.status == 429, call.request.method != .GET, !call.hasWaited {
+      var call: Call = call
+      call.hasWaited = true
+      self.loop.scheduleTask(in: .seconds(1)) { [call] in self.start(call) }
+      return
+    }
     if let named = response.region, named != region, !call.hasChangedRegion {
       var call: Call = call
       (self.region, call.hasChangedRegion) = (named, true)

@@ -14,29 +14,31 @@ struct S3Request: Sendable {
   let body: ByteBuffer?
   /// The names are in lower case.
   var headers: [String: String]
-  /// The expected size of the larger body, which extends the time limit.
-  var byteCount: Int
   private let payloadHash: String
 
   /// Hashes the body.
   init(_ method: HTTPMethod, key: String = "", query: String = "", headers: [String: String] = [:], body: ByteBuffer? = nil) {
     (self.method, self.key, self.query, self.headers, self.body) = (method, key, query, headers, body)
-    self.byteCount = body?.readableBytes ?? 0
     self.payloadHash = Self.sha256(body ?? ByteBuffer())
   }
 
   /// - Parameter basePath: the path of the bucket, without a trailing slash.
   /// - Returns: the headers lack `Host`.
   func signed(
-    host: String, basePath: String, region: String, by credentials: AWSCredentials, at date: Date
+    host: String, basePath: String, region: String, by credentials: AWSCredentials, at date: Date, isGoogle: Bool = false
   ) -> (target: String, headers: HTTPHeaders, signature: Secret) {
     let path: String = self.key.isEmpty && !basePath.isEmpty ? basePath : basePath + "/" + Self.encoded(self.key, keepsSlashes: true)
-    let time: String = date.ISO8601Format().filter { $0 != "-" && $0 != ":" }
+    // Google takes its conditions only with its own signature, and rejects a mix of the two kinds of header.
+    let signer: RequestSignature =
+      isGoogle
+      ? .init(family: "GOOG4", service: "storage", region: "auto", by: credentials, at: date)
+      : .init(service: "s3", region: region, by: credentials, at: date)
+    let vendor: String = isGoogle ? "x-goog-" : "x-amz-"
     var headers: [String: String] = self.headers
     headers["host"] = host
-    headers["x-amz-date"] = time
-    headers["x-amz-content-sha256"] = self.payloadHash
-    headers["x-amz-security-token"] = credentials.token?.revealedText
+    headers[vendor + "date"] = signer.time
+    headers[vendor + "content-sha256"] = self.payloadHash
+    if !isGoogle { headers["x-amz-security-token"] = credentials.token?.revealedText }
     let names: [String] = headers.keys.sorted()
     var (canonical, sent): (String, HTTPHeaders) = ("\(self.method.rawValue)\n\(path)\n\(self.query)\n", [:])
     for name in names {
@@ -44,17 +46,9 @@ struct S3Request: Sendable {
       if name != "host" { sent.add(name: name, value: headers[name] ?? "") }
     }
     let list: String = names.joined(separator: ";")
-    let parts: [String] = [String(time.prefix(8)), region, "s3", "aws4_request"]
-    let scope: String = parts.joined(separator: "/")
-    let hash: String = Self.sha256(ByteBuffer(string: "\(canonical)\n\(list)\n\(self.payloadHash)"))
-    var key: [UInt8] = Array("AWS4".utf8) + credentials.secret.revealedBytes
-    for text in parts + ["AWS4-HMAC-SHA256\n\(time)\n\(scope)\n\(hash)"] {
-      key = Array(HMAC<SHA256>.authenticationCode(for: Array(text.utf8), using: SymmetricKey(data: key)))
-    }
-    let signature: String = Self.hex(key)
+    let signature: String = signer.sign("\(canonical)\n\(list)\n\(self.payloadHash)")
     sent.add(
-      name: "authorization",
-      value: "AWS4-HMAC-SHA256 Credential=\(credentials.keyID)/\(scope), SignedHeaders=\(list), Signature=\(signature)")
+      name: "authorization", value: "\(signer.algorithm) Credential=\(signer.credential), SignedHeaders=\(list), Signature=\(signature)")
     return (self.query.isEmpty ? path : path + "?" + self.query, sent, Secret(signature))
   }
 
@@ -70,5 +64,5 @@ struct S3Request: Sendable {
 
   static func sha256(_ bytes: ByteBuffer) -> String { Self.hex(Array(bytes.withUnsafeReadableBytes { SHA256.hash(data: $0) })) }
 
-  private static func hex(_ bytes: [UInt8]) -> String { bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined() }
+  static func hex(_ bytes: [UInt8]) -> String { bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined() }
 }

@@ -11,7 +11,7 @@ import Synchronization
 /// A prefix in a bucket of S3, or of a server with the same API.
 final class S3Store: ObjectStore {
   let url: String
-  private let bucket: S3Bucket
+  let bucket: S3Bucket
   /// Empty, or ends with a slash.
   private let prefix: String
 
@@ -23,7 +23,6 @@ final class S3Store: ObjectStore {
     if let error = ObjectStoreError(invalidKeyAmong: [key]) { return error.deliver(to: completion) }
     var request: S3Request = S3Request(.GET, key: self.prefix + key)
     request.headers["range"] = range.map { "bytes=\($0.lowerBound)-\(max($0.lowerBound, $0.upperBound - 1))" }
-    request.byteCount = min(range?.count ?? 16 << 20, StoredObject.byteCountMax)
     self.send(request, completion) { response throws(ObjectStoreError) in try Self.object(in: response, range: range) }
   }
 
@@ -51,12 +50,10 @@ final class S3Store: ObjectStore {
     if bytes.readableBytes > 64 << 10, ObjectStoreFactory.loop.inEventLoop {
       return DispatchQueue.global().async { self.put(key, bytes, if: condition, completion) }
     }
-    var request: S3Request = S3Request(.PUT, key: self.prefix + key, body: bytes)
-    if !self.bucket.verifiesPayloadHash.load(ordering: .relaxed) { request.headers["content-md5"] = Self.md5(bytes) }
-    if condition == .absent { request.headers["if-none-match"] = "*" }
-    guard case .version(let version) = condition else { return self.write(request, completion) }
-    request.headers["if-match"] = version.tag
-    if self.bucket.isAWS.load(ordering: .relaxed) { return self.write(request, completion) }
+    let dialect: S3Dialect = self.bucket.dialect.withLock { $0 }
+    var request: S3Request = S3Request(.PUT, key: self.prefix + key, headers: dialect.headers(for: condition), body: bytes)
+    if !dialect.verifiesPayloadHash { request.headers["content-md5"] = Self.md5(bytes) }
+    guard case .version = condition, !dialect.isAWS, !dialect.isGoogle else { return self.write(request, completion) }
     // Some versions of MinIO ignore If-Match for a missing object, so a former leader could bring a deleted one back.
     self.get(key, range: 0..<1) { [request] result in
       guard case .failure(let error) = result, error.kind != .corrupt else { return self.write(request, completion) }
@@ -100,12 +97,32 @@ final class S3Store: ObjectStore {
   func delete(_ keys: [String], _ completion: @escaping Completion<Void>) {
     if let error = ObjectStoreError(invalidKeyAmong: keys) { return error.deliver(to: completion) }
     if keys.isEmpty { return ObjectStoreFactory.loop.execute { completion(.success(())) } }
+    guard self.bucket.dialect.withLock({ $0.deletesInBatches }) else { return self.deleteEach(keys[...], completion) }
     let objects: String = keys.map { "<Object><Key>\(XMLText.escaped(self.prefix + $0))</Key></Object>" }.joined()
     let body = ByteBuffer(string: "<Delete xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">\(objects)<Quiet>true</Quiet></Delete>")
     let checksum: String = Self.md5(body)
     let request = S3Request(.POST, query: "delete=", headers: ["content-md5": checksum, "content-type": "application/xml"], body: body)
-    self.send(request, completion) { response throws(ObjectStoreError) in
-      for error in try response.result("DeleteResult").all("Error") where error["Code"] != "NoSuchKey" { throw response.error(error) }
+    self.bucket.send(request) { result in
+      do throws(ObjectStoreError) {
+        let response: AWSResponse = try result.get()
+        if response.http.status == 501 || response.xml["Code"] == "NotImplemented" {
+          self.bucket.dialect.withLock { $0.deletesInBatches = false }
+          return self.deleteEach(keys[...], completion)
+        }
+        for error in try response.result("DeleteResult").all("Error") where error["Code"] != "NoSuchKey" { throw response.error(error) }
+        completion(.success(()))
+      } catch { completion(.failure(error)) }
+    }
+  }
+
+  private func deleteEach(_ keys: ArraySlice<String>, _ completion: @escaping Completion<Void>) {
+    guard let key = keys.first else { return completion(.success(())) }
+    self.bucket.send(S3Request(.DELETE, key: self.prefix + key)) { result in
+      do throws(ObjectStoreError) {
+        let response: AWSResponse = try result.get()
+        if response.http.status != 204, response.error().kind != .notFound { throw response.error() }
+        self.deleteEach(keys.dropFirst(), completion)
+      } catch { completion(.failure(error)) }
     }
   }
 

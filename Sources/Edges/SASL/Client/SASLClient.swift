@@ -32,6 +32,12 @@ public final class SASLClient: Sendable {
           do throws(SASLError) { return oauth.send(Secret(try TextFile.read(path))) } catch { return .failed(error) }
         }
       }
+    case .signedToken(let signer):
+      self.start = { host in
+        .work(queue) {
+          do throws(SASLError) { return oauth.send(try signer.sign(host).get()) } catch { return .failed(error) }
+        }
+      }
     case .clientCredentials(let grant):
       let tokens = AccessTokenCache(queue: queue, request: grant.requestToken)
       self.start = { _ in

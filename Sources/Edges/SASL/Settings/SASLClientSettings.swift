@@ -11,6 +11,7 @@ public struct SASLClientSettings: Sendable, Hashable {
     /// The path of a file that is read at every login.
     case tokenFile(String)
     case clientCredentials(OAuthClientCredentials)
+    case signedToken(TokenSigner)
   }
 
   /// Read for a node's own login too.

@@ -29,19 +29,24 @@ class FrameRelay(socketserver.ThreadingTCPServer):
         self.shutdown()
         super().server_close()
 
+    def respond(self, request: bytes, response: bytes) -> bytes:
+        return self.change(response) if int.from_bytes(request[4:6]) == self.api_key else response
+
+    def pass_on(self, request: bytes) -> bytes:
+        return request
+
     def finish_request(self, client: Any, _: Any) -> None:
-        watched = set()
+        requests = {}
 
         def forward(broker: socket.socket) -> None:
             with contextlib.suppress(OSError):
                 for frame in frames(client):
-                    if int.from_bytes(frame[4:6]) == self.api_key:
-                        watched.add(frame[8:12])
-                    broker.sendall(frame)
+                    requests[frame[8:12]] = frame
+                    broker.sendall(self.pass_on(frame))
                 broker.shutdown(socket.SHUT_RDWR)
 
         host, port = self.broker.rsplit(":", 1)
         with contextlib.suppress(OSError), socket.create_connection((host, int(port))) as broker:
             threading.Thread(target=forward, args=(broker,), daemon=True).start()
             for frame in frames(broker):
-                client.sendall(self.change(frame) if frame[4:8] in watched else frame)
+                client.sendall(self.respond(requests.pop(frame[4:8]), frame))

@@ -59,6 +59,7 @@ public struct TopicConfig: Sendable, Hashable {
   public var sealingFrameBytes: Int = Keys.topic.segmentZstdFrameBytes.defaultValue
   public var sealingLag: Duration = Keys.topic.segmentZstdLagMs.defaultValue
   public var sealingRecompresses: Bool = Keys.topic.segmentZstdRecompress.defaultValue
+  public var retainsFromArrival: Bool = Keys.topic.retentionFromArrival.defaultValue
   public var segmentJitter: Duration = Keys.topic.segmentJitterMs.defaultValue
   public var segmentAge: Duration = Keys.topic.segmentMs.defaultValue
   public var uncleanLeaderElection: Bool = Keys.topic.uncleanLeaderElectionEnable.defaultValue
@@ -309,6 +310,10 @@ public final class TopicKeys: KeyGroup {
     "retention.bytes", KeyType<Int64>.long.map { $0 < 0 ? nil : $0 }, "-1", broker: .named("log.retention.bytes"), kafka: .has,
     "The partition size above which old segments are deleted, in bytes before segment compression; -1 means no limit."
   ) { $0.retentionBytes = $1 }
+  public let retentionFromArrival: TopicKey<Bool> = .init(
+    "retention.from.arrival", .boolean, "false", broker: .none, kafka: .lacks,
+    "Whether retention.ms counts from when a record was stored, if that is later than its timestamp. A mirror of Redpanda sets it."
+  ) { $0.retainsFromArrival = $1 }
   public let retentionMs: TopicKey<Duration?> = .init(
     "retention.ms", KeyType<Int64>.long.map { $0 < 0 ? nil : .milliseconds($0) }, "604800000", .atLeast(-1),
     broker: .keys([

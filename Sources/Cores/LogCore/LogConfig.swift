@@ -15,6 +15,8 @@ public struct LogConfig: Hashable, Sendable {
   public var retentionBytes: Int64?
   /// `retention.ms`; nil is Kafka's -1, no limit.
   public var retentionAge: Duration?
+  /// `retention.from.arrival`.
+  public var retainsFromArrival: Bool = false
   /// Of a compacted log (`cleanup.policy` has `compact`); nil: every record stays until it is deleted.
   public var compaction: CompactionConfig?
   /// How closed segments are compressed; nil: they are not (`segment.compression`).

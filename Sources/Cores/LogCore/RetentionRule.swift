@@ -48,8 +48,9 @@ public enum RetentionRule {
       if isActive, segment.byteCount == 0 { break }
       let endOffset = isActive ? logEndOffset : segments[index + 1].baseOffset
       guard endOffset <= highWatermark else { break }
+      let time: Timestamp = config.retainsFromArrival ? max(segment.largestTimestamp, segment.writeTime) : segment.largestTimestamp
       // An age limit takes a run of segments from the start: a young one shields those behind it.
-      agedOut = agedOut && retentionMilliseconds.map { now.rawValue - segment.largestTimestamp.rawValue > $0 } ?? false
+      agedOut = agedOut && retentionMilliseconds.map { now.rawValue - time.rawValue > $0 } ?? false
       if agedOut {
         reasons.append(.age)
       } else if retentionBytes != nil, excess >= segment.byteCount {

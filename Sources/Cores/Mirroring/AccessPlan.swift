@@ -9,7 +9,9 @@ public struct AclPlan: Sendable {
   public let removed: [KafkaUUID]
   public private(set) var gaps: [StateGap] = []
 
-  public init(_ scope: MirrorScope, source: [AclBinding], image: MetadataImage) {
+  public init(_ scope: MirrorScope, source all: [AclBinding], of product: SourceProduct, image: MetadataImage) {
+    let foreign: ForeignAcls = ForeignAcls(scope.settings.copiesAcls ? all.filter { scope.concerns($0.pattern) } : [], of: product)
+    let source: [AclBinding] = all.filter { !foreign.withheld.contains($0) }
     let present: Set<AclBinding> = Set(source)
     let missing: [AclBinding] = source.filter { scope.concerns($0.pattern) && !image.acls.contains($0) }
     let surplus: [AclIndex.Entry] = image.acls.matching(AclFilter()).filter { !present.contains($0.binding) }
@@ -22,6 +24,8 @@ public struct AclPlan: Sendable {
     }
     (self.added, self.removed) = (Array(added.prefix(1_000)), removed.prefix(1_000).map { $0.id })
 
+    self.note(foreign.rules, "these match nobody here, so write them for single users")
+    self.note(foreign.withheld.filter { !image.acls.contains($0) }, "not copied, because they would admit those whom such a DENY keeps out")
     let cause: String = scope.settings.copiesAcls ? "they also concern promoted topics" : "the mirror lacks --acls"
     self.note(missing.filter { !scope.follows($0.pattern) }, "only the source has these, and \(cause)")
     let revoked: [AclIndex.Entry] = surplus.filter {

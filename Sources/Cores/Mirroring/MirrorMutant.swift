@@ -30,6 +30,10 @@ public enum MirrorMutant: String, Hashable, Sendable, CaseIterable {
   case hidesMissingValues
   /// A resync only truncates, even if compaction has used the records that it removes.
   case truncatesCompactedCopy
+  /// A copy of a Redpanda topic counts retention from the records' timestamps.
+  case expiresByTimestamp
+  /// A DENY for a role is copied as if it had an effect.
+  case ignoresForeignDenials
 }
 
 extension MirrorMutant? {

@@ -1,3 +1,4 @@
+import ConfigCore
 import Model
 
 /// The source's metadata, as one of its brokers described it.
@@ -26,11 +27,15 @@ public struct SourceCluster: Sendable {
   public var id: String
   public var brokers: [NodeID]
   public var topics: [String: Topic] = [:]
+  /// The topics that it lists with an error.
+  public var failedTopics: [String: ErrorCode] = [:]
+  public var product: SourceProduct = .kafka
 
   public init(id: String, brokers: [NodeID]) { (self.id, self.brokers) = (id, brokers) }
 
   public func leader(of partition: TopicPartition, topicID: KafkaUUID) throws(MirrorFault) -> Leader {
     guard let topic = self.topics[partition.topic] else {
+      if let code = self.failedTopics[partition.topic], code != .unknownTopicOrPartition { throw MirrorFault(code) }
       throw MirrorFault(.topicMissing, "the topic was deleted on the source, or the mirror's user may not describe it")
     }
     guard topic.isSame(as: topicID) else {

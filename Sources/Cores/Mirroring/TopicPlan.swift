@@ -27,6 +27,8 @@ public struct TopicPlan: Sendable {
   public private(set) var problems: [String] = []
   /// Topics that were deleted here, and of which the source still has a copy.
   public private(set) var deleted: [String] = []
+  /// They match the patterns, but their names are reserved. Kafka's own are not listed.
+  public private(set) var reserved: [String] = []
   /// Some topic is not being copied, so the plan depends on the origins.
   public private(set) var needsOrigins: Bool = false
 
@@ -36,6 +38,7 @@ public struct TopicPlan: Sendable {
   ) {
     var (conflicts, waiting): ([String], [String]) = ([], [])
     for name in source.topics.keys.sorted() {
+      if name.hasPrefix("__"), !TopicName.isInternal(name), settings.matches(topic: name) { self.reserved.append(name) }
       guard let topic = source.topics[name], !topic.leaders.isEmpty else { continue }
       let id: KafkaUUID? = image.topicID(name)
       let mirrored: MirroredTopic? = id.flatMap { image.mirrors[$0] }
@@ -60,6 +63,8 @@ public struct TopicPlan: Sendable {
         if origin.isPromoted, !isOwn { waiting.append(name) }
       }
     }
+    let failed: [String] = source.failedTopics.keys.filter { image.topicID($0) == nil && settings.includes(topic: $0) }.sorted()
+    self.note(failed, "the source describes it with \(failed.first.flatMap { source.failedTopics[$0] } ?? ErrorCode.none)")
     self.note(conflicts, "a topic of that name exists here. Delete it here, or exclude it")
     self.note(waiting, "promoted on the source and still writable here. Run `apus mirror reverse \(link.name)`")
     if self.followed.isEmpty, !self.needsOrigins, image.mirrors.topics(of: link.id).isEmpty {
@@ -73,21 +78,6 @@ public struct TopicPlan: Sendable {
 
   public static func list(_ names: [String]) -> String {
     names.prefix(5).joined(separator: ", ") + (names.count > 5 ? " and \(names.count - 5) more" : "")
-  }
-
-  // MARK: - Configs
-
-  /// Leaves out what Apus does not know. An invalid essential value stays, so that the controller reports it.
-  public static func copiedConfigs(_ configs: [(name: String, value: String, isOverride: Bool)], mutant: MirrorMutant? = nil)
-    -> ConfigValues
-  {
-    var copied: ConfigValues = [:]
-    for (name, value, isOverride) in configs {
-      if CarriedConfigs.essential.contains(name), !mutant.is(.dropsSourceDefaults) { copied[name] = value }
-      guard isOverride, !CarriedConfigs.isLocal(name) else { continue }
-      if TopicConfig.ignoredOverrides([name: value]).isEmpty { copied[name] = value }
-    }
-    return copied
   }
 
   public static func replicationFactor(source: Int, default fallback: Int16, _ settings: MirrorSettings, _ image: MetadataImage) -> Int16 {

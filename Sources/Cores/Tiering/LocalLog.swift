@@ -71,7 +71,8 @@ public struct LocalLog: Hashable, Sendable {
     let (start, localStart): (Offset, Offset) = (self.lineage.start, self.lineage.localStart)
     guard start < localStart else { return self.retentionEnd(of: self.segments, self.config) }
     guard let manifest, manifest.matchingEnd(of: self.lineage) >= localStart else {
-      let remote: SegmentSummary = SegmentSummary(baseOffset: start, byteCount: 0, largestTimestamp: self.remoteMaxTimestamp)
+      var remote: SegmentSummary = SegmentSummary(baseOffset: start, byteCount: 0, largestTimestamp: self.remoteMaxTimestamp)
+      remote.writeTime = self.time
       return self.retentionEnd(of: [remote] + self.segments, self.config)
     }
     var all: [SegmentSummary] = []
@@ -81,6 +82,7 @@ public struct LocalLog: Hashable, Sendable {
       let overlap: Int64 = self.segments.prefix { $0.baseOffset < segment.endOffset }.reduce(0) { $0 + $1.byteCount }
       let byteCount: Int64 = max(0, segment.byteCount - overlap)
       all.append(SegmentSummary(baseOffset: segment.baseOffset, byteCount: byteCount, largestTimestamp: segment.retentionTime))
+      all[all.count - 1].writeTime = segment.uploadTime
     }
     all += self.segments
     return self.retentionEnd(of: all, self.config)

@@ -282,7 +282,10 @@ public struct TieringMachine: Sendable {
     }
     if wanted.isEmpty { wanted.startOffset = log.lineage.start }
     let oldest: Int64 = log.config.retentionAge.map { log.time.rawValue - $0.wholeMilliseconds } ?? .min
-    wanted.diverged.removeAll { $0.endOffset <= log.lineage.start || $0.retentionTime.rawValue < oldest }
+    wanted.diverged.removeAll { segment in
+      let time: Timestamp = log.config.retainsFromArrival ? max(segment.retentionTime, segment.uploadTime) : segment.retentionTime
+      return segment.endOffset <= log.lineage.start || time.rawValue < oldest
+    }
     return wanted
   }
 

@@ -19,6 +19,9 @@ extension LogConfig {
           deleteRetention: config.deleteRetention) : nil,
       sealing: config.sealsSegments ? SealingConfig(config) : nil, fileDeleteDelay: config.fileDeleteDelay,
       producerIDExpiration: producerIDExpiration, holdsUnsyncedFiles: config.flushPolicy == .fsync)
+    self.retainsFromArrival = config.retainsFromArrival
+    if self.retentionAge == config.mirroring?.sourceRetention { self.retentionAge = nil }
+    if self.retentionBytes == config.mirroring?.sourceRetentionBytes { self.retentionBytes = nil }
     self.deletesRemoteLog = !config.isTiered && config.deletesRemoteOnDisable
     self.restoredPartitionCount = config.restoredPartitionCount < 0 ? .max : config.restoredPartitionCount
     if config.isBackedUp {

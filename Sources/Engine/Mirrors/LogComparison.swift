@@ -1,3 +1,4 @@
+import ConfigCore
 import Mirroring
 import Model
 import NIOCore
@@ -14,9 +15,10 @@ public struct LogComparison {
   /// The first batch with a record that the other side lacks.
   public private(set) var oneSidedOffset: Offset?
   private let mask: ProducerIDMask
+  private let product: SourceProduct
   private lazy var workspace: RecordWorkspace = RecordWorkspace()
 
-  public init(mask: ProducerIDMask) { self.mask = mask }
+  public init(mask: ProducerIDMask, product: SourceProduct = .kafka) { (self.mask, self.product) = (mask, product) }
 
   /// Compares the first batch of each side that ends after `offset`.
   public mutating func first(_ local: ByteBuffer, _ source: ByteBuffer, at offset: Offset) throws(MirrorFault) -> SourceResult {
@@ -86,9 +88,15 @@ public struct LogComparison {
     var ours: RecordIterator = try here.records(using: self.workspace.decompressor)
     var theirs: RecordIterator = try there.records(using: self.workspace.decompressor)
     var (own, other, count): (RecordView?, RecordView?, Int32) = try (ours.next(), theirs.next(), 0)
+    // Redpanda's compaction moves a batch's first timestamp and keeps the deltas, which shifts all that remain alike.
+    let isCompacted: Bool =
+      Int64(min(here.header.recordCount, there.header.recordCount)) < there.header.nextOffset - there.header.baseOffset
+    var shift: Int64? = self.product == .redpanda && isCompacted ? nil : 0
     while let a = own, let b = other {
       if a.offset == b.offset {
-        guard a.timestamp == b.timestamp, a.key == b.key, a.value == b.value, a.headers.elementsEqual(b.headers) else { return nil }
+        shift = shift ?? b.timestamp.rawValue &- a.timestamp.rawValue
+        guard b.timestamp.rawValue &- a.timestamp.rawValue == shift, a.key == b.key, a.value == b.value, a.headers.elementsEqual(b.headers)
+        else { return nil }
         count += 1
       }
       if a.offset <= b.offset { own = try ours.next() }

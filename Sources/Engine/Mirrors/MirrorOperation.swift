@@ -8,6 +8,8 @@ import Wire
 public enum MirrorOperation: Int8, Sendable {
   case create = 0
   case alter, delete, promote, reverse, resync
+  /// Reports what `create` would copy. A broker answers it.
+  case preview
   case followTopics = 16
   case followAcls, reportCopying, reportPromoting, followSettings
   /// A resync that removes no record.
@@ -16,6 +18,17 @@ public enum MirrorOperation: Int8, Sendable {
 
   /// These need CLUSTER_ACTION instead of ALTER.
   public var isFromBroker: Bool { self.rawValue >= Self.followTopics.rawValue }
+}
+
+/// What a preview says of one topic, group or kind of state. The raw values appear in JSON.
+public enum PreviewResult: String, Sendable {
+  case copied
+  /// By the mirror's settings.
+  case excluded
+  /// A promotion will ask about it.
+  case notCarried = "not-carried"
+  /// A right is missing, or the source fails.
+  case blocked
 }
 
 extension AlterMirrorRequest {

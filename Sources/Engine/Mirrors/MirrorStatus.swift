@@ -71,6 +71,15 @@ public struct MirrorStatus: Sendable {
     }
   }
 
+  /// The copies whose own retention has deleted records that the source still has.
+  public var lateStarts: [StateGap] {
+    self.topics(in: .copying).compactMap { topic in
+      let rows: [Partition] = topic.partitions.filter { $0.sourceStart >= 0 && $0.logStartOffset > $0.sourceStart }
+      let ranges: [String] = rows.map { "\($0.sourceStart) to \($0.logStartOffset - 1) of partition \($0.partitionIndex)" }
+      return rows.isEmpty ? nil : StateGap(.records, "has lost offsets to its retention here: \(TopicPlan.list(ranges))", topic: topic.name)
+    }
+  }
+
   /// One line for each of `topics` in this state of which the source has more partitions.
   public func uncopiedPartitions(in state: MirroredTopic.State) -> [String] {
     let names: Set<String> = Set(self.topics(in: state).map { $0.name })

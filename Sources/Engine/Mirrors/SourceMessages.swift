@@ -1,5 +1,7 @@
 import Base
+import ConfigCore
 import Environment
+import Metadata
 import Mirroring
 import Model
 import NIOCore
@@ -11,7 +13,13 @@ import Wire
 public enum SourceMessages {
   public static func cluster(_ response: MetadataResponse) -> SourceCluster {
     var cluster: SourceCluster = SourceCluster(id: response.clusterId ?? "", brokers: response.brokers.map { NodeID($0.nodeId) })
-    for topic in response.topics where topic.errorCode == .none {
+    cluster.product = SourceProduct(
+      clusterID: cluster.id, hosts: response.brokers.map { $0.host }, topics: response.topics.compactMap { $0.name })
+    for topic in response.topics {
+      if topic.errorCode != .none || topic.partitions.isEmpty {
+        cluster.failedTopics[topic.name ?? ""] = topic.errorCode == .none ? .leaderNotAvailable : topic.errorCode
+        continue
+      }
       let partitions: [MetadataResponse.MetadataResponsePartition] = topic.partitions.ordered { $0.partitionIndex < $1.partitionIndex }
       cluster.topics[topic.name ?? ""] = .init(
         id: topic.topicId, leaders: partitions.map { .init(node: NodeID($0.leaderId), epoch: LeaderEpoch($0.leaderEpoch)) },
@@ -27,6 +35,26 @@ public enum SourceMessages {
     var fault: MirrorFault = MirrorFault(.sourceUnavailable, "\(address): \(error)")
     if case .unsupported = error { fault.isUnsupported = true }
     return fault
+  }
+
+  public static func describeConfigs(_ topics: ArraySlice<String>) -> DescribeConfigsRequest {
+    .init(resources: topics.map { .init(resourceType: ConfigResource.Kind.topic.rawValue, resourceName: $0, configurationKeys: nil) })
+  }
+
+  /// One for each of `topics`, also if the response omits it.
+  public static func configs(
+    of topics: ArraySlice<String>, _ response: DescribeConfigsResponse, _ product: SourceProduct, mutant: MirrorMutant? = nil
+  ) -> [Result<ConfigTranslation, ApiError>] {
+    let results: [String: DescribeConfigsResponse.DescribeConfigsResult] = Dictionary(response.results.map { ($0.resourceName, $0) }) { $1 }
+    return topics.map { name in
+      guard let result = results[name], result.errorCode == .none else {
+        return .failure(ApiError(results[name]?.errorCode ?? .unknownServerError))
+      }
+      let configs: [(name: String, value: String, isOverride: Bool)] = result.configs.compactMap { config in
+        config.value.map { (config.name, $0, config.configSource == ConfigSource.dynamicTopic.rawValue) }
+      }
+      return .success(ConfigTranslation(configs, of: product, mutant: mutant))
+    }
   }
 
   // MARK: - ListOffsets

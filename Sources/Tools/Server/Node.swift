@@ -126,7 +126,8 @@ struct Node {
       secureControlGroup: server.secureControlGroup, security: security.link)
     let environment = ServerEnvironment(
       network: network, lanes: lanes, loops: server.eventLoops, timerGroup: server.dataGroup, loop: server.controlLoop,
-      secureLoop: server.secureControlGroup?.next(), objectStores: config.broker.tiering.map { ObjectStoreFactory($0.s3) })
+      secureLoop: server.secureControlGroup?.next(), objectStores: config.broker.tiering.map { ObjectStoreFactory($0.s3) },
+      mirrorLogin: MirrorLogin(config.settings))
     // The store's threads inherit the priority of the thread that opens it.
     if let url = config.broker.tiering?.url { _ = environment.objectStore(at: url) }
     // With more busy partitions than open files, each append, flush and fetch opens one and closes another.

@@ -31,11 +31,13 @@ final class ServerEnvironment: Environment {
   let secureLoop: (any EventLoop)?
   /// Nil if tiered storage is off.
   let objectStores: ObjectStoreFactory?
+  private let mirrorLogin: MirrorLogin
 
   init(
     network: NIONetwork, lanes: WorkLanes, loops: EventLoops, timerGroup: any EventLoopGroup, loop: any EventLoop,
-    secureLoop: (any EventLoop)?, objectStores: ObjectStoreFactory?
+    secureLoop: (any EventLoop)?, objectStores: ObjectStoreFactory?, mirrorLogin: MirrorLogin
   ) {
+    self.mirrorLogin = mirrorLogin
     (self.network, self.lanes, self.loops, self.timerGroup) = (network, lanes, loops, timerGroup)
     (self.loop, self.secureLoop, self.objectStores) = (loop, secureLoop, objectStores)
   }
@@ -94,7 +96,9 @@ final class ServerEnvironment: Environment {
     return self.disk.identity(of: directory).map { "\(host.lowercased()) \(machine) \($0)" }
   }
 
-  func remoteLogin(_ properties: [String: [UInt8]]) throws(ApiError) -> RemoteLogin { RemoteLogin(try MirrorLogin.security(properties)) }
+  func remoteLogin(_ properties: [String: [UInt8]]) throws(ApiError) -> RemoteLogin {
+    RemoteLogin(try self.mirrorLogin.security(properties))
+  }
 
   func entropy() -> UInt64 { UInt64.random(in: .min ... .max) }
 }

@@ -15,6 +15,12 @@ public final class AccessKeys: KeyGroup {
   public let configProviders: BrokerKey<[String]> = .init(
     "config.providers", .list, nil, dynamic: .cluster, kafka: .has, traits: [.staticValueOnly],
     "The providers that resolve references to secrets in static configuration: file, dir or env.")
+  public let mirrorAWSLoginEnable: BrokerKey<Bool> = .init(
+    "mirror.aws.login.enable", .boolean, "false", kafka: .lacks,
+    """
+    Whether mirrors may log in to Amazon MSK with this broker's AWS credentials, including those of its instance or pod. Whoever may \
+    create a mirror can then use the broker's rights in MSK. Specific to Apus.
+    """)
   public let quotaWindowNum: BrokerKey<Int> = .init(
     "quota.window.num", .int, "11", .atLeast(1), kafka: .has,
     "For how many windows request time above request_percentage is remembered.")

@@ -45,7 +45,10 @@ public struct MirrorSettings: Sendable {
       guard let flag = Bool(values[key.rawValue] ?? "false") else { throw invalid(key, "it must be true or false") }
       return flag
     }
-    for pair in values.pairs where Key(rawValue: pair.name) == nil { throw ApiError(.invalidConfig, "Unknown mirror config \(pair.name).") }
+    try ConfigOverrides.validate(values)
+    for pair in values.pairs where Key(rawValue: pair.name) == nil && !pair.name.hasPrefix(ConfigOverrides.prefix) {
+      throw ApiError(.invalidConfig, "Unknown mirror config \(pair.name).")
+    }
     self.source = try configList(values[Key.source.rawValue] ?? "").map { address throws(ApiError) in
       guard let colon = address.lastIndex(of: ":"), colon > address.startIndex, let port = UInt16(address[colon...].dropFirst()) else {
         throw invalid(.source, "it must be a list of host:port")
@@ -61,9 +64,9 @@ public struct MirrorSettings: Sendable {
   }
 
   /// Brokers and managed services keep their own state in topics that begin with two underscores.
-  public func includes(topic: String) -> Bool {
-    !topic.hasPrefix("__") && self.topics.matches(topic) && !self.excludedTopics.matches(topic)
-  }
+  public func includes(topic: String) -> Bool { !topic.hasPrefix("__") && self.matches(topic: topic) }
+
+  public func matches(topic: String) -> Bool { self.topics.matches(topic) && !self.excludedTopics.matches(topic) }
 
   public func includes(group: String) -> Bool { self.groups.matches(group) }
 }

@@ -14,6 +14,10 @@ public struct TopicMirroring: Sendable, Hashable {
   public var sourceClusterID: String?
   /// Where copying ended.
   public var copiedEnds: [PartitionID: Offset] = [:]
+  /// While a copy has these limits, it leaves them to the source, and follows its log start offset. With other segments and another
+  /// clock, it would delete records that the source still has.
+  public var sourceRetention: Duration?
+  public var sourceRetentionBytes: Int64?
 
   public init(mirror: String?, isCopying: Bool) { (self.mirror, self.isCopying) = (mirror, isCopying) }
 

@@ -54,12 +54,14 @@ public struct AlterMirror: RetriableRequest {
   public func decide(on state: ControllerMachine, nextOffset: Offset, applied: [RequestReceipt.Item]) throws(ApiError) -> Decision<Void> {
     guard applied.isEmpty else { return Decision([], ()) }
     var link: MirrorLink = try self.result(in: state.image)
+    let level: Int16 = ConfigOverrides.entries(in: link.configs).isEmpty ? 1 : 2
     switch self.operation {
     case .create:
       var generator: SeededGenerator = state.generator(at: nextOffset)
       link.id = KafkaUUID.random(using: &generator)
-      return Decision(try state.upgrade(MirrorVersion.feature, to: 1, for: "Mirrors") + [.mirror(.link(link))], ())
-    case .alter: return Decision([.mirror(.link(link))], ())
+      return Decision(try state.upgrade(MirrorVersion.feature, to: level, for: "Mirrors") + [.mirror(.link(link))], ())
+    case .alter:
+      return Decision(try state.upgrade(MirrorVersion.feature, to: level, for: "Mirrors with --config") + [.mirror(.link(link))], ())
     case .delete:
       let count: Int = state.image.mirrors.topics(of: link.id).count { $0.state != .promoted }
       if count == 0 { return Decision([.mirror(.removeLink(link.id))], ()) }

@@ -27,6 +27,9 @@ public struct FollowSourceTopic: ControllerRequest {
     let settings: MirrorSettings = try MirrorSettings(link.configs)
     var records: BoundedRecords = BoundedRecords()
     if settings.isPaused { return Decision([], ()) }
+    if self.configs[Keys.topic.retentionFromArrival.name] != nil {
+      try records.append(contentsOf: try state.upgrade(MirrorVersion.feature, to: 2, for: "Copies that count retention from arrival"))
+    }
     if let topic = state.image.topic(self.name) {
       guard var mirrored = state.image.mirrors[topic.id], mirrored.linkID == link.id, mirrored.state == .copying else {
         return Decision([], ())
@@ -51,7 +54,7 @@ public struct FollowSourceTopic: ControllerRequest {
     } else if settings.includes(topic: self.name), !link.deletedTopics.contains(self.sourceTopicID) {
       let topic: CreateTopics.Topic = .init(
         self.name, numPartitions: self.partitionCount, replicationFactor: self.replicationFactor,
-        configs: self.configs.pairs.map { .init(name: $0.name, value: $0.value) })
+        configs: ConfigOverrides.applied(self.configs).pairs.map { .init(name: $0.name, value: $0.value) })
       let decision: Decision<[CreateTopics.TopicResult]> = try CreateTopics([topic]).decide(on: state, nextOffset: nextOffset)
       var mirrored: MirroredTopic = MirroredTopic(
         topicID: try decision.response[0].outcome.get().topicID, linkID: link.id, sourceTopicID: self.sourceTopicID)
@@ -63,8 +66,9 @@ public struct FollowSourceTopic: ControllerRequest {
 
   private func configRecords(since old: ConfigValues, _ state: ControllerMachine, _ offset: Offset) throws(ApiError) -> [MetadataChange] {
     var changes: [IncrementalAlterConfigs.Change] = []
-    for pair in old.pairs where self.configs[pair.name] == nil { changes.append(.init(pair.name, .delete, nil)) }
-    for pair in self.configs.pairs where old[pair.name] != pair.value { changes.append(.init(pair.name, .set, pair.value)) }
+    let (old, new): (ConfigValues, ConfigValues) = (ConfigOverrides.applied(old), ConfigOverrides.applied(self.configs))
+    for pair in old.pairs where new[pair.name] == nil { changes.append(.init(pair.name, .delete, nil)) }
+    for pair in new.pairs where old[pair.name] != pair.value { changes.append(.init(pair.name, .set, pair.value)) }
     let request: IncrementalAlterConfigs = IncrementalAlterConfigs([.init(.topic(self.name), changes)])
     let decision: Decision<[AlterConfigsResult]> = try request.decide(on: state, nextOffset: offset)
     if let error = decision.response.first?.error { throw error }

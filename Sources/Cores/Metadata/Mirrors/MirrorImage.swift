@@ -4,9 +4,10 @@ import HashTreeCollections
 import Model
 
 /// Levels of the feature `apus.mirror.version`. The first mirror sets level 1, which keeps out releases that would accept writes.
+/// Level 2 keeps out those that know neither a mirror's topic configs nor `retention.from.arrival`.
 public enum MirrorVersion {
   public static let feature: String = "apus.mirror.version"
-  public static let supported: BrokerRegistration.FeatureRange = BrokerRegistration.FeatureRange(name: feature, versions: 0...1)
+  public static let supported: BrokerRegistration.FeatureRange = BrokerRegistration.FeatureRange(name: feature, versions: 0...2)
 }
 
 /// A mirror: this cluster's link to one source cluster.
@@ -185,6 +186,10 @@ public struct MirrorImage: Sendable, Hashable {
     let name: String? = topic.state == .promoted ? nil : self.link(topic.linkID)?.name
     var mirroring: TopicMirroring = TopicMirroring(mirror: name, isCopying: topic.state == .copying)
     mirroring.sourceClusterID = self.link(topic.linkID)?.sourceClusterID
+    if topic.state == .copying, !topic.isReversed, !ConfigOverrides.changeRetention(topic.sourceConfigs) {
+      mirroring.sourceRetention = topic.sourceConfigs[Keys.topic.retentionMs.name].flatMap { Int64($0) }.map { .milliseconds($0) }
+      mirroring.sourceRetentionBytes = topic.sourceConfigs[Keys.topic.retentionBytes.name].flatMap { Int64($0) }
+    }
     for index in topic.partitions.indices { mirroring.copiedEnds[PartitionID(Int32(index))] = topic.partitions[index].promotion?.copiedEnd }
     for (index, partition) in topic.partitions.enumerated() where partition.divergingOffset != nil && topic.state == .copying {
       mirroring.divergedPartitions.insert(PartitionID(Int32(index)))

@@ -33,6 +33,9 @@ public struct MirrorScope: Sendable {
     }
   }
 
+  /// For a preview: topics that would be created.
+  public mutating func addCopies(_ names: [String]) { self.copies.formUnion(names) }
+
   /// No application runs here.
   private var isStandby: Bool { self.promoted.isEmpty && self.others.isEmpty }
 

@@ -189,7 +189,7 @@ public struct PartitionCopier: Sendable {
   /// A former source can have history that the promoted site lacks. It follows only the deletions that it sees happen.
   private mutating func followLogStart(_ step: inout Step) {
     self.firstSourceStart = self.firstSourceStart ?? self.lag.sourceStart
-    let keeps: Bool = self.assignment.isReversed && (self.assignment.keepsMore || self.lag.sourceStart == self.firstSourceStart)
+    let keeps: Bool = self.assignment.keepsMore || self.assignment.isReversed && self.lag.sourceStart == self.firstSourceStart
     if keeps, !self.beganBlank, !step.mutant.is(.dropsHistoryOnReversal) { return }
     let start: Offset = min(self.lag.sourceStart, self.committedEnd)
     if start > self.followedStart { step.effects.append(.advanceLogStart(self.assignment, to: start)) }

@@ -40,7 +40,7 @@ final class AlterMirrorApi: Sendable {
       self.decisions.decideOnce(request.topicChange(operation), for: context, timeoutMs: timeout, answer: reply)
     }
     switch operation {
-    case nil: throw ApiError(.invalidRequest, "Unknown mirror operation \(request.operation).")
+    case nil, .preview: throw ApiError(.invalidRequest, "Unknown mirror operation \(request.operation).")
     case .create: change(link: .create)
     case .alter: change(link: .alter)
     case .delete: change(link: .delete)

@@ -21,6 +21,8 @@ struct GroupFollower: Sendable {
     var offsetsPartitions: [Int32] = []
     var unsettled: Set<String> = []
     var groupsWithOwnOffsets: [String] = []
+    /// The mirror's user may not describe them. Their copied positions stay.
+    var denied: [String] = []
     /// Some groups may have been left out.
     var problem: String?
   }
@@ -108,6 +110,7 @@ struct GroupFollower: Sendable {
         case .success(var group):
           group.deleted = Set(asked.copied).subtracting(group.commits.map { $0.partition }).ordered()
           if !group.commits.isEmpty || !group.deleted.isEmpty { outcome.groups.append(group) }
+        case .failure(let fault) where fault.kind == .notAuthorized: outcome.denied.append(asked.name)
         case .failure(let fault): outcome.problem = fault.description
         }
       }
@@ -121,10 +124,14 @@ struct GroupFollower: Sendable {
     self.source.call(FindCoordinatorRequest(key: group.name), to: group.coordinator, notAbove: 3) { result in
       do throws(MirrorFault) {
         let response: FindCoordinatorResponse = try result.get()
-        if response.errorCode != .none { throw MirrorFault(.sourceUnavailable, "group \(group.name): \(response.errorCode)") }
+        if response.errorCode != .none { throw Self.fault(response.errorCode, of: group) }
         self.fetch(Listed(name: group.name, coordinator: NodeID(response.nodeId), isShareGroup: group.isShareGroup), reply)
       } catch { reply(.failure(error)) }
     }
+  }
+
+  private static func fault(_ code: ErrorCode, of group: Listed) -> MirrorFault {
+    MirrorFault(code == .groupAuthorizationFailed ? .notAuthorized : .sourceUnavailable, "group \(group.name): \(code)")
   }
 
   private func fetchQueue(_ group: Listed, _ reply: @escaping MirrorSource.Reply<OffsetPlan.Group>) {
@@ -133,8 +140,7 @@ struct GroupFollower: Sendable {
       let response: DescribeShareGroupOffsetsResponse
       do throws(MirrorFault) { response = try result.get() } catch { return reply(.failure(error)) }
       guard let found = response.groups.first, found.errorCode == .none || found.errorCode == .groupIdNotFound else {
-        return reply(
-          .failure(MirrorFault(.sourceUnavailable, "group \(group.name): \(response.groups.first?.errorCode ?? .unknownServerError)")))
+        return reply(.failure(Self.fault(response.groups.first?.errorCode ?? .unknownServerError, of: group)))
       }
       var commits: [OffsetPlan.Commit] = []
       for topic in found.topics where self.mirrored(topic.topicName, self.context.image) != nil {
@@ -157,9 +163,7 @@ struct GroupFollower: Sendable {
     self.source.call(request, to: group.coordinator, notAbove: 7) { result in
       let response: OffsetFetchResponse
       do throws(MirrorFault) { response = try result.get() } catch { return reply(.failure(error)) }
-      if response.errorCode != .none {
-        return reply(.failure(MirrorFault(.sourceUnavailable, "group \(group.name): \(response.errorCode)")))
-      }
+      if response.errorCode != .none { return reply(.failure(Self.fault(response.errorCode, of: group))) }
       let unstable: [String] = response.topics.filter { $0.partitions.contains { $0.errorCode == .unstableOffsetCommit } }.map { $0.name }
       if pending.isEmpty, !unstable.isEmpty { return self.fetch(group, pending: Set(unstable), reply) }
       let image: MetadataImage = self.context.image

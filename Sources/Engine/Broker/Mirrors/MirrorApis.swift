@@ -1,4 +1,5 @@
 import AccessControl
+import Base
 import ConfigCore
 import Environment
 import Metadata
@@ -52,17 +53,26 @@ final class MirrorApis: Sendable {
   func intercept(_ context: RequestContext, _ request: AlterMirrorRequest) -> Bool {
     let operation: MirrorOperation? = MirrorOperation(rawValue: request.operation)
     let connects: Bool = request.credentials != nil || request.configs.contains { $0.name == MirrorSettings.Key.source.rawValue }
-    guard operation == .create || operation == .alter, connects, context.hasClusterPermission(.alter) else { return false }
+    guard [.create, .alter, .preview].contains(operation), connects, context.hasClusterPermission(.alter) else { return false }
     self.serve(context, request, limit: 16) { reply throws(ApiError) in
-      let link: MirrorLink = try request.linkChange(operation == .create ? .create : .alter).result(in: self.mirrors.image)
+      let link: MirrorLink = try request.linkChange(operation == .alter ? .alter : .create).result(in: self.mirrors.image)
       let settings: MirrorSettings = try MirrorSettings(link.configs)
       let source: MirrorSource = MirrorSource(link, settings, node: self.mirrors.node)
       source.describe(attempts: min(settings.source.count, 4)) { result in
-        source.close()
         var checked: AlterMirrorRequest = request
         do throws(ApiError) { checked.sourceClusterId = try self.sourceID(result.map { $0.cluster }) } catch {
+          source.close()
           return reply(.failure(error))
         }
+        if operation == .preview, case .success(let found) = result {
+          let round: TopicFollower = .init(
+            link: link, settings: settings, source: source, context: self.mirrors, cluster: found.cluster, node: found.node)
+          return SourceSurvey(round).run { response in
+            source.close()
+            reply(.success(response))
+          }
+        }
+        source.close()
         self.forwarding.forward(part: checked, of: context, answer: reply)
       }
     }
@@ -102,9 +112,14 @@ final class MirrorApis: Sendable {
       let fetch: FetchRequest = FetchRequest(
         maxWaitMs: 1_000, minBytes: 1,
         topics: [.init(topic: partition.topicPartition.topic, topicId: topic.sourceTopicID, partitions: [wanted])])
-      source.call(fetch, to: leader, connection: -3, notAbove: SourceMessages.versionMax(of: fetch)) { result in
+      source.fetch(fetch, from: leader, connection: -3, timeout: .seconds(15)) { result in
         self.mirrors.node.environment.submit(to: .mirroring(worker: 1)) {
-          reply(Result { () throws(MirrorFault) in try self.compare(partition, result.get(), request, source.mask) }.mapError(Self.error))
+          var response: VerifyMirrorResponse = VerifyMirrorResponse(nextOffset: request.startOffset)
+          do throws(MirrorFault) { response = try self.compare(partition, result.get(), request, source) } catch {
+            guard error.kind == .sourceUnavailable, source.throttleDelay != nil else { return reply(.failure(Self.error(error))) }
+          }
+          response.sourceThrottleMs = Int32(clamping: source.throttleDelay?.wholeMilliseconds ?? 0)
+          reply(.success(response))
         }
       }
     }
@@ -116,7 +131,7 @@ final class MirrorApis: Sendable {
 
   /// Makes no progress while one side waits for its object store.
   private func compare(
-    _ partition: Partition, _ response: FetchResponse, _ request: VerifyMirrorRequest, _ mask: ProducerIDMask
+    _ partition: Partition, _ response: FetchResponse, _ request: VerifyMirrorRequest, _ source: MirrorSource
   ) throws(MirrorFault) -> VerifyMirrorResponse {
     let data: FetchResponse.PartitionData? = response.responses.first?.partitions.first
     if let code = data?.errorCode, code != .none { throw MirrorFault(code) }
@@ -131,7 +146,7 @@ final class MirrorApis: Sendable {
     case .memory(let pieces): for piece in pieces { local.writeImmutableBuffer(piece) }
     case nil: break
     }
-    var comparison: LogComparison = LogComparison(mask: mask)
+    var comparison: LogComparison = source.comparison
     let next: Offset = try comparison.all(local, SourceMessages.records(data), in: start..<Offset(request.endOffset))
     let isCompacted: Bool = self.mirrors.cache.catalog.topic(topic)?.config.cleanupPolicy.contains(.compact) == true
     return VerifyMirrorResponse(

@@ -157,9 +157,9 @@ final class MirrorFetcher: Sendable {
   }
 
   private func fetch(_ asked: SourceRequest) {
-    let request: FetchRequest = SourceMessages.fetch(asked)
-    let version: Int16 = SourceMessages.versionMax(of: request)
-    self.source.call(request, to: asked.fetcher.node, connection: asked.fetcher.index, notAbove: version, timeout: .seconds(30)) { result in
+    // The source reads no request while it throttles a connection.
+    let timeout: Duration = .seconds(30) + (self.source.throttleDelay ?? .zero)
+    self.source.fetch(SourceMessages.fetch(asked), from: asked.fetcher.node, connection: asked.fetcher.index, timeout: timeout) { result in
       let response: FetchResponse
       do throws(MirrorFault) { response = try result.get() } catch { return self.handle(.requestFailed(asked, error)) }
       var fetched: [TopicIDPartition: FetchResponse.PartitionData] = [:]
@@ -174,7 +174,7 @@ final class MirrorFetcher: Sendable {
   }
 
   private func compare(_ records: ByteBuffer, _ query: SourceQuery) -> SourceResult {
-    var comparison: LogComparison = LogComparison(mask: self.source.mask)
+    var comparison: LogComparison = self.source.comparison
     do { return try comparison.first(self.log(query.assignment).read(from: query.offset), records, at: query.offset) } catch {
       return .failed(error)
     }

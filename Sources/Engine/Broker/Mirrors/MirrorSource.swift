@@ -15,6 +15,9 @@ final class MirrorSource: Sendable {
   typealias Reply<Value> = @Sendable (Result<Value, MirrorFault>) -> Void
 
   private struct State: Sendable {
+    var login: Result<RemoteLogin, ApiError>
+    var loginReadAt: Instant = .origin
+    var throttle: SourceThrottle = SourceThrottle()
     var addresses: [NodeID: NodeAddress] = [:]
     var peers: [(id: FetcherID, peer: Peer)] = []
     var cluster: SourceCluster?
@@ -30,7 +33,6 @@ final class MirrorSource: Sendable {
   let mutant: MirrorMutant?
   private let environment: any Environment
   private let link: MirrorLink
-  private let login: Result<RemoteLogin, ApiError>
   /// They have negative IDs.
   private let bootstrap: [NodeID]
   private let state: Mutex<State>
@@ -40,14 +42,36 @@ final class MirrorSource: Sendable {
     (self.link, self.environment, self.lane) = (link, node.environment, .mirroring(worker: 2 + Int(link.id.low % 4)))
     self.mutant = node.environment.mutantName.flatMap { MirrorMutant(rawValue: $0) }
     self.mask = ProducerIDMask(node.clusterID, link.sourceClusterID, mutant: self.mutant)
-    let properties: [String: [UInt8]] = Dictionary(link.credentials.map { ($0.name, $0.value.revealedBytes) }) { $1 }
-    self.login = Result { () throws(ApiError) in try node.environment.remoteLogin(properties) }
     self.bootstrap = settings.source.indices.map { NodeID(Int32(-2 - $0)) }
-    var state: State = State()
+    var state: State = State(login: Self.login(of: link, node.environment))
     for (id, address) in zip(self.bootstrap, settings.source) { state.addresses[id] = NodeAddress(host: address.host, port: address.port) }
     self.state = Mutex(state)
   }
 
+  private static func login(of link: MirrorLink, _ environment: any Environment) -> Result<RemoteLogin, ApiError> {
+    let properties: [String: [UInt8]] = Dictionary(link.credentials.map { ($0.name, $0.value.revealedBytes) }) { $1 }
+    return Result { () throws(ApiError) in try environment.remoteLogin(properties) }
+  }
+
+  /// A secret that the credentials refer to may have been rotated. Blocks.
+  private func renewLogin(after fault: MirrorFault) {
+    let now: Instant = self.environment.now()
+    guard fault.kind == .loginRejected, self.link.credentials.contains(where: { MirrorSecrets.hasReference($0.value.revealedText) }),
+      self.state.withLock({ now - $0.loginReadAt > .seconds(2) })
+    else { return }
+    let login: Result<RemoteLogin, ApiError> = Self.login(of: self.link, self.environment)
+    let unconnected: [Peer] = self.state.withLock { state in
+      (state.login, state.loginReadAt) = (login, now)
+      let peers: [Peer] = state.peers.map { $0.peer }.filter { !$0.isConnected }
+      state.peers.removeAll { open in peers.contains { $0 === open.peer } }
+      return peers
+    }
+    for peer in unconnected { peer.close() }
+  }
+
+  /// Nil unless the source's quota has delayed a fetch lately.
+  var throttleDelay: Duration? { self.state.withLock { $0.throttle }.delay(now: self.environment.now()) }
+  var comparison: LogComparison { LogComparison(mask: self.mask, product: self.cluster?.product ?? .kafka) }
   /// The latest metadata.
   var cluster: SourceCluster? { self.state.withLock { $0.cluster } }
   var isClosed: Bool { self.state.withLock { $0.isClosed } }
@@ -67,7 +91,7 @@ final class MirrorSource: Sendable {
 
   func close() {
     let peers: [Peer] = self.state.withLock { state in
-      defer { state = State(isClosed: true) }
+      defer { state = State(login: state.login, isClosed: true) }
       return state.peers.map { $0.peer }
     }
     for peer in peers { peer.close() }
@@ -79,16 +103,34 @@ final class MirrorSource: Sendable {
     _ request: Request, to node: NodeID, connection: Int = -1, notAbove limit: Int16 = .max, timeout: Duration = .seconds(15),
     _ reply: @escaping Reply<Request.Response>
   ) {
+    @Sendable func deliver(_ result: Result<Request.Response, MirrorFault>) {
+      self.environment.submit(to: self.lane) {
+        if case .failure(let fault) = result { self.renewLogin(after: fault) }
+        reply(result)
+      }
+    }
     do throws(MirrorFault) {
       let peer: Peer = try self.peer(FetcherID(node: node, index: connection))
-      peer.call(request, notAbove: limit, timeout: timeout) { result in
-        self.environment.submit(to: self.lane) { reply(result.mapError { SourceMessages.fault($0, at: peer.address) }) }
+      peer.call(request, notAbove: limit, timeout: timeout) { deliver($0.mapError { SourceMessages.fault($0, at: peer.address) }) }
+    } catch { deliver(.failure(error)) }
+  }
+
+  /// Asks for no more than the source's quota lets through.
+  func fetch(_ wanted: FetchRequest, from node: NodeID, connection: Int, timeout: Duration, _ reply: @escaping Reply<FetchResponse>) {
+    var request: FetchRequest = wanted
+    let byteCount: Int = min(Int(wanted.maxBytes), self.state.withLock { $0.throttle }.byteCountMax(now: self.environment.now()))
+    request.maxBytes = Int32(byteCount)
+    self.call(request, to: node, connection: connection, notAbove: SourceMessages.versionMax(of: request), timeout: timeout) { result in
+      if case .success(let response) = result, response.throttleTimeMs > 0 {
+        let (now, rejected): (Instant, Int?) = (self.environment.now(), response.responses.isEmpty ? byteCount : nil)
+        self.state.withLock { $0.throttle.note(delayMs: response.throttleTimeMs, rejectedByteCount: rejected, now: now) }
       }
-    } catch { self.environment.submit(to: self.lane) { reply(.failure(error)) } }
+      reply(result)
+    }
   }
 
   private func peer(_ id: FetcherID) throws(MirrorFault) -> Peer {
-    let login: RemoteLogin = try self.login.mapError { MirrorFault(.loginRejected, $0.message ?? "\($0)") }.get()
+    let login: RemoteLogin = try self.state.withLock { $0.login }.mapError { MirrorFault(.loginRejected, $0.message ?? "\($0)") }.get()
     return try self.state.withLock { state throws(MirrorFault) in
       if let open = state.peers.first(where: { $0.id == id }) { return open.peer }
       guard let known = state.addresses[id.node] else { throw MirrorFault(.sourceUnavailable, "source broker \(id.node) is offline") }
@@ -123,6 +165,7 @@ final class MirrorSource: Sendable {
   private func accept(_ response: MetadataResponse) throws(MirrorFault) -> SourceCluster {
     let cluster: SourceCluster = SourceMessages.cluster(response)
     if cluster.brokers.isEmpty { throw MirrorFault(.sourceUnavailable, "the source lists no brokers") }
+    if cluster.id == "redpanda.initializing" { throw MirrorFault(.sourceUnavailable, "the source is starting") }
     guard self.link.sourceClusterID.isEmpty || cluster.id == self.link.sourceClusterID else {
       throw MirrorFault(.wrongCluster, "the address leads to cluster \(cluster.id), but the source is \(self.link.sourceClusterID)")
     }

@@ -62,7 +62,7 @@ final class MirrorTask: Sendable {
         for (index, partition) in topic.partitions.enumerated() where partition.leader == self.context.node.config.nodeID {
           let name: TopicPartition = TopicPartition(topic.name, PartitionID(Int32(index)))
           assignments.append(CopyAssignment(name, of: mirrored, leaderEpoch: partition.leaderEpoch, isPaused: settings.isPaused))
-          assignments[assignments.count - 1].keepsMore = keepsMore
+          assignments[assignments.count - 1].keepsMore = keepsMore || ConfigOverrides.changeRetention(link.configs)
         }
       }
       self.fetcher.handle(.assigned(assignments, bytesPerSecond: settings.bytesPerSecond, interval: settings.interval))
@@ -133,6 +133,13 @@ final class MirrorTask: Sendable {
     link.gaps = state.gaps.map { .init(kind: $0.kind.rawValue, topic: $0.topic, detail: $0.detail) }
     link.gaps += state.topics.uncopiedPartitions.map { .init(kind: RecordGaps.partitionsKind, topic: $0.topic, detail: $0.detail) }
     link.notes = state.topics.notes
+    if !state.groups.denied.isEmpty {
+      let detail: String = "the mirror's user lacks DESCRIBE on the groups \(TopicPlan.list(state.groups.denied.ordered()))"
+      link.gaps.append(.init(kind: ApplicationState.consumerOffsets.rawValue, topic: "", detail: String(detail.prefix(2_000))))
+    }
+    if self.source.throttleDelay != nil {
+      link.notes.append("The source throttles the mirror. To copy faster, raise the quota of its user, or of apus-mirror-\(link.name)")
+    }
     link.groupsWithOwnOffsets = state.groups.groupsWithOwnOffsets
     link.unsettledTopics = state.groups.unsettled.union(state.topics.unsettled).ordered()
   }

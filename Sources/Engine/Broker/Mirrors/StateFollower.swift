@@ -15,6 +15,8 @@ struct StateFollower: Sendable {
   private struct Finding: Sendable {
     var gaps: [StateGap] = []
     var change: AlterMirrorRequest?
+    /// The same in words.
+    var changes: [String] = []
     /// A source broker did not list its groups. `GroupFollower` reports that if it lasts.
     var isPartial: Bool = false
   }
@@ -24,12 +26,14 @@ struct StateFollower: Sendable {
   let round: TopicFollower
   /// They cannot be promoted while something changes.
   let topics: [String]
+  var isPreview: Bool = false
 
   private var image: MetadataImage { self.round.context.image }
 
   func run(_ outcome: TopicFollower.Outcome, _ done: @escaping TopicFollower.Done) {
     let mutant: ControllerMutant? = self.round.context.node.environment.mutantName.flatMap { ControllerMutant(rawValue: $0) }
-    let scope: MirrorScope = MirrorScope(self.round.link, self.round.settings, self.image, mutant: mutant)
+    var scope: MirrorScope = MirrorScope(self.round.link, self.round.settings, self.image, mutant: mutant)
+    if self.isPreview { scope.addCopies(self.topics) }
     self.follow(ApplicationState.allCases[...], scope, outcome, done)
   }
 
@@ -39,7 +43,9 @@ struct StateFollower: Sendable {
     guard let kind = kinds.first else { return done(before) }
     self.examine(kind, scope) { result in
       var (outcome, finding): (TopicFollower.Outcome, Finding) = (before, (try? result.get()) ?? Finding())
-      if case .failure(let fault) = result, !fault.isUnsupported {
+      if case .failure(let fault) = result, fault.isUnsupported {
+        finding.gaps = [StateGap(kind, "not known: the source has no API for them")]
+      } else if case .failure(let fault) = result {
         if fault.kind.isTransient || kind == .acls && scope.settings.copiesAcls {
           outcome.problems.append("Cannot read the source's \(kind == .acls ? "ACLs" : kind.rawValue): \(fault)")
         }
@@ -50,8 +56,10 @@ struct StateFollower: Sendable {
         finding.gaps = [StateGap(kind, "not known: \(fault)")]
       }
       outcome.gaps? += finding.gaps
+      if kind == .acls, let rights = self.round.cluster.product.hiddenRights { outcome.gaps?.append(StateGap(kind, rights)) }
+      if self.isPreview { outcome.previewed += finding.changes.map { StateGap(kind, $0) } }
       if finding.isPartial { outcome.unsettled = self.topics }
-      guard let change = finding.change else { return self.follow(kinds.dropFirst(), scope, outcome, done) }
+      guard let change = finding.change, !self.isPreview else { return self.follow(kinds.dropFirst(), scope, outcome, done) }
       self.round.context.askController(change) { [outcome] errors in
         var outcome: TopicFollower.Outcome = outcome
         if errors.isEmpty { outcome.unsettled = self.topics }
@@ -72,7 +80,12 @@ struct StateFollower: Sendable {
       }
       reply(.success(Finding(gaps: doubtful.map { StateGap(kind, "may lack tombstones; see `apus mirror resync`", topic: $0) })))
     case .schemas:
-      let isCopied: Bool = self.image.topicID(TopicName.schemas).flatMap { self.image.mirrors[$0] } != nil
+      let isCopied: Bool =
+        self.image.topicID(TopicName.schemas).flatMap { self.image.mirrors[$0] } != nil
+        || self.isPreview && self.topics.contains(TopicName.schemas)
+      if self.round.cluster.product == .confluentCloud {
+        return reply(.success(Finding(gaps: [StateGap(kind, "not known: Confluent Cloud keeps its registry outside the cluster")])))
+      }
       let gap: StateGap = StateGap(kind, "\(TopicName.schemas) is not copied, so a registry here cannot decode the records")
       reply(.success(Finding(gaps: isCopied || self.round.cluster.topics[TopicName.schemas] == nil ? [] : [gap])))
     case .acls: self.examineAcls(scope, reply)
@@ -112,7 +125,10 @@ struct StateFollower: Sendable {
         }
       } catch { return .failure(MirrorFault(.invalidRecords, "\(error)")) }
     }
-    let plan: AclPlan = AclPlan(scope, source: acls, image: self.image)
+    let plan: AclPlan = AclPlan(scope, source: acls, of: self.round.cluster.product, image: self.image)
+    let others: [String] = response.resources.filter { AclResourceType(rawValue: $0.resourceType) == nil }.map { $0.resourceName }
+    let gaps: [StateGap] =
+      plan.gaps + (others.isEmpty ? [] : [StateGap(.acls, "Apus lacks the resource type of \(TopicPlan.list(others))")])
     var request: AlterMirrorRequest = AlterMirrorRequest(.followAcls, scope.link.name)
     request.removedAcls = plan.removed
     request.addedAcls = plan.added.map {
@@ -120,7 +136,8 @@ struct StateFollower: Sendable {
         resourceType: $0.pattern.resourceType.rawValue, resourceName: $0.pattern.name, patternType: $0.pattern.patternType.rawValue,
         principal: $0.principal.description, host: $0.host, operation: $0.operation.rawValue, permissionType: $0.permission.rawValue)
     }
-    return .success(Finding(gaps: plan.gaps, change: plan.added.isEmpty && plan.removed.isEmpty ? nil : request))
+    return .success(
+      Finding(gaps: gaps, change: plan.added.isEmpty && plan.removed.isEmpty ? nil : request, changes: plan.added.map { "\($0)" }))
   }
 
   private func examineUsers(_ reply: @escaping Reply) {
@@ -142,7 +159,7 @@ struct StateFollower: Sendable {
   private func finding(_ plan: SettingPlan, gaps: [StateGap] = []) -> Finding {
     var request: AlterMirrorRequest = AlterMirrorRequest(.followSettings, self.round.link.name)
     request.settings = plan.changes.map { .init(path: $0.key.path, value: $0.value) }
-    return Finding(gaps: plan.gaps + gaps, change: plan.changes.isEmpty ? nil : request)
+    return Finding(gaps: plan.gaps + gaps, change: plan.changes.isEmpty ? nil : request, changes: plan.changes.map { "\($0.key)" })
   }
 
   private func examineQuotas(_ scope: MirrorScope, _ reply: @escaping Reply) {
@@ -150,13 +167,14 @@ struct StateFollower: Sendable {
       let response: DescribeClientQuotasResponse
       do throws(MirrorFault) { response = try result.get() } catch { return reply(.failure(error)) }
       if response.errorCode != .none { return reply(.failure(Self.fault(response.errorCode, needs: "DESCRIBE_CONFIGS"))) }
-      var (quotas, gaps): ([ClientSetting: String], [StateGap]) = ([:], [])
+      var (quotas, others): ([ClientSetting: String], [String]) = ([:], [])
       for entry in response.entries ?? [] {
         do throws(ApiError) {
           let entity: QuotaEntity = try QuotaEntity(components: entry.entity.map { ($0.entityType, $0.entityName) })
           for each in entry.values { quotas[ClientSetting(.quota(entity), name: each.key)] = "\(each.value)" }
-        } catch { gaps = [StateGap(.quotas, "\(error)")] }
+        } catch { others.append(entry.entity.map { "\($0.entityType)=\($0.entityName ?? "<default>")" }.joined(separator: " ")) }
       }
+      let gaps: [StateGap] = others.isEmpty ? [] : [StateGap(.quotas, "Apus has no quotas for \(TopicPlan.list(others))")]
       reply(.success(self.finding(SettingPlan(.quotas, scope, source: quotas, image: self.image), gaps: gaps)))
     }
   }
@@ -169,7 +187,7 @@ struct StateFollower: Sendable {
       // In any order.
       for case .group(let name) in scope.link.sourceSettings.keys.map({ $0.subject }) { names.insert(name) }
       self.examine(groups: names.ordered().map { $0.text }.filter(scope.settings.includes(group:))[...], [:], unread: [], scope) { result in
-        reply(result.map { Finding(gaps: $0.gaps, change: $0.change, isPartial: lists.contains(nil)) })
+        reply(result.map { Finding(gaps: $0.gaps, change: $0.change, changes: $0.changes, isPartial: lists.contains(nil)) })
       }
     }
     for (index, node) in brokers.enumerated() {

@@ -18,6 +18,8 @@ struct TopicFollower: Sendable {
     /// Nil if the round could not tell.
     var gaps: [StateGap]? = []
     var uncopiedPartitions: [StateGap] = []
+    /// What a preview would have changed.
+    var previewed: [StateGap] = []
     var reversible: [DescribeMirrorsResponse.ReversibleTopic] = []
     /// The source copies these from here, or has done so. So its new records are no news.
     var reversed: Set<String> = []
@@ -71,6 +73,7 @@ struct TopicFollower: Sendable {
     outcome.problems += plan.problems
     let acts: Bool = self.context.image.brokers.first { !$0.isFenced }?.nodeID == self.context.node.config.nodeID
     if !plan.deleted.isEmpty { outcome.notes = ["Deleted here, and not copied again: \(TopicPlan.list(plan.deleted))"] }
+    if !plan.reserved.isEmpty { outcome.notes.append("Not copied, because the name begins with __: \(TopicPlan.list(plan.reserved))") }
     if self.settings.isPaused { outcome.gaps = nil }
     let image: MetadataImage = self.context.image
     let returned: [String] = plan.reversible.filter { image.topicID($0).flatMap { image.mirrors[$0] }?.linkID == self.link.id }
@@ -99,24 +102,21 @@ struct TopicFollower: Sendable {
       if !before.untiered.isEmpty { outcome.notes.append(note) }
       return done(outcome)
     }
-    let request: DescribeConfigsRequest = .init(
-      resources: names.prefix(200).map { .init(resourceType: ConfigResource.Kind.topic.rawValue, resourceName: $0, configurationKeys: nil) }
-    )
-    self.source.call(request, to: self.node) { result in
+    let batch: ArraySlice<String> = names.prefix(200)
+    self.source.call(SourceMessages.describeConfigs(batch), to: self.node) { result in
       var (outcome, changed, denied): (Outcome, [AlterMirrorRequest.Topic], [String]) = (before, [], [])
       do throws(MirrorFault) {
-        for topic in try result.get().results {
-          if topic.errorCode == .topicAuthorizationFailed { denied.append(topic.resourceName) }
-          if topic.errorCode == .none {
-            if let change = self.change(topic) { changed.append(change) }
-            outcome.gaps? += Self.gaps(topic)
-            let isTiered: Bool = topic.configs.contains { $0.name == Keys.topic.remoteStorageEnable.name && $0.value == "true" }
-            if isTiered, self.context.cache.catalog.topic(.name(topic.resourceName))?.config.hasObjects == false {
-              outcome.untiered.append(topic.resourceName)
-            }
-          } else if topic.errorCode != .topicAuthorizationFailed {
-            outcome.problems.append("Cannot read the configs of \(topic.resourceName): \(topic.errorCode)")
-            outcome.unsettled.append(topic.resourceName)
+        let all = SourceMessages.configs(of: batch, try result.get(), self.cluster.product, mutant: self.source.mutant)
+        for (name, described) in zip(batch, all) {
+          switch described {
+          case .success(let configs):
+            if let change = self.change(name, configs.values) { changed.append(change) }
+            outcome.gaps? += configs.unsupported.map { StateGap(.topicConfigs, $0, topic: name) }
+            if configs.isTiered, self.context.cache.catalog.topic(.name(name))?.config.hasObjects == false { outcome.untiered.append(name) }
+          case .failure(let error) where error.code == .topicAuthorizationFailed: denied.append(name)
+          case .failure(let error):
+            outcome.problems.append("Cannot read the configs of \(name): \(error.code)")
+            outcome.unsettled.append(name)
           }
         }
       } catch {
@@ -130,32 +130,23 @@ struct TopicFollower: Sendable {
     }
   }
 
-  private static func gaps(_ described: DescribeConfigsResponse.DescribeConfigsResult) -> [StateGap] {
-    let unknown: [String] = described.configs.filter { $0.configSource == ConfigSource.dynamicTopic.rawValue }.map { $0.name }
-      .filter { !CarriedConfigs.isLocal($0) && ConfigRegistry.topicConfig($0) == nil }
-    return unknown.isEmpty
-      ? [] : [StateGap(.topicConfigs, "has \(TopicPlan.list(unknown)), which Apus lacks", topic: described.resourceName)]
-  }
-
   /// Nil if the copy is up to date.
-  private func change(_ described: DescribeConfigsResponse.DescribeConfigsResult) -> AlterMirrorRequest.Topic? {
-    guard let topic = self.cluster.topics[described.resourceName] else { return nil }
+  private func change(_ name: String, _ translated: ConfigValues) -> AlterMirrorRequest.Topic? {
+    guard let topic = self.cluster.topics[name] else { return nil }
     let image: MetadataImage = self.context.image
-    let configs: ConfigValues = TopicPlan.copiedConfigs(
-      described.configs.compactMap { config in
-        config.value.map { (config.name, $0, config.configSource == ConfigSource.dynamicTopic.rawValue) }
-      }, mutant: self.source.mutant)
-    if let own = image.topic(described.resourceName), own.partitions.count >= topic.leaders.count,
+    var configs: ConfigValues = translated
+    for pair in ConfigOverrides.entries(in: self.link.configs) { configs[pair.name] = pair.value }
+    if let own = image.topic(name), own.partitions.count >= topic.leaders.count,
       image.mirrors[own.id]?.sourceConfigs == configs
     {
       return nil
     }
     let fallback: Int16 = self.context.node.config.defaultReplicationFactor
     return .init(
-      sourceTopicId: topic.id, name: described.resourceName, partitionCount: Int32(topic.leaders.count),
+      sourceTopicId: topic.id, name: name, partitionCount: Int32(topic.leaders.count),
       replicationFactor: TopicPlan.replicationFactor(source: topic.replicationFactor, default: fallback, self.settings, image),
       configs: configs.pairs.map { .init(name: $0.name, value: $0.value) },
-      shorteningConfigs: self.context.shortening(described.resourceName, configs))
+      shorteningConfigs: self.context.shortening(name, translated))
   }
 
   private func ask(_ request: AlterMirrorRequest, _ before: Outcome, _ done: @escaping Done) {

@@ -27,7 +27,9 @@
       !Self.tieringModels.contains($0)
     }
     private static let telemetry: [SimulationMutant] = TelemetryMutant.allCases.map { Self($0.rawValue) }
-    private static let mirrors: [SimulationMutant] = MirrorMutant.allCases.map { Self($0.rawValue) }
+    /// Without those of `SourceHabitTests`: a simulated source is always Apus.
+    private static let mirrors: [SimulationMutant] =
+      MirrorMutant.allCases.filter { $0 != .expiresByTimestamp && $0 != .ignoresForeignDenials }.map { Self($0.rawValue) }
     private static let takeover: [SimulationMutant] = TakeoverMutant.allCases.map { Self($0.rawValue) }
     private static let registry: [SimulationMutant] = [RegistryMutant.reusesSchemaIDs, .trustsUnconfirmedAppend].map { Self($0.rawValue) }
     private static let leaderPolicy: [SimulationMutant] = LeaderPolicyMutant.allCases.map { Self($0.rawValue) }

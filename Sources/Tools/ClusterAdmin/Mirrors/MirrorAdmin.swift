@@ -53,7 +53,7 @@ package struct MirrorAdmin: Sendable {
     }
   }
 
-  package func send(_ request: AlterMirrorRequest) async throws {
+  @discardableResult package func send(_ request: AlterMirrorRequest) async throws -> AlterMirrorResponse {
     let response: AlterMirrorResponse = try await self.admin.cluster.retrying("change mirror \(self.name)") { () throws(KafkaError) in
       let response: AlterMirrorResponse = try await self.admin.cluster.send(request, to: .any)
       if response.errorCode == .none { return response }
@@ -61,6 +61,7 @@ package struct MirrorAdmin: Sendable {
     }
     let errors: [String] = response.topicErrors.filter { !$0.isEmpty }
     if !errors.isEmpty { throw CommandFailure(errors.prefix(5).joined(separator: " ")) }
+    return response
   }
 
   package func send(_ operation: MirrorOperation, topics: [AlterMirrorRequest.Topic]) async throws {

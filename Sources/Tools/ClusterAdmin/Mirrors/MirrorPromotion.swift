@@ -63,7 +63,8 @@ package struct MirrorPromotion: TableReport {
     }
     let unknown: [String] = status.link.roundAgeMs < 0 ? ["It is not known whether groups, ACLs and users are complete."] : []
     self.isForced = true
-    self.warnings = status.gaps.map { $0.line } + MirrorReport.problems(of: status) + MirrorReport.notes(on: status) + unknown
+    self.warnings =
+      (status.gaps + status.lateStarts).map { $0.line } + MirrorReport.problems(of: status) + MirrorReport.notes(on: status) + unknown
     self.isPreview = true
   }
 

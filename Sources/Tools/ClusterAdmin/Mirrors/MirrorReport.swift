@@ -82,6 +82,9 @@ package struct MirrorReport: TableReport {
     if let excluded = mirror[.excludedTopics] { settings.append("except \(excluded)") }
     if let rate = mirror[.throttle].flatMap({ Int64($0) }) { settings.append("\(Readable.bytes(rate))/s per broker") }
     if mirror[.acls] == "true" { settings.append("with ACLs") }
+    for config in mirror.link.configs where config.name.hasPrefix(ConfigOverrides.prefix) {
+      settings.append("\(config.name.dropFirst(ConfigOverrides.prefix.count))=\(config.value)")
+    }
     if mirror.isPaused || mirror.link.groupCount > 0 {
       settings.append(mirror.isPaused ? "paused" : "offsets of \(mirror.link.groupCount) group(s)")
     }

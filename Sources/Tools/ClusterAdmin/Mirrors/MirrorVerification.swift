@@ -18,11 +18,14 @@ package struct MirrorVerification: TableReport {
     var error: String?
     /// Retention has deleted the older records here, but not on the source.
     var laterStart: Int64?
+    /// After a promotion, each side has its own retention.
+    var isPromoted: Bool = false
 
-    var remainingCount: Int { self.isGood ? Int(max(0, self.request.endOffset - self.request.startOffset)) : 0 }
-    var isGood: Bool { self.error == nil && self.total.differentOffset < 0 }
+    var remainingCount: Int { self.isEqual ? Int(max(0, self.request.endOffset - self.request.startOffset)) : 0 }
+    var isEqual: Bool { self.error == nil && self.total.differentOffset < 0 }
+    var isGood: Bool { self.isEqual && (self.laterStart == nil || self.isPromoted) }
     var result: String {
-      if self.isGood, let laterStart { return "equal, but only from offset \(laterStart)" }
+      if self.isEqual, let laterStart { return "equal, but only from offset \(laterStart)" }
       return self.error.map { "not verified: \($0)" } ?? (self.isGood ? "equal" : "differs from offset \(self.total.differentOffset)")
     }
   }
@@ -38,14 +41,15 @@ package struct MirrorVerification: TableReport {
   package var isGood: Bool { self.latePartitions.isEmpty && self.rows.allSatisfy { $0.isGood } }
 
   package init(_ mirror: MirrorAdmin, _ status: MirrorStatus, timeout: Duration, progress: (_ done: Int, _ total: Int) -> Void) async {
-    (self.gaps, self.latePartitions) = (status.gaps, status.uncopiedPartitions(in: .promoted))
+    (self.gaps, self.latePartitions) = (status.gaps + status.lateStarts, status.uncopiedPartitions(in: .promoted))
     for topic in status.topics {
       for (index, each) in topic.partitions.enumerated() {
         let end: Int64 = index < topic.promotions.count ? topic.promotions[index].copiedEnd : each.highWatermark
         let request: VerifyMirrorRequest = .init(
           topicId: topic.topicId, partitionIndex: each.partitionIndex, startOffset: max(each.logStartOffset, each.sourceStart),
           endOffset: end)
-        var row: Row = Row(topic: topic.name, leader: each.leaderId, request: request, lag: each.lagRecords)
+        var row: Row = Row(
+          topic: topic.name, leader: each.leaderId, request: request, lag: each.lagRecords, isPromoted: !topic.promotions.isEmpty)
         if each.fault == MirrorFault.Kind.diverged.rawValue {
           row.total.differentOffset = max(each.resyncOffset, each.logStartOffset)
         } else if MirrorFault.Kind(rawValue: each.fault)?.isTransient == false || each.sourceEnd < 0 {
@@ -78,11 +82,16 @@ package struct MirrorVerification: TableReport {
 
   private static func advance(_ before: Row, _ mirror: MirrorAdmin, timeout: Duration) async -> Row {
     var row: Row = before
-    let deadline: ContinuousClock.Instant = .now + timeout
+    let start: ContinuousClock.Instant = .now
+    var deadline: ContinuousClock.Instant = start + timeout
     while row.remainingCount > 0 {
       do throws(KafkaError) {
         let response: VerifyMirrorResponse = try await mirror.admin.cluster.send(row.request, to: .node(row.leader))
         if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage) }
+        if response.nextOffset <= row.request.startOffset, response.sourceThrottleMs > 0 {
+          deadline = start + timeout + .seconds(600)
+          throw KafkaError(.requestTimedOut, "the source's quota lets no records through")
+        }
         if response.nextOffset <= row.request.startOffset { throw KafkaError(.requestTimedOut, "one side returns no records") }
         (row.request.startOffset, row.total.differentOffset) = (response.nextOffset, response.differentOffset)
         row.total.equalCount += response.equalCount

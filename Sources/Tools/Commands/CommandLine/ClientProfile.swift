@@ -2,6 +2,7 @@ import AccessControl
 import CommandSupport
 import ConfigCore
 import KafkaClient
+import ObjectStores
 import SASL
 import TLS
 
@@ -56,7 +57,10 @@ struct ClientProfile {
   func tlsSettings() throws -> TLSSettings? {
     let flag = self[.tls]?.lowercased() ?? "false"
     guard ["true", "1", "false", "0"].contains(flag) else { throw CommandFailure("APUS_TLS must be true or false") }
-    guard self.file.usesTLS || flag == "true" || flag == "1" || (self[.tlsCA] ?? self[.tlsCert] ?? self[.tlsKey]) != nil else { return nil }
+    let isMSK: Bool = !self.file.usesSASL && self[.mechanism]?.uppercased() == MSKProperties.mechanism
+    guard self.file.usesTLS || isMSK || flag == "true" || flag == "1" || (self[.tlsCA] ?? self[.tlsCert] ?? self[.tlsKey]) != nil else {
+      return nil
+    }
     var settings = try TLSSettings(lookup: { self.file.values[$0] })
     if let path = self[.tlsCA] { (settings.truststore, settings.truststorePassword) = (.file(path), nil) }
     if let key = self[.tlsKey] ?? self[.tlsCert] {
@@ -80,6 +84,10 @@ struct ClientProfile {
     }
     var values = self.file.usesSASL ? self.file.values : [:]
     if let mechanism = self[.mechanism] { (values["sasl.mechanism"], values["sasl.mechanisms"]) = (mechanism, nil) }
+    if let login = try MSKLogin.settings(lookup: { values[$0] }, environment: self.environment) {
+      if self.sources[0][.username] == nil { return login }
+      throw CommandFailure("MSK's IAM login takes no --username: it uses your AWS credentials")
+    }
     let isKerberos = (values["sasl.mechanism"] ?? values["sasl.mechanisms"])?.uppercased() == "GSSAPI"
     let stored = Result {
       let path = values["sasl.jaas.config"] == nil ? self.environment["KAFKA_OPTS"].flatMap { JAASFile.path(inJavaOptions: $0) } : nil

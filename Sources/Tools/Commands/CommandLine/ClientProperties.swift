@@ -25,14 +25,14 @@ struct ClientProperties {
 
   init() {}
 
-  init(file path: String, environment: [String: String]) throws(CommandFailure) {
+  init(file path: String, environment: [String: String], isForMirror: Bool = false) throws(CommandFailure) {
     let text = try TextFile.read(path)
-    do { try self.init(text: text, environment: environment) } catch {
+    do { try self.init(text: text, environment: environment, isForMirror: isForMirror) } catch {
       throw CommandFailure("\(path): \(TerminalText.escaped("\(error)"))")
     }
   }
 
-  init(text: String, environment: [String: String] = [:]) throws {
+  init(text: String, environment: [String: String] = [:], isForMirror: Bool = false) throws {
     for property in try parseProperties(Self.javaSyntax(text)) {
       // The name of a config provider is case-sensitive.
       let key = property.key.hasPrefix("config.providers.") ? property.key : property.key.lowercased()
@@ -40,7 +40,9 @@ struct ClientProperties {
       if let name = Self.aliases[key] { self.values[name] = property.value }
     }
     var providers = try ConfigProviders(self.values, environment: environment.map { ($0, $1) }, files: Files())
-    for (key, value) in self.values { self.values[key] = try providers.resolve(value) }
+    for (key, value) in self.values where !(isForMirror && MirrorSecrets.hasReference(value)) {
+      self.values[key] = try providers.resolve(value)
+    }
     guard let name = self.values["security.protocol"]?.uppercased() else {
       // Kafka's clients would silently connect without security.
       let prefixes = Self.librdkafkaKeys + ["sasl.jaas.config", "ssl.truststore.", "ssl.keystore.", "ssl.ca."]

@@ -10,7 +10,9 @@ struct SecurityOptions: ParsableArguments {
   @Option(name: .long, help: ArgumentHelp("Log in with SASL as this user.", valueName: "name")) var username: String?
   @Option(name: .long, help: ArgumentHelp("The user's password. Default: $APUS_PASSWORD, or a prompt.", valueName: "file"))
   var passwordFile: String?
-  @Option(name: .long, help: ArgumentHelp("PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (default), or GSSAPI for Kerberos.", valueName: "name"))
+  @Option(
+    name: .long,
+    help: ArgumentHelp("PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (default), GSSAPI for Kerberos, or AWS_MSK_IAM.", valueName: "name"))
   var saslMechanism: String?
   @Option(name: .long, help: ArgumentHelp("Log in with OAUTHBEARER and this token.", valueName: "file")) var tokenFile: String?
 

@@ -80,7 +80,9 @@ struct ContextAdd: ParsableCommand {
   func run() throws {
     var settings = self.security.settings
     settings[.schemaRegistry] = self.schemaRegistry
-    _ = try settings[.mechanism].map { try AccessControl.SASLMechanism(configured: $0, key: "--sasl-mechanism") }
+    if let name = settings[.mechanism], name.uppercased() != MSKProperties.mechanism {
+      _ = try AccessControl.SASLMechanism(configured: name, key: "--sasl-mechanism")
+    }
     if self.savePassword {
       let environment = ProcessInfo.processInfo.environment
       let profile = try ClientProfile(bootstrap: self.bootstrap, context: nil, flags: settings, environment: environment)

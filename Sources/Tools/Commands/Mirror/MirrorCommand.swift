@@ -49,15 +49,26 @@ struct MirrorTarget: ParsableArguments {
 struct MirrorCreate: AsyncParsableCommand {
   static let configuration: CommandConfiguration = CommandConfiguration(
     commandName: "create", abstract: "Start copying topics from a Kafka-compatible cluster. The copies are read-only.",
-    discussion: "Example: apus mirror create main --source kafka:9092 --topics '.*'\n\n" + MirrorCommand.exitCodes)
+    discussion: "Example: apus mirror create main --source kafka:9092 --topics '.*'\n\n" + MirrorCommand.exitCodes
+      + " With --preview: 2 something is blocked.")
 
+  @Flag(help: "List what would and would not be copied, and the missing rights. Creates nothing.") var preview: Bool = false
+  @Flag(help: "Print the preview as a JSON object.") var json: Bool = false
   @OptionGroup var settings: MirrorOptions
   @OptionGroup var target: MirrorTarget
 
+  func validate() throws { if self.json, !self.preview { throw ValidationError("--json needs --preview.") } }
+
   func run() async throws {
-    let request: AlterMirrorRequest = try self.settings.request(.create, self.target.name)
+    let request: AlterMirrorRequest = try self.settings.request(self.preview ? .preview : .create, self.target.name)
     try await self.target.run { mirror in
-      try await mirror.send(request)
+      let response: AlterMirrorResponse = try await mirror.send(request)
+      if self.preview {
+        let report: MirrorPreview = MirrorPreview(response)
+        Listing.print(report, json: self.json)
+        if report.isBlocked { throw ExitCode(2) }
+        return
+      }
       let status: MirrorStatus? = try? await mirror.freshStatus()
       MirrorCommand.print("Created mirror \(mirror.name), with \(status?.topics.count ?? 0) topic(s) so far. See `apus mirror status`.")
       for problem in status?.link.problems ?? [] { StandardError.line("Warning: \(problem)") }

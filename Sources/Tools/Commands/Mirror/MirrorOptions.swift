@@ -28,6 +28,11 @@ struct MirrorOptions: ParsableArguments {
   @Option(help: ArgumentHelp("How often topics, configs, ACLs and group offsets are copied. Default: 5s.", valueName: "duration"))
   var interval: DurationArgument?
 
+  @Option(
+    help: ArgumentHelp(
+      "A topic config for all copies, instead of the source's. Repeatable. An empty value ends that.", valueName: "key=value"))
+  var config: [PairArgument] = []
+
   func validate() throws {
     if self.source?.contains("/") == true { throw ValidationError("--source takes HOST:PORT, not a URL.") }
     if let throttle, throttle.lowercased() != "off", ByteCountArgument(argument: throttle)?.byteCount ?? 0 <= 0 {
@@ -37,12 +42,12 @@ struct MirrorOptions: ParsableArguments {
 
   func request(_ operation: MirrorOperation, _ name: String) throws -> AlterMirrorRequest {
     let file: ClientProperties? = try self.sourceConfig.map {
-      try ClientProperties(file: $0, environment: ProcessInfo.processInfo.environment)
+      try ClientProperties(file: $0, environment: ProcessInfo.processInfo.environment, isForMirror: true)
     }
-    let source: String? = try (self.source ?? (operation == .create ? file?.bootstrap : nil)).map {
+    let source: String? = try (self.source ?? (operation != .alter ? file?.bootstrap : nil)).map {
       try ClientConfiguration(bootstrap: $0).bootstrap.map { "\($0)" }.joined(separator: ",")
     }
-    if operation == .create, source == nil || self.topics == nil { throw ValidationError("--source and --topics are required.") }
+    if operation != .alter, source == nil || self.topics == nil { throw ValidationError("--source and --topics are required.") }
     let values: [(MirrorSettings.Key, String?)] = [
       (.source, source), (.topics, self.topics), (.excludedTopics, self.exclude), (.groups, self.groups), (.acls, self.acls?.description),
       (.replicationFactor, self.replicationFactor?.description), (.interval, self.interval?.duration.wholeMilliseconds.description),
@@ -54,6 +59,11 @@ struct MirrorOptions: ParsableArguments {
       request.configs.append(
         .init(name: MirrorSettings.Key.throttle.rawValue, value: ByteCountArgument(argument: throttle)?.byteCount.description))
     }
+    for pair in self.config {
+      try NameCheck.validate([ConfigOverrides.prefix + pair.name + pair.value])
+      let value: String? = pair.value.isEmpty ? nil : try ConfigUnits.convert(pair.value, of: pair.name)
+      request.configs.append(.init(name: ConfigOverrides.prefix + pair.name, value: value))
+    }
     request.credentials = try file.map(Self.credentials)
     if request.configs.isEmpty, file == nil { throw ValidationError("Specify a setting to change.") }
     return request
@@ -62,12 +72,18 @@ struct MirrorOptions: ParsableArguments {
   /// Key stores are sent whole, so that no broker needs the files.
   private static func credentials(_ file: ClientProperties) throws -> [AlterMirrorRequest.Credential] {
     guard file.usesTLS || file.usesSASL else { return [] }
-    let keys: [String] = ["security.protocol"] + (file.usesTLS ? TLSSettings.keys : []) + (file.usesSASL ? SASLClientSettings.keys : [])
-    // Its errors name the files.
-    if file.usesTLS { _ = try ClientTLS(properties: file.values) }
+    let keys: [String] =
+      ["security.protocol"] + (file.usesTLS ? TLSSettings.keys : [])
+      + (file.usesSASL ? SASLClientSettings.keys + MSKProperties.handlerKeys : [])
+    // Its errors name the files. Only the brokers can resolve references.
+    if file.usesTLS, !TLSSettings.keys.contains(where: { MirrorSecrets.hasReference(file.values[$0] ?? "") }) {
+      _ = try ClientTLS(properties: file.values)
+    }
     return try Set(keys).sorted().compactMap { key in
       guard let value = file.values[key] else { return nil }
-      guard key.hasSuffix(".location") else { return .init(name: key, value: ByteBuffer(string: value)) }
+      guard key.hasSuffix(".location"), !MirrorSecrets.hasReference(value) else {
+        return .init(name: key, value: ByteBuffer(string: value))
+      }
       let path: String = configList(value).joined(separator: ",")
       if path.isEmpty || path == "probe" { return nil }
       do { return .init(name: key, value: ByteBuffer(bytes: try Descriptor.readAll(path, byteCountMax: 1 << 20))) } catch {

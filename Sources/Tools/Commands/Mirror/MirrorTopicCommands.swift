@@ -104,7 +104,7 @@ struct MirrorPromote: AsyncParsableCommand {
         let isLive: Bool = status.topics.contains { $0.partitions.contains { $0.isCopying && $0.sourceEndAgeMs < 2_000 } }
         if isLive { StandardError.line("Warning: the source still responds. Without --force, nothing would be lost.") }
         if status.link.roundAgeMs < 0 { StandardError.line("Warning: it is not known whether groups, ACLs and users are complete.") }
-        try self.check(status.gaps)
+        try self.check(status.gaps + status.lateStarts)
         try self.confirmation.ask("Promote \(status.topics.count) topic(s), although records may be missing?")
         checked = try await self.rewindGroups(mirror)
         if self.accepted.contains(ApplicationState.consumerOffsets.rawValue) { checked = nil }
@@ -124,7 +124,7 @@ struct MirrorPromote: AsyncParsableCommand {
           // The source can have changed while the question was open.
           if .now - askedAt > self.idle.duration { status = try await ready() }
         }
-        try self.check(status.gaps)
+        try self.check(status.gaps + status.lateStarts)
       }
       let timeout: Duration = self.selection.target.client.timeout.duration
       let report: MirrorPromotion = try await MirrorPromotion(mirror, status, isForced: self.force, checked: checked, timeout: timeout)

@@ -1,0 +1,28 @@
+import AccessControl
+import ConfigCore
+
+/// The source's ACLs for roles, groups and address ranges, which match nobody here.
+///
+/// They are copied, so that their resources still count as protected. But such a DENY holds nobody back, so the ALLOW rules that it
+/// limits on the source are withheld.
+struct ForeignAcls {
+  let rules: [AclBinding]
+  let withheld: Set<AclBinding>
+
+  init(_ source: [AclBinding], of product: SourceProduct, mutant: MirrorMutant? = nil) {
+    func isForeign(_ acl: AclBinding) -> Bool {
+      // No account of Confluent Cloud knows itself by its number.
+      acl.principal.type != "User" || acl.host.contains("/") || product == .confluentCloud && Int(acl.principal.name) != nil
+    }
+    self.rules = source.filter(isForeign)
+    let denials: [AclBinding] = mutant.is(.ignoresForeignDenials) ? [] : self.rules.filter { $0.permission == .deny }
+    self.withheld = Set(source.filter { acl in acl.permission == .allow && !isForeign(acl) && denials.contains { Self.limits($0, acl) } })
+  }
+
+  private static func limits(_ denial: AclBinding, _ grant: AclBinding) -> Bool {
+    let (denied, granted): (AclPattern, AclPattern) = (denial.pattern, grant.pattern)
+    guard denied.covers(granted.resourceType, granted.name) || granted.covers(denied.resourceType, denied.name) else { return false }
+    // Other rights imply the two that describe.
+    return [.all, .describe, .describeConfigs, grant.operation].contains(denial.operation) || grant.operation == .all
+  }
+}

@@ -109,9 +109,11 @@ def test_production_values():
     assert objects["ServiceAccount", brokers["spec"]["serviceAccountName"]]["metadata"]["annotations"] == {"role": "r"}
     assert brokers["spec"]["containers"][0]["envFrom"] == [{"secretRef": {"name": "keys"}}]
     for file, roles in {"apus-2.properties": "broker", "apus-controller-4.conf": "controller"}.items():
-        report = apus("config", "check", "--config", "/dev/stdin", "--json", "--no-store-test", input=objects["ConfigMap", "apus"]["data"][file])
+        text = objects["ConfigMap", "apus"]["data"][file]
+        report = apus("config", "check", "--config", "/dev/stdin", "--json", "--no-store-test", input=text)
         values = {each["key"]: each["value"] for each in json.loads(report.stdout)["values"]}
-        assert [values[key] for key in ("process.roles", "replica.repair.delay.ms", "remote.storage.s3.region")] == [roles, "900000", "eu-west-1"]
+        keys = ["process.roles", "replica.repair.delay.ms", "remote.storage.s3.region"]
+        assert [values[key] for key in keys] == [roles, "900000", "eu-west-1"]
 
 
 def test_the_values_of_the_last_release_need_no_new_defaults():

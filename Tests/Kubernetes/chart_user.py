@@ -15,7 +15,8 @@ IMAGES = {"registry.example.com": "localhost", "image.tag=1": "image.tag=latest"
 class ChartUser:
     def __init__(self, kubernetes, namespace, transcript):
         self.kubernetes, self.transcript, self.pauses = kubernetes, transcript, {}
-        kubernetes.sh(f"kubectl create namespace {namespace}; kubectl config set-context lab --namespace {namespace}; ln -sfn {ROOT}/Docker")
+        kubernetes.sh(f"kubectl create namespace {namespace}; kubectl config set-context lab --namespace {namespace}")
+        kubernetes.sh(f"ln -sfn {ROOT}/Docker")
         kubernetes.wait_for("kubectl get serviceaccount default")
         for text, name in re.findall(r"```yaml\n(# (\S+)\n.*?)```", PAGE, re.S):
             (kubernetes.directory / name).write_text(text)
@@ -46,7 +47,8 @@ class ChartUser:
         self.settle()
 
     def settle(self):
-        self.kubernetes.wait_for("kubectl wait pod -l app.kubernetes.io/instance --for condition=Ready && kubectl exec client -- apus cluster status")
+        self.kubernetes.wait_for("kubectl wait pod -l app.kubernetes.io/instance --for condition=Ready")
+        self.kubernetes.wait_for("kubectl exec client -- apus cluster status")
 
     def status(self):
         return json.loads(self.kubernetes.sh("kubectl exec client -- apus cluster status --json").stdout)
@@ -72,5 +74,6 @@ class ChartUser:
         report = json.loads(running.result().stdout)
         self.pauses[step] = max(each["longestPauseMs"] for each in report["partitions"])
         faults = ["failed", "lost", "duplicated", "reordered", "unread"]
-        self.note(f"apus verify: {', '.join(f'{report[key]} {key}' for key in ['acknowledged', *faults])}; longest pause {self.pauses[step]} ms")
+        counts = ", ".join(f"{report[key]} {key}" for key in ["acknowledged", *faults])
+        self.note(f"apus verify: {counts}; longest pause {self.pauses[step]} ms")
         assert report["acknowledged"] > 100 and not any(report[key] for key in faults)

@@ -44,7 +44,9 @@ def test_install_and_uninstall(user):
     assert "cannot change" in user.run(f"{UPGRADE} --set dedicatedControllers.enabled=true", fails=True)
     user.run("helm uninstall apus && kubectl wait pod --all --for delete --timeout 2m")
     user.follow("Install", 1)
-    user.run(f"{UPGRADE} --set safeStopWaitSeconds=1,terminationGracePeriodSeconds=5,minReadySeconds=0 && kubectl rollout status sts/apus")
+    user.run(f"{UPGRADE} --set rack.enabled=true,rack.spread=preferred && helm rollback apus 1")
+    assert user.kubernetes.get("statefulset apus")["spec"]["template"]["spec"]["serviceAccountName"] == "default"
+    user.run(f"{UPGRADE} --set safeStopWaitSeconds=1,terminationGracePeriodSeconds=5,minReadySeconds=0 && kubectl rollout status sts")
     user.run("kubectl exec apus-1 -- killall -STOP apus && kubectl delete pod apus-1 --timeout 2m")
     assert user.run("kubectl exec apus-0 -- apus consume t --from-beginning --exit-at-end").startswith("kept\n")
 
@@ -108,8 +110,9 @@ extraVolumeMounts: [{{name: store, mountPath: /store}}]
         return user.pod("apus-1")["status"]["containerStatuses"][0]
 
     with user.verifying("A pod at its memory limit of 512 MiB"):
-        user.run("kubectl exec client -- apus bench produce --records 6000 --record-size 100000 --rate 100 --replication-factor 3")
-        peak = user.run("kubectl exec apus-1 -c apus -- sh -c 'cd /sys/fs/cgroup; cat memory.peak || cat memory/memory.max_usage_in_bytes'")
+        user.run("kubectl exec client -- apus bench produce --records 10000 --record-size 100000 --rate 250 --replication-factor 3")
+        read_peak = "cat $(find /sys/fs/cgroup -name memory.peak -o -name memory.max_usage_in_bytes)"
+        peak = user.run(f"kubectl exec apus-1 -c apus -- sh -c '{read_peak}'")
         assert int(peak.split()[-1]) > 500 << 20 and container()["restartCount"] == 0
     with user.verifying("A pod beyond its memory limit"):
         # Many small processes, so that the kernel picks the broker.

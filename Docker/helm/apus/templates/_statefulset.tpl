@@ -42,8 +42,9 @@ spec:
         checksum/config: {{ toJson $config | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      {{- with include "apus.serviceAccount" . }}
-      serviceAccountName: {{ quote . }}
+      # Both fields, and always: Kubernetes refills an omitted one from the other, which would keep a deleted account.
+      {{- range list "serviceAccount" "serviceAccountName" }}
+      {{ . }}: {{ include "apus.serviceAccount" $ | default "default" | quote }}
       {{- end }}
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ quote . }}

@@ -8,7 +8,9 @@ metadata:
   # Helm's error shows only this name.
   name: {{ trunc 44 $name | trimSuffix "-" }}-decommission-first
   namespace: {{ .Release.Namespace | quote }}
+  labels: {{- .Values.podLabels | default dict | toYaml | nindent 4 }}
   annotations:
+    {{- with .Values.podAnnotations }}{{ toYaml . | nindent 4 }}{{ end }}
     {{- dict "helm.sh/hook" "pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" | toYaml | nindent 4 }}
 spec:
   restartPolicy: Never
@@ -24,9 +26,10 @@ spec:
   containers:
     - name: check
       {{- include "apus.container" . | nindent 6 }}
+      resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {cpu: "1", memory: 1Gi}}
       env:
         - name: APUS_BOOTSTRAP
-          value: {{ $name }}-0.{{ include "apus.domain" . }}:{{ .Values.ports.internal }}
+          value: {{ range until $installed }}{{ if . }},{{ end }}{{ $name }}-{{ . }}.{{ include "apus.domain" $ }}:{{ $.Values.ports.internal }}{{ end }}
       command:
         - sh
         - -ec

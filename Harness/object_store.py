@@ -129,9 +129,9 @@ class SeaweedFS(S3Server):
         assert SEAWEEDFS, "SeaweedFS is not installed: run `.ci/setup long`"
         names = [f"{part}.port{kind}" for part in ("s3", "master", "volume", "filer") for kind in ("", ".grpc")]
         ports = [f"-{name}={port}" for name, port in zip(names, [self.port, *free_ports(7)], strict=True)]
-        flags = "-s3 -ip=127.0.0.1 -ip.bind=127.0.0.1 -s3.port.iceberg=0 -master.telemetry=false -master.volumeSizeLimitMB=64 -volume.max=64"
+        flags = "-s3 -ip=127.0.0.1 -ip.bind=127.0.0.1 -s3.port.iceberg=0 -master.telemetry=false -master.volumeSizeLimitMB=64"
         keys = {"HOME": str(self.directory), "AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
-        return [SEAWEEDFS, "server", f"-dir={self.directory}", *flags.split(), *ports], keys
+        return [SEAWEEDFS, "server", f"-dir={self.directory}", *flags.split(), "-volume.max=64", *ports], keys
 
 
 class Bucket:

@@ -1,4 +1,4 @@
-"""Mocks of other people's object stores, in front of MinIO. Each is a `StoreProxy.intercept`. Docs/sources-and-stores.md names their evidence."""
+"""Mocks of object stores in front of MinIO, each a `StoreProxy.intercept`. Docs/sources-and-stores.md names their evidence."""
 
 import hashlib
 import hmac

@@ -13,7 +13,8 @@ public struct UploadPace: Sendable {
   public init(widthMax: Int) { (self.width, self.widthMax) = (widthMax, widthMax) }
 
   /// - Parameter byteCount: before compression. A small part's time is the store's latency, which calls for no less concurrency.
-  public mutating func notePart(byteCount: Int, took time: Duration) {
+  public mutating func notePart(byteCount: Int, took time: Duration, hasFailed: Bool = false) {
+    if hasFailed, time <= .seconds(10) { return }
     if time > .seconds(10), byteCount >= 256 << 10 {
       if self.partByteCount == Self.partByteCounts.lowerBound { self.width = max(Self.widthMin, self.width / 2) }
       self.partByteCount = max(Self.partByteCounts.lowerBound, self.partByteCount / 2)

@@ -67,7 +67,8 @@ final class HTTPConnection: ChannelInboundHandler, RemovableChannelHandler, @unc
 
   private var patienceMs: Int {
     if self.promise == nil { return Self.idleMs }
-    return self.limits.readMs + (self.response.status == 0 ? self.drainSeconds * 1_000 : 0)
+    let written: Int = self.response.status == 0 ? self.bodyCount - self.unsentCount : 0
+    return self.limits.readMs + self.drainSeconds * written / max(1, self.bodyCount) * 1_000
   }
 
   private func noteProgress() {

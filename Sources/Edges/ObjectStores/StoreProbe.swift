@@ -6,6 +6,8 @@ import Synchronization
 package final class StoreProbe {
   /// What works, but deserves a look.
   package private(set) var warnings: [String] = []
+  /// Another test could pass by luck.
+  private(set) var hasLostRace: Bool = false
 
   private let isThorough: Bool
   private let bucket: S3Bucket?
@@ -30,11 +32,12 @@ package final class StoreProbe {
       try self.expectConflict(.absent, "If-None-Match")
       let second: ObjectVersion = try self.replace(first)
       try self.expectConflict(.version(first), "If-Match")
-      if self.isThorough { try self.test(second) } else { try? self.delete() }
+      if self.isThorough { try self.test(second) } else { try self.race(from: second) }
     } catch {
       try? self.delete()
       throw error
     }
+    if !self.isThorough { try? self.delete() }
     guard self.bucket?.dialect.withLock({ $0.keepsVersions }) == true else { return }
     self.warnings.append("the bucket is versioned, so deletions free no space unless a lifecycle rule expires noncurrent versions")
   }
@@ -57,6 +60,7 @@ package final class StoreProbe {
       Self.future { self.store.put(self.key, ByteBuffer(string: "race \(number)"), if: .version(version), $0) }
     }
     let count: Int = writes.count { (try? $0.wait()) != nil }
+    self.hasLostRace = count > 1
     try self.require(count <= 1, "\(count) concurrent writes passed the same If-Match, so a former leader could overwrite the remote log")
   }
 

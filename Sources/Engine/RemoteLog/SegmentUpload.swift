@@ -95,12 +95,13 @@ final class SegmentUpload: Sendable {
     self.services.uploads.record(byteCount: part.bytes.readableBytes)
     self.queuePart(progress)
     self.services.bucket.put(self.directory + part.name, part.bytes, if: .always) { result in
-      if case .failure(let fault) = result { return self.endPart(fault) }
+      let time: Duration = self.services.runtime.environment.now() - now
+      let fault: TieringFault? = if case .failure(let fault) = result { fault } else { nil }
       self.services.pace.withLock { pace in
-        pace.notePart(byteCount: byteCount, took: self.services.runtime.environment.now() - now)
+        pace.notePart(byteCount: byteCount, took: time, hasFailed: fault != nil)
         self.services.uploads.setCountMax(pace.width)
       }
-      self.endPart(nil)
+      self.endPart(fault)
     }
   }
 

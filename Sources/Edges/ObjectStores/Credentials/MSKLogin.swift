@@ -29,7 +29,12 @@ package final class MSKLogin: Sendable {
       throw SASLError("sasl.jaas.config: \(name.debugDescription) is not supported; use awsProfileName, or the AWS_ variables")
     }
     let login: MSKLogin = MSKLogin(environment: environment)
-    return SASLClientSettings(mechanism: .oauthBearer, credentials: .signedToken(TokenSigner { login.token(for: $0) }))
+    let isPlaintext: Bool = lookup("security.protocol")?.uppercased() == "SASL_PLAINTEXT"
+    let signer: TokenSigner = TokenSigner { host in
+      if !isPlaintext || ["localhost", "127.0.0.1", "::1"].contains(host) { return login.token(for: host) }
+      return .failure(SASLError("MSK's IAM login needs security.protocol=SASL_SSL: anyone who sees its token can use it"))
+    }
+    return SASLClientSettings(mechanism: .oauthBearer, credentials: .signedToken(signer))
   }
 
   /// Blocks.
@@ -37,7 +42,7 @@ package final class MSKLogin: Sendable {
     do throws(ObjectStoreError) {
       let (credentials, region): (AWSCredentials, String) = try self.identity()
       return .success(Self.token(region: SourceProduct.mskRegion(of: host) ?? region, by: credentials, at: .now))
-    } catch { return .failure(SASLError("MSK's IAM login: \(error)", isRetriable: error.kind == .throttled)) }
+    } catch { return .failure(SASLError("MSK's IAM login: \(error)", isRetriable: error.kind == .throttled || error.kind == .unavailable)) }
   }
 
   private func identity() throws(ObjectStoreError) -> (AWSCredentials, String) {

@@ -7,6 +7,7 @@ import Synchronization
 final class FencedStore: ObjectStore {
   private struct State: Sendable {
     var isProven: Bool = false
+    var lastingFailure: ObjectStoreError?
     /// The first starts the test. The callers bound their number.
     var waiting: [@Sendable (ObjectStoreError?) -> Void] = []
   }
@@ -37,10 +38,11 @@ final class FencedStore: ObjectStore {
   }
 
   private func test() {
-    var failure: ObjectStoreError?
-    do { try StoreProbe(self, isThorough: false).run() } catch { failure = error }
+    let probe: StoreProbe = StoreProbe(self, isThorough: false)
+    var failure: ObjectStoreError? = self.state.withLock { $0.lastingFailure }
+    do { if failure == nil { try probe.run() } } catch { failure = error }
     let waiting: [@Sendable (ObjectStoreError?) -> Void] = self.state.withLock { state in
-      defer { state = State(isProven: failure == nil) }
+      defer { state = State(isProven: failure == nil, lastingFailure: probe.hasLostRace ? failure : state.lastingFailure) }
       return state.waiting
     }
     for write in waiting { write(failure) }
